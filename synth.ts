@@ -8,7 +8,7 @@ import { requireSecretsDelivered } from "./constructs/jobs/secret-delivery";
 import { NomadJob } from "./constructs/nomad/job";
 import { STACK_IDS } from "./contracts/stacks";
 import { authorityOf, imageLock, rotationOf } from "./environments/files";
-import { otherBackends } from "./environments/load";
+import { otherEnvironmentsTerraformBackends } from "./environments/load";
 import type { Environment } from "./environments/schema";
 import { forgetOtherStates } from "./constructs/state/initialization";
 import { stackFiles, writeInPlace } from "./constructs/state/output-folder";
@@ -84,7 +84,7 @@ export function synthesize(environment: Environment, outdir?: string): void {
  */
 export function synthesizeInPlace(environment: Environment, cdktfOutdir?: string): string {
   const folder = writeInPlace(environment.name, (outdir) => synthesize(environment, outdir), cdktfOutdir);
-  forgetOtherStates(folder, STACK_IDS, otherBackends(environment.name));
+  forgetOtherStates(folder, STACK_IDS, otherEnvironmentsTerraformBackends(environment.name));
   makeStatesPrivate(environment, folder);
   for (const stack of STACK_IDS) setPlanRefusal(join(folder, "stacks", stack), findMissingState(environment, stack));
   return folder;

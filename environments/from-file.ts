@@ -9,7 +9,7 @@ import type { Environment } from "./schema";
 const PACKAGE = "tv-goldviewfx-platform";
 
 /** Returns whether a GVFX_ENV value is a file path rather than an environment name. */
-export function isPath(selector: string): boolean {
+export function isEnvironmentFilePath(selector: string): boolean {
   return /[./]/.test(selector);
 }
 

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { ProblemError } from "../contracts/problem";
-import { isPath, readEnvironmentFile, resolveEnvironmentPaths } from "./from-file";
+import { isEnvironmentFilePath, readEnvironmentFile, resolveEnvironmentPaths } from "./from-file";
 import { lab, labLegacyOnServer1, labWithEgress, labWithoutTailnet, labWithoutServer1 } from "./lab";
 import { labExistingMachines } from "./lab-existing";
 import { labRebuilt, labWithS3, labWitnessLeft } from "./lab-s3";
@@ -16,7 +16,7 @@ import {
   environmentIdentity,
   recordEnvironmentUse,
   findSharedValueConflicts,
-  readUsedEnvironments,
+  readPreviouslyUsedEnvironments,
   type EnvironmentIdentity,
 } from "./sharing";
 import { isShippedExample } from "./shipped";
@@ -59,7 +59,7 @@ export function environmentNames(): string[] {
 }
 
 /** Returns the Terraform backends of all registered environments except the named one. */
-export function otherBackends(name: string): EnvironmentInput["backend"][] {
+export function otherEnvironmentsTerraformBackends(name: string): EnvironmentInput["backend"][] {
   return Object.values(ENVIRONMENTS).flatMap((other) => (other.name === name ? [] : [withDefaults(other).backend]));
 }
 
@@ -87,9 +87,11 @@ export function environmentFilePath(name: string): string {
  */
 export function loadEnvironment(selector: string = DEFAULT_ENVIRONMENT): Environment {
   rejectCheckoutSubdirectory();
-  const name = isPath(selector) ? /^gvfx\.([a-z0-9-]+)\.ts$/.exec(relative("", selector))?.[1] : selector;
+  const name = isEnvironmentFilePath(selector)
+    ? /^gvfx\.([a-z0-9-]+)\.ts$/.exec(relative("", selector))?.[1]
+    : selector;
   if (name !== undefined && existsSync(localEnvironmentFileName(name))) return loadLocalFile(name);
-  return isPath(selector) ? loadFromPath(selector) : loadRegistered(selector);
+  return isEnvironmentFilePath(selector) ? loadFromPath(selector) : loadRegistered(selector);
 }
 
 /**
@@ -104,7 +106,7 @@ export function localEnvironmentFileName(name: string): string {
  * Checks that `gvfx.<name>.ts` would not shadow a registered environment, other than an unedited example.
  * @throws ProblemError if it would
  */
-export function requireFreeName(name: string): void {
+export function requireUnusedEnvironmentName(name: string): void {
   const known = { ...ENVIRONMENTS, ...LAB_VARIANTS };
   if (!Object.hasOwn(known, name) || isShippedExample(name, known[name])) return;
   const [local, other] = [localEnvironmentFileName(name), `environments/${known[name].lab ? "lab" : name}.ts`];
@@ -121,7 +123,7 @@ export function requireFreeName(name: string): void {
  * Validates the content of `gvfx.<name>.ts`. The file need not exist yet.
  * @throws EnvironmentError
  */
-export function checkLocalFile(name: string, content: unknown): Environment {
+export function validateLocalEnvironmentFile(name: string, content: unknown): Environment {
   const file = localEnvironmentFileName(name);
   const environment = parseEnvironment(file, content);
   if (environment.name !== name)
@@ -136,9 +138,9 @@ export function checkLocalFile(name: string, content: unknown): Environment {
 }
 
 function loadLocalFile(name: string): Environment {
-  requireFreeName(name);
+  requireUnusedEnvironmentName(name);
   const file = localEnvironmentFileName(name);
-  const environment = checkLocalFile(name, readEnvironmentFile(resolve(file)));
+  const environment = validateLocalEnvironmentFile(name, readEnvironmentFile(resolve(file)));
   recordEnvironmentUse(environmentIdentity(file, environment));
   selectors.set(name, name);
   files.set(name, file);
@@ -201,7 +203,7 @@ function requireNothingShared(own: EnvironmentIdentity, names: readonly string[]
   });
   const findings = findSharedValueConflicts(own, [
     ...others,
-    ...readUsedEnvironments().filter(({ label }) => label !== own.label),
+    ...readPreviouslyUsedEnvironments().filter(({ label }) => label !== own.label),
   ]);
   if (findings.length > 0) throw new EnvironmentError(own.label, findings);
 }

@@ -2,7 +2,7 @@
 import * as z from "zod";
 import { environmentSchema, type Environment, type EnvironmentFile } from "./schema";
 import { runCrossChecks, type ValidationFinding } from "./schema/cross-checks";
-import { formatPath, valueAt, type Path } from "./schema/paths";
+import { formatFieldPath, valueAtFieldPath, type FieldPath } from "./schema/paths";
 import { withDefaults } from "./with-defaults";
 
 /** All validation errors of an environment. The message lists each with its path, the problem and an example. */
@@ -34,7 +34,9 @@ export function parseEnvironment(name: string, file: unknown): Environment {
   const result = environmentSchema.safeParse(input, { jitless: true });
   const issues = result.error?.issues ?? [];
   // A default can be invalid only if the field that it derives from is invalid, so report only that field.
-  const own = issues.filter(({ path }) => valueAt(file, path) !== undefined || valueAt(input, path) === undefined);
+  const own = issues.filter(
+    ({ path }) => valueAtFieldPath(file, path) !== undefined || valueAtFieldPath(input, path) === undefined,
+  );
   const structural = (own.length > 0 ? own : issues).flatMap((issue) => issueToFindings(issue, input));
   const invalidSections = new Set<string>();
   const sections = result.success ? result.data : parseValidSections(input, invalidSections);
@@ -47,7 +49,7 @@ export function parseEnvironment(name: string, file: unknown): Environment {
 function parseValidSections(input: unknown, invalidSections: Set<string>): Partial<Environment> {
   const sections: [string, unknown][] = [];
   for (const [section, schema] of Object.entries(environmentSchema.shape)) {
-    const result = (schema as z.ZodType).safeParse(valueAt(input, [section]));
+    const result = (schema as z.ZodType).safeParse(valueAtFieldPath(input, [section]));
     if (result.success) sections.push([section, result.data]);
     else invalidSections.add(section);
   }
@@ -58,26 +60,26 @@ function issueToFindings(issue: z.core.$ZodIssue, input: unknown): ValidationFin
   if (issue.code === "unrecognized_keys") {
     const known = knownKeys(issue.path, input);
     return issue.keys.map((key) => ({
-      path: formatPath([...issue.path, key]),
+      path: formatFieldPath([...issue.path, key]),
       message: `is not a field of the environment; remove it or correct the name${known.length ? ` (fields here: ${known.join(", ")})` : ""}`,
     }));
   }
-  const missing = valueAt(input, issue.path) === undefined;
+  const missing = valueAtFieldPath(input, issue.path) === undefined;
   return [
     {
-      path: formatPath(issue.path),
+      path: formatFieldPath(issue.path),
       message: missing ? `is missing${issue.code === "custom" ? ` (${issue.message})` : ""}` : issue.message,
       example: exampleAt(issue.path, input),
     },
   ];
 }
 
-function knownKeys(path: Path, input: unknown): string[] {
+function knownKeys(path: FieldPath, input: unknown): string[] {
   const schema = schemaAt(path, input);
   return schema instanceof z.ZodObject ? Object.keys(schema.shape) : [];
 }
 
-function exampleAt(path: Path, input: unknown): unknown {
+function exampleAt(path: FieldPath, input: unknown): unknown {
   const schema = schemaAt(path, input);
   const own = schema && (schema.meta() as { example?: unknown } | undefined)?.example;
   return own ?? (schema ? buildExample(schema) : undefined);
@@ -105,13 +107,13 @@ function buildExample(schema: z.ZodType): unknown {
   return undefined;
 }
 
-function schemaAt(path: Path, input: unknown): z.ZodType | undefined {
+function schemaAt(path: FieldPath, input: unknown): z.ZodType | undefined {
   let schema: z.ZodType | undefined = environmentSchema;
   let value = input;
   for (const part of path) {
     schema = childSchema(schema, part, value);
     if (!schema) return undefined;
-    value = valueAt(value, [part]);
+    value = valueAtFieldPath(value, [part]);
   }
   return unwrapSchema(schema, value);
 }
@@ -125,7 +127,7 @@ function unwrapSchema(schema: z.ZodType, value: unknown): z.ZodType {
 
 function selectUnionOption(schema: z.ZodDiscriminatedUnion, value: unknown): z.ZodType {
   const discriminator = schema.def.discriminator;
-  const given = valueAt(value, [discriminator]);
+  const given = valueAtFieldPath(value, [discriminator]);
   const options = schema.options as unknown as z.ZodObject[];
   return (
     options.find((option) => (option.shape[discriminator] as z.ZodLiteral).values.has(given as never)) ?? options[0]

@@ -9,15 +9,15 @@ import {
   vultrSchema,
   witnessSchema,
 } from "./schema/cluster";
-import { coverageSchema } from "./schema/coverage";
+import { marketDataCoverageSchema } from "./schema/coverage";
 import { dataMoveSchema } from "./schema/data-move";
 import type { defaultsFor } from "./schema/defaults";
 import { egressSchema } from "./schema/egress";
-import { label, machineName, withExample } from "./schema/fields";
+import { dnsLabel, machineName, withExample } from "./schema/fields";
 import { gatewaySchema } from "./schema/gateway";
 import { labSchema } from "./schema/lab";
 import { leaseSchema } from "./schema/lease";
-import { alertsSchema, backendSchema, cutoverSchema, legacySchema } from "./schema/operations";
+import { alertsSchema, terraformBackendSchema, cutoverSchema, legacyHostSchema } from "./schema/operations";
 import {
   binanceSchema,
   dataPlaneSchema,
@@ -34,7 +34,7 @@ import { tailnetSchema } from "./schema/tailnet";
 
 export const environmentSchema = z.strictObject({
   /** Environment name. Default paths, the Nomad namespace and the tag prefix derive from it. */
-  name: label("production"),
+  name: dnsLabel("production"),
   /** Sets `prevent_destroy` on stateful and singleton resources. Disable it only in a lab. */
   protect: z.boolean(),
   /** Refuses to deploy an image without a digest. Must be true while `protect` is. */
@@ -79,15 +79,15 @@ export const environmentSchema = z.strictObject({
    * select pairs and intervals. If omitted, BingX only.
    */
   binance: binanceSchema.optional(),
-  coverage: coverageSchema,
+  coverage: marketDataCoverageSchema,
   /** Extra environment variables for `<key>`, validated against the app's contract. */
   tuning: tuningSchema,
   dataPlane: dataPlaneSchema,
   /** Enables Prometheus, the dashboard and metric alerts. If omitted, no metrics are collected. */
   metrics: metricsSchema.optional(),
-  backend: backendSchema,
+  backend: terraformBackendSchema,
   alerts: alertsSchema,
-  legacy: legacySchema,
+  legacy: legacyHostSchema,
   dataMove: dataMoveSchema,
   cutover: cutoverSchema,
   /** Creates the machines as local containers. Omit it for real machines. */

@@ -100,14 +100,14 @@ const usageRecordPath = (name: string): string => join(".gvfx", name, "environme
  * Returns the file-based environments that were previously used in this directory, except those whose file no longer
  * exists.
  */
-export function readUsedEnvironments(): EnvironmentIdentity[] {
+export function readPreviouslyUsedEnvironments(): EnvironmentIdentity[] {
   const notes = existsSync(".gvfx") ? readdirSync(".gvfx").map(usageRecordPath).filter(existsSync) : [];
   return notes
     .map((note) => JSON.parse(readFileSync(note, "utf8")) as EnvironmentIdentity)
     .filter(({ label }) => existsSync(label));
 }
 
-/** Records that an environment file was used, for {@link readUsedEnvironments}. */
+/** Records that an environment file was used, for {@link readPreviouslyUsedEnvironments}. */
 export function recordEnvironmentUse(used: EnvironmentIdentity): void {
   const [note, text] = [usageRecordPath(used.name), `${JSON.stringify(used, null, 2)}\n`];
   try {

@@ -5,7 +5,7 @@
 import * as z from "zod";
 import { environmentSchema, type EnvironmentFile, type EnvironmentInput } from "./schema";
 import { defaultsFor } from "./schema/defaults";
-import { isNonArrayObject, valueAt } from "./schema/paths";
+import { isNonArrayObject, valueAtFieldPath } from "./schema/paths";
 
 /**
  * Returns the file's content with the defaults applied. It does not validate, so invalid values pass through unchanged.
@@ -29,7 +29,7 @@ function mergeDefaults(schema: z.ZodType, given: unknown, defaults: unknown, imp
   }
   if (schema instanceof z.ZodDiscriminatedUnion) {
     const { discriminator } = schema.def;
-    const chosen = valueAt(given, [discriminator]) ?? valueAt(defaults, [discriminator]);
+    const chosen = valueAtFieldPath(given, [discriminator]) ?? valueAtFieldPath(defaults, [discriminator]);
     const option = (schema.options as unknown as z.ZodObject[]).find(
       ({ shape }) => (shape[discriminator] as z.ZodType).safeParse(chosen).success,
     );
@@ -37,7 +37,9 @@ function mergeDefaults(schema: z.ZodType, given: unknown, defaults: unknown, imp
   }
   if (schema instanceof z.ZodArray && schema.element instanceof z.ZodObject) {
     const element: z.ZodType = schema.element;
-    return Array.isArray(given) ? given.map((item) => mergeDefaults(element, item, valueAt(defaults, [0]))) : given;
+    return Array.isArray(given)
+      ? given.map((item) => mergeDefaults(element, item, valueAtFieldPath(defaults, [0])))
+      : given;
   }
   if (schema instanceof z.ZodRecord && isNonArrayObject(given) && isNonArrayObject(defaults))
     return { ...defaults, ...given };
@@ -45,7 +47,7 @@ function mergeDefaults(schema: z.ZodType, given: unknown, defaults: unknown, imp
   if (given !== undefined && !isNonArrayObject(given)) return given;
   const filled = Object.entries(schema.shape).map(([key, field]) => [
     key,
-    mergeDefaults(field as z.ZodType, given?.[key], valueAt(defaults, [key]), given === undefined),
+    mergeDefaults(field as z.ZodType, given?.[key], valueAtFieldPath(defaults, [key]), given === undefined),
   ]);
   return { ...given, ...Object.fromEntries(filled.filter(([, value]) => value !== undefined)) };
 }

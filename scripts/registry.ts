@@ -11,7 +11,7 @@ import { alertsCommand } from "./health/alerts/command";
 import { dataCommand } from "./data/command";
 import { deployCommand } from "./deploy/command";
 import { initCommand } from "./deploy/init/command";
-import { whyCommand } from "./deploy/why/command";
+import { explainFailedDeploymentCommand } from "./deploy/why/command";
 import { docsCommand, generateDocsPages, type DocsPageGenerator } from "./build/docs/command";
 import { diffCommand } from "./deploy/diff/command";
 import { waitUntilHealthy } from "./health/post-deploy-check";
@@ -20,7 +20,7 @@ import { drillCommand } from "./drill/command";
 import { hcpCommand } from "./deploy/hcp/command";
 import { imagesCommand } from "./deploy/images/command";
 import { addExampleEnvironmentGuard } from "./systems/example-guard";
-import { requireCheckout } from "./command/invocation";
+import { requireSourceCheckout } from "./command/invocation";
 import { createLabCommand } from "./lab/command";
 import { createLeaseCommand } from "./worker/command";
 import { previewCommand } from "./deploy/preview/command";
@@ -61,7 +61,7 @@ export function createProgram(environment: () => Environment): Command {
     .version(version);
   const [lab, docs, drill] = [createLabCommand(), docsCommand(() => renderDocs(program)), drillCommand()];
   for (const command of [lab, docs, ...drill.commands])
-    command.hook("preAction", (_, action) => requireCheckout(action));
+    command.hook("preAction", (_, action) => requireSourceCheckout(action));
   for (const command of acceptanceDrillCommands(environment)) drill.addCommand(command);
   const groups: Readonly<Record<string, readonly Command[]>> = {
     "Get started:": [
@@ -73,7 +73,7 @@ export function createProgram(environment: () => Environment): Command {
     "Stop and resume orders:": [createTradingCommand(environment)],
     "Check and troubleshoot:": [
       statusCommand(environment),
-      whyCommand(environment),
+      explainFailedDeploymentCommand(environment),
       ...logsAndExecCommands(environment),
       openCommand(environment),
       alertsCommand(environment),

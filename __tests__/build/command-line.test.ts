@@ -1,6 +1,6 @@
 /** Interrupt handling shared by gvfx's commands. */
 import { exitWithError } from "../../scripts/command/exit";
-import { ExitError, Interrupted } from "../../scripts/command/errors";
+import { ExitError, CommandInterrupted } from "../../scripts/command/errors";
 import { withInterruptSignal } from "../../scripts/command/interrupt";
 import { runProcedure } from "../../scripts/procedure/runner";
 
@@ -39,13 +39,13 @@ test("with steps, the current one finishes, no other starts, and the message say
     { trapInterrupt: (line) => said.push(line) },
   );
   const left = await work.catch((error: unknown) => error);
-  expect(left).toBeInstanceOf(Interrupted);
+  expect(left).toBeInstanceOf(CommandInterrupted);
   expect(String(left)).toContain("the same command goes on");
   expect([done, said.length]).toEqual([[1, 2], 1]);
 });
 
 test.each<[string, Error, number]>([
-  ["an interrupt", new Interrupted("interrupted"), 130],
+  ["an interrupt", new CommandInterrupted("interrupted"), 130],
   ["what a command could not do", new ExitError("not done", 2, undefined), 2],
   ["a failure", new Error("failed"), 1],
 ])("the exit status of %s", (_what, error, status) => {

@@ -7,7 +7,7 @@ import type { Command } from "commander";
 import { production } from "../../environments/example";
 import { hasActionHandler } from "../../scripts/build/docs/reference-commands";
 import { createProgram } from "../../scripts/registry";
-import { commandPath } from "../../scripts/command/invocation";
+import { fullSubcommandName } from "../../scripts/command/invocation";
 import { somebodys } from "../environments/somebody";
 import { environment } from "../jobs/worked-example";
 import type { Outcome } from "./offline-cli";
@@ -64,7 +64,9 @@ const NOT_RUN = ["preview", "render", "docs", "images build", "lab load", "drill
 const OTHER_ENDING = /^(doctor|init|lab|review|hcp|data validate|kit (restore|keys))\b/;
 
 const namesBelow = (command: Command): string[] => [
-  ...(command.parent && (command.commands.length === 0 || hasActionHandler(command)) ? [commandPath(command)] : []),
+  ...(command.parent && (command.commands.length === 0 || hasActionHandler(command))
+    ? [fullSubcommandName(command)]
+    : []),
   ...command.commands.flatMap(namesBelow),
 ];
 

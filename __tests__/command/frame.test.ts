@@ -1,17 +1,21 @@
 /** The wrapper that runs every command: output, exit codes and interrupts. */
 import { Command } from "commander";
-import { createCommandActionFactory, type Handler, type CommandOptions } from "../../scripts/systems/command-context";
+import {
+  createCommandActionFactory,
+  type CommandHandler,
+  type CommandOptions,
+} from "../../scripts/systems/command-context";
 import { runToCompletion } from "../../scripts/command/exit";
 import { UserError } from "../../scripts/command/errors";
 import { createProgram } from "../../scripts/registry";
-import { declareExitCodes, EXIT, readExitCodes } from "../../scripts/command/exit-codes";
-import { commandPath } from "../../scripts/command/invocation";
+import { declareExitCodes, EXIT_CODE, readExitCodes } from "../../scripts/command/exit-codes";
+import { fullSubcommandName } from "../../scripts/command/invocation";
 import { environment } from "../jobs/worked-example";
 import { parsed } from "./parsed";
 
 afterEach(() => void (process.exitCode = undefined));
 
-async function run(handler: Handler<[]>, args: string[] = [], manners: CommandOptions = {}, codes = {}) {
+async function run(handler: CommandHandler<[]>, args: string[] = [], manners: CommandOptions = {}, codes = {}) {
   const [written, complained]: [string[], string[]] = [[], []];
   const io = {
     write: (text: string) => void written.push(text),
@@ -25,7 +29,7 @@ async function run(handler: Handler<[]>, args: string[] = [], manners: CommandOp
 }
 
 test("prints the result as text, or with --json as JSON without progress messages", async () => {
-  const handler: Handler<[]> = ({ env, printResult, say }) => {
+  const handler: CommandHandler<[]> = ({ env, printResult, say }) => {
     say("looks");
     printResult({ environment: env.name, names: new Set(["a"]) }, () => "all is well");
   };
@@ -38,7 +42,7 @@ test("the exit code is the handler's own, 1 for a refusal, or 2 for an error", a
   const failing = (error: Error) => (): never => {
     throw error;
   };
-  expect(await run(() => EXIT.inconclusive)).toMatchObject({ status: 3 });
+  expect(await run(() => EXIT_CODE.inconclusive)).toMatchObject({ status: 3 });
   expect(await run(failing(new UserError("not now")))).toMatchObject({ status: 1, complained: "not now" });
   expect(await run(failing(new Error("no route")))).toMatchObject({ status: 2, complained: "no route" });
   expect(await run(failing(new Error("no route")), [], {}, { onError: 1 })).toMatchObject({ status: 1 });
@@ -65,7 +69,7 @@ test("errors exit with 2, except in commands that were released with 1", () => {
   const ofOne: string[] = [];
   const walk = (command: Command): void => {
     if (command.commands.length === 0 && readExitCodes(command).onError === 1)
-      ofOne.push(commandPath(command).split(" ")[0]);
+      ofOne.push(fullSubcommandName(command).split(" ")[0]);
     command.commands.forEach(walk);
   };
   walk(createProgram(() => environment));

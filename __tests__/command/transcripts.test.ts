@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Command } from "commander";
 import { hasActionHandler } from "../../scripts/build/docs/reference-commands";
 import { createProgram } from "../../scripts/registry";
-import { commandPath } from "../../scripts/command/invocation";
+import { fullSubcommandName } from "../../scripts/command/invocation";
 import { environment } from "../jobs/worked-example";
 import { scenesOf, transcriptOf, TRANSCRIPTS } from "./transcript";
 
@@ -18,7 +18,8 @@ const OF_REAL_MACHINES: readonly string[] = [
 
 const names: string[] = [];
 const walk = (command: Command): void => {
-  if (command.parent && (command.commands.length === 0 || hasActionHandler(command))) names.push(commandPath(command));
+  if (command.parent && (command.commands.length === 0 || hasActionHandler(command)))
+    names.push(fullSubcommandName(command));
   command.commands.forEach(walk);
 };
 walk(createProgram(() => environment));

@@ -11,7 +11,7 @@ import { deployCommand } from "../../scripts/deploy/command";
 import { createRunWaitReasonLogger } from "../../scripts/systems/terraform/hcp-run-waits";
 import { RunFailed } from "../../scripts/systems/run";
 import type { Terraform } from "../../scripts/systems/terraform/terraform";
-import { openClaims } from "../../scripts/procedure/open-claims";
+import { openProcedureClaims } from "../../scripts/procedure/open-claims";
 import { connect } from "../../scripts/systems/connect";
 import { parsed } from "../command/parsed";
 import { expectTranscript } from "../command/transcript";
@@ -25,7 +25,7 @@ const home = process.cwd();
 let folder: string;
 let consul: ConsulDouble;
 const withConsul = () => ({ CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url });
-const claims = () => openClaims(connect(environment, withConsul(), () => ""));
+const claims = () => openProcedureClaims(connect(environment, withConsul(), () => ""));
 beforeEach(async () => {
   consul = await new ConsulDouble().start();
   folder = mkdtempSync(join(tmpdir(), "gvfx-deploy-"));

@@ -9,8 +9,8 @@ import { loadEnvironment } from "../../environments/load";
 import { buildLeaselessWorkerJob } from "../../scripts/drill/job-variants";
 import { LabOperatorActions } from "../../scripts/drill/lab-actions";
 import { LabFaultInjector } from "../../scripts/drill/lab-faults";
-import type { NomadOperator, RegisteredJob } from "../../scripts/systems/nomad/operator";
-import { Interrupted } from "../../scripts/command/errors";
+import type { NomadOperatorClient, RegisteredJob } from "../../scripts/systems/nomad/operator";
+import { CommandInterrupted } from "../../scripts/command/errors";
 import { runCleanupSteps } from "../../scripts/drill/cleanup";
 import { WorkerJobs } from "../../scripts/drill/worker-jobs";
 import { FaultInjector } from "../../scripts/lab/break/fault-injector";
@@ -76,7 +76,7 @@ class Setting {
     drain: this.note("drain"),
     open: this.note("open"),
     stopAllocation: this.note("stop"),
-  } as unknown as NomadOperator;
+  } as unknown as NomadOperatorClient;
   private readonly client = {
     allocations: async (): Promise<NomadAllocation[]> =>
       [
@@ -220,8 +220,8 @@ describe("operator actions", () => {
   });
 
   test("a stopped job is registered again even after an interrupt", async () => {
-    at.wait = async () => Promise.reject(new Interrupted());
-    await expect(at.acts.perform("stop-then-run", at.mark)).rejects.toThrow(Interrupted);
+    at.wait = async () => Promise.reject(new CommandInterrupted());
+    await expect(at.acts.perform("stop-then-run", at.mark)).rejects.toThrow(CommandInterrupted);
     expect(at.done.filter((what) => what.startsWith("register")).map((what) => what.split(" ")[1])).toEqual([
       "gvfx-worker",
       "gvfx-worker-plain",
@@ -229,7 +229,7 @@ describe("operator actions", () => {
   });
 
   test("an interrupt waits until Terraform has replaced the job, so the clean-up finds it", async () => {
-    at.wait = async () => Promise.reject(new Interrupted());
+    at.wait = async () => Promise.reject(new CommandInterrupted());
     let destroyed = () => {};
     at.apply = () => new Promise((done) => (destroyed = done));
     let over = false;
@@ -240,7 +240,7 @@ describe("operator actions", () => {
     await pause(20);
     expect([over, at.done.at(-1)]).toEqual([false, "register gvfx-worker-plain x1 too early"]);
     destroyed();
-    expect(await acted).toBeInstanceOf(Interrupted);
+    expect(await acted).toBeInstanceOf(CommandInterrupted);
   });
 
   test.each(["scale-to-2", "register-count-2"] as const)(

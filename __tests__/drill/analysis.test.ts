@@ -1,7 +1,7 @@
 import fc from "../properties";
 import {
   firstDisruptionTime,
-  measureWorkerPolicy,
+  measureWorkerUptime,
   findWorkerOverlaps,
   findWorkerGaps,
   type RunObservations,
@@ -203,14 +203,14 @@ describe("measures of a run", () => {
       "server-1",
       [0, 700, 1_400, 2_100].flatMap((at) => [...ticking("a", at, at), ...ticking("b", at + 350, at + 350)]),
     );
-    expect(measureWorkerPolicy("lease", run(stretches))).toMatchObject({ overlapMs: 0, overlapAtMostMs: 1_851 });
+    expect(measureWorkerUptime("lease", run(stretches))).toMatchObject({ overlapMs: 0, overlapAtMostMs: 1_851 });
     // A worker that a case froze does not count as running meanwhile.
     const frozen = [ran("a", 0, 1_000), ran("a", 41_000, 41_000 + HEARTBEAT_TICK_MS), ran("b", 33_000, 40_000)];
-    expect(measureWorkerPolicy("lease", run(frozen, { to: 50_000 }))).toMatchObject({ overlapAtMostMs: 0 });
+    expect(measureWorkerUptime("lease", run(frozen, { to: 50_000 }))).toMatchObject({ overlapAtMostMs: 0 });
   });
 
   test("a take-over after a kill: no overlap, the gap, one start", () => {
-    const measured = measureWorkerPolicy(
+    const measured = measureWorkerUptime(
       "lease",
       run([ran("a", -3_000, 2_000), ran("b", 6_500, 12_000)], {
         events: [{ at: 2_050, kind: "fault", what: "killed" }],
@@ -229,7 +229,7 @@ describe("measures of a run", () => {
 
   test("an overlap counts only within the run, and its upper bound is one tick longer", () => {
     const stretches = [ran("a", 0, 4_000), ran("b", 3_000, 12_000, "lease", "server-2")];
-    expect(measureWorkerPolicy("lease", run(stretches))).toMatchObject({
+    expect(measureWorkerUptime("lease", run(stretches))).toMatchObject({
       overlapMs: 1_000,
       overlapAtMostMs: 1_000 + HEARTBEAT_TICK_MS,
       longestGapMs: 0,
@@ -237,7 +237,7 @@ describe("measures of a run", () => {
       undisturbed: false,
       downForMs: 0,
     });
-    expect(measureWorkerPolicy("lease", run(stretches, { from: 3_500 }))).toMatchObject({ overlapMs: 500 });
+    expect(measureWorkerUptime("lease", run(stretches, { from: 3_500 }))).toMatchObject({ overlapMs: 500 });
     expect(findWorkerOverlaps("lease", run(stretches))).toEqual([{ from: 3_000, to: 4_000, instances: ["a", "b"] }]);
   });
 
@@ -246,11 +246,11 @@ describe("measures of a run", () => {
       ...groupTicksIntoIntervals("lease", "server-1", ticking("a", 0, 10_000)),
       ...groupTicksIntoIntervals("lease", "server-2", ticking("b", 5_050, 5_050)),
     ];
-    expect(measureWorkerPolicy("lease", run(stretches))).toMatchObject({ overlapMs: 1, overlapAtMostMs: 101 });
+    expect(measureWorkerUptime("lease", run(stretches))).toMatchObject({ overlapMs: 1, overlapAtMostMs: 101 });
   });
 
   test("a handover within less than a tick is a possible overlap, not a certain one", () => {
-    expect(measureWorkerPolicy("lease", run([ran("a", 0, 5_000), ran("b", 5_040, 10_000)]))).toMatchObject({
+    expect(measureWorkerUptime("lease", run([ran("a", 0, 5_000), ran("b", 5_040, 10_000)]))).toMatchObject({
       overlapMs: 0,
       overlapAtMostMs: 60,
       longestGapMs: 40,
@@ -262,35 +262,35 @@ describe("measures of a run", () => {
       ...ticking("a", 0, 3_000),
       ...ticking("a", 8_000, 10_000),
     ]);
-    expect(measureWorkerPolicy("lease", run(frozen))).toMatchObject({
+    expect(measureWorkerUptime("lease", run(frozen))).toMatchObject({
       longestGapMs: 5_000,
       starts: 0,
       undisturbed: false,
     });
-    expect(measureWorkerPolicy("lease", run([...frozen, ran("b", 4_000, 7_000)]))).toMatchObject({
+    expect(measureWorkerUptime("lease", run([...frozen, ran("b", 4_000, 7_000)]))).toMatchObject({
       overlapMs: 0,
       longestGapMs: 1_000,
       starts: 1,
     });
-    expect(measureWorkerPolicy("lease", run([...frozen, ran("b", 4_000, 8_500)]))).toMatchObject({ overlapMs: 500 });
+    expect(measureWorkerUptime("lease", run([...frozen, ran("b", 4_000, 8_500)]))).toMatchObject({ overlapMs: 500 });
   });
 
   test("a worker delayed by load is undisturbed; one that stalls longer, or is replaced immediately, is disturbed", () => {
     const paused = (ms: number): WorkerRunningInterval[] => [ran("a", 0, 4_000), ran("a", 4_000 + ms, 10_000)];
-    expect(measureWorkerPolicy("lease", run(paused(603)))).toMatchObject({
+    expect(measureWorkerUptime("lease", run(paused(603)))).toMatchObject({
       undisturbed: true,
       longestGapMs: 603,
       starts: 0,
     });
-    expect(measureWorkerPolicy("lease", run(paused(MAX_WORKER_STALL_MS + 1)))).toMatchObject({ undisturbed: false });
-    expect(measureWorkerPolicy("lease", run([ran("a", 0, 4_000), ran("b", 4_100, 10_000)]))).toMatchObject({
+    expect(measureWorkerUptime("lease", run(paused(MAX_WORKER_STALL_MS + 1)))).toMatchObject({ undisturbed: false });
+    expect(measureWorkerUptime("lease", run([ran("a", 0, 4_000), ran("b", 4_100, 10_000)]))).toMatchObject({
       undisturbed: false,
       starts: 1,
     });
   });
 
   test("one worker from end to end is undisturbed, though the run begins and ends between its ticks", () => {
-    const measured = measureWorkerPolicy(
+    const measured = measureWorkerUptime(
       "lease",
       run(groupTicksIntoIntervals("lease", "server-1", ticking("a", 60, 9_960))),
     );
@@ -308,12 +308,12 @@ describe("measures of a run", () => {
 
   test("a worker that is missing at the end has unbounded downtime", () => {
     expect(
-      measureWorkerPolicy(
+      measureWorkerUptime(
         "lease",
         run([ran("a", 0, 5_000)], { events: [{ at: 4_900, kind: "fault", what: "killed" }] }),
       ),
     ).toMatchObject({ longestGapMs: 5_000, downForMs: null });
-    expect(measureWorkerPolicy("lease", run([]))).toMatchObject({
+    expect(measureWorkerUptime("lease", run([]))).toMatchObject({
       longestGapMs: 10_000,
       downForMs: null,
       undisturbed: false,
@@ -321,15 +321,15 @@ describe("measures of a run", () => {
   });
 
   test("a stall at the end is a gap; only a longer pause means that no worker runs", () => {
-    expect(measureWorkerPolicy("lease", run([ran("a", 0, 9_000)]))).toMatchObject({
+    expect(measureWorkerUptime("lease", run([ran("a", 0, 9_000)]))).toMatchObject({
       longestGapMs: 1_000,
       downForMs: 10_000,
     });
-    expect(measureWorkerPolicy("lease", run([ran("a", 0, 8_999)]))).toMatchObject({ downForMs: null });
+    expect(measureWorkerUptime("lease", run([ran("a", 0, 8_999)]))).toMatchObject({ downForMs: null });
   });
 
   test("downtime lasts until a worker keeps running; a short-lived one does not end it", () => {
-    const measured = measureWorkerPolicy(
+    const measured = measureWorkerUptime(
       "lease",
       run([ran("a", 0, 2_000), ran("b", 3_000, 4_000), ran("c", 7_000, 10_000)], {
         events: [{ at: 1_900, kind: "fault", what: "killed" }],
@@ -340,7 +340,7 @@ describe("measures of a run", () => {
 
   test("a gap before the fault counts as a gap, but is not attributed to the fault", () => {
     expect(
-      measureWorkerPolicy(
+      measureWorkerUptime(
         "lease",
         run([ran("a", 0, 1_000), ran("b", 2_000, 10_000)], { events: [{ at: 5_000, kind: "fault", what: "killed" }] }),
       ),
@@ -349,19 +349,19 @@ describe("measures of a run", () => {
 
   test("the policies are measured independently", () => {
     const both = run([ran("a", 0, 10_000), ran("b", 0, 10_000, "plain"), ran("c", 2_000, 3_000, "plain")]);
-    expect(measureWorkerPolicy("lease", both)).toMatchObject({ overlapMs: 0, starts: 0 });
-    expect(measureWorkerPolicy("plain", both)).toMatchObject({ overlapMs: 1_000, starts: 1 });
+    expect(measureWorkerUptime("lease", both)).toMatchObject({ overlapMs: 0, starts: 0 });
+    expect(measureWorkerUptime("plain", both)).toMatchObject({ overlapMs: 1_000, starts: 1 });
   });
 
   test("connections overlap only while both are active, so one that was cut off and never closed does not", () => {
     const cut = { policy: "lease", instance: "a", from: 0, heardAt: 3_000, closedAt: null } as const;
     const next = { policy: "lease", instance: "b", from: 4_000, heardAt: 10_000, closedAt: null } as const;
-    expect(measureWorkerPolicy("lease", run([], { connections: [cut, next] })).connectionOverlapMs).toBe(0);
+    expect(measureWorkerUptime("lease", run([], { connections: [cut, next] })).connectionOverlapMs).toBe(0);
     expect(
-      measureWorkerPolicy("lease", run([], { connections: [cut, { ...next, from: 2_500 }] })).connectionOverlapMs,
+      measureWorkerUptime("lease", run([], { connections: [cut, { ...next, from: 2_500 }] })).connectionOverlapMs,
     ).toBe(500);
     expect(
-      measureWorkerPolicy("lease", run([], { connections: [cut, { ...next, instance: "a", from: 2_500 }] }))
+      measureWorkerUptime("lease", run([], { connections: [cut, { ...next, instance: "a", from: 2_500 }] }))
         .connectionOverlapMs,
     ).toBe(0);
   });

@@ -1,7 +1,7 @@
 /** The drill's Nomad client, against a server that records requests. */
 import http from "node:http";
 import type { AddressInfo } from "node:net";
-import { NomadOperator } from "../../scripts/systems/nomad/operator";
+import { NomadOperatorClient } from "../../scripts/systems/nomad/operator";
 import { NODE } from "../systems/nomad-doubles";
 
 interface Asked {
@@ -13,7 +13,7 @@ describe("Nomad as an operator", () => {
   const asked: Asked[] = [];
   let answers: Record<string, { status?: number; body?: unknown }[]> = {};
   let server: http.Server;
-  let operator: NomadOperator;
+  let operator: NomadOperatorClient;
 
   beforeAll(async () => {
     server = http.createServer((request, response) => {
@@ -30,7 +30,7 @@ describe("Nomad as an operator", () => {
     });
     await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
     // Nothing listens at the first address, so the client uses the second.
-    operator = new NomadOperator({
+    operator = new NomadOperatorClient({
       addresses: ["http://127.0.0.1:9", `http://127.0.0.1:${(server.address() as AddressInfo).port}`],
       namespace: "gvfx",
       token: "secret",

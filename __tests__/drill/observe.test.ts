@@ -3,7 +3,7 @@
  * arranged.
  */
 import { InterRunOverlapTracker } from "../../scripts/drill/between-runs";
-import { observeLab, type EvidenceSources } from "../../scripts/drill/observe";
+import { startDrillCaseObservation, type EvidenceSources } from "../../scripts/drill/observe";
 import type { DrillCaseEvidence } from "../../scripts/drill/drill-lab";
 import { HeartbeatTickStore } from "../../scripts/drill/tick-record";
 
@@ -44,7 +44,7 @@ class Sources implements EvidenceSources {
 
   /** A run that begins now and lasts 10 s. */
   async run(): Promise<DrillCaseEvidence> {
-    const observation = await observeLab(this);
+    const observation = await startDrillCaseObservation(this);
     this.now += 10_000;
     return observation.end(this.now);
   }
@@ -97,7 +97,7 @@ test.each(["abandoned", "not to be gathered"])(
     sources.ran("a", 90_000, 200_000);
     sources.ran("b", 105_000, 105_900);
     sources.now = 120_000;
-    const observation = await observeLab(sources);
+    const observation = await startDrillCaseObservation(sources);
     sources.now = 130_000;
     if (how === "abandoned") await observation.abandon();
     else {

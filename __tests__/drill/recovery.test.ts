@@ -9,7 +9,7 @@ import {
   type LabHealth,
   type RecoveryLab,
 } from "../../scripts/drill/recovery/cell";
-import { measurePaging, receivedAlertsSchema } from "../../scripts/drill/recovery/paging";
+import { measureAlertDelivery, receivedAlertsSchema } from "../../scripts/drill/recovery/paging";
 import { measureApiDowntime } from "../../scripts/drill/recovery/api-downtime";
 import {
   listQuickModeMatrixCells,
@@ -201,7 +201,7 @@ describe("paging", () => {
     const received = receivedAlertsSchema.parse(
       await (await sink.handle(new Request("http://sink/lab/alerts"), "test", 0)).json(),
     );
-    expect(measurePaging(received, SECOND, 9 * SECOND, Duration.seconds(60))).toMatchObject({
+    expect(measureAlertDelivery(received, SECOND, 9 * SECOND, Duration.seconds(60))).toMatchObject({
       page: { afterSeconds: 3 },
       causes: ["consul", "node:server-1"],
       longestHeartbeatGapSeconds: 9,

@@ -1,5 +1,5 @@
 /** A fictitious drill for the tests of its report. None of its figures were measured. */
-import { measureWorkerPolicy } from "../../scripts/drill/analysis";
+import { measureWorkerUptime } from "../../scripts/drill/analysis";
 import type {
   DrillCaseRun,
   ExchangeConnection,
@@ -366,7 +366,7 @@ function runOf(
     connections,
     events: events.map(([at, kind, what]): DrillEvent => ({ at: ZERO + at, kind, what })),
   };
-  const measures = { lease: measureWorkerPolicy("lease", seen), plain: measureWorkerPolicy("plain", seen) };
+  const measures = { lease: measureWorkerUptime("lease", seen), plain: measureWorkerUptime("plain", seen) };
   return {
     caseId,
     title,

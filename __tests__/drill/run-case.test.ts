@@ -3,8 +3,8 @@ import { Duration } from "../../contracts/units";
 import type { DrillCase } from "../../scripts/drill/case";
 import { DRILL_CASES, EXPECT_HANDOVER, EXPECT_NODE_LOSS_FAILOVER } from "../../scripts/drill/cases";
 import { hasRunPassed } from "../../scripts/drill/result";
-import { runCase, REPLACEMENT_TIMEOUT, RECOVERY_TIMEOUT } from "../../scripts/drill/run-case";
-import { Interrupted } from "../../scripts/command/errors";
+import { runCase, WORKER_REPLACEMENT_TIMEOUT, RECOVERY_TIMEOUT } from "../../scripts/drill/run-case";
+import { CommandInterrupted } from "../../scripts/command/errors";
 import { SceneDouble } from "./scene-double";
 
 const killed: DrillCase = {
@@ -77,8 +77,10 @@ test("the wait for a worker that never starts times out, and the fault is healed
   scene.replacedAfterMs = 10_000_000;
   const began = scene.time;
   const found = await run(killed, scene);
-  expect(scene.healedAt - began).toBeLessThan(REPLACEMENT_TIMEOUT.milliseconds + 5_000);
-  expect(found.events.map(({ what }) => what)).toContainEqual(expect.stringContaining(` ${REPLACEMENT_TIMEOUT}`));
+  expect(scene.healedAt - began).toBeLessThan(WORKER_REPLACEMENT_TIMEOUT.milliseconds + 5_000);
+  expect(found.events.map(({ what }) => what)).toContainEqual(
+    expect.stringContaining(` ${WORKER_REPLACEMENT_TIMEOUT}`),
+  );
   expect(found.expectations.find(({ id }) => id === "well-again")).toMatchObject({ held: false });
 });
 
@@ -108,7 +110,7 @@ test.each(["arrange", "observe", "perform", "end"] as const)(
 test.each([500, 20_000, 34_000])("Ctrl-C after %d ms heals, ends the orders, and is passed on", async (after) => {
   const scene = new SceneDouble();
   scene.interruptedAt = scene.time + after;
-  await expect(run(killed, scene)).rejects.toThrow(Interrupted);
+  await expect(run(killed, scene)).rejects.toThrow(CommandInterrupted);
   expect(scene.broken.size).toBe(0);
   expect(scene.log).toContain("abandon");
   expect(scene.log.at(-1)).toBe("restore");

@@ -3,7 +3,7 @@ import type { Duration } from "../../contracts/units";
 import type { CasePreconditions, CaseStep } from "../../scripts/drill/case";
 import type { DuplicateCounts, WorkerRunningInterval } from "../../scripts/drill/result";
 import type { DrillCaseEvidence, TimelineEventRecorder, RunningWorker, DrillLab } from "../../scripts/drill/drill-lab";
-import { Interrupted } from "../../scripts/command/errors";
+import { CommandInterrupted } from "../../scripts/command/errors";
 
 export const NO_DUPLICATES: DuplicateCounts = {
   orders: 0,
@@ -60,7 +60,7 @@ export class SceneDouble implements DrillLab {
     this.time += time.milliseconds;
     if (this.time >= this.interruptedAt) {
       this.interruptedAt = Infinity;
-      throw new Interrupted();
+      throw new CommandInterrupted();
     }
   };
   readonly problems = async () =>

@@ -8,7 +8,7 @@ import { DrillClock } from "../../scripts/drill/clock";
 import { HeartbeatTickReader } from "../../scripts/drill/tick-reader";
 import { HeartbeatTickStore } from "../../scripts/drill/tick-record";
 import { DockerClient } from "../../scripts/systems/docker";
-import type { Machine } from "../../scripts/systems/lab/machines";
+import type { LabMachineDefinition } from "../../scripts/systems/lab/machines";
 
 const hasPython = spawnSync("python3", ["--version"], { stdio: "ignore" }).status === 0;
 const describeWithPython = hasPython ? describe : describe.skip;
@@ -21,7 +21,13 @@ describeWithPython("reading ticks in a node (needs python3)", () => {
   // Replaces `docker exec -i <container> ...`, and runs the command locally.
   const shim = join(folder, "engine");
   const pidFile = join(folder, "pid");
-  const node: Machine = { name: "server-1", container: "c", address: "100.127.0.11", role: "node", published: [] };
+  const node: LabMachineDefinition = {
+    name: "server-1",
+    container: "c",
+    address: "100.127.0.11",
+    role: "node",
+    published: [],
+  };
   let reader: HeartbeatTickReader;
 
   beforeAll(() => {

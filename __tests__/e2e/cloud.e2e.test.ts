@@ -17,7 +17,7 @@ import { WitnessName } from "../../constructs/tailnet/witness-name";
 import { parseEnvironment } from "../../environments/parse";
 import { production } from "../../environments/example";
 import { CloudDouble } from "../../lab/doubles/cloud/cloud";
-import type { DeviceDouble } from "../../lab/doubles/cloud/tailnet-api";
+import type { SimulatedTailnetDevice } from "../../lab/doubles/cloud/tailnet-api";
 import { VultrApiDouble } from "../../lab/doubles/cloud/vultr-api";
 import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/terraform";
 
@@ -84,7 +84,7 @@ const OPERATORS_DNS = { "lan.example": ["100.64.9.1"] };
 const WITNESS_ADDRESS = "100.64.0.13";
 /** The second address that the double hands out; the earlier release's machine got the first. */
 const RESERVED_ADDRESS = "192.0.2.11";
-const device = (node: (typeof environment.nodes)[number], tags?: string[]): DeviceDouble => ({
+const device = (node: (typeof environment.nodes)[number], tags?: string[]): SimulatedTailnetDevice => ({
   nodeId: `n-${node.name}`,
   name: node.tailnetName,
   hostname: node.name,

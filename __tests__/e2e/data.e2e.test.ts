@@ -1,7 +1,7 @@
 /** The worker's ingestion and the API's orders, counted in the database and at the exchange. */
 import { readFileSync } from "node:fs";
 import {
-  findDuplicateRuns,
+  findDuplicateIngestionRuns,
   findIngestionGaps,
   findIngestionOverlaps,
 } from "../../lab/doubles/backend/ingestion-faults";
@@ -49,7 +49,7 @@ describeUnless(labMissing(), "ingestion and orders", () => {
     const runs = await runsSince(since);
     expect(runs.length).toBeGreaterThan(7);
     expect(findIngestionOverlaps(runs)).toEqual([]);
-    expect(findDuplicateRuns(runs)).toEqual([]);
+    expect(findDuplicateIngestionRuns(runs)).toEqual([]);
     expect(findIngestionGaps(runs, 5_000)).toEqual([]);
     expect(new Set(runs.map((row) => row.instance)).size).toBe(1);
   }, 60_000);

@@ -12,7 +12,7 @@ import { labWithoutTailnet as labInput } from "../../environments/lab";
 import { loadEnvironment } from "../../environments/load";
 import type { EnvironmentInput } from "../../environments/schema";
 import { VaultClient } from "../../scripts/systems/vault";
-import { readLabAccess, type Endpoint } from "../../scripts/systems/lab/credentials";
+import { readLabAccess, type LabApiEndpoint } from "../../scripts/systems/lab/credentials";
 import { LabRegistry } from "../../scripts/lab/registry";
 import { synthesizeLab } from "../../scripts/lab/terraform";
 import { run } from "../../scripts/systems/run";
@@ -126,7 +126,7 @@ async function typed(line: string): Promise<string> {
   return said.join("\n");
 }
 
-async function apiTokenOf({ address, token, caPem }: Endpoint): Promise<string> {
+async function apiTokenOf({ address, token, caPem }: LabApiEndpoint): Promise<string> {
   const secret = await new VaultClient(address, { ca: caPem }, token).readSecret(
     environment.vault!.kvMount,
     "app/api-token",

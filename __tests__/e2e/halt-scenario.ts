@@ -7,7 +7,7 @@ import { JOBS } from "../../contracts/services";
 import { HALTED_STATUS } from "../../contracts/trading";
 import { CIRCUIT_BREAKER_REASON } from "../../runtime/guardian/halt-record";
 import { run } from "../../scripts/systems/run";
-import type { TradingState } from "../../scripts/trading/state";
+import type { TradingHaltState } from "../../scripts/trading/state";
 import { askApp, eventually, GVFX_LAB, gvfxLab, LAB } from "./lab-fixture";
 import { armAgent, askApi, liftRiskLimits, OrderAttempts, readOrders, stopWorkerOrders } from "./order-attempts";
 import { readAlerts } from "./received-alerts";
@@ -17,7 +17,7 @@ const RECOVER_WITHIN_S = 180;
 /** Long enough for several order attempts by every route. */
 const OBSERVE_MS = 4_000;
 
-type Report = TradingState & { readonly verdict: string; readonly exit: number };
+type Report = TradingHaltState & { readonly verdict: string; readonly exit: number };
 
 export class HaltScenario {
   /** Value of GVFX_ENV. */

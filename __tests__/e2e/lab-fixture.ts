@@ -4,7 +4,11 @@ import { APP_DATABASE } from "../../constructs/jobs/postgres";
 import { JOBS } from "../../contracts/services";
 import type { IngestionRun } from "../../lab/doubles/backend/ingestion-faults";
 import { loadEnvironment } from "../../environments/load";
-import { readLabAccess, type Endpoint, type LabAccess } from "../../scripts/systems/lab/credentials";
+import {
+  readLabAccess,
+  type LabApiEndpoint,
+  type LabEndpointsAndCredentials,
+} from "../../scripts/systems/lab/credentials";
 import { request, type HttpResponse } from "../../scripts/systems/http";
 import { run, type RunResult } from "../../scripts/systems/run";
 
@@ -121,7 +125,7 @@ export async function gvfxLease<T>(...args: string[]): Promise<T & { readonly ex
   return { ...(JSON.parse(output) as T), exit: status };
 }
 
-export function access(): LabAccess & { readonly nomad: Endpoint } {
+export function access(): LabEndpointsAndCredentials & { readonly nomad: LabApiEndpoint } {
   const all = readLabAccess(environment);
   if (!all.nomad) throw new Error("foundation is not deployed");
   return { ...all, nomad: all.nomad };

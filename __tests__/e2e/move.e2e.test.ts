@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { kvPaths } from "../../contracts/kv";
 import { writeDataset } from "../../scripts/data/dataset/write";
 import { listMoveIds, movesFolder } from "../../scripts/migration/data-move/journal";
-import type { SnapshotReport, TableDiff } from "../../scripts/data/snapshot/types";
+import type { SnapshotValidationReport, TableDiff } from "../../scripts/data/snapshot/types";
 import { describeUnless } from "../systems/terraform/terraform";
 import {
   onLegacy,
@@ -118,7 +118,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
   }, 60_000);
 
   test("a data set with every kind of value is imported into legacy's Convex and exported byte for byte", async () => {
-    const report = await json<SnapshotReport>(["validate", set]);
+    const report = await json<SnapshotValidationReport>(["validate", set]);
     expect(report.problems).toEqual([]);
     expect(report.tables.filter(({ documents }) => documents > 0).length).toBeGreaterThan(3);
     expect(report.files!.count).toBeGreaterThan(10);

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import tls from "node:tls";
 import { imageReference, IMAGE_ROLES } from "../../contracts/images";
-import { findDuplicateRuns, findIngestionOverlaps } from "../../lab/doubles/backend/ingestion-faults";
+import { findDuplicateIngestionRuns, findIngestionOverlaps } from "../../lab/doubles/backend/ingestion-faults";
 import { JOBS, jobsOf, type JobName } from "../../contracts/services";
 import { request } from "../../scripts/systems/http";
 import { LabRegistry } from "../../scripts/lab/registry";
@@ -338,7 +338,7 @@ describeUnless(labMissing(), "the lab", () => {
       await eventually(30, async () => expect((await runsSince(again)).length).toBeGreaterThanOrEqual(7));
       const runs = await runsSince(since);
       expect(findIngestionOverlaps(runs)).toEqual([]);
-      expect(findDuplicateRuns(runs)).toEqual([]);
+      expect(findDuplicateIngestionRuns(runs)).toEqual([]);
       expect(new Set(runs.map((row) => row.instance)).size).toBe(2);
       // Only a Consul key changed: nothing was redeployed or restarted.
       expect((await running(JOBS.worker)).map(({ ID }) => ID)).toEqual(before);

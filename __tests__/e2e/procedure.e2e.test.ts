@@ -6,14 +6,14 @@ import { spawn } from "node:child_process";
 import { rmSync } from "node:fs";
 import { kvPaths } from "../../contracts/kv";
 import {
-  findDuplicateRuns,
+  findDuplicateIngestionRuns,
   findIngestionGaps,
   findIngestionOverlaps,
   type IngestionGap,
 } from "../../lab/doubles/backend/ingestion-faults";
 import type { CutoverStatus } from "../../scripts/migration/cutover/format";
 import { listMoveIds, movesFolder } from "../../scripts/migration/data-move/journal";
-import { formatLoadResult } from "../../scripts/lab/load/tally";
+import { formatLoadTestResult } from "../../scripts/lab/load/tally";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
 import { loadMissing } from "./carried-rate";
@@ -126,7 +126,7 @@ async function load(): Promise<{ readonly end: () => Promise<Suffered> }> {
   return {
     end: async () => {
       const { api, frontend, lost, repeated } = await users.end();
-      says(`${formatLoadResult(api)}\n${formatLoadResult(frontend)}`);
+      says(`${formatLoadTestResult(api)}\n${formatLoadTestResult(frontend)}`);
       return { failed: api.failed + frontend.failed, lost, repeated };
     },
   };
@@ -190,7 +190,7 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
         `rehearsal: ${seconds.toFixed(0)} s; ${runs.length} ingestion runs of ${new Set(runs.map(({ instance }) => instance)).size} workers, longest gap ${Math.max(0, ...findIngestionGaps(runs, 0).map(({ ms }) => ms))} ms`,
       );
       expect(new Set(runs.map(({ instance }) => instance)).size).toBeGreaterThanOrEqual(4);
-      expect({ overlaps: findIngestionOverlaps(runs), duplicateRuns: findDuplicateRuns(runs) }).toEqual({
+      expect({ overlaps: findIngestionOverlaps(runs), duplicateRuns: findDuplicateIngestionRuns(runs) }).toEqual({
         overlaps: [],
         duplicateRuns: [],
       });

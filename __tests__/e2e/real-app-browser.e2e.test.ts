@@ -5,7 +5,7 @@
 import type { Browser, Page } from "playwright-core";
 import { kvPaths } from "../../contracts/kv";
 import { launchChromium } from "../../scripts/build/screenshot/chromium";
-import { readAppSource } from "../../scripts/lab/app-source";
+import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
 import { double, type Double } from "../guardian/doubles";
 import { describeUnless } from "../systems/terraform/terraform";
 import { HaltScenario } from "./halt-scenario";
@@ -15,7 +15,7 @@ import { armAgent, askApi, readOrders } from "./order-attempts";
 const DASHBOARD = "http://gvfx-frontend.service.consul:3000";
 const API = "http://gvfx-api.service.consul:8787";
 const TRAFFIC = `/v1/kv/${kvPaths(namespace).traffic}`;
-const missing = labMissing() ?? (readAppSource(process.env) ? undefined : "GVFX_APP_SOURCE is not set");
+const missing = labMissing() ?? (readAppCheckoutSettings(process.env) ? undefined : "GVFX_APP_SOURCE is not set");
 
 describeUnless(missing, "the real dashboard in Chromium", () => {
   let browser: Browser;

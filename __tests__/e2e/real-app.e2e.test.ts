@@ -7,8 +7,8 @@ import { SECTIONS } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import { resolveSectionCheckOptions } from "../../scripts/health/acceptance/options";
 import { runAcceptanceChecks } from "../../scripts/health/acceptance/result";
-import { sectionChecks } from "../../scripts/health/acceptance/sections";
-import { readAppSource, listImagesBuiltFromCheckout } from "../../scripts/lab/app-source";
+import { marketSectionChecks } from "../../scripts/health/acceptance/sections";
+import { readAppCheckoutSettings, listImagesBuiltFromCheckout } from "../../scripts/lab/app-source";
 import { FRONTEND_PROXY_PREFIX } from "../../scripts/systems/app/request";
 import { connect } from "../../scripts/systems/connect";
 import { request } from "../../scripts/systems/http";
@@ -28,7 +28,7 @@ const { markets } = environment;
  */
 const CHART_HISTORY = Duration.minutes(5_100);
 
-const source = readAppSource(process.env);
+const source = readAppCheckoutSettings(process.env);
 const missing = (image: string) =>
   labMissing() ??
   (source && listImagesBuiltFromCheckout(source).includes(image) ? undefined : `GVFX_APP_SOURCE gives no ${image}`);
@@ -124,7 +124,7 @@ describeUnless(missing("frontend"), "the real frontend", () => {
   test("sections fails for a catalog that the image was not built with", async () => {
     const options = await resolveSectionCheckOptions(connect(environment, {}), "open");
     const catalog = { gold: markets.gold, crypto: markets.crypto.slice(0, 1) };
-    const routes = sectionChecks({ ...options, catalog }).filter(({ id }) => id.endsWith("-route"));
+    const routes = marketSectionChecks({ ...options, catalog }).filter(({ id }) => id.endsWith("-route"));
     const checked = await runAcceptanceChecks(routes, new AbortController().signal);
     expect(checked.map(({ outcome }) => outcome.verdict)).toEqual(["pass", "fail"]);
   });

@@ -6,7 +6,7 @@ import { JOBS } from "../../contracts/services";
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
 import { startLoadTest } from "../../scripts/lab/load/generator";
-import { formatLoadResult, type LoadResult } from "../../scripts/lab/load/tally";
+import { formatLoadTestResult, type LoadTestResult } from "../../scripts/lab/load/tally";
 import { LabRegistry } from "../../scripts/lab/registry";
 import { run } from "../../scripts/systems/run";
 import { LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
@@ -24,7 +24,7 @@ const EXCHANGE = "http://127.0.0.1:18080";
 const WRITE_SHARE = 0.3;
 
 interface Rollout {
-  readonly load: LoadResult;
+  readonly load: LoadTestResult;
   /** How often the double saw an id more than once. */
   readonly replayed: number;
   readonly seconds: number;
@@ -69,7 +69,7 @@ describeUnderLoad("a new version of the api, under load", () => {
       duplicates: unknown[];
     };
     process.stderr.write(
-      `${image}: apply ${failure ? "refused" : "done"} after ${seconds.toFixed(1)} s, replayed ${duplicates.length}\n${formatLoadResult(result)}\n`,
+      `${image}: apply ${failure ? "refused" : "done"} after ${seconds.toFixed(1)} s, replayed ${duplicates.length}\n${formatLoadTestResult(result)}\n`,
     );
     return { load: result, replayed: duplicates.length, seconds, failure };
   }

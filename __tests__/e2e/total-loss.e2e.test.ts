@@ -14,7 +14,7 @@ import { secretStoreLostRunbook } from "../../scripts/build/runbooks/secret-stor
 import { totalLossRunbook } from "../../scripts/build/runbooks/total-loss";
 import { deployStack } from "../../scripts/deploy/deploy";
 import { readSecrets } from "../../scripts/keys/kit/secrets";
-import { sourceImagesByRole } from "../../scripts/lab/app-source";
+import { selectLocalImagesToPush } from "../../scripts/lab/app-source";
 import { LabRegistry } from "../../scripts/lab/registry";
 import { synthesizeLab } from "../../scripts/lab/terraform";
 import { connect } from "../../scripts/systems/connect";
@@ -182,7 +182,7 @@ describeUnless(labMissing(), "total loss", () => {
       const operator = new Operator(REBUILT);
       await operator.act(files, kits);
       // Stands in for the operator who prepares machines, Consul, Vault and a registry.
-      const registry = new LabRegistry(operator.env, lab, sourceImagesByRole(lab, undefined));
+      const registry = new LabRegistry(operator.env, lab, selectLocalImagesToPush(lab, undefined));
       const lock = registry.lock();
       await synthesizeLab(REBUILT);
       await deployStack(operator.env, "lab", { terraform: new Terraform(operator.env), say: () => undefined });

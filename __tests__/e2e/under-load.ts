@@ -3,7 +3,7 @@ import { findIngestionGaps, findIngestionOverlaps } from "../../lab/doubles/back
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { request } from "../../scripts/systems/http";
 import { startLoadTest } from "../../scripts/lab/load/generator";
-import type { LoadResult } from "../../scripts/lab/load/tally";
+import type { LoadTestResult } from "../../scripts/lab/load/tally";
 import { listLabMachines, filterNomadServers, findPublishedPortAddress } from "../../scripts/systems/lab/machines";
 import { carriedRate } from "./carried-rate";
 import { access, apiToken, environment, lab, runsSince } from "./lab-fixture";
@@ -39,8 +39,8 @@ export interface Measured {
 
 /** Results of the simulated users' requests. */
 export interface Users {
-  readonly api: LoadResult;
-  readonly frontend: LoadResult;
+  readonly api: LoadTestResult;
+  readonly frontend: LoadTestResult;
   /** Acknowledged writes that are missing. */
   readonly lost: number;
   /** Writes that arrived twice. */

@@ -1,6 +1,6 @@
 /** Tests that two concurrent workers make the guardian set the app's kill switch once and send an alert. */
 import { DuplicateWorkerGuard } from "../../runtime/guardian/duplicate-workers";
-import type { TriggerResult, Verdict } from "../../runtime/guardian/verdict";
+import type { TriggerResult, TriggerVerdict } from "../../runtime/guardian/verdict";
 import { double, type Double } from "./doubles";
 
 let api: Double;
@@ -30,7 +30,7 @@ beforeEach(async () => {
 });
 afterEach(() => api.close());
 
-const resultWithVerdict = (verdict: Verdict): TriggerResult => ({
+const resultWithVerdict = (verdict: TriggerVerdict): TriggerResult => ({
   verdict,
   value: 2,
   answered: 3,

@@ -1,7 +1,7 @@
 import {
   findFailedRunIds,
   hasFreshMarketData,
-  findUnresolvedRetryIds,
+  findUnresolvedRetryQueueItemIds,
   type IngestionRun,
 } from "../../runtime/guardian/ingestion-runs";
 import { CLOSED_RUN_ERROR_SUMMARY } from "../../scripts/data/convex/runs";
@@ -59,7 +59,7 @@ describe("write failures", () => {
       updated_at: ago(updated),
     });
     const unresolved = (...items: ReturnType<typeof item>[]) =>
-      findUnresolvedRetryIds(items, { ...at, lookBackMs: 86_400_000 });
+      findUnresolvedRetryQueueItemIds(items, { ...at, lookBackMs: 86_400_000 });
     expect(
       unresolved(item("pending", 599), item("pending", 600), item("processing", 900), item("succeeded", 900)),
     ).toEqual(["pending-600", "processing-900"]);

@@ -5,7 +5,7 @@
 import fc from "fast-check";
 import { runDataSourceMonitor, loadSourceStatuses } from "../../lab/doubles/backend/source-status";
 import { DataSourceMonitorTracker } from "../../runtime/guardian/monitor-passes";
-import { TriggerSampler } from "../../runtime/guardian/sampler";
+import { RollbackTriggerSampler } from "../../runtime/guardian/sampler";
 import { MemoryStore } from "../lab/backend/store-double";
 import { double } from "./doubles";
 
@@ -93,7 +93,7 @@ test("through the API, monitor passes count, but overlapping runs and unreadable
     runTimeoutMs: 0,
     lookBackMs: 0,
   };
-  const sources = new TriggerSampler({ ...settings, monitorIntervalMs: 60_000 }, { apiToken: "t" }, () => now);
+  const sources = new RollbackTriggerSampler({ ...settings, monitorIntervalMs: 60_000 }, { apiToken: "t" }, () => now);
   const sample = async () => {
     await sources.probeApi();
     const { duplicates } = await sources.readIngestion({ duplicates: WINDOW_MS, failures: WINDOW_MS }, true);

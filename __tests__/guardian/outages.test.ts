@@ -1,7 +1,7 @@
 /** Tests outage paging on a simulated clock with production timings. Consul, Nomad and the services are doubles. */
 import { outageSettings } from "../../constructs/jobs/guardian-outages";
 import { AutoRollback } from "../../runtime/guardian/auto-rollback";
-import { ClaimTracker } from "../../runtime/guardian/claims";
+import { ProcedureClaimTracker } from "../../runtime/guardian/claims";
 import { formatHaltRecord } from "../../runtime/guardian/halt-record";
 import { HealthObserver } from "../../runtime/guardian/observer";
 import { OutageMonitor } from "../../runtime/guardian/outages";
@@ -34,7 +34,7 @@ function startGuardian() {
     { nomad: access, apiToken: "" } as never,
     () => now,
     new CutoverSwitches(access, KEYS),
-    new ClaimTracker(() => now),
+    new ProcedureClaimTracker(() => now),
   );
   const runtime = { now: () => now, log: () => undefined };
   const notify = (kind: string, severity: string, summary: string, facts: object) =>
@@ -273,7 +273,7 @@ test.each([
   [[{ ...CLAIM, kind: "restore", beat: null }], true],
   ["20260101T120000Z on laptop", true],
 ])("claims %j forbid a rollback: %s", (value, forbidden) => {
-  const claims = new ClaimTracker(() => now);
+  const claims = new ProcedureClaimTracker(() => now);
   claims.update(typeof value === "string" ? value : JSON.stringify(value));
   expect(claims.findConflict() !== undefined).toBe(forbidden);
 });

@@ -1,5 +1,5 @@
 import {
-  GUARDIAN_ROLLBACK_FLAGS,
+  GUARDIAN_ROLLBACK_KV_FLAGS,
   CutoverSwitches,
   type CutoverSwitchChange,
 } from "../../runtime/guardian/cutover-switches";
@@ -94,5 +94,5 @@ test("changes nothing while Consul is unreachable", async () => {
   kv.outage = () => true;
   await expect(rollBack()).rejects.toThrow("answered 500");
   expect(kv.writes).toEqual([]);
-  expect(GUARDIAN_ROLLBACK_FLAGS).toBeGreaterThan(0);
+  expect(GUARDIAN_ROLLBACK_KV_FLAGS).toBeGreaterThan(0);
 });

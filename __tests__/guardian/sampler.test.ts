@@ -1,5 +1,5 @@
 import type { IngestionRun } from "../../runtime/guardian/ingestion-runs";
-import { convertProbeToSample, TriggerSampler } from "../../runtime/guardian/sampler";
+import { convertProbeToSample, RollbackTriggerSampler } from "../../runtime/guardian/sampler";
 import { Api, double, TOKENS, type Double } from "./doubles";
 
 const now = () => 1_000;
@@ -30,7 +30,7 @@ describe("reading ingestion runs and retries", () => {
   let api: Api;
   let server: Double;
   const read = async (fresh = false) =>
-    new TriggerSampler(
+    new RollbackTriggerSampler(
       {
         api: server.url,
         rlService: server.url,

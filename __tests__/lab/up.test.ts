@@ -1,14 +1,14 @@
 import { problem } from "../command/problem";
 import { SECRETS } from "../../contracts/secrets";
 import { loadEnvironment } from "../../environments/load";
-import { readAppSource, sourceImagesByRole } from "../../scripts/lab/app-source";
+import { readAppCheckoutSettings, selectLocalImagesToPush } from "../../scripts/lab/app-source";
 import { formatStepTimingsTable } from "../../scripts/lab/command";
 import { toLoopbackRepository } from "../../scripts/lab/registry";
 import { run, RunFailed } from "../../scripts/systems/run";
 import { generateLabSecrets } from "../../scripts/lab/secrets";
 import { createLogReporter } from "../../scripts/procedure/reporter";
 import { runProcedure } from "../../scripts/procedure/runner";
-import type { Steps } from "../../scripts/procedure/step";
+import type { ProcedureStepSequence } from "../../scripts/procedure/step";
 import { formatLabComponentsTable } from "../../scripts/lab/up";
 import { requireLab } from "../../scripts/systems/connect";
 import { environment as production } from "../jobs/worked-example";
@@ -17,7 +17,7 @@ const environment = loadEnvironment("lab");
 const lab = environment.lab!;
 
 describe("steps", () => {
-  const plain = (steps: Steps) => {
+  const plain = (steps: ProcedureStepSequence) => {
     const lines: string[] = [];
     return { lines, done: runProcedure({ steps }, { reporter: createLogReporter((line) => void lines.push(line)) }) };
   };
@@ -125,29 +125,36 @@ test("the operator pushes to the registry's port on loopback, and nodes pull by 
 
 describe("the real app", () => {
   test("replaces the named doubles, or all three", () => {
-    expect(readAppSource({})).toBeUndefined();
+    expect(readAppCheckoutSettings({})).toBeUndefined();
     expect(
-      sourceImagesByRole(lab, readAppSource({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend" })),
+      selectLocalImagesToPush(
+        lab,
+        readAppCheckoutSettings({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend" }),
+      ),
     ).toMatchObject({
       backend: "tv-goldviewfx-backend:app-source",
       frontend: lab.sources.frontend,
     });
-    expect(sourceImagesByRole(lab, readAppSource({ GVFX_APP_SOURCE: "/src/app" }))).toMatchObject({
+    expect(selectLocalImagesToPush(lab, readAppCheckoutSettings({ GVFX_APP_SOURCE: "/src/app" }))).toMatchObject({
       rlService: "tv-goldviewfx-rl-service:app-source",
       postgres: lab.sources.postgres,
     });
   });
 
   test("an image that it does not have is refused", () => {
-    expect(() => readAppSource({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend,workers" })).toThrow(
+    expect(() => readAppCheckoutSettings({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend,workers" })).toThrow(
       /GVFX_APP_IMAGES .* workers, .* backend, frontend, rl-service$/,
     );
   });
 
   test("the real Convex runs the functions of a checkout", () => {
-    expect(() => readAppSource({ GVFX_LAB_CONVEX: "official" })).toThrow(problem("convex-without-app"));
-    const source = readAppSource({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "", GVFX_LAB_CONVEX: "official" });
-    expect(sourceImagesByRole(lab, source)).toEqual({
+    expect(() => readAppCheckoutSettings({ GVFX_LAB_CONVEX: "official" })).toThrow(problem("convex-without-app"));
+    const source = readAppCheckoutSettings({
+      GVFX_APP_SOURCE: "/src/app",
+      GVFX_APP_IMAGES: "",
+      GVFX_LAB_CONVEX: "official",
+    });
+    expect(selectLocalImagesToPush(lab, source)).toEqual({
       ...lab.sources,
       convex: expect.stringContaining("/convex-backend:"),
     });
@@ -157,7 +164,7 @@ describe("the real app", () => {
   test("the parts table lists exactly the parts built from source as real", () => {
     const said = formatLabComponentsTable(
       lab,
-      readAppSource({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend" }),
+      readAppCheckoutSettings({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend" }),
     );
     expect(said).toMatch(/api, worker +real, .* \/src\/app$/m);
     expect(said).toMatch(/frontend, rl-service +doubles/);

@@ -15,7 +15,11 @@ import { formatEnvFile, buildLegacyEnvironment } from "../../lab/doubles/legacy/
 import { readLegacySettings } from "../../scripts/migration/legacy-settings";
 import { buildLegacyProcessSettings } from "../../scripts/systems/legacy/connect";
 import { createLegacyHostClient } from "../../scripts/systems/legacy/host";
-import { compareSettings, type SettingDifference, type Variables } from "../../scripts/systems/legacy/settings/compare";
+import {
+  compareSettings,
+  type SettingDifference,
+  type AppEnvVariables,
+} from "../../scripts/systems/legacy/settings/compare";
 import { formatDifferences } from "../../scripts/systems/legacy/settings/report";
 import { FakeWorld, KEPT_LINE } from "./data-move/fake-world";
 import { Operator } from "./data-move/operator";
@@ -27,7 +31,7 @@ const SAME = { MARKET_GOLD_PAIRS: "Gold-USDT,XAUTUSDT,PAXGUSDT" };
 
 const platform = (changes: object = {}): Environment => parseEnvironment("production", { ...example, ...changes });
 const env = platform();
-const compare = (legacy: Variables, to = env): SettingDifference[] => compareSettings({ ...SAME, ...legacy }, to);
+const compare = (legacy: AppEnvVariables, to = env): SettingDifference[] => compareSettings({ ...SAME, ...legacy }, to);
 
 describe("the comparison", () => {
   test("a dropped setting is a difference for each service that reads it", () => {
@@ -37,7 +41,7 @@ describe("the comparison", () => {
     ]);
   });
 
-  test.each<Variables>([
+  test.each<AppEnvVariables>([
     { SYNC_CONCURRENCY: "3", DRIFT_CONFIDENCE_DELTA: "0.30", FETCH_FULL: "YES", OCR_ENABLED: "", OPENAI_MODEL: "" },
     { CONVEX_URL: "http://127.0.0.1:3210", PORT: "1", NODE_ENV: "development", CONVEX_DEPLOYMENT: "local" },
     { MARKET_GOLD_PAIRS: "gold-usdt, XAUTUSDT, PAXGUSDT,", MARKET_CRYPTO_PAIRS: "", TIMESCALE_RL_OPS_ENABLED: "1" },
@@ -142,7 +146,7 @@ describe("the env files of a checkout", () => {
   afterEach(() => rmSync(checkout, { recursive: true }));
 
   /** Runs the legacy host's scripts on this machine. */
-  function read(files: Readonly<Record<string, string | Buffer>>, of = env): Promise<Variables> {
+  function read(files: Readonly<Record<string, string | Buffer>>, of = env): Promise<AppEnvVariables> {
     for (const [path, content] of Object.entries(files)) {
       mkdirSync(dirname(join(checkout, path)), { recursive: true });
       writeFileSync(join(checkout, path), content);

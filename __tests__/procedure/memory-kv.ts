@@ -1,5 +1,5 @@
 /** An in-memory test double of one Consul key with check-and-set, and claims on it that use the test's clock. */
-import { Claims, type ClaimsOptions } from "../../scripts/procedure/claims";
+import { ProcedureClaimClient, type ProcedureClaimClientOptions } from "../../scripts/procedure/claims";
 
 export class MemoryKv {
   private index = 1;
@@ -27,8 +27,12 @@ export class MemoryKv {
 
 export const KEY = "gvfx/evidence/data-move.lock";
 
-export function claimsIn(kv: ClaimsOptions["kv"], by = "anna@laptop", options: Partial<ClaimsOptions> = {}): Claims {
+export function claimsIn(
+  kv: ProcedureClaimClientOptions["kv"],
+  by = "anna@laptop",
+  options: Partial<ProcedureClaimClientOptions> = {},
+): ProcedureClaimClient {
   let time = Date.parse("2026-02-01T12:00:00Z");
   const clock = { now: () => new Date(time), wait: async (ms: number) => void (time += ms) };
-  return new Claims({ kv, key: KEY, by, gvfx: "gvfx", clock, ...options });
+  return new ProcedureClaimClient({ kv, key: KEY, by, gvfx: "gvfx", clock, ...options });
 }

@@ -1,8 +1,8 @@
 /** The runner's own rules, with a claim and a mutex that are recording doubles. */
 import { Duration } from "../../contracts/units";
-import { Interrupted } from "../../scripts/command/errors";
+import { CommandInterrupted } from "../../scripts/command/errors";
 import { runProcedure, type Procedure } from "../../scripts/procedure/runner";
-import type { Step } from "../../scripts/procedure/step";
+import type { RunnableProcedureStep } from "../../scripts/procedure/step";
 
 let events: string[];
 let lost: Record<"mutex" | "claim", AbortController>;
@@ -12,7 +12,11 @@ beforeEach(() => {
 });
 const record = (event: string) => async (): Promise<void> => void events.push(event);
 const fail = () => Promise.reject(new Error("planted"));
-const step = (title: string, options: Partial<Step> = {}): Step => ({ title, run: record(title), ...options });
+const step = (title: string, options: Partial<RunnableProcedureStep> = {}): RunnableProcedureStep => ({
+  title,
+  run: record(title),
+  ...options,
+});
 const run = (procedure: Partial<Procedure>, release = record("release")) =>
   runProcedure({
     steps: [],
@@ -49,7 +53,7 @@ test("the mutex is released after a failed precondition, which takes no claim, a
 
 test.each(["mutex", "claim"] as const)("a lost %s stops before the next interruptible step", async (lock) => {
   const steps = [step("a", { run: async () => lost[lock].abort() }), step("b", { uninterruptible: true }), step("c")];
-  await expect(run({ steps, stopOnLostClaim: true })).rejects.toThrow(Interrupted);
+  await expect(run({ steps, stopOnLostClaim: true })).rejects.toThrow(CommandInterrupted);
   expect(events).toEqual(["b", "release", "unlock"]);
 });
 

@@ -1,7 +1,7 @@
 /** Defaults for doubles of Nomad's list responses: the fields that Nomad always sends. */
-import type { Allocation, ClientNode } from "../../scripts/systems/nomad/schemas";
+import type { AllocationListEntry, ClientNode } from "../../scripts/systems/nomad/schemas";
 
-export const ALLOCATION: Allocation = {
+export const ALLOCATION: AllocationListEntry = {
   ID: "a-1",
   JobID: "job",
   JobType: "service",

@@ -6,7 +6,7 @@ import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { JOB_KEYS } from "../../contracts/services";
 import { describeAllocationFailure } from "../../runtime/guardian/allocations";
 import { findMemoryLimitField, findOomKills } from "../../runtime/guardian/oom-kills";
-import { whyCommand } from "../../scripts/deploy/why/command";
+import { explainFailedDeploymentCommand } from "../../scripts/deploy/why/command";
 import { listEvents } from "../../scripts/health/history/events";
 import { NomadApi } from "../../scripts/systems/nomad/api";
 import { NomadClient } from "../../scripts/systems/nomad/client";
@@ -121,11 +121,14 @@ describe("the CLI", () => {
     ["out of memory earlier", ["gvfx-rl-service", "gvfx-backup"], 0],
   ])("the why command: %s", async (scene, jobs, expected) => {
     const written: string[] = [];
-    const command = whyCommand(() => ({ ...environment, nomad: { ...environment.nomad, address: server.url } }), {
-      variables: { NOMAD_TOKEN: "reader", NOMAD_CACERT: "ca.pem" },
-      readFile: () => "ca",
-      write: (text) => written.push(text),
-    });
+    const command = explainFailedDeploymentCommand(
+      () => ({ ...environment, nomad: { ...environment.nomad, address: server.url } }),
+      {
+        variables: { NOMAD_TOKEN: "reader", NOMAD_CACERT: "ca.pem" },
+        readFile: () => "ca",
+        write: (text) => written.push(text),
+      },
+    );
     await parsed(command, jobs, (text) => void written.push(text));
     const status = process.exitCode ?? 0;
     process.exitCode = undefined;

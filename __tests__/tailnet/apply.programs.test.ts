@@ -1,7 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
 import { COLOCATED, PRODUCTION, productionWith, synthesize } from "./stack";
-import { TailnetApiDouble, type DeviceDouble } from "../../lab/doubles/cloud/tailnet-api";
+import { TailnetApiDouble, type SimulatedTailnetDevice } from "../../lab/doubles/cloud/tailnet-api";
 import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/terraform";
 
 const LIVE = `{
@@ -21,7 +21,12 @@ const skipped = !hasTerraform
     : undefined;
 if (skipped) folder.remove();
 
-function device(name: string, addresses: string[], tags?: string[], created = "2024-01-01T00:00:00Z"): DeviceDouble {
+function device(
+  name: string,
+  addresses: string[],
+  tags?: string[],
+  created = "2024-01-01T00:00:00Z",
+): SimulatedTailnetDevice {
   return {
     nodeId: `n-${name}-${addresses[0]}`,
     name: `${name}.example-tailnet.ts.net`,

@@ -9,7 +9,7 @@ import {
 import { openCutoverLedger } from "../../scripts/migration/cutover/cutover-world";
 import { handOverWorkerOnce } from "../../scripts/lab/worker-owner";
 import { createWorkerLeaseClients, leaseCommandHints } from "../../scripts/worker/lease-access";
-import { openClaims } from "../../scripts/procedure/open-claims";
+import { openProcedureClaims } from "../../scripts/procedure/open-claims";
 import { OWNER } from "./consul-double";
 import { Operator } from "./operator";
 
@@ -57,7 +57,7 @@ describe("a data move", () => {
   });
 
   test("that has ended blocks nothing", async () => {
-    const held = await openClaims(connection()).take("data-move", MOVE);
+    const held = await openProcedureClaims(connection()).take("data-move", MOVE);
     await operator.gives(...TO_NOMAD);
     expect(operator.owner).toBe("legacy");
     await held.release();
@@ -114,7 +114,7 @@ test("a lab that is brought up again leaves the worker with a data move", async 
       choice,
       commands: leaseCommandHints(operator.env),
       stopLegacy: async () => undefined,
-      claim: () => openClaims(connection()).take("give-nomad"),
+      claim: () => openProcedureClaims(connection()).take("give-nomad"),
     });
   expect(await up()).toMatch(/legacy.*laptop/);
   await expect(up("nomad")).rejects.toThrow("laptop");

@@ -12,7 +12,7 @@ import { Duration, Size } from "../../contracts/units";
 import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
 import { readText } from "../../contracts/text-file";
 import { nodeWithoutData, type Environment } from "../../environments/schema";
-import type { SnapshotPermission } from "../../runtime/backup/run";
+import type { ClusterSnapshotPermission } from "../../runtime/backup/run";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec, TemplateSpec } from "../nomad/spec";
@@ -201,7 +201,7 @@ function backupProgramTemplates(env: Environment): TemplateSpec[] {
   ];
 }
 
-function normalizePermission(setting: SnapshotPermission): SnapshotPermission {
+function normalizePermission(setting: ClusterSnapshotPermission): ClusterSnapshotPermission {
   return setting.permitted ? { permitted: true } : { permitted: false, reason: setting.reason };
 }
 

@@ -5,7 +5,7 @@ import { CLUSTER_PORTS, JOBS, serviceName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { INCIDENTS_VARIABLE } from "../../contracts/variables";
 import type { Environment } from "../../environments/schema";
-import type { OutageSettings } from "../../runtime/guardian/observer";
+import type { OutageDetectionSettings } from "../../runtime/guardian/observer";
 import { SIDE_HEADER } from "../gateway/haproxy";
 import { serviceUrl } from "./app-environment";
 
@@ -29,7 +29,7 @@ const RESOLVE_AFTER = Duration.seconds(10);
  */
 const MAX_FEED_SILENCE = Duration.seconds(35);
 
-export function outageSettings(env: Environment): OutageSettings {
+export function outageSettings(env: Environment): OutageDetectionSettings {
   const { BINGX_WS_ENABLED = "true", BINGX_WS_FLUSH_INTERVAL_MS = "1000" } = env.tuning.worker;
   const streams = /^(1|true|yes|on)$/i.test(BINGX_WS_ENABLED);
   const host = (service: "postgres" | "objectstore"): string =>

@@ -8,7 +8,7 @@ import { Duration, type Port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import type { AlertSettings } from "../../runtime/guardian/alerts";
 import type { StreamMonitorSettings } from "../../runtime/guardian/backup-stream-monitor";
-import type { OutageSettings } from "../../runtime/guardian/observer";
+import type { OutageDetectionSettings } from "../../runtime/guardian/observer";
 import { outageSettings } from "./guardian-outages";
 
 interface TriggerSettings {
@@ -36,7 +36,7 @@ export interface GuardianSettings {
   readonly keys: Pick<KvPaths, "workerOwner" | "workerLease" | "traffic" | "claims" | "tradingHalt">;
   readonly ledger: string;
   readonly alerts: AlertSettings;
-  readonly outages: OutageSettings;
+  readonly outages: OutageDetectionSettings;
   /** Legacy's health URL, which must respond before the guardian rolls back. Omitted once legacy is retired. */
   readonly legacyHealthUrl?: string;
   /** The backup's status variable in Nomad, the age at which a backup is late, and whether S3 copies are expected. */

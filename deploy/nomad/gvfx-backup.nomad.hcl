@@ -144,7 +144,9 @@ job "gvfx-backup" {
           room() {
             free=$(free_mib "$1")
             [ "$free" -ge "$RESERVE_MIB" ] && return 0
-            echo "only $free MiB are free on the disk of $1, and $RESERVE_MIB MiB are reserved for the Nomad and Consul servers that share it. Fix: free disk space on this node (docs/guides/backup.md), or give the volume gvfx-backup and Nomad's data folder a larger disk" >&2
+            echo "only $free MiB are free on the disk of $1, and $RESERVE_MIB MiB are reserved for the Nomad and Consul servers \
+          that share it. Fix: free disk space on this node (docs/guides/backup.md), \
+          or give the volume gvfx-backup and Nomad's data folder a larger disk" >&2
             return 1
           }
 
@@ -174,7 +176,8 @@ job "gvfx-backup" {
           tool=$${tool##*) }
           tool=$${tool%% *}
           [ "$${tool%%.*}" -ge "$${server%%.*}" ] ||
-            fail "pg_basebackup $tool is older than the server ($server) and cannot back it up. Fix: give the Postgres and backup jobs the same image (images.lock.json, postgres), then deploy data-plane"
+            fail "pg_basebackup $tool is older than the server ($server) and cannot back it up. Fix: \
+          give the Postgres and backup jobs the same image (images.lock.json, postgres), then deploy data-plane"
           run "Postgres did not report its system identifier" ask "IDENTIFY_SYSTEM" >"$steps/system"
           identity=$(head -n 1 "$steps/system")
           run "not enough disk space for a copy of Postgres" room "$data"
@@ -444,7 +447,9 @@ job "gvfx-backup" {
           room() {
             free=$(free_mib "$1")
             [ "$free" -ge "$RESERVE_MIB" ] && return 0
-            echo "only $free MiB are free on the disk of $1, and $RESERVE_MIB MiB are reserved for the Nomad and Consul servers that share it. Fix: free disk space on this node (docs/guides/backup.md), or give the volume gvfx-backup and Nomad's data folder a larger disk" >&2
+            echo "only $free MiB are free on the disk of $1, and $RESERVE_MIB MiB are reserved for the Nomad and Consul servers \
+          that share it. Fix: free disk space on this node (docs/guides/backup.md), \
+          or give the volume gvfx-backup and Nomad's data folder a larger disk" >&2
             return 1
           }
 
@@ -549,7 +554,8 @@ job "gvfx-backup" {
               for (t in tags) { if (tags[t] == "gvfx") kind = "base"; if (tags[t] == "gvfx-stream") kind = "stream" }
               if (kind == "") continue
               known = 1
-              row = tag(kind == "base" ? "run:" : "base:") " " tag("stream:") " " tag("from:") " " tag("until:") " " tag("started:") " " tag("system:")
+              row = tag(kind == "base" ? "run:" : "base:") " " tag("stream:") " " \
+                tag("from:") " " tag("until:") " " tag("started:") " " tag("system:")
               printf "%s %.6f %s %s %s\n", id, epoch(substr(text, 1, index(text, "\"") - 1)), kind, row, (known < total ? "pinned" : "-")
             }
           }
@@ -669,7 +675,9 @@ job "gvfx-backup" {
             : >"$steps/newest"
             : >"$steps/backlog"
             awk '!seen[$2 " " $3]++' "$steps/s3" "$steps/local" | newest_first | kept >"$steps/wanted" || return
-            awk -v steps="$steps" 'FILENAME != ARGV[2] { there[$1]; next } $3 == "base" { bases++ } !($1 in there) { print >(steps (bases > 1 ? "/backlog" : "/newest")) }' "$steps/s3" "$steps/wanted"
+            awk -v steps="$steps" \
+              'FILENAME != ARGV[2] { there[$1]; next } $3 == "base" { bases++ } !($1 in there) { print >(steps (bases > 1 ? "/backlog" : "/newest")) }' \
+              "$steps/s3" "$steps/wanted"
             copy_rows "$steps/newest" && cp "$steps/s3" "$steps/copied" && copy_rows "$steps/backlog"
           }
 
@@ -691,7 +699,9 @@ job "gvfx-backup" {
             elif [ "$status" = 124 ] || [ "$status" = 130 ] || [ "$status" = 143 ] ||
               grep -q "already locked\|no space left" "$errors"; then
               warn check-failed "the repository could not be checked in this run, the next one tries again"
-              [ ! -e "$damaged" ] || echo "part $part of 7 of the repository was found damaged and has not passed a check since: nothing is pruned; keep the volume as it is, and see docs/guides/backup.md" >>"$steps/check-failed"
+              [ ! -e "$damaged" ] ||
+                echo "part $part of 7 of the repository was found damaged and has not passed a check since: nothing is pruned; \
+          keep the volume as it is, and see docs/guides/backup.md" >>"$steps/check-failed"
             else
               warn check-failed "part $part of 7 of the repository is damaged, so pruning is suspended: keep the volume as it is, and see docs/guides/backup.md"
               printf '%s\n' "$part" >"$damaged.new" && mv "$damaged.new" "$damaged"

@@ -2,7 +2,7 @@
 import * as z from "zod";
 import { tailnetAddress } from "./fields";
 
-export const adoptionSchema = z.strictObject({
+export const nomadAdoptionSchema = z.strictObject({
   /**
    * Tailnet addresses of the cluster's other clients. They keep their configuration and their access to the
    * servers.

@@ -3,7 +3,7 @@ import * as z from "zod";
 import { nonEmpty, withExample } from "./fields";
 
 /** A CA certificate to embed in a job, because a container cannot read the node's CA file. */
-export const authoritySchema = withExample(
+export const caCertificateSchema = withExample(
   z.union([
     /** The public certificate as PEM text. */
     z.strictObject({

@@ -1,7 +1,7 @@
 /** Schema of the data plane's backups: schedule, retention, off-site copy and alert thresholds. */
 import * as z from "zod";
 import { parseS3Repository } from "../../contracts/s3-repository";
-import { authoritySchema } from "./authority";
+import { caCertificateSchema } from "./authority";
 import { count, duration, urlOrSecret, nonEmpty, size, withExample } from "./fields";
 
 const disabledSnapshotSchema = (reason: string) =>
@@ -81,7 +81,7 @@ export const backupSchema = z.strictObject({
           /** Adds a Vault snapshot to each backup. */
           permitted: z.literal(true),
           /** CA certificate of Vault (`file` only in a lab). Omit it for a public CA. */
-          authority: authoritySchema.optional(),
+          authority: caCertificateSchema.optional(),
         }),
         disabledSnapshotSchema("Vault's storage is Consul's"),
       ])

@@ -1,11 +1,11 @@
 /** Nodes and the three control planes: Nomad, Consul, Vault. */
 import * as z from "zod";
-import { adoptionSchema } from "./adoption";
+import { nomadAdoptionSchema } from "./adoption";
 import {
   consulDatacenter,
   count,
   duration,
-  label,
+  dnsLabel,
   machineName,
   nomadDatacenter,
   nonEmpty,
@@ -101,7 +101,7 @@ export const vultrSchema = z.discriminatedUnion("enabled", [
     /** Vultr plan id. */
     plan: withExample(z.string().regex(/^v[a-z0-9]+(-[a-z0-9]+)+$/, "must be a Vultr plan id"), "vc2-1c-2gb"),
     /** Vultr region id. */
-    region: label("fra"),
+    region: dnsLabel("fra"),
     /** Operating system, exactly as Vultr lists it. */
     os: nonEmpty("Debian 12 x64 (bookworm)"),
     /** Public keys that may log in over the tailnet. */
@@ -124,7 +124,7 @@ export const nomadSchema = z.strictObject({
   /** Nomad datacenter. */
   datacenter: nomadDatacenter("dc1"),
   /** Namespace of the platform's jobs and variables. */
-  namespace: label("gvfx"),
+  namespace: dnsLabel("gvfx"),
   /** Data directory of the agents. */
   dataDir: nonEmpty("/var/lib/nomad"),
   /** Configuration directory of the agents. */
@@ -165,7 +165,7 @@ export const nomadSchema = z.strictObject({
    */
   maxSyncLatency: duration("10ms").optional(),
   /** Adopts the Nomad cluster already running on the nodes. If omitted, foundation refuses such nodes. */
-  adopt: adoptionSchema.optional(),
+  adopt: nomadAdoptionSchema.optional(),
 });
 
 export const consulSchema = z.strictObject({
@@ -235,7 +235,7 @@ export const vaultSchema = z.strictObject({
   /** Vault Enterprise or OpenBao namespace. If omitted, the root namespace. */
   namespace: nonEmpty("admin/trading").optional(),
   /** Path of the JWT auth method for Nomad workloads. */
-  authPath: label("jwt-nomad"),
+  authPath: dnsLabel("jwt-nomad"),
   /** Path on the nodes of Vault's CA certificate. If omitted, the system's CAs are used. */
   caFile: nonEmpty("/etc/nomad.d/vault-ca.pem").optional(),
   /** Renewal period of a task's Vault token. */

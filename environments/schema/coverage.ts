@@ -16,7 +16,7 @@ const maxSilenceFields = Object.fromEntries(FEED_NAMES.map((feed) => [feed, maxS
   ReturnType<typeof maxSilenceSchema>
 >;
 
-export const coverageSchema = z.strictObject({
+export const marketDataCoverageSchema = z.strictObject({
   /** Window in which candles and funding rates must be complete. A backfill can fill gaps in them. */
   history: duration("30d"),
   /** Candle intervals that must have no gaps. */

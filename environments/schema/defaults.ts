@@ -3,8 +3,8 @@
  * the field.
  */
 import { CLUSTER_PORTS, DEFAULT_PORTS } from "../../contracts/services";
-import { LEGACY_PID_FILES, legacyCommands } from "./legacy-commands";
-import { formatPath, valueAt, type Path } from "./paths";
+import { LEGACY_PID_FILES, defaultLegacyHostCommands } from "./legacy-commands";
+import { formatFieldPath, valueAtFieldPath, type FieldPath } from "./paths";
 
 /** Resources that an app node withholds from jobs. */
 export const DEFAULT_RESERVED = { cpuMhz: 1000, memory: "1GiB", disk: "10GiB" } as const;
@@ -40,12 +40,12 @@ const trigger = (window: string, threshold: number, minimumSamples: number) => (
  * reference page
  */
 export function defaultsFor(file: unknown) {
-  const text = (path: Path, fallback = `<${formatPath(path)}>`): string => {
-    const value = valueAt(file, path);
+  const text = (path: FieldPath, fallback = `<${formatFieldPath(path)}>`): string => {
+    const value = valueAtFieldPath(file, path);
     return typeof value === "string" ? value : fallback;
   };
-  const number = (path: Path, fallback: number): number => {
-    const value = valueAt(file, path);
+  const number = (path: FieldPath, fallback: number): number => {
+    const value = valueAtFieldPath(file, path);
     return typeof value === "number" ? value : fallback;
   };
   const name = text(["name"]);
@@ -224,7 +224,7 @@ export function defaultsFor(file: unknown) {
       ports: { frontend: 3000, api: 8787, rlService: 9101 },
       checkout: "tv-goldviewfx",
       pidFiles: LEGACY_PID_FILES,
-      commands: legacyCommands(number(["legacy", "ports", "frontend"], 3000)),
+      commands: defaultLegacyHostCommands(number(["legacy", "ports", "frontend"], 3000)),
       convexUrl: `http://${text(["legacy", "host", "tailnetAddress"])}:3210`,
       retired: false,
     },

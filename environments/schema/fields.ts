@@ -42,7 +42,7 @@ export const count = (example: number) => withExample(z.number().int().positive(
  * Returns the schema of a lower-case DNS label (RFC 1123), which Nomad, Consul, Vault and HCP Terraform all accept as a
  * name.
  */
-export const label = (example: string) =>
+export const dnsLabel = (example: string) =>
   withExample(
     z
       .string()

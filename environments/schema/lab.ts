@@ -2,10 +2,10 @@
 import * as z from "zod";
 import { IMAGE_ROLES, METRICS_IMAGES, type ImageRole } from "../../contracts/images";
 import { byContainer } from "../../contracts/services";
-import { label, portNumber, tailnetAddress, withExample } from "./fields";
+import { dnsLabel, portNumber, tailnetAddress, withExample } from "./fields";
 
 /** The only public host name that resolves in a lab. It points to the exchange double. */
-export const OUTSIDE_NAME = "outside.test";
+export const LAB_PUBLIC_HOST_NAME = "outside.test";
 
 const image = (example: string) =>
   withExample(
@@ -33,7 +33,7 @@ const imageSourcesSchema = (example: string) =>
 export const labSchema = z.strictObject({
   network: z.strictObject({
     /** Docker network name. */
-    name: label("gvfx-lab"),
+    name: dnsLabel("gvfx-lab"),
     /** A /24 inside 100.64.0.0/10, or outside it if `lab.tailnet` is set. */
     subnet: withExample(z.cidrv4().endsWith(".0/24", "must be a network of 256 addresses"), "100.127.0.0/24"),
   }),
@@ -100,7 +100,7 @@ export const labSchema = z.strictObject({
   published: z.array(
     z.strictObject({
       /** Machine name. */
-      machine: label("server-1"),
+      machine: dnsLabel("server-1"),
       /** Port on the lab machine. */
       port: portNumber(4646),
       /** Port on 127.0.0.1. */

@@ -1,6 +1,6 @@
 /** Schema of the worker lease's timings. environments/singleton defines the constraints between them. */
 import * as z from "zod";
-import { authoritySchema } from "./authority";
+import { caCertificateSchema } from "./authority";
 import { duration, nonEmpty } from "./fields";
 
 export const leaseSchema = z.strictObject({
@@ -31,7 +31,7 @@ export const leaseSchema = z.strictObject({
        * CA certificate of the Consul servers, embedded in the job (`file` only in a lab). Omit it only if
        * `consul.address` is HTTP.
        */
-      authority: authoritySchema.optional(),
+      authority: caCertificateSchema.optional(),
     }),
     z.strictObject({
       enabled: z.literal(false),

@@ -4,7 +4,7 @@ import { sshSchema } from "./cluster";
 import {
   count,
   duration,
-  label,
+  dnsLabel,
   machineName,
   nonEmpty,
   urlOrSecret,
@@ -15,7 +15,7 @@ import {
 } from "./fields";
 import { hostName } from "./host";
 
-export const backendSchema = z.discriminatedUnion("kind", [
+export const terraformBackendSchema = z.discriminatedUnion("kind", [
   z.strictObject({
     /** Where Terraform state is stored: local files or HCP Terraform. */
     kind: z.literal("local"),
@@ -31,7 +31,7 @@ export const backendSchema = z.discriminatedUnion("kind", [
     /** Project of the workspaces. */
     project: nonEmpty("tv-goldviewfx"),
     /** Workspaces are named `<prefix>-<stack>`. */
-    workspacePrefix: label("gvfx-production"),
+    workspacePrefix: dnsLabel("gvfx-production"),
   }),
 ]);
 
@@ -48,7 +48,7 @@ export const alertsSchema = z.strictObject({
 
 const command = (example: string) => nonEmpty(example);
 
-export const legacySchema = z.strictObject({
+export const legacyHostSchema = z.strictObject({
   host: z.strictObject({
     /** The app node that also runs legacy. Omit it if legacy has its own machine. */
     node: machineName("server-1").optional(),

@@ -1,8 +1,8 @@
 /** Paths of fields in an environment: `nodes[0].ssh.port`. */
 
-export type Path = readonly PropertyKey[];
+export type FieldPath = readonly PropertyKey[];
 
-export function formatPath(path: Path): string {
+export function formatFieldPath(path: FieldPath): string {
   return (
     path.reduce<string>(
       (text, part) => (typeof part === "number" ? `${text}[${part}]` : text ? `${text}.${String(part)}` : String(part)),
@@ -11,7 +11,7 @@ export function formatPath(path: Path): string {
   );
 }
 
-export function valueAt(value: unknown, path: Path): unknown {
+export function valueAtFieldPath(value: unknown, path: FieldPath): unknown {
   return path.reduce<unknown>(
     (at, part) => (at === null || at === undefined ? undefined : (at as Record<PropertyKey, unknown>)[part]),
     value,

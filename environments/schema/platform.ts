@@ -4,7 +4,7 @@ import { METRICS_IMAGES } from "../../contracts/images";
 import { spelled } from "../../contracts/markets";
 import { byContainer, DEFAULT_PORTS } from "../../contracts/services";
 import { backupSchema } from "./backup";
-import { count, duration, label, machineName, nonEmpty, portNumber, size, withExample } from "./fields";
+import { count, duration, dnsLabel, machineName, nonEmpty, portNumber, size, withExample } from "./fields";
 
 const repository = (example: string) =>
   withExample(
@@ -164,7 +164,7 @@ export const dataPlaneSchema = z.strictObject({
    */
   initializeEmptyVolumes: z.boolean(),
   /** Convex instance name. It also names Convex's Postgres database. */
-  convexInstance: label("tv-goldviewfx"),
+  convexInstance: dnsLabel("tv-goldviewfx"),
   postgres: z.strictObject({
     /** `max_connections`. Must cover all pools below, the API's twice during a canary. */
     maxConnections: count(100),

@@ -1,6 +1,6 @@
 /** The operator's tailnet, and the platform's tags and groups in it. */
 import * as z from "zod";
-import { label, nonEmpty, url, withExample } from "./fields";
+import { dnsLabel, nonEmpty, url, withExample } from "./fields";
 
 const tag = (example: string): z.ZodString => withExample(z.string().regex(/^tag:[a-z0-9-]+$/), example);
 
@@ -28,7 +28,7 @@ export const tailnetSchema = z.discriminatedUnion("enabled", [
     /** URL of your headscale server. If omitted, Tailscale's control plane. */
     controlServer: url("https://headscale.example.com").optional(),
     /** Prefix of this environment's tags and default groups. Must be unique on the tailnet. */
-    tagPrefix: label("gvfx"),
+    tagPrefix: dnsLabel("gvfx"),
     /** Group of the app's users, who reach only the frontend and the API. */
     userGroup: withExample(
       z.string().regex(/^(group:[a-z0-9-]+|autogroup:member)$/, "must be a group"),

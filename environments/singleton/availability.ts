@@ -15,9 +15,9 @@ import {
   WORKER_START,
 } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
-import { LEASE_PROTOCOL_SOURCE_PATH, maxSessionExpiryDelay, type InequalityWithoutKind } from "./inequality";
+import { LEASE_PROTOCOL_SOURCE_PATH, maxSessionExpiryDelay, type UnclassifiedTimingInequality } from "./inequality";
 
-export const AVAILABILITY_INEQUALITIES: readonly InequalityWithoutKind[] = [
+export const AVAILABILITY_INEQUALITIES: readonly UnclassifiedTimingInequality[] = [
   {
     id: "least-ttl",
     statement: `${LEAST_SESSION_TTL} ≤ lease.ttl`,

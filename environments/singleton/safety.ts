@@ -7,9 +7,9 @@ import {
   STALE_CONSUL_LEADER,
 } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
-import { LEASE_PROTOCOL_SOURCE_PATH, maxSessionExpiryDelay, type InequalityWithoutKind } from "./inequality";
+import { LEASE_PROTOCOL_SOURCE_PATH, maxSessionExpiryDelay, type UnclassifiedTimingInequality } from "./inequality";
 
-export const SAFETY_INEQUALITIES: readonly InequalityWithoutKind[] = [
+export const SAFETY_INEQUALITIES: readonly UnclassifiedTimingInequality[] = [
   {
     id: "dead-after",
     statement: "lease.killAfter ≤ lease.deadAfter",

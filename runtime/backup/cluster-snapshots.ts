@@ -21,7 +21,7 @@ const MAX_REDIRECTS = 2;
 export type SnapshotResult = { taken: true; bytes: number; sha256: string } | { taken: false; reason: string };
 
 /** The snapshot endpoint of Nomad, Consul or Vault, with the credentials for it. */
-export interface SnapshotSource {
+export interface SnapshotEndpoint {
   name: "nomad" | "consul" | "vault";
   /** Product name for messages, such as "Nomad". */
   title: string;
@@ -43,7 +43,7 @@ export interface SnapshotSource {
  * the data backup: it is recorded in the manifest and returned as a warning, which causes an alert.
  */
 export async function takeClusterSnapshots(
-  sources: readonly SnapshotSource[],
+  sources: readonly SnapshotEndpoint[],
   folder: string,
   log: (message: string) => void,
 ): Promise<{ cluster: Record<string, SnapshotResult>; warnings: string[] }> {
@@ -75,7 +75,7 @@ export async function takeClusterSnapshots(
   return { cluster, warnings };
 }
 
-async function downloadSnapshot(source: SnapshotSource, file: string): Promise<SnapshotResult> {
+async function downloadSnapshot(source: SnapshotEndpoint, file: string): Promise<SnapshotResult> {
   const response = await requestSnapshot(source);
   const hash = createHash("sha256");
   let bytes = 0;
@@ -106,7 +106,7 @@ async function downloadSnapshot(source: SnapshotSource, file: string): Promise<S
  * Requests a cluster's snapshot, and returns the response with its body unread.
  * @param redirects number of Vault redirects that may still be followed
  */
-function requestSnapshot(source: SnapshotSource, redirects = MAX_REDIRECTS): Promise<http.IncomingMessage> {
+function requestSnapshot(source: SnapshotEndpoint, redirects = MAX_REDIRECTS): Promise<http.IncomingMessage> {
   const { title, url = "", socketPath, headers, caFile } = source;
   return new Promise((resolve, reject) => {
     const { request } = url.startsWith("https:") ? https : http;

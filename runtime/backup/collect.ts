@@ -4,9 +4,9 @@
  */
 import { existsSync, writeFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
-import { takeClusterSnapshots, type SnapshotSource } from "./cluster-snapshots";
+import { takeClusterSnapshots, type SnapshotEndpoint } from "./cluster-snapshots";
 import { copyObjects } from "./objects";
-import type { NomadAccess, BackupRun, BackupStepContext, BackupSettings } from "./run";
+import type { NomadAccess, BackupRunFolder, BackupStepContext, BackupSettings } from "./run";
 import { S3Client, type S3Credentials } from "./s3";
 
 const POLL_INTERVAL_MS = 500;
@@ -36,7 +36,7 @@ const DUMP_METADATA_KEYS = [
 ];
 
 export async function runCollectStep(
-  run: BackupRun,
+  run: BackupRunFolder,
   settings: BackupSettings,
   access: CollectTaskCredentials,
   { now, log, pauseMs }: BackupStepContext,
@@ -92,7 +92,7 @@ function joinLines(texts: readonly string[]): string {
  * Waits for the `restic` task to decide whether this run takes a base backup. Needs no timeout: the `restic` task has
  * its own, and if it fails, Nomad stops the `collect` task.
  */
-async function waitForPlan(run: BackupRun): Promise<Record<string, string>> {
+async function waitForPlan(run: BackupRunFolder): Promise<Record<string, string>> {
   for (;;) {
     const plan = run.readKeyValues("plan");
     if (plan) return plan;
@@ -102,7 +102,7 @@ async function waitForPlan(run: BackupRun): Promise<Record<string, string>> {
 
 /** Waits for the `database` task, which runs concurrently, to finish the Postgres dump. Returns the dump's metadata. */
 async function waitForDump(
-  run: BackupRun,
+  run: BackupRunFolder,
   settings: BackupSettings,
   now: () => number,
 ): Promise<Record<string, string>> {
@@ -128,7 +128,7 @@ async function waitForDump(
 function snapshotSources(
   { clusterSnapshots: { consul, vault } }: BackupSettings,
   access: CollectTaskCredentials,
-): SnapshotSource[] {
+): SnapshotEndpoint[] {
   return [
     {
       name: "nomad",
@@ -155,7 +155,7 @@ function snapshotSources(
 function vaultSnapshotSource(
   { permitted, reason, address = "", caFile }: NonNullable<BackupSettings["clusterSnapshots"]["vault"]>,
   token: string | undefined,
-): SnapshotSource {
+): SnapshotEndpoint {
   return {
     name: "vault",
     title: "Vault",

@@ -18,7 +18,7 @@ import { runCollectStep } from "./collect";
 import { ObjectMirror } from "./mirror";
 import type { MirrorSettings } from "./mirror-settings";
 import { runReportStep } from "./report";
-import { BackupRun, type NomadAccess, type BackupSettings } from "./run";
+import { BackupRunFolder, type NomadAccess, type BackupSettings } from "./run";
 import type { S3Credentials } from "./s3";
 import { StreamSupervisor } from "./supervisor";
 import { VERSION } from "../version";
@@ -91,7 +91,7 @@ async function main(): Promise<number> {
     console.error("backup: specify a step: collect, report or mirror");
     return 2;
   }
-  const run = new BackupRun(join(requireEnvVariable("NOMAD_ALLOC_DIR"), "data"));
+  const run = new BackupRunFolder(join(requireEnvVariable("NOMAD_ALLOC_DIR"), "data"));
   try {
     const settings: BackupSettings = JSON.parse(readFileSync(file, "utf8"));
     log(`${settings.environment}, program ${VERSION}`);

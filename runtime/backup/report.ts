@@ -4,7 +4,7 @@
  */
 import { sendAlert, sendHeartbeat, type AlertSecrets } from "../guardian/alert-destination";
 import { sendHttpRequest, describeError, tryParseJson, type HttpResponse } from "../guardian/http";
-import type { NomadAccess, BackupRun, BackupStepContext, BackupSettings } from "./run";
+import type { NomadAccess, BackupRunFolder, BackupStepContext, BackupSettings } from "./run";
 import {
   latestIsoTimestamp,
   newestRecoveryPoint,
@@ -46,7 +46,7 @@ interface NomadVariable {
 
 /** Computes the new backup status from the previous status and this run's step files. */
 export function computeRunOutcome(
-  run: BackupRun,
+  run: BackupRunFolder,
   before: BackupStatusItems,
   { now, copies, dataNode, backupNode }: Pick<BackupSettings, "copies" | "dataNode" | "backupNode"> & { now: number },
 ): RunOutcome {
@@ -138,7 +138,7 @@ function expectedRepositories(before: BackupStatusItems, dataNode: string, backu
  * because the disk is not mounted. Returns undefined if the operator has accepted the new repository.
  */
 function repositoryMismatchMessage(
-  run: BackupRun,
+  run: BackupRunFolder,
   expected: string | undefined,
   repository: string,
 ): string | undefined {
@@ -151,7 +151,7 @@ function repositoryMismatchMessage(
   );
 }
 
-function failureReason(run: BackupRun): string {
+function failureReason(run: BackupRunFolder): string {
   const recordedFailure = run.read("failed")?.trim();
   if (recordedFailure) return recordedFailure.slice(0, MAX_REASON_LENGTH);
   if (run.read("plan") === undefined)
@@ -163,7 +163,7 @@ function failureReason(run: BackupRun): string {
 
 /** Updates the backup status, then sends any alerts and the heartbeat. Returns whether the run succeeded. */
 export async function runReportStep(
-  run: BackupRun,
+  run: BackupRunFolder,
   settings: BackupSettings,
   access: ReportTaskCredentials,
   runtime: BackupStepContext,

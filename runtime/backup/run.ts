@@ -16,7 +16,10 @@ export interface BackupSettings {
   /** Timeout of one backup step, such as the Postgres dump. */
   stepMs: number;
   /** Whether Consul and Vault snapshots are permitted. `vault` is absent in an environment without Vault. */
-  clusterSnapshots: { consul: SnapshotPermission; vault?: SnapshotPermission & { address?: string; caFile?: string } };
+  clusterSnapshots: {
+    consul: ClusterSnapshotPermission;
+    vault?: ClusterSnapshotPermission & { address?: string; caFile?: string };
+  };
   /** Disk space that a run must leave free on its node. */
   reserveBytes: number;
   /** Name of the node that runs Postgres and MinIO. When it changes, backups move to another node's volume. */
@@ -31,7 +34,7 @@ export interface BackupSettings {
 }
 
 /** Whether the environment permits snapshots of a cluster, and if not, why. */
-export interface SnapshotPermission {
+export interface ClusterSnapshotPermission {
   permitted: boolean;
   reason?: string;
 }
@@ -51,7 +54,7 @@ export interface BackupStepContext {
 }
 
 /** The folder shared by the tasks of one backup run. Tasks report their results as step files in `steps/`. */
-export class BackupRun {
+export class BackupRunFolder {
   private readonly steps: string;
 
   /** @param folder the tasks' shared folder, NOMAD_ALLOC_DIR/data */

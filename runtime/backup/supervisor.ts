@@ -14,8 +14,8 @@ const POLL_INTERVAL_MS = 1_000;
 /** Delay before a failed supervisor action is retried. Long enough for the rate limits of the alert destinations. */
 const RETRY_DELAY_MS = 5_000;
 /** Interval between status updates. Must match STREAM_REPORT_SECONDS in contracts/backup-stream.ts. */
-export const REPORT_INTERVAL_MS = 10_000;
-/** Timeout of a Nomad request. Shorter than REPORT_INTERVAL_MS, so that a lost request skips only one status update. */
+export const STREAM_STATUS_INTERVAL_MS = 10_000;
+/** Timeout of a Nomad request. Shorter than STREAM_STATUS_INTERVAL_MS, so that a lost request skips only one status update. */
 const NOMAD_TIMEOUT_MS = 5_000;
 /** Age above which the recovery point counts as stalled. A healthy stream's is a few seconds old. */
 const STALL_THRESHOLD_MS = 10_000;
@@ -119,7 +119,7 @@ export class StreamSupervisor {
   }
 
   /**
-   * Writes the stream's status to its Nomad variable every REPORT_INTERVAL_MS, and immediately when a stream begins,
+   * Writes the stream's status to its Nomad variable every STREAM_STATUS_INTERVAL_MS, and immediately when a stream begins,
    * breaks, or gets its first recovery point or a base backup.
    */
   async publishStatus(): Promise<void> {
@@ -127,7 +127,7 @@ export class StreamSupervisor {
     const status = this.status();
     const phase = JSON.stringify([status.stream, status.until !== undefined, status.base, status.brokenAt]);
     const at = this.runtime.now();
-    if (phase === this.#published.phase && Math.abs(at - this.#published.at) < REPORT_INTERVAL_MS) return;
+    if (phase === this.#published.phase && Math.abs(at - this.#published.at) < STREAM_STATUS_INTERVAL_MS) return;
     await this.#requestNomad("PUT", `var/${statusVariable}`, {
       body: { Namespace: namespace, Path: statusVariable, Items: status },
     });

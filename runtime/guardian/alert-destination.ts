@@ -4,12 +4,12 @@ import { sendHttpRequest, tryParseJson, type HttpResponse } from "./http";
 export type AlertFormat = "json" | "slack" | "discord" | "telegram" | "ntfy";
 
 /** A URL, or the name of the secret that holds it. */
-export type UrlSource = string | { secret: string };
+export type UrlOrSecretName = string | { secret: string };
 
 export interface DestinationSettings {
-  destination: UrlSource;
+  destination: UrlOrSecretName;
   format?: AlertFormat;
-  deadManUrl?: UrlSource;
+  deadManUrl?: UrlOrSecretName;
 }
 
 export interface Alert {
@@ -75,7 +75,7 @@ export function needsAlertToken({ destination, format }: DestinationSettings): b
  * Returns a URL that is given literally or stored in a secret.
  * @throws If the secret is unset or is not an acceptable URL. The error does not quote the secret.
  */
-export function resolveUrl(source: UrlSource, secrets: AlertSecrets): URL {
+export function resolveUrl(source: UrlOrSecretName, secrets: AlertSecrets): URL {
   if (typeof source === "string") return new URL(source);
   const value = secrets[source.secret]?.trim() ?? "";
   const url = URL.canParse(value) ? new URL(value) : undefined;

@@ -9,7 +9,7 @@ const TIMEOUT_MS = 10_000;
 /** Interval between repeated alerts about a late backup. A newly started guardian also repeats the alert. */
 const ALERT_REPEAT_MS = 3_600_000;
 
-export interface BackupSettings {
+export interface BackupMonitorSettings {
   /** Path of the Nomad variable that holds the outcome of the latest backup runs. */
   variable: string;
   lateAfterMs: number;
@@ -32,7 +32,7 @@ export interface BackupAge {
  */
 export function assessBackupAges(
   status: Record<string, string> | undefined,
-  { lateAfterMs, copies, namespace }: BackupSettings & { namespace: string },
+  { lateAfterMs, copies, namespace }: BackupMonitorSettings & { namespace: string },
   now: number,
   since: number,
 ): BackupAge[] {
@@ -91,7 +91,7 @@ export class BackupMonitor {
   private readonly alertedAt = new Map<string, number>();
 
   constructor(
-    private readonly settings: BackupSettings & { namespace: string },
+    private readonly settings: BackupMonitorSettings & { namespace: string },
     private readonly nomad: NomadConnection,
     { now, log }: ClockAndLogger,
     private readonly alert: (severity: string, summary: string, facts: Record<string, string | number>) => void,

@@ -14,7 +14,7 @@ const EXCLUSIVE_CLAIM_KINDS = ["data-move", "restore", "roll-back"];
 /** Claim kinds whose commands expect the guardian to keep acting while they run. */
 const SHARED_CLAIM_KINDS = ["cutover", "backfill"];
 
-export interface Claim {
+export interface ProcedureClaimRecord {
   kind: string;
   by: string;
   run: string;
@@ -22,8 +22,8 @@ export interface Claim {
   downtime?: { step: string; until: string };
 }
 
-export class ClaimTracker {
-  private all: (Claim & { renewedAt: number })[] = [];
+export class ProcedureClaimTracker {
+  private all: (ProcedureClaimRecord & { renewedAt: number })[] = [];
   private readAt = -Infinity;
 
   constructor(private readonly now: () => number) {}
@@ -33,12 +33,14 @@ export class ClaimTracker {
    * @param value Value of the claims key in Consul, or an empty string if the key does not exist.
    */
   update(value: string): void {
-    const list = value === "" ? [] : tryParseJson<Claim[]>(value);
+    const list = value === "" ? [] : tryParseJson<ProcedureClaimRecord[]>(value);
     /**
      * Treat a value that is not a JSON array as a data move's claim, which an earlier release stored as one line of
      * text.
      */
-    const claims: Claim[] = Array.isArray(list) ? list : [{ kind: "data-move", by: value, run: value, beat: null }];
+    const claims: ProcedureClaimRecord[] = Array.isArray(list)
+      ? list
+      : [{ kind: "data-move", by: value, run: value, beat: null }];
     this.readAt = this.now();
     this.all = claims.map((claim) => ({
       ...claim,
@@ -47,7 +49,7 @@ export class ClaimTracker {
   }
 
   /** Returns the claims that a running process has recently renewed. */
-  listLive(): Claim[] {
+  listLive(): ProcedureClaimRecord[] {
     return this.all.filter(({ beat, renewedAt }) => beat !== null && this.now() - renewedAt < STALE_AFTER_MS);
   }
 

@@ -9,7 +9,7 @@ import { sendHttpRequest, tryParseJson, type HttpResponse } from "./http";
  * Consul KV flags value ("GVRB" in ASCII) that marks a key as written by a guardian's rollback. It lets the next
  * guardian finish a rollback that was interrupted between its two writes.
  */
-export const GUARDIAN_ROLLBACK_FLAGS = 0x47565242;
+export const GUARDIAN_ROLLBACK_KV_FLAGS = 0x47565242;
 
 /**
  * Maximum check-and-set attempts while another client keeps changing a Consul key. After that, the guardian's main loop
@@ -73,7 +73,7 @@ export class CutoverSwitches {
     while (owner.value === "nomad") {
       if ((tries += 1) > MAX_CAS_ATTEMPTS)
         throw new Error(`${this.keys.workerOwner} changed ${MAX_CAS_ATTEMPTS} times while it was being moved`);
-      if (await this.checkAndSet(this.keys.workerOwner, owner, "nobody", GUARDIAN_ROLLBACK_FLAGS))
+      if (await this.checkAndSet(this.keys.workerOwner, owner, "nobody", GUARDIAN_ROLLBACK_KV_FLAGS))
         reportMove(this.keys.workerOwner, "nomad", "nobody");
       ({ owner, traffic } = await this.read());
     }
@@ -82,7 +82,7 @@ export class CutoverSwitches {
     while (isRollbackUnfinished(owner, traffic)) {
       if ((tries += 1) > MAX_CAS_ATTEMPTS)
         throw new Error(`${this.keys.traffic} changed ${MAX_CAS_ATTEMPTS} times while it was being moved`);
-      if (await this.checkAndSet(this.keys.traffic, traffic, "legacy", GUARDIAN_ROLLBACK_FLAGS))
+      if (await this.checkAndSet(this.keys.traffic, traffic, "legacy", GUARDIAN_ROLLBACK_KV_FLAGS))
         reportMove(this.keys.traffic, "nomad", "legacy");
       ({ owner, traffic } = await this.read());
     }
@@ -125,7 +125,7 @@ export class CutoverSwitches {
 export function isRollbackUnfinished(owner: SwitchState, traffic: SwitchState): boolean {
   return (
     owner.value === "nobody" &&
-    owner.flags === GUARDIAN_ROLLBACK_FLAGS &&
+    owner.flags === GUARDIAN_ROLLBACK_KV_FLAGS &&
     traffic.value === "nomad" &&
     traffic.index < owner.index
   );

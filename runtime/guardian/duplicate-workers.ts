@@ -14,7 +14,7 @@ import type { TriggerResult } from "./verdict";
 
 const KILL_SWITCH_REASON = "gvfx-guardian: two workers ran";
 
-export type KillSwitchHolder = "off" | "guardian" | "breaker" | "operator";
+export type KillSwitchActivator = "off" | "guardian" | "breaker" | "operator";
 
 export class DuplicateWorkerGuard {
   private readonly headers: Record<string, string>;
@@ -112,7 +112,7 @@ export class DuplicateWorkerGuard {
    * Returns who turned the kill switch on, or "off".
    * @throws If the switch cannot be read.
    */
-  private async readSwitch(): Promise<KillSwitchHolder> {
+  private async readSwitch(): Promise<KillSwitchActivator> {
     const config = await this.requestApi<TradingAgentConfig>("GET", "/agent/config");
     if (config.id === FALLBACK_AGENT_CONFIG_ID || typeof config.kill_switch !== "boolean")
       throw new Error("the app cannot read its kill switch");

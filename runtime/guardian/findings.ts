@@ -1,6 +1,6 @@
 /** Pure functions that derive the causes and symptoms of an outage from health check results. */
-import type { HealthCheckResults, OutageSettings } from "./observer";
-import type { Verdict } from "./verdict";
+import type { HealthCheckResults, OutageDetectionSettings } from "./observer";
+import type { TriggerVerdict } from "./verdict";
 
 export interface OutageFinding {
   id: string;
@@ -27,7 +27,7 @@ export interface ExpectedWorkerActivity {
 
 export function listOutageFindings(
   seen: HealthCheckResults,
-  { endpoints, maxSilenceMs = Infinity }: OutageSettings,
+  { endpoints, maxSilenceMs = Infinity }: OutageDetectionSettings,
   expected: ExpectedWorkerActivity,
 ): OutageFinding[] {
   const { errors, owner } = seen;
@@ -92,7 +92,7 @@ export function blocksMarketData({ id }: OutageFinding): boolean {
 export function judgeNomadWorkerHealth(
   { errors, owner, fresh }: HealthCheckResults,
   findings: readonly OutageFinding[],
-): { verdict: Verdict; reason: string } {
+): { verdict: TriggerVerdict; reason: string } {
   if (errors.consul) return { verdict: "inconclusive", reason: `Consul cannot be read (${errors.consul})` };
   if (owner === undefined) return { verdict: "inconclusive", reason: "the lease was not read yet" };
   if (owner !== "nomad") return { verdict: "fail", reason: `the worker's owner is ${owner}` };

@@ -4,9 +4,9 @@
  */
 import { AlertQueue, HeartbeatSender, type AlertSettings } from "./alerts";
 import { AutoRollback, type CutoverSwitchValues } from "./auto-rollback";
-import { BackupMonitor, type BackupSettings } from "./backup-monitor";
+import { BackupMonitor, type BackupMonitorSettings } from "./backup-monitor";
 import { BackupStreamMonitor, type StreamMonitorSettings } from "./backup-stream-monitor";
-import { ClaimTracker } from "./claims";
+import { ProcedureClaimTracker } from "./claims";
 import { resolveUrl, type AlertSecrets } from "./alert-destination";
 import { FailedDeploymentReverter, type FailedDeploymentSettings } from "./failed-deployments";
 import { describeError } from "./http";
@@ -14,11 +14,11 @@ import type { IncidentNotifier } from "./incident";
 import { CutoverLedgerWriter, type NomadConnection } from "./ledger";
 import { PrometheusAlertForwarder } from "./prometheus-alerts";
 import type { MetricsSnapshot } from "./metrics";
-import { HealthObserver, type OutageSettings } from "./observer";
+import { HealthObserver, type OutageDetectionSettings } from "./observer";
 import { DuplicateWorkerGuard } from "./duplicate-workers";
 import { OutageMonitor } from "./outages";
 import { CutoverSwitches } from "./cutover-switches";
-import { TriggerSampler, type SamplerSettings } from "./sampler";
+import { RollbackTriggerSampler, type SamplerSettings } from "./sampler";
 import { ReplicaRebalancer, type RebalanceSettings } from "./rebalancer";
 import { StuckAllocationReplacer } from "./stuck-allocations";
 import { SystemJobRescheduler, type SystemJobSettings } from "./system-jobs";
@@ -30,7 +30,7 @@ import {
   type TriggerResult,
   type TriggerSample,
   type RollbackTriggerRule,
-  type Verdict,
+  type TriggerVerdict,
 } from "./verdict";
 
 export type RollbackTriggerName =
@@ -58,8 +58,8 @@ export interface GuardianConfig {
   /** Health check URL of the legacy API. Omitted once legacy is retired. */
   legacyHealthUrl?: string;
   alerts: AlertSettings;
-  outages: OutageSettings;
-  backup: BackupSettings;
+  outages: OutageDetectionSettings;
+  backup: BackupMonitorSettings;
   backupStream: StreamMonitorSettings;
   systemJobs: SystemJobSettings;
   givenUpJobs: FailedDeploymentSettings;
@@ -90,7 +90,7 @@ export interface GuardianCredentials {
 const SEVERITY_BY_VERDICT = { fail: "critical", inconclusive: "warning", pass: "info" };
 
 export class Guardian {
-  private readonly sources: TriggerSampler;
+  private readonly sources: RollbackTriggerSampler;
   private readonly switches: CutoverSwitches;
   readonly ledger: CutoverLedgerWriter;
   private readonly alerts: AlertQueue;
@@ -98,7 +98,7 @@ export class Guardian {
   private readonly backup: BackupMonitor;
   private readonly systemJobs: SystemJobRescheduler;
   private readonly duplicateWorkerGuard: DuplicateWorkerGuard;
-  private readonly claims: ClaimTracker;
+  private readonly claims: ProcedureClaimTracker;
   private readonly observer: HealthObserver;
   readonly tradingHalt: TradingHaltEnforcer;
   private readonly outages: OutageMonitor;
@@ -136,7 +136,7 @@ export class Guardian {
   ) {
     // Throws if the alert destination is missing or invalid, which fails the guardian's deployment.
     resolveUrl(settings.alerts.destination, access.alertSecrets);
-    this.sources = new TriggerSampler(settings.sources, access, runtime.now);
+    this.sources = new RollbackTriggerSampler(settings.sources, access, runtime.now);
     this.switches = new CutoverSwitches(access.consul, settings.keys);
     this.ledger = new CutoverLedgerWriter(
       { folder: settings.ledger, namespace: settings.namespace, writer: access.writer },
@@ -167,7 +167,7 @@ export class Guardian {
       access.apiToken,
       (severity, summary, facts) => notify("one-worker", severity, summary, facts),
     );
-    this.claims = new ClaimTracker(runtime.now);
+    this.claims = new ProcedureClaimTracker(runtime.now);
     this.observer = new HealthObserver(settings, access, runtime.now, this.switches, this.claims);
     const haltSettings = {
       api: settings.sources.api,
@@ -440,7 +440,7 @@ export class Guardian {
     });
   }
 
-  verdict(): Verdict {
+  verdict(): TriggerVerdict {
     return combineVerdicts(ROLLBACK_TRIGGER_NAMES.map((name) => this.judgements[name]?.verdict ?? "inconclusive"));
   }
 

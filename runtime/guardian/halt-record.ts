@@ -29,7 +29,7 @@ export interface TradingAgentConfig {
 }
 
 /** Prefix of a resumed record. The gateway's template treats any other non-empty value as a halt. */
-export const RESUMED_RECORD_PREFIX = '{"state":"resumed"';
+export const RESUMED_HALT_RECORD_PREFIX = '{"state":"resumed"';
 /**
  * The kill switch reason that the app's circuit breaker sets, overwriting any other. After its cooldown, the breaker
  * turns off a switch with this reason.
@@ -41,7 +41,7 @@ export const CIRCUIT_BREAKER_REASON = "account_risk_circuit_breaker";
  */
 export const FALLBACK_AGENT_CONFIG_ID = "local-fallback";
 /** API path that sets the kill switch. The app has a single kill switch, and ignores the agent ID in the path. */
-export const KILL_SWITCH_PATH = "/agents/gold-rl-agent/kill-switch";
+export const KILL_SWITCH_API_PATH = "/agents/gold-rl-agent/kill-switch";
 export const KILL_SWITCH_REASON_PREFIX = "gvfx-halt ";
 
 /** Serializes a halt record as the value of its Consul key. */
@@ -54,7 +54,7 @@ export function parseHaltRecord(value: string | undefined = ""): HaltRecord | un
   const text = value.trim();
   if (text === "") return undefined;
   const { since = "", reason = text, resumedAt = "" } = parseStringFields(text);
-  return text.startsWith(RESUMED_RECORD_PREFIX)
+  return text.startsWith(RESUMED_HALT_RECORD_PREFIX)
     ? { state: "resumed", since, reason, resumedAt }
     : { state: "halted", since, reason };
 }

@@ -16,7 +16,7 @@ export interface OpenIncident {
 
 export type IncidentNotifier = (kind: string, severity: string, summary: string, facts: Record<string, string>) => void;
 
-export class Incident {
+export class IncidentTracker {
   /** Recently seen findings, by ID. A finding is kept through short gaps, so that a crash loop also pages. */
   private readonly recent = new Map<string, { since: number; seenAt: number }>();
   open: OpenIncident | undefined;

@@ -72,7 +72,7 @@ export function findFailedRunIds(
  * Returns the IDs of retry queue items that have been pending for longer than `windowMs`, or failed permanently within
  * `lookBackMs`. Older permanent failures are ignored, because they stay in the queue forever.
  */
-export function findUnresolvedRetryIds(
+export function findUnresolvedRetryQueueItemIds(
   items: readonly RetryQueueItem[],
   { now, windowMs, lookBackMs }: { now: number; windowMs: number; lookBackMs: number },
 ): string[] {

@@ -1,6 +1,6 @@
 /** Keeps the latest result of each health check. Checks run independently, so one that hangs delays no other. */
 import { describeAllocationFailure } from "./allocations";
-import type { ClaimTracker } from "./claims";
+import type { ProcedureClaimTracker } from "./claims";
 import type { TradingAgentConfig } from "./halt-record";
 import { sendHttpRequest, describeError, tryParseJson } from "./http";
 import { NomadJobsClient, type Node } from "./nomad-jobs";
@@ -21,7 +21,7 @@ export interface HealthCheckEndpoint {
   gateway?: boolean;
 }
 
-export interface OutageSettings {
+export interface OutageDetectionSettings {
   endpoints: readonly HealthCheckEndpoint[];
   workerJob: string;
   /** HTTP header that makes the gateway route a request to Nomad's services, regardless of the traffic switch. */
@@ -72,7 +72,7 @@ export class HealthObserver {
     access: GuardianCredentials,
     private readonly now: () => number,
     readonly switches: CutoverSwitches,
-    readonly claims: ClaimTracker,
+    readonly claims: ProcedureClaimTracker,
   ) {
     this.apiToken = access.apiToken;
     this.nomad = new NomadJobsClient(access.nomad, settings.namespace);

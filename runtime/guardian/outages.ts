@@ -4,9 +4,9 @@
  */
 import { blocksMarketData, judgeNomadWorkerHealth, listOutageFindings, type OutageFinding } from "./findings";
 import { describeError } from "./http";
-import { Incident, type IncidentNotifier, type OpenIncident } from "./incident";
+import { IncidentTracker, type IncidentNotifier, type OpenIncident } from "./incident";
 import type { CutoverLedgerWriter, NomadVariable } from "./ledger";
-import type { HealthCheckResults, HealthObserver, OutageSettings } from "./observer";
+import type { HealthCheckResults, HealthObserver, OutageDetectionSettings } from "./observer";
 import type { HaltAnnouncement, TradingHaltEnforcer } from "./trading-halt";
 import type { ClockAndLogger } from "./guardian";
 
@@ -29,15 +29,15 @@ const isOrphaned = ({ consul = "", nomad = "" }: HealthCheckResults["errors"]): 
   consul.endsWith("answered 403") && nomad.startsWith("ENOENT");
 
 export class OutageMonitor {
-  private readonly settings: OutageSettings;
+  private readonly settings: OutageDetectionSettings;
   private readonly now: () => number;
   private readonly log: ClockAndLogger["log"];
-  private readonly outage: Incident;
+  private readonly outage: IncidentTracker;
   /**
    * The incident for the app's kill switch. It is separate from the outage incident, because the operator may leave the
    * switch on for days.
    */
-  private readonly halt: Incident;
+  private readonly halt: IncidentTracker;
   /**
    * Whether the legacy worker has been seen holding the lease, and delivering market data. It may run without the
    * lease, so losing either counts as an outage only after it has been seen.
@@ -65,8 +65,8 @@ export class OutageMonitor {
     this.settings = observer.settings.outages;
     this.now = now;
     this.log = log;
-    this.outage = new Incident(this.settings, now, notify);
-    this.halt = new Incident(this.settings, now, notify);
+    this.outage = new IncidentTracker(this.settings, now, notify);
+    this.halt = new IncidentTracker(this.settings, now, notify);
     this.dataExpectedSince = now();
     this.legacyUnleasedSince = now();
   }

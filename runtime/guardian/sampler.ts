@@ -7,7 +7,7 @@ import { DataSourceMonitorTracker, type DataSourceStatus } from "./monitor-passe
 import {
   findFailedRunIds,
   hasFreshMarketData,
-  findUnresolvedRetryIds,
+  findUnresolvedRetryQueueItemIds,
   type RetryQueueItem,
   type IngestionRun,
 } from "./ingestion-runs";
@@ -70,7 +70,7 @@ export async function convertProbeToSample(
   }
 }
 
-export class TriggerSampler {
+export class RollbackTriggerSampler {
   private readonly authorization: { authorization: string };
   private readonly passes: DataSourceMonitorTracker;
   private statusUnreadable = false;
@@ -149,7 +149,7 @@ export class TriggerSampler {
         : {
             at,
             count:
-              findUnresolvedRetryIds(items, {
+              findUnresolvedRetryQueueItemIds(items, {
                 now: at,
                 windowMs: windowsMs.failures,
                 lookBackMs: this.settings.lookBackMs,

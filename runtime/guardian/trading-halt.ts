@@ -7,7 +7,7 @@ import {
   findActiveHalt,
   formatHaltRecord,
   formatKillSwitchReason,
-  KILL_SWITCH_PATH,
+  KILL_SWITCH_API_PATH,
   parseHaltRecord,
   isKillSwitchLatched,
   type TradingAgentConfig,
@@ -138,7 +138,7 @@ export class TradingHaltEnforcer {
   }
 
   private async enableKillSwitch(halt: TradingHalt): Promise<void> {
-    const { enabled } = await this.requestApi<Partial<KillSwitch>>("POST", KILL_SWITCH_PATH, {
+    const { enabled } = await this.requestApi<Partial<KillSwitch>>("POST", KILL_SWITCH_API_PATH, {
       enabled: true,
       reason: formatKillSwitchReason(halt),
     });

@@ -4,7 +4,7 @@
  * can pass.
  */
 
-export type Verdict = "pass" | "fail" | "inconclusive";
+export type TriggerVerdict = "pass" | "fail" | "inconclusive";
 
 /**
  * A rollback trigger. Fails if its value within `windowMs` exceeds `threshold`. Needs at least `minimumSamples` samples
@@ -24,7 +24,7 @@ export type TriggerSample = { readonly at: number } & (
 );
 
 export interface TriggerResult {
-  verdict: Verdict;
+  verdict: TriggerVerdict;
   /** The measured ratio or count, or null if there were too few samples with data. */
   value: number | null;
   /** Number of samples in the window that contain data. */
@@ -98,7 +98,7 @@ function roundToFourDecimals(value: number): number {
 }
 
 /** Combines the triggers' verdicts: "fail" if any fails, "pass" if all pass, and otherwise "inconclusive". */
-export function combineVerdicts(verdicts: readonly Verdict[]): Verdict {
+export function combineVerdicts(verdicts: readonly TriggerVerdict[]): TriggerVerdict {
   if (verdicts.includes("fail")) return "fail";
   return verdicts.length > 0 && verdicts.every((verdict) => verdict === "pass") ? "pass" : "inconclusive";
 }

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { Agent as HttpAgent } from "node:http";
 import { Agent as HttpsAgent } from "node:https";
-import { describeError, type Log } from "./log";
+import { describeError, type LeaseLogger } from "./log";
 import { sendRequest, type HttpResponse } from "./http";
 
 /**
@@ -83,12 +83,12 @@ export class ConsulEndpoints {
   private readonly endpoints: Endpoint[];
   private readonly caFile: string | undefined;
   private readonly now: () => number;
-  private readonly log: Log;
+  private readonly log: LeaseLogger;
   /** The endpoint that gave the last usable response. */
   private lastResponder: Endpoint;
 
   /** @param urls in order of preference */
-  constructor(urls: readonly string[], { caFile, now, log }: { caFile?: string; now: () => number; log: Log }) {
+  constructor(urls: readonly string[], { caFile, now, log }: { caFile?: string; now: () => number; log: LeaseLogger }) {
     this.endpoints = urls.map((url) => new Endpoint(url));
     this.caFile = caFile;
     this.now = now;

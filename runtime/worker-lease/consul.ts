@@ -3,7 +3,7 @@ import { NoUsableResponseError, type ConsulEndpoints } from "./consul-endpoints"
 import { tryParseJson, type HttpResponse } from "./http";
 import type { ProtocolEffect, ProtocolEvent } from "./protocol";
 import type { LeaseSettings } from "./settings";
-import type { TokenFile } from "./token";
+import type { ConsulTokenFile } from "./token";
 import type { FailureLog } from "./failure-log";
 
 /** A protocol effect that is a request to Consul. */
@@ -12,9 +12,9 @@ export type LeaseRequest = Exclude<ProtocolEffect, { type: "start" | "signal" | 
 type WithoutTime<E> = E extends unknown ? Omit<E, "at"> : never;
 
 /** An event of the lease protocol, before the lease loop adds its timestamp. */
-export type UntimedProtocolEvent = WithoutTime<ProtocolEvent>;
+export type ProtocolEventWithoutTimestamp = WithoutTime<ProtocolEvent>;
 
-export interface LeaseSnapshot {
+export interface OwnerAndLeaseState {
   owner: string | null;
   ownerIndex: number;
   holder: string | null;
@@ -41,7 +41,7 @@ interface TransactionResponse {
 
 interface ConsulLeaseClientOptions {
   endpoints: Pick<ConsulEndpoints, "send">;
-  token: TokenFile;
+  token: ConsulTokenFile;
   failureLog: FailureLog;
   now: () => number;
   /** Text that identifies this lease holder to operators, stored as the value of the lease key. */
@@ -54,7 +54,7 @@ export type LeaseClient = Pick<ConsulLeaseClient, "perform">;
 export class ConsulLeaseClient {
   private readonly settings: LeaseSettings;
   private readonly endpoints: ConsulLeaseClientOptions["endpoints"];
-  private readonly token: TokenFile;
+  private readonly token: ConsulTokenFile;
   private readonly failureLog: FailureLog;
   private readonly now: () => number;
   /** Value of the lease key, base64-encoded. */
@@ -70,7 +70,7 @@ export class ConsulLeaseClient {
   }
 
   /** Performs a request, and returns the resulting event. Never rejects: an error becomes a failure event. */
-  async perform(effect: LeaseRequest): Promise<UntimedProtocolEvent> {
+  async perform(effect: LeaseRequest): Promise<ProtocolEventWithoutTimestamp> {
     try {
       const outcome = await this.execute(effect);
       this.failureLog.reportRecovery("consul");
@@ -98,7 +98,7 @@ export class ConsulLeaseClient {
    * Sends the Consul API calls for a request, and translates the response into an event.
    * @throws Error if the request's result is unknown
    */
-  private async execute(effect: LeaseRequest): Promise<UntimedProtocolEvent> {
+  private async execute(effect: LeaseRequest): Promise<ProtocolEventWithoutTimestamp> {
     const { owner, lease } = this.settings.keys;
     switch (effect.type) {
       case "observe":
@@ -163,7 +163,7 @@ export class ConsulLeaseClient {
    * authoritative, because it comes from a leader that a quorum confirmed. A renewal may be answered by a deposed
    * leader, and its 404 may come from a leader that has not yet applied its entire log.
    */
-  private async renew(session: string): Promise<UntimedProtocolEvent> {
+  private async renew(session: string): Promise<ProtocolEventWithoutTimestamp> {
     const sentAt = this.now();
     const { status, text } = await this.send(`/v1/session/renew/${session}`);
     if (status !== 200 && status !== 404) throw unexpectedResponseError("renewing the session", status, text);
@@ -177,7 +177,7 @@ export class ConsulLeaseClient {
   }
 
   /** Reads the owner key and the lock's holder in one consistent transaction. */
-  private async readSnapshot(): Promise<LeaseSnapshot> {
+  private async readSnapshot(): Promise<OwnerAndLeaseState> {
     const keys = [this.settings.keys.owner, this.settings.keys.lease];
     const { status, text } = await this.send(
       "/v1/txn?consistent",

@@ -35,7 +35,7 @@ export function findSystemTool(name: string): string | undefined {
 }
 
 /** Replaces the command's program name with its path, so that a shell cannot interpret the name differently. */
-export function resolveCommand(
+export function resolveCommandProgramPath(
   command: readonly string[],
   env: Readonly<Record<string, string | undefined>>,
 ): string[] {

@@ -4,8 +4,8 @@
  * kernel kills the entire namespace.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Containment } from "./containment";
-import { spawnDetached, resolveCommand, type SpawnedProcess } from "./containment-child";
+import type { WorkerProcessContainment } from "./containment";
+import { spawnDetached, resolveCommandProgramPath, type SpawnedProcess } from "./containment-child";
 import {
   isAlive,
   formatProcesses,
@@ -14,7 +14,7 @@ import {
   readProcess,
   findProcfsProblem,
 } from "./containment-processes";
-import type { Log } from "./log";
+import type { LeaseLogger } from "./log";
 
 /** The kernel's fixed identifier of the initial PID namespace, which is the host's. */
 const HOST_NAMESPACE = "pid:[4026531836]";
@@ -53,7 +53,7 @@ function findContainerProblem(): string | undefined {
     : `other processes are already running in this container: ${formatProcesses(foreignProcesses)}. ${CONTAINER_FIX_MESSAGE}`;
 }
 
-export function createContainerContainment(log: Log): Containment {
+export function createContainerContainment(log: LeaseLogger): WorkerProcessContainment {
   /**
    * Cached result of checking that the container has no other processes. The check runs only once, because the worker's
    * own processes would fail it later.
@@ -80,7 +80,7 @@ export function createContainerContainment(log: Log): Containment {
     start(command, env, options) {
       const why = problem();
       if (why) throw new Error(why);
-      started = spawnDetached(resolveCommand(command, env), env, "ignore", options);
+      started = spawnDetached(resolveCommandProgramPath(command, env), env, "ignore", options);
       return started;
     },
     signal(name) {

@@ -10,9 +10,9 @@ import { execFile, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import type { Containment } from "./containment";
-import { findSystemTool, spawnDetached, resolveCommand, type SpawnedProcess } from "./containment-child";
-import { describeError, type Log } from "./log";
+import type { WorkerProcessContainment } from "./containment";
+import { findSystemTool, spawnDetached, resolveCommandProgramPath, type SpawnedProcess } from "./containment-child";
+import { describeError, type LeaseLogger } from "./log";
 
 /** Environment variable that marks the worker's processes. Its value is unique to each start. */
 const RUN_MARKER_VARIABLE = "WORKER_LEASE_RUN";
@@ -66,7 +66,7 @@ function killIgnoringErrors(pid: number) {
   }
 }
 
-export function createProcessGroupContainment(log: Log): Containment {
+export function createProcessGroupContainment(log: LeaseLogger): WorkerProcessContainment {
   const ps = findSystemTool("ps") ?? "ps";
   /** The current worker. Cleared once all of its processes are confirmed dead. */
   let run: (SpawnedProcess & { mark: string }) | undefined;
@@ -97,7 +97,7 @@ export function createProcessGroupContainment(log: Log): Containment {
       const id = randomUUID();
       run = {
         ...spawnDetached(
-          ["/bin/sh", "-c", WATCHDOG_SCRIPT, "worker-lease", ...resolveCommand(command, env)],
+          ["/bin/sh", "-c", WATCHDOG_SCRIPT, "worker-lease", ...resolveCommandProgramPath(command, env)],
           { ...env, [RUN_MARKER_VARIABLE]: id },
           "pipe",
           options,

@@ -12,8 +12,8 @@
  * parent-death signal.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Containment } from "./containment";
-import { spawnDetached, resolveCommand, type SpawnedProcess } from "./containment-child";
+import type { WorkerProcessContainment } from "./containment";
+import { spawnDetached, resolveCommandProgramPath, type SpawnedProcess } from "./containment-child";
 import { findUnshareCommand } from "./containment-namespace";
 import {
   readInnermostPid,
@@ -25,7 +25,7 @@ import {
   isSameProcessAlive,
   type ProcessInfo,
 } from "./containment-processes";
-import type { Log } from "./log";
+import type { LeaseLogger } from "./log";
 
 /** Interval between scans of the host's processes. A scan takes 1 to 2 ms. */
 const POLL_INTERVAL_MS = 5;
@@ -46,7 +46,7 @@ const SHELL = "/bin/sh";
  */
 const GATE_SCRIPT = `read -r word && [ "$word" = ${GATE_OPEN_WORD} ] || exit ${EXIT_GATE_NOT_OPENED}; { "$@" </dev/null 2>&9 9>&-; } 9>&2 2>/dev/null; exit $?`;
 
-export function createHostContainment(log: Log): Containment {
+export function createHostContainment(log: LeaseLogger): WorkerProcessContainment {
   let cachedProbe: { problem?: string; unshare?: readonly string[] } | undefined;
   let run: NamespacedWorker | undefined;
   const probe = () => (cachedProbe ??= probeHost());
@@ -59,7 +59,7 @@ export function createHostContainment(log: Log): Containment {
       if (run && !run.dead)
         throw new Error("the previous worker's processes are still alive, so no new worker is started");
       run = new NamespacedWorker(
-        [...unshare, SHELL, "-c", GATE_SCRIPT, "worker-lease", ...resolveCommand(command, env)],
+        [...unshare, SHELL, "-c", GATE_SCRIPT, "worker-lease", ...resolveCommandProgramPath(command, env)],
         env,
         log,
         options,
@@ -78,7 +78,7 @@ function probeHost() {
 
 /** One run of the worker in its own PID namespace, from the start until every process in the namespace is dead. */
 class NamespacedWorker {
-  private readonly log: Log;
+  private readonly log: LeaseLogger;
   /** The unshare process, which is outside the namespace. */
   private readonly unshare: SpawnedProcess;
   readonly exited: Promise<{ code: number }>;
@@ -96,7 +96,7 @@ class NamespacedWorker {
   constructor(
     command: readonly string[],
     env: Readonly<Record<string, string | undefined>>,
-    log: Log,
+    log: LeaseLogger,
     options?: { readonly channel?: boolean },
   ) {
     this.log = log;

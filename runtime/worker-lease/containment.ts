@@ -6,7 +6,7 @@ import type { Duplex } from "node:stream";
 import { createContainerContainment } from "./containment-container";
 import { createProcessGroupContainment } from "./containment-group";
 import { createHostContainment } from "./containment-host";
-import type { Log } from "./log";
+import type { LeaseLogger } from "./log";
 
 export interface StartedWorker {
   /** The worker's PID as the lease program sees it. Right after the start, it may be the launcher's PID. */
@@ -17,7 +17,7 @@ export interface StartedWorker {
   channel?: Duplex;
 }
 
-export interface Containment {
+export interface WorkerProcessContainment {
   /** Returns why this containment cannot work here and how to fix that, or undefined if it works. */
   problem: () => string | undefined;
   /** Starts the worker. Throws if the command cannot be started, or if `problem` reports a problem. */
@@ -37,7 +37,10 @@ export interface Containment {
  * @param kind "container" uses the container's PID namespace, "host" creates a PID namespace for each start, and
  * "process-group" is for macOS, which has no namespaces
  */
-export function createContainment(kind: "container" | "host" | "process-group", { log }: { log: Log }): Containment {
+export function createContainment(
+  kind: "container" | "host" | "process-group",
+  { log }: { log: LeaseLogger },
+): WorkerProcessContainment {
   return {
     container: createContainerContainment,
     host: createHostContainment,

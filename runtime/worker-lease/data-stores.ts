@@ -6,9 +6,9 @@
  * without a lease program.
  */
 import { connect } from "node:net";
-import type { UntimedProtocolEvent, LeaseClient } from "./consul";
+import type { ProtocolEventWithoutTimestamp, LeaseClient } from "./consul";
 import { sendRequest, tryParseJson } from "./http";
-import { describeError, type Log } from "./log";
+import { describeError, type LeaseLogger } from "./log";
 
 interface ConvexResponse<Value> {
   status?: string;
@@ -51,7 +51,11 @@ const CLOSED_RUN_SUMMARY = "ended by the worker's lease: its worker is gone";
 /** Wraps a lease client so that it waits for the data stores before acquiring, and closes abandoned ingestion runs. */
 export function withDataStoreChecks(
   lease: LeaseClient,
-  { owner, environment, log }: { owner: string; environment: Readonly<Record<string, string | undefined>>; log: Log },
+  {
+    owner,
+    environment,
+    log,
+  }: { owner: string; environment: Readonly<Record<string, string | undefined>>; log: LeaseLogger },
 ): LeaseClient {
   const convex = (environment.CONVEX_URL ?? "").replace(/\/+$/, "");
   const usesPostgres = Object.entries(environment).some(
@@ -89,7 +93,7 @@ export function withDataStoreChecks(
         heldLease = false;
         await Promise.race([closeRuns("this worker"), new Promise((resolve) => setTimeout(resolve, STORE_TIMEOUT_MS))]);
       }
-      const outcome: UntimedProtocolEvent = await lease.perform(effect);
+      const outcome: ProtocolEventWithoutTimestamp = await lease.perform(effect);
       if (outcome.type === "observed" && outcome.owner === owner && outcome.holder === null) {
         const why = await findStoreProblems();
         if (why)

@@ -2,17 +2,17 @@
  * Rate-limits the logging of ongoing failures. A failure is logged when it begins, changes or ends, and periodically in
  * between, instead of once per second during an outage.
  */
-import type { Log, LogLevel } from "./log";
+import type { LeaseLogger, LogLevel } from "./log";
 
 /** Interval at which an ongoing failure is logged again, so that an operator finds it in the log's last lines. */
 const REPEAT_INTERVAL_MS = 30_000;
 
 export class FailureLog {
-  private readonly log: Log;
+  private readonly log: LeaseLogger;
   private readonly now: () => number;
   private readonly ongoing = new Map<string, { event: string; since: number; loggedAt: number; times: number }>();
 
-  constructor(log: Log, now: () => number) {
+  constructor(log: LeaseLogger, now: () => number) {
     this.log = log;
     this.now = now;
   }

@@ -44,7 +44,7 @@ interface BunFfi {
  * @param program path of the lease program's bundle
  * @param descriptor number of the deadline channel's file descriptor, from FENCE_ENV_VARIABLE
  */
-export async function armFence(program: string, descriptor: string) {
+export async function armKillTimerFence(program: string, descriptor: string) {
   const fd = Number(descriptor);
   // Do not arm the fence in a process without the socket that delivers deadlines. This is normally a child of the
   // worker, which inherited the fence's environment variable (in some Bun versions) and which the lease program kills

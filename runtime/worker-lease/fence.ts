@@ -10,7 +10,7 @@
 import { readFileSync } from "node:fs";
 import type { Duplex } from "node:stream";
 import type { StartedWorker } from "./containment";
-import type { Log } from "./log";
+import type { LeaseLogger } from "./log";
 
 /** The worker's file descriptor for receiving deadlines: the first after stdin, stdout and stderr. */
 export const DEADLINE_CHANNEL_FD = 3;
@@ -33,18 +33,18 @@ interface FenceOptions {
   /** Path of the lease program's bundle. */
   program: string;
   now: () => number;
-  log: Log;
+  log: LeaseLogger;
   /** Returns the milliseconds since boot. Tests replace it. */
   boot?: () => number;
 }
 
-export class Fence {
+export class KillTimerFence {
   state: "none" | "arming" | "armed" = "none";
   private channel: Duplex | undefined;
   private timer: NodeJS.Timeout | undefined;
   private readonly program: string;
   private readonly now: () => number;
-  private readonly log: Log;
+  private readonly log: LeaseLogger;
   private readonly boot: () => number;
 
   constructor({ program, now, log, boot = readUptimeMs }: FenceOptions) {

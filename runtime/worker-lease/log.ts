@@ -2,7 +2,12 @@
 
 export type LogLevel = "info" | "warning" | "error";
 
-export type Log = (level: LogLevel, event: string, message: string, fields?: Readonly<Record<string, unknown>>) => void;
+export type LeaseLogger = (
+  level: LogLevel,
+  event: string,
+  message: string,
+  fields?: Readonly<Record<string, unknown>>,
+) => void;
 
 /**
  * Returns a logger that passes each entry to `line` as JSON.
@@ -11,7 +16,7 @@ export type Log = (level: LogLevel, event: string, message: string, fields?: Rea
 export function createJsonLog(
   line: (line: string) => void,
   { secrets = new Set(), now = () => new Date() }: { secrets?: ReadonlySet<string>; now?: () => Date } = {},
-): Log {
+): LeaseLogger {
   return (level, event, message, fields = {}) => {
     let text = JSON.stringify({ at: now().toISOString(), level, event, message, ...fields });
     for (const secret of secrets) text = text.replaceAll(secret, "[token]");

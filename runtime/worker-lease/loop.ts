@@ -1,16 +1,16 @@
 /** Drives the protocol's state machine: passes it timestamped events, and performs the effects that it returns. */
-import type { LeaseClient, UntimedProtocolEvent } from "./consul";
-import type { Containment, StartedWorker } from "./containment";
-import type { Fence } from "./fence";
+import type { LeaseClient, ProtocolEventWithoutTimestamp } from "./consul";
+import type { WorkerProcessContainment, StartedWorker } from "./containment";
+import type { KillTimerFence } from "./fence";
 import {
-  initialState,
-  remainingMs,
+  initialProtocolState,
+  msUntilKillDeadline,
   step,
   type ProtocolState,
   type ProtocolEffect,
   type ProtocolSettings,
 } from "./protocol";
-import { describeError, type Log } from "./log";
+import { describeError, type LeaseLogger } from "./log";
 import type { PublicAddressMonitor } from "./public-address";
 
 /**
@@ -37,11 +37,11 @@ interface LeaseLoopOptions {
   command: string[];
   environment: Record<string, string>;
   consul: LeaseClient;
-  containment: Containment;
+  containment: WorkerProcessContainment;
   publicAddress?: Pick<PublicAddressMonitor, "address" | "expected">;
-  fence?: Pick<Fence, "environment" | "guard" | "renew" | "state">;
+  fence?: Pick<KillTimerFence, "environment" | "guard" | "renew" | "state">;
   now: () => number;
-  log: Log;
+  log: LeaseLogger;
   exit: (code: number) => void;
 }
 
@@ -50,11 +50,11 @@ export class LeaseLoop {
   private readonly command: string[];
   private readonly environment: Record<string, string>;
   private readonly consul: LeaseClient;
-  private readonly containment: Containment;
+  private readonly containment: WorkerProcessContainment;
   readonly publicAddress: LeaseLoopOptions["publicAddress"];
   readonly fence: LeaseLoopOptions["fence"];
   readonly now: () => number;
-  private readonly log: Log;
+  private readonly log: LeaseLogger;
   private readonly exit: (code: number) => void;
   state: ProtocolState;
   private tickedAt: number;
@@ -65,7 +65,7 @@ export class LeaseLoop {
   private startFailed = false;
   /** Whether an internal error has stopped the loop. */
   private broken = false;
-  private readonly queue: UntimedProtocolEvent[] = [];
+  private readonly queue: ProtocolEventWithoutTimestamp[] = [];
   private busy = false;
   readonly counts = { renewed: 0, "renew-failed": 0, "renew-lost": 0, acquired: 0, start: 0, kill: 0 };
 
@@ -91,7 +91,7 @@ export class LeaseLoop {
     this.now = now;
     this.log = log;
     this.exit = exit;
-    this.state = initialState(now());
+    this.state = initialProtocolState(now());
     this.tickedAt = now();
   }
 
@@ -112,7 +112,7 @@ export class LeaseLoop {
   }
 
   /** Passes an event to the protocol, followed by a tick, so that effects that became due are performed immediately. */
-  dispatch(outcome: UntimedProtocolEvent) {
+  dispatch(outcome: ProtocolEventWithoutTimestamp) {
     if (this.broken) return;
     this.queue.push(outcome);
     if (this.busy) return;
@@ -129,7 +129,7 @@ export class LeaseLoop {
     }
   }
 
-  private advance(outcome: UntimedProtocolEvent) {
+  private advance(outcome: ProtocolEventWithoutTimestamp) {
     const before = this.state;
     const at = this.now();
     const { state, effects } = step(this.settings, before, { ...outcome, at });
@@ -151,7 +151,7 @@ export class LeaseLoop {
 
   private logPhase(before: ProtocolState, at: number) {
     const { phase, reason, session } = this.state;
-    const remaining = remainingMs(this.settings, this.state, at);
+    const remaining = msUntilKillDeadline(this.settings, this.state, at);
     const urgent =
       (phase === "draining" && this.state.exitCode === null) ||
       (phase === "killing" && (this.state.exitCode === null || !this.childEnded));

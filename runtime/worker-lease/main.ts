@@ -19,7 +19,7 @@ import { suspendAwareClock } from "./clock";
 import { ConsulLeaseClient } from "./consul";
 import { ConsulEndpoints } from "./consul-endpoints";
 import { createContainment } from "./containment";
-import { Fence } from "./fence";
+import { KillTimerFence } from "./fence";
 import { describeError, createJsonLog } from "./log";
 import { EXIT_INTERNAL_ERROR, LeaseLoop } from "./loop";
 import { NonBlockingWriter } from "./non-blocking-writer";
@@ -27,7 +27,7 @@ import { EXIT_UNLISTED_ADDRESS, PublicAddressMonitor, withPublicAddressCheck } f
 import { buildWorkerEnvironment, readSettings, SettingsError, EXIT_USAGE } from "./settings";
 import { startStatusServer } from "./status-server";
 import { withDataStoreChecks } from "./data-stores";
-import { TokenFile } from "./token";
+import { ConsulTokenFile } from "./token";
 import { FailureLog } from "./failure-log";
 import { VERSION } from "../version";
 
@@ -60,7 +60,7 @@ async function main(program: string) {
     log("error", "cannot-contain", problem);
     return flushAndExit(EXIT_UNAVAILABLE);
   }
-  const fence = settings.fence === "kernel-timer" ? new Fence({ program, now, log }) : undefined;
+  const fence = settings.fence === "kernel-timer" ? new KillTimerFence({ program, now, log }) : undefined;
   const fenceProblem = fence?.problem();
   if (fenceProblem !== undefined) {
     log("error", "cannot-fence", fenceProblem);
@@ -70,7 +70,7 @@ async function main(program: string) {
   const allocation = process.env.NOMAD_ALLOC_ID;
   const consul = new ConsulLeaseClient(settings, {
     endpoints: new ConsulEndpoints([...settings.agents, ...settings.servers], { caFile: settings.caFile, now, log }),
-    token: new TokenFile(settings.tokenFile, secrets),
+    token: new ConsulTokenFile(settings.tokenFile, secrets),
     failureLog,
     now,
     holder: `${settings.owner} on ${settings.node} (${allocation ? `allocation ${allocation}` : `PID ${process.pid} of ${hostname()}`})`,

@@ -97,7 +97,7 @@ export const EXIT_CANNOT_START = 126;
 /** Exit code of a process that was killed by SIGKILL. */
 const EXIT_SIGKILL = 137;
 
-export function initialState(at: number): ProtocolState {
+export function initialProtocolState(at: number): ProtocolState {
   return {
     phase: "standby",
     since: at,
@@ -114,7 +114,7 @@ export function initialState(at: number): ProtocolState {
 }
 
 /** Returns the time until the worker must be killed unless another renewal succeeds, or null without a session. */
-export function remainingMs({ timing }: ProtocolSettings, state: ProtocolState, at: number) {
+export function msUntilKillDeadline({ timing }: ProtocolSettings, state: ProtocolState, at: number) {
   return state.session === null ? null : Math.max(0, state.renewedAt + timing.killAfterMs - at);
 }
 

@@ -6,7 +6,7 @@
 import { isIPv4 } from "node:net";
 import type { LeaseClient } from "./consul";
 import { sendRequest } from "./http";
-import { describeError, type Log } from "./log";
+import { describeError, type LeaseLogger } from "./log";
 
 const LOOKUP_TIMEOUT_MS = 2_000;
 /**
@@ -29,7 +29,7 @@ export class PublicAddressMonitor {
   private readonly addresses: string[];
   private readonly askedAt: string[];
   private readonly now: () => number;
-  private readonly log: Log;
+  private readonly log: LeaseLogger;
   private readonly shutDown: (why: string) => void;
   /** The public address from the latest lookup, or null if it is unknown. */
   address: string | null = null;
@@ -44,7 +44,7 @@ export class PublicAddressMonitor {
   /** @param parts `shutDown` stops the worker, and then this program */
   constructor(
     { addresses, askedAt }: { addresses: string[]; askedAt: string[] },
-    { now, log, shutDown }: { now: () => number; log: Log; shutDown: (why: string) => void },
+    { now, log, shutDown }: { now: () => number; log: LeaseLogger; shutDown: (why: string) => void },
   ) {
     this.addresses = addresses;
     this.askedAt = askedAt;

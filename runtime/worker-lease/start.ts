@@ -5,7 +5,7 @@
 import { fileURLToPath } from "node:url";
 import { isMainThread } from "node:worker_threads";
 import { FENCE_ENV_VARIABLE } from "./fence";
-import { armFence } from "./fence-worker";
+import { armKillTimerFence } from "./fence-worker";
 import { runLeaseProgram } from "./main";
 
 export { watchDeadlines } from "./fence-worker";
@@ -14,6 +14,6 @@ export { watchDeadlines } from "./fence-worker";
 if (isMainThread) {
   const program = fileURLToPath(import.meta.url);
   const fence = process.env[FENCE_ENV_VARIABLE];
-  if (fence) await armFence(program, fence);
+  if (fence) await armKillTimerFence(program, fence);
   else await runLeaseProgram(program);
 }

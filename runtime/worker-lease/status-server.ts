@@ -1,7 +1,7 @@
 /** The lease program's HTTP server for /healthz, /state and /metrics. */
 import { createServer, type Server } from "node:http";
 import type { LeaseLoop } from "./loop";
-import { remainingMs } from "./protocol";
+import { msUntilKillDeadline } from "./protocol";
 import { collectMetrics, type MetricsSnapshot } from "./metrics";
 import type { LeaseSettings } from "./settings";
 import type { FailureLog } from "./failure-log";
@@ -12,7 +12,7 @@ export function buildStateResponse(
   { settings, state, child, publicAddress, fence, now }: LeaseLoop,
 ) {
   const at = now();
-  const remaining = remainingMs(settings, state, at);
+  const remaining = msUntilKillDeadline(settings, state, at);
   return {
     phase: state.phase,
     // For display only. No decision depends on the wall clock.
@@ -37,7 +37,7 @@ export function buildMetricsSnapshot(
   return {
     phase: state.phase,
     running: state.running,
-    remainingMs: remainingMs(settings, state, at),
+    remainingMs: msUntilKillDeadline(settings, state, at),
     sinceRenewalMs: state.session === null || state.renewedAt === -Infinity ? null : at - state.renewedAt,
     counts,
     fenced: fence?.state === "armed",

@@ -1,7 +1,7 @@
 /** Reads the Consul token from its file for each request, so that a rotated token takes effect immediately. */
 import { readFileSync } from "node:fs";
 
-export class TokenFile {
+export class ConsulTokenFile {
   private readonly path: string;
   private readonly secrets: Set<string>;
   /** The last token that was read. It is used while the file is empty or missing, as during a rewrite. */

@@ -8,10 +8,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command } from "commander";
 import { SOURCE_ROOT } from "../../environments/source-root";
-import { EXIT } from "../command/exit-codes";
+import { EXIT_CODE } from "../command/exit-codes";
 import { parseAdminKeyInstanceName } from "../systems/convex/admin-key";
 import { runConformanceChecks } from "../data/convex/conformance";
-import type { ConvexAccess } from "../systems/convex/access";
+import type { ConvexAdminAccess } from "../systems/convex/access";
 
 async function checkConvexConformance({
   url,
@@ -23,7 +23,7 @@ async function checkConvexConformance({
   const key = adminKey.trim();
   const name = parseAdminKeyInstanceName(key);
   if (name === undefined) throw new Error("--admin-key is invalid: it must start with the instance name and a |");
-  const access: ConvexAccess = {
+  const access: ConvexAdminAccess = {
     side: "nomad",
     address: url.replace(/\/+$/, ""),
     adminKey: async () => key,
@@ -46,7 +46,7 @@ async function checkConvexConformance({
   console.log(
     differences === 0 ? "All conformance checks passed." : `${differences} failed: do not move data to this Convex.`,
   );
-  return differences === 0 ? EXIT.ok : EXIT.failed;
+  return differences === 0 ? EXIT_CODE.ok : EXIT_CODE.failed;
 }
 
 const program = new Command("conformance").description("check that a real program behaves as the platform expects");
@@ -59,7 +59,7 @@ program
   .action(async (flags: { readonly url: string; readonly adminKey: string }) => {
     process.exitCode = await checkConvexConformance(flags).catch((error: Error) => {
       console.error(error.message);
-      return EXIT.error;
+      return EXIT_CODE.error;
     });
   });
 void program.parseAsync();

@@ -11,7 +11,7 @@ import { DEFAULT_ENVIRONMENT } from "../../environments/output";
 import { imageLock } from "../../environments/files";
 import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
-import { declareExitCodes, EXIT } from "../command/exit-codes";
+import { declareExitCodes, EXIT_CODE } from "../command/exit-codes";
 import { collectFileReferences } from "./hcl/file-references";
 import { renderJobHcl } from "./hcl/job";
 
@@ -27,7 +27,7 @@ function renderJobs(environment: Environment): ApiJob[] {
 }
 
 export function renderCommand(environment: () => Environment, io: CommandIo = {}): Command {
-  return declareExitCodes(new Command("render"), { onError: EXIT.failed })
+  return declareExitCodes(new Command("render"), { onError: EXIT_CODE.failed })
     .description("write each Nomad job as deploy/nomad/<job>.nomad.json")
     .option("--out <folder>", `output folder (default: "${JOB_FOLDER}")`)
     .option("--hcl", `also write <job>.nomad.hcl; except for production, by default to ${JOB_FOLDER}.<environment>`)

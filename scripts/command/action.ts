@@ -1,8 +1,8 @@
 /** Runs a command's handler, and turns its result, error or interrupt into an exit code. */
 import type { Command } from "commander";
 import { formatError } from "../../environments/errors";
-import { ExitError, Interrupted, UserError } from "./errors";
-import { EXIT, readExitCodes } from "./exit-codes";
+import { ExitError, CommandInterrupted, UserError } from "./errors";
+import { EXIT_CODE, readExitCodes } from "./exit-codes";
 import { withInterruptSignal } from "./interrupt";
 import type { ResolvedCommandIo } from "./io";
 
@@ -38,12 +38,16 @@ export async function runAction<Context extends ResolvedCommandIo>(
     const context = createContext(signal);
     signal.addEventListener("abort", () => interrupt?.notice && context.logError(interrupt.notice(context)));
     try {
-      process.exitCode = (await handler(context)) ?? EXIT.ok;
+      process.exitCode = (await handler(context)) ?? EXIT_CODE.ok;
     } catch (error) {
-      const interrupted = signal.aborted || error instanceof Interrupted;
+      const interrupted = signal.aborted || error instanceof CommandInterrupted;
       throw new ExitError(
         (signal.aborted && interrupt?.result) || (await explain(error, context)),
-        interrupted ? EXIT.interrupted : error instanceof UserError ? EXIT.failed : readExitCodes(command).onError,
+        interrupted
+          ? EXIT_CODE.interrupted
+          : error instanceof UserError
+            ? EXIT_CODE.failed
+            : readExitCodes(command).onError,
         error,
       );
     }

@@ -18,7 +18,7 @@ interface UserErrorOptions extends ErrorOptions {
 }
 
 /** Thrown when the operator interrupts the command. The message may explain how to resume. */
-export class Interrupted extends Error {
+export class CommandInterrupted extends Error {
   constructor(message = "interrupted", options?: ErrorOptions) {
     super(message, options);
   }

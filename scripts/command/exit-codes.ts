@@ -1,7 +1,7 @@
 /** The standard exit codes, and how a command declares its own. */
 import type { Command } from "commander";
 
-export const EXIT = {
+export const EXIT_CODE = {
   /** The system is healthy, or the command succeeded. */
   ok: 0,
   /** The system is unhealthy, or the request was refused. */
@@ -35,7 +35,7 @@ export function declareExitCodes(command: Command, codes: ExitCodes): Command {
 
 export function readExitCodes(command: Command): ExitCodes & { readonly onError: number } {
   return {
-    onError: command.parent ? readExitCodes(command.parent).onError : EXIT.error,
+    onError: command.parent ? readExitCodes(command.parent).onError : EXIT_CODE.error,
     ...declaredExitCodes.get(command),
   };
 }

@@ -1,14 +1,18 @@
 /** Ends the process with the right message and exit code. */
 import { formatError } from "../../environments/errors";
-import { ExitError, Interrupted } from "./errors";
+import { ExitError, CommandInterrupted } from "./errors";
 import { splitLongLinesBySentence, writeStderr } from "./output";
-import { EXIT } from "./exit-codes";
+import { EXIT_CODE } from "./exit-codes";
 
 /** Prints a fatal error and sets the exit code. Omits the stack trace, which would bury the fix in the message. */
 export function exitWithError(error: unknown, logError: (text: string) => void = writeStderr): void {
   logError(splitLongLinesBySentence(formatError(error)));
   process.exitCode =
-    error instanceof ExitError ? error.status : error instanceof Interrupted ? EXIT.interrupted : EXIT.failed;
+    error instanceof ExitError
+      ? error.status
+      : error instanceof CommandInterrupted
+        ? EXIT_CODE.interrupted
+        : EXIT_CODE.failed;
 }
 
 /**

@@ -27,9 +27,9 @@ export function gvfxInvocation(name: string): string {
  * Guards a command that builds or writes files in the source tree.
  * @throws Error if gvfx runs as an installed package
  */
-export function requireCheckout(command: Command): void {
+export function requireSourceCheckout(command: Command): void {
   if (IN_CHECKOUT) return;
-  const typed = commandPath(command);
+  const typed = fullSubcommandName(command);
   throw new Error(
     `gvfx ${typed} needs a checkout of the platform, but this folder has only the npm package\n` +
       `The command uses the source tree. Nothing was done.\n` +
@@ -46,6 +46,6 @@ export function resolveSourceFile(path: string): string {
 }
 
 /** Returns the words after `gvfx` that select a command, for example "data move undo". */
-export function commandPath(command: Command): string {
-  return command.parent ? `${commandPath(command.parent)} ${command.name()}`.trim() : "";
+export function fullSubcommandName(command: Command): string {
+  return command.parent ? `${fullSubcommandName(command.parent)} ${command.name()}`.trim() : "";
 }

@@ -2,7 +2,7 @@
 import { readText } from "../../contracts/text-file";
 import { formatJson } from "./json";
 import { splitLongLinesBySentence, writeStderr, writeStdout } from "./output";
-import { silentProgress, createTerminalProgress, type Progress } from "./progress";
+import { silentProgress, createTerminalProgress, type ProgressReporter } from "./progress";
 
 /** Environment variables. */
 export type ProcessEnvVariables = Readonly<Record<string, string | undefined>>;
@@ -16,7 +16,7 @@ export interface CommandIo {
   /** Writes errors, warnings and progress messages. @default standard error */
   readonly logError?: (text: string) => void;
   /** Displays the progress of long steps. @default a bar on standard error */
-  readonly progress?: Progress;
+  readonly progress?: ProgressReporter;
   readonly readFile?: (path: string) => string;
   readonly now?: () => Date;
 }
@@ -29,7 +29,7 @@ export interface ResolvedCommandIo extends Required<CommandIo> {
   readonly printResult: (document: unknown, text: string | (() => string)) => void;
 }
 
-export function resolveIo(io: CommandIo, json: boolean): ResolvedCommandIo {
+export function applyCommandIoDefaults(io: CommandIo, json: boolean): ResolvedCommandIo {
   const { variables = process.env, write = writeStdout, readFile = readText, now = () => new Date() } = io;
   const logError = (text: string): void => (io.logError ?? writeStderr)(splitLongLinesBySentence(text));
   return {

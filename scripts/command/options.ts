@@ -43,7 +43,10 @@ export function parseList(text: string): string[] {
  * Returns a parser for a comma-separated subset of `names`. Its result is in the order of `names`.
  * @param what singular noun for one name, used in the error message
  */
-export function parseSubset<Name extends string>(what: string, names: readonly Name[]): (text: string) => Name[] {
+export function createSubsetParser<Name extends string>(
+  what: string,
+  names: readonly Name[],
+): (text: string) => Name[] {
   return (text) => {
     const given = parseList(text);
     const unknown = given.filter((name) => !(names as readonly string[]).includes(name));

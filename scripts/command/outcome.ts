@@ -1,9 +1,9 @@
 /** The result of a check or a gate. */
 
-export type Verdict = "pass" | "fail" | "inconclusive";
+export type CheckVerdict = "pass" | "fail" | "inconclusive";
 
 /** A check's verdict and observation, with a suggested fix unless it passed. */
-export type Outcome =
+export type CheckOutcome =
   | { readonly verdict: "pass"; readonly detail: string }
   | {
       readonly verdict: "fail" | "inconclusive";
@@ -11,7 +11,7 @@ export type Outcome =
       /** The command or action that fixes the problem. */ readonly mend: string;
     };
 
-export const pass = (detail: string): Outcome => ({ verdict: "pass", detail });
-export const fail = (detail: string, mend: string): Outcome => ({ verdict: "fail", detail, mend });
+export const pass = (detail: string): CheckOutcome => ({ verdict: "pass", detail });
+export const fail = (detail: string, mend: string): CheckOutcome => ({ verdict: "fail", detail, mend });
 /** Returns the outcome of a check that could not run or could not decide. It never counts as a pass. */
-export const inconclusive = (detail: string, mend: string): Outcome => ({ verdict: "inconclusive", detail, mend });
+export const inconclusive = (detail: string, mend: string): CheckOutcome => ({ verdict: "inconclusive", detail, mend });

@@ -4,7 +4,7 @@
  */
 import { formatElapsed } from "./format";
 
-export interface Progress {
+export interface ProgressReporter {
   /**
    * Begins a step.
    * @param total size of the step in the unit that `advance` counts (mostly bytes); undefined when it is not known
@@ -24,7 +24,7 @@ export interface ProgressStep {
 const SILENT_STEP: ProgressStep = { advance: () => undefined, done: () => undefined, failed: () => undefined };
 
 /** Displays no progress. Used with --json, and when the caller shows its own progress. */
-export const silentProgress: Progress = { step: () => SILENT_STEP };
+export const silentProgress: ProgressReporter = { step: () => SILENT_STEP };
 
 /**
  * The stream that receives progress output. It is standard error, so that standard output contains only the command's
@@ -54,7 +54,7 @@ const CLEAR_LINE = "\r\u001b[2K";
  * Writes one line for each finished step. On a terminal, one live line shows all running steps.
  * @param clock returns a monotonic time in milliseconds
  */
-export function createTerminalProgress(stream: ProgressStream, clock: () => number = Date.now): Progress {
+export function createTerminalProgress(stream: ProgressStream, clock: () => number = Date.now): ProgressReporter {
   const terminal = stream.isTTY === true;
   const running = new Set<RunningStep>();
   let lastDrawn = -Infinity;

@@ -1,5 +1,5 @@
 /** Holds a claim (the lock that excludes conflicting procedures) while Terraform applies a stack. */
-import { claimForDeploy, openStoredClaims, type ClaimContext } from "../procedure/open-claims";
+import { claimForDeploy, openStoredClaims, type ClaimingCommandContext } from "../procedure/open-claims";
 import { blocksDeploy, type HeldClaim } from "../procedure/claims";
 import { restartCausesDowntime, RESTART_DOWNTIME } from "../procedure/downtime";
 import { withLocks } from "../procedure/lock-lifetime";
@@ -9,12 +9,12 @@ import type { Connection } from "../systems/connection";
  * Runs `apply` while holding the deploy's claim (its lock against conflicting procedures). `apply` passes each line of
  * Terraform's output to `onLine`.
  */
-export type ClaimedApplyRunner = (
+export type LockedApplyRunner = (
   stack: string,
   apply: (onLine: (line: string) => void) => Promise<void>,
 ) => Promise<void>;
 
-export function createClaimedApplyRunner(task: ClaimContext): ClaimedApplyRunner {
+export function createLockedApplyRunner(task: ClaimingCommandContext): LockedApplyRunner {
   return (stack, apply) =>
     withLocks({ claim: () => claimForDeploy(task, [stack]) }, ({ claim }) => {
       // If the claim is lost, only warn: stopping Terraform would leave a half-applied stack, and this deploy may be

@@ -10,7 +10,7 @@ import type { Environment } from "../../environments/schema";
 import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { GVFX_BASE_COMMAND, gvfxInvocation } from "../command/invocation";
-import { EXIT, declareExitCodes } from "../command/exit-codes";
+import { EXIT_CODE, declareExitCodes } from "../command/exit-codes";
 import { promptLine } from "../command/terminal";
 import { synthesizeCached } from "../systems/terraform/synth-cache";
 import { Terraform } from "../systems/terraform/terraform";
@@ -26,12 +26,12 @@ import { refuseVaultConflicts } from "../systems/vault-ownership";
 import { reviewAdoption } from "./adopt/review";
 import { needsFirstDeploy, runFirstDeploy, type PlatformHealthCheck, type FirstDeployOptions } from "./first/procedure";
 import { permitVolumeInitialization, createFirstBootClients, type FirstBootClients } from "./first/volumes";
-import { refuseDuringRestore, createClaimedApplyRunner } from "./claim";
+import { refuseDuringRestore, createLockedApplyRunner } from "./claim";
 import { describeMissingSecrets } from "./secrets";
 import { deployStacks, type DeployStacksOptions } from "./stacks";
 import { parseStackNames } from "./stack-names";
 
-export interface DeployDependencies
+export interface DeployCommandDependencies
   extends
     CommandIo,
     Pick<ValueSourceDependencies, "prompt">,
@@ -62,10 +62,10 @@ Holds a claim while it applies, which needs CONSUL_HTTP_TOKEN. If the claims can
 Ctrl-C or a closed terminal stops Terraform gracefully. A running provisioner is stopped, and the next deploy runs it again.
 Exit status: 0 all stacks are up to date, 1 a stack was not deployed, 130 interrupted.`;
 
-export function deployCommand(environment: () => Environment, io: DeployDependencies): Command {
+export function deployCommand(environment: () => Environment, io: DeployCommandDependencies): Command {
   const { terraform = (env) => new Terraform(env) } = io;
   const ask = "ask" in io ? io.ask : process.stdin.isTTY ? promptLine : undefined;
-  return declareExitCodes(new Command("deploy"), { onError: EXIT.failed })
+  return declareExitCodes(new Command("deploy"), { onError: EXIT_CODE.failed })
     .description("plan, confirm and apply all stacks, or the named ones")
     .argument("[stack...]", `${STACK_IDS.join(", ")} (default: all, in this order)`)
     .option("-y, --yes", "do not ask for confirmation, even if the claims cannot be read", false)
@@ -109,7 +109,7 @@ export function deployCommand(environment: () => Environment, io: DeployDependen
             permitFirstBoot: () => tryPermitFirstBoot(env, volumes(connection), write),
             terraform: deployer,
             ask: silent ? undefined : ask,
-            underClaim: createClaimedApplyRunner({ connection, logError, signal, yes, ask }),
+            underClaim: createLockedApplyRunner({ connection, logError, signal, yes, ask }),
             reviewed,
             alone,
             write,
@@ -124,14 +124,14 @@ export function deployCommand(environment: () => Environment, io: DeployDependen
               stacks: options,
               secrets: readSecretInput(new SecretValueSource(io, variables), dotenv, logError),
             });
-            return EXIT.ok;
+            return EXIT_CODE.ok;
           }
           if (dotenv !== undefined)
             logError(
               `${dotenv} is not read after the first deploy. To add its secrets and compare its settings: ${gvfxInvocation(env.name)} secrets init --dotenv ${dotenv}`,
             );
           const done = await deployStacks(env, stacks, options);
-          return signal.aborted ? EXIT.interrupted : done ? EXIT.ok : EXIT.failed;
+          return signal.aborted ? EXIT_CODE.interrupted : done ? EXIT_CODE.ok : EXIT_CODE.failed;
         },
       ),
     );

@@ -3,8 +3,8 @@ import type { Environment } from "../../environments/schema";
 import { readPlan } from "./diff/plan";
 import { planFilePath, withTemporaryPlanFolder } from "./diff/planner";
 import { connectAsDeployer } from "../systems/terraform/nomad";
-import type { AnyStackId, Terraform } from "../systems/terraform/terraform";
-import type { ClaimedApplyRunner } from "./claim";
+import type { PlatformOrLabStackId, Terraform } from "../systems/terraform/terraform";
+import type { LockedApplyRunner } from "./claim";
 import { followDeployments } from "./deployment-progress";
 
 export interface DeployOptions {
@@ -17,7 +17,7 @@ export interface DeployOptions {
    * Runs the apply under a claim (a lock against conflicting procedures).
    * @default no claim, because `lab up` creates Consul itself and applies stacks in parallel
    */
-  readonly underClaim?: ClaimedApplyRunner;
+  readonly underClaim?: LockedApplyRunner;
   readonly say: (line: string) => void;
   /**
    * On abort, Terraform finishes its running operations and starts no new ones.
@@ -32,7 +32,11 @@ export type DeployOutcome = "unchanged" | "declined" | "deployed";
  * Plans a stack (or loads its reviewed plan), confirms the plan and applies it.
  * @throws Error that states what failed, including why Nomad rejected a job
  */
-export async function deployStack(env: Environment, stack: AnyStackId, options: DeployOptions): Promise<DeployOutcome> {
+export async function deployStack(
+  env: Environment,
+  stack: PlatformOrLabStackId,
+  options: DeployOptions,
+): Promise<DeployOutcome> {
   const { terraform, reviewed } = options;
   if (reviewed !== undefined)
     return confirmAndApply(env, stack, await terraform.show(stack, reviewed), reviewed, options);
@@ -45,7 +49,7 @@ export async function deployStack(env: Environment, stack: AnyStackId, options: 
 
 async function confirmAndApply(
   env: Environment,
-  stack: AnyStackId,
+  stack: PlatformOrLabStackId,
   plan: unknown,
   file: string,
   {

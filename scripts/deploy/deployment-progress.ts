@@ -1,6 +1,6 @@
 /** Prints the progress of Nomad deployments while Terraform waits for them to finish. */
 import type { NomadApi } from "../systems/nomad/api";
-import type { Deployment } from "../systems/nomad/schemas";
+import type { NomadDeploymentResponse } from "../systems/nomad/schemas";
 
 /**
  * Interval between deployment status requests: long enough to keep the load on the three Nomad servers low, and short
@@ -38,7 +38,7 @@ export function followDeployments(
 }
 
 /** Formats a deployment's progress, such as "1 of 2 healthy (Deployment is running)". */
-function formatProgress({ StatusDescription, TaskGroups }: Deployment): string {
+function formatProgress({ StatusDescription, TaskGroups }: NomadDeploymentResponse): string {
   const groups = Object.values(TaskGroups ?? {}).map(
     ({ DesiredCanaries, Promoted, DesiredTotal, HealthyAllocs, UnhealthyAllocs }) => {
       const canary = DesiredCanaries > 0 && !Promoted;

@@ -7,7 +7,7 @@ import type { Environment } from "../../environments/schema";
 import { describePlan } from "./diff/describe";
 import { describeFailedPlan } from "./diff/failed-plan";
 import { readPlan } from "./diff/plan";
-import { constructPathsByAddress } from "./diff/planner";
+import { mapAddressesToConstructPaths } from "./diff/planner";
 import { listDestructiveChanges, formatDiffText, type StackPlanOutcome } from "./diff/report";
 import { requireExistingState } from "../systems/terraform/former-states";
 import { gvfxInvocation } from "../command/invocation";
@@ -18,7 +18,7 @@ import { secretStoreName } from "../systems/secret-store";
 import { terraformBinary } from "../systems/terraform/binary";
 import type { SynthResult } from "../systems/terraform/synth-cache";
 import type { StackId, Terraform } from "../systems/terraform/terraform";
-import type { ClaimedApplyRunner } from "./claim";
+import type { LockedApplyRunner } from "./claim";
 import { checkStackDependencies } from "./dependencies";
 import { deployStack, listPlannedJobs } from "./deploy";
 import { isFirstDeploy, stepsAfterFirstDeploy } from "./next-steps";
@@ -39,7 +39,7 @@ export interface DeployStacksOptions {
   readonly permitFirstBoot?: () => Promise<void>;
   /** Prompts the operator for confirmation. @default plans are applied without confirmation */
   readonly ask?: (question: string) => Promise<string>;
-  readonly underClaim?: ClaimedApplyRunner;
+  readonly underClaim?: LockedApplyRunner;
   /** Path of a saved plan that an operator has reviewed. Valid only when deploying a single stack. */
   readonly reviewed?: string;
   /** Whether to deploy even if a prerequisite stack has pending changes. */
@@ -124,7 +124,7 @@ async function planAndApply(
       gvfx,
     );
 
-  const paths = constructPathsByAddress(made.stacks[stack]);
+  const paths = mapAddressesToConstructPaths(made.stacks[stack]);
   const formatOutcome = (outcome: StackPlanOutcome): string =>
     formatDiffText({ environment: env.name, stacks: [outcome], guardrails: { held: made.held } });
   const confirm = async (plan: unknown): Promise<boolean> => {

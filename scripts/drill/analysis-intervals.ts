@@ -3,18 +3,18 @@
  * overlap.
  */
 
-export interface Interval {
+export interface TimeInterval {
   readonly from: number;
   readonly to: number;
 }
 
 /** An interval in which one worker instance ran or was connected. */
-export interface WorkerInstanceInterval extends Interval {
+export interface WorkerInstanceInterval extends TimeInterval {
   readonly instance: string;
 }
 
 /** An interval in which more than one worker instance ran. */
-export interface WorkerOverlap extends Interval {
+export interface WorkerOverlap extends TimeInterval {
   /** Names of the overlapping instances, sorted. */
   readonly instances: readonly string[];
 }
@@ -51,8 +51,8 @@ export function findOverlaps(times: readonly WorkerInstanceInterval[]): WorkerOv
 }
 
 /** Returns the intervals inside the window in which no worker ran, in order. */
-export function findGaps(times: readonly Interval[], window: Interval): Interval[] {
-  const gaps: Interval[] = [];
+export function findGaps(times: readonly TimeInterval[], window: TimeInterval): TimeInterval[] {
+  const gaps: TimeInterval[] = [];
   let until = window.from;
   for (const { from, to } of times.toSorted((a, b) => a.from - b.from)) {
     if (from >= window.to) break;
@@ -64,7 +64,7 @@ export function findGaps(times: readonly Interval[], window: Interval): Interval
 }
 
 /** Clips the intervals to the window, and drops those outside it. */
-export function clipToWindow<T extends Interval>(intervals: readonly T[], window: Interval): T[] {
+export function clipToWindow<T extends TimeInterval>(intervals: readonly T[], window: TimeInterval): T[] {
   return intervals
     .map((interval) => ({
       ...interval,
@@ -75,17 +75,17 @@ export function clipToWindow<T extends Interval>(intervals: readonly T[], window
 }
 
 /** Returns the longest interval (the first one in a tie), or undefined for an empty list. */
-export function longestInterval<T extends Interval>(intervals: readonly T[]): T | undefined {
+export function longestInterval<T extends TimeInterval>(intervals: readonly T[]): T | undefined {
   return intervals.reduce<T | undefined>(
     (best, interval) => (best && intervalLength(best) >= intervalLength(interval) ? best : interval),
     undefined,
   );
 }
 
-export function intervalLength({ from, to }: Interval): number {
+export function intervalLength({ from, to }: TimeInterval): number {
   return to - from;
 }
 
-export function totalIntervalLength(intervals: readonly Interval[]): number {
+export function totalIntervalLength(intervals: readonly TimeInterval[]): number {
   return intervals.reduce((sum, interval) => sum + intervalLength(interval), 0);
 }

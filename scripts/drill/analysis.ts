@@ -10,7 +10,7 @@ import {
   totalIntervalLength,
   clipToWindow,
   type WorkerInstanceInterval,
-  type Interval,
+  type TimeInterval,
   type WorkerOverlap,
 } from "./analysis-intervals";
 import {
@@ -34,7 +34,7 @@ const MIN_FREEZE_MS = 5_000;
 /** The recorded data from which the measurements of one drill case run are computed. */
 export type RunObservations = Pick<DrillCaseRun, "from" | "to" | "events" | "stretches" | "connections">;
 
-export function measureWorkerPolicy(policy: WorkerJobPolicy, run: RunObservations): WorkerUptimeMeasurements {
+export function measureWorkerUptime(policy: WorkerJobPolicy, run: RunObservations): WorkerUptimeMeasurements {
   const own = runningIntervals(policy, run);
   const gaps = findWorkerGaps(policy, run);
   const last = gaps.at(-1);
@@ -61,7 +61,7 @@ export function findWorkerOverlaps(policy: WorkerJobPolicy, run: RunObservations
  * Returns the intervals of a drill run in which no worker ran. The run begins and ends between two heartbeat ticks, so
  * a gap at either end counts only if it is longer than `WORKER_FROZEN_AFTER_MS`.
  */
-export function findWorkerGaps(policy: WorkerJobPolicy, run: RunObservations): Interval[] {
+export function findWorkerGaps(policy: WorkerJobPolicy, run: RunObservations): TimeInterval[] {
   return findGaps(runningIntervals(policy, run), run).filter(
     (gap) => intervalLength(gap) > WORKER_FROZEN_AFTER_MS || (gap.from > run.from && gap.to < run.to),
   );
@@ -144,7 +144,7 @@ function instancesStartedInRun(policy: WorkerJobPolicy, { stretches, from, to }:
   return [...first].filter(([, at]) => at > from + WORKER_FROZEN_AFTER_MS && at < to).map(([instance]) => instance);
 }
 
-function longestLength(intervals: readonly Interval[]): number {
+function longestLength(intervals: readonly TimeInterval[]): number {
   const found = longestInterval(intervals);
   return found ? intervalLength(found) : 0;
 }

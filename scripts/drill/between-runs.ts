@@ -2,8 +2,8 @@
  * Tracks the time between drill runs, because cleaning up one case and setting up the next can also cause two workers
  * to overlap.
  */
-import { measureWorkerPolicy } from "./analysis";
-import type { Interval } from "./analysis-intervals";
+import { measureWorkerUptime } from "./analysis";
+import type { TimeInterval } from "./analysis-intervals";
 import type { HeartbeatTickStore } from "./tick-record";
 
 export class InterRunOverlapTracker {
@@ -11,7 +11,7 @@ export class InterRunOverlapTracker {
    * Intervals between drill runs that have not been checked for worker overlap yet. The interval before an aborted run
    * is checked with the next run.
    */
-  private windows: Interval[] = [];
+  private windows: TimeInterval[] = [];
   private since: number | undefined;
 
   /** Records the end of a run, or of the setup before the first run. */
@@ -40,7 +40,7 @@ export class InterRunOverlapTracker {
     return windows.reduce(
       (sum, { from, to }) =>
         sum +
-        measureWorkerPolicy("lease", { from, to, events: [], stretches: record.stretches(from, to), connections: [] })
+        measureWorkerUptime("lease", { from, to, events: [], stretches: record.stretches(from, to), connections: [] })
           .overlapAtMostMs,
       0,
     );

@@ -3,7 +3,7 @@ import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { CasePreconditions } from "./case";
 import { hasFakeWallClock, withFakeWallClock } from "./job-variants";
-import type { NomadOperator } from "../systems/nomad/operator";
+import type { NomadOperatorClient } from "../systems/nomad/operator";
 import type { WorkerJobPolicy } from "./result";
 import type { RunningWorker } from "./drill-lab";
 import { LEASELESS_WORKER_JOB } from "./tick-record";
@@ -16,7 +16,7 @@ export interface CaseSetupContext {
   readonly running: (policy: WorkerJobPolicy) => readonly RunningWorker[];
   readonly jobs: Pick<WorkerJobs, "leased" | "placePlain" | "allocations" | "current">;
   readonly operator: Pick<
-    NomadOperator,
+    NomadOperatorClient,
     "servers" | "transferLeadership" | "register" | "job" | "close" | "open" | "stopAllocation"
   >;
   /** Names of the app nodes. */

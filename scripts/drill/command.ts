@@ -5,7 +5,7 @@ import { loadEnvironment } from "../../environments/load";
 import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { parseList, parsePositiveInteger } from "../command/options";
-import { EXIT, declareExitCodes } from "../command/exit-codes";
+import { EXIT_CODE, declareExitCodes } from "../command/exit-codes";
 import type { Connection, NetworkProbeHost } from "../systems/connection";
 import { requireLab } from "../systems/connect";
 import { registerAccessDrill } from "./access/command";
@@ -44,7 +44,7 @@ export function drillCommand(io: DrillDependencies = {}): Command {
   const command = new Command("drill").description("inject faults and measure their effects");
   const run = createCommandActionFactory(() => loadEnvironment(variables.GVFX_ENV ?? "lab"), io, { interrupt: {} });
 
-  declareExitCodes(command.command("singleton"), { onError: EXIT.failed })
+  declareExitCodes(command.command("singleton"), { onError: EXIT_CODE.failed })
     .description("run the same faults against the worker with and without its lease")
     .addOption(new Option("--cases <ids>", "only these cases, comma-separated").argParser(parseList))
     .addOption(new Option("--repeat <n>", "runs of each case").argParser(parsePositiveInteger).default(3))
@@ -63,7 +63,7 @@ export function drillCommand(io: DrillDependencies = {}): Command {
       "after",
       `\nCases:\n${DRILL_CASES.map(({ id, title, long }) => `  ${id.padEnd(22)}${title}${long ? " (long)" : ""}`).join("\n")}\n\n` +
         `It needs a healthy lab, and leaves it healthy; Ctrl-C heals it, too. Results are saved after each case.\n` +
-        `Exit status: 0 every case met its expectations, 1 any did not, ${EXIT.interrupted} interrupted.`,
+        `Exit status: 0 every case met its expectations, 1 any did not, ${EXIT_CODE.interrupted} interrupted.`,
     )
     .action(
       run(async ({ env, write, signal }, flags: SingletonFlags) => {
@@ -94,8 +94,8 @@ export function drillCommand(io: DrillDependencies = {}): Command {
           write(
             `\n${good} of ${report.runs.length} runs are as expected${report.notRun.length > 0 ? `, ${report.notRun.length} were not run` : ""}${report.brokeOff?.length ? `, ${report.brokeOff.length} aborted earlier` : ""}: ${folder}/report.html`,
           );
-          if (signal.aborted) return EXIT.interrupted;
-          return good === report.runs.length && good > 0 ? EXIT.ok : EXIT.failed;
+          if (signal.aborted) return EXIT_CODE.interrupted;
+          return good === report.runs.length && good > 0 ? EXIT_CODE.ok : EXIT_CODE.failed;
         } finally {
           progress.close();
         }
@@ -105,7 +105,7 @@ export function drillCommand(io: DrillDependencies = {}): Command {
   registerAccessDrill(command, run, io.probeHosts);
   registerRecoveryDrill(command, run, io.recovery);
 
-  declareExitCodes(command.command("report"), { onError: EXIT.failed })
+  declareExitCodes(command.command("report"), { onError: EXIT_CODE.failed })
     .description("regenerate a drill's report.html and report.json")
     .argument("[folder]", "the drill's results folder", undefined)
     .option("--record", `also write ${DRILL_SUMMARY_PATH}, from which the docs are generated`, false)
@@ -120,7 +120,7 @@ export function drillCommand(io: DrillDependencies = {}): Command {
       }),
     );
 
-  declareExitCodes(command.command("clean"), { onError: EXIT.failed })
+  declareExitCodes(command.command("clean"), { onError: EXIT_CODE.failed })
     .description("heal the lab and clean up after a killed drill")
     .action(
       run(async ({ env, write }) => {

@@ -2,7 +2,11 @@
 import { z } from "zod";
 import { FEEDS } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
-import { findDuplicateRows, findDuplicateRuns, type IngestionRun } from "../../lab/doubles/backend/ingestion-faults";
+import {
+  findDuplicateRows,
+  findDuplicateIngestionRuns,
+  type IngestionRun,
+} from "../../lab/doubles/backend/ingestion-faults";
 import { requireJson } from "../systems/http";
 import type { DuplicateCounts } from "./result";
 import { callFunction } from "../systems/convex/functions";
@@ -41,7 +45,7 @@ const QUERY_TIMEOUT = Duration.seconds(60);
  */
 const MAX_INGESTION_RUN_DURATION = Duration.seconds(15);
 
-export interface DuplicateCountScope {
+export interface DuplicateQueryFilter {
   /** Start of the window, in epoch milliseconds like `to`. */
   readonly from: number;
   readonly to: number;
@@ -60,7 +64,7 @@ export interface DatabaseDuplicates extends Pick<DuplicateCounts, "runs" | "rows
 export class DatabaseDuplicateCounter {
   constructor(private readonly convex: string) {}
 
-  async count({ from, to, instances }: DuplicateCountScope): Promise<DatabaseDuplicates> {
+  async count({ from, to, instances }: DuplicateQueryFilter): Promise<DatabaseDuplicates> {
     const iso = (ms: number): string => new Date(ms).toISOString();
     const [runs, books] = await Promise.all([
       this.query("ingestion_runs", ingestionRunSchema, [
@@ -100,7 +104,7 @@ export class DatabaseDuplicateCounter {
 }
 
 export function countDuplicateIngestionRuns(runs: readonly IngestionRun[], instances: ReadonlySet<string>): number {
-  return findDuplicateRuns(
+  return findDuplicateIngestionRuns(
     runs.filter(({ source_id, instance }) => source_id !== BACKFILL_SOURCE && instances.has(instance ?? "")),
   ).length;
 }

@@ -12,7 +12,7 @@ import {
 } from "./result";
 import { runCase } from "./run-case";
 import type { DrillLab } from "./drill-lab";
-import { Interrupted } from "../command/errors";
+import { CommandInterrupted } from "../command/errors";
 
 export interface DrillOptions {
   readonly cases: readonly DrillCase[];
@@ -60,7 +60,7 @@ export async function runDrill(
         startedAt: today().toISOString(),
       });
     } catch (error) {
-      if (!(error instanceof Interrupted)) throw error;
+      if (!(error instanceof CommandInterrupted)) throw error;
       report = { ...report, notRun: [...report.notRun, ...toNotRunEntries(left.slice(index))] };
       break;
     }

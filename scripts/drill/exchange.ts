@@ -27,7 +27,7 @@ export type RecordedOrders = z.output<typeof ordersSchema>;
 /** Request timeout. A response may list several thousand orders. */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 
-export class ExchangeRecordClient {
+export class ExchangeTestDoubleClient {
   constructor(private readonly address: string) {}
 
   async connections(since: number): Promise<ExchangeConnection[]> {

@@ -20,7 +20,7 @@ const POLL_INTERVAL = Duration.ms(100);
 /** Number of polls to wait for a job to stop: ten seconds, for a Nomad leader under load. */
 const MAX_STOP_POLLS = 100;
 
-export class JobActions {
+export class WorkerJobOperatorActions {
   private versions = 0;
 
   constructor(private readonly at: Pick<OperatorActionDependencies, "jobs" | "terraform" | "wait">) {}

@@ -6,15 +6,15 @@ import { JOBS } from "../../contracts/services";
 import type { OperatorActionDependencies } from "./action-dependencies";
 import type { OperatorAction } from "./case";
 import { injectClockJumps } from "./clock-jump";
-import { JobActions } from "./job-actions";
+import { WorkerJobOperatorActions } from "./job-actions";
 import type { TimelineEventRecorder, DrillStepResult } from "./drill-lab";
 import { LEASELESS_WORKER_JOB } from "./tick-record";
 
 export class LabOperatorActions {
-  private readonly onJobs: JobActions;
+  private readonly onJobs: WorkerJobOperatorActions;
 
   constructor(private readonly at: OperatorActionDependencies) {
-    this.onJobs = new JobActions(at);
+    this.onJobs = new WorkerJobOperatorActions(at);
   }
 
   async perform(act: OperatorAction, mark: TimelineEventRecorder): Promise<DrillStepResult> {

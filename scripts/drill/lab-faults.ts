@@ -9,7 +9,7 @@ import { Duration } from "../../contracts/units";
 import type { FaultInjector } from "../lab/break/fault-injector";
 import { CONSUL_SERVERS_TARGET } from "../lab/break/targets";
 import type { DockerClient } from "../systems/docker";
-import type { Machine } from "../systems/lab/machines";
+import type { LabMachineDefinition } from "../systems/lab/machines";
 import type { LastingFault, MomentaryFault, FaultTarget } from "./case";
 import type { TimelineEventRecorder, DrillStepResult } from "./drill-lab";
 import { LEASELESS_WORKER_JOB } from "./tick-record";
@@ -17,10 +17,10 @@ import type { WorkerJobs } from "./worker-jobs";
 
 export interface FaultTargetLocator {
   /** Returns the node on which the leased worker runs. */
-  readonly workerNode: () => Machine;
+  readonly workerNode: () => LabMachineDefinition;
   /** Returns the name of the machine that is Nomad's leader. */
   readonly nomadLeader: () => Promise<string>;
-  readonly consulLeader: () => Promise<Machine>;
+  readonly consulLeader: () => Promise<LabMachineDefinition>;
 }
 
 type ActiveFault = Required<Pick<DrillStepResult, "heal">> & Pick<DrillStepResult, "confirm">;
@@ -99,7 +99,12 @@ export class LabFaultInjector {
    * Kills a systemd unit's main process with SIGKILL.
    * @throws Error if it was not running or survives, because an uninterrupted worker would then prove nothing
    */
-  private async killUnit(node: Machine, unit: string, title: string, mark: TimelineEventRecorder): Promise<void> {
+  private async killUnit(
+    node: LabMachineDefinition,
+    unit: string,
+    title: string,
+    mark: TimelineEventRecorder,
+  ): Promise<void> {
     const main = async (): Promise<string> =>
       (
         await this.engine.text(["exec", node.container, "systemctl", "show", "--property", "MainPID", "--value", unit])

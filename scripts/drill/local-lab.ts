@@ -10,25 +10,25 @@ import { readLabAccess } from "../systems/lab/credentials";
 import { createLabFaultInjector } from "../lab/break/command";
 import type { FaultInjector } from "../lab/break/fault-injector";
 import { DockerClient } from "../systems/docker";
-import { listLabMachines, findPublishedPortAddress, type Machine } from "../systems/lab/machines";
+import { listLabMachines, findPublishedPortAddress, type LabMachineDefinition } from "../systems/lab/machines";
 import { readSecretValue } from "../systems/secrets";
 import { createLabClients } from "../systems/lab/clients";
 import { collectStatus } from "../lab/status/collect";
 import { Terraform } from "../systems/terraform/terraform";
-import { measureWorkerPolicy } from "./analysis";
+import { measureWorkerUptime } from "./analysis";
 import { setUpCase, type CaseSetupContext } from "./case-setup";
 import { InterRunOverlapTracker } from "./between-runs";
 import { DrillClock } from "./clock";
 import { DatabaseDuplicateCounter } from "./database";
-import { ExchangeRecordClient } from "./exchange";
+import { ExchangeTestDoubleClient } from "./exchange";
 import { runCleanupSteps } from "./cleanup";
 import { ConsulKeyOverride } from "./consul-key-override";
 import { LabOperatorActions } from "./lab-actions";
 import { LabFaultInjector } from "./lab-faults";
-import { observeLab } from "./observe";
-import { NomadOperator } from "../systems/nomad/operator";
+import { startDrillCaseObservation } from "./observe";
+import { NomadOperatorClient } from "../systems/nomad/operator";
 import type { RunningWorker, DrillLab } from "./drill-lab";
-import { Interrupted } from "../command/errors";
+import { CommandInterrupted } from "../command/errors";
 import { LEASELESS_WORKER_JOB, HeartbeatTickStore } from "./tick-record";
 import { HeartbeatTickReader } from "./tick-reader";
 import { WorkerJobs } from "./worker-jobs";
@@ -72,7 +72,7 @@ export async function openDrillLab(
   if (!access.nomad || !clients.nomad)
     throw new Error("the jobs are not deployed, so there is no worker to drill; bring the lab up with: npm run lab");
   const breaker = createLabFaultInjector(env, lab, engine);
-  const operator = new NomadOperator(connect(env).nomad("management"));
+  const operator = new NomadOperatorClient(connect(env).nomad("management"));
   const jobs = new WorkerJobs(env, nodes, engine, clients.nomad, operator);
   const [token, engineVersion] = await Promise.all([
     readSecretValue(connect(env), "API_TOKEN"),
@@ -83,16 +83,16 @@ export async function openDrillLab(
   const reader = new HeartbeatTickReader({ engine, nodes, dataDir: env.nomad.dataDir, record, clock });
   const wait = (time: Duration): Promise<void> =>
     pause(time.milliseconds, undefined, { signal }).catch(() => {
-      throw new Interrupted();
+      throw new CommandInterrupted();
     });
   const running = (policy: RunningWorker["policy"]): RunningWorker[] => record.running(policy, clock.now());
-  const workerNode = (): Machine => {
+  const workerNode = (): LabMachineDefinition => {
     const [worker] = running("lease");
     const node = nodes.find(({ name }) => name === worker?.node);
     if (!node) throw new Error("no running worker with a lease was observed, so its node is unknown");
     return node;
   };
-  const consulLeader = async (): Promise<Machine> => {
+  const consulLeader = async (): Promise<LabMachineDefinition> => {
     for (const { client } of clients.consul.values()) {
       const { leader } = await client.leader();
       const machine = machines.find(({ address }) => leader.startsWith(`${address}:`));
@@ -140,9 +140,9 @@ export async function openDrillLab(
     reader,
     between,
     jobs,
-    exchange: new ExchangeRecordClient(publishedUrl(exchange, lab.exchange.port)),
-    database: new DatabaseDuplicateCounter(publishedUrl(dataNode, env.ports.convex)),
-    gateways: nodes.map((node) => publishedUrl(node, env.ports.api)),
+    exchange: new ExchangeTestDoubleClient(publishedPortUrl(exchange, lab.exchange.port)),
+    database: new DatabaseDuplicateCounter(publishedPortUrl(dataNode, env.ports.convex)),
+    gateways: nodes.map((node) => publishedPortUrl(node, env.ports.api)),
     token,
     say,
   };
@@ -153,7 +153,7 @@ export async function openDrillLab(
     problems,
     running,
     arrange: (given) => setUpCase(given, stage),
-    observe: () => observeLab(sources),
+    observe: () => startDrillCaseObservation(sources),
     perform: async (step, mark) => {
       if ("act" in step) return acts.perform(step.act, mark);
       if ("at" in step) return faults.injectLasting(step.fault, step.at, mark);
@@ -195,13 +195,13 @@ export async function openDrillLab(
     await reader.waitUntilCaughtUp();
     const to = clock.now();
     const seen = { from, to, events: [], stretches: record.stretches(from, to), connections: [] };
-    const { overlapMs, longestGapMs } = measureWorkerPolicy("lease", seen);
+    const { overlapMs, longestGapMs } = measureWorkerUptime("lease", seen);
     return { twoMs: overlapMs, noneMs: longestGapMs };
   };
   return { scene, workers, close, engineVersion: engineVersion.trim() };
 }
 
-export function publishedUrl(machine: Machine, port: number): string {
+export function publishedPortUrl(machine: LabMachineDefinition, port: number): string {
   const address = findPublishedPortAddress(machine, port);
   if (!address)
     throw new Error(
@@ -217,7 +217,7 @@ async function platformProblems(
   env: Environment,
   lab: Lab,
   engine: DockerClient,
-  operator: NomadOperator,
+  operator: NomadOperatorClient,
   running: (policy: "lease") => readonly RunningWorker[],
 ): Promise<string[]> {
   const [status, deployment] = await Promise.all([

@@ -3,7 +3,7 @@ import { JOBS } from "../../contracts/services";
 import type { InterRunOverlapTracker } from "./between-runs";
 import type { DrillClock } from "./clock";
 import type { DatabaseDuplicateCounter } from "./database";
-import { countOrders, leasedWorkerOrderTimes, type ExchangeRecordClient } from "./exchange";
+import { countOrders, leasedWorkerOrderTimes, type ExchangeTestDoubleClient } from "./exchange";
 import { startOrderStream } from "./order-stream";
 import { parseLeasePhases, type LeaseWrapperLog } from "./phases";
 import { WORKER_FROZEN_AFTER_MS, type LeasePhase } from "./result";
@@ -18,7 +18,7 @@ export interface EvidenceSources {
   readonly reader: Pick<HeartbeatTickReader, "waitUntilCaughtUp">;
   readonly between: InterRunOverlapTracker;
   readonly jobs: Pick<WorkerJobs, "allocations" | "log">;
-  readonly exchange: Pick<ExchangeRecordClient, "connections" | "orders" | "repeatedRequests">;
+  readonly exchange: Pick<ExchangeTestDoubleClient, "connections" | "orders" | "repeatedRequests">;
   readonly database: Pick<DatabaseDuplicateCounter, "count">;
   /** API addresses, one per node. */
   readonly gateways: readonly string[];
@@ -36,7 +36,7 @@ const LOG_BYTES = 400_000;
 /** Number of recent allocations whose logs are read, each from its own node. Covers all that one case can create. */
 const MAX_ALLOCATION_LOGS = 8;
 
-export async function observeLab(sources: EvidenceSources): Promise<DrillCaseObservation> {
+export async function startDrillCaseObservation(sources: EvidenceSources): Promise<DrillCaseObservation> {
   const { clock, record, reader, between, exchange, database, gateways, token } = sources;
   const from = clock.now();
   between.begin(from);

@@ -3,12 +3,12 @@
  * evaluates what the workers wrote.
  */
 import { Duration } from "../../contracts/units";
-import { measureWorkerPolicy, longestEventGapDuringFault } from "./analysis";
+import { measureWorkerUptime, longestEventGapDuringFault } from "./analysis";
 import type { DrillCase, CaseStep } from "./case";
 import { evaluateExpectations } from "./expectations";
 import { MAX_WORKER_STALL_MS, type DrillCaseRun, type DrillEvent } from "./result";
 import type { TimelineEventRecorder, DrillLab } from "./drill-lab";
-import { Interrupted } from "../command/errors";
+import { CommandInterrupted } from "../command/errors";
 
 /** Baseline period before the fault, in which both workers are seen running. */
 const BASELINE_PERIOD = Duration.seconds(3);
@@ -26,11 +26,11 @@ const POLL_INTERVAL = Duration.ms(500);
  */
 export const RECOVERY_TIMEOUT = Duration.minutes(3);
 /** Time allowed for a replacement worker to start. After that, the fault is healed and the run is evaluated anyway. */
-export const REPLACEMENT_TIMEOUT = Duration.seconds(75);
+export const WORKER_REPLACEMENT_TIMEOUT = Duration.seconds(75);
 /** How long a new worker must keep running to count as a replacement. */
 const MIN_REPLACEMENT_UPTIME = Duration.seconds(2);
 
-export interface CaseOptions {
+export interface DrillCaseRunOptions {
   readonly repetition: number;
   readonly say: (line: string) => void;
   /** Wall clock start time, in ISO 8601. */
@@ -44,7 +44,7 @@ export interface CaseOptions {
 export async function runCase(
   drillCase: DrillCase,
   scene: DrillLab,
-  { repetition, say, startedAt }: CaseOptions,
+  { repetition, say, startedAt }: DrillCaseRunOptions,
 ): Promise<DrillCaseRun> {
   const { id: caseId, title, group } = drillCase;
   const events: DrillEvent[] = [];
@@ -85,7 +85,7 @@ export async function runCase(
     const to = scene.now();
     const { overlapBeforeMs, lastWorkerRuns, workerOrders, ...evidence } = await observation.end(to);
     const observed = { from, to, events, ...evidence };
-    const measures = { lease: measureWorkerPolicy("lease", observed), plain: measureWorkerPolicy("plain", observed) };
+    const measures = { lease: measureWorkerUptime("lease", observed), plain: measureWorkerUptime("plain", observed) };
     return {
       ...known,
       ...observed,
@@ -103,9 +103,9 @@ export async function runCase(
       error: null,
     };
   } catch (error) {
-    if (error instanceof Interrupted) throw error;
+    if (error instanceof CommandInterrupted) throw error;
     const observed = { from, to: scene.now(), events, stretches: [], connections: [], phases: [] };
-    const measures = { lease: measureWorkerPolicy("lease", observed), plain: measureWorkerPolicy("plain", observed) };
+    const measures = { lease: measureWorkerUptime("lease", observed), plain: measureWorkerUptime("plain", observed) };
     return {
       ...known,
       ...observed,
@@ -160,14 +160,14 @@ async function waitForReplacement(
 ): Promise<void> {
   const began = scene.now();
   let since: number | undefined;
-  while (scene.now() - began < REPLACEMENT_TIMEOUT.milliseconds) {
+  while (scene.now() - began < WORKER_REPLACEMENT_TIMEOUT.milliseconds) {
     const other = scene.running("lease").find(({ instance }) => !before.has(instance));
     since = other ? (since ?? scene.now()) : undefined;
     if (other && since !== undefined && scene.now() - since >= MIN_REPLACEMENT_UPTIME.milliseconds)
       return mark("seen", `another worker runs on ${other.node}`);
     await scene.wait(POLL_INTERVAL);
   }
-  mark("seen", `no other worker within ${REPLACEMENT_TIMEOUT}`);
+  mark("seen", `no other worker within ${WORKER_REPLACEMENT_TIMEOUT}`);
 }
 
 /**

@@ -4,7 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { Duration } from "../../contracts/units";
 import type { DockerClient } from "../systems/docker";
-import type { Machine } from "../systems/lab/machines";
+import type { LabMachineDefinition } from "../systems/lab/machines";
 import { pollUntil } from "../command/poll";
 import type { DrillClock } from "./clock";
 import type { HeartbeatTickStore } from "./tick-record";
@@ -65,7 +65,7 @@ const readerOutputSchema = z.union([
 
 export interface HeartbeatTickReaderProps {
   readonly engine: DockerClient;
-  readonly nodes: readonly Machine[];
+  readonly nodes: readonly LabMachineDefinition[];
   /** Nomad's data directory on a node. */
   readonly dataDir: string;
   readonly record: HeartbeatTickStore;
@@ -106,7 +106,7 @@ export class HeartbeatTickReader {
       );
   }
 
-  private async follow({ name, container }: Machine): Promise<void> {
+  private async follow({ name, container }: LabMachineDefinition): Promise<void> {
     const { engine, dataDir } = this.props;
     const offsets: Record<string, number> = {};
     let first = true;

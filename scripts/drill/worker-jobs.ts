@@ -2,10 +2,10 @@
 import { JOBS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import type { DockerClient } from "../systems/docker";
-import type { Machine } from "../systems/lab/machines";
+import type { LabMachineDefinition } from "../systems/lab/machines";
 import type { NomadAllocation, NomadClient } from "../systems/nomad/client";
 import { hasDrillChanges, isStoppedOrHasDrillEnv, withoutDrillChanges, buildLeaselessWorkerJob } from "./job-variants";
-import type { NomadOperator, RegisteredJob } from "../systems/nomad/operator";
+import type { NomadOperatorClient, RegisteredJob } from "../systems/nomad/operator";
 import { LEASELESS_WORKER_JOB } from "./tick-record";
 
 export const WORKER_GROUP = "worker";
@@ -14,7 +14,7 @@ const WORKER_TASK = "worker";
 export interface WorkerTask {
   readonly job: string;
   readonly allocation: string;
-  readonly node: Machine;
+  readonly node: LabMachineDefinition;
   /** Name of the task's container in the node's Docker daemon. */
   readonly container: string;
 }
@@ -30,10 +30,10 @@ export class WorkerJobMissing extends Error {
 export class WorkerJobs {
   constructor(
     private readonly env: Environment,
-    private readonly nodes: readonly Machine[],
+    private readonly nodes: readonly LabMachineDefinition[],
     private readonly engine: DockerClient,
     private readonly client: NomadClient,
-    readonly operator: NomadOperator,
+    readonly operator: NomadOperatorClient,
   ) {}
 
   /** Returns the leased worker's job as registered. @throws WorkerJobMissing */

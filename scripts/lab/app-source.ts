@@ -16,7 +16,7 @@ const OFFICIAL_CONVEX_IMAGE = "ghcr.io/get-convex/convex-backend:latest";
 const CHECKOUT_IMAGE_BY_ROLE = { backend: "backend", frontend: "frontend", rlService: "rl-service" } as const;
 
 /** A checkout of the app, and which of its images replace the test doubles. */
-export interface AppSource {
+export interface AppCheckoutSettings {
   readonly checkout: string;
   /** Names of the images to build from the checkout. @default all three */
   readonly only?: readonly string[];
@@ -35,7 +35,9 @@ export interface AppSource {
  * @throws Error when an image name is unknown, or the real Convex is selected without a checkout to supply its
  * functions
  */
-export function readAppSource(variables: Readonly<Record<string, string | undefined>>): AppSource | undefined {
+export function readAppCheckoutSettings(
+  variables: Readonly<Record<string, string | undefined>>,
+): AppCheckoutSettings | undefined {
   const convex = variables.GVFX_LAB_CONVEX?.trim();
   if (!variables.GVFX_APP_SOURCE) {
     if (convex)
@@ -65,7 +67,7 @@ export function readAppSource(variables: Readonly<Record<string, string | undefi
 /** Names of the app's images that are built from the checkout. */
 export function listImagesBuiltFromCheckout({
   only = Object.values(CHECKOUT_IMAGE_BY_ROLE),
-}: AppSource): readonly string[] {
+}: AppCheckoutSettings): readonly string[] {
   return only;
 }
 
@@ -73,7 +75,10 @@ export function listImagesBuiltFromCheckout({
  * Returns the local image to push for each `ImageRole`, such as the backend. Images built from a checkout of the app
  * replace the lab's defaults.
  */
-export function sourceImagesByRole(lab: Lab, source: AppSource | undefined): Readonly<Record<ImageRole, string>> {
+export function selectLocalImagesToPush(
+  lab: Lab,
+  source: AppCheckoutSettings | undefined,
+): Readonly<Record<ImageRole, string>> {
   if (!source) return lab.sources;
   const built = Object.entries(CHECKOUT_IMAGE_BY_ROLE).filter(([, name]) =>
     listImagesBuiltFromCheckout(source).includes(name),
@@ -91,7 +96,7 @@ export function sourceImagesByRole(lab: Lab, source: AppSource | undefined): Rea
  */
 export async function buildAppImages(
   env: Environment,
-  source: AppSource,
+  source: AppCheckoutSettings,
   onLine: (line: string) => void,
 ): Promise<void> {
   const options = [
@@ -114,7 +119,10 @@ export async function buildAppImages(
  * Installs the app's real start script on the lab's legacy host. Overwrites the file only while it is still the test
  * double's script, so later edits by the operator are kept.
  */
-export async function installLegacyStartScript({ legacy }: Environment, { checkout }: AppSource): Promise<void> {
+export async function installLegacyStartScript(
+  { legacy }: Environment,
+  { checkout }: AppCheckoutSettings,
+): Promise<void> {
   const script = "scripts/daemonize-backend.sh";
   const replace = 'text=$(cat); if grep -q "^# A double" "$0"; then printf "%s\\n" "$text" >"$0"; fi';
   await new DockerClient().text(

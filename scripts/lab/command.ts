@@ -5,7 +5,7 @@ import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { requireLab } from "../systems/connect";
 import { formatLabUrls, deployLab, formatLabComponentsTable } from "./up";
-import { readAppSource } from "./app-source";
+import { readAppCheckoutSettings } from "./app-source";
 import { registerBreakCommand, registerHealCommand } from "./break/command";
 import { tearDownLab } from "./down";
 import { registerExecCommand } from "./exec";
@@ -16,19 +16,19 @@ import { registerOutagesCommand } from "./outages/command";
 import { registerLabStatusCommand } from "./status/command";
 import type { StepTiming } from "../procedure/runner";
 import { CUTOVER_SIDES, type CutoverSide } from "../systems/sides";
-import { declareExitCodes, EXIT } from "../command/exit-codes";
+import { declareExitCodes, EXIT_CODE } from "../command/exit-codes";
 
-export interface LabDependencies extends CommandIo {
+export interface LabCommandDependencies extends CommandIo {
   /** Whether to show progress as a live task list. @default whether standard output is a terminal */
   readonly terminal?: boolean;
 }
 
-export function createLabCommand(io: LabDependencies = {}): Command {
+export function createLabCommand(io: LabCommandDependencies = {}): Command {
   const { variables = process.env } = io;
   const { terminal = (process.stdout.isTTY ?? false) && !variables.CI } = io;
   const environment = () => loadEnvironment(variables.GVFX_ENV ?? "lab");
   const run = createCommandActionFactory(environment, io);
-  const command = declareExitCodes(new Command("lab"), { onError: EXIT.failed }).description(
+  const command = declareExitCodes(new Command("lab"), { onError: EXIT_CODE.failed }).description(
     "run the four stacks in local containers, with doubles for the app, Convex and the exchange",
   );
 
@@ -51,7 +51,7 @@ export function createLabCommand(io: LabDependencies = {}): Command {
     .action(
       run(async ({ env, write }, { timings, owner }: { timings: boolean; owner?: CutoverSide }) => {
         const lab = requireLab(env);
-        const appSource = readAppSource(variables);
+        const appSource = readAppCheckoutSettings(variables);
         if (lab.existing) {
           await deployLab(env, lab, { terminal, write });
           return write("\nThe machines are up, without the platform. Next: docs/guides/lab.md#existing-machines");

@@ -8,11 +8,11 @@ import { DockerClient } from "../systems/docker";
 import { SSH_FOLDER } from "../systems/lab/ssh-login";
 import { readLabAccess } from "../systems/lab/credentials";
 import { connect } from "../systems/connect";
-import { NomadVariables } from "../systems/nomad/variables";
+import { NomadVariablesClient } from "../systems/nomad/variables";
 import { createListReporter } from "../procedure/list-reporter";
 import { createLogReporter } from "../procedure/reporter";
 import { runProcedure, type StepTiming } from "../procedure/runner";
-import type { Steps } from "../procedure/step";
+import type { ProcedureStepSequence } from "../procedure/step";
 import { LAB_STACKS, synthesizeLab } from "./terraform";
 import { Terraform } from "../systems/terraform/terraform";
 
@@ -36,11 +36,11 @@ export async function tearDownLab(
   const deployed = [...LAB_STACKS]
     .reverse()
     .filter((stack) => env.backend.kind === "local" && existsSync(join(env.backend.folder, `${stack}.tfstate`)));
-  const inReverse: Steps =
+  const inReverse: ProcedureStepSequence =
     stacks && deployed.length > 0
       ? [
           { title: "synth", run: () => synthesizeLab(environmentSelector(env.name)) },
-          ...deployed.flatMap((stack): Steps => [
+          ...deployed.flatMap((stack): ProcedureStepSequence => [
             ...(stack === "foundation"
               ? [{ title: "Nomad's variables that were written at run time", run: () => removeNomadVariables(env) }]
               : []),
@@ -71,7 +71,7 @@ export async function tearDownLab(
  */
 async function removeNomadVariables(env: Environment): Promise<string> {
   if (!readLabAccess(env).nomad) return "nothing to check";
-  const variables = new NomadVariables(connect(env).nomad("management"));
+  const variables = new NomadVariablesClient(connect(env).nomad("management"));
   const paths = await variables.list();
   for (const path of paths) await variables.remove(path);
   return `${paths.length} removed`;

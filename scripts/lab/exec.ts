@@ -6,7 +6,7 @@ import { createCommandActionFactory } from "../systems/command-context";
 import type { CommandIo } from "../command/io";
 import { DockerClient } from "../systems/docker";
 import { requireLab } from "../systems/connect";
-import { listLabMachines, type Machine } from "../systems/lab/machines";
+import { listLabMachines, type LabMachineDefinition } from "../systems/lab/machines";
 import { createLabClients } from "../systems/lab/clients";
 import type { NomadAllocation } from "../systems/nomad/client";
 import { selectTask, resolveJobName, runningTasks } from "../health/inside/tasks";
@@ -44,7 +44,7 @@ export function dockerExecArguments(
   name: string,
   command: readonly string[],
   { node, task, terminal }: ExecOptions,
-  machines: readonly Machine[],
+  machines: readonly LabMachineDefinition[],
   allocations: readonly NomadAllocation[],
 ): string[] {
   const exec = ["exec", terminal ? "-it" : "-i"];

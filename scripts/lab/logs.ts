@@ -6,7 +6,7 @@ import type { CommandIo } from "../command/io";
 import { requireLab } from "../systems/connect";
 import { readLabAccess } from "../systems/lab/credentials";
 import { DockerClient } from "../systems/docker";
-import { listLabMachines, type Machine } from "../systems/lab/machines";
+import { listLabMachines, type LabMachineDefinition } from "../systems/lab/machines";
 import { createLabClients } from "../systems/lab/clients";
 import type { NomadClient } from "../systems/nomad/client";
 import { printJobLogs } from "../health/inside/job-logs";
@@ -24,7 +24,7 @@ export interface LogOptions {
   readonly signal?: AbortSignal;
 }
 
-export interface LogSources {
+export interface LabLogClients {
   /** Docker client. @default the local Docker daemon */
   readonly engine?: DockerClient;
   /** Creates the Nomad client. @default the lab's Nomad, with credentials from the Terraform states */
@@ -37,7 +37,7 @@ export async function printLabLogs(
   name: string,
   options: LogOptions,
   write: (text: string) => void,
-  { engine = new DockerClient(), nomad = labNomadClient }: LogSources = {},
+  { engine = new DockerClient(), nomad = labNomadClient }: LabLogClients = {},
 ): Promise<void> {
   const lab = requireLab(env);
   const machines = listLabMachines(env, lab);
@@ -62,7 +62,7 @@ export async function printLabLogs(
 }
 
 async function writeMachineLogs(
-  machine: Machine,
+  machine: LabMachineDefinition,
   { follow, tail, unit, signal }: LogOptions,
   engine: DockerClient,
   write: (line: string) => void,
@@ -90,7 +90,7 @@ function labNomadClient(env: Environment, lab: Lab): NomadClient | undefined {
 
 export interface LogsDependencies extends CommandIo {
   /** Clients that the logs are read from. @default the local lab */
-  readonly sources?: LogSources;
+  readonly sources?: LabLogClients;
 }
 
 export function registerLogsCommand(lab: Command, environment: () => Environment, io: LogsDependencies = {}): void {

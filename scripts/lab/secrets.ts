@@ -6,7 +6,7 @@ import { SECRETS, type Secret } from "../../contracts/secrets";
 import type { Environment } from "../../environments/schema";
 import { UnexpectedResponse } from "../systems/http";
 import { requireSecretDerivationRule, generateSecretValue } from "../keys/secrets/values";
-import type { Endpoint } from "../systems/lab/credentials";
+import type { LabApiEndpoint } from "../systems/lab/credentials";
 import { connect } from "../systems/connect";
 import type { SecretStore } from "../systems/secret-store";
 import { VaultClient } from "../systems/vault";
@@ -61,8 +61,8 @@ export class LabSecrets {
    */
   constructor(
     private readonly env: Environment,
-    vault: Endpoint | undefined,
-    private readonly consul?: Endpoint,
+    vault: LabApiEndpoint | undefined,
+    private readonly consul?: LabApiEndpoint,
   ) {
     this.store =
       vault && env.vault
@@ -107,7 +107,7 @@ export class LabSecrets {
 }
 
 /** Creates the Consul token that the backup job uses to take snapshots. */
-async function createSnapshotToken({ address, token, caPem }: Endpoint): Promise<string> {
+async function createSnapshotToken({ address, token, caPem }: LabApiEndpoint): Promise<string> {
   const consul = new ConsulClient(address, { ca: caPem }, token);
   return consul.createToken("gvfx-backup: snapshots of Consul", "global-management").catch((error: unknown) => {
     if (!(error instanceof UnexpectedResponse)) throw error;

@@ -8,11 +8,11 @@ import type { Environment, Lab } from "../../environments/schema";
 import { containerName } from "../../constructs/lab/names";
 import { readLabAccess, readStackOutputs } from "../systems/lab/credentials";
 import {
-  sourceImagesByRole,
+  selectLocalImagesToPush,
   buildAppImages,
   listImagesBuiltFromCheckout,
   installLegacyStartScript,
-  type AppSource,
+  type AppCheckoutSettings,
 } from "./app-source";
 import { UNPINNED_IMAGES, type ImageRole } from "../../contracts/images";
 import { selectImageTagToPin } from "../deploy/first/pin-images";
@@ -27,20 +27,20 @@ import { LabSecrets } from "./secrets";
 import { createListReporter } from "../procedure/list-reporter";
 import { createLogReporter } from "../procedure/reporter";
 import { runProcedure, type StepTiming } from "../procedure/runner";
-import type { Step, StepContext, Steps } from "../procedure/step";
+import type { RunnableProcedureStep, StepContext, ProcedureStepSequence } from "../procedure/step";
 import { synthesizeLab } from "./terraform";
 import { deployStack } from "../deploy/deploy";
 import { terraformBinary } from "../systems/terraform/binary";
-import { Terraform, type AnyStackId } from "../systems/terraform/terraform";
+import { Terraform, type PlatformOrLabStackId } from "../systems/terraform/terraform";
 import { handOverWorkerOnce } from "./worker-owner";
 import { createWorkerLeaseClients, leaseCommandHints } from "../worker/lease-access";
 import type { CutoverSide } from "../systems/sides";
 import { connectToLegacyHost, findWorkersWithoutLease } from "../systems/legacy/connect";
-import { openClaims } from "../procedure/open-claims";
+import { openProcedureClaims } from "../procedure/open-claims";
 
 export interface LabDeployOptions {
   /** Checkout of the app whose images run in place of the doubles. @default the doubles */
-  readonly appSource?: AppSource;
+  readonly appSource?: AppCheckoutSettings;
   /**
    * Where the worker should run: on Nomad or on the legacy host.
    * @default nomad in a new lab, otherwise unchanged
@@ -63,14 +63,14 @@ export async function deployLab(
   { appSource, owner, terminal, write }: LabDeployOptions,
 ): Promise<StepTiming[]> {
   restrictStateFolder(env);
-  const registry = new LabRegistry(env, lab, sourceImagesByRole(lab, appSource));
+  const registry = new LabRegistry(env, lab, selectLocalImagesToPush(lab, appSource));
   const terraform = new Terraform(env);
-  const deploy = (stack: AnyStackId, title: string): Step => ({
+  const deploy = (stack: PlatformOrLabStackId, title: string): RunnableProcedureStep => ({
     title: `${stack}: ${title}`,
     run: ({ report }) => deployStack(env, stack, { terraform, say: report }).then(() => undefined),
   });
 
-  const prepare: Steps = [
+  const prepare: ProcedureStepSequence = [
     { title: "Docker and tools", run: () => checkLabPrerequisites(env, lab) },
     {
       title: "images of the lab",
@@ -90,15 +90,15 @@ export async function deployLab(
       : []),
     { title: "official images", run: ({ report }) => registry.pullMissingImages(report) },
   ];
-  const firstImages: Step = {
+  const firstImages: RunnableProcedureStep = {
     title: `images of the data plane to the registry, the first to ${env.dataPlane.node}`,
     run: ({ report }) => registry.distributeDataPlaneImages(report),
   };
-  const allImages: Step = {
+  const allImages: RunnableProcedureStep = {
     title: "images of the app to the registry, all to both nodes",
     run: ({ report }) => registry.distribute(report),
   };
-  const machines: Steps = [
+  const machines: ProcedureStepSequence = [
     deploy("lab", "network, nodes, Consul, OpenBao, registry"),
     ...(appSource
       ? [{ title: "the app's start script to the legacy host", run: () => installLegacyStartScript(env, appSource) }]
@@ -110,7 +110,7 @@ export async function deployLab(
         `${await new LabSecrets(env, readLabAccess(env).vault, readLabAccess(env).consul).fill()} paths written`,
     },
   ];
-  const functions: readonly Step[] = appSource?.convex
+  const functions: readonly RunnableProcedureStep[] = appSource?.convex
     ? [
         {
           title: `the functions of ${appSource.checkout} to Convex`,
@@ -128,7 +128,7 @@ export async function deployLab(
   // Each stack is synthesized when the digests of its images are known.
   const synth = { title: "synth", run: () => synthesizeLab(environmentSelector(env.name)) };
   const tagOf = (role: ImageRole): string => selectImageTagToPin(role, UNPINNED_IMAGES);
-  const existing: Steps = [
+  const existing: ProcedureStepSequence = [
     deploy("lab", "network, machines with Consul and Nomad, registry"),
     { title: "all images to the registry", run: ({ report }) => registry.publish(tagOf, report) },
     {
@@ -137,7 +137,7 @@ export async function deployLab(
     },
   ];
   const dataPlane = [deploy("data-plane", "Postgres, MinIO, Convex"), ...functions];
-  const platform: Steps = [
+  const platform: ProcedureStepSequence = [
     { parallel: [machines, [firstImages]] },
     synth,
     // The real app's images are gigabytes, so transfer them first: a job that starts during the transfer can miss its
@@ -160,7 +160,7 @@ export async function deployLab(
         return handOverWorkerOnce(sources, {
           choice: owner,
           commands: leaseCommandHints(env),
-          claim: () => openClaims(connection, report).take("give-nomad"),
+          claim: () => openProcedureClaims(connection, report).take("give-nomad"),
           stopLegacy: async () => {
             if ((await findWorkersWithoutLease(connection)).length > 0)
               await connectToLegacyHost(connection).stop("worker");
@@ -170,7 +170,7 @@ export async function deployLab(
       },
     },
   ];
-  const steps: Steps = [...prepare, synth, ...(lab.existing ? existing : platform)];
+  const steps: ProcedureStepSequence = [...prepare, synth, ...(lab.existing ? existing : platform)];
   const reporter = terminal ? await createListReporter(steps) : createLogReporter(write);
   const timings = await runProcedure({ steps }, { reporter });
   mkdirSync(".gvfx/lab", { recursive: true });
@@ -244,7 +244,7 @@ async function findConflictingSubnet(engine: DockerClient, { network }: Lab): Pr
 }
 
 /** Formats a table of which lab components are real and which are test doubles. */
-export function formatLabComponentsTable(lab: Lab, appSource?: AppSource): string {
+export function formatLabComponentsTable(lab: Lab, appSource?: AppCheckoutSettings): string {
   const real = appSource
     ? listImagesBuiltFromCheckout(appSource).flatMap((image) => (image === "backend" ? ["api", "worker"] : [image]))
     : [];

@@ -7,10 +7,10 @@
 import { ProblemError } from "../../contracts/problem";
 import type { Duration } from "../../contracts/units";
 import { UserError } from "../command/errors";
-import { workerLabel, type LeaseCommandHints } from "../worker/assess";
+import { workerDisplayName, type LeaseCommandHints } from "../worker/assess";
 import { formatElapsed } from "../command/format";
 import { handOverWorker, type HandoverOptions } from "../worker/handover";
-import type { LeaseStateApi, OwnerKey } from "../worker/sources";
+import type { LeaseStateApi, WorkerOwnerConsulKey } from "../worker/sources";
 import type { CutoverSide } from "../systems/sides";
 import { formatHandoverResult } from "../worker/text";
 
@@ -62,12 +62,12 @@ export async function handOverWorkerOnce(
   if (result.outcome === "already") return "nomad has it already";
   if (result.outcome === "given")
     return result.changed
-      ? `${result.from} -> nomad; ${workerLabel("nomad")} runs after ${formatElapsed(result.tookMs)}`
-      : `nomad has it already; ${workerLabel("nomad")} runs after ${formatElapsed(result.tookMs)}`;
+      ? `${result.from} -> nomad; ${workerDisplayName("nomad")} runs after ${formatElapsed(result.tookMs)}`
+      : `nomad has it already; ${workerDisplayName("nomad")} runs after ${formatElapsed(result.tookMs)}`;
   throw new Error(formatHandoverResult(result, "nomad", commands));
 }
 
-function shouldHandOverToNomad(owner: OwnerKey, choice: CutoverSide | undefined): boolean {
+function shouldHandOverToNomad(owner: WorkerOwnerConsulKey, choice: CutoverSide | undefined): boolean {
   if (choice !== undefined) return choice === "nomad";
   return owner.value === "nomad" || (owner.value === "legacy" && owner.untouched);
 }

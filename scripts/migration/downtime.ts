@@ -4,13 +4,13 @@
  */
 import type { HeldClaim } from "../procedure/claims";
 
-export type DowntimeClaim = Pick<HeldClaim, "beginDowntime" | "endDowntime">;
+export type PlannedDowntimeAnnouncer = Pick<HeldClaim, "beginDowntime" | "endDowntime">;
 
 /**
  * Wraps a procedure's claim (its lock in Consul) for a nested procedure, which can announce planned worker downtime
  * through it but cannot release it.
  */
-export function borrowClaim(outer: DowntimeClaim | undefined): HeldClaim {
+export function wrapClaimForNestedProcedure(outer: PlannedDowntimeAnnouncer | undefined): HeldClaim {
   const endDowntime = async () => outer?.endDowntime();
   return {
     lost: new AbortController().signal,

@@ -3,7 +3,7 @@ import { ENV_CONTRACT, entriesFor } from "../../contracts/env";
 import { ProblemError } from "../../contracts/problem";
 import { decoded } from "../../contracts/text-file";
 import { parseDotenv, dotenvVariables } from "../keys/secrets/dotenv";
-import type { Variables } from "../systems/legacy/settings/compare";
+import type { AppEnvVariables } from "../systems/legacy/settings/compare";
 import type { LegacyHost } from "../systems/legacy/types";
 
 type FileReader = Pick<LegacyHost, "readFile" | "envValues">;
@@ -16,7 +16,7 @@ const FRONTEND_ENV_FILES = ["frontend/.env.local", "frontend/.env"];
  * @param envFiles the backend's env files, highest precedence first
  * @throws Error if a file cannot be read, or no backend file sets a variable
  */
-export async function readLegacySettings(host: FileReader, envFiles: readonly string[]): Promise<Variables> {
+export async function readLegacySettings(host: FileReader, envFiles: readonly string[]): Promise<AppEnvVariables> {
   const backend = await readEnvFiles(host, envFiles);
   if (Object.keys(backend).length === 0)
     throw new ProblemError(
@@ -34,8 +34,8 @@ export async function readLegacySettings(host: FileReader, envFiles: readonly st
  * Reads and merges env files sequentially: sshd drops connections when too many start at once, and a preflight opens
  * others in parallel.
  */
-async function readEnvFiles(host: FileReader, paths: readonly string[]): Promise<Variables> {
-  let variables: Variables = {};
+async function readEnvFiles(host: FileReader, paths: readonly string[]): Promise<AppEnvVariables> {
+  let variables: AppEnvVariables = {};
   for (const path of paths) variables = { ...(await readEnvFile(host, path)), ...variables };
   return variables;
 }
@@ -44,7 +44,7 @@ async function readEnvFiles(host: FileReader, paths: readonly string[]): Promise
  * Reads one env file with both a shell and a dotenv parser. The shell's values take precedence, because the app's
  * scripts source the file. The dotenv parser supplies the remaining keys, including lines that only Bun accepts.
  */
-async function readEnvFile(host: FileReader, path: string): Promise<Variables> {
+async function readEnvFile(host: FileReader, path: string): Promise<AppEnvVariables> {
   const file = await host.readFile(path);
   if (!file) return {};
   const parsed = dotenvVariables(parseDotenv(decoded(Buffer.from(file.text, "latin1"))));

@@ -2,17 +2,17 @@
 import type { Environment } from "../../environments/schema";
 import { cutoverSettings } from "./cutover/settings";
 import { cutoverSteps } from "./cutover/steps/all";
-import { TRIGGER_DESCRIPTIONS } from "./cutover/triggers";
-import { FAILOVER_BUDGET_TEXT, FAILOVER_BUDGET } from "./cutover/watch-progress";
+import { ROLLBACK_TRIGGER_DESCRIPTIONS } from "./cutover/triggers";
+import { WORKER_DOWNTIME_BUDGET_TEXT, WORKER_DOWNTIME_BUDGET } from "./cutover/watch-progress";
 import { moveSettings } from "./data-move/settings";
 import { renderDataMoveRunbook } from "./data-move/runbook";
-import { GENERATED_PAGE_FOOTER, renderStep, RUNBOOKS_FOLDER, type Page } from "../build/runbooks/pages";
+import { GENERATED_PAGE_FOOTER, renderStep, RUNBOOKS_FOLDER, type GeneratedDocsPage } from "../build/runbooks/pages";
 
 /**
  * Renders the data move, cutover and rollback runbooks.
  * @param env supplies the commands and thresholds shown; normally the production example
  */
-export function renderMigrationRunbooks(env: Environment): Page[] {
+export function renderMigrationRunbooks(env: Environment): GeneratedDocsPage[] {
   return [
     { file: `${RUNBOOKS_FOLDER}/data-move.md`, text: renderDataMoveRunbook(moveSettings(env)) },
     { file: `${RUNBOOKS_FOLDER}/cutover.md`, text: renderCutoverRunbook(env) },
@@ -67,10 +67,10 @@ function renderCutoverRunbook(env: Environment): string {
     "",
     "| event | effect |",
     "|---|---|",
-    `| no worker, stale data, or no verdict on them, within the failover budget (${FAILOVER_BUDGET_TEXT}) | the watch pauses |`,
+    `| no worker, stale data, or no verdict on them, within the failover budget (${WORKER_DOWNTIME_BUDGET_TEXT}) | the watch pauses |`,
     "| the budget is exceeded, or a trigger fails | the command stops; the watch restarts from the recovery |",
     `| a trigger is inconclusive, as it is just after the traffic switch | the watch pauses; the command stops after ${settings.triggerVerdictTimeout} |`,
-    `| the guardian is down | the watch pauses ${FAILOVER_BUDGET} after its last entry, and restarts after ${settings.guardianSilentAfter}. An outage in between goes undetected |`,
+    `| the guardian is down | the watch pauses ${WORKER_DOWNTIME_BUDGET} after its last entry, and restarts after ${settings.guardianSilentAfter}. An outage in between goes undetected |`,
     "| the guardian is too old to record the worker's state | the command stops; the watch restarts when the cutover stack is deployed |",
     "",
     "The command checks the worker's process, the lease and new rows itself when the watch ends, and again just before it stops legacy.",
@@ -90,7 +90,7 @@ function renderCutoverRunbook(env: Environment): string {
     "|---|---|---|---|---|---|",
     ...Object.entries(env.cutover.rollback).map(
       ([name, { threshold, window, minimumSamples, missingData }]) =>
-        `| \`${name}\` | ${TRIGGER_DESCRIPTIONS[name as keyof typeof TRIGGER_DESCRIPTIONS]} | ${threshold} | ${window.toString()} | ${minimumSamples} | ${missingData} |`,
+        `| \`${name}\` | ${ROLLBACK_TRIGGER_DESCRIPTIONS[name as keyof typeof ROLLBACK_TRIGGER_DESCRIPTIONS]} | ${threshold} | ${window.toString()} | ${minimumSamples} | ${missingData} |`,
     ),
     ...GENERATED_PAGE_FOOTER,
   ].join("\n");

@@ -27,7 +27,7 @@ const claimSchema = z.object({
    */
   deployable: z.array(z.string()).readonly().optional(),
 });
-export type Claim = z.infer<typeof claimSchema>;
+export type ProcedureClaim = z.infer<typeof claimSchema>;
 
 export interface ClaimStore {
   readonly kv: Pick<ConsulCluster, "read" | "write" | "remove">;
@@ -42,7 +42,7 @@ const MAX_WRITE_FAILURES = 2;
  */
 export async function updateClaims(
   { kv, key }: ClaimStore,
-  change: (claims: readonly Claim[]) => readonly Claim[] | undefined,
+  change: (claims: readonly ProcedureClaim[]) => readonly ProcedureClaim[] | undefined,
 ): Promise<boolean> {
   for (let failures = 0; ;) {
     const seen = await kv.read(key);
@@ -65,7 +65,7 @@ export async function updateClaims(
  * Parses the value of the claims key.
  * @throws Error if this version does not know the value's format
  */
-export function parseClaims(value: string | undefined): readonly Claim[] {
+export function parseClaims(value: string | undefined): readonly ProcedureClaim[] {
   if (value === undefined || value === "") return [];
   // Also accept an earlier release's format, a data move's claim as plain text: "20260101T120000Z on laptop".
   const [, id, by] = /^(\d{8}T\d{6}Z\S*) on (.+)$/.exec(value) ?? [];

@@ -7,12 +7,12 @@ import { randomUUID } from "node:crypto";
 import { Duration } from "../../contracts/units";
 import { UserError } from "../command/errors";
 import { CLAIM_RULES, type ClaimKind } from "./claim-rules";
-import { parseClaims, updateClaims, type Claim, type ClaimStore } from "./claim-store";
-import { HEARTBEAT_TIMEOUT, holdClaim, type HeldClaim } from "./held-claim";
+import { parseClaims, updateClaims, type ProcedureClaim, type ClaimStore } from "./claim-store";
+import { CLAIM_HEARTBEAT_TIMEOUT, holdClaim, type HeldClaim } from "./held-claim";
 
-export type { Claim, ClaimKind, HeldClaim };
+export type { ProcedureClaim as Claim, ClaimKind, HeldClaim };
 
-export interface ClaimStatus extends Claim {
+export interface ProcedureClaimStatus extends ProcedureClaim {
   /**
    * "running" while the claim's process is alive. After the process exits, a resumable claim is "half-done" and blocks
    * other commands; any other claim is "stale".
@@ -25,28 +25,28 @@ export interface ClaimStatus extends Claim {
 
 const POLL_INTERVAL = Duration.seconds(1);
 
-export interface ClaimsOptions extends ClaimStore {
+export interface ProcedureClaimClientOptions extends ClaimStore {
   /** User and host to record in new claims, for example "anna@laptop". */
   readonly by: string;
   /** The gvfx invocation to use in messages, for example "GVFX_ENV=lab npm run gvfx --". */
   readonly gvfx: string;
   /** Infers the claim of a procedure that an earlier release left unfinished without storing a claim. */
-  readonly readImplied?: () => Promise<Claim | undefined>;
+  readonly readImplied?: () => Promise<ProcedureClaim | undefined>;
   readonly say?: (line: string) => void;
   readonly clock?: { now(): Date; wait(ms: number): Promise<void> };
 }
 
-export class Claims {
-  private readonly clock: NonNullable<ClaimsOptions["clock"]>;
+export class ProcedureClaimClient {
+  private readonly clock: NonNullable<ProcedureClaimClientOptions["clock"]>;
 
-  constructor(private readonly options: ClaimsOptions) {
+  constructor(private readonly options: ProcedureClaimClientOptions) {
     this.clock = options.clock ?? {
       now: () => new Date(),
       wait: (ms) => new Promise((done) => void setTimeout(done, ms)),
     };
   }
 
-  async all(): Promise<readonly Claim[]> {
+  async all(): Promise<readonly ProcedureClaim[]> {
     const { kv, key, readImplied } = this.options;
     const written = parseClaims((await kv.read(key))?.value);
     const other = await readImplied?.();
@@ -57,7 +57,7 @@ export class Claims {
    * Returns every claim with its state, without changing any. Waits up to 13 s for a heartbeat, so it does not depend
    * on other machines' clocks.
    */
-  async inspect(): Promise<readonly ClaimStatus[]> {
+  async inspect(): Promise<readonly ProcedureClaimStatus[]> {
     const { gvfx } = this.options;
     const isRunning = this.watchHeartbeats();
     for (;;) {
@@ -101,7 +101,7 @@ export class Claims {
    * Returns a function that detects from repeated reads whether a claim's process is running. It returns undefined
    * until it can decide.
    */
-  private watchHeartbeats(): (claim: Claim) => boolean | undefined {
+  private watchHeartbeats(): (claim: ProcedureClaim) => boolean | undefined {
     const watched = new Map<string, { readonly beat: number; readonly from: number }>();
     return ({ run, beat }) => {
       if (beat === null) return false;
@@ -109,7 +109,7 @@ export class Claims {
       const first = watched.get(run) ?? { beat, from: now };
       watched.set(run, first);
       if (first.beat !== beat) return true;
-      return now - first.from >= HEARTBEAT_TIMEOUT.milliseconds ? false : undefined;
+      return now - first.from >= CLAIM_HEARTBEAT_TIMEOUT.milliseconds ? false : undefined;
     };
   }
 
@@ -121,7 +121,7 @@ export class Claims {
     for (;;) {
       const all = await this.all();
       const found = all.filter((claim) => claim.id !== id);
-      const undecided: Claim[] = [];
+      const undecided: ProcedureClaim[] = [];
       const dead = new Set<string>();
       for (const claim of locked ? [] : all.filter((one) => one.id === id)) {
         const running = isRunning(claim);
@@ -144,7 +144,7 @@ export class Claims {
         else if (!resumable) dead.add(claim.run);
       }
       if (undecided.length === 0) {
-        let previous: Claim | undefined;
+        let previous: ProcedureClaim | undefined;
         const taken = await updateClaims(this.options, (claims) => {
           // Start over if another client has added a claim since the check for conflicts.
           if (claims.some((claim) => claim.id !== id && !found.some(({ run }) => run === claim.run))) return undefined;
@@ -167,7 +167,7 @@ export class Claims {
     await updateClaims(this.options, (claims) => claims.filter((claim) => claim.id !== id));
   }
 
-  refusal(claim: Claim): UserError {
+  refusal(claim: ProcedureClaim): UserError {
     const { gvfx, key } = this.options;
     const { resume, revert } = CLAIM_RULES[claim.kind];
     if (resume === undefined)
@@ -194,7 +194,7 @@ export class Claims {
  * Returns whether a restore's claim blocks deploying `stacks`. During a restore, data-plane and app would start jobs on
  * half-restored volumes, or resume trading on unreconciled data.
  */
-export function blocksDeploy({ kind, deployable = [] }: Claim, stacks: readonly string[]): boolean {
+export function blocksDeploy({ kind, deployable = [] }: ProcedureClaim, stacks: readonly string[]): boolean {
   return (
     kind === "restore" && stacks.some((stack) => ["data-plane", "app"].includes(stack) && !deployable.includes(stack))
   );
@@ -205,7 +205,7 @@ export function blocksDeploy({ kind, deployable = [] }: Claim, stacks: readonly 
  * @param except ids of claims to omit
  */
 export function describeUnfinishedClaims(
-  claims: readonly Claim[],
+  claims: readonly ProcedureClaim[],
   gvfx: string,
   except: readonly string[] = [],
 ): string[] {
@@ -214,13 +214,13 @@ export function describeUnfinishedClaims(
     .map((claim) => `${formatClaim(claim)} is unfinished; resume it: ${resumeCommand(claim, gvfx)}`);
 }
 
-function resumeCommand({ kind, deployable }: Claim, gvfx: string): string {
+function resumeCommand({ kind, deployable }: ProcedureClaim, gvfx: string): string {
   // After a restore to another node, the jobs registered in Nomad still name the lost node, so data-plane must be
   // deployed first.
   const deploy = deployable?.includes("data-plane") ? `${gvfx} deploy data-plane --alone, then ` : "";
   return `${deploy}${gvfx} ${CLAIM_RULES[kind].resume}`;
 }
 
-export function formatClaim({ kind, by, since }: Claim): string {
+export function formatClaim({ kind, by, since }: ProcedureClaim): string {
   return `${CLAIM_RULES[kind].label} of ${by}, since ${since.slice(0, 16).replace("T", " ")} UTC,`;
 }

@@ -1,10 +1,10 @@
 /** Renews and ends a claim that this process has taken. */
 import { Duration } from "../../contracts/units";
-import { updateClaims, type Claim, type ClaimStore } from "./claim-store";
+import { updateClaims, type ProcedureClaim, type ClaimStore } from "./claim-store";
 
 const HEARTBEAT_INTERVAL = Duration.seconds(4);
 /** Time without a heartbeat after which a claim's process counts as dead: three heartbeats, plus one slow response. */
-export const HEARTBEAT_TIMEOUT = Duration.seconds(13);
+export const CLAIM_HEARTBEAT_TIMEOUT = Duration.seconds(13);
 
 /** A claim that this process holds. */
 export interface HeldClaim {
@@ -20,7 +20,7 @@ export interface HeldClaim {
    */
   abandon(): Promise<void>;
   /** Stops the heartbeat but keeps the claim, because the process is exiting with the work half done. */
-  suspend(options?: Pick<Claim, "deployable">): Promise<void>;
+  suspend(options?: Pick<ProcedureClaim, "deployable">): Promise<void>;
   /**
    * Declares that `step` stops the worker or the data plane on purpose. Replaces an earlier downtime; `suspend` clears
    * it. Like `endDowntime`, it does not fail while Consul is unreachable, because every heartbeat repeats the write.
@@ -38,17 +38,17 @@ export function holdClaim(
   clock: { now(): Date },
   run: string,
   resumable: boolean,
-  previous: Claim | undefined,
+  previous: ProcedureClaim | undefined,
 ): HeldClaim {
   const lost = new AbortController();
   let beatAt = clock.now().getTime();
   let beat = 0;
   let writing = Promise.resolve();
-  const patchOwn = (next: Partial<Claim>) => (claims: readonly Claim[]) =>
+  const patchOwn = (next: Partial<ProcedureClaim>) => (claims: readonly ProcedureClaim[]) =>
     claims.some((claim) => claim.run === run)
       ? claims.map((claim) => (claim.run === run ? { ...claim, ...next } : claim))
       : undefined;
-  let downtime: Claim["downtime"];
+  let downtime: ProcedureClaim["downtime"];
   let stopped = false;
   const renew = (): Promise<void> => {
     if (stopped) return writing;
@@ -63,7 +63,7 @@ export function holdClaim(
   };
   const timer = setInterval(() => {
     void renew();
-    if (!resumable && clock.now().getTime() - beatAt >= HEARTBEAT_TIMEOUT.milliseconds) lost.abort();
+    if (!resumable && clock.now().getTime() - beatAt >= CLAIM_HEARTBEAT_TIMEOUT.milliseconds) lost.abort();
   }, HEARTBEAT_INTERVAL.milliseconds);
   timer.unref();
   const stop = async (): Promise<void> => {

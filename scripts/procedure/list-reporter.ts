@@ -5,16 +5,16 @@
 import type { ListrTask } from "listr2";
 import { listenForNotices } from "../command/notices";
 import { formatDoneStep, type StepReporter, type StepDisplay } from "./reporter";
-import type { Step, Steps } from "./step";
+import type { RunnableProcedureStep, ProcedureStepSequence } from "./step";
 
 const REDRAW_MS = 1_000;
 
 /** Creates a reporter that shows the steps as a live list. Steps that are planned during the run are not listed. */
-export async function createListReporter(steps: Steps): Promise<StepReporter> {
+export async function createListReporter(steps: ProcedureStepSequence): Promise<StepReporter> {
   // Import listr2 lazily, because piped output does not need it.
   const { Listr } = await import("listr2");
   const waiting: Row[] = [];
-  const createTasks = (sequence: Steps): ListrTask[] =>
+  const createTasks = (sequence: ProcedureStepSequence): ListrTask[] =>
     sequence.flatMap((step) => {
       if (typeof step === "function") return [];
       if ("parallel" in step) {
@@ -52,11 +52,11 @@ function createGroup(tasks: ListrTask[], concurrent: boolean): ListrTask {
 }
 
 interface Row extends StepDisplay {
-  readonly step: Step;
+  readonly step: RunnableProcedureStep;
   readonly task: ListrTask;
 }
 
-function createRow(step: Step): Row {
+function createRow(step: RunnableProcedureStep): Row {
   const { title } = step;
   let shown: { output: string } | undefined;
   let end: (result: string | Error) => void;

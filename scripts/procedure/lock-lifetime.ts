@@ -38,7 +38,7 @@ export interface ProcedureLockOptions {
 /** The part of a held claim that the running work may use. It cannot release or suspend the claim. */
 export type ActiveClaim = Pick<HeldClaim, "lost" | "beginDowntime" | "endDowntime">;
 
-export interface LockScope {
+export interface LockedWorkContext {
   /** Aborted by an interrupt or a lost lock. */
   readonly signal: AbortSignal;
   readonly claim: ActiveClaim | undefined;
@@ -49,7 +49,7 @@ export interface LockScope {
 /** Runs `work` under the locks. Work that has steps goes through `runProcedure` instead. */
 export async function withLocks<T>(
   locks: ProcedureLockOptions,
-  work: (scope: LockScope) => Promise<T>,
+  work: (scope: LockedWorkContext) => Promise<T>,
   interrupt?: AbortSignal,
 ): Promise<T> {
   const mutex = await locks.mutex?.();
@@ -58,7 +58,7 @@ export async function withLocks<T>(
   // Remove the listener limit, because every request of every step adds a listener to the signal.
   setMaxListeners(0, signal);
   let claim: HeldClaim | undefined;
-  const scope: LockScope = {
+  const scope: LockedWorkContext = {
     signal,
     get claim() {
       return claim;

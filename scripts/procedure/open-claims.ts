@@ -8,7 +8,13 @@ import { gvfxInvocation } from "../command/invocation";
 import { promptLine } from "../command/terminal";
 import { ConsulCluster } from "../systems/consul/cluster";
 import type { Connection } from "../systems/connection";
-import { Claims, type ClaimsOptions, type HeldClaim, type ClaimKind, type Claim } from "./claims";
+import {
+  ProcedureClaimClient,
+  type ProcedureClaimClientOptions,
+  type HeldClaim,
+  type ClaimKind,
+  type Claim,
+} from "./claims";
 import { withLocks, type ActiveClaim } from "./lock-lifetime";
 
 type ClaimReader = (connection: Connection, say?: (line: string) => void) => Promise<Claim | undefined>;
@@ -28,8 +34,8 @@ export function setLedgerClaimReader(reader: ClaimReader): void {
  * Returns a client for the environment's claims, including a claim implied by the cutover's ledger.
  * @throws MissingCredential, or Error if the lab is not running
  */
-export function openClaims(connection: Connection, say?: (line: string) => void): Claims {
-  return new Claims({
+export function openProcedureClaims(connection: Connection, say?: (line: string) => void): ProcedureClaimClient {
+  return new ProcedureClaimClient({
     ...createOptions(connection),
     say,
     readImplied: async () => readImpliedClaim?.(connection, say),
@@ -37,18 +43,18 @@ export function openClaims(connection: Connection, say?: (line: string) => void)
 }
 
 /**
- * Returns a client for only the claims stored in Consul. Unlike `openClaims`, it does not derive a claim from the
+ * Returns a client for only the claims stored in Consul. Unlike `openProcedureClaims`, it does not derive a claim from the
  * cutover's ledger: reading the ledger needs Nomad, and could only add a suspended claim.
  */
 export function openStoredClaims(
   connection: Connection,
   say?: (line: string) => void,
   newToken?: ReplacementTokenSource,
-): Claims {
-  return new Claims({ ...createOptions(connection, newToken), say });
+): ProcedureClaimClient {
+  return new ProcedureClaimClient({ ...createOptions(connection, newToken), say });
 }
 
-function createOptions(connection: Connection, newToken?: ReplacementTokenSource): ClaimsOptions {
+function createOptions(connection: Connection, newToken?: ReplacementTokenSource): ProcedureClaimClientOptions {
   const { env } = connection;
   const { addresses, token, transport } = connection.consul();
   return {
@@ -59,7 +65,7 @@ function createOptions(connection: Connection, newToken?: ReplacementTokenSource
   };
 }
 
-export interface ClaimContext extends Pick<CommandContext, "connection" | "logError" | "signal"> {
+export interface ClaimingCommandContext extends Pick<CommandContext, "connection" | "logError" | "signal"> {
   /** Continue without a claim if the claims cannot be read. Never overrides a claim that was read. @default false */
   readonly yes?: boolean;
   /**
@@ -79,17 +85,17 @@ export function continueWithoutClaimOption(): Option {
  * @throws UserError if another claim conflicts, or the operator did not confirm
  */
 export function takeClaimOrConfirmSkip(
-  task: ClaimContext,
+  task: ClaimingCommandContext,
   kind: ClaimKind,
   id?: string,
   locked?: boolean,
 ): Promise<HeldClaim | undefined> {
-  return takeOrConfirm(task, () => openClaims(task.connection, task.logError).take(kind, id, locked));
+  return takeOrConfirm(task, () => openProcedureClaims(task.connection, task.logError).take(kind, id, locked));
 }
 
 /** Like {@link takeClaimOrConfirmSkip}, for a command that applies `stacks`. */
 export function claimForDeploy(
-  task: ClaimContext,
+  task: ClaimingCommandContext,
   stacks: readonly string[],
   newToken?: ReplacementTokenSource,
 ): Promise<HeldClaim | undefined> {
@@ -98,7 +104,7 @@ export function claimForDeploy(
 
 /** Runs `work` under a claim that ends with the process. Its signal is also aborted when the claim is lost. */
 export async function withClaim<T>(
-  task: ClaimContext,
+  task: ClaimingCommandContext,
   kind: ClaimKind,
   work: (signal: AbortSignal, claim: ActiveClaim | undefined) => Promise<T>,
 ): Promise<T> {
@@ -106,7 +112,10 @@ export async function withClaim<T>(
   return withLocks(locks, ({ signal, claim }) => work(signal, claim), task.signal);
 }
 
-async function takeOrConfirm(task: ClaimContext, take: () => Promise<HeldClaim>): Promise<HeldClaim | undefined> {
+async function takeOrConfirm(
+  task: ClaimingCommandContext,
+  take: () => Promise<HeldClaim>,
+): Promise<HeldClaim | undefined> {
   try {
     const held = await take();
     // A failed release must not hide the result of the work.
@@ -128,7 +137,7 @@ async function takeOrConfirm(task: ClaimContext, take: () => Promise<HeldClaim>)
   }
 }
 
-async function confirm(task: ClaimContext): Promise<boolean> {
+async function confirm(task: ClaimingCommandContext): Promise<boolean> {
   const ask = "ask" in task ? task.ask : process.stdin.isTTY && process.stdout.isTTY ? promptLine : undefined;
   return /^y(es)?$/i.test((await ask?.("Continue without a claim? [y/N] "))?.trim() ?? "");
 }

@@ -1,9 +1,9 @@
 /** Displays a procedure's progress. */
-import type { Progress } from "../command/progress";
-import type { Step, StepContext } from "./step";
+import type { ProgressReporter } from "../command/progress";
+import type { RunnableProcedureStep, StepContext } from "./step";
 
 export interface StepReporter {
-  start(step: Step): StepDisplay | undefined;
+  start(step: RunnableProcedureStep): StepDisplay | undefined;
   close?(): Promise<void>;
 }
 
@@ -13,7 +13,7 @@ export interface StepDisplay extends Partial<Pick<StepContext, "report" | "advan
 }
 
 /** Prints each step's title as it begins. */
-export function createTitleReporter(write: (line: string) => void): StepReporter {
+export function createStepTitleReporter(write: (line: string) => void): StepReporter {
   return { start: ({ title }) => void write(title) };
 }
 
@@ -33,7 +33,10 @@ export function createLogReporter(write: (line: string) => void): StepReporter {
 }
 
 /** Shows each step as a progress bar. */
-export function createBarReporter(progress: Progress, formatFailure = (_: Error) => "aborted"): StepReporter {
+export function createProgressBarReporter(
+  progress: ProgressReporter,
+  formatFailure = (_: Error) => "aborted",
+): StepReporter {
   return {
     start({ title, total }) {
       const bar = progress.step(title, total);

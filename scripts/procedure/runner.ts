@@ -1,31 +1,31 @@
 /** Runs the steps of every procedure: cutover, data move, restore, rotation and lab. */
-import { Interrupted } from "../command/errors";
+import { CommandInterrupted } from "../command/errors";
 import { withInterruptSignal } from "../command/interrupt";
 import { settleAll } from "../command/settle";
 import type { StepJournal } from "./journal";
-import { withLocks, type ProcedureLockOptions, type LockScope } from "./lock-lifetime";
+import { withLocks, type ProcedureLockOptions, type LockedWorkContext } from "./lock-lifetime";
 import type { StepReporter } from "./reporter";
-import type { PlannedDowntime, Step, Steps } from "./step";
+import type { PlannedDowntime, RunnableProcedureStep, ProcedureStepSequence } from "./step";
 
 /**
  * A procedure's steps, locks and hooks. All hooks run under the locks, and stop the procedure by throwing. Their `step`
  * argument is the step's id.
  */
 export interface Procedure<Result = unknown> extends ProcedureLockOptions {
-  readonly steps: Steps<Result>;
+  readonly steps: ProcedureStepSequence<Result>;
   readonly journal?: StepJournal<Result>;
   /** Runs before the step is recorded as begun. */
-  readonly beforeStep?: (step: string, scope: LockScope) => Promise<void>;
+  readonly beforeStep?: (step: string, scope: LockedWorkContext) => Promise<void>;
   /** Runs after the step's result is recorded. */
   readonly afterStep?: (step: string, result: Result) => Promise<void>;
   /** Cleans up after a step that failed or was interrupted. May throw a more helpful error. */
   readonly onFailure?: (step: string, error: Error) => void | Promise<void>;
-  readonly onSuccess?: (scope: LockScope) => Promise<void>;
+  readonly onSuccess?: (scope: LockedWorkContext) => Promise<void>;
   /** Message of the error after an interrupt between two steps. @default "interrupted" */
   readonly interruptMessage?: string;
 }
 
-export interface RunOptions {
+export interface ProcedureRunOptions {
   readonly signal?: AbortSignal;
   /**
    * For a command that passes no AbortSignal: makes the runner trap Ctrl-C while the steps run, and print a notice with
@@ -48,9 +48,9 @@ export interface StepTiming {
  */
 export function runProcedure<Result>(
   procedure: Procedure<Result>,
-  { signal, trapInterrupt, reporter }: RunOptions = {},
+  { signal, trapInterrupt, reporter }: ProcedureRunOptions = {},
 ): Promise<StepTiming[]> {
-  const run = (scope: LockScope): Promise<StepTiming[]> => {
+  const run = (scope: LockedWorkContext): Promise<StepTiming[]> => {
     if (!trapInterrupt) return runSteps(procedure, scope, scope.signal, reporter);
     return withInterruptSignal(
       (trapped) => runSteps(procedure, scope, AbortSignal.any([scope.signal, trapped]), reporter),
@@ -62,7 +62,7 @@ export function runProcedure<Result>(
 
 async function runSteps<Result>(
   procedure: Procedure<Result>,
-  scope: LockScope,
+  scope: LockedWorkContext,
   signal: AbortSignal,
   reporter: StepReporter | undefined,
 ): Promise<StepTiming[]> {
@@ -73,7 +73,7 @@ async function runSteps<Result>(
   await procedure.onSuccess?.(scope);
   return timings;
 
-  async function runSequence(steps: Steps<Result>): Promise<void> {
+  async function runSequence(steps: ProcedureStepSequence<Result>): Promise<void> {
     for (const step of steps) {
       if (typeof step === "function") await runSequence(await step());
       else if ("parallel" in step) await settleAll(step.parallel.map(runSequence));
@@ -81,10 +81,10 @@ async function runSteps<Result>(
     }
   }
 
-  async function runStep(step: Step<Result>, id: string): Promise<void> {
+  async function runStep(step: RunnableProcedureStep<Result>, id: string): Promise<void> {
     if (journal?.isDone?.(id)) return;
     try {
-      if (signal.aborted && !step.uninterruptible) throw new Interrupted(procedure.interruptMessage);
+      if (signal.aborted && !step.uninterruptible) throw new CommandInterrupted(procedure.interruptMessage);
       await procedure.beforeStep?.(id, scope);
       const result = await runAndRecord(step, id);
       await procedure.afterStep?.(id, result);
@@ -94,7 +94,7 @@ async function runSteps<Result>(
     }
   }
 
-  async function runAndRecord(step: Step<Result>, id: string): Promise<Result> {
+  async function runAndRecord(step: RunnableProcedureStep<Result>, id: string): Promise<Result> {
     const display = (step.hidden ? undefined : reporter?.start(step)) ?? {};
     const { report = () => undefined, advance = () => undefined } = display;
     await declareDowntime(step.downtime);

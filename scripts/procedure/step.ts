@@ -1,8 +1,8 @@
 /** A step of a procedure. */
 import type { Duration } from "../../contracts/units";
-import type { LockScope } from "./lock-lifetime";
+import type { LockedWorkContext } from "./lock-lifetime";
 
-export interface Step<Result = unknown> {
+export interface RunnableProcedureStep<Result = unknown> {
   readonly title: string;
   /** Names the step in the journal and to hooks. @default the title */
   readonly id?: string;
@@ -29,8 +29,10 @@ export interface Step<Result = unknown> {
  * A sequence whose items are steps, groups of parallel branches, or functions that plan further steps when they are
  * reached.
  */
-export type Steps<Result = unknown> = readonly (
-  Step<Result> | { readonly parallel: readonly Steps<Result>[] } | (() => Steps<Result> | Promise<Steps<Result>>)
+export type ProcedureStepSequence<Result = unknown> = readonly (
+  | RunnableProcedureStep<Result>
+  | { readonly parallel: readonly ProcedureStepSequence<Result>[] }
+  | (() => ProcedureStepSequence<Result> | Promise<ProcedureStepSequence<Result>>)
 )[];
 
 /** A planned stop of the worker or the data plane. */
@@ -39,7 +41,7 @@ export interface PlannedDowntime {
   readonly atMost: Duration;
 }
 
-export interface StepContext extends LockScope {
+export interface StepContext extends LockedWorkContext {
   /** Displays what the step is doing now. */
   readonly report: (line: string) => void;
   readonly advance: (count: number) => void;

@@ -22,7 +22,7 @@ export function readVariable(variables: ProcessEnvVariables, name: string): stri
  * Throws an error that rejects an environment variable.
  * @param problem text that follows the variable's name; must not quote a value that may be secret
  */
-export function refuseVariable(name: string, problem: string, fix: string = `unset ${name}`): never {
+export function throwInvalidVariableError(name: string, problem: string, fix: string = `unset ${name}`): never {
   throw new ProblemError("unsupported-variable", { name }, `${name} ${problem}, so nothing was sent.\nFix: ${fix}`);
 }
 
@@ -31,7 +31,11 @@ export function readBooleanVariable(variables: ProcessEnvVariables, name: string
   const value = readVariable(variables, name);
   if (value === undefined) return undefined;
   if (/^(1|t|true|0|f|false)$/i.test(value)) return /^[1t]/i.test(value);
-  return refuseVariable(name, `is "${value}", which is not a boolean`, "set it to true or false, or unset it");
+  return throwInvalidVariableError(
+    name,
+    `is "${value}", which is not a boolean`,
+    "set it to true or false, or unset it",
+  );
 }
 
 /** Reads the file that a variable names; undefined when it is not set. */
@@ -40,7 +44,7 @@ export function readFileFromVariable(variables: ProcessEnvVariables, name: strin
   try {
     return path && read(path);
   } catch (error) {
-    return refuseVariable(
+    return throwInvalidVariableError(
       name,
       `names ${path}, which cannot be read (${(error as Error).message})`,
       "correct it or unset it",
@@ -88,7 +92,7 @@ export function readTlsAndAuthSettings(
   const [cert, key] = names.map((name) => readFileFromVariable(variables, name, readFile));
   if ((cert === undefined) !== (key === undefined)) {
     const [set, missing] = cert === undefined ? names.toReversed() : names;
-    refuseVariable(set, `is set without ${missing}`, "set both, or neither");
+    throwInvalidVariableError(set, `is set without ${missing}`, "set both, or neither");
   }
   const skipVerify =
     product === "CONSUL"

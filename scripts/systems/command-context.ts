@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import type { Environment } from "../../environments/schema";
 import { runAction, type ActionOptions, type HandlerResult } from "../command/action";
-import { resolveIo, type CommandIo, type ResolvedCommandIo } from "../command/io";
+import { applyCommandIoDefaults, type CommandIo, type ResolvedCommandIo } from "../command/io";
 import { connect } from "./connect";
 import type { Connection } from "./connection";
 import { refuseExampleEnvironment } from "./example-guard";
@@ -15,12 +15,12 @@ export interface CommandContext extends ResolvedCommandIo {
   readonly signal: AbortSignal;
 }
 
-export type Handler<Args extends unknown[]> = (context: CommandContext, ...args: Args) => HandlerResult;
+export type CommandHandler<Args extends unknown[]> = (context: CommandContext, ...args: Args) => HandlerResult;
 export type CommandOptions = ActionOptions<CommandContext>;
 
 /** Wraps a handler for Commander's `action()`. */
 export type CommandActionFactory = <Args extends unknown[]>(
-  handler: Handler<Args>,
+  handler: CommandHandler<Args>,
   options?: CommandOptions,
 ) => (...args: [...Args, Command]) => Promise<void>;
 
@@ -33,7 +33,7 @@ export function createCommandActionFactory(
     let env: Environment | undefined;
     let connection: Connection | undefined;
     return {
-      ...resolveIo(io, command.optsWithGlobals<{ json?: boolean }>().json === true),
+      ...applyCommandIoDefaults(io, command.optsWithGlobals<{ json?: boolean }>().json === true),
       signal,
       get env() {
         return (env ??= refuseExampleEnvironment(command, environment()));
@@ -43,7 +43,7 @@ export function createCommandActionFactory(
       },
     };
   };
-  return <Args extends unknown[]>(handler: Handler<Args>, options = defaults) =>
+  return <Args extends unknown[]>(handler: CommandHandler<Args>, options = defaults) =>
     (...args: [...Args, Command]) => {
       const command = args.at(-1) as Command;
       return runAction(

@@ -2,7 +2,7 @@
 import type { Party } from "../../constructs/tailnet/parties";
 import type { Environment } from "../../environments/schema";
 
-import { MissingCredential, type Credentials } from "./credentials";
+import { MissingCredential, type OperatorCredentials } from "./credentials";
 import type { ProcessEnvVariables } from "../command/io";
 import type { TransportOptions } from "./http";
 import type { NomadEndpoint } from "./nomad/api";
@@ -55,7 +55,7 @@ export interface Connection {
    * Returns the available credentials, which have deploy permissions.
    * @throws Error when a variable names a file that cannot be read
    */
-  credentials(): Credentials;
+  credentials(): OperatorCredentials;
   /** The SSH private key file. @default the operator's SSH configuration */
   identityFile(): string | undefined;
   /** Returns Nomad's addresses with a token for the role. @throws MissingCredential */
@@ -105,7 +105,7 @@ export interface Connection {
 }
 
 /** Returns the result of `open`, or undefined when a credential is missing. */
-export function openIfCredentialsSet<T>(open: () => T): T | undefined {
+export function openClientIfCredentialsSet<T>(open: () => T): T | undefined {
   try {
     return open();
   } catch (error) {

@@ -12,7 +12,7 @@ import {
 import type { VaultCredentials } from "./vault-credentials";
 
 /** The operator's credentials; each may be missing. */
-export interface Credentials extends VaultCredentials {
+export interface OperatorCredentials extends VaultCredentials {
   readonly consulToken?: string;
   /** The CA that signed Consul's certificates, in PEM. */
   readonly consulCa?: string;
@@ -48,7 +48,7 @@ const SECRET_VARIABLES = [
  * Returns the environment variables without those that hold credentials, for child processes that need none. ssh would
  * forward any that the operator's SendEnv setting matches.
  */
-export function withoutCredentials(variables: ProcessEnvVariables): ProcessEnvVariables {
+export function omitCredentialVariables(variables: ProcessEnvVariables): ProcessEnvVariables {
   return Object.fromEntries(Object.entries(variables).filter(([name]) => !SECRET_VARIABLES.includes(name)));
 }
 
@@ -57,7 +57,10 @@ export function withoutCredentials(variables: ProcessEnvVariables): ProcessEnvVa
  * @param readFile reads a PEM file by its path
  * @throws Error when a variable names a file that cannot be read
  */
-export function readCredentials(variables: ProcessEnvVariables, readFile: (path: string) => string): Credentials {
+export function readCredentials(
+  variables: ProcessEnvVariables,
+  readFile: (path: string) => string,
+): OperatorCredentials {
   const set = (name: string): string | undefined => variables[name]?.trim() || undefined;
   const clientId = set("TAILSCALE_OAUTH_CLIENT_ID");
   const clientSecret = set("TAILSCALE_OAUTH_CLIENT_SECRET");
@@ -76,7 +79,13 @@ export function readCredentials(variables: ProcessEnvVariables, readFile: (path:
 }
 
 /** Returns the credential values that must be redacted from output. */
-export function listSecretValues({ consulToken, vaultToken, vultrKey, tailscale, registry }: Credentials): string[] {
+export function listSecretValues({
+  consulToken,
+  vaultToken,
+  vultrKey,
+  tailscale,
+  registry,
+}: OperatorCredentials): string[] {
   const ofTailscale =
     tailscale === undefined ? undefined : "apiKey" in tailscale ? tailscale.apiKey : tailscale.clientSecret;
   return [consulToken, vaultToken, vultrKey, ofTailscale, registry?.password].filter((secret) => secret !== undefined);

@@ -7,7 +7,7 @@ import { requireNoClusterPlaceholders } from "../../environments/placeholders";
 import { environmentFilePath } from "../../environments/load";
 import type { Environment } from "../../environments/schema";
 import { blockExampleHosts, refuseExampleHost } from "./example-hosts";
-import { commandPath } from "../command/invocation";
+import { fullSubcommandName } from "../command/invocation";
 
 /**
  * Commands that may run with the example's placeholder addresses. Most never connect to the cluster; `doctor` lists the
@@ -30,7 +30,7 @@ export function addExampleEnvironmentGuard(program: Command): Command {
 /** Returns the environment if the command may use it. @throws ProblemError that lists what to fill in */
 export function refuseExampleEnvironment(command: Command, env: Environment): Environment {
   if (!guardedCommands.has(command)) return env;
-  const [name, file] = [commandPath(command), environmentFilePath(env.name)];
+  const [name, file] = [fullSubcommandName(command), environmentFilePath(env.name)];
   blockExampleHosts(env, file);
   if (IMAGE_PUSH_COMMANDS.includes(name)) refuseExampleHost(env.images.registry.host);
   return EXEMPT_COMMAND_PATTERN.test(name) ? env : requireNoClusterPlaceholders(env, file);

@@ -45,7 +45,7 @@ export class HcpError extends UnexpectedResponse {
   }
 }
 
-export interface Workspace {
+export interface HcpWorkspace {
   readonly id: string;
   readonly attributes: Readonly<Record<string, unknown>>;
   readonly projectId: string | undefined;
@@ -85,7 +85,7 @@ export class HcpClient {
     return this.findIdByName(`/organizations/${this.organization}/agent-pools?q=${encodeURIComponent(name)}`, name);
   }
 
-  async workspace(name: string): Promise<Workspace | undefined> {
+  async workspace(name: string): Promise<HcpWorkspace | undefined> {
     const response = await this.send(
       "GET",
       `/organizations/${this.organization}/workspaces/${encodeURIComponent(name)}`,

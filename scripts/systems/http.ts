@@ -279,14 +279,14 @@ export function isRetryable(error: unknown, method: RequestOptions["method"]): b
 }
 
 /** Returns the response if its status is 200. @throws UnexpectedResponse otherwise */
-export function requireOk(response: HttpResponse, what: string): HttpResponse {
+export function requireStatus200(response: HttpResponse, what: string): HttpResponse {
   if (response.status !== 200) throw new UnexpectedResponse(response.status, what);
   return response;
 }
 
 /** Returns the parsed body of a response. @throws UnexpectedResponse unless the status is 200 and the body is JSON */
 export function requireJson(response: HttpResponse, what: string): unknown {
-  return parseJsonBody(requireOk(response, what), what);
+  return parseJsonBody(requireStatus200(response, what), what);
 }
 
 /**

@@ -1,6 +1,6 @@
 /** SSH targets for an environment's machines. */
 import type { Environment } from "../../environments/schema";
-import { withoutCredentials } from "./credentials";
+import { omitCredentialVariables } from "./credentials";
 import type { ProcessEnvVariables } from "../command/io";
 import { approveSshChecks, type SshTarget } from "./ssh";
 
@@ -45,5 +45,5 @@ export function approveNodeSshLogins(
     const { user, host = tailnetAddress, port, hostKey } = ssh;
     return host && hostKey ? [{ name, user, host, port, hostKey }] : [];
   });
-  return approveSshChecks(targets, { variables: withoutCredentials(variables), signal });
+  return approveSshChecks(targets, { variables: omitCredentialVariables(variables), signal });
 }

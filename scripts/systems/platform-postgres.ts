@@ -4,7 +4,7 @@ import { JOBS } from "../../contracts/services";
 import { quoted } from "../../contracts/shell";
 import { hostVolume } from "../../contracts/volumes";
 import type { Connection } from "./connection";
-import { withoutCredentials } from "./credentials";
+import { omitCredentialVariables } from "./credentials";
 import type { SqlDatabase } from "./legacy/psql";
 import { runScript } from "./ssh";
 
@@ -37,7 +37,7 @@ docker exec -i "$container" psql -U postgres -d ${APP_DATABASE} -XAtq -v ON_ERRO
 ${sql}
 GVFX_END_OF_SQL
 exit`,
-        { variables: withoutCredentials(connection.variables), signal },
+        { variables: omitCredentialVariables(connection.variables), signal },
       ),
   };
 }

@@ -1,7 +1,7 @@
 /** Opens a registry with the operator's credentials for it. */
 import type { Environment } from "../../environments/schema";
 import type { ProcessEnvVariables } from "../command/io";
-import type { Credentials } from "./credentials";
+import type { OperatorCredentials } from "./credentials";
 import { readDockerLogin } from "./docker-config";
 import type { TransportOptions } from "./http";
 import { RegistryClient, canonicalRegistryName } from "./registry";
@@ -12,7 +12,7 @@ import { RegistryClient, canonicalRegistryName } from "./registry";
  */
 export function openRegistry(
   env: Pick<Environment, "images">,
-  credentials: Pick<Credentials, "registry" | "registryCa">,
+  credentials: Pick<OperatorCredentials, "registry" | "registryCa">,
   variables: ProcessEnvVariables,
   host: string,
   transport: TransportOptions = {},

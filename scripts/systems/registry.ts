@@ -6,7 +6,7 @@ import {
   parseJsonBody,
   request,
   requireJson,
-  requireOk,
+  requireStatus200,
   UnexpectedResponse,
   Unreachable,
   type HttpResponse,
@@ -26,13 +26,13 @@ export const IDENTITY_TOKEN_USER = "<token>";
 /** Looks up stored credentials. Called only when a registry requires them, because a credential helper may prompt. */
 export type CredentialLookup = () => Promise<RegistryCredentials | undefined>;
 
-export interface RegistryState {
+export interface RegistryProbeResult {
   readonly scheme: "https" | "http";
   /** Whether the registry allows anonymous access. */
   readonly open: boolean;
 }
 
-export type PullAccess = "granted" | "refused" | "no-such-repository";
+export type PullAccessResult = "granted" | "refused" | "no-such-repository";
 
 /**
  * Accept header with the Docker and OCI manifest types, both single- and multi-platform. If one is missing, a registry
@@ -94,7 +94,7 @@ async function respondsWithOk(url: string, options: RequestOptions): Promise<boo
 }
 
 export class RegistryClient {
-  private probed: Promise<RegistryState> | undefined;
+  private probed: Promise<RegistryProbeResult> | undefined;
   private stored: Promise<RegistryCredentials | undefined> | undefined;
 
   private readonly host: string;
@@ -112,13 +112,13 @@ export class RegistryClient {
    * Probes the registry once for its scheme and anonymous access. Falls back to plain HTTP only if the server does not
    * support TLS.
    */
-  state(): Promise<RegistryState> {
+  state(): Promise<RegistryProbeResult> {
     this.probed ??= this.probe();
     return this.probed;
   }
 
   /** Checks whether the credentials may pull from a repository. @param repository without the host */
-  async checkPullAccess(repository: string): Promise<PullAccess> {
+  async checkPullAccess(repository: string): Promise<PullAccessResult> {
     const { scheme } = await this.state();
     // Listing tags requires only pull access, and works even if no image exists.
     const response = await this.follow(`${scheme}://${this.host}/v2/${repository}/tags/list?n=1`, repository);
@@ -171,7 +171,7 @@ export class RegistryClient {
     const url = `${scheme}://${this.host}/v2/${repository}/${path}`;
     const response = await this.follow(url, repository, { accept: MANIFEST_MEDIA_TYPES });
     if (response.status === 404) return undefined;
-    return requireOk(response, `${this.host}/${repository}`);
+    return requireStatus200(response, `${this.host}/${repository}`);
   }
 
   /**
@@ -224,7 +224,7 @@ export class RegistryClient {
     return url.protocol === "https:" || isPrivateUrl(url) ? (this.stored ??= this.credentials()) : undefined;
   }
 
-  private async probe(): Promise<RegistryState> {
+  private async probe(): Promise<RegistryProbeResult> {
     try {
       return await this.probeBy("https");
     } catch (error) {
@@ -233,7 +233,7 @@ export class RegistryClient {
     }
   }
 
-  private async probeBy(scheme: "https" | "http"): Promise<RegistryState> {
+  private async probeBy(scheme: "https" | "http"): Promise<RegistryProbeResult> {
     const { status } = await this.follow(`${scheme}://${this.host}/v2/`);
     if (status !== 200 && status !== 401) throw new UnexpectedResponse(status, `${this.host}/v2/`);
     return { scheme, open: status === 200 };

@@ -1,7 +1,7 @@
 /** Reads individual secrets of the catalog by field name. */
 import { SECRETS, type Secret } from "../../contracts/secrets";
 import { MissingCredential } from "./credentials";
-import { openIfCredentialsSet, type Connection } from "./connection";
+import { openClientIfCredentialsSet, type Connection } from "./connection";
 import { Unreachable } from "./http";
 import {
   buildReadSecretCommand,
@@ -23,7 +23,7 @@ export async function readSecretValue(connection: Connection, field: string): Pr
   const { path, purpose } = findSecret(field);
   const [name, location, token] = [secretStoreName(env), secretDisplayPath(env, path), secretTokenVariable(env)];
   const otherwise = `or export ${field} from your own copy`;
-  const store = openIfCredentialsSet(() => connection.secrets(`read ${location}`));
+  const store = openClientIfCredentialsSet(() => connection.secrets(`read ${location}`));
   // The token is set, so the store failed to open for lack of another credential, such as the CA. Open it again to
   // throw that specific error.
   if (!store && variables[token]?.trim()) connection.secrets(`read ${location}`);
@@ -56,7 +56,7 @@ export async function readSecretValue(connection: Connection, field: string): Pr
  */
 export async function findStoredSecret(connection: Connection, field: string): Promise<string | undefined> {
   const { path } = findSecret(field);
-  const store = openIfCredentialsSet(() => connection.secrets(`read ${secretDisplayPath(connection.env, path)}`));
+  const store = openClientIfCredentialsSet(() => connection.secrets(`read ${secretDisplayPath(connection.env, path)}`));
   return (await store?.read(path))?.fields[field];
 }
 

@@ -4,9 +4,9 @@
  */
 import { ZodError } from "zod";
 import { UnexpectedResponse, Unreachable } from "./http";
-import { fail, inconclusive, type Outcome } from "../command/outcome";
+import { fail, inconclusive, type CheckOutcome } from "../command/outcome";
 
-export interface CheckedService {
+export interface ServiceCheckTarget {
   /** Name, for messages. */
   readonly name: string;
   readonly address: string;
@@ -25,10 +25,10 @@ export interface CheckedService {
  * @param after name of the earlier check that tests whether the service is reachable; omit it in that check itself
  */
 export async function checkService(
-  service: CheckedService,
-  check: () => Promise<Outcome>,
+  service: ServiceCheckTarget,
+  check: () => Promise<CheckOutcome>,
   after?: string,
-): Promise<Outcome> {
+): Promise<CheckOutcome> {
   try {
     return await check();
   } catch (error) {
@@ -38,7 +38,7 @@ export async function checkService(
   }
 }
 
-function explainError(service: CheckedService, error: unknown): Outcome {
+function explainError(service: ServiceCheckTarget, error: unknown): CheckOutcome {
   const { name, address, checkCommand } = service;
   const hostname = new URL(address).hostname;
   const correct = service.public ? "" : `Correct ${address} in the environment file, or `;
@@ -85,11 +85,14 @@ function explainError(service: CheckedService, error: unknown): Outcome {
 }
 
 /** Returns an inconclusive result for a public service that this machine cannot check without internet access. */
-function explainNoEgress({ checkCommand }: CheckedService, error: Unreachable): Outcome {
+function explainNoEgress({ checkCommand }: ServiceCheckTarget, error: Unreachable): CheckOutcome {
   return inconclusive(error.message, `Give this machine internet access, then: ${checkCommand}`);
 }
 
-function explainUntrusted({ name, address, caVariable, caGiven }: CheckedService, error: Unreachable): Outcome {
+function explainUntrusted(
+  { name, address, caVariable, caGiven }: ServiceCheckTarget,
+  error: Unreachable,
+): CheckOutcome {
   if (caVariable && !caGiven)
     return inconclusive(
       `${error.message}: this machine does not trust the CA`,

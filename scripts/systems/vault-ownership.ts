@@ -4,7 +4,7 @@
  */
 import { ProblemError } from "../../contracts/problem";
 import type { Environment } from "../../environments/schema";
-import { openIfCredentialsSet, type Connection } from "./connection";
+import { openClientIfCredentialsSet, type Connection } from "./connection";
 import type { VaultMount } from "./vault";
 
 type VaultSettings = NonNullable<Environment["vault"]>;
@@ -89,7 +89,7 @@ function findOverlap(wanted: string, mounts: Mounts): readonly [string, VaultMou
  */
 export async function refuseVaultConflicts({ env, vault: open }: Connection): Promise<void> {
   const { vault } = env;
-  const client = vault && openIfCredentialsSet(() => open("list mounts"));
+  const client = vault && openClientIfCredentialsSet(() => open("list mounts"));
   if (!vault || !client) return;
   const [mounts, methods] = await Promise.all([client.mounts(), client.authMethods()]);
   if (!mounts) await client.requireValidToken();

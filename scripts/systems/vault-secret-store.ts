@@ -12,14 +12,14 @@ import {
 import type { VaultClient } from "./vault";
 import { findKvTypeConflict } from "./vault-ownership";
 
-export type KeyValueClient = Pick<VaultClient, "mountOf" | "readSecret" | "writeSecret">;
+export type VaultKvClient = Pick<VaultClient, "mountOf" | "readSecret" | "writeSecret">;
 
 export class VaultSecretStore implements SecretStore {
   private readonly settings: SecretStoreSettings;
   private mountChecked: Promise<void> | undefined;
 
   constructor(
-    private readonly client: KeyValueClient,
+    private readonly client: VaultKvClient,
     private readonly mount: string,
   ) {
     this.settings = { vault: { kvMount: mount } };

@@ -24,7 +24,7 @@ export interface VaultHealth {
   readonly clock: ClockOffset | undefined;
 }
 
-export interface VaultToken {
+export interface VaultTokenMetadata {
   readonly policies: readonly string[];
   /** Remaining TTL in seconds; undefined for a token that never expires. */
   readonly ttlSeconds: number | undefined;
@@ -120,7 +120,7 @@ export class VaultClient {
   }
 
   /** Looks up this client's token; undefined if Vault does not recognize it. */
-  async ownToken(): Promise<VaultToken | undefined> {
+  async ownToken(): Promise<VaultTokenMetadata | undefined> {
     const response = await this.send("/v1/auth/token/lookup-self");
     if (response.status === 403) return undefined;
     const { data } = tokenSchema.parse(requireJson(response, "Vault's token"));

@@ -22,23 +22,23 @@ import { createConsulHaltStore, type HaltStore } from "./halt-store";
 
 const API_TOKEN = "API_TOKEN";
 
-export interface Gateway {
+export interface GatewayHaltClient {
   readonly node: string;
   readonly tailnetAddress: string;
   read(): Promise<GatewayTradingState>;
 }
 
 /** A database with a kill switch, and the clients that reach it, in order of preference. */
-export interface AppDatabase {
+export interface KillSwitchDatabase {
   readonly name: string;
   readonly clients: readonly KillSwitchClient[];
 }
 
 export interface TradingHaltClients {
   readonly store: HaltStore;
-  readonly gateways: readonly Gateway[];
+  readonly gateways: readonly GatewayHaltClient[];
   /** Returns the databases that have a kill switch. Before the data move, legacy and the platform each have one. */
-  listDatabases(dataMoved: boolean): readonly AppDatabase[];
+  listDatabases(dataMoved: boolean): readonly KillSwitchDatabase[];
   /** Describes the unfinished procedures during which trading must not resume. */
   listBlockers(): Promise<readonly string[]>;
 }
@@ -63,7 +63,7 @@ export function createTradingHaltClients(connection: Connection): TradingHaltCli
     const address = url(LEGACY_MACHINE_NAME, env.legacy.host.tailnetAddress, env.legacy.ports.api);
     return createApiKillSwitchClient(address, () => token(signal))(action, signal);
   });
-  const { name, clients: viaSql } = createSqlOnlyAppDatabase(connection);
+  const { name, clients: viaSql } = createSqlOnlyKillSwitchDatabase(connection);
   return {
     store: createConsulHaltStore(connection),
     gateways: env.nodes.map(({ name: node, tailnetAddress }) => ({
@@ -86,7 +86,7 @@ export function createTradingHaltClients(connection: Connection): TradingHaltCli
 }
 
 /** Returns the platform's database with SQL access only, because the API is stopped during a restore. */
-export function createSqlOnlyAppDatabase(connection: Connection): AppDatabase {
+export function createSqlOnlyKillSwitchDatabase(connection: Connection): KillSwitchDatabase {
   return {
     name: "platform",
     clients: [createSqlKillSwitchClient((signal) => connectToPlatformDatabase(connection, signal))],

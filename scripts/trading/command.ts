@@ -9,7 +9,7 @@ import { createCommandActionFactory, type CommandContext } from "../systems/comm
 import type { Connection } from "../systems/connection";
 import { createTradingHaltClients, type TradingHaltClients } from "./access";
 import { haltTrading, readTradingState, resumeTrading, type HaltTimeouts } from "./operations";
-import { haltExitCode, judgeTradingHalt, resumeExitCode, statusExitCode, type TradingState } from "./state";
+import { haltExitCode, judgeTradingHalt, resumeExitCode, statusExitCode, type TradingHaltState } from "./state";
 import { formatHaltResult, formatResumeResult, formatTradingStatus } from "./text";
 
 export interface TradingDependencies extends CommandIo {
@@ -33,7 +33,7 @@ function normalizeReason(text: string): string {
 export function createTradingCommand(environment: () => Environment, io: TradingDependencies = {}): Command {
   const { access = createTradingHaltClients, timeouts } = io;
   const run = createCommandActionFactory(environment, io);
-  const print = ({ env, printResult }: CommandContext, state: TradingState, text: string): void =>
+  const print = ({ env, printResult }: CommandContext, state: TradingHaltState, text: string): void =>
     printResult({ environment: env.name, verdict: judgeTradingHalt(state), ...state }, text);
   const command = new Command("trading").description("halt or resume orders").addHelpText("after", CREDENTIALS_HELP);
   const add = (name: string, description: string, meanings: string): Command =>

@@ -8,7 +8,7 @@ import { Duration } from "../../contracts/units";
 import { formatHaltRecord, parseHaltRecord, type HaltRecord } from "../../runtime/guardian/halt-record";
 import { runHedgedAttempts } from "../command/hedge";
 import type { Connection } from "../systems/connection";
-import { AccessDenied, ConsulCluster, type ConsulEntry } from "../systems/consul/cluster";
+import { ConsulKeyAccessDenied, ConsulCluster, type ConsulKvEntry } from "../systems/consul/cluster";
 
 const HEDGE_AFTER = Duration.ms(300);
 /** Timeout for updating the halt record. Long enough to cover a Consul leader election. */
@@ -47,12 +47,12 @@ export function createConsulHaltStore(connection: Pick<Connection, "env" | "cons
       value: await ask(server(address, AbortSignal.any([signal, deadline]))),
     }));
     return runHedgedAttempts(attempts, HEDGE_AFTER.milliseconds).catch(({ errors }: AggregateError) => {
-      const denied = errors.find((error) => error instanceof AccessDenied);
+      const denied = errors.find((error) => error instanceof ConsulKeyAccessDenied);
       if (denied) throw new Error(`${denied.message}, and after an upgrade deploy all stacks`);
       throw deadline.aborted ? new Error(`no server responded within ${READ_TIMEOUT}`) : errors[0];
     });
   };
-  const read = async (): Promise<{ address: string; entry: ConsulEntry | undefined; stored: StoredHalt }> => {
+  const read = async (): Promise<{ address: string; entry: ConsulKvEntry | undefined; stored: StoredHalt }> => {
     const { address, value } = await askAny((consul) =>
       Promise.all([consul.read(tradingHalt), consul.read(`${evidence}/data-move`)]),
     );

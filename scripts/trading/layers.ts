@@ -7,9 +7,9 @@ import { errorMessage } from "../command/format";
 import { runHedgedAttempts } from "../command/hedge";
 import { TradingAgentConfigMissing, type KillSwitchAction } from "../systems/app/kill-switch";
 import { Unreachable } from "../systems/http";
-import type { AppDatabase, Gateway } from "./access";
+import type { KillSwitchDatabase, GatewayHaltClient } from "./access";
 import type { HaltStore } from "./halt-store";
-import type { GatewayState, KillSwitchState } from "./state";
+import type { GatewayHaltState, KillSwitchState } from "./state";
 
 /**
  * How long to wait for one way of reaching the kill switch (an API or SQL client) before also trying the next. With
@@ -21,7 +21,7 @@ const KILL_SWITCH_TIMEOUT = Duration.seconds(20);
 
 export const firstErrorLine = (error: unknown): string => errorMessage(error).split("\n")[0];
 
-export async function readGatewayHaltState(store: HaltStore, gateway: Gateway): Promise<GatewayState> {
+export async function readGatewayHaltState(store: HaltStore, gateway: GatewayHaltClient): Promise<GatewayHaltState> {
   const { node, tailnetAddress } = gateway;
   try {
     const { trading, inFlight } = await gateway.read();
@@ -41,7 +41,7 @@ export async function readGatewayHaltState(store: HaltStore, gateway: Gateway): 
  * @default never
  */
 export async function runKillSwitchAction(
-  { name: database, clients }: AppDatabase,
+  { name: database, clients }: KillSwitchDatabase,
   action: KillSwitchAction,
   interruptedAfter?: Duration | Promise<Duration | undefined>,
 ): Promise<KillSwitchState> {

@@ -7,10 +7,10 @@ import { Duration } from "../../contracts/units";
 import { findActiveHalt, parseKillSwitchReason, type TradingHalt } from "../../runtime/guardian/halt-record";
 import { UserError } from "../command/errors";
 import { pollUntil } from "../command/poll";
-import type { Gateway, TradingHaltClients } from "./access";
+import type { GatewayHaltClient, TradingHaltClients } from "./access";
 import type { StoredHalt } from "./halt-store";
 import { runKillSwitchAction, firstErrorLine, readGatewayHaltState } from "./layers";
-import type { GatewayState, KillSwitchState, TradingState } from "./state";
+import type { GatewayHaltState, KillSwitchState, TradingHaltState } from "./state";
 
 export interface HaltTimeouts {
   /**
@@ -49,9 +49,9 @@ const captureConsulError = (request: Promise<StoredHalt>): Promise<ConsulResult>
 
 function buildTradingState(
   consul: ConsulResult,
-  gateways: readonly GatewayState[],
+  gateways: readonly GatewayHaltState[],
   killSwitches: readonly KillSwitchState[],
-): TradingState {
+): TradingHaltState {
   const record = "error" in consul ? undefined : consul.record;
   const reasons = killSwitches.map(({ reason }) => reason);
   return {
@@ -67,7 +67,7 @@ function buildTradingState(
  * Reads the state of the halt from Consul, the gateways and the kill switches.
  * @param known Consul's record, if the caller has already read it
  */
-export async function readTradingState(access: TradingHaltClients, known?: ConsulResult): Promise<TradingState> {
+export async function readTradingState(access: TradingHaltClients, known?: ConsulResult): Promise<TradingHaltState> {
   const consul = known ?? (await captureConsulError(access.store.read()));
   const databases = access.listDatabases("dataMoved" in consul && consul.dataMoved);
   const gateways = Promise.all(access.gateways.map((gateway) => readGatewayHaltState(access.store, gateway)));
@@ -81,7 +81,7 @@ export async function readTradingState(access: TradingHaltClients, known?: Consu
 }
 
 /** Like {@link readTradingState}, but returns undefined without further requests if Consul has no halt. */
-export async function readTradingStateIfHalted(access: TradingHaltClients): Promise<TradingState | undefined> {
+export async function readTradingStateIfHalted(access: TradingHaltClients): Promise<TradingHaltState | undefined> {
   const consul = await captureConsulError(access.store.read());
   return "error" in consul || consul.record?.state === "halted" ? readTradingState(access, consul) : undefined;
 }
@@ -91,7 +91,7 @@ export async function haltTrading(
   access: TradingHaltClients,
   wanted: TradingHalt,
   options: HaltOptions,
-): Promise<TradingState> {
+): Promise<TradingHaltState> {
   const storing = captureConsulError(
     access.store.update((record) => (record?.state === "halted" ? record : { state: "halted", ...wanted })),
   );
@@ -138,10 +138,10 @@ export async function haltTrading(
 
 function awaitGateway(
   { store }: TradingHaltClients,
-  gateway: Gateway,
+  gateway: GatewayHaltClient,
   wanted: "halted" | "open",
   timeouts = TIMEOUTS,
-): Promise<GatewayState> {
+): Promise<GatewayHaltState> {
   return pollUntil(
     () => readGatewayHaltState(store, gateway),
     ({ state }) => state === wanted || state === "down",
@@ -149,7 +149,11 @@ function awaitGateway(
   );
 }
 
-async function drainGateway(access: TradingHaltClients, gateway: Gateway, options: HaltOptions): Promise<GatewayState> {
+async function drainGateway(
+  access: TradingHaltClients,
+  gateway: GatewayHaltClient,
+  options: HaltOptions,
+): Promise<GatewayHaltState> {
   const first = await awaitGateway(access, gateway, "halted", options.timeouts);
   if (first.state === "halted") options.say(`The gateway on ${gateway.node} refuses orders.`);
   const wait = Duration.ms(Math.min(options.wait.milliseconds, INTERRUPTED_AFTER.milliseconds));
@@ -174,7 +178,7 @@ export async function resumeTrading(
   access: TradingHaltClients,
   now: Date,
   timeouts?: HaltTimeouts,
-): Promise<TradingState> {
+): Promise<TradingHaltState> {
   const refuse = (error: unknown): never => {
     throw new UserError(
       `Trading was not resumed, because Consul cannot be used: ${firstErrorLine(error)}. The gateways keep their state without it.\n` +

@@ -3,12 +3,12 @@
  * from it.
  */
 import type { TradingHalt } from "../../runtime/guardian/halt-record";
-import { EXIT } from "../command/exit-codes";
+import { EXIT_CODE } from "../command/exit-codes";
 
 /** Exit code: a halt is only partly in effect. */
 export const EXIT_PARTIAL_HALT = 4;
 
-export interface GatewayState {
+export interface GatewayHaltState {
   readonly node: string;
   /**
    * "down" means unreachable and also unhealthy in Consul. Such a gateway reads the halt from Consul when it restarts.
@@ -37,12 +37,12 @@ export interface KillSwitchState {
   readonly error?: string;
 }
 
-export interface TradingState {
+export interface TradingHaltState {
   /** The halt in effect. Absent if no halt was requested, or its record cannot be read. */
   readonly halt?: TradingHalt;
   /** The record in Consul, which the gateways follow. */
   readonly consul: { readonly state: "halted" | "open" | "unknown"; readonly error?: string };
-  readonly gateways: readonly GatewayState[];
+  readonly gateways: readonly GatewayHaltState[];
   readonly killSwitches: readonly KillSwitchState[];
 }
 
@@ -58,16 +58,16 @@ function combineVerdicts(parts: readonly HaltVerdict[]): HaltVerdict {
   return parts.includes("halted") || parts.includes("partial") ? "partial" : "unknown";
 }
 
-export function judgeGatewayHalt({ consul, gateways }: TradingState): HaltVerdict {
+export function judgeGatewayHalt({ consul, gateways }: TradingHaltState): HaltVerdict {
   return combineVerdicts(gateways.map(({ state }) => (state === "down" ? consul.state : state)));
 }
 
-export function judgeKillSwitchHalt({ killSwitches }: TradingState): HaltVerdict {
+export function judgeKillSwitchHalt({ killSwitches }: TradingHaltState): HaltVerdict {
   const verdicts = { on: ["halted"], off: ["open"], unknown: ["unknown"], unused: [] } as const;
   return combineVerdicts(killSwitches.flatMap(({ state }) => verdicts[state]));
 }
 
-export function judgeTradingHalt(state: TradingState): HaltVerdict {
+export function judgeTradingHalt(state: TradingHaltState): HaltVerdict {
   const verdict = combineVerdicts([judgeGatewayHalt(state), judgeKillSwitchHalt(state)]);
   // A recorded halt counts as partial until both the gateways and the kill switches enforce it.
   return state.halt && verdict !== "halted" ? "partial" : verdict;
@@ -77,22 +77,22 @@ export function judgeTradingHalt(state: TradingState): HaltVerdict {
  * Returns whether any database has orders in flight. Requests in a gateway do not count: each has either stored its
  * trade, which is counted, or must still pass the kill switch.
  */
-export function hasOrdersInFlight({ killSwitches }: TradingState): boolean {
+export function hasOrdersInFlight({ killSwitches }: TradingHaltState): boolean {
   return killSwitches.some(({ inFlight }) => inFlight > 0);
 }
 
-export function haltExitCode(state: TradingState): number {
+export function haltExitCode(state: TradingHaltState): number {
   const verdict = judgeTradingHalt(state);
-  if (verdict === "halted") return hasOrdersInFlight(state) ? EXIT.inconclusive : EXIT.ok;
-  return verdict === "partial" ? EXIT_PARTIAL_HALT : EXIT.failed;
+  if (verdict === "halted") return hasOrdersInFlight(state) ? EXIT_CODE.inconclusive : EXIT_CODE.ok;
+  return verdict === "partial" ? EXIT_PARTIAL_HALT : EXIT_CODE.failed;
 }
 
-export function resumeExitCode(state: TradingState): number {
+export function resumeExitCode(state: TradingHaltState): number {
   return judgeTradingHalt(state) === "halted" ? EXIT_PARTIAL_HALT : statusExitCode(state);
 }
 
-export function statusExitCode(state: TradingState): number {
-  return { halted: EXIT.ok, open: EXIT.ok, partial: EXIT_PARTIAL_HALT, unknown: EXIT.inconclusive }[
+export function statusExitCode(state: TradingHaltState): number {
+  return { halted: EXIT_CODE.ok, open: EXIT_CODE.ok, partial: EXIT_PARTIAL_HALT, unknown: EXIT_CODE.inconclusive }[
     judgeTradingHalt(state)
   ];
 }

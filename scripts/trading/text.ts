@@ -6,9 +6,9 @@ import {
   judgeGatewayHalt,
   judgeKillSwitchHalt,
   judgeTradingHalt,
-  type GatewayState,
+  type GatewayHaltState,
   type KillSwitchState,
-  type TradingState,
+  type TradingHaltState,
 } from "./state";
 
 const CLOSE_POSITIONS = "Open positions stay open. Close them in the app or at the exchange.";
@@ -17,7 +17,7 @@ function formatHalt({ since, reason }: TradingHalt): string {
   return `since ${since ? `${since.slice(0, 19).replace("T", " ")} UTC` : "an unknown time"}: ${reason}`;
 }
 
-export function formatHaltHeadline(state: TradingState): string {
+export function formatHaltHeadline(state: TradingHaltState): string {
   const detail = state.halt ? ` ${formatHalt(state.halt)}` : ".";
   return {
     halted: `TRADING IS HALTED${detail}`,
@@ -28,14 +28,14 @@ export function formatHaltHeadline(state: TradingState): string {
 }
 
 /** Returns the names of the halt layers (gateways, kill switch) that were not confirmed to stop orders. */
-export function listUnconfirmedHaltLayers(state: TradingState): string[] {
+export function listUnconfirmedHaltLayers(state: TradingHaltState): string[] {
   return [
     ...(judgeGatewayHalt(state) === "halted" ? [] : ["the gateway"]),
     ...(judgeKillSwitchHalt(state) === "halted" ? [] : ["the kill switch"]),
   ];
 }
 
-function formatGateway({ state, inFlight, error }: GatewayState): string {
+function formatGateway({ state, inFlight, error }: GatewayHaltState): string {
   return {
     halted: `refuses orders${inFlight > 0 ? `; ${pluralize(inFlight, "request")} in flight` : ""}`,
     open: "passes orders",
@@ -54,7 +54,11 @@ function formatKillSwitch({ state, reason, inFlight, error }: KillSwitchState): 
   }[state];
 }
 
-function formatReport(state: TradingState, advice: readonly string[], headline = formatHaltHeadline(state)): string {
+function formatReport(
+  state: TradingHaltState,
+  advice: readonly string[],
+  headline = formatHaltHeadline(state),
+): string {
   const { consul, gateways, killSwitches } = state;
   const rows = [
     ...(consul.error ? [["Consul", `not checked: ${consul.error}`]] : []),
@@ -64,7 +68,7 @@ function formatReport(state: TradingState, advice: readonly string[], headline =
   return [headline, ...formatTable(rows), ...advice].join("\n");
 }
 
-function adviseOnPartialHalt(state: TradingState): string[] {
+function adviseOnPartialHalt(state: TradingHaltState): string[] {
   return [
     `Not confirmed: ${listUnconfirmedHaltLayers(state).join(" and ")}. Orders may still get through. The guardian completes the halt when it can.`,
     "Fix: repeat `gvfx trading halt` until it exits with 0. To be certain now, disable the API key at the exchange.",
@@ -72,7 +76,7 @@ function adviseOnPartialHalt(state: TradingState): string[] {
 }
 
 /** Returns advice for a kill switch that is on although no halt is in effect. */
-function adviseOnKillSwitch({ killSwitches }: TradingState): string[] {
+function adviseOnKillSwitch({ killSwitches }: TradingHaltState): string[] {
   const enabled = killSwitches.filter(({ state }) => state === "on");
   return enabled.length > 0 && enabled.every(({ reason }) => !parseKillSwitchReason(reason))
     ? [
@@ -82,7 +86,7 @@ function adviseOnKillSwitch({ killSwitches }: TradingState): string[] {
     : ["Not every part was seen to pass orders.", "Fix: gvfx trading resume"];
 }
 
-function describeInterruptedOrders({ killSwitches }: TradingState): string[] {
+function describeInterruptedOrders({ killSwitches }: TradingHaltState): string[] {
   const count = killSwitches.reduce((sum, { interrupted = 0 }) => sum + interrupted, 0);
   if (count === 0) return [];
   return [
@@ -90,7 +94,7 @@ function describeInterruptedOrders({ killSwitches }: TradingState): string[] {
   ];
 }
 
-export function formatHaltResult(state: TradingState): string {
+export function formatHaltResult(state: TradingHaltState): string {
   const verdict = judgeTradingHalt(state);
   if (verdict === "partial") return formatReport(state, [...adviseOnPartialHalt(state), CLOSE_POSITIONS]);
   if (verdict !== "halted")
@@ -115,11 +119,11 @@ export function formatHaltResult(state: TradingState): string {
   ]);
 }
 
-export function formatResumeResult(state: TradingState): string {
+export function formatResumeResult(state: TradingHaltState): string {
   return formatReport(state, judgeTradingHalt(state) === "open" ? [] : adviseOnKillSwitch(state));
 }
 
-export function formatTradingStatus(state: TradingState): string {
+export function formatTradingStatus(state: TradingHaltState): string {
   if (judgeTradingHalt(state) !== "partial") return formatReport(state, describeInterruptedOrders(state));
   const ordered = state.halt !== undefined || judgeGatewayHalt(state) === "halted";
   return formatReport(state, ordered ? adviseOnPartialHalt(state) : adviseOnKillSwitch(state));

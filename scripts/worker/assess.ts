@@ -92,7 +92,7 @@ function judgeUnleasedWorkers(
   if (!holder && unleased.length === 1 && (owner?.value ?? "legacy") === "legacy")
     return { verdict: "unleased", runs: `${legacyDescription}. ${describeStandbyWorkers(workers)}`, next: [] };
   const other =
-    holder && `${holder.side ? workerLabel(holder.side) : "an unknown worker"}, which holds the lease, and `;
+    holder && `${holder.side ? workerDisplayName(holder.side) : "an unknown worker"}, which holds the lease, and `;
   return {
     verdict: "two",
     runs: `${other ?? ""}${legacyDescription}${holder || unleased.length > 1 ? ": BOTH ARE RUNNING" : `, although it is not allowed to (the owner is ${owner?.value})`}`,
@@ -107,7 +107,7 @@ function judgeUnleasedWorkers(
  * Returns whether the lease was acquired after the owner key last changed, and therefore by the current owner.
  * Comparing the two keys' Consul indexes suffices, because acquisition checks the owner key in the same transaction.
  */
-export function isHeldUnderCurrentOwner({ owner, lease }: Pick<LeaseObservation, "owner" | "lease">): boolean {
+export function wasLeaseAcquiredSinceOwnerChange({ owner, lease }: Pick<LeaseObservation, "owner" | "lease">): boolean {
   return owner !== undefined && lease.session !== undefined && lease.index > owner.index;
 }
 
@@ -116,14 +116,14 @@ export function parseLegacyOrNomad(value: string | undefined): CutoverSide | und
 }
 
 /** Returns the name of a side's worker for use in messages, such as "Nomad's worker". */
-export function workerLabel(side: CutoverSide): string {
+export function workerDisplayName(side: CutoverSide): string {
   return side === "nomad" ? "Nomad's worker" : "the legacy worker";
 }
 
 function describeAllowedWorker({ owner, names }: LeaseObservation): string {
   if (!owner) return `nobody: the key ${names.owner} does not exist yet`;
   const side = parseLegacyOrNomad(owner.value);
-  if (side) return `${workerLabel(side)} (${names.owner} is ${owner.value})`;
+  if (side) return `${workerDisplayName(side)} (${names.owner} is ${owner.value})`;
   return owner.value === "nobody"
     ? `nobody (${names.owner} is nobody, set by a rollback or an operator)`
     : `nobody: ${names.owner} is "${owner.value}", which is not a valid owner`;
@@ -135,7 +135,7 @@ function identifyHolder(seen: LeaseObservation): LeaseHolder | undefined {
   const worker = respondingWorkers(seen.workers).find(({ state }) => state.session === session);
   const side = worker
     ? "nomad"
-    : isHeldUnderCurrentOwner(seen)
+    : wasLeaseAcquiredSinceOwnerChange(seen)
       ? parseLegacyOrNomad(seen.owner?.value)
       : parseHolderSide(who);
   return {
@@ -166,7 +166,7 @@ function judgeHeldLease(
   commands: LeaseCommandHints,
 ): LeaseJudgement {
   const owner = parseLegacyOrNomad(seen.owner?.value);
-  const name = side ? workerLabel(side) : "an unknown worker";
+  const name = side ? workerDisplayName(side) : "an unknown worker";
   const on = worker ? ` on ${worker.node} (allocation ${worker.allocation.slice(0, 8)})` : "";
   const since = worker ? `, ${worker.phase} since ${worker.since}` : "";
   const again = [`check again: ${commands.status}`];
@@ -232,8 +232,8 @@ function judgeFreeLease(seen: LeaseObservation, commands: LeaseCommandHints): Le
   // A free lease does not prove that legacy's worker is stopped, because it may run without the lease.
   const give = (side: CutoverSide): string =>
     side === "nomad"
-      ? `give it to ${workerLabel(side)}, once no legacy worker runs (${commands.listLegacyWorkers}): ${commands.give(side, { legacyWorkerStopped: true })}`
-      : `give it to ${workerLabel(side)}: ${commands.give(side)}`;
+      ? `give it to ${workerDisplayName(side)}, once no legacy worker runs (${commands.listLegacyWorkers}): ${commands.give(side, { legacyWorkerStopped: true })}`
+      : `give it to ${workerDisplayName(side)}: ${commands.give(side)}`;
   if (!owner)
     return nobody(
       `the lease ${names.lease} is free, and no worker acquires it without an owner`,

@@ -6,8 +6,8 @@ import { createCommandActionFactory, type CommandContext } from "../systems/comm
 import type { CommandIo } from "../command/io";
 import { UserError } from "../command/errors";
 import { parseDuration } from "../command/options";
-import { EXIT } from "../command/exit-codes";
-import { openClaims } from "../procedure/open-claims";
+import { EXIT_CODE } from "../command/exit-codes";
+import { openProcedureClaims } from "../procedure/open-claims";
 import { refuseExistingAppJobs } from "../systems/existing-app-jobs";
 import { findWorkersWithoutLease } from "../systems/legacy/connect";
 import type { Connection } from "../systems/connection";
@@ -55,7 +55,7 @@ export function createLeaseCommand(environment: () => Environment, io: LeaseDepe
             .filter(Boolean)
             .join("\n"),
         );
-        return status.well ? EXIT.ok : EXIT.failed;
+        return status.well ? EXIT_CODE.ok : EXIT_CODE.failed;
       }),
     );
 
@@ -101,7 +101,7 @@ export function createLeaseCommand(environment: () => Environment, io: LeaseDepe
           const result = await handOverWorker(sources, to, {
             commands,
             legacyWorkerStopped,
-            claim: () => openClaims(connection, say).take(`give-${to}`),
+            claim: () => openProcedureClaims(connection, say).take(`give-${to}`),
             seeUnleased: () => unleased(connection),
             timeout,
             signal,
@@ -120,8 +120,8 @@ export function createLeaseCommand(environment: () => Environment, io: LeaseDepe
 }
 
 function handoverExitCode({ outcome }: HandoverResult): number {
-  if (outcome === "interrupted") return EXIT.interrupted;
-  return outcome === "given" || outcome === "already" ? EXIT.ok : EXIT.failed;
+  if (outcome === "interrupted") return EXIT_CODE.interrupted;
+  return outcome === "given" || outcome === "already" ? EXIT_CODE.ok : EXIT_CODE.failed;
 }
 
 const CREDENTIALS_HELP = `

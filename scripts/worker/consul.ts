@@ -3,7 +3,7 @@ import { serviceName } from "../../contracts/services";
 import type { KvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
 import type { TransportOptions } from "../systems/http";
-import type { LeaseKeys, LeaseStateApi, SessionDetails } from "./sources";
+import type { OwnerAndLeaseConsulKeys, LeaseStateApi, ConsulSessionDetails } from "./sources";
 import type { RegisteredWorker } from "../systems/connection";
 import type { CutoverSide } from "../systems/sides";
 import { ConsulCluster } from "../systems/consul/cluster";
@@ -24,7 +24,7 @@ export class LeaseConsulClient implements Omit<LeaseStateApi, "workerState"> {
     this.keys = { owner: paths.workerOwner, lease: paths.workerLease };
   }
 
-  async readKeys(): Promise<LeaseKeys> {
+  async readKeys(): Promise<OwnerAndLeaseConsulKeys> {
     const [owner, lease] = await this.consul.readAll(this.keys.owner, this.keys.lease);
     return {
       owner:
@@ -39,7 +39,7 @@ export class LeaseConsulClient implements Omit<LeaseStateApi, "workerState"> {
     };
   }
 
-  async session(id: string): Promise<SessionDetails | "gone" | "hidden"> {
+  async session(id: string): Promise<ConsulSessionDetails | "gone" | "hidden"> {
     const session = await this.consul.session(id, "Consul's session of the lease");
     if (typeof session === "string") return session;
     return {

@@ -7,13 +7,13 @@ import { Duration } from "../../contracts/units";
 import {
   assessLease,
   parseLegacyOrNomad,
-  isHeldUnderCurrentOwner,
+  wasLeaseAcquiredSinceOwnerChange,
   type LeaseCommandHints,
   type LeaseStatus,
 } from "./assess";
 import { isHeldByLegacy } from "./legacy-stop-guard";
-import { readLease, type LeaseObservation, type UnleasedWorkerLister } from "./read-lease";
-import type { LeaseKeys, LeaseStateApi, OwnerKey } from "./sources";
+import { readLease, type LeaseObservation, type WorkersWithoutLeaseLister } from "./read-lease";
+import type { OwnerAndLeaseConsulKeys, LeaseStateApi, WorkerOwnerConsulKey } from "./sources";
 import type { CutoverSide } from "../systems/sides";
 import { formatElapsed } from "../command/format";
 import type { HeldClaim } from "../procedure/claims";
@@ -57,7 +57,7 @@ export interface HandoverOptions {
    * minutes old.
    * @default no check
    */
-  readonly seeUnleased?: UnleasedWorkerLister;
+  readonly seeUnleased?: WorkersWithoutLeaseLister;
   /** Time allowed from the owner change until the new side holds the lease. @default 60 s */
   readonly timeout?: Duration;
   /** Stops waiting for the new holder, without reverting the owner key. */
@@ -144,7 +144,7 @@ async function performHandover(
   to: CutoverSide,
   options: HandoverOptions,
   before: LeaseObservation,
-  owner: OwnerKey,
+  owner: WorkerOwnerConsulKey,
   claim: ActiveClaim | undefined,
 ): Promise<HandoverResult> {
   const { say = () => undefined, now = () => performance.now() } = options;
@@ -186,7 +186,11 @@ async function checkUnleasedWorkers({
   }
 }
 
-async function changeOwner(sources: LeaseStateApi, to: CutoverSide, owner: OwnerKey): Promise<true | HandoverResult> {
+async function changeOwner(
+  sources: LeaseStateApi,
+  to: CutoverSide,
+  owner: WorkerOwnerConsulKey,
+): Promise<true | HandoverResult> {
   let failure: unknown;
   try {
     if (await sources.setOwner(to, owner.index)) return true;
@@ -230,7 +234,7 @@ async function waitForHolder(
   let heldAfterMs: number | undefined;
   let status: LeaseStatus | undefined;
   let lastError: Error | undefined;
-  const onKeys = ({ lease }: LeaseKeys): void => {
+  const onKeys = ({ lease }: OwnerAndLeaseConsulKeys): void => {
     if (held !== undefined && releasedAfterMs === undefined && lease.session !== held) {
       releasedAfterMs = now() - began;
       say(`the lease was released after ${formatElapsed(releasedAfterMs)}`);
@@ -241,7 +245,7 @@ async function waitForHolder(
       const keys = await sources.readKeys();
       if (keys.owner?.value !== to) return { outcome: "taken-back", from, found: keys.owner?.value };
       onKeys(keys);
-      if (isHeldUnderCurrentOwner(keys)) heldAfterMs ??= now() - began;
+      if (wasLeaseAcquiredSinceOwnerChange(keys)) heldAfterMs ??= now() - began;
       // Assess the lease even if it was acquired before the owner key last changed. If the owner was switched away and
       // back before the lease holder noticed, that holder still has the lease, and no new acquisition will follow.
       if (keys.lease.session !== undefined) {

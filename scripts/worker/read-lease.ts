@@ -3,16 +3,16 @@
  * recorded in the result.
  */
 import { z } from "zod";
-import type { LeaseKeys, LeaseStateApi, SessionDetails, WorkerState } from "./sources";
+import type { OwnerAndLeaseConsulKeys, LeaseStateApi, ConsulSessionDetails, WorkerState } from "./sources";
 import type { RegisteredWorker } from "../systems/connection";
 
 /** A registered worker, with either its reported state or the reason why it could not be queried. */
 export type WorkerObservation = RegisteredWorker & ({ readonly state: WorkerState } | { readonly problem: string });
 
-export interface LeaseObservation extends LeaseKeys {
+export interface LeaseObservation extends OwnerAndLeaseConsulKeys {
   readonly names: LeaseStateApi["keys"];
   /** The holder's session, or the reason why it could not be read. Undefined while the lease is free. */
-  readonly session: SessionDetails | "gone" | "hidden" | { readonly problem: string } | undefined;
+  readonly session: ConsulSessionDetails | "gone" | "hidden" | { readonly problem: string } | undefined;
   readonly workers: readonly WorkerObservation[] | { readonly problem: string };
   /**
    * Workers on the legacy host that run without the lease, and are therefore invisible in Consul. Undefined if the host
@@ -25,7 +25,7 @@ export interface LeaseObservation extends LeaseKeys {
  * Lists the workers on the legacy host that run without the lease.
  * @throws Error if the host cannot be inspected
  */
-export type UnleasedWorkerLister = () => Promise<readonly string[]>;
+export type WorkersWithoutLeaseLister = () => Promise<readonly string[]>;
 
 /**
  * Maximum attempts to get a consistent view of the lease. Its Consul keys and its session are read in separate
@@ -37,7 +37,10 @@ const MAX_READ_ATTEMPTS = 3;
  * Reads the current state of the lease and the workers.
  * @throws Error if the keys cannot be read
  */
-export async function readLease(sources: LeaseStateApi, seeUnleased?: UnleasedWorkerLister): Promise<LeaseObservation> {
+export async function readLease(
+  sources: LeaseStateApi,
+  seeUnleased?: WorkersWithoutLeaseLister,
+): Promise<LeaseObservation> {
   const [seen, unleased] = await Promise.all([
     readLeaseFromConsul(sources),
     seeUnleased && captureProblem(seeUnleased),

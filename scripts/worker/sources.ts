@@ -5,7 +5,7 @@
 import type { CutoverSide } from "../systems/sides";
 import type { RegisteredWorker } from "../systems/connection";
 
-export interface OwnerKey {
+export interface WorkerOwnerConsulKey {
   readonly value: string;
   /** Consul's ModifyIndex, for check-and-set. */
   readonly index: number;
@@ -13,7 +13,7 @@ export interface OwnerKey {
   readonly untouched: boolean;
 }
 
-export interface LeaseKey {
+export interface WorkerLeaseConsulKey {
   /** Session that holds the lease, or undefined if the lease is free. */
   readonly session: string | undefined;
   /**
@@ -26,13 +26,13 @@ export interface LeaseKey {
 }
 
 /** The owner and lease keys, from one consistent read on Consul's leader. */
-export interface LeaseKeys {
+export interface OwnerAndLeaseConsulKeys {
   /** The owner key, or undefined if it does not exist yet. */
-  readonly owner: OwnerKey | undefined;
-  readonly lease: LeaseKey;
+  readonly owner: WorkerOwnerConsulKey | undefined;
+  readonly lease: WorkerLeaseConsulKey;
 }
 
-export interface SessionDetails {
+export interface ConsulSessionDetails {
   readonly name: string;
   readonly node: string;
   /**
@@ -71,11 +71,11 @@ export interface LeaseStateApi {
    * Reads the owner key and the lease key from Consul in one consistent read.
    * @throws Error if the Consul request fails
    */
-  readKeys(): Promise<LeaseKeys>;
+  readKeys(): Promise<OwnerAndLeaseConsulKeys>;
   /**
    * Reads a session. Returns "gone" if it no longer exists, or "hidden" if the token cannot read sessions on its node.
    */
-  session(id: string): Promise<SessionDetails | "gone" | "hidden">;
+  session(id: string): Promise<ConsulSessionDetails | "gone" | "hidden">;
   workers(): Promise<readonly RegisteredWorker[]>;
   /** Queries a worker's /state endpoint. @throws Error if the worker is unreachable */
   workerState(worker: RegisteredWorker): Promise<WorkerState>;

@@ -1,5 +1,5 @@
 /** Formats the lease's status and a handover's result for the operator. */
-import { workerLabel, type LeaseCommandHints, type LeaseStatus } from "./assess";
+import { workerDisplayName, type LeaseCommandHints, type LeaseStatus } from "./assess";
 import { formatTable, formatElapsed } from "../command/format";
 import type { HandoverResult } from "./handover";
 import { LEGACY_STOPPED_FLAG, formatLegacyStopUnconfirmed } from "./legacy-stop-guard";
@@ -81,7 +81,7 @@ export function formatHandoverResult(result: HandoverResult, to: CutoverSide, co
   const back = `${commands.give(other)}${other === "nomad" ? ` (with ${LEGACY_STOPPED_FLAG}, once no legacy worker runs)` : ""}`;
   switch (result.outcome) {
     case "already":
-      return `${workerLabel(to)} already holds the lease, and the owner is ${to}; nothing was changed.`;
+      return `${workerDisplayName(to)} already holds the lease, and the owner is ${to}; nothing was changed.`;
     case "given": {
       const released =
         result.releasedAfterMs === undefined
@@ -111,7 +111,7 @@ export function formatHandoverResult(result: HandoverResult, to: CutoverSide, co
         : "Interrupted; nothing was changed.";
     case "not-taken":
       return [
-        `${workerLabel(to)} has not acquired the lease within ${formatElapsed(result.waitedMs)}. ` +
+        `${workerDisplayName(to)} has not acquired the lease within ${formatElapsed(result.waitedMs)}. ` +
           `The owner ${result.changed ? `was ${result.from} and is` : "is"} ${to}; it is not reverted automatically.`,
         ...(result.status ? [`  may run  ${result.status.mayRun}`, `  runs     ${result.status.runs}`] : []),
         ...(result.lastError ? [`  the last Consul query failed: ${result.lastError.message}`] : []),

@@ -6,7 +6,7 @@ import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
 import {
   apiAddresses,
-  createBackfillAccess,
+  createBackfillConnections,
   ingestionRunTimeout,
 } from "../../../scripts/data/backfill/backfill-access";
 import { MissingCredential } from "../../../scripts/systems/credentials";
@@ -28,7 +28,7 @@ test("Nomad's API is reached through either node's gateway, legacy's on its host
 });
 
 test("without a token, Nomad's API is not called, and the error says where to find the token", async () => {
-  const { api } = createBackfillAccess(connect(production, {}), "nomad");
+  const { api } = createBackfillConnections(connect(production, {}), "nomad");
   await expect(api()).rejects.toThrow(MissingCredential);
   await expect(api()).rejects.toThrow(/API_TOKEN="\$\(vault kv get -mount=gvfx -field=API_TOKEN app\/api-token\)"/);
 });
@@ -45,7 +45,7 @@ test("an unreachable API is reported with every address that was tried", async (
       ports: { ...production.legacy.ports, api: port as never },
     },
   };
-  const { api } = createBackfillAccess(connect(env, {}), "legacy");
+  const { api } = createBackfillConnections(connect(env, {}), "legacy");
   await expect(api()).rejects.toThrow(
     problem("no-api-answers", { failures: [`http://127.0.0.1:${port} answered 503`] }),
   );
@@ -61,7 +61,7 @@ test("the health check and the backfill name their side, so that a gateway does 
   await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
   const gateway = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const connection = { ...connect(production, { API_TOKEN: "token" }), urls: () => [gateway] };
-  const api = await createBackfillAccess(connection, "nomad").api();
+  const api = await createBackfillConnections(connection, "nomad").api();
   await api.ingest({ pair: "BTC-USDT", intervals: ["1m"], maxBatches: 1 });
   await new Promise((done) => server.close(done));
   expect(requests).toEqual(["GET /health nomad", "POST /ingestion/bingx/backfill nomad"]);

@@ -5,12 +5,12 @@ import { setImmediate } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
 import { createIngestionClient } from "../../../scripts/systems/app/ingestion";
-import { backfill } from "../../../scripts/data/backfill/backfill";
+import { backfillMarketData } from "../../../scripts/data/backfill/backfill";
 import { DatabaseMismatchError } from "../../../scripts/data/backfill/ingest-call";
 import { createConvexQueryClient } from "../../../scripts/systems/convex/queries";
-import { createConvexMarketData } from "../../../scripts/data/backfill/convex-market-data";
+import { createConvexMarketDataReader } from "../../../scripts/data/backfill/convex-market-data";
 import { openJournal, type PairBackfillResult } from "../../../scripts/data/backfill/journal";
-import { INGEST_LOCK_FEED, type MarketData } from "../../../scripts/data/backfill/market-data";
+import { INGEST_LOCK_FEED, type MarketDataReader } from "../../../scripts/data/backfill/market-data";
 import { silentProgress } from "../../../scripts/command/progress";
 import { problem } from "../../command/problem";
 import { MemoryStore } from "../../lab/convex/memory-store";
@@ -34,7 +34,7 @@ afterEach(async () => {
 });
 
 interface Circumstances {
-  readonly data?: MarketData;
+  readonly data?: MarketDataReader;
   readonly token?: string;
   readonly pairs?: readonly string[];
   readonly maxCalls?: number;
@@ -49,7 +49,7 @@ interface Circumstances {
 /** Runs the backfill once, like a new process. The clock advances only during waits. */
 async function run({
   on = platform,
-  data = createConvexMarketData(createConvexQueryClient(on.convex, undefined, Duration.ms(1))),
+  data = createConvexMarketDataReader(createConvexQueryClient(on.convex, undefined, Duration.ms(1))),
   token = TOKEN,
   pairs = SCOPE.pairs,
   maxCalls = 5,
@@ -66,7 +66,7 @@ async function run({
     return api.ingest(...args);
   };
   try {
-    return await backfill(
+    return await backfillMarketData(
       { api: { ...api, ingest }, data, journal },
       {
         pairs,
@@ -140,7 +140,7 @@ test("a call that never arrived is reported, the other pairs continue, and the n
 
 test("after a kill during a call, the next run looks up that call's outcome before it makes another", async () => {
   const stop = new AbortController();
-  const data = createConvexMarketData(createConvexQueryClient(platform.convex, undefined, Duration.ms(1)));
+  const data = createConvexMarketDataReader(createConvexQueryClient(platform.convex, undefined, Duration.ms(1)));
   const running = run({ signal: stop.signal });
   while (platform.calls.length === 0) await setImmediate();
   stop.abort();
@@ -184,7 +184,7 @@ describe("beside a worker that holds the lock most of the time", () => {
   test("it calls within the gap between two cycles, although reading the database's clock takes longer", async () => {
     const worker = new ScheduledWorkerDouble(platform.store, Duration.seconds(4), Duration.seconds(3));
     await worker.advance(Duration.seconds(4));
-    const data = createConvexMarketData(createConvexQueryClient(platform.convex));
+    const data = createConvexMarketDataReader(createConvexQueryClient(platform.convex));
     const slowNow = (): Promise<number> => worker.advance(Duration.ms(750)).then(data.now);
     const results = await run({ data: { ...data, now: slowNow }, onWait: (time) => worker.advance(time) });
     expect(results).toMatchObject([{ outcome: "covered" }, { outcome: "covered" }]);

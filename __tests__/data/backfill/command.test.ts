@@ -11,7 +11,7 @@ import type { ConvexObject } from "../../../lab/doubles/convex/values/value";
 import { createIngestionClient } from "../../../scripts/systems/app/ingestion";
 import { backfillCommands, type BackfillDependencies } from "../../../scripts/data/backfill/command";
 import { createConvexQueryClient } from "../../../scripts/systems/convex/queries";
-import { createConvexMarketData } from "../../../scripts/data/backfill/convex-market-data";
+import { createConvexMarketDataReader } from "../../../scripts/data/backfill/convex-market-data";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { silentProgress } from "../../../scripts/command/progress";
 import { startPlatform, TOKEN, type Platform } from "./platform";
@@ -95,7 +95,7 @@ async function gvfx(words: string, io: BackfillDependencies = {}): Promise<strin
     progress: silentProgress,
     folder: () => folder,
     access: async (_env, _side, signal) => ({
-      data: createConvexMarketData(createConvexQueryClient(platform.convex, signal, Duration.ms(1))),
+      data: createConvexMarketDataReader(createConvexQueryClient(platform.convex, signal, Duration.ms(1))),
       api: async () => createIngestionClient(platform.api, TOKEN),
     }),
     wait: async () => void (await new Promise((done) => setTimeout(done, 2))),

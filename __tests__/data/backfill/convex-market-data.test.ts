@@ -3,7 +3,7 @@ import type { AddressInfo } from "node:net";
 import fc from "../../properties";
 import { Duration } from "../../../contracts/units";
 import { createConvexQueryClient, QueryFailed, type ConvexQueryClient } from "../../../scripts/systems/convex/queries";
-import { createConvexMarketData } from "../../../scripts/data/backfill/convex-market-data";
+import { createConvexMarketDataReader } from "../../../scripts/data/backfill/convex-market-data";
 import { problem } from "../../command/problem";
 
 const BEGIN = Date.parse("2026-01-01T00:00:00Z");
@@ -38,9 +38,9 @@ describe("pagination", () => {
             .filter((time) => time >= start!)
             .slice(0, limit),
         );
-        expect(await createConvexMarketData(convex, undefined, rowsAtOnce).openTimes("BTC-USDT", "1m", BEGIN)).toEqual(
-          opens.filter((open) => open >= BEGIN),
-        );
+        expect(
+          await createConvexMarketDataReader(convex, undefined, rowsAtOnce).openTimes("BTC-USDT", "1m", BEGIN),
+        ).toEqual(opens.filter((open) => open >= BEGIN));
       }),
     );
   });
@@ -56,16 +56,16 @@ describe("pagination", () => {
             .slice(0, limit)
             .map((captured_at) => ({ captured_at, pair: "BTC-USDT" })),
         );
-        expect(await createConvexMarketData(convex, undefined, rowsAtOnce).times("ticker", "BTC-USDT", BEGIN)).toEqual(
-          times.filter((time) => time >= BEGIN),
-        );
+        expect(
+          await createConvexMarketDataReader(convex, undefined, rowsAtOnce).times("ticker", "BTC-USDT", BEGIN),
+        ).toEqual(times.filter((time) => time >= BEGIN));
       }),
     );
   });
 
   test("rows that all have the same time cause an error instead of a loop or lost rows", async () => {
     const convex = calls(() => [iso(BEGIN), iso(BEGIN), iso(BEGIN)]);
-    await expect(createConvexMarketData(convex, undefined, 3).openTimes("BTC-USDT", "1m", BEGIN)).rejects.toThrow(
+    await expect(createConvexMarketDataReader(convex, undefined, 3).openTimes("BTC-USDT", "1m", BEGIN)).rejects.toThrow(
       problem("rows-of-one-time", { time: "2026-01-01T00:00:00.000Z" }),
     );
   });
@@ -73,7 +73,7 @@ describe("pagination", () => {
 
 test("a row without a time causes an error instead of being ignored", async () => {
   await expect(
-    createConvexMarketData(calls(() => [{ captured_at: null }])).times("ticker", "BTC-USDT", BEGIN),
+    createConvexMarketDataReader(calls(() => [{ captured_at: null }])).times("ticker", "BTC-USDT", BEGIN),
   ).rejects.toThrow(problem("no-time", { table: "bingx_tickers", field: "captured_at" }));
 });
 
@@ -104,7 +104,7 @@ describe("a table that is too large for the app's own query", () => {
 
   test("is listed by Convex itself from the newest row backwards, once for all pairs", async () => {
     const convex = large();
-    const data = createConvexMarketData(convex, async () => "nomad|01aa");
+    const data = createConvexMarketDataReader(convex, async () => "nomad|01aa");
     const from = BEGIN + 30_000;
     const [btc, eth] = [await data.times("trades", "BTC-USDT", from), await data.times("trades", "ETH-USDT", from)];
     expect(btc).toEqual(
@@ -120,8 +120,8 @@ describe("a table that is too large for the app's own query", () => {
   });
 
   test("is reported without the admin key, naming both the refused query and the missing key", async () => {
-    await expect(createConvexMarketData(large()).times("trades", "BTC-USDT", BEGIN)).rejects.toThrow(QueryFailed);
-    const data = createConvexMarketData(large(), () => Promise.reject(new Error("VAULT_TOKEN is not set")));
+    await expect(createConvexMarketDataReader(large()).times("trades", "BTC-USDT", BEGIN)).rejects.toThrow(QueryFailed);
+    const data = createConvexMarketDataReader(large(), () => Promise.reject(new Error("VAULT_TOKEN is not set")));
     await expect(data.times("trades", "BTC-USDT", BEGIN)).rejects.toThrow(
       /data:query: Too many documents read.* VAULT_TOKEN is not set/,
     );
@@ -146,7 +146,7 @@ test("runs are read with their outcomes", async () => {
       count: null,
     };
   });
-  expect(await createConvexMarketData(convex).lockRuns()).toEqual([
+  expect(await createConvexMarketDataReader(convex).lockRuns()).toEqual([
     { id: "1", trigger: "manual", status: "running", startedAt: BEGIN, finished: false, rows: 7, error: undefined },
     { id: "2", trigger: "manual", status: "failed", startedAt: BEGIN, finished: true, rows: 7, error: "timeout" },
   ]);

@@ -1,4 +1,4 @@
-import { withPairAliasesResolved, type MarketData } from "../../../scripts/data/backfill/market-data";
+import { withPairAliasesResolved, type MarketDataReader } from "../../../scripts/data/backfill/market-data";
 
 test.each([
   [["Gold-USDT", "XAUTUSDT"], "Gold-USDT", "XAUTUSDT"],
@@ -7,7 +7,7 @@ test.each([
   [["Gold-USDT", "XAUTUSDT", "PAXGUSDT"], "PAXGUSDT", "PAXGUSDT"],
 ])("with the pairs %j, %s is read as %s", async (pairs, requested, stored) => {
   const double = { openTimes: jest.fn(), edges: jest.fn(), times: jest.fn() };
-  const data = withPairAliasesResolved(double as unknown as MarketData, pairs);
+  const data = withPairAliasesResolved(double as unknown as MarketDataReader, pairs);
   await Promise.all([
     data.openTimes(requested, "1m", 5),
     data.edges(requested, "1m"),

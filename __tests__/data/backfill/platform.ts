@@ -13,7 +13,7 @@ import type { BackendStore } from "../../../lab/doubles/backend/store";
 import { parseFunctionCall } from "../../../lab/doubles/convex/http/calls";
 import type { IndexRange } from "../../../lab/doubles/convex/store/documents";
 import { parseDocumentFields, type StoredDocument } from "../../../lab/doubles/convex/values/document";
-import { encodeCleanJson, type ConvexObject } from "../../../lab/doubles/convex/values/value";
+import { encodeUntaggedJson, type ConvexObject } from "../../../lab/doubles/convex/values/value";
 import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
 import { EXCHANGE_URL, MINIMAL_ENV } from "../../lab/backend/api-double";
 import { MemoryStore } from "../../lab/convex/memory-store";
@@ -89,9 +89,9 @@ export async function startPlatform({
   const written = otherStore ?? store;
   const inProcess: BackendStore = {
     query: async <T>(path: string, args: object) =>
-      encodeCleanJson(await written.call(path, args as ConvexObject)) as T,
+      encodeUntaggedJson(await written.call(path, args as ConvexObject)) as T,
     mutation: async <T>(path: string, args: object) =>
-      encodeCleanJson(await written.call(path, args as ConvexObject)) as T,
+      encodeUntaggedJson(await written.call(path, args as ConvexObject)) as T,
   };
   const platform = {
     store,

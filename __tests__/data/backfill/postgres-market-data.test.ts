@@ -1,12 +1,12 @@
 /** Tests reading market data from Postgres, using canned psql output. */
-import { createPostgresMarketData } from "../../../scripts/data/backfill/postgres-market-data";
+import { createPostgresMarketDataReader } from "../../../scripts/data/backfill/postgres-market-data";
 
 const runs = { lockRuns: async () => [] };
 
 function data(...answers: readonly (readonly string[])[]) {
   const asked: string[] = [];
   const ask = async (sql: string) => answers[asked.push(sql) - 1] ?? [];
-  return { asked, market: createPostgresMarketData({ address: "here", query: ask }, ["BTC-USDT", "O'X"], runs) };
+  return { asked, market: createPostgresMarketDataReader({ address: "here", query: ask }, ["BTC-USDT", "O'X"], runs) };
 }
 
 test("one query returns a feed's times for all pairs; a different point in time needs another query", async () => {
@@ -31,14 +31,14 @@ test("reads candles by interval, with their first and last times", async () => {
 test("a failed query is repeated", async () => {
   let times = 0;
   const ask = async () => (times++ === 0 ? Promise.reject(new Error("away")) : ["BTC-USDT|1000"]);
-  const market = createPostgresMarketData({ address: "here", query: ask }, ["BTC-USDT"], runs);
+  const market = createPostgresMarketDataReader({ address: "here", query: ask }, ["BTC-USDT"], runs);
   await expect(market.times("ticker", "BTC-USDT", 0)).rejects.toThrow("away");
   expect(await market.times("ticker", "BTC-USDT", 0)).toEqual([1000]);
 });
 
 test("returns no rows before the app has written anything", async () => {
   const ask = () => Promise.reject(new Error('ERROR:  relation "bingx_candles" does not exist at character 9'));
-  const market = createPostgresMarketData({ address: "here", query: ask }, ["BTC-USDT"], runs);
+  const market = createPostgresMarketDataReader({ address: "here", query: ask }, ["BTC-USDT"], runs);
   expect(await market.openTimes("BTC-USDT", "1m", 0)).toEqual([]);
   expect(await market.edges("BTC-USDT", "1m")).toEqual({ oldest: undefined, newest: undefined });
 });

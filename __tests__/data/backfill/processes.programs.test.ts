@@ -15,7 +15,7 @@ import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
 import { createIngestionClient } from "../../../scripts/systems/app/ingestion";
 import { backfillCommands } from "../../../scripts/data/backfill/command";
 import { createConvexQueryClient, QueryFailed, type ConvexQueryClient } from "../../../scripts/systems/convex/queries";
-import { createConvexMarketData } from "../../../scripts/data/backfill/convex-market-data";
+import { createConvexMarketDataReader } from "../../../scripts/data/backfill/convex-market-data";
 import type { PairBackfillResult } from "../../../scripts/data/backfill/journal";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { silentProgress } from "../../../scripts/command/progress";
@@ -119,7 +119,7 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
       progress: silentProgress,
       folder: () => folder,
       access: async () => ({
-        data: createConvexMarketData(calls(convex.url), async () => convex.key()),
+        data: createConvexMarketDataReader(calls(convex.url), async () => convex.key()),
         api: async () => createIngestionClient(api, TOKEN),
       }),
     });

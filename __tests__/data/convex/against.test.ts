@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { compareWithInstance } from "../../../scripts/data/convex/comparison";
+import { compareSnapshotWithInstance } from "../../../scripts/data/convex/comparison";
 import type { ConvexDocument } from "../../../scripts/systems/convex/values";
 import { ConvexFake } from "./convex-fake";
 import { memorySnapshot } from "./memory-snapshot";
@@ -57,7 +57,7 @@ function world() {
       documents.map((document) => ({ ...document })),
     );
   const check = (samples = 10) =>
-    compareWithInstance(report, snapshot, fake.instance(), { criticalTables: ["trades", "agents"], samples });
+    compareSnapshotWithInstance(report, snapshot, fake.instance(), { criticalTables: ["trades", "agents"], samples });
   return {
     check,
     trades: fake.tables.get("trades")!,

@@ -11,10 +11,10 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createConvexCli } from "../../../scripts/systems/convex/cli";
-import type { ConvexAccess } from "../../../scripts/systems/convex/access";
+import type { ConvexAdminAccess } from "../../../scripts/systems/convex/access";
 
 const KEY = "legacy|01secretkey";
-const access: ConvexAccess = {
+const access: ConvexAdminAccess = {
   side: "legacy",
   address: "http://127.0.0.1:1",
   adminKey: async () => KEY,

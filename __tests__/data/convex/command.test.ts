@@ -12,7 +12,7 @@ import { openSnapshot } from "../../../scripts/data/snapshot/open";
 import { writeDataset } from "../../../scripts/data/dataset/write";
 import { silentProgress } from "../../../scripts/command/progress";
 import { unzip, withLines } from "../snapshot/zip-files";
-import { readMemberContents } from "../../../scripts/data/snapshot/contents";
+import { readZipMemberContents } from "../../../scripts/data/snapshot/contents";
 import { ConvexFake, INSTANCE, KEY, SECRET } from "./convex-fake";
 import { environment as production } from "../../jobs/worked-example";
 import { useConsulDouble } from "../../procedure/consul-variables";
@@ -123,7 +123,7 @@ async function imports(path: string): Promise<void> {
   const files: (() => void)[] = [];
   for await (const { id, line } of snapshot.documents("_storage")) {
     const { contentType } = JSON.parse(line.toString()) as { contentType?: string };
-    const content = await buffer(readMemberContents(snapshot.archive, snapshot.fileMember(id)!));
+    const content = await buffer(readZipMemberContents(snapshot.archive, snapshot.fileMember(id)!));
     files.push(() => void fake.store(id, content, contentType ?? ""));
   }
   await snapshot.close();

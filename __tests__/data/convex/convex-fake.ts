@@ -4,7 +4,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from "node:net";
 import { convexToJson, jsonToConvex, type Value } from "convex/values";
 import { computeAdminKey } from "../../../scripts/systems/convex/admin-key";
-import type { ConvexAccess } from "../../../scripts/systems/convex/access";
+import type { ConvexAdminAccess } from "../../../scripts/systems/convex/access";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import type { ConvexDocument } from "../../../scripts/systems/convex/values";
 import { Duration } from "../../../contracts/units";
@@ -63,7 +63,7 @@ export class ConvexFake {
     return `http://127.0.0.1:${(this.server!.address() as AddressInfo).port}`;
   }
 
-  access(key = KEY): ConvexAccess {
+  access(key = KEY): ConvexAdminAccess {
     return { side: "nomad", address: this.url, adminKey: async () => key, instanceName: async () => INSTANCE };
   }
 

@@ -5,7 +5,7 @@ import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { computeAdminKey } from "../../../scripts/systems/convex/admin-key";
-import type { ConvexAccess } from "../../../scripts/systems/convex/access";
+import type { ConvexAdminAccess } from "../../../scripts/systems/convex/access";
 import type { CutoverSide } from "../../../scripts/systems/sides";
 import { waitUntil } from "../../wait";
 
@@ -35,7 +35,7 @@ export class DoubleProcess {
     return `http://127.0.0.1:${this.port}`;
   }
 
-  access(side: CutoverSide): ConvexAccess {
+  access(side: CutoverSide): ConvexAdminAccess {
     const key = computeAdminKey(this.instance, Buffer.from(this.secret, "hex"));
     return { side, address: this.address, adminKey: async () => key, instanceName: async () => this.instance };
   }

@@ -1,19 +1,19 @@
 /** Builds an in-memory snapshot that holds a backend's rows in export format. */
 import { toCanonicalText } from "../../../lab/doubles/convex/values/text";
-import type { Snapshot, SnapshotReport } from "../../../scripts/data/snapshot/types";
+import type { SnapshotReader, SnapshotValidationReport } from "../../../scripts/data/snapshot/types";
 import type { ConvexDocument } from "../../../scripts/systems/convex/values";
 
 export function memorySnapshot(
   tables: Readonly<Record<string, readonly ConvexDocument[]>>,
   files: readonly ConvexDocument[],
-): { snapshot: Snapshot; report: SnapshotReport } {
+): { snapshot: SnapshotReader; report: SnapshotValidationReport } {
   const of = (table: string): readonly ConvexDocument[] => (table === "_storage" ? files : (tables[table] ?? []));
   const lines = (table: string) =>
     of(table).map((row) => ({
       id: String(row._id),
       line: Buffer.from(toCanonicalText(row as Parameters<typeof toCanonicalText>[0])),
     }));
-  const snapshot: Snapshot = {
+  const snapshot: SnapshotReader = {
     path: "s.zip",
     bytes: 1,
     hasFiles: true,
@@ -24,7 +24,7 @@ export function memorySnapshot(
     },
     close: async () => undefined,
   };
-  const report: SnapshotReport = {
+  const report: SnapshotValidationReport = {
     path: "s.zip",
     bytes: 1,
     sha256: "00",

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { Duration } from "../../../contracts/units";
-import { diffWithInstance, compareWithInstance } from "../../../scripts/data/convex/comparison";
+import { diffSnapshotWithInstanceExport, compareSnapshotWithInstance } from "../../../scripts/data/convex/comparison";
 import { convexCommands } from "../../../scripts/data/convex/command";
 import { createConvexCli } from "../../../scripts/systems/convex/cli";
 import { exportSnapshot } from "../../../scripts/data/convex/export";
@@ -93,10 +93,12 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
   test("a comparison with the running backend finds no difference, and after one write finds that row", async () => {
     const report = await validateSnapshot(file("there.zip"));
     const snapshot = await openSnapshot(file("there.zip"));
-    const check = () => compareWithInstance(report, snapshot, at(nomad, "nomad"), { samples: 5 });
+    const check = () => compareSnapshotWithInstance(report, snapshot, at(nomad, "nomad"), { samples: 5 });
     expect((await check()).problems).toEqual([]);
     expect(
-      whole(await diffWithInstance(file("there.zip"), at(nomad, "nomad"), cliOf(nomad, "nomad"), { folder })),
+      whole(
+        await diffSnapshotWithInstanceExport(file("there.zip"), at(nomad, "nomad"), cliOf(nomad, "nomad"), { folder }),
+      ),
     ).toBe(true);
 
     await at(nomad, "nomad").call("mutation", "data:write", {
@@ -106,9 +108,9 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
     });
     expect((await check()).problems.map(({ place }) => place)).toEqual(expect.arrayContaining(["set_ticks"]));
     expect(
-      (await diffWithInstance(file("there.zip"), at(nomad, "nomad"), cliOf(nomad, "nomad"), { folder })).filter(
-        ({ added, removed, changed }) => added + removed + changed > 0,
-      ),
+      (
+        await diffSnapshotWithInstanceExport(file("there.zip"), at(nomad, "nomad"), cliOf(nomad, "nomad"), { folder })
+      ).filter(({ added, removed, changed }) => added + removed + changed > 0),
     ).toMatchObject([{ table: "set_ticks", added: 1, removed: 0, changed: 0 }]);
     await snapshot.close();
   });
@@ -127,7 +129,7 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
     await importSnapshot(at(nomad, "nomad"), report, { recordFolder: file("imports") });
     expect(await closeRunningIngestionRuns(at(nomad, "nomad"))).toEqual({ closed: 1, withoutId: [] });
     const snapshot = await openSnapshot(file("running.zip"));
-    expect(await compareWithInstance(report, snapshot, at(nomad, "nomad"))).toMatchObject({
+    expect(await compareSnapshotWithInstance(report, snapshot, at(nomad, "nomad"))).toMatchObject({
       closedRuns: 1,
       problems: [],
     });
@@ -171,7 +173,9 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
     });
     expect(resumedParts).toBeGreaterThanOrEqual(2);
     expect(
-      whole(await diffWithInstance(file("there.zip"), at(nomad, "nomad"), cliOf(nomad, "nomad"), { folder })),
+      whole(
+        await diffSnapshotWithInstanceExport(file("there.zip"), at(nomad, "nomad"), cliOf(nomad, "nomad"), { folder }),
+      ),
     ).toBe(true);
   });
 });

@@ -8,7 +8,7 @@ import { UNPINNED_IMAGES } from "../../../contracts/images";
 import { port } from "../../../contracts/units";
 import { silentProgress } from "../../../scripts/command/progress";
 import { restoreCommands } from "../../../scripts/data/restore/command";
-import type { RestoreAccess } from "../../../scripts/data/restore/restore-access";
+import type { RestoreClients } from "../../../scripts/data/restore/restore-access";
 import { parsed } from "../../command/parsed";
 import { HALTED } from "../../trading/observed";
 import { environment } from "../../jobs/worked-example";
@@ -74,7 +74,7 @@ jest.setTimeout(120_000);
       nodes: environment.nodes.map((node) => ({ ...node, volumesRoot: at(node.name) })),
     };
     const contacted: string[] = [];
-    const access: RestoreAccess = {
+    const access: RestoreClients = {
       images: UNPINNED_IMAGES,
       haltTrading: async () => HALTED,
       references: ["restic"],

@@ -15,7 +15,7 @@ import {
 import { buildDumpSnapshotScript, buildRestoreSnapshotScript } from "../../../scripts/data/restore/fetch";
 import { buildListBackupsScript, buildPrintManifestsScript } from "../../../scripts/data/restore/points-listing";
 import type { ResticRepository } from "../../../scripts/data/restore/repository";
-import { DOCKER_RUN_LABEL_OPTION, buildNodeScript } from "../../../scripts/data/restore/shell";
+import { DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "../../../scripts/data/restore/shell";
 import { POINT } from "./facts";
 import { twoNodes, type TwoNodes } from "./two-nodes";
 
@@ -158,12 +158,12 @@ describe("scripts", () => {
     await nodes.sh(buildAcquireLockScript({ ...second, takenOver: first.id }, "there later"));
     expect((await nodes.sh(buildReleaseLockScript(first))).status).toBe(0);
     expect([turn(), readFileSync(nodes.at(OWNER, second.id), "utf8")]).toEqual([[second.id], "there later\n"]);
-    expect(await nodes.sh(prefixScriptWithLockCheck(first, buildNodeScript("echo done")))).toMatchObject({
+    expect(await nodes.sh(prefixScriptWithLockCheck(first, wrapRemoteShellScript("echo done")))).toMatchObject({
       status: 1,
       lines: [],
       complaint: expect.stringContaining(first.id),
     });
-    expect(await nodes.sh(prefixScriptWithLockCheck(second, buildNodeScript("echo done")))).toMatchObject({
+    expect(await nodes.sh(prefixScriptWithLockCheck(second, wrapRemoteShellScript("echo done")))).toMatchObject({
       status: 0,
       lines: ["done"],
     });
@@ -196,7 +196,7 @@ describe("scripts", () => {
   test("every container and every folder of secrets carries its run's id", async () => {
     const id = newId();
     expect(
-      (await nodes.sh(prefixScriptWithRunId({ id }, buildNodeScript('echo "$secrets"', { key: "k" })))).lines,
+      (await nodes.sh(prefixScriptWithRunId({ id }, wrapRemoteShellScript('echo "$secrets"', { key: "k" })))).lines,
     ).toEqual([expect.stringMatching(new RegExp(`^/dev/shm/gvfx-restore\\.${id}\\.`))]);
     const repository: ResticRepository = {
       image: "restic",

@@ -1,11 +1,11 @@
 import fc from "../../properties";
-import { LEGACY_WRITERS_WARNING, planRestore, type PlanResult } from "../../../scripts/data/restore/plan";
+import { LEGACY_WRITERS_WARNING, planRestore, type RestorePlanningResult } from "../../../scripts/data/restore/plan";
 import type { RestoreFacts, RestoreRequest, RestoreStep } from "../../../scripts/data/restore/types";
 import { facts, FOLDER, node, request } from "./facts";
 
-const kinds = (planned: PlanResult): RestoreStep["kind"][] =>
+const kinds = (planned: RestorePlanningResult): RestoreStep["kind"][] =>
   "plan" in planned ? planned.plan.steps.map(({ kind }) => kind) : [];
-const problems = (planned: PlanResult): string =>
+const problems = (planned: RestorePlanningResult): string =>
   "problems" in planned ? planned.problems.map(({ what, fix }) => `${what} / ${fix}`).join("\n") : "";
 const OTHER = { run: "aaaaaaaaaaaa", host: "laptop", since: "2026-11-26T02:00:00.000Z" };
 const BESIDE = ["fetch", "check-files", "prove-database", "load-objects", "prove-references", "mark-proven"];

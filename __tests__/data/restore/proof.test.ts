@@ -6,16 +6,16 @@ import {
   parseHashes,
   parseObjectInventory,
   findPostgresFileProblems,
-  type HashedFolder,
+  type FolderFileHashes,
 } from "../../../scripts/data/restore/files";
 import {
   findDanglingReferences,
   parseFingerprint,
-  type ObjectReference,
+  type ObjectStoreReference,
 } from "../../../scripts/data/restore/fingerprint";
 import { parseManifests } from "../../../scripts/data/restore/points-listing";
 import { parseNodeFacts } from "../../../scripts/data/restore/node-facts";
-import { formatDockerEnvFile, buildNodeScript } from "../../../scripts/data/restore/shell";
+import { formatDockerEnvFile, wrapRemoteShellScript } from "../../../scripts/data/restore/shell";
 import { problem } from "../../command/problem";
 import { manifest } from "./facts";
 
@@ -35,7 +35,7 @@ function backupManifest(files = FILES, algorithm = "SHA256"): string {
   return `${text}"Manifest-Checksum": "${sha256(text)}"}\n`;
 }
 
-const found = (files = FILES): HashedFolder => ({
+const found = (files = FILES): FolderFileHashes => ({
   files: files.map(({ path, content }) => ({ path, size: content.length, hash: sha256(content) })),
   others: [],
 });
@@ -114,7 +114,7 @@ describe("objects", () => {
     },
     "convex-search": { objects: 0, bytes: 0, deletedSinceStart: 0, digest: sha256("") },
   };
-  const there = (contents: readonly (readonly [string, string])[]): HashedFolder => ({
+  const there = (contents: readonly (readonly [string, string])[]): FolderFileHashes => ({
     files: contents.map(([path, content]) => ({ path, size: content.length, hash: sha256(content) })),
     others: [],
   });
@@ -157,7 +157,7 @@ describe("objects", () => {
   });
 
   test("a row is matched to its object by key suffix, size and hash; a package by key alone", () => {
-    const reference = (changes: Partial<ObjectReference>): ObjectReference => ({
+    const reference = (changes: Partial<ObjectStoreReference>): ObjectStoreReference => ({
       table: "_storage",
       id: "k",
       bucket: "convex-files",
@@ -290,6 +290,6 @@ test("a node's output, the manifests of several points, and hashes are parsed", 
 });
 
 test("no script contains a secret verbatim, and a value with a newline is refused", () => {
-  expect(buildNodeScript("true", { key: "GVFX_END_OF_SECRET\nrm -rf /" })).not.toMatch(/rm -rf \/\n/);
+  expect(wrapRemoteShellScript("true", { key: "GVFX_END_OF_SECRET\nrm -rf /" })).not.toMatch(/rm -rf \/\n/);
   expect(() => formatDockerEnvFile({ MINIO_ROOT_PASSWORD: "a\nB=c" })).toThrow(/MINIO_ROOT_PASSWORD/);
 });

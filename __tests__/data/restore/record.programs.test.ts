@@ -1,7 +1,7 @@
 /** A verified folder is put in place using only its own record, because the node with the repository is lost. */
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { findRestoreRecord, parseRestoreRecord } from "../../../scripts/data/restore/record";
-import type { RestoreRecord } from "../../../scripts/data/restore/types";
+import type { RestorePointWithSource } from "../../../scripts/data/restore/types";
 import { manifest, POINT } from "./facts";
 import { twoNodes, type TwoNodes } from "./two-nodes";
 
@@ -70,7 +70,7 @@ test.each([
 });
 
 test("a record reads back as written, and is selected by the id prefix that commands print", () => {
-  const record: RestoreRecord = { point: POINT, from: { kind: "s3" }, manifest: manifest() };
+  const record: RestorePointWithSource = { point: POINT, from: { kind: "s3" }, manifest: manifest() };
   const base64 = (value: object): string => Buffer.from(JSON.stringify(value)).toString("base64");
   expect(
     parseRestoreRecord(

@@ -27,7 +27,7 @@ import { silentProgress } from "../../../scripts/command/progress";
 import { restoreCommands } from "../../../scripts/data/restore/command";
 import { buildArchiveLiveStreamScript } from "../../../scripts/data/restore/fetch";
 import type { RestoreReport } from "../../../scripts/data/restore/report";
-import type { RestoreAccess } from "../../../scripts/data/restore/restore-access";
+import type { RestoreClients } from "../../../scripts/data/restore/restore-access";
 import { parseReplayEnd, buildScanWalScript, type WalReplayEnd } from "../../../scripts/data/restore/wal-replay";
 import { parsed } from "../../command/parsed";
 import { HALTED } from "../../trading/observed";
@@ -102,7 +102,7 @@ function writeHistory(server: RunningServer): void {
 
 async function restore(...args: string[]): Promise<{ code: unknown; report: RestoreReport; errors: string }> {
   const env = { ...environment, nodes: environment.nodes.map((node) => ({ ...node, volumesRoot: at(node.name) })) };
-  const access: RestoreAccess = {
+  const access: RestoreClients = {
     images: UNPINNED_IMAGES,
     references: ["restic"],
     machine: (name) => ({ name, user: "root", host: "127.0.0.1", port: port(22), hostKey: "ssh-ed25519 AAAA" }),

@@ -5,7 +5,7 @@ import {
   type BackupStreamReplay,
   type RestorePlan,
 } from "../../../scripts/data/restore/types";
-import { parseStreamPosition, parseReplayEnd } from "../../../scripts/data/restore/wal-replay";
+import { parseBackupStreamPosition, parseReplayEnd } from "../../../scripts/data/restore/wal-replay";
 import { facts, FOLDER, manifest, node, POINT, request } from "./facts";
 
 const TO = new Date("2026-11-26T04:00:00Z");
@@ -22,7 +22,7 @@ describe("a stream", () => {
   const identity = { version: 1, id: "s1", systemIdentifier: postgres.systemIdentifier, timeline: 1, startLsn: "0/0" };
   const mark = { time: TO.toISOString(), lsn: "0/3000000" };
   const parse = (identityChanges: object, markChanges: object): unknown =>
-    parseStreamPosition(
+    parseBackupStreamPosition(
       {
         identity: JSON.stringify({ ...identity, ...identityChanges }),
         mark: JSON.stringify({ ...mark, ...markChanges }),

@@ -20,7 +20,7 @@ import { UNPINNED_IMAGES } from "../../../contracts/images";
 import { port } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import { silentProgress } from "../../../scripts/command/progress";
-import type { RestoreAccess } from "../../../scripts/data/restore/restore-access";
+import type { RestoreClients } from "../../../scripts/data/restore/restore-access";
 import { restoreCommands } from "../../../scripts/data/restore/command";
 import type { RestoreReport } from "../../../scripts/data/restore/report";
 import { HAS_RESTIC, makeBackup, POSTGRES_BIN, type Backup } from "./backup-fixture";
@@ -39,7 +39,7 @@ jest.setTimeout(300_000);
 let folder: string;
 let backup: Backup;
 let env: Environment;
-let access: RestoreAccess;
+let access: RestoreClients;
 let running: string[];
 /** Backup runs that are in progress during the restore. */
 let backupRuns: string[];

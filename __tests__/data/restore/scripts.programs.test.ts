@@ -15,7 +15,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildHashFilesScript, parseHashes, buildReadFileScript } from "../../../scripts/data/restore/files";
 import { buildPrepareFolderCommands } from "../../../scripts/data/restore/fetch";
-import { buildNodeScript } from "../../../scripts/data/restore/shell";
+import { wrapRemoteShellScript } from "../../../scripts/data/restore/shell";
 import {
   buildMovePgdataScript,
   buildDiscardOldDataScript,
@@ -48,7 +48,7 @@ const names = (): string[] => readdirSync(root).sort();
 test("a secret is available byte for byte while the script runs, and is removed however it ends", () => {
   const secret = 'it\'s $HOME `id` \\ "two"';
   const seen = sh(
-    buildNodeScript('cat "$secrets/key"; printf "\\n%s\\n" "$secrets"; stat -c %a "$secrets/key"; fail "no"', {
+    wrapRemoteShellScript('cat "$secrets/key"; printf "\\n%s\\n" "$secrets"; stat -c %a "$secrets/key"; fail "no"', {
       key: secret,
     }),
   );
@@ -62,7 +62,7 @@ test("a secret is available byte for byte while the script runs, and is removed 
 
 test("all cleanups run, and the first failure's exit status is kept", () => {
   put("left");
-  expect(sh(buildNodeScript("exit 7", {}, `rm ${quoted(join(root, "left"))}; false`)).status).toBe(7);
+  expect(sh(wrapRemoteShellScript("exit 7", {}, `rm ${quoted(join(root, "left"))}; false`)).status).toBe(7);
   expect(names()).toEqual([]);
 });
 
@@ -93,14 +93,14 @@ test("files of any name are hashed; a name that programs write differently is re
 test("a folder that no restore created is never removed; an interrupted restore's folder is", () => {
   const folder = join(root, "gvfx-restore-1");
   put("gvfx-restore-1/mine");
-  expect(sh(buildNodeScript(buildPrepareFolderCommands(folder)))).toMatchObject({
+  expect(sh(wrapRemoteShellScript(buildPrepareFolderCommands(folder)))).toMatchObject({
     status: 1,
     complaint: expect.stringContaining(folder),
   });
   expect(sh(buildRemoveRestoreFolderScript(folder)).status).toBe(1);
   expect(existsSync(join(folder, "mine"))).toBe(true);
   put("gvfx-restore-1/gvfx-restore", "unfinished\n");
-  expect(sh(buildNodeScript(buildPrepareFolderCommands(folder))).status).toBe(0);
+  expect(sh(wrapRemoteShellScript(buildPrepareFolderCommands(folder))).status).toBe(0);
   expect(readdirSync(folder).sort()).toEqual(["gvfx-restore", "raw", "volumes"]);
 });
 

@@ -11,11 +11,11 @@ import { text as readAll } from "node:stream/consumers";
 import { UNPINNED_IMAGES } from "../../../contracts/images";
 import { port } from "../../../contracts/units";
 import { silentProgress } from "../../../scripts/command/progress";
-import type { RestoreAccess } from "../../../scripts/data/restore/restore-access";
+import type { RestoreClients } from "../../../scripts/data/restore/restore-access";
 import { restoreCommands } from "../../../scripts/data/restore/command";
 import { buildMarkVerifiedScript } from "../../../scripts/data/restore/swap";
 import { RESTORED_VOLUMES } from "../../../scripts/data/restore/types";
-import type { TradingState } from "../../../scripts/trading/state";
+import type { TradingHaltState } from "../../../scripts/trading/state";
 import { manifest, POINT } from "./facts";
 import { HALTED } from "../../trading/observed";
 import { environment } from "../../jobs/worked-example";
@@ -38,7 +38,7 @@ export interface TwoNodes {
   /** Job stops, job starts and halts, in order. */
   readonly calls: string[];
   /** The state that a trading halt returns. */
-  halt: TradingState;
+  halt: TradingHaltState;
   /** Jobs that are stopped. */
   readonly stopped: Set<string>;
   /** Runs a script on server-1. */
@@ -72,7 +72,7 @@ export function twoNodes(onStop: (job: string) => unknown = () => undefined, pin
   const calls: string[] = [];
   /** The clock, which gives each command a distinct timestamp. */
   let moment = Date.parse("2026-11-26T12:00:00Z");
-  const access: RestoreAccess = {
+  const access: RestoreClients = {
     images: UNPINNED_IMAGES,
     references: ["restic"],
     machine(name) {

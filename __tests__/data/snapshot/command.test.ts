@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { Command } from "commander";
 import { silentProgress } from "../../../scripts/command/progress";
 import { snapshotCommands } from "../../../scripts/data/snapshot/command";
-import type { SnapshotReport } from "../../../scripts/data/snapshot/types";
+import type { SnapshotValidationReport } from "../../../scripts/data/snapshot/types";
 import { linesIn, smallDataset, temporary, unzip, withLines, zip } from "./zip-files";
 
 let sound: string;
@@ -102,7 +102,7 @@ test("validate: exits 1 with the location and a fix for each planted defect in a
   const path = await zip(new Map([...files, [ticks, Buffer.from(`${lines.join("\n")}\n`, "latin1")]]));
   await expectSaid("validate", [path], "lines that no import takes");
   const { code, out } = await run("validate", path, "--json");
-  expect([code, (JSON.parse(out) as SnapshotReport).problems.length]).toEqual([1, lines.length - 1]);
+  expect([code, (JSON.parse(out) as SnapshotValidationReport).problems.length]).toEqual([1, lines.length - 1]);
 });
 
 test("validate: exits 1 for each planted defect in a zip member", async () => {

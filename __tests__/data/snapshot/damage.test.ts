@@ -1,13 +1,17 @@
 /** Properties: any damage to a snapshot's bytes is found, and the place is named. */
 import { readFileSync, writeFileSync } from "node:fs";
 import fc from "../../properties";
-import { SnapshotError, type SnapshotProblem, type SnapshotReport } from "../../../scripts/data/snapshot/types";
+import {
+  SnapshotError,
+  type SnapshotProblem,
+  type SnapshotValidationReport,
+} from "../../../scripts/data/snapshot/types";
 import { validateSnapshot } from "../../../scripts/data/snapshot/validate";
 import { linesIn, smallDataset, temporary, unzip, withLines, type Files } from "./zip-files";
 
 let bytes: Buffer;
 let files: Files;
-let sound: SnapshotReport;
+let sound: SnapshotValidationReport;
 let path: string;
 beforeAll(async () => {
   const dataset = await smallDataset(3, 2_000);
@@ -17,7 +21,7 @@ beforeAll(async () => {
   path = temporary();
 });
 
-async function problemsOf(content: Uint8Array): Promise<readonly SnapshotProblem[] | SnapshotReport> {
+async function problemsOf(content: Uint8Array): Promise<readonly SnapshotProblem[] | SnapshotValidationReport> {
   writeFileSync(path, content);
   try {
     const report = await validateSnapshot(path);

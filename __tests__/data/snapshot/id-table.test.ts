@@ -1,6 +1,6 @@
 import fc from "../../properties";
-import { IdFingerprint, IdTable } from "../../../scripts/data/snapshot/id-table";
-import { Random, randomId } from "../../../scripts/data/dataset/random";
+import { IdFingerprint, DocumentIdHashTable } from "../../../scripts/data/snapshot/id-table";
+import { SeededRandom, randomId } from "../../../scripts/data/dataset/random";
 
 const fingerprint = new IdFingerprint();
 function print(id: string): [number, number] {
@@ -20,7 +20,7 @@ test("acts as a set over as many passes as the memory limit requires, holding ea
     fc.property(fc.array(fc.nat(1_500), { maxLength: 50 }), fc.constantFrom(16_384, 512, 64), (repeated, mostSlots) => {
       const ids = [...Array.from({ length: 600 }, (_, i) => `id${i}`), ...repeated.map((i) => `id${i}`)];
       const twice = duplicates(ids);
-      const table = new IdTable({ mostSlots });
+      const table = new DocumentIdHashTable({ mostSlots });
       const again = new Set<string>();
       const held = new Map<string, number>();
       let passes = 0;
@@ -40,7 +40,7 @@ test("acts as a set over as many passes as the memory limit requires, holding ea
 });
 
 test("no two of many ids share a fingerprint, or half of one", () => {
-  const random = new Random(9);
+  const random = new SeededRandom(9);
   const seen = new Set<number>();
   const count = 50_000;
   for (let i = 0; i < count; i++) {
@@ -51,7 +51,7 @@ test("no two of many ids share a fingerprint, or half of one", () => {
 });
 
 test("values and marks stay with their ids as the table grows", () => {
-  const table = new IdTable({ values: true });
+  const table = new DocumentIdHashTable({ values: true });
   for (let i = 0; i < 30_000; i++) {
     table.add(...print(`id${i}`));
     table.setValue(i, i + 1);

@@ -6,7 +6,7 @@ import { pipeline } from "node:stream/promises";
 import { ZipFile } from "yazl";
 import { writeDataset } from "../../../scripts/data/dataset/write";
 import { openArchive } from "../../../scripts/data/snapshot/archive";
-import { readMemberContents } from "../../../scripts/data/snapshot/contents";
+import { readZipMemberContents } from "../../../scripts/data/snapshot/contents";
 
 export type Files = Map<string, Buffer>;
 
@@ -34,7 +34,7 @@ export async function unzip(path: string): Promise<Files> {
   const files: Files = new Map();
   for (const member of archive.members) {
     const chunks: Buffer[] = [];
-    for await (const chunk of readMemberContents(archive, member)) chunks.push(chunk);
+    for await (const chunk of readZipMemberContents(archive, member)) chunks.push(chunk);
     files.set(member.name, Buffer.concat(chunks));
   }
   await archive.close();

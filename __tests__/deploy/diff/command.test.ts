@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { diffCommand, type DiffDependencies } from "../../../scripts/deploy/diff/command";
+import { diffCommand, type DiffCommandDependencies } from "../../../scripts/deploy/diff/command";
 import { savePlan } from "../../../scripts/systems/terraform/stack";
 import { RunFailed } from "../../../scripts/systems/run";
 import { parsed } from "../../command/parsed";
@@ -51,7 +51,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 async function gvfxDiff(
   args: readonly string[],
   plans: Readonly<Record<string, unknown>> = {},
-  io: DiffDependencies = {},
+  io: DiffCommandDependencies = {},
 ): Promise<{
   readonly written: string;
   readonly complained: string;

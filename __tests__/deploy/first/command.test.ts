@@ -8,7 +8,7 @@ import { STATEFUL_JOBS } from "../../../contracts/volumes";
 import { readImageLock } from "../../../environments/files";
 import { parseEnvironment } from "../../../environments/parse";
 import type { Environment } from "../../../environments/schema";
-import { deployCommand, type DeployDependencies } from "../../../scripts/deploy/command";
+import { deployCommand, type DeployCommandDependencies } from "../../../scripts/deploy/command";
 import { selectImageTagToPin } from "../../../scripts/deploy/first/pin-images";
 import type { Connection } from "../../../scripts/systems/connection";
 import type { SecretStore, StoredSecret } from "../../../scripts/systems/secret-store";
@@ -99,7 +99,10 @@ const terraform = {
   },
 } as unknown as Terraform;
 
-async function deploy(args: readonly string[] = ["--yes", "--dotenv", ".env"], io: Partial<DeployDependencies> = {}) {
+async function deploy(
+  args: readonly string[] = ["--yes", "--dotenv", ".env"],
+  io: Partial<DeployCommandDependencies> = {},
+) {
   const [written, complained]: string[][] = [[], []];
   const logError = (text: string): void => void complained.push(text);
   const nomad_job = { "gvfx-postgres": { lifecycle: { prevent_destroy: true } }, "gvfx-backup": {} };

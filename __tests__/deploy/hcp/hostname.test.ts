@@ -2,12 +2,17 @@
  * Hostnames of HCP Terraform or Terraform Enterprise, and the environment variable that holds Terraform's token for
  * each.
  */
-import { backendSchema } from "../../../environments/schema/operations";
+import { terraformBackendSchema } from "../../../environments/schema/operations";
 import { hcpTokenVariableName, buildHcpTokenVariables } from "../../../scripts/systems/terraform/token";
 
 const problemOf = (hostname: string) =>
-  backendSchema.safeParse({ kind: "hcp", hostname, organization: "example-org", project: "p", workspacePrefix: "gvfx" })
-    .error?.issues[0].message;
+  terraformBackendSchema.safeParse({
+    kind: "hcp",
+    hostname,
+    organization: "example-org",
+    project: "p",
+    workspacePrefix: "gvfx",
+  }).error?.issues[0].message;
 
 test.each([
   "app.terraform.io",

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ImageLock } from "../../../contracts/images";
 import type { Environment } from "../../../environments/schema";
-import { imagesCommand, type ImagesDependencies } from "../../../scripts/deploy/images/command";
+import { imagesCommand, type ImagesCommandDependencies } from "../../../scripts/deploy/images/command";
 import { parseImageLocation } from "../../../scripts/deploy/images/reference";
 import { deriveImageTagFromCommit } from "../../../scripts/deploy/images/revision";
 import { parsed } from "../../command/parsed";
@@ -93,7 +93,7 @@ const lock = (): ImageLock => JSON.parse(readFileSync(lockFile, "utf8")) as Imag
 
 async function images(
   args: readonly string[],
-  { env = environment, ...io }: ImagesDependencies & { readonly env?: Environment } = {},
+  { env = environment, ...io }: ImagesCommandDependencies & { readonly env?: Environment } = {},
 ): Promise<Said> {
   const [written, complained]: string[][] = [[], []];
   const command = imagesCommand(() => ({ ...env, images: { ...env.images, lockFile } }), {

@@ -3,11 +3,11 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync,
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { production as example } from "../../../environments/example";
-import { checkLocalFile } from "../../../environments/load";
+import { validateLocalEnvironmentFile } from "../../../environments/load";
 import { readEnvironmentFile } from "../../../environments/from-file";
 import type { Environment } from "../../../environments/schema";
-import { initCommand, type InitDependencies } from "../../../scripts/deploy/init/command";
-import { QUESTIONS } from "../../../scripts/deploy/init/questions";
+import { initCommand, type InitCommandDependencies } from "../../../scripts/deploy/init/command";
+import { INIT_QUESTIONS } from "../../../scripts/deploy/init/questions";
 import { hostKeyFingerprint, SshFailure } from "../../../scripts/systems/ssh";
 import { synthesize } from "../../../synth";
 import { parsed } from "../../command/parsed";
@@ -47,7 +47,10 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-async function init(args: readonly string[], more: InitDependencies = {}): Promise<Said & { complained: string }> {
+async function init(
+  args: readonly string[],
+  more: InitCommandDependencies = {},
+): Promise<Said & { complained: string }> {
   const [written, complained]: string[][] = [[], []];
   const logError = (text: string): void => void complained.push(text);
   const command = initCommand({
@@ -71,14 +74,14 @@ async function init(args: readonly string[], more: InitDependencies = {}): Promi
 
 async function initialized(
   args: readonly string[],
-  more?: InitDependencies,
+  more?: InitCommandDependencies,
   name = "production",
 ): Promise<Environment> {
   expect(await init(args, more)).toMatchObject({ status: 0 });
-  return checkLocalFile(name, readEnvironmentFile(join(folder, "work", `gvfx.${name}.ts`)));
+  return validateLocalEnvironmentFile(name, readEnvironmentFile(join(folder, "work", `gvfx.${name}.ts`)));
 }
 
-async function expectRefused(scene: string, args: readonly string[], more?: InitDependencies): Promise<void> {
+async function expectRefused(scene: string, args: readonly string[], more?: InitCommandDependencies): Promise<void> {
   const said = await init(args, more);
   expect(said.status).toBe(1);
   expect(existsSync(FILE)).toBe(false);
@@ -111,7 +114,7 @@ test("three existing machines become an environment that synthesizes", async () 
   const source = readFileSync(FILE, "utf8");
   expect(source + said.written + said.complained).not.toMatch(new RegExp(`[-@]secret|${TOKEN}`));
   expect(source.split("\n").length).toBeLessThanOrEqual(90);
-  const env = checkLocalFile("production", readEnvironmentFile(join(folder, "work", FILE)));
+  const env = validateLocalEnvironmentFile("production", readEnvironmentFile(join(folder, "work", FILE)));
   expect(env).toMatchObject({
     versions: { nomad: { version: "2.0.5", sha256: CHECKSUM }, consul: { version: "1.20.6", sha256: CHECKSUM } },
     nodes: [
@@ -146,7 +149,7 @@ test("three existing machines become an environment that synthesizes", async () 
 });
 
 test("there are at most ten questions, and a terminal can answer them in place of flags", async () => {
-  expect(Object.keys(QUESTIONS).length).toBeLessThanOrEqual(10);
+  expect(Object.keys(INIT_QUESTIONS).length).toBeLessThanOrEqual(10);
   const answers = ["root@one:2222, two", "three", "laptop", "deploy", "100.80.0.9:5000", "y", "yes"];
   const env = await initialized([], { prompt: async () => answers.shift()! });
   expect(answers).toEqual([]);
@@ -175,7 +178,7 @@ describe("host keys", () => {
   });
 });
 
-test.each<[string, () => unknown, string[]?, InitDependencies?]>([
+test.each<[string, () => unknown, string[]?, InitCommandDependencies?]>([
   ["Nomad without consent", () => undefined, [...MACHINES, "--accept-host-keys"]],
   ["an unknown machine", () => undefined, [...ALL, "--witness", "four"]],
   ["one machine twice", () => undefined, [...ALL, "--witness", "100.80.0.1"]],

@@ -10,8 +10,8 @@ import type { EnvironmentFile } from "../../../environments/schema";
 import { withDefaults } from "../../../environments/with-defaults";
 import { applyOverrides, parseOverride, type EnvironmentFieldOverride } from "../../../scripts/deploy/init/overrides";
 import { InitQuestionnaire } from "../../../scripts/deploy/init/questions";
-import { downloadText, readChecksum } from "../../../scripts/deploy/init/releases";
-import { renderEnvironmentSource } from "../../../scripts/deploy/init/source";
+import { downloadText, fetchReleaseChecksum } from "../../../scripts/deploy/init/releases";
+import { renderEnvironmentFileCode } from "../../../scripts/deploy/init/source";
 import { readTailnet, createTailscaleCli } from "../../../scripts/deploy/init/tailnet";
 import { CHECKSUM, write } from "./machines";
 
@@ -59,7 +59,7 @@ test.each([
   ["the example", example],
   ["a lab, with the default commands", withDefaults({ ...labWithEgress, legacy: { host: labWithEgress.legacy.host } })],
 ])("the source of %s is as Prettier formats it, and has its values", async (_name, file) => {
-  const source = renderEnvironmentSource(file, "./environments/schema");
+  const source = renderEnvironmentFileCode(file, "./environments/schema");
   expect(await format(source, { parser: "typescript", printWidth: 120 })).toBe(source);
   const literal = source.slice(
     source.indexOf("export default") + "export default".length,
@@ -108,7 +108,7 @@ test("follows a mirror's redirects, up to a limit", async () => {
   });
   await new Promise<void>((listening) => server.listen(0, "127.0.0.1", listening));
   const read = (folder: string): Promise<string> =>
-    readChecksum(
+    fetchReleaseChecksum(
       downloadText,
       "nomad",
       "1.0.0",

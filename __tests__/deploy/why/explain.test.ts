@@ -8,7 +8,7 @@ import { lab as labInput } from "../../../environments/lab";
 import { parseEnvironment } from "../../../environments/parse";
 import { findDeadAllocations } from "../../../scripts/systems/nomad/dead-allocations";
 import { findFailedDeployment, parseFailedJobs } from "../../../scripts/systems/nomad/failed-deployments";
-import { whyCommand } from "../../../scripts/deploy/why/command";
+import { explainFailedDeploymentCommand } from "../../../scripts/deploy/why/command";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import type { Environment } from "../../../environments/schema";
@@ -164,7 +164,11 @@ async function why(
   variables: Readonly<Record<string, string>> = { NOMAD_TOKEN: "reader", NOMAD_CACERT: "ca.pem" },
 ): Promise<void> {
   const [written, complained]: string[][] = [[], []];
-  const command = whyCommand(() => env, { variables, readFile: () => "ca", write: (text) => written.push(text) });
+  const command = explainFailedDeploymentCommand(() => env, {
+    variables,
+    readFile: () => "ca",
+    write: (text) => written.push(text),
+  });
   await parsed(command, args, (text) => void complained.push(text));
   const status = process.exitCode;
   process.exitCode = undefined;

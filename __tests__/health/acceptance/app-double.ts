@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Feed } from "../../../contracts/markets";
 import * as frontend from "../../../lab/doubles/frontend/pages";
-import type { MarketData } from "../../../scripts/data/backfill/market-data";
+import type { MarketDataReader } from "../../../scripts/data/backfill/market-data";
 
 export const TOKEN = "token-of-the-app";
 const NOTHING = { open: 0, healing: 0, last_detected_at: null, last_seen_at: null, oldest_open_at: null };
@@ -120,7 +120,7 @@ export class AppDouble {
 }
 
 /** Double of the worker's market data: one row per feed every second, until it stops. */
-export class RowsDouble implements MarketData {
+export class RowsDouble implements MarketDataReader {
   readonly address = "memory";
   time = Date.parse("2026-01-01T12:00:00.000Z");
   /** Time of the last row. */

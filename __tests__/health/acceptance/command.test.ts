@@ -9,14 +9,14 @@ import {
   writeAcceptanceReport,
 } from "../../../scripts/health/acceptance/report";
 import { overallVerdict, type AcceptanceResult, type CheckResult } from "../../../scripts/health/acceptance/result";
-import { fail, inconclusive, pass, type Outcome } from "../../../scripts/command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../scripts/command/outcome";
 import { environment as env } from "../../jobs/worked-example";
 
 let parent: string;
 beforeEach(() => (parent = mkdtempSync(join(tmpdir(), "gvfx-acceptance-"))));
 afterEach(() => rmSync(parent, { recursive: true }));
 
-async function smoke(outcomes: readonly Outcome[], ...args: string[]) {
+async function smoke(outcomes: readonly CheckOutcome[], ...args: string[]) {
   const out: string[] = [];
   const sides: string[] = [];
   const commands = acceptanceCommands(() => env, {

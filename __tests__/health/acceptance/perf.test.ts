@@ -7,7 +7,7 @@ import {
   compareWithBaseline,
   measureWorkloads,
   type LatencyBaseline,
-  type Workload,
+  type LatencyTestWorkload,
 } from "../../../scripts/health/acceptance/perf";
 import { overallVerdict } from "../../../scripts/health/acceptance/result";
 import { percentile } from "../../../scripts/command/collections";
@@ -16,7 +16,7 @@ import { saidBy } from "./said";
 const signal = new AbortController().signal;
 
 /** Returns a workload whose requests advance a fake clock by `ms`. */
-function workload(id: string, ms: () => number, clock: { time: number }): Workload {
+function workload(id: string, ms: () => number, clock: { time: number }): LatencyTestWorkload {
   return { id, title: id, sendRequest: () => Promise.resolve(void (clock.time += ms())) };
 }
 const baseline = (p95: number): LatencyBaseline => ({
@@ -47,7 +47,11 @@ test("median, 95th percentile and rate exclude each client's first request; fail
       { now: () => clock.time, signal, say: () => undefined },
     ),
   ).toEqual([{ id: "read", p50: 10, p95: 10, perSecond: expect.closeTo(20_000 / 790, 1), failed: 0 }]);
-  const failing: Workload = { id: "read", title: "read", sendRequest: () => Promise.reject(new Error("500")) };
+  const failing: LatencyTestWorkload = {
+    id: "read",
+    title: "read",
+    sendRequest: () => Promise.reject(new Error("500")),
+  };
   expect(
     await measureWorkloads(
       [failing],

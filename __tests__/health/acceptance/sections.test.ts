@@ -1,7 +1,7 @@
 import { expectTranscript } from "../../command/transcript";
 import { acceptanceCommands } from "../../../scripts/health/acceptance/command";
 import { combineCheckResults, runAcceptanceChecks, type CheckResult } from "../../../scripts/health/acceptance/result";
-import { sectionChecks, type ExpectedSectionState } from "../../../scripts/health/acceptance/sections";
+import { marketSectionChecks, type ExpectedMarketSectionState } from "../../../scripts/health/acceptance/sections";
 import { AppDouble, TOKEN } from "./app-double";
 import { saidBy } from "./said";
 
@@ -14,15 +14,15 @@ beforeEach(async () => {
 });
 afterEach(() => app.close());
 
-const checks = (expected: ExpectedSectionState) =>
-  sectionChecks({ expected, frontends: [app.url], apis: [app.url], token: TOKEN, catalog: CATALOG });
-const sections = (expected: ExpectedSectionState = "open") => runAcceptanceChecks(checks(expected), signal);
+const checks = (expected: ExpectedMarketSectionState) =>
+  marketSectionChecks({ expected, frontends: [app.url], apis: [app.url], token: TOKEN, catalog: CATALOG });
+const sections = (expected: ExpectedMarketSectionState = "open") => runAcceptanceChecks(checks(expected), signal);
 const failed = (checks: readonly CheckResult[]) =>
   checks.flatMap(({ id, outcome }) => (outcome.verdict === "fail" ? [id] : []));
 
 /** Runs the command, and compares its output with the transcript's scene. */
 async function scene(title: string, ...args: readonly string[]): Promise<void> {
-  const sectionsOf = (_door: unknown, expected: ExpectedSectionState) => Promise.resolve(checks(expected));
+  const sectionsOf = (_door: unknown, expected: ExpectedMarketSectionState) => Promise.resolve(checks(expected));
   const said = await saidBy(acceptanceCommands, ["sections", ...args], { sections: sectionsOf });
   expectTranscript("sections", args, said, [], title);
 }

@@ -7,7 +7,7 @@ import { onTailnet } from "../../../constructs/tailnet/policy";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import { allChecks, doctorCommand, type DoctorDependencies } from "../../../scripts/health/doctor/command";
-import type { Verdict } from "../../../scripts/command/outcome";
+import type { CheckVerdict } from "../../../scripts/command/outcome";
 import { expectTranscript } from "../../command/transcript";
 import { pinned } from "../../jobs/worked-example";
 import { makeCertificates } from "./doubles/certificates";
@@ -150,14 +150,14 @@ interface JsonCheck {
   target: string;
   title: string;
   needs: string[];
-  verdict: Verdict;
+  verdict: CheckVerdict;
   detail: string;
   mend?: string;
 }
 interface JsonReport {
   environment: string;
-  verdict: Verdict;
-  counts: Record<Verdict, number>;
+  verdict: CheckVerdict;
+  counts: Record<CheckVerdict, number>;
   checks: JsonCheck[];
   notChecked: { title: string; why: string; how: string }[];
 }

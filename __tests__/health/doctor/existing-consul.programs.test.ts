@@ -8,14 +8,14 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseEnvironment } from "../../../environments/parse";
-import type { Outcome } from "../../../scripts/command/outcome";
+import type { CheckOutcome } from "../../../scripts/command/outcome";
 import {
   consulDnsOutcome,
   consulSettingsOutcome,
   consulTokensOutcome,
 } from "../../../scripts/health/doctor/checks/node-consul";
 import { readConsulAgent } from "../../../scripts/health/doctor/existing-consul/agent";
-import { parseFacts } from "../../../scripts/health/doctor/probe/parse-facts";
+import { parseProbedNodeFacts } from "../../../scripts/health/doctor/probe/parse-facts";
 import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "../../../scripts/health/doctor/probe/script";
 import { colocated } from "../../environments/colocated";
 import { describeUnless } from "../../systems/terraform/terraform";
@@ -65,9 +65,9 @@ describeUnless(missing, "an existing Consul server", () => {
     await waitFor("curl -sf http://127.0.0.1:8500/v1/status/leader | grep -q 8300");
   }
 
-  async function doctor(): Promise<Record<"settings" | "tokens" | "dns", Outcome>> {
+  async function doctor(): Promise<Record<"settings" | "tokens" | "dns", CheckOutcome>> {
     const sockets = (await shell("ss -lntup")).split("\n").map((line) => `listener=${line.replace(/\s+/g, " ")}`);
-    const { listeners = [] } = parseFacts(
+    const { listeners = [] } = parseProbedNodeFacts(
       [PROBE_BEGIN_MARKER, "listening=known", ...sockets, PROBE_END_MARKER],
       undefined,
     );
@@ -92,7 +92,7 @@ describeUnless(missing, "an existing Consul server", () => {
     }
   }
 
-  async function apply(outcome: Outcome): Promise<void> {
+  async function apply(outcome: CheckOutcome): Promise<void> {
     if (outcome.verdict !== "fail") throw new Error(`nothing to apply: ${outcome.detail}`);
     const commands = outcome.mend.split("\n").slice(1).join("\n");
     await shell(`set -e\nsudo() { "$@"; }\n${commands}\n`, token ? { CONSUL_HTTP_TOKEN: token } : {});

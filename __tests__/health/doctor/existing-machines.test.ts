@@ -1,7 +1,7 @@
 /** Nodes that already run Consul and Nomad, from doubled facts. */
 import { parseEnvironment } from "../../../environments/parse";
 import type { Environment } from "../../../environments/schema";
-import { adoptionOutcome } from "../../../scripts/health/doctor/checks/adoption";
+import { checkNomadAdoptionPlan } from "../../../scripts/health/doctor/checks/adoption";
 import { checkNoForeignAgents } from "../../../scripts/health/doctor/checks/node-ownership";
 import { checkRequiredPortsFree } from "../../../scripts/health/doctor/checks/node-ports";
 import type { ListeningSocket } from "../../../scripts/health/doctor/probe/facts";
@@ -47,12 +47,12 @@ test("the fix for a foreign Nomad names nomad.adopt", () => {
 
 test("an adoption is described, and fails with what blocks it", () => {
   const survey = ["agent\t2.0.5\tnomad.service\tserver-1", "job\tdefault/reports"];
-  expect(adoptionOutcome(parseNomadSurveys(env, { "server-1": survey }))).toMatchObject({
+  expect(checkNomadAdoptionPlan(parseNomadSurveys(env, { "server-1": survey }))).toMatchObject({
     verdict: "pass",
     detail: expect.stringContaining("default/reports"),
   });
   expect(
-    adoptionOutcome(parseNomadSurveys(env, { witness: [...survey, "problem\tno leader\tStart it"] })),
+    checkNomadAdoptionPlan(parseNomadSurveys(env, { witness: [...survey, "problem\tno leader\tStart it"] })),
   ).toMatchObject({
     verdict: "fail",
     detail: expect.stringContaining("witness: no leader"),

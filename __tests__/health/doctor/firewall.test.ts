@@ -1,9 +1,9 @@
 /** Host firewalls. rulesets/ holds what iptables-save and nft printed on Debian 12, before and after doctor's fix. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Outcome } from "../../../scripts/command/outcome";
-import { firewallOutcome } from "../../../scripts/health/doctor/checks/node-firewall";
-import { parseFacts } from "../../../scripts/health/doctor/probe/parse-facts";
+import type { CheckOutcome } from "../../../scripts/command/outcome";
+import { checkFirewallAllowsPlatformPorts } from "../../../scripts/health/doctor/checks/node-firewall";
+import { parseProbedNodeFacts } from "../../../scripts/health/doctor/probe/parse-facts";
 import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "../../../scripts/health/doctor/probe/script";
 import { dataNode, env, witnessNode } from "./doubles/facts";
 
@@ -12,11 +12,11 @@ const iptables = (rules: string): string[] => rules.split("\n").map((line) => `i
 const recorded = (name: string): string[] =>
   name.startsWith("ufw") ? iptables(ruleset(name)) : [`nftables=${ruleset(name)}`];
 
-function check(lines: readonly string[], node = dataNode): Outcome {
-  return firewallOutcome(
+function check(lines: readonly string[], node = dataNode): CheckOutcome {
+  return checkFirewallAllowsPlatformPorts(
     env,
     node,
-    parseFacts([PROBE_BEGIN_MARKER, "firewall=known", ...lines, PROBE_END_MARKER], undefined),
+    parseProbedNodeFacts([PROBE_BEGIN_MARKER, "firewall=known", ...lines, PROBE_END_MARKER], undefined),
   );
 }
 
@@ -67,8 +67,12 @@ test.each([
 });
 
 test("rules that could not be read are never a pass", () => {
-  expect(firewallOutcome(env, dataNode, parseFacts([PROBE_BEGIN_MARKER, PROBE_END_MARKER], undefined)).verdict).toBe(
-    "inconclusive",
-  );
+  expect(
+    checkFirewallAllowsPlatformPorts(
+      env,
+      dataNode,
+      parseProbedNodeFacts([PROBE_BEGIN_MARKER, PROBE_END_MARKER], undefined),
+    ).verdict,
+  ).toBe("inconclusive");
   expect(check(["nftables={"]).verdict).toBe("inconclusive");
 });

@@ -1,5 +1,5 @@
 import { isWarning } from "../../../scripts/health/doctor/check";
-import { memoryCheck, memoryOutcome } from "../../../scripts/health/doctor/checks/memory";
+import { memoryCheck, checkMemorySufficient } from "../../../scripts/health/doctor/checks/memory";
 import type { DoctorContext } from "../../../scripts/health/doctor/context";
 import { planMemory } from "../../../scripts/systems/app/memory-limits";
 import { formatJsonReport, formatTextReport } from "../../../scripts/health/doctor/report";
@@ -16,13 +16,13 @@ test.each([
   ["default limits on large nodes", env, [64_000, 64_000], true, []],
   ["default limits and a small node", env, [64_000, 16_000], true, ["server-2"]],
 ])("%s", (_title, environment, totals, warns, small) => {
-  const outcome = memoryOutcome(environment, totals);
+  const outcome = checkMemorySufficient(environment, totals);
   expect([outcome.verdict, isWarning(outcome)]).toEqual(["pass", warns]);
   expect(planMemory(environment, totals).smallNodes.map(({ name }) => name)).toEqual(small);
 });
 
 test("a warning prints its fix and leaves the verdict a pass", () => {
-  const results = [{ check: memoryCheck(env), outcome: memoryOutcome(env, [32_000, 64_000]) }];
+  const results = [{ check: memoryCheck(env), outcome: checkMemorySufficient(env, [32_000, 64_000]) }];
   expect(JSON.parse(formatJsonReport(env.name, results, []))).toMatchObject({
     verdict: "pass",
     checks: [{ id: "app.memory", verdict: "pass", warning: true }],

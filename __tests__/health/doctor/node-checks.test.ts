@@ -16,18 +16,18 @@ import {
 import { registryCredentialsOutcome } from "../../../scripts/health/doctor/checks/node-registry";
 import {
   nodeClockOutcome,
-  dockerOutcome,
-  loginOutcome,
+  checkDockerDaemon,
+  checkLoginHasRootAccess,
   checkNodePlatformAndTools,
   agentVersionsOutcome,
   hostKeyOutcome,
 } from "../../../scripts/health/doctor/checks/node-system";
-import type { Outcome } from "../../../scripts/command/outcome";
+import type { CheckOutcome } from "../../../scripts/command/outcome";
 import { percentile } from "../../../scripts/command/collections";
 import { disk, dataNode, env, facts, goodFacts, otherNode, withFile } from "./doubles/facts";
 
-const verdict = (outcome: Outcome | undefined): string | undefined => outcome?.verdict;
-const mend = (outcome: Outcome | undefined): string => (outcome && outcome.verdict !== "pass" ? outcome.mend : "");
+const verdict = (outcome: CheckOutcome | undefined): string | undefined => outcome?.verdict;
+const mend = (outcome: CheckOutcome | undefined): string => (outcome && outcome.verdict !== "pass" ? outcome.mend : "");
 
 describe("clock", () => {
   test.each([
@@ -307,7 +307,9 @@ describe("platform and programs", () => {
     "engine %s, registry without TLS %p, configured as insecure %p: %s",
     (version, plainHttp, insecureRegistries, expected) => {
       expect(
-        verdict(dockerOutcome(env, facts({ docker: { state: "answers", version, insecureRegistries } }), plainHttp)),
+        verdict(
+          checkDockerDaemon(env, facts({ docker: { state: "answers", version, insecureRegistries } }), plainHttp),
+        ),
       ).toBe(expected);
     },
   );
@@ -315,7 +317,7 @@ describe("platform and programs", () => {
   test("an address range that contains the registry counts; planted: another range does not", () => {
     const at = (host: string, insecureRegistries: readonly string[]) =>
       verdict(
-        dockerOutcome(
+        checkDockerDaemon(
           { images: { ...env.images, registry: { ...env.images.registry, host } } },
           facts({ docker: { state: "answers", version: "27.3.1", insecureRegistries } }),
           true,
@@ -329,19 +331,23 @@ describe("platform and programs", () => {
   });
 
   test("a missing or unresponsive engine", () => {
-    expect(verdict(dockerOutcome(env, facts({ docker: { state: "absent" } }), false))).toBe("fail");
-    expect(verdict(dockerOutcome(env, facts({ docker: { state: "silent", complaint: "no daemon" } }), false))).toBe(
+    expect(verdict(checkDockerDaemon(env, facts({ docker: { state: "absent" } }), false))).toBe("fail");
+    expect(verdict(checkDockerDaemon(env, facts({ docker: { state: "silent", complaint: "no daemon" } }), false))).toBe(
       "fail",
     );
     expect(
       verdict(
-        dockerOutcome(env, facts({ root: false, docker: { state: "silent", complaint: "permission denied" } }), false),
+        checkDockerDaemon(
+          env,
+          facts({ root: false, docker: { state: "silent", complaint: "permission denied" } }),
+          false,
+        ),
       ),
     ).toBe("inconclusive");
   });
 
   test("the login must be able to become root, or the deploy would stop", () => {
-    expect(verdict(loginOutcome(dataNode, goodFacts))).toBe("pass");
-    expect(mend(loginOutcome(dataNode, facts({ root: false })))).toContain("deploy ALL=(ALL) NOPASSWD: ALL");
+    expect(verdict(checkLoginHasRootAccess(dataNode, goodFacts))).toBe("pass");
+    expect(mend(checkLoginHasRootAccess(dataNode, facts({ root: false })))).toContain("deploy ALL=(ALL) NOPASSWD: ALL");
   });
 });

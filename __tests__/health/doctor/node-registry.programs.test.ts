@@ -3,9 +3,9 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Outcome } from "../../../scripts/command/outcome";
+import type { CheckOutcome } from "../../../scripts/command/outcome";
 import { registryCredentialsOutcome } from "../../../scripts/health/doctor/checks/node-registry";
-import { parseFacts } from "../../../scripts/health/doctor/probe/parse-facts";
+import { parseProbedNodeFacts } from "../../../scripts/health/doctor/probe/parse-facts";
 import { buildProbePlan } from "../../../scripts/health/doctor/probe/plan";
 import { PROBE_BEGIN_MARKER, PROBE_END_MARKER, buildProbeScript } from "../../../scripts/health/doctor/probe/script";
 import { dataNode, env, facts } from "./doubles/facts";
@@ -20,7 +20,7 @@ beforeAll(() => {
   helper("empty", "echo 'credentials not found in native keychain'; exit 1");
 });
 
-function check(host: string, content: string | Buffer): Outcome {
+function check(host: string, content: string | Buffer): CheckOutcome {
   const credentials = { delivery: "node-file", path: "/etc/nomad.d/registry.json" } as const;
   const withRegistry = { ...env, images: { ...env.images, registry: { host, credentials } } };
   const registryFile = join(folder, "config.json");
@@ -32,7 +32,7 @@ function check(host: string, content: string | Buffer): Outcome {
     encoding: "utf8",
   });
   expect(output).not.toContain(SECRET);
-  const { dockerConfig, credentialHelpers } = parseFacts(
+  const { dockerConfig, credentialHelpers } = parseProbedNodeFacts(
     [PROBE_BEGIN_MARKER, ...output.split("\n"), PROBE_END_MARKER],
     undefined,
   );

@@ -3,7 +3,7 @@ import { SshFailure, type SshFailureReason } from "../../../scripts/systems/ssh"
 import {
   checkNodeTailnetAddress,
   checkTailscaleKeyExpiry,
-  publicAddressOutcome,
+  checkPublicAddressAllowlisted,
   connectivityOutcome,
   checkDnsRecursors,
 } from "../../../scripts/health/doctor/checks/node-network";
@@ -14,13 +14,13 @@ import {
   requiredPorts,
 } from "../../../scripts/health/doctor/checks/node-ports";
 import { nodeChecks, sshFailureOutcome } from "../../../scripts/health/doctor/checks/nodes";
-import type { Outcome } from "../../../scripts/command/outcome";
+import type { CheckOutcome } from "../../../scripts/command/outcome";
 import type { ListeningSocket, ConnectionAttemptResult } from "../../../scripts/health/doctor/probe/facts";
 import { NONEXISTENT_DNS_NAME } from "../../../scripts/health/doctor/probe/plan";
 import { dataNode, dnsHeader, env, facts, goodFacts, otherNode, witnessNode } from "./doubles/facts";
 
-const verdict = (outcome: Outcome | undefined): string | undefined => outcome?.verdict;
-const mend = (outcome: Outcome | undefined): string => (outcome && outcome.verdict !== "pass" ? outcome.mend : "");
+const verdict = (outcome: CheckOutcome | undefined): string | undefined => outcome?.verdict;
+const mend = (outcome: CheckOutcome | undefined): string => (outcome && outcome.verdict !== "pass" ? outcome.mend : "");
 
 test.each([
   [[], "pass"],
@@ -245,8 +245,8 @@ describe("network", () => {
 
   test("the public address must be on the API key's allowlist", () => {
     const egress = { addresses: ["198.51.100.7"], askedAt: ["https://api.ipify.org"] };
-    const seen = (publicAddress: string | undefined, exitNodes?: ["witness"]): Outcome =>
-      publicAddressOutcome({ ...egress, exitNodes }, dataNode, facts({ publicAddress }));
+    const seen = (publicAddress: string | undefined, exitNodes?: ["witness"]): CheckOutcome =>
+      checkPublicAddressAllowlisted({ ...egress, exitNodes }, dataNode, facts({ publicAddress }));
     expect(verdict(seen("198.51.100.7"))).toBe("pass");
     expect(mend(seen("203.0.113.9"))).toMatch(/at the exchange/);
     expect(mend(seen(undefined))).toMatch(/curl https:/);

@@ -5,11 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { hostKeyFingerprint, runScript, sshArguments, SshFailure } from "../../../scripts/systems/ssh";
 import { fail } from "../../../scripts/command/outcome";
-import { sshOutcome } from "../../../scripts/health/doctor/checks/nodes";
+import { checkNodeSshLogin } from "../../../scripts/health/doctor/checks/nodes";
 import { PROBE_SCRIPT_BODY } from "../../../scripts/health/doctor/probe/body";
 import type { NodeFacts } from "../../../scripts/health/doctor/probe/facts";
 import { IncompleteProbeOutput } from "../../../scripts/health/doctor/probe/lines";
-import { parseFacts } from "../../../scripts/health/doctor/probe/parse-facts";
+import { parseProbedNodeFacts } from "../../../scripts/health/doctor/probe/parse-facts";
 import {
   listNodesToProbe,
   buildProbePlan,
@@ -199,7 +199,7 @@ test("reports the mode and owner of files, and leaks no secret", async () => {
       if (line === "@clock?") answer("");
     },
   });
-  const facts = parseFacts(lines, undefined);
+  const facts = parseProbedNodeFacts(lines, undefined);
   expect(facts.files.get(env.consul.gossipKeyFile)).toMatchObject({
     state: "present",
     mode: 0o640,
@@ -248,11 +248,13 @@ test("distinguishes an open port, a closed port and an unknown name, and queries
 
 test("facts are read only between the probe's first and last line", () => {
   expect(
-    parseFacts(["Welcome!", "system=Fake", PROBE_BEGIN_MARKER, "system=Linux", PROBE_END_MARKER, "bye"], undefined)
-      .system,
+    parseProbedNodeFacts(
+      ["Welcome!", "system=Fake", PROBE_BEGIN_MARKER, "system=Linux", PROBE_END_MARKER, "bye"],
+      undefined,
+    ).system,
   ).toBe("Linux");
-  expect(() => parseFacts(["system=Linux"], undefined)).toThrow(IncompleteProbeOutput);
-  expect(() => parseFacts([PROBE_BEGIN_MARKER, "system=Linux"], undefined)).toThrow(IncompleteProbeOutput);
+  expect(() => parseProbedNodeFacts(["system=Linux"], undefined)).toThrow(IncompleteProbeOutput);
+  expect(() => parseProbedNodeFacts([PROBE_BEGIN_MARKER, "system=Linux"], undefined)).toThrow(IncompleteProbeOutput);
 });
 
 test.each([
@@ -265,7 +267,8 @@ test.each([
   ],
 ])("a line of ss: %s", (line, expected) => {
   expect(
-    parseFacts([PROBE_BEGIN_MARKER, "listening=known", `listener=${line}`, PROBE_END_MARKER], undefined).listeners,
+    parseProbedNodeFacts([PROBE_BEGIN_MARKER, "listening=known", `listener=${line}`, PROBE_END_MARKER], undefined)
+      .listeners,
   ).toEqual([expect.objectContaining(expected)]);
 });
 
@@ -346,7 +349,7 @@ describe("ssh", () => {
       noisy.install("ssh", `printf noise\nexec ${network.folder}/bin/ssh "$@"`);
       const facts = await probeNode(node, quiet, { variables });
       expect(facts).toMatchObject({ root: true, startupOutput: "noise" });
-      expect(await sshOutcome(node, { facts: async () => facts })).toEqual(
+      expect(await checkNodeSshLogin(node, { facts: async () => facts })).toEqual(
         fail(expect.stringContaining('prints "noise"'), expect.stringContaining("must print nothing")),
       );
       expect((await probe()).startupOutput).toBeUndefined();

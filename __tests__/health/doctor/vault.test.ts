@@ -1,6 +1,6 @@
 /** Checks of Vault, against a double that answers as Vault and OpenBao do. */
 import {
-  authMethodOutcome,
+  checkVaultAuthMethodConflict,
   checkVaultSecretsMount,
   checkVaultUnsealed,
   checkVaultVersion,
@@ -249,7 +249,7 @@ test("a standby counts as a working server", () => {
 
 test("mounts and logins that cannot be listed are inconclusive", () => {
   expect(checkVaultSecretsMount(doubledEnvironment().vault, undefined).verdict).toBe("inconclusive");
-  expect(authMethodOutcome(doubledEnvironment().vault, undefined).verdict).toBe("inconclusive");
+  expect(checkVaultAuthMethodConflict(doubledEnvironment().vault, undefined).verdict).toBe("inconclusive");
 });
 
 test("a server's health is checked without the token", async () => {

@@ -1,5 +1,5 @@
 /** Checks of Vultr, against a double that lists one operating system per page. */
-import { operatingSystemOutcome } from "../../../scripts/health/doctor/checks/vultr";
+import { checkOperatingSystemOffered } from "../../../scripts/health/doctor/checks/vultr";
 import { allChecks } from "../../../scripts/health/doctor/command";
 import { doubledEnvironment } from "./doubles/environment";
 import { runCheck } from "./doubles/run-check";
@@ -98,7 +98,7 @@ test("an environment without Vultr has none of its checks", () => {
 });
 
 test("the name must be exact", () => {
-  expect(operatingSystemOutcome("Debian 12 x64", ["Debian 12 x64 (bookworm)"])).toMatchObject({
+  expect(checkOperatingSystemOffered("Debian 12 x64", ["Debian 12 x64 (bookworm)"])).toMatchObject({
     verdict: "fail",
     mend: expect.stringContaining("Debian 12 x64 (bookworm)"),
   });

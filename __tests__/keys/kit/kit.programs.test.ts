@@ -9,8 +9,8 @@ import { fillMissingSecrets } from "../../../scripts/keys/secrets/fill";
 import { openStoredClaims } from "../../../scripts/procedure/open-claims";
 import { connect } from "../../../scripts/systems/connect";
 import { ConsulCluster } from "../../../scripts/systems/consul/cluster";
-import { request, requireOk } from "../../../scripts/systems/http";
-import { NomadVariables } from "../../../scripts/systems/nomad/variables";
+import { request, requireStatus200 } from "../../../scripts/systems/http";
+import { NomadVariablesClient } from "../../../scripts/systems/nomad/variables";
 import { expectTranscript } from "../../command/transcript";
 import { colocated } from "../../environments/colocated";
 import { describeUnless } from "../../systems/terraform/terraform";
@@ -46,7 +46,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
   const stored = async () => (await readSecrets(env, as("operator").secrets(""))).secrets;
 
   async function wipe(): Promise<void> {
-    const variables = new NomadVariables(as("management").nomad("management"));
+    const variables = new NomadVariablesClient(as("management").nomad("management"));
     for (const path of await variables.list()) await variables.remove(path);
     await kv.writeAll("gvfx", { "worker-owner": undefined, traffic: undefined, "evidence/watch": undefined });
   }
@@ -60,7 +60,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
         headers,
         body: JSON.stringify(body),
       });
-      return requireOk(response, path).text;
+      return requireStatus200(response, path).text;
     };
     const secretId = (text: string): string => (JSON.parse(text) as { SecretID: string }).SecretID;
     tokens.management = secretId(await send("acl/bootstrap"));
@@ -87,7 +87,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
       required && origin === "operator" ? "given" : undefined,
     );
     await kv.writeAll("gvfx", { "worker-owner": "nomad", traffic: "nomad", "evidence/watch": "pass" });
-    await new NomadVariables(as("management").nomad("management")).create(LEDGER_ENTRY, { entry: "finished" });
+    await new NomadVariablesClient(as("management").nomad("management")).create(LEDGER_ENTRY, { entry: "finished" });
   });
 
   test("it fills an empty cluster, and leaves trading disabled", async () => {
@@ -110,7 +110,9 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
     expect(await stored()).toEqual(secrets);
     const values = await kv.readAll("gvfx/worker-owner", "gvfx/traffic", "gvfx/evidence/watch");
     expect(values.map(({ Value }) => Value)).toEqual(["nobody", "nomad", "pass"]);
-    expect(await new NomadVariables(as("reader").nomad("reader")).read(LEDGER_ENTRY)).toEqual({ entry: "finished" });
+    expect(await new NomadVariablesClient(as("reader").nomad("reader")).read(LEDGER_ENTRY)).toEqual({
+      entry: "finished",
+    });
 
     await kv.set("gvfx/worker-owner", "legacy");
     expect(await restore()).toMatchObject({ status: 0 });
@@ -122,7 +124,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
     expect(await status()).toMatchObject({ state: "missing", fix: expect.stringContaining("kit create") });
     await create();
     put(FOUNDATION, stateText(8));
-    const variables = new NomadVariables(as("management").nomad("management"));
+    const variables = new NomadVariablesClient(as("management").nomad("management"));
     await variables.create("gvfx/cutover/guardian/1", { entry: "seen" });
     expect(await status()).toMatchObject({ state: "current" });
     expect(await status("reader")).toMatchObject({ state: "unknown", unchecked: expect.stringMatching(/^secrets/) });

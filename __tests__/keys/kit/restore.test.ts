@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { ZipFile } from "yazl";
 import { parseEnvironment } from "../../../environments/parse";
-import { decrypt, encrypt } from "../../../scripts/keys/kit/age";
+import { decryptWithAge, encryptWithAge } from "../../../scripts/keys/kit/age";
 import { unpackKit, type RecoveryKit } from "../../../scripts/keys/kit/archive";
 import { writeKit } from "../../../scripts/keys/kit/create";
 import { restoreFiles } from "../../../scripts/keys/kit/restore-files";
@@ -89,7 +89,7 @@ describe("files", () => {
 });
 
 describe("bad input", () => {
-  const open = (content: Buffer, key = identity) => decrypt("kit", content, async () => ({ identities: [key] }));
+  const open = (content: Buffer, key = identity) => decryptWithAge("kit", content, async () => ({ identities: [key] }));
 
   test("a kit that is cut off anywhere, or has a flipped bit, does not open", async () => {
     const whole = readFileSync("../kit.age");
@@ -147,8 +147,8 @@ describe("bad input", () => {
 
   test("a later format, a missing entry and other content are refused", async () => {
     for (const content of [await archive({ version: 2 }), await archive({ files: ["x"] }), Buffer.from("a letter")]) {
-      const { sealed, key } = await encrypt(content, { recipients: [] });
-      const plain = await decrypt("kit", Buffer.from(sealed), async () => key);
+      const { sealed, key } = await encryptWithAge(content, { recipients: [] });
+      const plain = await decryptWithAge("kit", Buffer.from(sealed), async () => key);
       await expect(unpackKit("kit", plain)).rejects.toEqual(problem("kit-invalid"));
     }
   });

@@ -1,11 +1,11 @@
 /** Doubles of Terraform over foundation and cutover, of Nomad's management tokens, and of the rotation file. */
 import { FIRST_GENERATIONS, type Rotation } from "../../../contracts/rotation";
 import type { AclBootstrapClient } from "../../../scripts/keys/rotation/management-token";
-import type { RotationFile } from "../../../scripts/keys/rotation/shared-keys";
+import type { KeyGenerationsFile } from "../../../scripts/keys/rotation/shared-keys";
 import type { ApplyOptions } from "../../../scripts/systems/terraform/stack";
 import type { TerraformDeployOperations, StackId } from "../../../scripts/systems/terraform/terraform";
 
-export class FileDouble implements RotationFile {
+export class FileDouble implements KeyGenerationsFile {
   readonly path = "environments/example.rotation.json";
   rotation: Rotation = FIRST_GENERATIONS;
   read(): Rotation {

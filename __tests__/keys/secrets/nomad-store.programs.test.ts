@@ -12,7 +12,7 @@ import { rotateSecrets } from "../../../scripts/keys/secrets/rotate";
 import { connect } from "../../../scripts/systems/connect";
 import { openAdminKeyStore } from "../../../scripts/systems/convex/admin-key-store";
 import { RejectedToken } from "../../../scripts/systems/credentials";
-import { request, requireJson, requireOk, type RequestOptions } from "../../../scripts/systems/http";
+import { request, requireJson, requireStatus200, type RequestOptions } from "../../../scripts/systems/http";
 import { NomadClient } from "../../../scripts/systems/nomad/client";
 import { buildReadSecretCommand } from "../../../scripts/systems/secret-store";
 import { readSecretValue } from "../../../scripts/systems/secrets";
@@ -42,7 +42,7 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
   const get = async <T>(path: string, token = tokens.management): Promise<T> =>
     requireJson(await send(token, path), path) as T;
   const put = async (path: string, body: unknown): Promise<string> =>
-    requireOk(await send(tokens.management, path, "PUT", body), path).text;
+    requireStatus200(await send(tokens.management, path, "PUT", body), path).text;
   const listed = async (prefix: string, token?: string): Promise<string[]> =>
     (await get<{ Path: string }[]>(`vars?prefix=${prefix}`, token)).map(({ Path }) => Path);
   const allowed = async (token: string, method: "GET" | "PUT" | "DELETE"): Promise<string[]> => {

@@ -1,10 +1,10 @@
 import { SECRETS } from "../../../contracts/secrets";
 import { UnexpectedResponse } from "../../../scripts/systems/http";
 import type { VaultSecret } from "../../../scripts/systems/vault";
-import { VaultSecretStore, type KeyValueClient } from "../../../scripts/systems/vault-secret-store";
+import { VaultSecretStore, type VaultKvClient } from "../../../scripts/systems/vault-secret-store";
 
 /** A double of a key-value engine, version 2: versions, check-and-set, and paths that a token may not read or write. */
-export class KeyValueDouble implements KeyValueClient {
+export class KeyValueDouble implements VaultKvClient {
   readonly store = new VaultSecretStore(this, "gvfx");
   readonly paths = new Map<string, VaultSecret>();
   readonly writes: string[] = [];
@@ -12,7 +12,7 @@ export class KeyValueDouble implements KeyValueClient {
   /** Another client writes between a read and a write of this path. */
   racedAt: string | undefined;
 
-  async mountOf(path: string): ReturnType<KeyValueClient["mountOf"]> {
+  async mountOf(path: string): ReturnType<VaultKvClient["mountOf"]> {
     return { path, type: "kv", options: { version: "2" } };
   }
 

@@ -2,7 +2,7 @@
 import fc from "../../properties";
 import {
   findDuplicateRows,
-  findDuplicateRuns,
+  findDuplicateIngestionRuns,
   findIngestionGaps,
   countMissingCandles,
   countMissingTrades,
@@ -25,7 +25,11 @@ const run = (instance: string, from: number, to: number | null, more: Partial<In
 
 test("one worker whose runs follow each other: nothing to count", () => {
   const runs = [run("a", 0, 10), run("a", 10, 20), run("a", 20, null, { last_tick_at: at(25) })];
-  expect([findIngestionOverlaps(runs), findDuplicateRuns(runs), findIngestionGaps(runs, 1)]).toEqual([[], [], []]);
+  expect([findIngestionOverlaps(runs), findDuplicateIngestionRuns(runs), findIngestionGaps(runs, 1)]).toEqual([
+    [],
+    [],
+    [],
+  ]);
 });
 
 test("two concurrent workers: one overlap that spans all the affected runs, and duplicates", () => {
@@ -33,7 +37,7 @@ test("two concurrent workers: one overlap that spans all the affected runs, and 
   expect(findIngestionOverlaps(runs)).toEqual([
     { series: "bingx/-/ticker/all pairs", instances: ["a", "b"], from: at(7), to: at(20), ms: 13_000 },
   ]);
-  expect(findDuplicateRuns(runs)).toHaveLength(3);
+  expect(findDuplicateIngestionRuns(runs)).toHaveLength(3);
 });
 
 test("each feed, source and pair is a separate series", () => {
@@ -67,7 +71,7 @@ test("a pause inside a run is a gap as well", () => {
 });
 
 test("runs that begin at the same instant are duplicates, even with zero duration", () => {
-  expect(findDuplicateRuns([run("a", 0, null), run("b", 0, null)])).toHaveLength(1);
+  expect(findDuplicateIngestionRuns([run("a", 0, null), run("b", 0, null)])).toHaveLength(1);
 });
 
 test("counts duplicate rows, and missing trades and candles", () => {

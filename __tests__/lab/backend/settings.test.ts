@@ -3,7 +3,7 @@
  * values.
  */
 import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
-import { readBackendSettings, findEnvViolations, createInstanceName } from "../../../lab/doubles/backend/settings";
+import { readBackendSettings, findEnvViolations, createUniqueProcessName } from "../../../lab/doubles/backend/settings";
 import {
   findPair,
   groupPairsBySymbol,
@@ -99,5 +99,5 @@ test("pairs and symbols are the app's", () => {
 });
 
 test("two processes of one container have different names", () => {
-  expect(new Set(Array.from({ length: 20 }, () => createInstanceName("host", 7))).size).toBeGreaterThan(1);
+  expect(new Set(Array.from({ length: 20 }, () => createUniqueProcessName("host", 7))).size).toBeGreaterThan(1);
 });

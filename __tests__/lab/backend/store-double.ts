@@ -1,6 +1,6 @@
 /** An in-memory Convex with the functions that the backend doubles use. The real protocol is tested with the image. */
 import { randomUUID } from "node:crypto";
-import type { Filter, Row, BackendStore } from "../../../lab/doubles/backend/store";
+import type { RowFilter, StoredRow, BackendStore } from "../../../lab/doubles/backend/store";
 
 type Table = Record<string, unknown>[];
 
@@ -22,7 +22,7 @@ export class MemoryStore implements BackendStore {
       return {
         data: this.select(
           String(args.table),
-          args.filters as Filter[],
+          args.filters as RowFilter[],
           args.order as { field: string } | undefined,
           args.limit as number | undefined,
         ),
@@ -77,7 +77,12 @@ export class MemoryStore implements BackendStore {
     return (fn === "startIfIdle" ? { created: true, run } : run) as T;
   }
 
-  private select(table: string, filters: readonly Filter[], order?: { readonly field: string }, limit?: number): Row[] {
+  private select(
+    table: string,
+    filters: readonly RowFilter[],
+    order?: { readonly field: string },
+    limit?: number,
+  ): StoredRow[] {
     const found = this.table(table).filter((row) =>
       filters.every(({ field, op, value }) =>
         op === "in" ? (value as unknown[]).includes(row[field]) : (row[field] ?? null) === value,
@@ -87,10 +92,12 @@ export class MemoryStore implements BackendStore {
     return found.slice(0, limit);
   }
 
-  private write({ table, action, payload, filters = [], onConflict = [] }: Record<string, unknown>): { data: Row[] } {
+  private write({ table, action, payload, filters = [], onConflict = [] }: Record<string, unknown>): {
+    data: StoredRow[];
+  } {
     const rows = this.table(String(table));
     if (action === "update") {
-      const changed = this.select(String(table), filters as Filter[]);
+      const changed = this.select(String(table), filters as RowFilter[]);
       for (const row of changed) Object.assign(row, payload);
       return { data: changed };
     }

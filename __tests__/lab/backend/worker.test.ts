@@ -2,7 +2,7 @@
 import { FEED_NAMES } from "../../../contracts/markets";
 import {
   findDuplicateRows,
-  findDuplicateRuns,
+  findDuplicateIngestionRuns,
   findIngestionGaps,
   findIngestionOverlaps,
   type IngestionRun,
@@ -94,7 +94,11 @@ test("runs cover the time without gaps: one for each feed and ten seconds, with 
   expect(runs).toHaveLength(4 * FEED_NAMES.length);
   expect(runs.filter((run) => run.status === "running")).toHaveLength(FEED_NAMES.length);
   expect(new Set(runs.map((run) => run.instance))).toEqual(new Set(["a"]));
-  expect([findIngestionOverlaps(runs), findDuplicateRuns(runs), findIngestionGaps(runs, 2_000)]).toEqual([[], [], []]);
+  expect([findIngestionOverlaps(runs), findDuplicateIngestionRuns(runs), findIngestionGaps(runs, 2_000)]).toEqual([
+    [],
+    [],
+    [],
+  ]);
 });
 
 test("a killed worker's runs block the next worker until they are ended; it then fetches the missed trades", async () => {
@@ -132,8 +136,8 @@ test("a second worker starts no run beside the first one's, and the lab still se
   expect(
     findIngestionOverlaps(runsOf(store)).map(({ instances, series }) => [series.split("/")[2], instances]),
   ).toEqual(expect.arrayContaining(FEED_NAMES.map((feed) => [feed, ["a", "b"]])));
-  expect(findDuplicateRuns(runsOf(store).map((run) => ({ ...run, waiting: undefined })))).toEqual([]);
-  expect(findDuplicateRuns(runsOf(store)).length).toBeGreaterThan(0);
+  expect(findDuplicateIngestionRuns(runsOf(store).map((run) => ({ ...run, waiting: undefined })))).toEqual([]);
+  expect(findDuplicateIngestionRuns(runsOf(store)).length).toBeGreaterThan(0);
 });
 
 test("a worker whose run was stored, but whose response was lost, does not lock itself out", async () => {

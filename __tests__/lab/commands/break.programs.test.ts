@@ -6,7 +6,7 @@ import { Duration } from "../../../contracts/units";
 import { FaultInjector } from "../../../scripts/lab/break/fault-injector";
 import { FaultLedger } from "../../../scripts/lab/break/ledger";
 import { DockerClient } from "../../../scripts/systems/docker";
-import type { Machine } from "../../../scripts/systems/lab/machines";
+import type { LabMachineDefinition } from "../../../scripts/systems/lab/machines";
 import { request } from "../../../scripts/systems/http";
 import { createWait } from "../../wait";
 
@@ -21,7 +21,7 @@ const docker = (...args: string[]) =>
 describeWithEngine(`breaking real containers (needs a container engine with the image ${IMAGE})`, () => {
   const names = ["server-1", "server-2", "witness"] as const;
   let folder: string;
-  let machines: Machine[];
+  let machines: LabMachineDefinition[];
   let breaker: FaultInjector;
   const ports = new Map<string, string>();
 

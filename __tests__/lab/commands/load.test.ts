@@ -12,7 +12,7 @@ import { isRequestSampled, startLoadTest } from "../../../scripts/lab/load/gener
 import {
   LATE_SEND_THRESHOLD_MS,
   RequestTally,
-  formatLoadResult,
+  formatLoadTestResult,
   type RequestOutcome,
 } from "../../../scripts/lab/load/tally";
 import { percentile } from "../../../scripts/command/collections";
@@ -78,7 +78,7 @@ describe("counting", () => {
       kind: "status",
       detail: "503 none",
     });
-    expect(formatLoadResult(result)).toMatch(/ 10 more$/);
+    expect(formatLoadTestResult(result)).toMatch(/ 10 more$/);
   });
 
   test("percentiles are measured values", () => {
@@ -91,7 +91,7 @@ describe("counting", () => {
     const tally = new RequestTally("r", 200);
     tally.add(outcome(0, { failure: { kind: "timeout", detail: "x" } }));
     expect(tally.result(1).latency).toBeUndefined();
-    expect(formatLoadResult(tally.result(1))).toMatch(/^ {2}latency\D*$/m);
+    expect(formatLoadTestResult(tally.result(1))).toMatch(/^ {2}latency\D*$/m);
   });
 
   test("a share is spread evenly", () => {

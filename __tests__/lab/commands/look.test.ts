@@ -6,7 +6,7 @@ import { declareExitCodes } from "../../../scripts/command/exit-codes";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { loadEnvironment } from "../../../environments/load";
-import type { LabAccess } from "../../../scripts/systems/lab/credentials";
+import type { LabEndpointsAndCredentials } from "../../../scripts/systems/lab/credentials";
 import { DockerClient, DockerError } from "../../../scripts/systems/docker";
 import { dockerExecArguments, registerExecCommand } from "../../../scripts/lab/exec";
 import { registerLogsCommand, printLabLogs } from "../../../scripts/lab/logs";
@@ -238,10 +238,10 @@ describe("open", () => {
     nomad: { address: "https://127.0.0.1:14646", token: "nomad-secret", caPem: "nomad-ca" },
     sshPrivateKey: "",
     hostKeys: {},
-  } satisfies LabAccess;
+  } satisfies LabEndpointsAndCredentials;
   const ca = { lab: "/lab.pem", nomad: "/nomad.pem" };
 
-  const opens = (of: LabAccess, args: readonly string[], scene?: string): Promise<void> => {
+  const opens = (of: LabEndpointsAndCredentials, args: readonly string[], scene?: string): Promise<void> => {
     const sources = { access: () => of, writeCaFile: (name: string) => `/${name}.pem`, writeSsh: () => ["-i", "id"] };
     return transcript(
       ["open", ...args],

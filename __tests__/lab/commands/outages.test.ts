@@ -4,7 +4,7 @@ import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { Duration } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
-import type { LoadResult } from "../../../scripts/lab/load/tally";
+import type { LoadTestResult } from "../../../scripts/lab/load/tally";
 import { registerOutagesCommand } from "../../../scripts/lab/outages/command";
 import {
   formatOutageTable,
@@ -17,7 +17,7 @@ import { parseGoDurationMs, findLastTemplateRetryTime } from "../../../scripts/l
 import type { LabStatus } from "../../../scripts/lab/status/report";
 
 const env = loadEnvironment("lab");
-const load: LoadResult = {
+const load: LoadTestResult = {
   run: "load-1",
   seconds: 1,
   rate: 5,
@@ -56,7 +56,7 @@ class LabDouble implements OutageTestOperations {
   readonly running = async () => new Set(this.seconds >= this.restartsAt ? ["a", "c"] : ["a", "b"]);
   readonly lastTemplateRetry = async () => (this.retryUntil === undefined ? undefined : this.retryUntil * 1_000);
   readonly traffic = (signal: AbortSignal) =>
-    new Promise<LoadResult[]>((done) => signal.addEventListener("abort", () => done([load, load])));
+    new Promise<LoadTestResult[]>((done) => signal.addEventListener("abort", () => done([load, load])));
   readonly startOutage = async (outage: OutageTarget) => {
     this.away = true;
     this.events.push(`away ${outage} ${this.seconds}`);

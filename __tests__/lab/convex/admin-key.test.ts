@@ -1,5 +1,5 @@
 import { generateAdminKey, isAdminKey } from "../../../lab/doubles/convex/admin/admin-key";
-import { polyval, seal, unseal } from "../../../lab/doubles/convex/admin/gcm-siv";
+import { polyval, encryptGcmSiv, decryptGcmSiv } from "../../../lab/doubles/convex/admin/gcm-siv";
 
 const hex = (text: string) => Buffer.from(text, "hex");
 
@@ -49,17 +49,17 @@ describe("AES-128-GCM-SIV", () => {
       "af60eb711bd85bc1e4d3e0a462e074eea428a8",
     ],
   ])("RFC 8452, appendix C.1 (%#)", (k, n, associated, plaintext, result) => {
-    expect(seal(hex(k), hex(n), hex(plaintext), hex(associated)).toString("hex")).toBe(result);
-    expect(unseal(hex(k), hex(n), hex(result), hex(associated))?.toString("hex")).toBe(plaintext);
+    expect(encryptGcmSiv(hex(k), hex(n), hex(plaintext), hex(associated)).toString("hex")).toBe(result);
+    expect(decryptGcmSiv(hex(k), hex(n), hex(result), hex(associated))?.toString("hex")).toBe(plaintext);
   });
 
   test("a changed ciphertext or different associated data fails to decrypt", () => {
-    const sealed = seal(hex(key), hex(nonce), hex("0100"), hex("01"));
+    const sealed = encryptGcmSiv(hex(key), hex(nonce), hex("0100"), hex("01"));
     const changed = Buffer.from(sealed);
     changed[0] ^= 1;
-    expect(unseal(hex(key), hex(nonce), changed, hex("01"))).toBeUndefined();
-    expect(unseal(hex(key), hex(nonce), sealed, hex("02"))).toBeUndefined();
-    expect(unseal(hex(key), hex(nonce), sealed.subarray(0, 10), hex("01"))).toBeUndefined();
+    expect(decryptGcmSiv(hex(key), hex(nonce), changed, hex("01"))).toBeUndefined();
+    expect(decryptGcmSiv(hex(key), hex(nonce), sealed, hex("02"))).toBeUndefined();
+    expect(decryptGcmSiv(hex(key), hex(nonce), sealed.subarray(0, 10), hex("01"))).toBeUndefined();
   });
 });
 

@@ -2,8 +2,8 @@ import { createHash } from "node:crypto";
 import type { ObjectStore } from "../../../lab/doubles/convex/objects/object-store";
 import type { DocumentStore, StagedTable } from "../../../lab/doubles/convex/store/store";
 import { ImportFaultInjector, parseImportFaults } from "../../../lab/doubles/convex/transfer/faults";
-import { Importer, type ImportMode } from "../../../lab/doubles/convex/transfer/importer";
-import { Snapshot } from "../../../lab/doubles/convex/transfer/snapshot";
+import { SnapshotImporter, type ImportMode } from "../../../lab/doubles/convex/transfer/importer";
+import { SnapshotZipReader } from "../../../lab/doubles/convex/transfer/snapshot";
 import { ZipWriter } from "../../../lab/doubles/convex/transfer/zip-writer";
 import type { StoredDocument } from "../../../lab/doubles/convex/values/document";
 import { MemoryFacts } from "./memory-facts";
@@ -34,13 +34,13 @@ async function* each<T>(list: readonly T[]): AsyncGenerator<T> {
   yield* list;
 }
 
-async function snapshotOf(files: Record<string, string>): Promise<Snapshot> {
+async function snapshotOf(files: Record<string, string>): Promise<SnapshotZipReader> {
   const parts: Uint8Array[] = [];
   const zip = new ZipWriter({ write: async (chunk) => void parts.push(chunk), end: async () => undefined });
   for (const [path, content] of Object.entries(files)) await zip.add(path, [Buffer.from(content)]);
   await zip.end();
   const file = Buffer.concat(parts);
-  return Snapshot.open({ size: file.length, read: async (start, end) => file.subarray(start, end) });
+  return SnapshotZipReader.open({ size: file.length, read: async (start, end) => file.subarray(start, end) });
 }
 
 function setUp({ faults = "", schema = [] as string[] } = {}) {
@@ -54,7 +54,7 @@ function setUp({ faults = "", schema = [] as string[] } = {}) {
     }),
     remove: async (_bucket: string, key: string) => void objects.delete(key),
   };
-  const importer = new Importer(
+  const importer = new SnapshotImporter(
     tables as unknown as DocumentStore,
     store as unknown as ObjectStore,
     new ImportFaultInjector(parseImportFaults(faults), facts, (why) => exits.push(why)),

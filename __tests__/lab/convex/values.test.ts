@@ -3,7 +3,7 @@ import { compareValues } from "../../../lab/doubles/convex/values/order";
 import {
   decodeInt64,
   decodeWireValue,
-  encodeCleanJson,
+  encodeUntaggedJson,
   encodeInt64,
   encodeWireValue,
   type ConvexValue,
@@ -98,7 +98,7 @@ describe("the wire format", () => {
   });
 
   test("clean JSON has digits for an int64 and base64 for bytes", () => {
-    expect(encodeCleanJson({ i: 12n, b: new Uint8Array([1, 2]), l: [1] })).toEqual({ i: "12", b: "AQI=", l: [1] });
+    expect(encodeUntaggedJson({ i: 12n, b: new Uint8Array([1, 2]), l: [1] })).toEqual({ i: "12", b: "AQI=", l: [1] });
   });
 });
 

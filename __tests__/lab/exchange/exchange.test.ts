@@ -10,7 +10,7 @@ import {
   lastTradeId,
   HISTORY_START_MS,
   priceAt,
-  SYMBOLS,
+  TRADING_SYMBOLS,
   tradeById,
 } from "../../../lab/doubles/exchange/market";
 import { listDueMessageTimes, parseClientMessage, parseTopic } from "../../../lab/doubles/exchange/stream";
@@ -48,7 +48,7 @@ describe("market", () => {
 
   test("candles are contiguous: each opens at the previous close, whenever they are requested", () => {
     fc.assert(
-      fc.property(fc.constantFrom(...SYMBOLS), fc.integer({ min: 1, max: 100 }), (symbol, limit) => {
+      fc.property(fc.constantFrom(...TRADING_SYMBOLS), fc.integer({ min: 1, max: 100 }), (symbol, limit) => {
         const rows = candlesInRange(symbol, MINUTE, { limit }, NOW);
         expect(rows).toHaveLength(limit);
         expect(
@@ -80,7 +80,7 @@ describe("market", () => {
   test("prices stay within a narrow range", () => {
     fc.assert(
       fc.property(
-        fc.constantFrom(...SYMBOLS),
+        fc.constantFrom(...TRADING_SYMBOLS),
         fc.integer({ min: 0, max: 1e9 }),
         (symbol, offset) => Math.abs(priceAt(symbol, NOW + offset) / priceAt(symbol, NOW) - 1) < 0.08,
       ),
@@ -108,7 +108,7 @@ describe("REST", () => {
     ["/openApi/swap/v3/quote/klines?symbol=BTC-USDT&interval=1m&limit=3", 3],
     ["/openApi/swap/v2/quote/trades?symbol=BTC-USDT&limit=7", 7],
     ["/openApi/swap/v2/quote/fundingRate?symbol=BTC-USDT&limit=2", 2],
-    ["/openApi/swap/v2/quote/contracts", SYMBOLS.length],
+    ["/openApi/swap/v2/quote/contracts", TRADING_SYMBOLS.length],
   ])("%s", async (path, length) => {
     const { body } = await ask(new ExchangeDouble(() => []), "GET", path);
     expect(body).toMatchObject({ code: 0 });

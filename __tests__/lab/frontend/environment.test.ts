@@ -1,4 +1,4 @@
-import { findContractViolations, readFrontendSettings } from "../../../lab/doubles/frontend/environment";
+import { findEnvContractViolations, readFrontendSettings } from "../../../lab/doubles/frontend/environment";
 
 describe("settings of the frontend's double", () => {
   it("has the app's defaults", () => {
@@ -32,8 +32,8 @@ describe("settings of the frontend's double", () => {
   });
 
   it("checks only the service's own keys", () => {
-    expect(findContractViolations("frontend", { CONVEX_URL: "nonsense", PATH: "" })).toEqual([]);
-    expect(findContractViolations("api", { TIMESCALE_URL: "postgres://a/b" })).toEqual([
+    expect(findEnvContractViolations("frontend", { CONVEX_URL: "nonsense", PATH: "" })).toEqual([]);
+    expect(findEnvContractViolations("api", { TIMESCALE_URL: "postgres://a/b" })).toEqual([
       expect.stringContaining("CONVEX_URL is required by api and missing"),
     ]);
   });

@@ -1,7 +1,7 @@
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
-import { shellExitCode, findProgram, resolveCommand } from "../../../runtime/worker-lease/containment-child";
+import { shellExitCode, findProgram, resolveCommandProgramPath } from "../../../runtime/worker-lease/containment-child";
 import { findUnshareCommand } from "../../../runtime/worker-lease/containment-namespace";
 import { isAlive, formatProcesses, parseProcStat } from "../../../runtime/worker-lease/containment-processes";
 
@@ -59,7 +59,10 @@ describe("a command", () => {
   it("is the first executable file of its name in the PATH of its own environment", () => {
     const file = program("echo");
     writeFileSync(join(folder, "text"), "");
-    expect(resolveCommand(["echo", "a b"], { PATH: `/nowhere${delimiter}${folder}` })).toEqual([file, "a b"]);
+    expect(resolveCommandProgramPath(["echo", "a b"], { PATH: `/nowhere${delimiter}${folder}` })).toEqual([
+      file,
+      "a b",
+    ]);
     expect(findProgram("text", folder)).toBeUndefined();
     expect(findProgram(file, undefined)).toBe(file);
     // A directory also has execute permission, but is not a program.
@@ -69,13 +72,13 @@ describe("a command", () => {
   });
 
   it("is refused if it is not found, and the error lists the searched paths", () => {
-    expect(() => resolveCommand(["no-such"], { PATH: "/nowhere" })).toThrow(
+    expect(() => resolveCommandProgramPath(["no-such"], { PATH: "/nowhere" })).toThrow(
       "no-such cannot be started: no executable file of that name in PATH (/nowhere)",
     );
-    expect(() => resolveCommand(["./no-such"], {})).toThrow(
+    expect(() => resolveCommandProgramPath(["./no-such"], {})).toThrow(
       /^\.\/no-such cannot be started: no executable file of that name$/,
     );
-    expect(() => resolveCommand([], {})).toThrow("no command was given; give one after --");
+    expect(() => resolveCommandProgramPath([], {})).toThrow("no command was given; give one after --");
   });
 
   it.each<[number | null, NodeJS.Signals | null, number]>([

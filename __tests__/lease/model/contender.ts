@@ -2,7 +2,7 @@
  * Models one lease program (the wrapper) and its worker: the real protocol, with a simulated clock, requests and
  * processes.
  */
-import type { UntimedProtocolEvent } from "../../../runtime/worker-lease/consul";
+import type { ProtocolEventWithoutTimestamp } from "../../../runtime/worker-lease/consul";
 import type { ProtocolEffect, ProtocolSettings, ProtocolState } from "../../../runtime/worker-lease/protocol";
 import { Child, type ChildBehavior } from "./child";
 import type { Owner } from "./consul";
@@ -108,7 +108,7 @@ export class Contender {
     this.context.timeline.after(TICK_MS / this.traits.rate, () => this.tick());
   }
 
-  private receive(outcome: UntimedProtocolEvent): void {
+  private receive(outcome: ProtocolEventWithoutTimestamp): void {
     if (this.terminated) return;
     const event = { ...outcome, at: this.clock() };
     if (event.type === "renewed" || event.type === "session-created")

@@ -2,12 +2,12 @@
  * Models the wrapper's requests to Consul. Each results in exactly one event, which is a failure if the request times
  * out.
  */
-import type { LeaseRequest, UntimedProtocolEvent } from "../../../runtime/worker-lease/consul";
+import type { LeaseRequest, ProtocolEventWithoutTimestamp } from "../../../runtime/worker-lease/consul";
 import type { ConsulResponse, Owner, Request } from "./consul";
 import type { Network } from "./network";
 import { Timeline } from "./timeline";
 
-type Settle = (outcome: UntimedProtocolEvent) => void;
+type Settle = (outcome: ProtocolEventWithoutTimestamp) => void;
 type Send = (request: Request, then: (answer: ConsulResponse) => void) => void;
 
 export interface RequestParts {
@@ -18,7 +18,7 @@ export interface RequestParts {
   readonly trustsRenewalsUnder?: Owner;
   clock(): number;
   whenAwake(action: () => void): void;
-  answered(outcome: UntimedProtocolEvent): void;
+  answered(outcome: ProtocolEventWithoutTimestamp): void;
 }
 
 export class Requests {
@@ -64,7 +64,7 @@ export class Requests {
       case "release":
       case "destroy": {
         const { type, session } = effect;
-        const failed: UntimedProtocolEvent = {
+        const failed: ProtocolEventWithoutTimestamp = {
           type: type === "release" ? "release-failed" : "destroy-failed",
           session,
         };
@@ -79,8 +79,8 @@ export class Requests {
 
   private renew(session: string): void {
     const sentAt = this.parts.clock();
-    const lost: UntimedProtocolEvent = { type: "renew-lost", session };
-    const failed: UntimedProtocolEvent = { type: "renew-failed", session };
+    const lost: ProtocolEventWithoutTimestamp = { type: "renew-lost", session };
+    const failed: ProtocolEventWithoutTimestamp = { type: "renew-failed", session };
     const { trustsRenewalsUnder } = this.parts;
     this.exchangeWithTimeout(failed, (settle, send) =>
       send({ type: "renew", session }, ({ status }) => {
@@ -97,10 +97,13 @@ export class Requests {
     );
   }
 
-  private exchangeWithTimeout(failed: UntimedProtocolEvent, exchange: (settle: Settle, send: Send) => void): void {
+  private exchangeWithTimeout(
+    failed: ProtocolEventWithoutTimestamp,
+    exchange: (settle: Settle, send: Send) => void,
+  ): void {
     const { timeline, network, timeoutMs, whenAwake, answered } = this.parts;
     let open = true;
-    const settle = (outcome: UntimedProtocolEvent) => {
+    const settle = (outcome: ProtocolEventWithoutTimestamp) => {
       if (!open) return;
       open = false;
       answered(outcome);

@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { UntimedProtocolEvent } from "../../../runtime/worker-lease/consul";
-import { TokenFile } from "../../../runtime/worker-lease/token";
+import type { ProtocolEventWithoutTimestamp } from "../../../runtime/worker-lease/consul";
+import { ConsulTokenFile } from "../../../runtime/worker-lease/token";
 import { FailureLog } from "../../../runtime/worker-lease/failure-log";
 import { ConsulDouble, type Endpoint, type Fault, LEASE_KEY, OWNER_KEY } from "./consul-double";
 import { recordingLog, loadWithDefect, program, settingsWith, TIMING, type Program } from "./program";
@@ -28,7 +28,7 @@ function client({ modules = program, node = "server-1" }: { modules?: Program; n
   const secrets = new Set<string>();
   const leaseClient = new modules.ConsulLeaseClient(settings, {
     endpoints: new modules.ConsulEndpoints(settings.agents, { now, log }),
-    token: new TokenFile(tokenFile, secrets),
+    token: new ConsulTokenFile(tokenFile, secrets),
     failureLog: new FailureLog(log, now),
     now,
     holder: "nomad on server-1",
@@ -37,9 +37,12 @@ function client({ modules = program, node = "server-1" }: { modules?: Program; n
 }
 
 /** Asserts the outcome's type, and returns the outcome narrowed to that type. */
-function expectType<Type extends UntimedProtocolEvent["type"]>(type: Type, outcome: UntimedProtocolEvent) {
+function expectType<Type extends ProtocolEventWithoutTimestamp["type"]>(
+  type: Type,
+  outcome: ProtocolEventWithoutTimestamp,
+) {
   expect(outcome.type).toBe(type);
-  return outcome as Extract<UntimedProtocolEvent, { type: Type }>;
+  return outcome as Extract<ProtocolEventWithoutTimestamp, { type: Type }>;
 }
 
 /** Acquires the lease, and returns the session's ID. */

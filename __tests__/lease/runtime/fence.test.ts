@@ -3,7 +3,7 @@
  * armed.
  */
 import { PassThrough } from "node:stream";
-import { Fence } from "../../../runtime/worker-lease/fence";
+import { KillTimerFence } from "../../../runtime/worker-lease/fence";
 import { recordingLog, loadWithDefect, program, type Program } from "./program";
 import { flushPromises, createLoopFixture } from "./loop-fixture";
 
@@ -87,7 +87,7 @@ function createFence({
 }: { path?: string; boot?: () => number } = {}) {
   const { log, lines } = recordingLog();
   let now = 500;
-  const fence = new Fence({ program: path, now: () => now, log, boot });
+  const fence = new KillTimerFence({ program: path, now: () => now, log, boot });
   const channel = new PassThrough();
   const writtenDeadlines: string[] = [];
   const write = channel.write.bind(channel);

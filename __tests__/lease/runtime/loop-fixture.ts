@@ -1,9 +1,9 @@
 /** Runs the real loop and protocol with a fake containment, Consul client and clock that the test controls. */
-import type { LeaseRequest, UntimedProtocolEvent } from "../../../runtime/worker-lease/consul";
+import type { LeaseRequest, ProtocolEventWithoutTimestamp } from "../../../runtime/worker-lease/consul";
 import type { StartedWorker } from "../../../runtime/worker-lease/containment";
 import { recordingLog, program, settingsWith, type Program } from "./program";
 
-type Responder<Request> = (request: Request) => UntimedProtocolEvent | undefined;
+type Responder<Request> = (request: Request) => ProtocolEventWithoutTimestamp | undefined;
 type Responders = { [Request in LeaseRequest as Request["type"]]: Responder<Request> };
 
 export const flushPromises = async () => {
@@ -44,7 +44,9 @@ export function createLoopFixture(modules: Program = program, { fenced = false }
     perform: (effect: LeaseRequest) => {
       requests.push(effect);
       const outcome = (answers[effect.type] as Responder<LeaseRequest>)(effect);
-      return outcome !== undefined ? Promise.resolve(outcome) : new Promise<UntimedProtocolEvent>(() => undefined);
+      return outcome !== undefined
+        ? Promise.resolve(outcome)
+        : new Promise<ProtocolEventWithoutTimestamp>(() => undefined);
     },
   };
   let unarmed: (why: string) => void = () => undefined;

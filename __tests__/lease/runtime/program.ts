@@ -1,7 +1,7 @@
 /** Fixtures for tests that run the lease program's modules in this process. */
 import * as consul from "../../../runtime/worker-lease/consul";
 import * as endpoints from "../../../runtime/worker-lease/consul-endpoints";
-import type { Log } from "../../../runtime/worker-lease/log";
+import type { LeaseLogger } from "../../../runtime/worker-lease/log";
 import * as loop from "../../../runtime/worker-lease/loop";
 import type { LeaseSettings, LeaseTimingSettings } from "../../../runtime/worker-lease/settings";
 import * as checks from "../../../runtime/worker-lease/settings-checks";
@@ -24,7 +24,7 @@ export interface LogLine {
 }
 
 /** Returns a logger, and the array in which it records its entries. */
-export function recordingLog(): { log: Log; lines: LogLine[] } {
+export function recordingLog(): { log: LeaseLogger; lines: LogLine[] } {
   const lines: LogLine[] = [];
   return { lines, log: (level, event, message, fields = {}) => lines.push({ level, event, message, fields }) };
 }

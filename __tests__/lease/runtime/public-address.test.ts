@@ -1,7 +1,7 @@
 /** Tests that the lease is neither acquired nor kept from a public address that is not on the API key's allowlist. */
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import type { UntimedProtocolEvent } from "../../../runtime/worker-lease/consul";
+import type { ProtocolEventWithoutTimestamp } from "../../../runtime/worker-lease/consul";
 import { PublicAddressMonitor, withPublicAddressCheck } from "../../../runtime/worker-lease/public-address";
 import { recordingLog } from "./program";
 
@@ -44,7 +44,7 @@ function createLease() {
      * Passes `outcome` through the address check after `afterMs`, and returns the outcome that the protocol would
      * receive.
      */
-    async deliver(outcome: UntimedProtocolEvent, afterMs = 0): Promise<UntimedProtocolEvent> {
+    async deliver(outcome: ProtocolEventWithoutTimestamp, afterMs = 0): Promise<ProtocolEventWithoutTimestamp> {
       now += afterMs;
       const lease = withPublicAddressCheck({ perform: async () => outcome }, "nomad", address);
       const answer = await lease.perform(

@@ -1,7 +1,7 @@
 /** Tests that the lease is acquired only once the data stores respond, and that abandoned ingestion runs are closed. */
 import { createServer as http, type Server as HttpServer } from "node:http";
 import { createServer, type AddressInfo, type Server } from "node:net";
-import type { LeaseRequest, UntimedProtocolEvent } from "../../../runtime/worker-lease/consul";
+import type { LeaseRequest, ProtocolEventWithoutTimestamp } from "../../../runtime/worker-lease/consul";
 import { withDataStoreChecks } from "../../../runtime/worker-lease/data-stores";
 import { recordingLog } from "./program";
 
@@ -45,7 +45,7 @@ afterEach(() => {
  * Returns the data store checks around a fake lease client, whose polls return `observed` and whose other requests
  * succeed.
  */
-function createLease(environment: Record<string, string> = {}, observed: UntimedProtocolEvent = FREE) {
+function createLease(environment: Record<string, string> = {}, observed: ProtocolEventWithoutTimestamp = FREE) {
   return withDataStoreChecks(
     {
       perform: async (request) =>
@@ -65,7 +65,7 @@ function createLease(environment: Record<string, string> = {}, observed: Untimed
     },
   );
 }
-const observeWith = (outcome: UntimedProtocolEvent, environment?: Record<string, string>) =>
+const observeWith = (outcome: ProtocolEventWithoutTimestamp, environment?: Record<string, string>) =>
   createLease(environment, outcome).perform({ type: "observe" });
 
 test("a free lease is available once Postgres and Convex respond", async () => {

@@ -2,9 +2,9 @@
 import { runCutover, type CutoverRunResult } from "../../../scripts/migration/cutover/procedure";
 import type { CutoverDirection, LedgerEntry } from "../../../scripts/migration/cutover/ledger-entry";
 import { planCutover, type PlanResult, type PlanInputs } from "../../../scripts/migration/cutover/planner";
-import type { Step, StepOutcome } from "../../../scripts/migration/cutover/step";
-import type { Outcome } from "../../../scripts/command/outcome";
-import type { Ledger } from "../../../scripts/migration/cutover/ledger";
+import type { CutoverStepDefinition, StepOutcome } from "../../../scripts/migration/cutover/step";
+import type { CheckOutcome } from "../../../scripts/command/outcome";
+import type { CutoverLedger } from "../../../scripts/migration/cutover/ledger";
 
 export class World {
   owner = "legacy";
@@ -20,7 +20,7 @@ export class World {
 }
 
 const text = { proves: "it", normal: "well", look: [], otherwise: [] };
-const check = (id: string): Step<World> => ({
+const check = (id: string): CutoverStepDefinition<World> => ({
   id,
   kind: "check",
   title: id,
@@ -28,7 +28,7 @@ const check = (id: string): Step<World> => ({
   acceptable: id === "smoke",
   perform: ({ world }) => Promise.resolve(world.outcomes.get(id) ?? { verdict: "pass", detail: "well" }),
 });
-const change = (id: string, key: "owner" | "traffic", to: string): Step<World> => ({
+const change = (id: string, key: "owner" | "traffic", to: string): CutoverStepDefinition<World> => ({
   id,
   kind: "change",
   title: id,
@@ -87,7 +87,7 @@ export function planOf(planned: PlanResult) {
 export interface RunOptions {
   readonly direction?: CutoverDirection;
   readonly accept?: Readonly<Record<string, string>>;
-  readonly triggers?: () => Promise<Outcome>;
+  readonly triggers?: () => Promise<CheckOutcome>;
   readonly signal?: AbortSignal;
   readonly data?: boolean;
   readonly lines?: string[];
@@ -95,7 +95,7 @@ export interface RunOptions {
 
 /** Plans from the current state and executes the plan, as `gvfx cutover run` does. */
 export async function run(
-  ledger: Ledger,
+  ledger: CutoverLedger,
   world: World,
   {
     direction = "forward",

@@ -6,7 +6,7 @@ import { undoDataMove, toDataMoveStatus, isSnapshotIntact } from "../../../scrip
 import { JournalFile } from "../../../scripts/migration/data-move/journal";
 import { listStoredMoves } from "../../../scripts/migration/data-move/stored-moves";
 import { performMove } from "../../../scripts/migration/data-move/procedure";
-import type { SnapshotReport } from "../../../scripts/data/snapshot/types";
+import type { SnapshotValidationReport } from "../../../scripts/data/snapshot/types";
 import { options } from "../data-move/drive";
 import { FakeWorld } from "../data-move/fake-world";
 
@@ -34,7 +34,7 @@ test("planted: a missing or damaged snapshot does not count as kept", async () =
   const check = (problems: number) => () =>
     Promise.resolve({
       problems: Array.from({ length: problems }, () => ({ place: "trades", what: "torn", fix: "export again" })),
-    } as unknown as SnapshotReport);
+    } as unknown as SnapshotValidationReport);
   expect(await isSnapshotIntact(path, check(0))).toBe(false);
   writeFileSync(path, "zip");
   expect(await isSnapshotIntact(path, check(0))).toBe(true);

@@ -2,12 +2,12 @@
  * An in-memory double of the systems that a cutover acts on. Nomad's worker runs while the owner key says so, and the
  * legacy worker runs until it is stopped. The double tracks the moments at which both workers run, or neither.
  */
-import type { Outcome } from "../../../scripts/command/outcome";
+import type { CheckOutcome } from "../../../scripts/command/outcome";
 import type { HandoverResult } from "../../../scripts/worker/handover";
 import type { LeaseStatus } from "../../../scripts/worker/assess";
 import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian";
 import type {
-  CutoverWorld,
+  CutoverClients,
   LegacyProcess,
   LegacyWorkerStatus,
   CutoverSwitches,
@@ -17,9 +17,9 @@ import type {
 
 export const CONVEX = "http://100.64.0.21:3210";
 export const TRIGGERS = ["duplicateIngestionRuns", "unresolvedConvexWriteFailures", "apiErrorRatio", "rlErrorRatio"];
-const WELL: Outcome = { verdict: "pass", detail: "well" };
+const WELL: CheckOutcome = { verdict: "pass", detail: "well" };
 
-export class FakeWorld implements CutoverWorld {
+export class FakeWorld implements CutoverClients {
   owner = "legacy";
   traffic_ = "legacy";
   sections_ = "closed";
@@ -32,14 +32,14 @@ export class FakeWorld implements CutoverWorld {
   most = 1;
   /** Injected faults, keyed by the method that they affect. */
   readonly planted: Partial<{
-    doctor: Outcome;
+    doctor: CheckOutcome;
     plans: ReadonlyMap<string, "empty" | "changes" | { readonly problem: string }>;
     dataMove: { readonly verdict: string | undefined; readonly snapshot: string | undefined };
     convexUrls: ReadonlyMap<string, string>;
     snapshotKept: boolean;
-    smoke: Outcome;
-    coverage: Outcome;
-    sections: Outcome;
+    smoke: CheckOutcome;
+    coverage: CheckOutcome;
+    sections: CheckOutcome;
     legacyWorker: Partial<LegacyWorkerStatus>;
     /** The legacy worker is started again. */
     restarts: boolean;
@@ -49,9 +49,9 @@ export class FakeWorld implements CutoverWorld {
     traffic: TrafficCheckResult;
     /** Items that replace those of the guardian's summaries. */
     guardian: Partial<GuardianEntry>;
-    freshData: Outcome;
-    triggers: Outcome;
-    dataBack: Outcome;
+    freshData: CheckOutcome;
+    triggers: CheckOutcome;
+    dataBack: CheckOutcome;
   }> = {};
   /** Called before every call. A promise that never settles simulates a kill. */
   before: (call: string) => Promise<void> = () => Promise.resolve();

@@ -2,9 +2,9 @@
 import { combineCheckResults } from "../../../scripts/health/acceptance/result";
 import { judgeMarketDataCoverage } from "../../../scripts/migration/cutover/world/coverage";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
-import { fail, inconclusive, pass, type Outcome } from "../../../scripts/command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../scripts/command/outcome";
 
-const result = (title: string, outcome: Outcome) => ({ id: title, title: `server-1: ${title}`, outcome });
+const result = (title: string, outcome: CheckOutcome) => ({ id: title, title: `server-1: ${title}`, outcome });
 
 test("passes when all checks pass, and otherwise names each failed check with its fix", () => {
   const [ahead, silent] = [fail("3 s ahead", "start chrony"), inconclusive("no answer", "log in")];

@@ -1,6 +1,6 @@
 /** Entries that the guardian's own program wrote, read back through a double of Nomad. */
 import { GUARDIAN_LEDGER } from "../../../contracts/variables";
-import { NomadVariables } from "../../../scripts/systems/nomad/variables";
+import { NomadVariablesClient } from "../../../scripts/systems/nomad/variables";
 import { readGuardianLedgerEntries } from "../../../scripts/migration/cutover/world/guardian-entries";
 import { CutoverLedgerWriter } from "../../../runtime/guardian/ledger";
 import { NomadDouble } from "./nomad-double";
@@ -24,7 +24,7 @@ test("reads the entries since a given time, plus the newest one before it, and s
     now += 5 * 60_000;
   }
   await written.backlog.flush();
-  const variables = new NomadVariables({ addresses: [address], namespace: "gvfx", token: "" });
+  const variables = new NomadVariablesClient({ addresses: [address], namespace: "gvfx", token: "" });
   await variables.create(`${GUARDIAN_LEDGER}/zzz`, { note: "by hand" });
   const rounds = async (since: string) =>
     (await readGuardianLedgerEntries(variables, new Date(since))).map(({ apiErrorRatio }) => apiErrorRatio);

@@ -6,9 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { CUTOVER_VARIABLES } from "../../../contracts/variables";
 import { EMPTY_LEDGER_HEAD, ledgerHead } from "../../../scripts/migration/cutover/ledger-entry";
 import { LedgerConflictError } from "../../../scripts/migration/cutover/ledger";
-import { NomadLedger } from "../../../scripts/migration/cutover/nomad-ledger";
+import { NomadVariableLedger } from "../../../scripts/migration/cutover/nomad-ledger";
 import { NomadApi, type NomadEndpoint } from "../../../scripts/systems/nomad/api";
-import { NomadVariables } from "../../../scripts/systems/nomad/variables";
+import { NomadVariablesClient } from "../../../scripts/systems/nomad/variables";
 import { run, World } from "./core";
 import { createWait } from "../../wait";
 
@@ -24,7 +24,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
   beforeEach(async () => {
     folder = mkdtempSync(join(tmpdir(), "gvfx-ledger-"));
     processes.clear();
-    const variables = new NomadVariables(endpoint());
+    const variables = new NomadVariablesClient(endpoint());
     for (const path of await variables.list(CUTOVER_VARIABLES)) await variables.remove(path);
   });
   afterEach(() => rmSync(folder, { recursive: true, force: true }));
@@ -32,10 +32,10 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
   const ask = (method: "GET" | "PUT" | "DELETE", path: string, body?: unknown) =>
     new NomadApi(endpoint()).send(path, { method, body });
   /** Returns a ledger client for the given operator, process and machine. */
-  const ledger = (by = "operator@laptop", pid = 1, machine = by): NomadLedger => {
+  const ledger = (by = "operator@laptop", pid = 1, machine = by): NomadVariableLedger => {
     processes.add(pid);
-    return new NomadLedger({
-      variables: new NomadVariables(endpoint()),
+    return new NomadVariableLedger({
+      variables: new NomadVariablesClient(endpoint()),
       folder: join(folder, machine),
       by,
       pid,

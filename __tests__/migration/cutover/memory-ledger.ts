@@ -10,11 +10,11 @@ import {
 import {
   LedgerConflictError,
   type HeldLedgerLock,
-  type Ledger,
+  type CutoverLedger,
   type OtherLockHolder,
 } from "../../../scripts/migration/cutover/ledger";
 
-export class MemoryLedger implements Ledger {
+export class MemoryLedger implements CutoverLedger {
   readonly texts: string[] = [];
   holder: OtherLockHolder | undefined;
   /** Abort it to lose the lock that is held. */

@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { install, type Clock } from "@sinonjs/fake-timers";
 import { CUTOVER_VARIABLES } from "../../../contracts/variables";
-import { NomadVariables } from "../../../scripts/systems/nomad/variables";
+import { NomadVariablesClient } from "../../../scripts/systems/nomad/variables";
 import { EMPTY_LEDGER_HEAD } from "../../../scripts/migration/cutover/ledger-entry";
-import { NomadLedger } from "../../../scripts/migration/cutover/nomad-ledger";
+import { NomadVariableLedger } from "../../../scripts/migration/cutover/nomad-ledger";
 import { ledgerTests } from "./ledger-suite";
 import { NomadDouble } from "./nomad-double";
 
@@ -39,8 +39,14 @@ describe("with a double of Nomad", () => {
 
   test("the lock survives 20 s without a leader, and is given up after 35 s", async () => {
     const folder = mkdtempSync(join(tmpdir(), "gvfx-ledger-"));
-    const variables = new NomadVariables(endpoint());
-    const lock = await new NomadLedger({ variables, folder, by: "operator@laptop", pid: 1, alive: () => true }).lock();
+    const variables = new NomadVariablesClient(endpoint());
+    const lock = await new NomadVariableLedger({
+      variables,
+      folder,
+      by: "operator@laptop",
+      pid: 1,
+      alive: () => true,
+    }).lock();
     if (!lock.held) throw new Error("the lock is not free");
     const isLostAfterOutage = async (ms: number) => {
       nomad.leaderless = true;
@@ -60,8 +66,8 @@ describe("with a double of Nomad", () => {
   });
 
   test("a response lost after the write is not mistaken for another operator", async () => {
-    const ledger = new NomadLedger({
-      variables: new NomadVariables(endpoint()),
+    const ledger = new NomadVariableLedger({
+      variables: new NomadVariablesClient(endpoint()),
       folder: "/nowhere",
       by: "operator@laptop",
       pid: 1,

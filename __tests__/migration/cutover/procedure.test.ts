@@ -2,7 +2,7 @@
  * Runs whole procedures on the world double: a planted fault for each gate, a kill at each call, and a rollback from
  * each.
  */
-import type { Outcome } from "../../../scripts/command/outcome";
+import type { CheckOutcome } from "../../../scripts/command/outcome";
 import { FakeWorld } from "./fake-world";
 import { MemoryLedger } from "./memory-ledger";
 import { Operator } from "./operator";
@@ -15,7 +15,7 @@ beforeEach(() => {
   world = new FakeWorld();
 });
 
-const FAIL: Outcome = { verdict: "fail", detail: "planted", mend: "fix it" };
+const FAIL: CheckOutcome = { verdict: "fail", detail: "planted", mend: "fix it" };
 const LEGACY_SERVES = { owner: "legacy", traffic: "legacy", sections: "closed" };
 const NOMAD_SERVES = { owner: "nomad", traffic: "nomad", sections: "open" };
 /**

@@ -4,7 +4,7 @@ import { runCutover, type CutoverRunResult } from "../../../scripts/migration/cu
 import type { CutoverDirection } from "../../../scripts/migration/cutover/ledger-entry";
 import { planCutover } from "../../../scripts/migration/cutover/planner";
 import { CUTOVER_CLAIM_ID } from "../../../scripts/migration/cutover/half-done";
-import type { Claims } from "../../../scripts/procedure/claims";
+import type { ProcedureClaimClient } from "../../../scripts/procedure/claims";
 import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
 import { cutoverSteps } from "../../../scripts/migration/cutover/steps/all";
 import type { CutoverSettings } from "../../../scripts/migration/cutover/settings";
@@ -56,7 +56,7 @@ export async function perform(
     claims = claimsIn(new MemoryKv()),
   }: {
     readonly signal?: AbortSignal;
-    readonly claims?: Claims;
+    readonly claims?: ProcedureClaimClient;
     /** Called with the id of each step as it begins. */
     readonly beforeStep?: (id: string) => unknown;
     readonly data?: boolean;

@@ -5,7 +5,7 @@ import { LONGEST_GAP } from "../../../contracts/singleton";
 import { Duration } from "../../../contracts/units";
 import { smokeChecks, type SmokeOptions } from "../../../scripts/health/acceptance/smoke";
 import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian";
-import { FAILOVER_BUDGET, computeWatchProgress } from "../../../scripts/migration/cutover/watch-progress";
+import { WORKER_DOWNTIME_BUDGET, computeHealthWatchProgress } from "../../../scripts/migration/cutover/watch-progress";
 import { FRESH_DATA_CHECK_IDS } from "../../../scripts/migration/cutover/world/acceptance";
 import { FakeWorld } from "./fake-world";
 import { Operator } from "./operator";
@@ -82,7 +82,7 @@ test("a run that was killed in retire-legacy checks the worker again on resume",
 test("the direct data checks exist, and the budget covers a failover", () => {
   const ids = smokeChecks({ apart: Duration.seconds(15) } as SmokeOptions).map(({ id }) => id);
   expect(ids).toEqual(expect.arrayContaining(FRESH_DATA_CHECK_IDS));
-  expect(FAILOVER_BUDGET.isLongerThan(LONGEST_GAP)).toBe(true);
+  expect(WORKER_DOWNTIME_BUDGET.isLongerThan(LONGEST_GAP)).toBe(true);
 });
 
 /** Entries by their second: a trading verdict, or a start of the guardian. */
@@ -115,6 +115,6 @@ test.each<readonly [string, Record<number, string>, number, number | undefined]>
     at: new Date(Number(second) * 1_000).toISOString(),
     ...(verdict === "start" ? { kind: "start" } : { kind: "trading", verdict }),
   }));
-  const { healthyMs, breach } = computeWatchProgress(entries.reverse(), { from: 1_000_000, to: 9_000_000 }, []);
+  const { healthyMs, breach } = computeHealthWatchProgress(entries.reverse(), { from: 1_000_000, to: 9_000_000 }, []);
   expect([healthyMs / 1_000, breach && breach.at / 1_000]).toEqual([healthy, breachAt]);
 });

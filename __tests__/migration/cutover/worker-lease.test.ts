@@ -3,7 +3,7 @@ import { connect } from "../../../scripts/systems/connect";
 import { createWorkerLease } from "../../../scripts/migration/cutover/world/worker-lease";
 import { createWorkerLeaseClients, leaseCommandHints } from "../../../scripts/worker/lease-access";
 import type { WorkerLease } from "../../../scripts/migration/cutover/world";
-import { Interrupted } from "../../../scripts/command/errors";
+import { CommandInterrupted } from "../../../scripts/command/errors";
 import { ConsulDouble, OWNER, TOKEN } from "../../worker/consul-double";
 import { environment as production } from "../../jobs/worked-example";
 
@@ -47,7 +47,7 @@ test("an interrupt during the wait reports that the owner is already nobody", as
   consul.take("nomads", "nomad");
   const stop = new AbortController();
   setTimeout(() => stop.abort(), 300);
-  await expect(lease.giveToNobody(stop.signal)).rejects.toThrow(Interrupted);
+  await expect(lease.giveToNobody(stop.signal)).rejects.toThrow(CommandInterrupted);
   expect(consul.keys.get(OWNER)?.value).toBe("nobody");
 });
 

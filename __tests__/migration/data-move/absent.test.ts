@@ -2,15 +2,15 @@
  * Every gate of the data move stops when the thing it checks for is absent, even if nothing reports an error. Runs on
  * the double.
  */
-import type { MoveFacts } from "../../../scripts/migration/data-move/facts";
+import type { DataMoveStepResults } from "../../../scripts/migration/data-move/facts";
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
 import { MOVE_STEPS } from "../../../scripts/migration/data-move/plan";
-import type { Step } from "../../../scripts/migration/data-move/step";
+import type { DataMoveStep } from "../../../scripts/migration/data-move/step";
 import { MemoryJournal, options, type Plant } from "./drive";
 import { FakeWorld, SETTINGS } from "./fake-world";
 
-type Id = keyof MoveFacts;
+type Id = keyof DataMoveStepResults;
 const doNothing = async (): Promise<void> => undefined;
 const emptyExport =
   (side: "source" | "target"): Plant =>
@@ -78,7 +78,7 @@ test("every step has a case, or a reason why it is not a gate", () => {
 for (const [id, what, plant, message, gate = id] of ABSENT)
   test(`${id} without ${what}`, async () => {
     const { world, mover, situation } = createMove();
-    const plan = MOVE_STEPS.map((step): Step => ({
+    const plan = MOVE_STEPS.map((step): DataMoveStep => ({
       ...step,
       run(context) {
         if (step.id === id) plant(world);

@@ -2,7 +2,7 @@
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { kvPaths } from "../../../contracts/kv";
-import { createFreezeAnnouncer } from "../../../scripts/migration/data-move/world/announce";
+import { createTradingHaltAnnouncer } from "../../../scripts/migration/data-move/world/announce";
 import { createLegacyApiClient, TradingStoreUnavailable } from "../../../scripts/systems/app/trading";
 import { createMoveConsulKeys } from "../../../scripts/migration/data-move/world/keys";
 import { problem } from "../../command/problem";
@@ -159,7 +159,7 @@ describe("Consul", () => {
 test("an announcement has the format of an alert; an unreachable receiver gives a message, never a failure", async () => {
   const { address, heard } = await serve({ "POST /alerts": {} });
   const say = (destination: string, token?: string) =>
-    createFreezeAnnouncer({
+    createTradingHaltAnnouncer({
       alerts: { destination },
       reach: (url) => url,
       environment: "lab",

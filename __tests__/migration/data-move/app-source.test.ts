@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { resolveAppSource } from "../../../scripts/migration/data-move/world/app-source";
+import { resolveConvexFunctionsSourceCode } from "../../../scripts/migration/data-move/world/app-source";
 import { problem } from "../../command/problem";
 
 let folder: string;
@@ -37,7 +37,7 @@ test("a repository's pinned commit is used, not a later one", async () => {
   const source = pinned();
   writeFileSync(join(checkout, "convex/schema.ts"), "two");
   git("commit", "--quiet", "-am", "two");
-  const app = await resolveAppSource(source, options());
+  const app = await resolveConvexFunctionsSourceCode(source, options());
   await app.check();
   const to = join(folder, "placed");
   await app.place(to);
@@ -48,14 +48,17 @@ test("a repository's pinned commit is used, not a later one", async () => {
 });
 
 test("a commit that the repository lacks is reported, with the alternative", async () => {
-  const app = await resolveAppSource(pinned("0123456789012345678901234567890123456789"), options());
+  const app = await resolveConvexFunctionsSourceCode(pinned("0123456789012345678901234567890123456789"), options());
   await expect(app.check()).rejects.toThrow(/0123.*--app-source FOLDER/);
-  const here = await resolveAppSource(pinned("0123456789012345678901234567890123456789"), options({ checkout }));
+  const here = await resolveConvexFunctionsSourceCode(
+    pinned("0123456789012345678901234567890123456789"),
+    options({ checkout }),
+  );
   await expect(here.check()).rejects.toThrow(/git -C .* fetch origin 0123/);
 });
 
 test("a checkout with changes in its functions is refused, and other changes are ignored", async () => {
-  const app = await resolveAppSource(pinned(), options({ checkout }));
+  const app = await resolveConvexFunctionsSourceCode(pinned(), options({ checkout }));
   writeFileSync(join(checkout, "other.txt"), "changed");
   await app.check();
   writeFileSync(join(checkout, "convex/new.ts"), "");
@@ -63,27 +66,27 @@ test("a checkout with changes in its functions is refused, and other changes are
 });
 
 test("where the environment pins nothing, a checkout's own commit counts", async () => {
-  const app = await resolveAppSource({ from: "folder", folder: "nowhere" }, options({ checkout }));
+  const app = await resolveConvexFunctionsSourceCode({ from: "folder", folder: "nowhere" }, options({ checkout }));
   expect(app.name).toBe(`${git("rev-parse", "HEAD")} of ${checkout}`);
-  await expect(resolveAppSource({ from: "folder", folder: "nowhere" }, options({ checkout: folder }))).rejects.toThrow(
-    problem("no-checkout", { folder }),
-  );
+  await expect(
+    resolveConvexFunctionsSourceCode({ from: "folder", folder: "nowhere" }, options({ checkout: folder })),
+  ).rejects.toThrow(problem("no-checkout", { folder }));
 });
 
 test("a commit without functions is refused as not being the app", async () => {
   git("rm", "--quiet", "-r", "convex");
   git("commit", "--quiet", "-m", "gone");
-  await expect((await resolveAppSource(pinned(), options({ checkout }))).check()).rejects.toThrow(
+  await expect((await resolveConvexFunctionsSourceCode(pinned(), options({ checkout }))).check()).rejects.toThrow(
     problem("no-functions"),
   );
 });
 
 test("a folder of this repository is copied", async () => {
-  const app = await resolveAppSource({ from: "folder", folder: "lab/convex-app" }, options());
+  const app = await resolveConvexFunctionsSourceCode({ from: "folder", folder: "lab/convex-app" }, options());
   await app.check();
   await app.place(join(folder, "lab"));
   expect(existsSync(join(folder, "lab/convex/schema.ts"))).toBe(true);
-  await expect((await resolveAppSource({ from: "folder", folder: "docs" }, options())).check()).rejects.toThrow(
-    problem("no-functions"),
-  );
+  await expect(
+    (await resolveConvexFunctionsSourceCode({ from: "folder", folder: "docs" }, options())).check(),
+  ).rejects.toThrow(problem("no-functions"));
 });

@@ -1,5 +1,5 @@
 /** Runs moves in memory, with a journal that survives the death of its writer. */
-import type { JournalEntry, Journal, NewJournalEntry } from "../../../scripts/migration/data-move/journal";
+import type { JournalEntry, DataMoveJournal, NewJournalEntry } from "../../../scripts/migration/data-move/journal";
 import { performMove, undoMove, type MoveRunOptions } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
@@ -7,7 +7,7 @@ import { runPreflight } from "../../../scripts/migration/data-move/steps/preflig
 import { silentProgress } from "../../../scripts/command/progress";
 import { FakeWorld, Killed, SETTINGS } from "./fake-world";
 
-export class MemoryJournal implements Journal {
+export class MemoryJournal implements DataMoveJournal {
   /** Number of entries after which the operator's machine dies. */
   dieAfter = Infinity;
   readonly lines: JournalEntry[] = [];
@@ -45,7 +45,11 @@ export class MemoryJournal implements Journal {
   }
 }
 
-export function options(world: FakeWorld, journal: Journal, overrides: Partial<MoveRunOptions> = {}): MoveRunOptions {
+export function options(
+  world: FakeWorld,
+  journal: DataMoveJournal,
+  overrides: Partial<MoveRunOptions> = {},
+): MoveRunOptions {
   return {
     world,
     journal,

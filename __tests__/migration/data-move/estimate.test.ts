@@ -10,7 +10,7 @@ import type { JournalEntry } from "../../../scripts/migration/data-move/journal"
 import { readMeasurements } from "../../../scripts/migration/data-move/measurements";
 import { performMove } from "../../../scripts/migration/data-move/procedure";
 import type { MoveStatus } from "../../../scripts/migration/data-move/status";
-import type { Claim } from "../../../scripts/procedure/claim-store";
+import type { ProcedureClaim } from "../../../scripts/procedure/claim-store";
 import type { StoredFile } from "../../../scripts/systems/convex/instance";
 import { MemoryJournal, options } from "./drive";
 import { FakeWorld, SETTINGS } from "./fake-world";
@@ -116,7 +116,7 @@ test("a large Postgres beside a small Convex counts, and its copy gets the downt
   let allowedSeconds = 0;
   timescale.bytes = async () => 50 * GB;
   timescale.copy = () => {
-    const [{ downtime }] = JSON.parse(world.state.lock!) as Claim[];
+    const [{ downtime }] = JSON.parse(world.state.lock!) as ProcedureClaim[];
     allowedSeconds = (Date.parse(downtime!.until) - world.clock.now().getTime()) / 1_000;
     return copy();
   };

@@ -6,10 +6,15 @@ import { createHash } from "node:crypto";
 import { TIMESCALE_URL_VARIABLE, TIMESCALE_STORE_FLAGS } from "../../../scripts/systems/legacy/variables";
 import { hasAssignment } from "../../../scripts/migration/data-move/env-file";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
-import type { Clock, ConvexAdminClient, MoveEvidence, MoveWorld } from "../../../scripts/migration/data-move/world";
-import { TradingStoreUnavailable, type KillSwitch } from "../../../scripts/systems/app/trading";
+import type {
+  Clock,
+  ConvexAdminClient,
+  DataMoveVerdictAndRecord,
+  DataMoveClients,
+} from "../../../scripts/migration/data-move/world";
+import { TradingStoreUnavailable, type KillSwitchSetting } from "../../../scripts/systems/app/trading";
 import type { DatabaseWriterProcess } from "../../../scripts/systems/legacy/types";
-import type { SnapshotReport, TableDiff } from "../../../scripts/data/snapshot/types";
+import type { SnapshotValidationReport, TableDiff } from "../../../scripts/data/snapshot/types";
 import { Duration, Size } from "../../../contracts/units";
 import { environment as example } from "../../jobs/worked-example";
 import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
@@ -60,11 +65,11 @@ export interface State {
   files: Record<string, string>;
   source: ConvexState;
   target: ConvexState;
-  killSwitch: KillSwitch;
+  killSwitch: KillSwitchSetting;
   /** The operator's trading halt, as stored in Consul. */
   halt?: TradingHalt;
   openOrders: number;
-  evidence: MoveEvidence;
+  evidence: DataMoveVerdictAndRecord;
   /** The holder of the Consul lock. */
   lock: string | undefined;
   owners: { worker: string | undefined; traffic: string | undefined };
@@ -97,12 +102,12 @@ export function startState(): State {
   };
 }
 
-export class FakeWorld implements MoveWorld {
+export class FakeWorld implements DataMoveClients {
   readonly calls: string[] = [];
   readonly said: string[] = [];
   /** Files of the operator's machine. */
   readonly disk = new Map<string, Rows>();
-  readonly world: MoveWorld;
+  readonly world: DataMoveClients;
   /** Variables that systemd or a shell passed to the processes, in addition to their env files. */
   readonly processVariables: Record<string, string> = {};
   /** Ids of completed imports. */
@@ -135,14 +140,14 @@ export class FakeWorld implements MoveWorld {
   /** While true, no call or write has any effect, so the code's error handling leaves no trace. */
   dead = false;
   private time = Date.parse("2026-02-01T12:00:00Z");
-  readonly host: MoveWorld["host"];
-  readonly api: MoveWorld["api"];
+  readonly host: DataMoveClients["host"];
+  readonly api: DataMoveClients["api"];
   readonly source: ConvexAdminClient;
   readonly target: ConvexAdminClient;
-  readonly snapshots: MoveWorld["snapshots"];
-  readonly keys: MoveWorld["keys"];
-  readonly app: MoveWorld["app"];
-  timescale: MoveWorld["timescale"];
+  readonly snapshots: DataMoveClients["snapshots"];
+  readonly keys: DataMoveClients["keys"];
+  readonly app: DataMoveClients["app"];
+  timescale: DataMoveClients["timescale"];
   readonly clock: Clock;
 
   constructor(readonly state: State = startState()) {
@@ -293,13 +298,13 @@ export class FakeWorld implements MoveWorld {
     });
   }
 
-  private readonly switches: Record<"legacy" | "nomad", { killSwitch: KillSwitch }> = {
+  private readonly switches: Record<"legacy" | "nomad", { killSwitch: KillSwitchSetting }> = {
     legacy: { killSwitch: { enabled: false, reason: null } },
     nomad: { killSwitch: { enabled: false, reason: null } },
   };
 
   /** Returns the Convex that the API uses, which stores the kill switch. */
-  private convexOfApi(): { killSwitch: KillSwitch } {
+  private convexOfApi(): { killSwitch: KillSwitchSetting } {
     this.mustRun();
     return this.envValue("backend/.env", "CONVEX_URL") === NEW_URL ? this.switches.nomad : this.switches.legacy;
   }
@@ -319,7 +324,7 @@ export class FakeWorld implements MoveWorld {
 
   private writer(
     name: DatabaseWriterProcess,
-  ): MoveWorld["host"] extends { inspect(): Promise<infer S> }
+  ): DataMoveClients["host"] extends { inspect(): Promise<infer S> }
     ? S extends { writers: Readonly<Record<DatabaseWriterProcess, infer W>> }
       ? W
       : never
@@ -396,7 +401,7 @@ export class FakeWorld implements MoveWorld {
     });
   }
 
-  private report(file: string): SnapshotReport {
+  private report(file: string): SnapshotValidationReport {
     const rows = this.disk.get(file)!;
     const { _storage: files, ...tables } = rows;
     return {

@@ -2,7 +2,12 @@ import { appendFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileS
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "../../properties";
-import { JournalFile, lockMoves, createMoveId, listMoveIds } from "../../../scripts/migration/data-move/journal";
+import {
+  JournalFile,
+  acquireDataMoveFileLock,
+  createMoveId,
+  listMoveIds,
+} from "../../../scripts/migration/data-move/journal";
 
 let folder: string;
 beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "journal-"))));
@@ -57,18 +62,18 @@ test("a damaged line in the middle is refused, with its location", () => {
 test("moves are listed by time, and other entries are left out", () => {
   for (const id of [createMoveId(new Date("2026-02-01T00:00:00Z")), createMoveId(new Date("2025-12-31T23:59:59Z"))])
     new JournalFile(join(folder, id)).append(START);
-  lockMoves(folder)();
+  acquireDataMoveFileLock(folder)();
   expect(listMoveIds(folder)).toEqual(["20251231T235959Z", "20260201T000000Z"]);
   expect(listMoveIds(join(folder, "none"))).toEqual([]);
 });
 
 test("a second command is locked out while the first is alive, and a dead command's lock is taken over", () => {
-  const release = lockMoves(folder);
-  expect(() => lockMoves(folder)).toThrow(`(process ${process.pid})`);
+  const release = acquireDataMoveFileLock(folder);
+  expect(() => acquireDataMoveFileLock(folder)).toThrow(`(process ${process.pid})`);
   release();
   // No process has this PID: it is above Linux's maximum.
   writeFileSync(join(folder, "lock"), "99999999\n");
-  lockMoves(folder)();
+  acquireDataMoveFileLock(folder)();
 });
 
 test("a reader changes nothing: a line that another process is writing is not cut off", () => {

@@ -1,6 +1,6 @@
 import fc from "../../properties";
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
-import { replayJournal, hasThawStarted } from "../../../scripts/migration/data-move/state";
+import { replayJournal, hasLegacyRestartBegun } from "../../../scripts/migration/data-move/state";
 import { MOVE_STEPS } from "../../../scripts/migration/data-move/plan";
 import { MemoryJournal, moveThroughDeath, options, revive, undoThroughDeath } from "./drive";
 import { FakeWorld, Killed, KEPT_LINE, NEW_URL } from "./fake-world";
@@ -126,7 +126,7 @@ describe("a killed move resumes", () => {
           await performMove(options(world, journal)).catch((error: unknown) => {
             if (!(error instanceof Killed)) throw error;
           });
-          fc.pre(!hasThawStarted(replayJournal(journal.entries())));
+          fc.pre(!hasLegacyRestartBegun(replayJournal(journal.entries())));
           revive(world, journal);
           world.killAt = undoDies === null ? undefined : { call: world.calls.length + undoDies, after: undoAfter };
           await undoThroughDeath(world, journal);
@@ -146,7 +146,7 @@ describe("a killed move resumes", () => {
       await performMove(options(world, journal)).catch((error: unknown) => {
         if (!(error instanceof Killed)) throw error;
       });
-      if (hasThawStarted(replayJournal(journal.entries()))) continue;
+      if (hasLegacyRestartBegun(replayJournal(journal.entries()))) continue;
       revive(world, journal);
       await undoMove(options(world, journal), false);
       expect({ entry, state: settled(world) }).toEqual({ entry, state: start });

@@ -11,18 +11,18 @@ import { join, resolve } from "node:path";
 import { Duration, Size } from "../../../contracts/units";
 import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
 import { formatEnvFile, buildLegacyEnvironment } from "../../../lab/doubles/legacy/environment";
-import type { ConvexAccess } from "../../../scripts/systems/convex/access";
+import type { ConvexAdminAccess } from "../../../scripts/systems/convex/access";
 import { createConvexCli } from "../../../scripts/systems/convex/cli";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { JournalFile } from "../../../scripts/migration/data-move/journal";
 import { performMove, undoMove, type MoveRunOptions } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
-import { validateStep } from "../../../scripts/migration/data-move/steps/data";
+import { validateImportedDataStep } from "../../../scripts/migration/data-move/steps/data";
 import { runPreflight } from "../../../scripts/migration/data-move/steps/preflight";
-import type { MoveEvidence, MoveWorld } from "../../../scripts/migration/data-move/world";
+import type { DataMoveVerdictAndRecord, DataMoveClients } from "../../../scripts/migration/data-move/world";
 import { createLegacyApiClient } from "../../../scripts/systems/app/trading";
-import { resolveAppSource } from "../../../scripts/migration/data-move/world/app-source";
+import { resolveConvexFunctionsSourceCode } from "../../../scripts/migration/data-move/world/app-source";
 import { createCachingValidator } from "../../../scripts/migration/data-move/world/snapshot-validator";
 import { createConvexAdminClient } from "../../../scripts/migration/data-move/world/convex-side";
 import { createRemoteConvexImportLister } from "../../../scripts/migration/data-move/world/host-convex";
@@ -95,13 +95,13 @@ describeWithBun("a move between two doubles of Convex", () => {
   let source: Process;
   let target: Process;
   let exchange: Server;
-  let world: MoveWorld;
+  let world: DataMoveClients;
   let settings: MoveSettings;
-  let evidence: MoveEvidence = { verdict: undefined, record: undefined };
+  let evidence: DataMoveVerdictAndRecord = { verdict: undefined, record: undefined };
   const stop = new AbortController();
   const check = createCachingValidator({});
 
-  const access = (side: "legacy" | "nomad", process: Process): ConvexAccess => ({
+  const access = (side: "legacy" | "nomad", process: Process): ConvexAdminAccess => ({
     side,
     address: process.url,
     adminKey: async () => process.key(),
@@ -196,7 +196,7 @@ describeWithBun("a move between two doubles of Convex", () => {
         hold: (move) => claimsIn(kv).take("data-move", move),
         end: (move) => claimsIn(kv).end(move),
       },
-      app: await resolveAppSource(
+      app: await resolveConvexFunctionsSourceCode(
         { from: "folder", folder: "lab/convex-app" },
         { cache: join(folder, "cache"), variables: process.env },
       ),
@@ -291,7 +291,7 @@ describeWithBun("a move between two doubles of Convex", () => {
     const before = readFileSync(join(checkout, "backend/.env"), "utf8");
     const interrupted = new AbortController();
     const first = mover("m1", {
-      say: (line) => void (line.includes(validateStep.title) && interrupted.abort()),
+      say: (line) => void (line.includes(validateImportedDataStep.title) && interrupted.abort()),
       signal: interrupted.signal,
     });
     await expect(performMove(first)).rejects.toThrow();

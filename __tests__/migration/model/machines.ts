@@ -5,7 +5,7 @@
 import type { CutoverDirection } from "../../../scripts/migration/cutover/ledger-entry";
 import { runCutover } from "../../../scripts/migration/cutover/procedure";
 import { CUTOVER_CLAIM_ID } from "../../../scripts/migration/cutover/half-done";
-import type { Ledger } from "../../../scripts/migration/cutover/ledger";
+import type { CutoverLedger } from "../../../scripts/migration/cutover/ledger";
 import { planCutover } from "../../../scripts/migration/cutover/planner";
 import type { LegacyProcess } from "../../../scripts/migration/cutover/world";
 import { undoDataMove } from "../../../scripts/migration/cutover/world/data-move";
@@ -16,8 +16,8 @@ import {
 } from "../../../scripts/migration/data-move/stored-moves";
 import { performMove, undoMove, type MoveRunOptions } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
-import type { MoveWorld } from "../../../scripts/migration/data-move/world";
-import { Claims, type HeldClaim, type ClaimKind } from "../../../scripts/procedure/claims";
+import type { DataMoveClients } from "../../../scripts/migration/data-move/world";
+import { ProcedureClaimClient, type HeldClaim, type ClaimKind } from "../../../scripts/procedure/claims";
 import { KEY, MemoryKv } from "../../procedure/memory-kv";
 import { inputs } from "../cutover/core";
 import { CONVEX, FakeWorld as CutoverDouble } from "../cutover/fake-world";
@@ -95,10 +95,10 @@ export class Machines {
     return [...this.legacy.disk.values()].flatMap((rows) => Object.values(rows));
   }
 
-  claimsOf(process: Process, processes: Processes): Pick<Claims, "take" | "end"> {
+  claimsOf(process: Process, processes: Processes): Pick<ProcedureClaimClient, "take" | "end"> {
     if (this.broken) return { take: async () => NO_CLAIM, end: async () => undefined };
     let time = 0;
-    return new Claims({
+    return new ProcedureClaimClient({
       kv: process.seen(this.kv),
       key: KEY,
       by: process.name,
@@ -157,7 +157,7 @@ export class Machines {
   ): Promise<MoveRunOptions> {
     const { legacy } = this;
     const keys = { ...pick(process.seen(legacy.keys)), hold };
-    const world: MoveWorld = {
+    const world: DataMoveClients = {
       host: process.seen(legacy.host),
       api: process.seen(legacy.api),
       source: process.seen(legacy.source),
@@ -209,7 +209,7 @@ export class Machines {
   }
 
   /** Returns a process's view of the ledger, whose lock is released when its holder dies. */
-  private ledgerOf(process: Process, processes: Processes): Ledger {
+  private ledgerOf(process: Process, processes: Processes): CutoverLedger {
     const { ledger } = this;
     return {
       entries: () => process.call(() => ledger.entries()),
@@ -304,7 +304,7 @@ const pick = ({
   setEvidence,
   end,
   unwritable,
-}: MoveWorld["keys"]): Omit<MoveWorld["keys"], "hold"> => ({
+}: DataMoveClients["keys"]): Omit<DataMoveClients["keys"], "hold"> => ({
   end,
   unwritable,
   owners,

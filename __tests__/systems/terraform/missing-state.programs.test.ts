@@ -2,7 +2,7 @@
 import { existsSync, renameSync, writeFileSync } from "node:fs";
 import { findMissingState, setPlanRefusal } from "../../../constructs/state/missing-state";
 import type { Environment } from "../../../environments/schema";
-import { Interrupted } from "../../../scripts/command/errors";
+import { CommandInterrupted } from "../../../scripts/command/errors";
 import { run } from "../../../scripts/systems/run";
 import { Terraform } from "../../../scripts/systems/terraform/terraform";
 import { problem } from "../../command/problem";
@@ -49,7 +49,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a stack w
   test("is not applied after an interrupt during its plan", async () => {
     await terraform.plan("foundation", "plan");
     await expect(terraform.applyPlan("foundation", "plan", { signal: AbortSignal.abort() })).rejects.toThrow(
-      Interrupted,
+      CommandInterrupted,
     );
     expect(existsSync(state)).toBe(false);
   });

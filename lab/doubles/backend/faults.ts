@@ -10,7 +10,7 @@ export const BACKEND_FAULTS = ["none", "crash", "unhealthy", "half"] as const;
  */
 export type BackendFault = (typeof BACKEND_FAULTS)[number];
 
-export const CRASH_AFTER_MS = 1_000;
+export const CRASH_FAULT_DELAY_MS = 1_000;
 /**
  * Delay before the `half` fault starts failing every second request. It exceeds the 10 s for which a new allocation
  * must stay healthy during a deploy, so the faulty version passes that check.

@@ -2,7 +2,7 @@
 import { FEEDS, type Feed } from "../../../contracts/markets";
 
 import type { BingxClient } from "./bingx";
-import type { Row, BackendStore } from "./store";
+import type { StoredRow, BackendStore } from "./store";
 
 const REST_SOURCE = "bingx_rest";
 /** Largest `limit` that the app requests, by kind of data. */
@@ -38,7 +38,7 @@ export async function fetchCandleRows(
   pair: string,
   interval: string,
   range: { readonly endTime?: number; readonly startTime?: number; readonly limit?: number } = {},
-): Promise<Row[]> {
+): Promise<StoredRow[]> {
   const { limit = REQUEST_LIMITS.candles, ...times } = range;
   const klines = await bingx.quote<Kline[]>("/openApi/swap/v3/quote/klines", pair, { interval, limit, ...times });
   return klines.map((k) => ({
@@ -57,7 +57,7 @@ export async function fetchCandleRows(
 }
 
 /** Fetches a feed's newest rows for a pair. @param limit number of trades or funding rates. @default the app's limit */
-type FeedFetcher = (bingx: BingxClient, pair: string, limit?: number) => Promise<Row[]>;
+type FeedFetcher = (bingx: BingxClient, pair: string, limit?: number) => Promise<StoredRow[]>;
 
 /** REST fetcher for each feed except candles, which also need an interval. */
 export const FEED_FETCHERS: Readonly<Record<Exclude<Feed, "candles">, FeedFetcher>> = {
@@ -153,7 +153,7 @@ export const FEED_FETCHERS: Readonly<Record<Exclude<Feed, "candles">, FeedFetche
  * Writes a feed's rows, of any pairs, in one mutation. As in the app, order books are inserted and all other rows
  * upserted.
  */
-export async function writeFeedRows(store: BackendStore, feed: Feed, rows: readonly Row[]): Promise<void> {
+export async function writeFeedRows(store: BackendStore, feed: Feed, rows: readonly StoredRow[]): Promise<void> {
   if (rows.length === 0) return;
   if (feed === "orderbook")
     await store.mutation("data:write", { table: FEEDS.orderbook, action: "insert", payload: rows, select: ["id"] });

@@ -1,5 +1,5 @@
 /** Summarizes unresolved market data gaps for GET /ops/gaps/health, as the app does. */
-import type { Row } from "./store";
+import type { StoredRow } from "./store";
 
 interface GapSummary {
   open: number;
@@ -19,7 +19,7 @@ const emptySummary = (): GapSummary => ({
 const laterTime = (a: string | null, b: string): string => (a === null || Date.parse(b) > Date.parse(a) ? b : a);
 const earlierTime = (a: string | null, b: string): string => (a === null || Date.parse(b) < Date.parse(a) ? b : a);
 
-function addEventToSummary(summary: GapSummary, event: Row): void {
+function addEventToSummary(summary: GapSummary, event: StoredRow): void {
   const detected = String(event.detected_at);
   summary[event.status === "healing" ? "healing" : "open"] += 1;
   summary.last_detected_at = laterTime(summary.last_detected_at, detected);
@@ -30,7 +30,7 @@ function addEventToSummary(summary: GapSummary, event: Row): void {
 /**
  * Returns the body of GET /ops/gaps/health. With no gap events, the body equals the app's response to a store failure.
  */
-export function summarizeMarketDataGaps(events: readonly Row[], nowMs: number): object {
+export function summarizeMarketDataGaps(events: readonly StoredRow[], nowMs: number): object {
   const totals = emptySummary();
   const grouped = (field: "pair" | "source_type"): object[] => {
     const groups = new Map<string, GapSummary>();

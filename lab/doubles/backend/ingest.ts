@@ -3,7 +3,7 @@ import { FEED_NAMES, type Feed } from "../../../contracts/markets";
 import type { BingxClient } from "./bingx";
 import { fetchCandleRows, intervalToMs, FEED_FETCHERS, writeFeedRows } from "./feeds";
 import { recordSourcesLastSeen } from "./source-status";
-import { updateRows, equalsFilter, type Row, type BackendStore } from "./store";
+import { updateRows, equalsFilter, type StoredRow, type BackendStore } from "./store";
 
 /**
  * Pseudo feed name whose ingestion run the app uses as a database lock, so that only one backfill or refresh runs at a
@@ -105,7 +105,7 @@ async function findBoundaryCandleTime(
   interval: string,
   order: "asc" | "desc",
 ): Promise<number | undefined> {
-  const [row] = await store.query<Row[]>("bingx_candles:listByRange", { pair, interval, order, limit: 1 });
+  const [row] = await store.query<StoredRow[]>("bingx_candles:listByRange", { pair, interval, order, limit: 1 });
   return row === undefined ? undefined : Date.parse(String(row.open_time));
 }
 
@@ -121,7 +121,7 @@ async function ingestPair(
   const counted = FEED_NAMES.filter((feed) => feed !== "orderbook");
   const written = new Map<Feed, number>(counted.map((feed) => [feed, 0]));
   const seen = new Map<Feed, ReadonlyMap<string, string>>();
-  const write = async (feed: Feed, rows: readonly Row[]): Promise<void> => {
+  const write = async (feed: Feed, rows: readonly StoredRow[]): Promise<void> => {
     await writeFeedRows(store, feed, rows);
     totals.set(feed, (totals.get(feed) ?? 0) + rows.length);
     if (written.has(feed)) written.set(feed, written.get(feed)! + rows.length);

@@ -130,7 +130,7 @@ export function findIngestionOverlaps(runs: readonly IngestionRun[]): IngestionO
  * Returns the ingestion runs that started during, or at the same instant as, another run of the same source, feed and
  * pair, whichever worker ran them.
  */
-export function findDuplicateRuns(runs: readonly IngestionRun[]): IngestionRun[] {
+export function findDuplicateIngestionRuns(runs: readonly IngestionRun[]): IngestionRun[] {
   return [...groupPeriodsBySeries(runs).values()].flatMap((list) => {
     let busyUntil = -Infinity;
     let lastStart = Number.NaN;

@@ -4,9 +4,9 @@
  */
 import { FEED_RECORDS } from "../../../contracts/markets";
 import { FEED_TABLES } from "../convex/functions/feeds";
-import type { Validator } from "../convex/functions/validate";
+import type { ArgumentValidator } from "../convex/functions/validate";
 import type { SqlExecutor } from "../convex/store/sql";
-import type { Row, BackendStore } from "./store";
+import type { StoredRow, BackendStore } from "./store";
 
 interface Table {
   readonly name: string;
@@ -33,7 +33,7 @@ const TABLES = new Map(
   }),
 );
 
-function postgresColumnType(field: string, validator: Validator): string {
+function postgresColumnType(field: string, validator: ArgumentValidator): string {
   const [text, number] = ["", 0].map((value) => validator(value, field) === undefined);
   if (text && number) return "jsonb";
   if (number) return "double precision";
@@ -42,7 +42,7 @@ function postgresColumnType(field: string, validator: Validator): string {
 
 type QueryArguments = Readonly<Record<string, string | number | undefined>>;
 
-export class MarketStore implements BackendStore {
+export class PostgresMarketDataStore implements BackendStore {
   private schema: Promise<unknown> | undefined;
 
   constructor(
@@ -63,13 +63,16 @@ export class MarketStore implements BackendStore {
 
   async mutation<T>(path: string, args: object): Promise<T> {
     // Order books are inserted through `data:write`; other rows are upserted through their table's function.
-    const { table: inserted = "", payload } = args as { readonly table?: string; readonly payload?: readonly Row[] };
+    const { table: inserted = "", payload } = args as {
+      readonly table?: string;
+      readonly payload?: readonly StoredRow[];
+    };
     const table = TABLES.get(path === "data:write" ? inserted : path.split(":")[0]);
     if (table === undefined) return this.convex.mutation(path, args);
-    return (await this.write(table, payload ?? (args as { readonly rows: readonly Row[] }).rows, !payload)) as T;
+    return (await this.write(table, payload ?? (args as { readonly rows: readonly StoredRow[] }).rows, !payload)) as T;
   }
 
-  private async write({ name, key, columns }: Table, rows: readonly Row[], replace: boolean): Promise<void> {
+  private async write({ name, key, columns }: Table, rows: readonly StoredRow[], replace: boolean): Promise<void> {
     await this.ensureTables();
     const names = Object.keys(columns).join(", ");
     const changes = Object.keys(columns)
@@ -93,7 +96,7 @@ ON CONFLICT (${key.join(", ")}) DO ${replace ? `UPDATE SET ${changes.join("")}up
   private async queryRange(
     { name, time }: Table,
     { pair, interval, start, end, order, limit }: QueryArguments,
-  ): Promise<Row[]> {
+  ): Promise<StoredRow[]> {
     await this.ensureTables();
     const rows = await this.sql.all(
       `SELECT * FROM ${name} WHERE pair = $1 AND interval = $2 AND ${time} >= $3::text::timestamptz AND ${time} <= $4::text::timestamptz
@@ -121,6 +124,6 @@ ORDER BY ${time} ${order === "desc" ? "DESC" : "ASC"} LIMIT $5`,
 }
 
 /** Converts a row's dates to ISO strings, as the app returns them. */
-function toJsonRow(row: Row): Row {
-  return JSON.parse(JSON.stringify(row)) as Row;
+function toJsonRow(row: StoredRow): StoredRow {
+  return JSON.parse(JSON.stringify(row)) as StoredRow;
 }

@@ -1,14 +1,14 @@
 /** Returns a store that routes each table to Convex or Postgres, according to the app's settings. */
 import { openPostgres } from "../convex/store/postgres";
-import { MarketStore } from "./market-store";
+import { PostgresMarketDataStore } from "./market-store";
 import type { BackendSettings } from "./settings";
 import { ConvexStore, type BackendStore } from "./store";
-import { TradingStore } from "./trading-store";
+import { PostgresTradingStore } from "./trading-store";
 
-export function openStore({ convexUrl, postgres, inPostgres }: BackendSettings): BackendStore {
+export function openBackendStore({ convexUrl, postgres, inPostgres }: BackendSettings): BackendStore {
   const convex = new ConvexStore(convexUrl);
   if (!inPostgres.marketData && !inPostgres.trading) return convex;
   const sql = openPostgres({ url: postgres.url, maxConnections: postgres.connections, tls: false }).reads;
-  const store = inPostgres.marketData ? new MarketStore(convex, sql) : convex;
-  return inPostgres.trading ? new TradingStore(store, sql) : store;
+  const store = inPostgres.marketData ? new PostgresMarketDataStore(convex, sql) : convex;
+  return inPostgres.trading ? new PostgresTradingStore(store, sql) : store;
 }

@@ -149,6 +149,6 @@ export function readBackendSettings(service: "api" | "worker", env: ProcessEnv):
  * Returns a unique name for this process. It has a random suffix, because two containers may share a host name and
  * process id.
  */
-export function createInstanceName(hostname: string, pid: number): string {
+export function createUniqueProcessName(hostname: string, pid: number): string {
   return `${hostname}/${pid}/${randomBytes(2).toString("hex")}`;
 }

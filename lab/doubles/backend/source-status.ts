@@ -1,6 +1,6 @@
 /** Tracks when each pair's data was last received, in the app's table data_source_status. */
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
-import { queryRows, upsertRows, type Row, type BackendStore } from "./store";
+import { queryRows, upsertRows, type StoredRow, type BackendStore } from "./store";
 
 /** Returns the app's `source_type` values for a feed. */
 export const sourceTypesForFeed = (feed: Feed): readonly string[] =>
@@ -67,7 +67,11 @@ export function freshnessStatus(
  * Returns the status of every source for every pair. As in the app, a source that was never seen and is not configured
  * is "ok".
  */
-export async function loadSourceStatuses(store: BackendStore, pairs: readonly string[], nowMs: number): Promise<Row[]> {
+export async function loadSourceStatuses(
+  store: BackendStore,
+  pairs: readonly string[],
+  nowMs: number,
+): Promise<StoredRow[]> {
   const [seen, configured] = await Promise.all([
     queryRows(store, "data_source_status"),
     queryRows(store, "data_source_configs"),

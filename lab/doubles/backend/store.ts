@@ -7,7 +7,7 @@ export interface BackendStore {
   mutation<T>(path: string, args: object): Promise<T>;
 }
 
-export type Row = Readonly<Record<string, unknown>>;
+export type StoredRow = Readonly<Record<string, unknown>>;
 
 /** Request timeout, far above any normal call. Without it, a hung Convex would block every caller. */
 const TIMEOUT_MS = 15_000;
@@ -42,22 +42,22 @@ export class ConvexStore implements BackendStore {
   }
 }
 
-export interface Filter {
+export interface RowFilter {
   readonly field: string;
   readonly op: "eq" | "in" | "gte" | "lte" | "ilike" | "is";
   readonly value: unknown;
 }
 
-export const equalsFilter = (field: string, value: unknown): Filter => ({ field, op: "eq", value });
+export const equalsFilter = (field: string, value: unknown): RowFilter => ({ field, op: "eq", value });
 
 /** Queries a table's rows, newest first if `newestBy` names a timestamp field. */
 export async function queryRows(
   store: BackendStore,
   table: string,
-  options: { readonly filters?: readonly Filter[]; readonly newestBy?: string; readonly limit?: number } = {},
-): Promise<Row[]> {
+  options: { readonly filters?: readonly RowFilter[]; readonly newestBy?: string; readonly limit?: number } = {},
+): Promise<StoredRow[]> {
   const { filters = [], newestBy, limit } = options;
-  const { data } = await store.query<{ data: Row[] }>("data:query", {
+  const { data } = await store.query<{ data: StoredRow[] }>("data:query", {
     table,
     filters,
     ...(newestBy ? { order: { field: newestBy, direction: "desc" } } : {}),
@@ -67,8 +67,8 @@ export async function queryRows(
 }
 
 /** Inserts one row and returns it, including the fields that the store generated. */
-export async function insertRow(store: BackendStore, table: string, row: object): Promise<Row> {
-  const { data } = await store.mutation<{ data: Row[] }>("data:write", { table, action: "insert", payload: row });
+export async function insertRow(store: BackendStore, table: string, row: object): Promise<StoredRow> {
+  const { data } = await store.mutation<{ data: StoredRow[] }>("data:write", { table, action: "insert", payload: row });
   return data[0];
 }
 
@@ -76,10 +76,10 @@ export async function insertRow(store: BackendStore, table: string, row: object)
 export async function updateRows(
   store: BackendStore,
   table: string,
-  filters: readonly Filter[],
+  filters: readonly RowFilter[],
   changes: object,
-): Promise<Row[]> {
-  const { data } = await store.mutation<{ data: Row[] }>("data:write", {
+): Promise<StoredRow[]> {
+  const { data } = await store.mutation<{ data: StoredRow[] }>("data:write", {
     table,
     action: "update",
     filters,

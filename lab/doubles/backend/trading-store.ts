@@ -1,7 +1,7 @@
 /** Stores the agent configuration and trades in Postgres, as the app does with TIMESCALE_RL_OPS_ENABLED. */
 import { randomUUID } from "node:crypto";
 import type { SqlParameter, SqlExecutor } from "../convex/store/sql";
-import type { Filter, Row, BackendStore } from "./store";
+import type { RowFilter, StoredRow, BackendStore } from "./store";
 
 const FLOAT_COLUMN = "double precision";
 const WRITE_TIME_COLUMN = "timestamptz NOT NULL DEFAULT now()";
@@ -57,13 +57,13 @@ const TABLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 interface DataCallArguments {
   readonly table?: string;
   readonly action?: string;
-  readonly filters?: readonly Filter[];
+  readonly filters?: readonly RowFilter[];
   readonly order?: { readonly field: string };
   readonly limit?: number;
-  readonly payload?: Row;
+  readonly payload?: StoredRow;
 }
 
-export class TradingStore implements BackendStore {
+export class PostgresTradingStore implements BackendStore {
   private tablesCreated = false;
 
   /** @param fallback the store for all other tables */
@@ -107,7 +107,7 @@ export class TradingStore implements BackendStore {
       this.tablesCreated = true;
     }
     const rows = await this.sql.all(statement, values);
-    return { data: rows.map(({ json }) => JSON.parse(String(json)) as Row) } as T;
+    return { data: rows.map(({ json }) => JSON.parse(String(json)) as StoredRow) } as T;
   }
 }
 
@@ -115,7 +115,7 @@ export class TradingStore implements BackendStore {
  * Returns a WHERE clause and its parameters. Supports only equality on text columns, which is all that the double
  * needs.
  */
-function whereClause(filters: readonly Filter[] = []): [string, SqlParameter[]] {
+function whereClause(filters: readonly RowFilter[] = []): [string, SqlParameter[]] {
   const conditions = filters.map(({ field }, index) => `${field} = $${index + 1}`);
   return [conditions.length > 0 ? `WHERE ${conditions.join(" AND ")}` : "", filters.map(({ value }) => String(value))];
 }

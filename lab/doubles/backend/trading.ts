@@ -4,9 +4,9 @@
  */
 import { randomUUID } from "node:crypto";
 import type { BingxClient, OrderDetail } from "./bingx";
-import { equalsFilter, insertRow, queryRows, updateRows, type Row, type BackendStore } from "./store";
+import { equalsFilter, insertRow, queryRows, updateRows, type StoredRow, type BackendStore } from "./store";
 
-export interface AgentConfig extends Row {
+export interface TradingAgentConfigRow extends StoredRow {
   readonly id: string;
   readonly enabled: boolean;
   readonly mode: "paper" | "live";
@@ -20,7 +20,7 @@ export interface AgentConfig extends Row {
  * Returns the app's default agent configuration, except that live mode is on (the lab's exchange is a double) and all
  * pairs are allowed, so that orders can be counted.
  */
-export function defaultAgentConfig(pairs: readonly string[]): Omit<AgentConfig, "id"> {
+export function defaultAgentConfig(pairs: readonly string[]): Omit<TradingAgentConfigRow, "id"> {
   return {
     enabled: false,
     mode: "live",
@@ -43,22 +43,22 @@ const AGENT_CONFIG_TABLE = "agent_configurations";
 const KILL_SWITCH_MESSAGE = "Kill switch enabled. Execution blocked.";
 
 /** Returns the newest agent configuration, inserting the default if there is none. */
-export async function loadAgentConfig(store: BackendStore, pairs: readonly string[]): Promise<AgentConfig> {
+export async function loadAgentConfig(store: BackendStore, pairs: readonly string[]): Promise<TradingAgentConfigRow> {
   const [config] = await queryRows(store, AGENT_CONFIG_TABLE, { newestBy: "updated_at", limit: 1 });
-  return (config ?? (await insertRow(store, AGENT_CONFIG_TABLE, defaultAgentConfig(pairs)))) as AgentConfig;
+  return (config ?? (await insertRow(store, AGENT_CONFIG_TABLE, defaultAgentConfig(pairs)))) as TradingAgentConfigRow;
 }
 
 export async function updateAgentConfig(
   store: BackendStore,
   pairs: readonly string[],
   changes: object,
-): Promise<AgentConfig> {
+): Promise<TradingAgentConfigRow> {
   const { id } = await loadAgentConfig(store, pairs);
   const [changed] = await updateRows(store, AGENT_CONFIG_TABLE, [equalsFilter("id", id)], {
     ...changes,
     updated_at: new Date().toISOString(),
   });
-  return changed as AgentConfig;
+  return changed as TradingAgentConfigRow;
 }
 
 export interface TradeRequest {
@@ -72,8 +72,8 @@ export interface TradeRequest {
 }
 
 export interface ExecutedTrade {
-  readonly trade: Row;
-  readonly execution: Row;
+  readonly trade: StoredRow;
+  readonly execution: StoredRow;
 }
 
 /** Returns a random client order id, as the app does. A request that is sent twice therefore creates two orders. */
@@ -86,7 +86,7 @@ export const newClientOrderId = (prefix: string): string => `${prefix}-${Date.no
 export async function executeTrade(
   store: BackendStore,
   bingx: BingxClient,
-  config: AgentConfig,
+  config: TradingAgentConfigRow,
   request: TradeRequest,
 ): Promise<ExecutedTrade> {
   if (config.kill_switch) throw new Error(KILL_SWITCH_MESSAGE);

@@ -13,7 +13,7 @@ export interface ApiReply {
   readonly body?: unknown;
 }
 
-export interface ApiDouble {
+export interface CloudApiDouble {
   answer(request: ApiRequest): ApiReply;
 }
 

@@ -7,7 +7,7 @@ import { createServer, type Server } from "node:http";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import { rmSync } from "node:fs";
 import type { AddressInfo, Socket } from "node:net";
-import type { ApiDouble } from "./api";
+import type { CloudApiDouble } from "./api";
 import { createTemporaryCa, type TemporaryCa } from "./certificate-authority";
 import { parseTailnetJoinSettings } from "./first-boot";
 import { TailnetApiDouble } from "./tailnet-api";
@@ -28,7 +28,7 @@ export class CloudDouble {
   readonly refusedTargets: string[] = [];
   private readonly sockets = new Set<Socket>();
   private readonly bootTimers = new Set<NodeJS.Timeout>();
-  private readonly byHost: Readonly<Record<string, ApiDouble>>;
+  private readonly byHost: Readonly<Record<string, CloudApiDouble>>;
   private readonly ca: TemporaryCa;
   private readonly tls: TlsServer;
   private readonly proxy: Server;

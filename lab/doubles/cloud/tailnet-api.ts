@@ -5,10 +5,10 @@
  */
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { extractApiKey, type ApiDouble, type ApiReply, type ApiRequest } from "./api";
+import { extractApiKey, type CloudApiDouble, type ApiReply, type ApiRequest } from "./api";
 import { findFailedAclTests, parsePolicy } from "./policy-file";
 
-export interface DeviceDouble {
+export interface SimulatedTailnetDevice {
   readonly nodeId: string;
   readonly name: string;
   readonly hostname: string;
@@ -35,10 +35,10 @@ interface AuthKey {
 
 const notFound: ApiReply = { status: 404, body: { message: "not found" } };
 
-export class TailnetApiDouble implements ApiDouble {
+export class TailnetApiDouble implements CloudApiDouble {
   /** The only API key that the double accepts. */
   static readonly KEY = "tskey-api-double";
-  readonly devices: DeviceDouble[] = [];
+  readonly devices: SimulatedTailnetDevice[] = [];
   /** Auth keys by id. */
   readonly keys = new Map<string, AuthKey>();
   splitDns: Record<string, readonly string[]> = {};
@@ -113,13 +113,13 @@ export class TailnetApiDouble implements ApiDouble {
    * Simulates `tailscale up --auth-key=… --hostname=…` on a machine.
    * @throws Error if the key is unknown, used, revoked or expired
    */
-  join(authKey: string, hostname: string, address: string): DeviceDouble {
+  join(authKey: string, hostname: string, address: string): SimulatedTailnetDevice {
     const key = [...this.keys.values()].find(({ id }) => authKeySecret(id) === authKey);
     if (!key || key.invalid || Date.parse(key.expires) < Date.now())
       throw new Error(`invalid key: ${hostname} may not join`);
     const { reusable, tags } = key.capabilities.devices.create;
     if (!reusable) key.invalid = true;
-    const device: DeviceDouble = {
+    const device: SimulatedTailnetDevice = {
       nodeId: `n-${hostname}-${this.devices.length + 1}`,
       name: `${hostname}.example-tailnet.ts.net`,
       hostname,

@@ -4,7 +4,7 @@
  * resources in memory.
  */
 import { randomUUID } from "node:crypto";
-import { extractApiKey, type ApiDouble, type ApiReply, type ApiRequest } from "./api";
+import { extractApiKey, type CloudApiDouble, type ApiReply, type ApiRequest } from "./api";
 
 export interface FirewallRuleDouble {
   readonly id: number;
@@ -37,7 +37,7 @@ interface InstanceRequest {
   readonly backups?: string;
 }
 
-export interface InstanceDouble {
+export interface SimulatedVultrInstance {
   readonly id: string;
   label: string;
   readonly hostname: string;
@@ -68,18 +68,18 @@ const listReply = (name: string, entries: readonly unknown[]): ApiReply => ({
 });
 const NO_CONTENT: ApiReply = { status: 204 };
 
-export class VultrApiDouble implements ApiDouble {
+export class VultrApiDouble implements CloudApiDouble {
   /** The only API key that the double accepts. */
   static readonly KEY = "vultr-key-double";
   /** Root password of every instance, returned only on creation. */
   static readonly PASSWORD = "double-root-password";
   readonly firewalls: FirewallGroupDouble[] = [];
-  readonly instances: InstanceDouble[] = [];
+  readonly instances: SimulatedVultrInstance[] = [];
   readonly reservedIps: { readonly id: string; readonly subnet: string }[] = [];
   /** Method and path of each mutating request, oldest first. */
   readonly changes: string[] = [];
   /** Called when an instance is created, to simulate its first boot. */
-  onBoot: (instance: InstanceDouble) => void = () => undefined;
+  onBoot: (instance: SimulatedVultrInstance) => void = () => undefined;
   private rules = 0;
   private nextAddressOctet = 10;
 
@@ -208,7 +208,7 @@ export class VultrApiDouble implements ApiDouble {
     if (!OPERATING_SYSTEMS.some(({ id }) => id === os_id)) return errorReply(400, `Invalid os_id ${os_id}`);
     if (firewall_group_id !== "" && !this.firewalls.some(({ id }) => id === firewall_group_id))
       return errorReply(400, "Invalid firewall group");
-    const instance: InstanceDouble = {
+    const instance: SimulatedVultrInstance = {
       id: randomUUID(),
       plan,
       region,
@@ -261,7 +261,7 @@ export class VultrApiDouble implements ApiDouble {
     if (method === "PATCH") instance.label = given.label ?? instance.label;
     const answer = { status: 200, body: { instance: serializeInstance(instance) } };
     // A new instance is reported as pending once, and as running afterwards.
-    Object.assign(instance, { status: "active", power_status: "running" } satisfies Partial<InstanceDouble>);
+    Object.assign(instance, { status: "active", power_status: "running" } satisfies Partial<SimulatedVultrInstance>);
     return answer;
   }
 }
@@ -270,7 +270,7 @@ function serializeRule(rule: FirewallRuleDouble): object {
   return { ...rule, action: "accept" };
 }
 
-function serializeInstance({ userData: _userData, backups: _backups, ...instance }: InstanceDouble): object {
+function serializeInstance({ userData: _userData, backups: _backups, ...instance }: SimulatedVultrInstance): object {
   return {
     ...instance,
     os: OPERATING_SYSTEMS[0].name,

@@ -11,15 +11,15 @@ import {
   createFunctionCallRoute,
   createFileStorageRoutes,
   createStatusRoutes,
-  type Route,
+  type HttpRouteHandler,
 } from "./http/server";
 import { SyncSession } from "./http/sync";
 import { runSystemQuery } from "./http/system-queries";
 import { createDiskObjectStore } from "./objects/disk";
 import { createS3ObjectStore } from "./objects/s3";
 import { readSettings, deriveUploadSigningKey, type ConvexDoubleSettings } from "./settings";
-import { StorageFiles } from "./storage-files";
-import type { Database } from "./store/sql";
+import { ConvexFileStorage } from "./storage-files";
+import type { TransactionalSqlDatabase } from "./store/sql";
 import { openPostgres } from "./store/postgres";
 import { openSqlite } from "./store/sqlite";
 import { DocumentStore } from "./store/store";
@@ -44,7 +44,7 @@ function log(line: string): void {
   console.log(`${new Date().toISOString()} convex-double: ${line}`);
 }
 
-async function openDatabase(settings: ConvexDoubleSettings): Promise<Database> {
+async function openDatabase(settings: ConvexDoubleSettings): Promise<TransactionalSqlDatabase> {
   if (settings.postgres) return openPostgres(settings.postgres);
   if (!existsSync(settings.dataFolder)) mkdirSync(settings.dataFolder, { recursive: true });
   return openSqlite(join(settings.dataFolder, "convex_double.sqlite3"));
@@ -99,7 +99,7 @@ async function main(): Promise<void> {
     ? createS3ObjectStore(settings.s3, settings.instanceName)
     : createDiskObjectStore(join(settings.dataFolder, "storage"));
   await bindObjectStore(store, `${objects.kind}:${settings.instanceName}`);
-  const files = new StorageFiles(store, objects, settings.cloudOrigin, deriveUploadSigningKey(settings));
+  const files = new ConvexFileStorage(store, objects, settings.cloudOrigin, deriveUploadSigningKey(settings));
   const deployments = new DeploymentStore(store);
   await deployments.load();
   const environment = new EnvironmentVariables(store);
@@ -122,7 +122,7 @@ async function main(): Promise<void> {
     isAdmin,
     (request) => rejectUnlessAdmin(request, isAdmin),
   );
-  const routes: Route[] = [
+  const routes: HttpRouteHandler[] = [
     createStatusRoutes(settings.instanceName, VERSION),
     pushes,
     createAdminRoutes(system, objects, isAdmin),

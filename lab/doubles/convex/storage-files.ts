@@ -38,7 +38,7 @@ export function parseFileMetadata(fields: ConvexObject): StoredFileMetadata {
   };
 }
 
-export class StorageFiles implements FileStorage {
+export class ConvexFileStorage implements FileStorage {
   constructor(
     private readonly documentStore: DocumentStore,
     private readonly objects: ObjectStore,

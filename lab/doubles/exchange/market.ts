@@ -8,7 +8,9 @@ import { exchangeSymbol } from "../backend/pairs";
 /** A pair that the double lists but the default catalog lacks, for rehearsing the addition of a pair. */
 const SPARE_PAIR = "LINK-USDT";
 /** The listed symbols, deduplicated: the app maps both Gold-USDT and XAUTUSDT to XAUT-USDT. */
-export const SYMBOLS: readonly string[] = [...new Set([...allPairs(DEFAULT_CATALOG), SPARE_PAIR].map(exchangeSymbol))];
+export const TRADING_SYMBOLS: readonly string[] = [
+  ...new Set([...allPairs(DEFAULT_CATALOG), SPARE_PAIR].map(exchangeSymbol)),
+];
 
 const BASE_PRICES: Readonly<Record<string, number>> = {
   "XAUT-USDT": 4100,
@@ -54,7 +56,7 @@ export function pricePrecision(symbol: string): number {
  */
 export function priceAt(symbol: string, atMs: number): number {
   const base = BASE_PRICES[symbol] ?? 1;
-  const phase = SYMBOLS.indexOf(symbol);
+  const phase = TRADING_SYMBOLS.indexOf(symbol);
   const wave =
     0.02 * Math.sin(atMs / 7_200_000 + phase) +
     0.006 * Math.sin(atMs / 97_000 + 2 * phase) +
@@ -123,7 +125,7 @@ export function tradeById(symbol: string, id: number): Trade {
     id,
     at,
     price: priceAt(symbol, at),
-    quantity: Number((0.1 + ((id * 7 + SYMBOLS.indexOf(symbol)) % 10) / 10).toFixed(1)),
+    quantity: Number((0.1 + ((id * 7 + TRADING_SYMBOLS.indexOf(symbol)) % 10) / 10).toFixed(1)),
     isBuyerMaker: id % 2 === 0,
   };
 }
@@ -150,10 +152,10 @@ export function orderBookAt(
 
 /** Returns a symbol's simulated number of open contracts. */
 export const openInterestAt = (symbol: string, nowMs: number): number =>
-  Number((10_000 + 100 * Math.sin(nowMs / 600_000 + SYMBOLS.indexOf(symbol))).toFixed(2));
+  Number((10_000 + 100 * Math.sin(nowMs / 600_000 + TRADING_SYMBOLS.indexOf(symbol))).toFixed(2));
 /** Returns a symbol's simulated funding rate at a given time. */
 export const fundingRateAt = (symbol: string, atMs: number): number =>
-  Number((0.0001 * Math.cos(atMs / FUNDING_INTERVAL_MS + SYMBOLS.indexOf(symbol))).toFixed(8));
+  Number((0.0001 * Math.cos(atMs / FUNDING_INTERVAL_MS + TRADING_SYMBOLS.indexOf(symbol))).toFixed(8));
 /** Returns a symbol's index price, which is slightly below its mark price. */
 export const indexPriceAt = (symbol: string, nowMs: number): number =>
   Number((priceAt(symbol, nowMs) * 0.9998).toFixed(pricePrecision(symbol)));

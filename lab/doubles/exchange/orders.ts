@@ -1,5 +1,5 @@
 /** Order endpoints of the exchange double. Every order is recorded, so duplicates are detectable. */
-import { priceAt, SYMBOLS } from "./market";
+import { priceAt, TRADING_SYMBOLS } from "./market";
 import { errorEnvelope, successEnvelope, type ResponseEnvelope } from "./rest";
 
 /** Maximum number of orders to keep. Older ones are dropped and reported as `forgotten`. */
@@ -73,9 +73,9 @@ export class OrderEndpoints {
 
   private place({ params, source, agent, at }: SignedRequest, nowMs: number): ResponseEnvelope {
     const given = params.get("symbol") ?? "";
-    const symbol = SYMBOLS.find((listed) => listed.replace("-", "") === given) ?? given;
+    const symbol = TRADING_SYMBOLS.find((listed) => listed.replace("-", "") === given) ?? given;
     const quantity = Number(params.get("quantity"));
-    if (!SYMBOLS.includes(symbol)) return errorEnvelope(109425, `${symbol || "symbol"} not exist`);
+    if (!TRADING_SYMBOLS.includes(symbol)) return errorEnvelope(109425, `${symbol || "symbol"} not exist`);
     if (!(quantity > 0)) return errorEnvelope(109400, "quantity must be above 0");
     this.received += 1;
     const order: Order = {

@@ -11,7 +11,7 @@ import {
   openInterestAt,
   priceAt,
   pricePrecision,
-  SYMBOLS,
+  TRADING_SYMBOLS,
   tradeById,
 } from "./market";
 
@@ -130,7 +130,7 @@ const getOpenInterest: QuoteHandler = (symbol, _params, nowMs) =>
 
 const contractDetails = (symbol: string): object => ({
   symbol,
-  contractId: String(SYMBOLS.indexOf(symbol) + 100),
+  contractId: String(TRADING_SYMBOLS.indexOf(symbol) + 100),
   asset: symbol.split("-")[0],
   currency: "USDT",
   pricePrecision: pricePrecision(symbol),
@@ -145,7 +145,7 @@ const contractDetails = (symbol: string): object => ({
 
 /** Returns one symbol's contract, or all contracts if no symbol is given. */
 const getContracts: QuoteHandler = (symbol, params) =>
-  successEnvelope((params.has("symbol") ? [symbol] : SYMBOLS).map(contractDetails));
+  successEnvelope((params.has("symbol") ? [symbol] : TRADING_SYMBOLS).map(contractDetails));
 
 const QUOTE_HANDLERS: Readonly<Record<string, QuoteHandler>> = {
   "/openApi/swap/v3/quote/klines": getKlines,
@@ -168,7 +168,7 @@ export function handleMarketDataRequest(
   if (!Object.hasOwn(QUOTE_HANDLERS, path))
     return path === "/openApi/swap/v2/server/time" ? successEnvelope({ serverTime: nowMs }) : undefined;
   const symbol = params.get("symbol") ?? "";
-  if (!SYMBOLS.includes(symbol) && !(path.endsWith("/contracts") && !params.has("symbol")))
+  if (!TRADING_SYMBOLS.includes(symbol) && !(path.endsWith("/contracts") && !params.has("symbol")))
     return unknownSymbolError(symbol);
   return QUOTE_HANDLERS[path](symbol, params, nowMs);
 }

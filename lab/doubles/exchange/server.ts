@@ -11,7 +11,7 @@ import {
   parseClientMessage,
   PING_INTERVAL_MS,
   parseTopic,
-  type Topic,
+  type MarketDataTopic,
 } from "./stream";
 
 interface Client {
@@ -31,7 +31,7 @@ const monotonic = await createMonotonicClock();
 let lastConnectionId = 0;
 const sockets = new Set<Bun.ServerWebSocket<Client>>();
 /** Topics that have subscribers, with the time of their last message. */
-const activeTopics = new Map<string, { readonly topic: Topic; sentMs: number; listeners: number }>();
+const activeTopics = new Map<string, { readonly topic: MarketDataTopic; sentMs: number; listeners: number }>();
 const gzipText = (text: string) => Bun.gzipSync(new TextEncoder().encode(text), { level: 1 });
 const PING_MESSAGE = gzipText("Ping");
 

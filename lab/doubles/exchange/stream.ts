@@ -5,7 +5,7 @@ import {
   parseCandleIntervalMs,
   lastTradeId,
   priceAt,
-  SYMBOLS,
+  TRADING_SYMBOLS,
   tradeById,
   TRADE_INTERVAL_MS,
 } from "./market";
@@ -18,7 +18,7 @@ const CANDLE_TOPIC_INTERVAL_MS = 1_000;
 export const PING_INTERVAL_MS = 5_000;
 
 /** A WebSocket topic that clients can subscribe to. */
-export interface Topic {
+export interface MarketDataTopic {
   readonly dataType: string;
   /** Milliseconds between messages. They are sent to all subscribers at multiples of this interval. */
   readonly everyMs: number;
@@ -28,7 +28,7 @@ export interface Topic {
 
 type PayloadBuilder = (symbol: string, atMs: number) => unknown;
 
-function createTopic(dataType: string, symbol: string, everyMs: number, data: PayloadBuilder): Topic {
+function createTopic(dataType: string, symbol: string, everyMs: number, data: PayloadBuilder): MarketDataTopic {
   return {
     dataType,
     everyMs,
@@ -90,9 +90,9 @@ const klineData =
 const DEPTH_LEVELS = [5, 10, 20, 50, 100];
 
 /** Returns the topic for a data type such as "BTC-USDT@kline_1m", or undefined if it is unknown. */
-export function parseTopic(dataType: string): Topic | undefined {
+export function parseTopic(dataType: string): MarketDataTopic | undefined {
   const [symbol, kind, speed] = dataType.split("@");
-  if (!SYMBOLS.includes(symbol) || !kind) return undefined;
+  if (!TRADING_SYMBOLS.includes(symbol) || !kind) return undefined;
   const depth = /^depth(\d+)$/.exec(kind);
   if (depth && DEPTH_LEVELS.includes(Number(depth[1]))) {
     const every = speed === undefined ? FAST_TOPIC_INTERVAL_MS : Number(/^(\d+)ms$/.exec(speed)?.[1]);
@@ -125,7 +125,7 @@ export const PUBLISH_INTERVAL_MS = FAST_TOPIC_INTERVAL_MS;
  * Returns the times in (lastMs, nowMs] at which a topic's messages are due: up to 100 for a trade topic, and only the
  * newest for any other topic.
  */
-export function listDueMessageTimes({ everyMs, dataType }: Topic, lastMs: number, nowMs: number): number[] {
+export function listDueMessageTimes({ everyMs, dataType }: MarketDataTopic, lastMs: number, nowMs: number): number[] {
   const newest = Math.floor(nowMs / everyMs) * everyMs;
   if (newest <= lastMs) return [];
   if (!dataType.endsWith("@trade")) return [newest];

@@ -1,14 +1,14 @@
 /** Request handler of the frontend double. It uses no Bun API, so it runs in Bun and can be tested in Node. */
 import type { FrontendSettings } from "./environment";
 import { renderPage, renderBrowserScript, BROWSER_SCRIPT_PATH } from "./pages";
-import { PROXY_PREFIX, proxyRequest } from "./proxy";
+import { PROXIED_PATH_PREFIX, proxyRequest } from "./proxy";
 
 /** Header that identifies the double in the responses that it generates itself. */
 const DOUBLE_HEADERS = { "x-gvfx-double": "frontend" };
 
 export async function handleRequest(request: Request, settings: FrontendSettings): Promise<Response> {
   const path = new URL(request.url).pathname;
-  if (path.startsWith(PROXY_PREFIX)) return proxyRequest(request, settings);
+  if (path.startsWith(PROXIED_PATH_PREFIX)) return proxyRequest(request, settings);
   const [text, type] =
     path === BROWSER_SCRIPT_PATH ? [renderBrowserScript(settings), "text/javascript"] : [renderPage(path), "text/html"];
   if (text === undefined)

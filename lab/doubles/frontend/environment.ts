@@ -8,7 +8,7 @@ import type { AppService } from "../../../contracts/services";
 type ProcessEnv = Readonly<Record<string, string | undefined>>;
 
 /** Returns one message per violation of the app's environment contract for a service. */
-export function findContractViolations(service: AppService, env: ProcessEnv): string[] {
+export function findEnvContractViolations(service: AppService, env: ProcessEnv): string[] {
   const given = entriesFor(service).flatMap(({ key, secret }): [string, EnvSource][] => {
     const value = env[key];
     if (value === undefined) return [];
@@ -38,7 +38,7 @@ export const DEFAULT_PAIRS = {
  * @throws Error that lists every contract violation
  */
 export function readFrontendSettings(env: ProcessEnv): FrontendSettings {
-  const errors = findContractViolations("frontend", env);
+  const errors = findEnvContractViolations("frontend", env);
   if (errors.length > 0)
     throw new Error(`the environment breaks the app's contract:\n${errors.map((e) => `  ${e}`).join("\n")}`);
   return {

@@ -1,7 +1,7 @@
 /** Proxy for /api/backend/*, which behaves like the app's frontend/src/app/api/backend/[...path]/route.ts. */
 import type { FrontendSettings } from "./environment";
 
-export const PROXY_PREFIX = "/api/backend/";
+export const PROXIED_PATH_PREFIX = "/api/backend/";
 
 /** Connection-specific headers, which are not forwarded in either direction. */
 const HOP_BY_HOP_HEADERS = [
@@ -29,7 +29,7 @@ export function upstreamUrls(request: Request, apiBaseUrl: string | undefined): 
     : [...new Set([...(host ? [`http://${host}:8787`] : []), "http://localhost:8787"])];
   return bases.map((base) => {
     const url = new URL(base);
-    url.pathname = `${url.pathname}/${requestUrl.pathname.slice(PROXY_PREFIX.length)}`.replace(/\/+/g, "/");
+    url.pathname = `${url.pathname}/${requestUrl.pathname.slice(PROXIED_PATH_PREFIX.length)}`.replace(/\/+/g, "/");
     url.search = requestUrl.search;
     return url;
   });

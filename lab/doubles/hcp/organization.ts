@@ -10,12 +10,12 @@ import {
   NOT_FOUND,
   paginatedReply,
   errorReply,
-  type Reply,
-  type Request,
-  type Route,
+  type HcpApiReply,
+  type HcpApiRequest,
+  type HcpApiRoute,
 } from "./protocol";
 
-export interface Variable {
+export interface HcpVariable {
   readonly key: string;
   readonly value: string;
   readonly sensitive: boolean;
@@ -31,7 +31,7 @@ export interface VariableSet {
   /** Ids of the projects that the variable set applies to. */
   readonly projects: readonly string[];
   readonly workspaces: readonly string[];
-  readonly variables: readonly Variable[];
+  readonly variables: readonly HcpVariable[];
 }
 
 export interface Workspace {
@@ -40,7 +40,7 @@ export interface Workspace {
   project: string;
   readers: string[];
   triggers: { readonly id: string; readonly source: string }[];
-  variables: Variable[];
+  variables: HcpVariable[];
   /** Whether the workspace is locked by a user other than the owner of the double's token. */
   lockedByOther?: boolean;
 }
@@ -118,19 +118,19 @@ export class Organization {
     };
   }
 
-  routes(): Route[] {
+  routes(): HcpApiRoute[] {
     const organizationPath = `^/organizations/${this.name}`;
-    const list = (request: Request, entries: readonly object[]): Reply =>
+    const list = (request: HcpApiRequest, entries: readonly object[]): HcpApiReply =>
       paginatedReply(request, entries, this.pageSize);
     const named = (type: string, names: ReadonlyMap<string, string>): object[] =>
       [...names].map(([name, id]) => ({ id, type, attributes: { name } }));
     const withWorkspace =
-      (answer: (workspace: Workspace, request: Request) => Reply) =>
-      (request: Request, id: string): Reply => {
+      (answer: (workspace: Workspace, request: HcpApiRequest) => HcpApiReply) =>
+      (request: HcpApiRequest, id: string): HcpApiReply => {
         const workspace = this.findWorkspaceById(id);
         return workspace ? answer(workspace, request) : NOT_FOUND;
       };
-    const sets = (request: Request, matches: (set: VariableSet) => boolean): Reply =>
+    const sets = (request: HcpApiRequest, matches: (set: VariableSet) => boolean): HcpApiReply =>
       list(
         request,
         this.variableSets
@@ -252,7 +252,7 @@ export class Organization {
         "POST",
         /^\/workspaces\/([^/]+)\/vars$/,
         withWorkspace((workspace, { data }) => {
-          const variable = (data as JsonApiResource).attributes as unknown as Variable;
+          const variable = (data as JsonApiResource).attributes as unknown as HcpVariable;
           if (workspace.variables.some(({ key }) => key === variable.key))
             return errorReply(422, "invalid attribute", "Key has already been taken");
           workspace.variables.push({ key: variable.key, value: variable.value, sensitive: variable.sensitive });
@@ -278,14 +278,14 @@ export class Organization {
     ];
   }
 
-  private createProject(name: string): Reply {
+  private createProject(name: string): HcpApiReply {
     if (this.projects.has(name)) return errorReply(422, "invalid attribute", "Name has already been taken");
     const id = this.newId("prj");
     this.projects.set(name, id);
     return createdReply({ id, type: "projects", attributes: { name } });
   }
 
-  private createWorkspace({ attributes, relationships }: JsonApiResource): Reply {
+  private createWorkspace({ attributes, relationships }: JsonApiResource): HcpApiReply {
     if (this.workspace(String(attributes.name)))
       return errorReply(422, "invalid attribute", "Name has already been taken");
     const workspace: Workspace = {
@@ -300,7 +300,7 @@ export class Organization {
     return createdReply(this.workspaceDocument(workspace));
   }
 
-  private updateStateConsumers(workspace: Workspace, data: unknown, allow: boolean): Reply {
+  private updateStateConsumers(workspace: Workspace, data: unknown, allow: boolean): HcpApiReply {
     const named = (data as readonly { readonly id: string }[]).map(({ id }) => id);
     // Reject an empty list of remote state consumers to add or remove; HashiCorp's client go-tfe never sends one.
     if (named.length === 0) return errorReply(422, "invalid attribute", "Data can't be blank");
@@ -310,6 +310,6 @@ export class Organization {
 }
 
 /** Returns a variable's JSON:API resource. The value of a sensitive variable is null. */
-function variableDocument({ key, value, sensitive, category = "env" }: Variable, at: number): object {
+function variableDocument({ key, value, sensitive, category = "env" }: HcpVariable, at: number): object {
   return { id: `var-${at}`, type: "vars", attributes: { key, value: sensitive ? null : value, sensitive, category } };
 }

@@ -13,9 +13,9 @@ import {
   NOT_FOUND,
   paginatedReply,
   errorReply,
-  type Reply,
-  type Request,
-  type Route,
+  type HcpApiReply,
+  type HcpApiRequest,
+  type HcpApiRoute,
 } from "./protocol";
 import type { StateVersions } from "./states";
 
@@ -100,11 +100,11 @@ export class WorkspaceRuns {
     for (const { folder } of this.runs) if (folder) rmSync(folder, { recursive: true, force: true });
   }
 
-  routes(): Route[] {
+  routes(): HcpApiRoute[] {
     const organizationPath = `^/organizations/${this.organization.name}`;
     const withRun =
-      (answer: (run: Run, request: Request) => Reply) =>
-      (request: Request, id: string): Reply => {
+      (answer: (run: Run, request: HcpApiRequest) => HcpApiReply) =>
+      (request: HcpApiRequest, id: string): HcpApiReply => {
         const run = this.runs.find((one) => one.id === id);
         return run ? answer(run, request) : NOT_FOUND;
       };
@@ -181,7 +181,7 @@ export class WorkspaceRuns {
     ];
   }
 
-  fileRoutes(): Route[] {
+  fileRoutes(): HcpApiRoute[] {
     return [
       [
         "PUT",
@@ -209,7 +209,7 @@ export class WorkspaceRuns {
     ];
   }
 
-  private create({ attributes, relationships }: RunDocument): Reply {
+  private create({ attributes, relationships }: RunDocument): HcpApiReply {
     const workspace = this.organization.findWorkspaceById(relationships.workspace.data.id)!;
     const run: Run = {
       id: this.organization.newId("run"),

@@ -8,7 +8,7 @@ import type { AddressInfo } from "node:net";
 import { rmSync } from "node:fs";
 import { createTemporaryCa, type TemporaryCa } from "../cloud/certificate-authority";
 import { Organization } from "./organization";
-import { NOT_FOUND, errorReply, type Reply, type Route } from "./protocol";
+import { NOT_FOUND, errorReply, type HcpApiReply, type HcpApiRoute } from "./protocol";
 import { WorkspaceRuns } from "./runs";
 import { StateVersions } from "./states";
 
@@ -34,8 +34,8 @@ export class HcpDouble {
   readonly changes: string[] = [];
   /** If set to n, the n-th mutating request returns 500 and has no effect. */
   failAtChange: number | undefined;
-  private readonly api: readonly Route[];
-  private readonly files: readonly Route[];
+  private readonly api: readonly HcpApiRoute[];
+  private readonly files: readonly HcpApiRoute[];
   private server!: http.Server;
 
   private constructor(
@@ -115,7 +115,7 @@ export class HcpDouble {
     if (this.ca) rmSync(this.ca.folder, { recursive: true, force: true });
   }
 
-  private handle(method: string, url: URL, bytes: Buffer, authorization: string | undefined): Reply {
+  private handle(method: string, url: URL, bytes: Buffer, authorization: string | undefined): HcpApiReply {
     if (url.pathname === "/.well-known/terraform.json") return { status: 200, body: DISCOVERY_DOCUMENT };
     if (!url.pathname.startsWith(API_PREFIX))
       return dispatchRequest(this.files, method, url.pathname, url, bytes, undefined);
@@ -138,13 +138,13 @@ export class HcpDouble {
 }
 
 function dispatchRequest(
-  routes: readonly Route[],
+  routes: readonly HcpApiRoute[],
   method: string,
   path: string,
   url: URL,
   bytes: Buffer,
   data: unknown,
-): Reply {
+): HcpApiReply {
   for (const [of, pattern, answer] of routes) {
     const match = of === method ? pattern.exec(path) : null;
     if (match) return answer({ url, data, bytes }, ...match.slice(1));

@@ -10,9 +10,9 @@ import {
   NOT_FOUND,
   paginatedReply,
   errorReply,
-  type Reply,
-  type Request,
-  type Route,
+  type HcpApiReply,
+  type HcpApiRequest,
+  type HcpApiRoute,
 } from "./protocol";
 
 interface StateVersion {
@@ -61,10 +61,10 @@ export class StateVersions {
     });
   }
 
-  routes(): Route[] {
+  routes(): HcpApiRoute[] {
     const lock =
       (wanted: boolean, problem: string) =>
-      (_request: Request, id: string): Reply => {
+      (_request: HcpApiRequest, id: string): HcpApiReply => {
         const workspace = this.organization.findWorkspaceById(id);
         if (!workspace) return NOT_FOUND;
         if (workspace.attributes.locked === wanted) return errorReply(409, "conflict", problem);
@@ -73,8 +73,8 @@ export class StateVersions {
         return okReply(this.organization.workspaceDocument(workspace));
       };
     const ofCurrent =
-      (answer: (version: StateVersion, request: Request) => Reply) =>
-      (request: Request, id: string): Reply => {
+      (answer: (version: StateVersion, request: HcpApiRequest) => HcpApiReply) =>
+      (request: HcpApiRequest, id: string): HcpApiReply => {
         const version = this.latest(id);
         return version ? answer(version, request) : NOT_FOUND;
       };
@@ -132,7 +132,7 @@ export class StateVersions {
   /**
    * Returns the routes that upload and download state files. They need no token, because the URL itself grants access.
    */
-  fileRoutes(): Route[] {
+  fileRoutes(): HcpApiRoute[] {
     return [
       [
         "PUT",
@@ -172,7 +172,7 @@ export class StateVersions {
   private create(
     { id, attributes, lockedByOther }: Workspace,
     { serial, lineage = "", md5, force = false, state }: CreateStateVersionAttributes,
-  ): Reply {
+  ): HcpApiReply {
     if (attributes.locked !== true || lockedByOther)
       return errorReply(409, "conflict", "Workspace must be locked by the user that creates a state version");
     const current = this.latest(id);

@@ -6,7 +6,7 @@ import { STORE_SWITCHES } from "../../../contracts/app-store";
 import { APP_SERVICES, DEFAULT_PORTS } from "../../../contracts/services";
 import { catalogBuildArguments, catalogEnv, DEFAULT_CATALOG } from "../../../contracts/markets";
 import { entriesFor } from "../../../contracts/env";
-import { findContractViolations } from "../frontend/environment";
+import { findEnvContractViolations } from "../frontend/environment";
 
 type EnvValues = Readonly<Record<string, string>>;
 
@@ -14,7 +14,7 @@ const APP_PREFIX = "LEGACY_ENV_";
 const CONVEX_PREFIX = "LEGACY_CONVEX_ENV_";
 
 /** Contents of the env files of the legacy host's processes. */
-export interface LegacyEnvironment {
+export interface LegacyEnvFileContents {
   /** Variables of backend/.env, shared by the API, the worker and the RL service. */
   readonly backend: EnvValues;
   /** Variables of frontend/.env.local. */
@@ -56,7 +56,7 @@ const BACKEND_DEFAULTS: EnvValues = {
 export function buildLegacyEnvironment(
   container: Readonly<Record<string, string | undefined>>,
   secret: string,
-): LegacyEnvironment {
+): LegacyEnvFileContents {
   const app = extractPrefixedVariables(container, APP_PREFIX);
   const port = ([variable, defaultPort]: (typeof PORT_SETTINGS)[keyof typeof PORT_SETTINGS]): number => {
     const number = Number(container[variable] ?? defaultPort);
@@ -105,7 +105,7 @@ export function buildLegacyEnvironment(
     },
   };
   const errors = APP_SERVICES.flatMap((service) =>
-    findContractViolations(service, service === "frontend" ? environment.frontend : environment.backend).map(
+    findEnvContractViolations(service, service === "frontend" ? environment.frontend : environment.backend).map(
       (e) => `${service}: ${e}`,
     ),
   );

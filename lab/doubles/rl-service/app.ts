@@ -1,5 +1,5 @@
 /** Request handler of the RL service double. It uses no Bun API, so it runs in Bun and can be tested in Node. */
-import { POST_HANDLERS, type Sleep } from "./handlers";
+import { POST_HANDLERS, type SleepFunction } from "./handlers";
 import { HttpError } from "./model";
 import { REQUEST_VALIDATORS, RL_ENDPOINT_PATHS, type RlEndpointPath, type RlRequestBodyByPath } from "./requests";
 import type { RlServiceSettings } from "./settings";
@@ -10,7 +10,7 @@ export interface RlService {
   readonly settings: RlServiceSettings;
   /** Returns the milliseconds since the process started. */
   readonly uptimeMs: () => number;
-  readonly sleep: Sleep;
+  readonly sleep: SleepFunction;
   /** Number of responses by `<path> <status>`, for /metrics. */
   readonly responseCounts: Map<string, number>;
 }

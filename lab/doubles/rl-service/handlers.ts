@@ -9,13 +9,13 @@ import type { RlEndpointPath, RlRequestBodyByPath } from "./requests";
 import type { RlServiceSettings } from "./settings";
 
 /** Waits for `ms` milliseconds, to simulate the duration of training. */
-export type Sleep = (ms: number) => Promise<void>;
+export type SleepFunction = (ms: number) => Promise<void>;
 
 type HandlersByPath = {
   readonly [P in RlEndpointPath]: (
     body: RlRequestBodyByPath[P],
     settings: RlServiceSettings,
-    sleep: Sleep,
+    sleep: SleepFunction,
   ) => Promise<Record<string, unknown>>;
 };
 

@@ -11,7 +11,7 @@ import {
   stringField,
   datetimeField,
   integerField,
-  type Validator,
+  type RequestFieldValidator,
 } from "./validators";
 
 // The app hard-codes the pairs of its default catalog here, regardless of the pairs that the environment trades.
@@ -33,7 +33,7 @@ const auxiliarySignalSchema = objectWith({
 });
 
 /** Makes a validator accept a missing value but not null, for a field that has a default in the app. */
-function omittable(check: Validator): Validator {
+function omittable(check: RequestFieldValidator): RequestFieldValidator {
   return (value, loc) => (value === undefined ? [] : check(value, loc));
 }
 
@@ -121,7 +121,7 @@ export const REQUEST_VALIDATORS = {
     current_value: numberField,
     threshold: numberField,
   }),
-} satisfies Readonly<Record<string, Validator>>;
+} satisfies Readonly<Record<string, RequestFieldValidator>>;
 
 export type RlEndpointPath = keyof typeof REQUEST_VALIDATORS;
 export const RL_ENDPOINT_PATHS = Object.keys(REQUEST_VALIDATORS) as RlEndpointPath[];

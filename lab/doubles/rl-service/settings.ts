@@ -1,5 +1,5 @@
 /** The RL service's settings, read as the app reads them (backend/rl-service/src/config.py), plus the double's own. */
-import { findContractViolations } from "../frontend/environment";
+import { findEnvContractViolations } from "../frontend/environment";
 
 export interface RlServiceSettings {
   readonly environment: string;
@@ -30,7 +30,7 @@ export function readRlServiceSettings(env: Readonly<Record<string, string | unde
     Object.entries(DOUBLE_SETTING_DEFAULTS).map(([key, fallback]) => [key, env[key] ?? fallback]),
   ) as Record<keyof typeof DOUBLE_SETTING_DEFAULTS, string>;
   const errors = [
-    ...findContractViolations("rl-service", env),
+    ...findEnvContractViolations("rl-service", env),
     ...Object.entries(own).flatMap(([key, value]) =>
       /^\d+$/.test(value) ? [] : [`${key} is "${value}"; use whole milliseconds, for example "1500"`],
     ),

@@ -7,9 +7,9 @@ export interface FieldError {
 }
 
 /** Validates the value at the path `loc`, and returns its errors, if any. */
-export type Validator = (value: unknown, loc: readonly (string | number)[]) => FieldError[];
+export type RequestFieldValidator = (value: unknown, loc: readonly (string | number)[]) => FieldError[];
 
-function createValidator(type: string, msg: string, isValid: (value: unknown) => boolean): Validator {
+function createValidator(type: string, msg: string, isValid: (value: unknown) => boolean): RequestFieldValidator {
   return (value, loc) => (isValid(value) ? [] : [{ type, loc, msg }]);
 }
 
@@ -38,18 +38,18 @@ export const datetimeField = createValidator(
 );
 export const dictionaryField = createValidator("dict_type", "Input should be a valid dictionary", isRecord);
 
-export function oneOf(values: readonly string[]): Validator {
+export function oneOf(values: readonly string[]): RequestFieldValidator {
   return createValidator("enum", `Input should be ${values.map((v) => `'${v}'`).join(", ")}`, (v) =>
     values.includes(v as string),
   );
 }
 
 /** Makes a validator also accept null or a missing value, like `X | None` in the app. */
-export function optional(check: Validator): Validator {
+export function optional(check: RequestFieldValidator): RequestFieldValidator {
   return (value, loc) => (value === undefined || value === null ? [] : check(value, loc));
 }
 
-export function listOf(check: Validator): Validator {
+export function listOf(check: RequestFieldValidator): RequestFieldValidator {
   return (value, loc) =>
     Array.isArray(value)
       ? value.flatMap((item, i) => check(item, [...loc, i]))
@@ -57,7 +57,7 @@ export function listOf(check: Validator): Validator {
 }
 
 /** Returns a validator for an object with the given fields. Like pydantic, it ignores unknown fields. */
-export function objectWith(checks: Readonly<Record<string, Validator>>): Validator {
+export function objectWith(checks: Readonly<Record<string, RequestFieldValidator>>): RequestFieldValidator {
   return (value, loc) => {
     if (!isRecord(value))
       return [

@@ -12,7 +12,7 @@ import { dirname, join } from "node:path";
 import { performance } from "node:perf_hooks";
 import { setTimeout as pause } from "node:timers/promises";
 import { Size } from "../../../contracts/units";
-import type { ConvexAccess } from "../../systems/convex/access";
+import type { ConvexAdminAccess } from "../../systems/convex/access";
 import { computeAdminKey, parseInstanceSecret } from "../../systems/convex/admin-key";
 import { createConvexCli } from "../../systems/convex/cli";
 import { exportSnapshot } from "../../data/convex/export";
@@ -48,7 +48,7 @@ const CONVEX_DOUBLE = {
 } as const;
 
 /** Returns the Convex test double's address and admin key, in the form that gvfx commands use. */
-function convexDoubleAccess(): ConvexAccess {
+function convexDoubleAccess(): ConvexAdminAccess {
   const key = computeAdminKey(CONVEX_DOUBLE.instance, parseInstanceSecret(CONVEX_DOUBLE.secret));
   return {
     side: "nomad",

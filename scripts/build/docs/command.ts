@@ -7,22 +7,22 @@ import { production } from "../../../environments/example";
 import { parseEnvironment } from "../../../environments/parse";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
-import { EXIT, declareExitCodes } from "../../command/exit-codes";
-import { DRILL_PAGE, carryOverDrillMeasurements, readDrillRecord, renderDrillPage } from "./drill";
+import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
+import { DRILL_PAGE_PATH, carryOverDrillMeasurements, readDrillRecord, renderDrillPage } from "./drill";
 import { renderFoundationPage, type StackJson } from "./foundation";
 import { renderGuardrailsPage } from "./guardrails";
-import { COMMANDS_PAGE, renderCommandsPage } from "./reference-commands";
-import { CONTRACTS_PAGE, renderContractsPage } from "./reference-contracts";
-import { README, renderReadmePage } from "./readme";
-import { WORKER_PAGE, renderWorkerPage } from "./worker";
-import { renderIncidentRunbooks, type Page } from "../runbooks/pages";
+import { COMMANDS_PAGE_PATH, renderCommandsPage } from "./reference-commands";
+import { CONTRACTS_PAGE_PATH, renderContractsPage } from "./reference-contracts";
+import { README_PAGE_PATH, renderReadmePage } from "./readme";
+import { WORKER_PAGE_PATH, renderWorkerPage } from "./worker";
+import { renderIncidentRunbooks, type GeneratedDocsPage } from "../runbooks/pages";
 import type { Environment } from "../../../environments/schema";
 
 /**
  * A function that generates additional docs pages. It is injected, because the import rules forbid scripts/build/ to
  * import the folders that define those pages.
  */
-export type DocsPageGenerator = (env: Environment) => Page[];
+export type DocsPageGenerator = (env: Environment) => GeneratedDocsPage[];
 
 const productionExample = () => parseEnvironment("production", production);
 
@@ -30,10 +30,14 @@ const productionExample = () => parseEnvironment("production", production);
  * Returns the path and text of each generated page. Names, addresses and values come from the production example, never
  * from the operator's environments.
  */
-export async function generateDocsPages(program: Command, sources: readonly DocsPageGenerator[]): Promise<Page[]> {
+export async function generateDocsPages(
+  program: Command,
+  sources: readonly DocsPageGenerator[],
+): Promise<GeneratedDocsPage[]> {
   // Imported lazily, so that other commands load neither cdktf nor the parser that reads the schema's source files.
   const { synthesize } = await import("../../../synth");
-  const { ENVIRONMENT_PAGE, renderEnvironmentPage: environmentPage } = await import("./reference-environment");
+  const { ENVIRONMENT_PAGE_PATH: ENVIRONMENT_PAGE, renderEnvironmentPage: environmentPage } =
+    await import("./reference-environment");
   const env = productionExample();
   const record = readDrillRecord();
   const worker = renderWorkerPage(env);
@@ -46,15 +50,15 @@ export async function generateDocsPages(program: Command, sources: readonly Docs
     return [
       { file: "docs/reference/guardrails.md", text: renderGuardrailsPage() },
       { file: "docs/reference/foundation.md", text: renderFoundationPage(foundation) },
-      { file: README, text: renderReadmePage() },
+      { file: README_PAGE_PATH, text: renderReadmePage() },
       {
-        file: WORKER_PAGE,
-        text: record ? worker : carryOverDrillMeasurements(worker, readFileSync(WORKER_PAGE, "utf8")),
+        file: WORKER_PAGE_PATH,
+        text: record ? worker : carryOverDrillMeasurements(worker, readFileSync(WORKER_PAGE_PATH, "utf8")),
       },
-      { file: DRILL_PAGE, text: renderDrillPage(readFileSync(DRILL_PAGE, "utf8"), record) },
+      { file: DRILL_PAGE_PATH, text: renderDrillPage(readFileSync(DRILL_PAGE_PATH, "utf8"), record) },
       { file: ENVIRONMENT_PAGE, text: environmentPage(".") },
-      { file: CONTRACTS_PAGE, text: renderContractsPage(env) },
-      { file: COMMANDS_PAGE, text: renderCommandsPage(program) },
+      { file: CONTRACTS_PAGE_PATH, text: renderContractsPage(env) },
+      { file: COMMANDS_PAGE_PATH, text: renderCommandsPage(program) },
       ...[...sources, renderIncidentRunbooks].flatMap((source) => source(env)),
     ];
   } finally {
@@ -62,9 +66,9 @@ export async function generateDocsPages(program: Command, sources: readonly Docs
   }
 }
 
-export function docsCommand(pages: () => Promise<Page[]>, io: CommandIo = {}): Command {
+export function docsCommand(pages: () => Promise<GeneratedDocsPage[]>, io: CommandIo = {}): Command {
   const run = createCommandActionFactory(productionExample, io);
-  return declareExitCodes(new Command("docs"), { onError: EXIT.failed })
+  return declareExitCodes(new Command("docs"), { onError: EXIT_CODE.failed })
     .description("regenerate the generated pages of docs/")
     .option("--check", "write nothing; fail if a page is out of date")
     .action(
@@ -80,7 +84,7 @@ export function docsCommand(pages: () => Promise<Page[]>, io: CommandIo = {}): C
             write(file);
           }
         }
-        return check && stale.length > 0 ? EXIT.failed : EXIT.ok;
+        return check && stale.length > 0 ? EXIT_CODE.failed : EXIT_CODE.ok;
       }),
     );
 }

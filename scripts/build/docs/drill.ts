@@ -5,7 +5,7 @@ import { DRILL_SUMMARY_PATH, JSON_FORMAT_VERSION, type SummarizedDrillReport } f
 import { renderDrillSummary } from "../../drill/report/markdown";
 import { replaceMarkedTables } from "./worker";
 
-export const DRILL_PAGE = "docs/reference/drill.md";
+export const DRILL_PAGE_PATH = "docs/reference/drill.md";
 
 /**
  * Reads the results of the last recorded drill.
@@ -17,7 +17,7 @@ export function readDrillRecord(file = DRILL_SUMMARY_PATH): SummarizedDrillRepor
   const record = JSON.parse(readFileSync(file, "utf8")) as SummarizedDrillReport;
   if (record.format !== JSON_FORMAT_VERSION)
     throw new Error(
-      `${file} has format ${record.format}, and this code reads ${JSON_FORMAT_VERSION}, so ${DRILL_PAGE} cannot be made from it; run the drill again and record it`,
+      `${file} has format ${record.format}, and this code reads ${JSON_FORMAT_VERSION}, so ${DRILL_PAGE_PATH} cannot be made from it; run the drill again and record it`,
     );
   return record;
 }
@@ -26,7 +26,7 @@ export function renderDrillPage(page: string, record: SummarizedDrillReport | un
   return replaceMarkedTables(
     page,
     { cases: renderDrillCasesTable(), ...(record && { results: renderDrillSummary(record) }) },
-    DRILL_PAGE,
+    DRILL_PAGE_PATH,
   );
 }
 

@@ -4,12 +4,12 @@
 import { readFileSync } from "node:fs";
 import { replaceMarkedTables } from "./worker";
 
-export const README = "README.md";
+export const README_PAGE_PATH = "README.md";
 const MEASUREMENTS = "docs/reference/measured.md";
 
 export function renderReadmePage(): string {
   const figures = renderHeadlineFigures(readFileSync(MEASUREMENTS, "utf8"));
-  return replaceMarkedTables(readFileSync(README, "utf8"), { figures }, README);
+  return replaceMarkedTables(readFileSync(README_PAGE_PATH, "utf8"), { figures }, README_PAGE_PATH);
 }
 
 /**

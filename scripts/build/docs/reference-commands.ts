@@ -1,9 +1,9 @@
 /** Generates docs/reference/commands.md: every gvfx command and its exit codes. */
 import type { Command } from "commander";
-import { EXIT, readExitCodes } from "../../command/exit-codes";
-import { commandPath } from "../../command/invocation";
+import { EXIT_CODE, readExitCodes } from "../../command/exit-codes";
+import { fullSubcommandName } from "../../command/invocation";
 
-export const COMMANDS_PAGE = "docs/reference/commands.md";
+export const COMMANDS_PAGE_PATH = "docs/reference/commands.md";
 
 export function renderCommandsPage(program: Command): string {
   const commands = listRunnableCommands(program);
@@ -13,11 +13,11 @@ Run each as \`npm run gvfx -- ‹command›\`; \`--help\` lists its options. \`G
 
 | exit status | meaning |
 |---|---|
-| ${EXIT.ok} | healthy, or done |
-| ${EXIT.failed} | unhealthy, or refused; for commands marked ¹, also any error |
-| ${EXIT.error} | error: the command could not run or finish |
-| ${EXIT.inconclusive} | inconclusive: no problem was found, but some checks could not run |
-| ${EXIT.interrupted} | interrupted by Ctrl-C, SIGTERM or SIGHUP |
+| ${EXIT_CODE.ok} | healthy, or done |
+| ${EXIT_CODE.failed} | unhealthy, or refused; for commands marked ¹, also any error |
+| ${EXIT_CODE.error} | error: the command could not run or finish |
+| ${EXIT_CODE.inconclusive} | inconclusive: no problem was found, but some checks could not run |
+| ${EXIT_CODE.interrupted} | interrupted by Ctrl-C, SIGTERM or SIGHUP |
 
 | command | purpose |
 |---|---|
@@ -36,13 +36,13 @@ export function hasActionHandler(command: Command): boolean {
 }
 
 function formatCommandRow(command: Command): string {
-  const name = commandPath(command);
+  const name = fullSubcommandName(command);
   const given = command.registeredArguments.map((argument) =>
     argument.required ? `<${argument.name()}>` : `[${argument.name()}]`,
   );
   const { meanings, onError } = readExitCodes(command);
   const statuses = meanings && `Exit status: ${meanings}.`;
-  const mark = !statuses && onError === EXIT.failed ? " ¹" : "";
+  const mark = !statuses && onError === EXIT_CODE.failed ? " ¹" : "";
   const text = [command.description().replace(/\.?$/, "."), statuses].filter(Boolean).join(" ").replaceAll("|", "\\|");
   return `| \`${[name, ...given].join(" ").replaceAll("|", "\\|")}\`${mark} | ${text} |`;
 }

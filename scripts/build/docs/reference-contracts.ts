@@ -28,7 +28,7 @@ import {
 import { hostVolume, VOLUME_JOBS } from "../../../contracts/volumes";
 import type { Environment } from "../../../environments/schema";
 
-export const CONTRACTS_PAGE = "docs/reference/contracts.md";
+export const CONTRACTS_PAGE_PATH = "docs/reference/contracts.md";
 
 /** @param env the environment whose names and values the page shows, normally the production example */
 export function renderContractsPage(env: Environment): string {

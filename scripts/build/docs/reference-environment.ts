@@ -3,7 +3,7 @@ import { z } from "zod";
 import { Duration, Size } from "../../../contracts/units";
 import { environmentSchema } from "../../../environments/schema";
 import { defaultsFor } from "../../../environments/schema/defaults";
-import { valueAt } from "../../../environments/schema/paths";
+import { valueAtFieldPath } from "../../../environments/schema/paths";
 import { findFieldComments, buildFieldNamesKey, readSchemaComments, type SchemaComments } from "./schema-comments";
 
 export interface EnvironmentFieldRow {
@@ -71,7 +71,7 @@ export function buildEnvironmentFieldRows(comments: SchemaComments): Environment
       path: path === "" ? name : `${path}.${name}`,
       variant,
       comment: own[name] ?? (comment?.includes(KEY_PLACEHOLDER) ? comment.replace(KEY_PLACEHOLDER, name) : undefined),
-      fallback: valueAt(fallback, [name]),
+      fallback: valueAtFieldPath(fallback, [name]),
       templated: !(name in own),
     }));
   };
@@ -96,7 +96,7 @@ export function buildEnvironmentFieldRows(comments: SchemaComments): Environment
   const variantRows = (field: Field, discriminator: string, options: readonly z.ZodType[]): EnvironmentFieldRow[] => {
     const values = options.map((option) => zodDefinition(zodDefinition(option).shape![discriminator]).values![0]);
     const variants = options.map((schema, i) => {
-      const isDefault = values[i] === valueAt(field.fallback, [discriminator]);
+      const isDefault = values[i] === valueAtFieldPath(field.fallback, [discriminator]);
       return members({
         ...field,
         schema,
@@ -119,7 +119,12 @@ export function buildEnvironmentFieldRows(comments: SchemaComments): Environment
     if (type === "object") return objectRows(field);
     if (discriminator !== undefined) return variantRows(field, discriminator, options!);
     if (element && zodDefinition(element).type === "object") {
-      const item = { ...field, schema: element, path: `${field.path}[]`, fallback: valueAt(field.fallback, [0]) };
+      const item = {
+        ...field,
+        schema: element,
+        path: `${field.path}[]`,
+        fallback: valueAtFieldPath(field.fallback, [0]),
+      };
       return [
         buildFieldRow({ ...field, fallback: undefined, templated: true }, "list"),
         ...members(item).flatMap(walk),
@@ -195,7 +200,7 @@ function formatType(schema: z.ZodType): string {
   }
 }
 
-export const ENVIRONMENT_PAGE = "docs/reference/environment.md";
+export const ENVIRONMENT_PAGE_PATH = "docs/reference/environment.md";
 
 export function renderEnvironmentPage(root: string): string {
   const rows = buildEnvironmentFieldRows(readSchemaComments(root));

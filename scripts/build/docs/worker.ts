@@ -12,7 +12,7 @@ import type { TimingMarginId } from "../../drill/analysis-margins";
 import type { TimingGuaranteeId } from "../../drill/result";
 import { WORKER_SETTING_ROWS } from "./worker-settings";
 
-export const WORKER_PAGE = "docs/design/worker.md";
+export const WORKER_PAGE_PATH = "docs/design/worker.md";
 /** The report that `gvfx drill singleton` writes. */
 export const DRILL_REPORT_PATH = "docs/drill.json";
 
@@ -112,7 +112,7 @@ function formatMarkdownTable(head: readonly string[], rows: readonly (readonly s
 export function replaceMarkedTables(
   page: string,
   tables: Readonly<Record<string, string>>,
-  file = WORKER_PAGE,
+  file = WORKER_PAGE_PATH,
 ): string {
   return Object.entries(tables).reduce((text, [name, rows]) => {
     const [begin, end] = [`<!-- ${name}: made by npm run docs -->`, `<!-- end of ${name} -->`];
@@ -128,7 +128,7 @@ export function replaceMarkedTables(
 /** @param example the environment whose values the tables show. The lab uses the same values. */
 export function renderWorkerPage(example: Environment): string {
   return replaceMarkedTables(
-    readFileSync(WORKER_PAGE, "utf8"),
+    readFileSync(WORKER_PAGE_PATH, "utf8"),
     renderWorkerPageTables([{ ...example, name: "example" }], readDrillTimingMargins()),
   );
 }

@@ -5,13 +5,13 @@ import { BUNDLES, loadBundle, type BundleName } from "../../../constructs/jobs/r
 import { chartLibraryFiles } from "../../../constructs/metrics/dashboard-files";
 import { SOURCE_ROOT } from "../../../environments/source-root";
 import type { FileReferences } from "./job";
-import { quote } from "./syntax";
+import { quoteHclString } from "./syntax";
 
 /**
  * Returns an HCL `file()` call. The path is relative to the working directory, because Nomad resolves it from there and
  * not from the job file.
  */
-const fileCall = (path: string): string => `file(${quote(relative(process.cwd(), path))})`;
+const fileCall = (path: string): string => `file(${quoteHclString(relative(process.cwd(), path))})`;
 
 /**
  * Maps the text of each bundled program and dashboard asset to the HCL expression that loads it.
@@ -38,6 +38,6 @@ function referenceAsset(path: string): [text: string, expression: string] {
   const escaped = '{{ "{{" }}';
   let expression = fileCall(path);
   if (trimmed !== source) expression = `format("%s\\n", trimspace(${expression}))`;
-  if (source.includes("{{")) expression = `replace(${expression}, "{{", ${quote(escaped)})`;
+  if (source.includes("{{")) expression = `replace(${expression}, "{{", ${quoteHclString(escaped)})`;
   return [trimmed.replaceAll("{{", escaped), expression];
 }

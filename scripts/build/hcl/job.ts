@@ -7,7 +7,7 @@ import {
   formatMap,
   formatHeredocOrString,
   formatValue,
-  quote,
+  quoteHclString,
   type HclBodyItem,
 } from "./syntax";
 
@@ -43,7 +43,7 @@ function convertBlock<T extends object>(type: string, fields: FieldMapping<T>, o
     const field = fields[key] as string | typeof LABEL | Converter<unknown>;
     const value = object[key];
     if (value === undefined) continue;
-    if (field === LABEL) labels.add(quote(String(value)));
+    if (field === LABEL) labels.add(quoteHclString(String(value)));
     else if (typeof field === "string") items.push({ name: field, expression: formatValue(value) });
     else items.push(...field(value, { ...context, path: `${context.path}.${key}` }));
   }
@@ -64,7 +64,7 @@ function repeatedBlockConverter<T extends object>(
 }
 
 function durationConverter(name: string): Converter<number> {
-  return (nanoseconds) => [{ name, expression: quote(Duration.ms(nanoseconds / 1e6).toString()) }];
+  return (nanoseconds) => [{ name, expression: quoteHclString(Duration.ms(nanoseconds / 1e6).toString()) }];
 }
 
 function mapConverter(name: string): Converter<object> {

@@ -41,12 +41,12 @@ export function formatMap(name: string, map: object): HclBodyItem {
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([name, value]) => ({ name, expression: formatValue(value) }));
   if (items.every((item) => /^[A-Za-z_][\w-]*$/.test(item.name))) return { lines: formatBlock(name, items) };
-  const quoted = items.map((item) => ({ ...item, name: quote(item.name) }));
+  const quoted = items.map((item) => ({ ...item, name: quoteHclString(item.name) }));
   return { lines: formatBlock(`${name} =`, quoted) };
 }
 
 export function formatValue(value: unknown): string {
-  if (typeof value === "string") return quote(value);
+  if (typeof value === "string") return quoteHclString(value);
   if (typeof value === "number" || typeof value === "boolean") return String(value);
   if (!Array.isArray(value))
     throw new Error(
@@ -57,7 +57,7 @@ export function formatValue(value: unknown): string {
   return line.length <= WIDTH ? line : ["[", ...elements.map((element) => indent(`${element},`)), "]"].join("\n");
 }
 
-export function quote(text: string): string {
+export function quoteHclString(text: string): string {
   const escaped = escapeInterpolation(text).replace(
     /["\\\p{Cc}\u2028\u2029\ufeff]/gu,
     (character) => ESCAPES[character] ?? `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
@@ -73,7 +73,7 @@ export function formatHeredocOrString(text: string): string {
   // character directly after it.
   const keepsIndentation = lines.some((line) => /^\S/.test(line)) && !/^[\p{M}\p{Emoji_Modifier}]/mu.test(text);
   const isPrintable = !/(?![ \t\n])[\p{C}\p{Z}]/u.test(text);
-  if (!endsWithNewline || !keepsIndentation || !isPrintable) return quote(text);
+  if (!endsWithNewline || !keepsIndentation || !isPrintable) return quoteHclString(text);
   let marker = "EOT";
   while (text.includes(marker)) marker += "_";
   return [`<<-${marker}`, ...lines.map(indent), marker].join("\n");

@@ -1,7 +1,7 @@
 /** Runbook for the loss of both app nodes and their disks, when only the witness is left. */
 import { JOBS, jobsOf, servicesOf, SYSTEM_JOBS } from "../../../contracts/services";
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
-import { DATA_JOBS } from "../../data/restore/jobs";
+import { DATA_PLANE_JOBS } from "../../data/restore/jobs";
 import { APP_JOBS } from "../../data/restore/types";
 import {
   firstDeployCredentialsInstruction,
@@ -18,7 +18,7 @@ import { inlineCode } from "./shell";
  * the deployment that Nomad started on the replacement machines.
  */
 function listUnrestoredJobs(env: Environment): string[] {
-  const excluded = [...DATA_JOBS, ...APP_JOBS, ...SYSTEM_JOBS];
+  const excluded = [...DATA_PLANE_JOBS, ...APP_JOBS, ...SYSTEM_JOBS];
   return jobsOf(env).filter((job) => servicesOf(job).length > 0 && !excluded.includes(job));
 }
 

@@ -1,6 +1,6 @@
 /** Runbook for the loss of the machine that stores the Terraform states. */
 import type { Environment } from "../../../environments/schema";
-import { createNewKitInstruction, RECOVERY_KIT_NOTE, restoreKitFilesStep } from "./recovery";
+import { newRecoveryKitInstruction, RECOVERY_KIT_NOTE, restoreFromRecoveryKitStep } from "./recovery";
 import type { Runbook } from "./runbook";
 import { inlineCode } from "./shell";
 
@@ -19,7 +19,7 @@ export function laptopLostRunbook(env: Environment, gvfx: string): Runbook {
         "Tailscale, an SSH key that the nodes accept, and the tokens of Consul, Vault and the providers.",
     ],
     action: [
-      restoreKitFilesStep(gvfx),
+      restoreFromRecoveryKitStep(gvfx),
       {
         title: "compare the states with the cluster",
         proves: "the kit's tokens work, and its states are current",
@@ -38,7 +38,7 @@ export function laptopLostRunbook(env: Environment, gvfx: string): Runbook {
           "Rotate the keys in the states: " +
             `${inlineCode(`${gvfx} rotate authority gossip-key consul-agents deployer operator reader guardian cutover-operator management-token --confirm ${env.name}`)}.`,
           "Until legacy is retired, rotate `legacy-lease` too. The states' tokens could read every secret. [Rotate them](../guides/secrets.md#rotation), the exchange's keys first.",
-          createNewKitInstruction(gvfx),
+          newRecoveryKitInstruction(gvfx),
         ],
         proves: "the platform works with the new keys",
         normal: "a healthy platform",

@@ -24,7 +24,7 @@ export const withNpmSilentFlag = (gvfx: string): string => gvfx.replace("npm run
 export const keepWorkerStoppedInstruction = (env: Environment): string =>
   `Keep the worker from starting: ${inlineCode(`consul kv put ${kvPaths(env.nomad.namespace).workerOwner} nobody`)}. That does not stop a legacy worker without the lease.`;
 
-export function restoreKitFilesStep(gvfx: string): RunbookStep {
+export function restoreFromRecoveryKitStep(gvfx: string): RunbookStep {
   return {
     title: "restore the kit into a fresh clone",
     actions: [
@@ -69,7 +69,7 @@ export function resumeTradingStep(gvfx: string): RunbookStep {
       `Make sure that [no legacy worker runs](../guides/legacy-lease.md). Then ${inlineCode(`${gvfx} lease give nomad --legacy-worker-stopped`)}. ` +
         "Before the cutover, give the lease to legacy instead.",
       `End the halt: ${inlineCode(`${gvfx} trading resume`)}.`,
-      createNewKitInstruction(gvfx),
+      newRecoveryKitInstruction(gvfx),
     ],
     proves: "trading has resumed",
     normal: "one worker, and no halt",
@@ -90,5 +90,5 @@ export function verifyRecoveryStep(gvfx: string): RunbookStep {
   };
 }
 
-export const createNewKitInstruction = (gvfx: string): string =>
+export const newRecoveryKitInstruction = (gvfx: string): string =>
   `Create a new kit: ${inlineCode(`${gvfx} kit create NEW_FILE`)}.`;

@@ -1,7 +1,7 @@
 /** Runbook for the loss of Vault's storage, or of the secrets in Nomad Variables. */
 import type { Environment } from "../../../environments/schema";
 import {
-  createNewKitInstruction,
+  newRecoveryKitInstruction,
   firstDeployCredentialsInstruction,
   RECOVERY_KIT_NOTE,
   withNpmSilentFlag,
@@ -53,7 +53,7 @@ export function secretStoreLostRunbook(_env: Environment, gvfx: string): Runbook
     verification: [
       {
         title: "check the platform",
-        actions: [createNewKitInstruction(gvfx)],
+        actions: [newRecoveryKitInstruction(gvfx)],
         proves: "jobs start with the restored secrets",
         normal: "no failed deployment, one worker, and readable backups",
         look: [`${gvfx} why`, `${gvfx} lease status`, `${gvfx} data backups`],

@@ -5,7 +5,7 @@ import {
   firstDeployCredentialsInstruction,
   RECOVERY_KIT_NOTE,
   restoreFromS3Step,
-  restoreKitFilesStep,
+  restoreFromRecoveryKitStep,
   resumeTradingStep,
   keepWorkerStoppedInstruction,
   verifyRecoveryStep,
@@ -34,7 +34,7 @@ export function totalLossRunbook(env: Environment, gvfx: string): Runbook {
     ],
     action: [
       "**Keep the order.** Before step 5, run neither `secrets init` nor `deploy` without a stack name. If you still have the laptop, skip step 1.",
-      restoreKitFilesStep(gvfx),
+      restoreFromRecoveryKitStep(gvfx),
       {
         title: "install an empty cluster",
         actions: [

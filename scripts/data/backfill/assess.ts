@@ -10,7 +10,7 @@ import { analyzeCandleSeries, formatTimeSpan, analyzeTimeSeries, type CoverageTi
 export type CoverageSettings = Environment["coverage"];
 
 /** A row dated further in the future than this indicates a wrong clock, which makes gaps impossible to measure. */
-export const MAX_CLOCK_AHEAD_MS = 60_000;
+export const MAX_ROW_TIME_IN_FUTURE_MS = 60_000;
 /** Maximum number of reasons listed for one pair and feed. Further reasons would be repetitive. */
 const MAX_REASONS = 6;
 
@@ -101,7 +101,7 @@ export function assessFeedCoverage(
 
 function describeClockSkew({ newest }: SeriesCoverage, now: number): string | undefined {
   const ahead = newest === undefined ? 0 : Date.parse(newest) - now;
-  return ahead > MAX_CLOCK_AHEAD_MS
+  return ahead > MAX_ROW_TIME_IN_FUTURE_MS
     ? `its newest row is dated ${newest}, ${formatTimeSpan(ahead)} ahead of the clock where Convex runs: one of the clocks is wrong, or the row is`
     : undefined;
 }

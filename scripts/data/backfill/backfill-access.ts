@@ -10,37 +10,43 @@ import { resolveCutoverSideUrls, type CutoverSide } from "../../systems/sides";
 import { readSecretValue } from "../../systems/secrets";
 import { createConvexAccess } from "../../systems/convex/access";
 import { createIngestionClient, type IngestionClient } from "../../systems/app/ingestion";
-import { requestApp } from "../../systems/app/request";
+import { sendAppRequest } from "../../systems/app/request";
 import { marketDataDatabase } from "./app-database";
 import { createConvexQueryClient } from "../../systems/convex/queries";
-import { createConvexMarketData } from "./convex-market-data";
-import { withPairAliasesResolved, type MarketData } from "./market-data";
-import { createPostgresMarketData } from "./postgres-market-data";
+import { createConvexMarketDataReader } from "./convex-market-data";
+import { withPairAliasesResolved, type MarketDataReader } from "./market-data";
+import { createPostgresMarketDataReader } from "./postgres-market-data";
 
 const API_TOKEN_VARIABLE = "API_TOKEN";
 /** Timeout for the API's health check. It is short, because the app serves /health from memory. */
 const HEALTH_TIMEOUT = Duration.seconds(5);
 
-export interface BackfillAccess {
+export interface BackfillConnections {
   /**
    * Returns a client for the first healthy API address.
    * @throws Error if no API responds, or the token is missing
    */
   api(): Promise<IngestionClient>;
-  readonly data: MarketData;
+  readonly data: MarketDataReader;
 }
 
 /**
  * Creates the API and market data clients for the legacy host or for Nomad.
  * @throws Error if the lab is down, or does not publish a required port
  */
-export function createBackfillAccess(connection: Connection, side: CutoverSide, signal?: AbortSignal): BackfillAccess {
+export function createBackfillConnections(
+  connection: Connection,
+  side: CutoverSide,
+  signal?: AbortSignal,
+): BackfillConnections {
   const { markets, tuning } = connection.env;
   const convex = createConvexAccess(connection, side);
-  const inConvex = createConvexMarketData(createConvexQueryClient(convex.address, signal), () => convex.adminKey());
+  const inConvex = createConvexMarketDataReader(createConvexQueryClient(convex.address, signal), () =>
+    convex.adminKey(),
+  );
   const pairs = markets.bingxOverride ?? allPairs(markets);
   const stored = inPostgres(tuning.worker, STORE_SWITCHES.marketData)
-    ? createPostgresMarketData(marketDataDatabase(connection, side, signal), pairs, inConvex)
+    ? createPostgresMarketDataReader(marketDataDatabase(connection, side, signal), pairs, inConvex)
     : inConvex;
   return {
     data: withPairAliasesResolved(stored, pairs),
@@ -72,7 +78,7 @@ async function findHealthyAddress(
   const failures: string[] = [];
   for (const address of addresses) {
     try {
-      const { status } = await requestApp(`${address}/health`, {
+      const { status } = await sendAppRequest(`${address}/health`, {
         side,
         connectTimeout: HEALTH_TIMEOUT,
         responseTimeout: HEALTH_TIMEOUT,

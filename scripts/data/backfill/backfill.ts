@@ -3,14 +3,14 @@
  * more data. Each call is journaled before and after. If its response is lost, its outcome is read from the app's
  * ingestion runs, so no call is repeated blindly.
  */
-import type { Progress, ProgressStep } from "../../command/progress";
+import type { ProgressReporter, ProgressStep } from "../../command/progress";
 import { pluralize } from "../../command/format";
 import { coverageWindow, type CoverageSettings } from "./assess";
 import { ingestWhenLockIsFree, type BackfillClients } from "./ingest-call";
 import { waitForIngestOutcome, type PollingOptions } from "./run-polling";
 import { intervalMs } from "./interval";
 import type { PairBackfillOutcome, PairBackfillResult } from "./journal";
-import type { CandleTimeRange, MarketData } from "./market-data";
+import type { CandleTimeRange, MarketDataReader } from "./market-data";
 
 /** Number of candles that the app fetches from the exchange per request. */
 const CANDLES_PER_BATCH = 500;
@@ -22,7 +22,7 @@ export interface BackfillOptions extends PollingOptions {
   readonly maxBatches: number;
   /** Maximum number of API calls per pair. */
   readonly maxCalls: number;
-  readonly progress: Progress;
+  readonly progress: ProgressReporter;
   readonly signal?: AbortSignal;
 }
 
@@ -31,7 +31,10 @@ export interface BackfillOptions extends PollingOptions {
  * @returns a result for each pair, including pairs that an earlier run completed
  * @throws DatabaseMismatchError, an AbortError if interrupted, or Error if the API or Convex is unreachable
  */
-export async function backfill(sources: BackfillClients, options: BackfillOptions): Promise<PairBackfillResult[]> {
+export async function backfillMarketData(
+  sources: BackfillClients,
+  options: BackfillOptions,
+): Promise<PairBackfillResult[]> {
   const { journal, data } = sources;
   const earlier = new Map(journal.state.done.map((result) => [result.pair, result]));
   if (journal.resumed)
@@ -132,7 +135,7 @@ async function backfillPair(
 }
 
 async function readCandleEdges(
-  data: MarketData,
+  data: MarketDataReader,
   pair: string,
   { intervals }: CoverageSettings,
 ): Promise<ReadonlyMap<string, CandleTimeRange>> {
@@ -146,7 +149,7 @@ async function readCandleEdges(
  * of batches that each needs.
  */
 async function findUncoveredIntervals(
-  data: MarketData,
+  data: MarketDataReader,
   edges: ReadonlyMap<string, CandleTimeRange>,
   settings: CoverageSettings,
 ): Promise<ReadonlyMap<string, number>> {

@@ -8,14 +8,14 @@ import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parseDuration, parsePositiveInteger } from "../../command/options";
-import { EXIT } from "../../command/exit-codes";
+import { EXIT_CODE } from "../../command/exit-codes";
 import { withClaim, continueWithoutClaimOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import { explainConvexError } from "../convex/error-hints";
 import { pluralize } from "../../command/format";
-import { backfill, type BackfillOptions } from "./backfill";
-import { createBackfillAccess, ingestionRunTimeout, type BackfillAccess } from "./backfill-access";
+import { backfillMarketData, type BackfillOptions } from "./backfill";
+import { createBackfillConnections, ingestionRunTimeout, type BackfillConnections } from "./backfill-access";
 import { openJournal, type PairBackfillResult } from "./journal";
 import { measureCoverage } from "./measure";
 import type { CoverageReport, CoverageVerdict } from "./report";
@@ -33,11 +33,11 @@ const DEFAULT_MAX_BATCHES = 10;
 const DEFAULT_MAX_CALLS = 25;
 const COVERAGE_POLL_INTERVAL = Duration.seconds(15);
 const VERDICT_EXIT_CODES: Readonly<Record<CoverageVerdict, number>> = {
-  pass: EXIT.ok,
-  fail: EXIT.failed,
+  pass: EXIT_CODE.ok,
+  fail: EXIT_CODE.failed,
   // An inconclusive coverage check exits with `EXIT.error` for compatibility: that exit code was released before the
   // CLI had a shared table of exit codes.
-  inconclusive: EXIT.error,
+  inconclusive: EXIT_CODE.error,
 };
 
 export interface BackfillDependencies extends CommandIo {
@@ -45,7 +45,7 @@ export interface BackfillDependencies extends CommandIo {
     connection: Connection,
     side: CutoverSide,
     signal: AbortSignal,
-  ) => BackfillAccess | Promise<BackfillAccess>;
+  ) => BackfillConnections | Promise<BackfillConnections>;
   /** Returns the folder for journals and reports. @default .gvfx/<environment>/data */
   readonly folder?: (env: Environment) => string;
   /** Sleeps for the given time. @default a real timer */
@@ -70,7 +70,7 @@ interface BackfillFlags extends CoverageFlags {
 
 export function backfillCommands(environment: () => Environment, io: BackfillDependencies = {}): Command[] {
   const {
-    access = createBackfillAccess,
+    access = createBackfillConnections,
     folder = (env) => join(".gvfx", env.name, "data"),
     wait = (time, signal) => sleep(time.milliseconds, undefined, { signal }),
     clock = () => performance.now(),
@@ -82,7 +82,7 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
     { env, progress, signal }: CommandContext,
     { side, wait: limit }: CoverageFlags,
     pairs: readonly string[],
-    opened: BackfillAccess,
+    opened: BackfillConnections,
   ): Promise<{ readonly report: CoverageReport; readonly path: string }> => {
     const until = clock() + (limit?.milliseconds ?? 0);
     const options = { environment: env.name, side, pairs, settings: env.coverage, progress, signal };
@@ -139,7 +139,7 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
               clock,
             };
             const results = await withClaim({ ...task, yes }, "backfill", (ended) =>
-              backfill(
+              backfillMarketData(
                 { api, data: opened.data, journal },
                 { ...settings, signal: ended, wait: (time) => wait(time, ended) },
               ),
@@ -152,7 +152,7 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
             );
             return results.every(({ outcome }) => outcome === "covered" || outcome === "exhausted")
               ? VERDICT_EXIT_CODES[report.verdict]
-              : EXIT.failed;
+              : EXIT_CODE.failed;
           } finally {
             journal.close();
           }

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
 import { FEED_RECORDS, FEEDS, type Feed } from "../../../contracts/markets";
 import type { ConvexQueryClient } from "../../systems/convex/queries";
-import { INGEST_LOCK_FEED, type CandleTimeRange, type IngestionRun, type MarketData } from "./market-data";
+import { INGEST_LOCK_FEED, type CandleTimeRange, type IngestionRun, type MarketDataReader } from "./market-data";
 
 /** Rows per page: a quarter of Convex's read limit per function, so that wide rows fit too. */
 const PAGE_SIZE = 4_000;
@@ -65,11 +65,11 @@ function parseRowTime(value: unknown, table: string, field: string): number {
  * @param rowsPerPage
  * @default 4,000, a quarter of Convex's read limit per function
  */
-export function createConvexMarketData(
+export function createConvexMarketDataReader(
   calls: ConvexQueryClient,
   adminKey?: () => Promise<string>,
   rowsPerPage = PAGE_SIZE,
-): MarketData {
+): MarketDataReader {
   const openTimePage = async (pair: string, interval: string, start?: string): Promise<number[]> =>
     z
       .array(z.string())

@@ -7,13 +7,13 @@ import { Duration } from "../../../contracts/units";
 import type { IngestionClient, IngestResult, IngestRequest } from "../../systems/app/ingestion";
 import {
   waitForIngestOutcome,
-  findRunStartedByCall,
+  findRunStartedByIngestCall,
   waitForIngestLock,
   type StateBeforeIngestCall,
   type PollingOptions,
 } from "./run-polling";
 import type { BackfillJournal, PairBackfillOutcome } from "./journal";
-import type { MarketData } from "./market-data";
+import type { MarketDataReader } from "./market-data";
 
 /**
  * Minimum number of attempts to get the app's ingest lock. A pair's backfill gives up only after this many attempts,
@@ -28,7 +28,7 @@ const MAX_RETRY_SECONDS = 15;
 
 export interface BackfillClients {
   readonly api: IngestionClient;
-  readonly data: MarketData;
+  readonly data: MarketDataReader;
   readonly journal: BackfillJournal;
 }
 
@@ -130,7 +130,7 @@ async function resolveCallResult(
   made: StateBeforeIngestCall,
   pair: string,
   api: IngestionClient,
-  data: MarketData,
+  data: MarketDataReader,
   waiting: PollingOptions,
 ): Promise<IngestCallResult | "skipped"> {
   switch (answer.outcome) {
@@ -139,7 +139,7 @@ async function resolveCallResult(
     case "ingested":
       // The API reported success. If the Convex that this command reads has no matching ingestion run, the API wrote to
       // another database.
-      if (!findRunStartedByCall(await data.lockRuns(), made))
+      if (!findRunStartedByIngestCall(await data.lockRuns(), made))
         throw new DatabaseMismatchError(api.address, data.address);
       return { rows: answer.rows, writtenAs: answer.pair };
     case "refused":

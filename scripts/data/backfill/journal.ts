@@ -34,7 +34,7 @@ const scopeSchema = z.object({
   intervals: z.array(z.string()).readonly(),
   maxBatches: z.number(),
 });
-export type BackfillScope = Readonly<z.output<typeof scopeSchema>>;
+export type BackfillResumeParameters = Readonly<z.output<typeof scopeSchema>>;
 
 const eventSchema = z.discriminatedUnion("event", [
   z.object({ event: z.literal("begun"), at: z.string(), scope: scopeSchema }),
@@ -82,7 +82,7 @@ const MAX_RESUME_AGE = Duration.hours(24);
  */
 export function openJournal(
   folder: string,
-  scope: BackfillScope,
+  scope: BackfillResumeParameters,
   { fresh = false, now = () => new Date() } = {},
 ): BackfillJournal {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -140,7 +140,7 @@ export function replayJournal(events: readonly JournalEvent[]): JournalState {
   return { done: [...done.values()], begun, open };
 }
 
-function isResumable(events: readonly JournalEvent[], scope: BackfillScope, now: Date): boolean {
+function isResumable(events: readonly JournalEvent[], scope: BackfillResumeParameters, now: Date): boolean {
   const [first] = events;
   if (
     first?.event !== "begun" ||

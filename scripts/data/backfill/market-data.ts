@@ -25,7 +25,7 @@ export interface CandleTimeRange {
   readonly newest: number | undefined;
 }
 
-export interface MarketData {
+export interface MarketDataReader {
   /** Location of the data store, for messages. */
   readonly address: string;
   /** Returns the database host's time in epoch milliseconds. @throws Unreachable if the database does not respond */
@@ -44,7 +44,7 @@ export interface MarketData {
  * which the app's API serves and backfills. The few rows that the worker stores under the alias Gold-USDT are thus
  * ignored, because no backfill can close their gaps.
  */
-export function withPairAliasesResolved(data: MarketData, pairs: readonly string[]): MarketData {
+export function withPairAliasesResolved(data: MarketDataReader, pairs: readonly string[]): MarketDataReader {
   const resolve = (pair: string): string => resolvePair(pairs, pair) ?? pair;
   return {
     ...data,

@@ -5,17 +5,17 @@
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
 import type { CutoverSide } from "../../systems/sides";
 import { Unreachable } from "../../systems/http";
-import { silentProgress, type Progress } from "../../command/progress";
+import { silentProgress, type ProgressReporter } from "../../command/progress";
 import { worstVerdict } from "../../command/verdict";
 import {
-  MAX_CLOCK_AHEAD_MS,
+  MAX_ROW_TIME_IN_FUTURE_MS,
   assessCandleCoverage,
   assessFeedCoverage,
   coverageWindow,
   type CoverageSettings,
   type RowTimestampsResult,
 } from "./assess";
-import type { MarketData } from "./market-data";
+import type { MarketDataReader } from "./market-data";
 import { type PairFeedCoverage, type CoverageReport } from "./report";
 
 /**
@@ -29,7 +29,7 @@ export interface MeasureCoverageOptions {
   readonly side: CutoverSide;
   readonly pairs: readonly string[];
   readonly settings: CoverageSettings;
-  readonly progress?: Progress;
+  readonly progress?: ProgressReporter;
   /** Aborts the measurement with an error. */
   readonly signal?: AbortSignal;
 }
@@ -39,7 +39,7 @@ export interface MeasureCoverageOptions {
  * @throws Unreachable if Convex does not respond at all
  */
 export async function measureCoverage(
-  data: MarketData,
+  data: MarketDataReader,
   { environment, side, pairs, settings, progress = silentProgress, signal }: MeasureCoverageOptions,
 ): Promise<CoverageReport> {
   const now = await data.now();
@@ -59,7 +59,7 @@ export async function measureCoverage(
       unreachable = 0;
       // Ignore rows that arrived during the measurement, so that all pairs are judged at the same instant.
       const present = now + elapsed();
-      return times.filter((time) => time <= now || time > present + MAX_CLOCK_AHEAD_MS);
+      return times.filter((time) => time <= now || time > present + MAX_ROW_TIME_IN_FUTURE_MS);
     } catch (error) {
       signal?.throwIfAborted();
       if (error instanceof Unreachable) unreachable += 1;

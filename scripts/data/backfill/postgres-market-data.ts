@@ -3,7 +3,7 @@
  * the data node, so all pairs are fetched in one query.
  */
 import { FEED_RECORDS, FEEDS } from "../../../contracts/markets";
-import type { MarketData } from "./market-data";
+import type { MarketDataReader } from "./market-data";
 import type { SqlDatabase } from "../../systems/legacy/psql";
 
 type TimesByPair = ReadonlyMap<string, readonly number[]>;
@@ -16,11 +16,11 @@ const epochMsSql = (time: string): string => `round(extract(epoch FROM ${time}) 
  * @param pairs all pairs that will be queried. The app's tables are indexed by pair
  * @param runs reads the ingestion runs, which remain in Convex
  */
-export function createPostgresMarketData(
+export function createPostgresMarketDataReader(
   { address, query: rawQuery }: SqlDatabase,
   pairs: readonly string[],
-  { lockRuns }: Pick<MarketData, "lockRuns">,
-): MarketData {
+  { lockRuns }: Pick<MarketDataReader, "lockRuns">,
+): MarketDataReader {
   /** Runs a query, treating a missing table as empty: the app creates its tables on first write. */
   const queryOrEmpty: SqlDatabase["query"] = (sql) =>
     rawQuery(sql).catch((error: Error) => {

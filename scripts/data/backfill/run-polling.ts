@@ -4,7 +4,7 @@
  */
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
-import type { IngestionRun, MarketData } from "./market-data";
+import type { IngestionRun, MarketDataReader } from "./market-data";
 
 /** Interval for polling an ingestion run's status. Each poll costs Convex one small query. */
 const RUN_POLL_INTERVAL = Duration.seconds(2);
@@ -48,7 +48,7 @@ export interface StateBeforeIngestCall {
  * Finds the ingestion run that a call started: a manual run that did not exist before. The worker's scheduled runs are
  * ignored.
  */
-export function findRunStartedByCall(
+export function findRunStartedByIngestCall(
   runs: readonly IngestionRun[],
   { at, known }: StateBeforeIngestCall,
 ): IngestionRun | undefined {
@@ -61,14 +61,14 @@ export function findRunStartedByCall(
 
 /** Waits until the ingestion run that a call started has ended, and returns its outcome. */
 export async function waitForIngestOutcome(
-  data: MarketData,
+  data: MarketDataReader,
   call: StateBeforeIngestCall,
   { runTimeout, wait, clock, say }: PollingOptions,
 ): Promise<IngestOutcome> {
   const began = clock();
   let announced = false;
   for (;;) {
-    const run = findRunStartedByCall(await data.lockRuns(), call);
+    const run = findRunStartedByIngestCall(await data.lockRuns(), call);
     if (run?.finished) return { outcome: run.status === "succeeded" ? "succeeded" : "failed", run };
     if (run && clock() - began >= runTimeout.milliseconds) return { outcome: "abandoned", run };
     if (!run && clock() - began >= RUN_START_TIMEOUT.milliseconds) return { outcome: "never-began" };
@@ -85,7 +85,7 @@ export async function waitForIngestOutcome(
  * @returns the recent runs once the lock is free, or undefined if another run has already taken it
  */
 export async function waitForIngestLock(
-  data: MarketData,
+  data: MarketDataReader,
   now: () => number,
   { runTimeout, wait, clock, say }: PollingOptions,
 ): Promise<readonly IngestionRun[] | undefined> {

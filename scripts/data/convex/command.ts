@@ -5,7 +5,7 @@ import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { UserError } from "../../command/errors";
-import { EXIT } from "../../command/exit-codes";
+import { EXIT_CODE } from "../../command/exit-codes";
 import { withClaim, continueWithoutClaimOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
@@ -19,7 +19,7 @@ import { explainConvexError } from "./error-hints";
 import { exportSnapshot } from "./export";
 import { importSnapshotWithCli, importSnapshot, type ImportTargetContents } from "../../systems/convex/import";
 import { CLOSED_RUN_ERROR_SUMMARY, closeRunningIngestionRuns, type ClosedIngestionRuns } from "./runs";
-import { dataFolder, createConvexClients, type ConvexDependencies } from "./sides";
+import { localDataPath, createConvexClients, type ConvexDependencies } from "./sides";
 import { formatComparison, formatImportTargetContents, formatSnapshotProblems, formatSnapshotSummary } from "./text";
 
 export interface ConvexCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {
@@ -80,7 +80,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
         const time = now()
           .toISOString()
           .replace(/[-:]|\.\d+/g, "");
-        const file = resolve(out ?? dataFolder(env, "snapshots", `${from}-${time}.zip`));
+        const file = resolve(out ?? localDataPath(env, "snapshots", `${from}-${time}.zip`));
         await exportSnapshot(instance, cli, file, { includeFiles: !withoutFiles, progress, signal });
         const report = await validateSnapshot(file, { progress, signal, filesRequired: !withoutFiles });
         const { problems } = report;
@@ -89,7 +89,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
           () =>
             `${formatSnapshotSummary(report)}${problems.length > 0 ? `\nThe file was written, but is invalid:\n${formatSnapshotProblems(problems)}` : ""}`,
         );
-        return problems.length > 0 ? EXIT.failed : EXIT.ok;
+        return problems.length > 0 ? EXIT_CODE.failed : EXIT_CODE.ok;
       }),
     );
 
@@ -131,7 +131,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
             { environment: env.name, side: to, imported: false, snapshot: report },
             () => `Nothing was imported: ${file} is invalid.\n${formatSnapshotProblems(report.problems)}`,
           );
-          return EXIT.failed;
+          return EXIT_CODE.failed;
         }
         const { instance, cli } = await createConvexClients(connection, to, convexOf(task));
         await instance.version();
@@ -144,7 +144,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
                 `gvfx data export --from ${to}`,
             );
         };
-        const recordFolder = dataFolder(env, "imports");
+        const recordFolder = localDataPath(env, "imports");
         const { imported, runs } = await withClaim({ ...task, yes }, "import", async (ended) => ({
           imported: options.byCli
             ? await importSnapshotWithCli(instance, cli, file, { mayReplace, progress })
@@ -156,7 +156,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
           { environment: env.name, side: to, imported: true, ...(imported ? { import: imported } : {}), runs, against },
           () => [formatComparison(against, to), ...(runs ? [formatClosedRuns(runs)] : [])].join("\n"),
         );
-        return against.problems.length > 0 || (runs?.withoutId.length ?? 0) > 0 ? EXIT.failed : EXIT.ok;
+        return against.problems.length > 0 || (runs?.withoutId.length ?? 0) > 0 ? EXIT_CODE.failed : EXIT_CODE.ok;
       }),
     );
 
@@ -171,7 +171,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
         const { instance } = await createConvexClients(task.connection, on, convexOf(task));
         const runs = await withClaim({ ...task, yes }, "import", () => closeRunningIngestionRuns(instance));
         task.printResult({ environment: task.env.name, side: on, ...runs }, () => formatClosedRuns(runs));
-        return runs.withoutId.length > 0 ? EXIT.failed : EXIT.ok;
+        return runs.withoutId.length > 0 ? EXIT_CODE.failed : EXIT_CODE.ok;
       }),
     );
 
@@ -221,10 +221,10 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
               `the key was derived from a different instance name or secret` +
               (of === "nomad" ? `.\nFix: deploy Convex with the secret stored in ${storeName}` : ""),
           );
-          return EXIT.failed;
+          return EXIT_CODE.failed;
         }
         say(`Convex of ${of} at ${access.address} accepts the ${whose}, and has ${tables.length} tables.`);
-        return EXIT.ok;
+        return EXIT_CODE.ok;
       }),
     );
   return [exportCommand, importCommand, closeRuns, adminKey];

@@ -4,9 +4,9 @@
  */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { silentProgress, type Progress } from "../../command/progress";
+import { silentProgress, type ProgressReporter } from "../../command/progress";
 import { diffSnapshots } from "../snapshot/diff";
-import type { SnapshotProblem, Snapshot, SnapshotReport, TableDiff } from "../snapshot/types";
+import type { SnapshotProblem, SnapshotReader, SnapshotValidationReport, TableDiff } from "../snapshot/types";
 import { ARTIFACT_TABLES, verifyModelArtifact } from "./artifacts";
 import type { ConvexCli } from "../../systems/convex/cli";
 import { exportSnapshot } from "./export";
@@ -28,7 +28,7 @@ export interface ComparisonOptions {
   readonly criticalTables?: readonly string[];
   /** Number of oldest, and of newest, documents per table that are compared field by field. @default 100 */
   readonly samples?: number;
-  readonly progress?: Progress;
+  readonly progress?: ProgressReporter;
   readonly signal?: AbortSignal;
 }
 
@@ -68,9 +68,9 @@ export interface ComparisonReport {
  * @param report the snapshot's validation report, which supplies its counts
  * @throws if the instance or the snapshot cannot be read
  */
-export async function compareWithInstance(
-  report: SnapshotReport,
-  snapshot: Snapshot,
+export async function compareSnapshotWithInstance(
+  report: SnapshotValidationReport,
+  snapshot: SnapshotReader,
   instance: ConvexInstance,
   options: ComparisonOptions = {},
 ): Promise<ComparisonReport> {
@@ -174,7 +174,7 @@ async function sampleDocuments(
 async function compareSample(
   table: string,
   sample: ReadonlyMap<string, ConvexDocument>,
-  snapshot: Snapshot,
+  snapshot: SnapshotReader,
   side: string,
 ): Promise<{ readonly problems: SnapshotProblem[]; readonly closedRuns: number }> {
   const left = new Set(sample.keys());
@@ -210,7 +210,7 @@ async function compareSample(
 export interface InstanceDiffOptions {
   /** Folder for the temporary export, which is deleted after the comparison. */
   readonly folder: string;
-  readonly progress?: Progress;
+  readonly progress?: ProgressReporter;
   readonly signal?: AbortSignal;
 }
 
@@ -219,7 +219,7 @@ export interface InstanceDiffOptions {
  * "added".
  * @throws if the export fails, or either snapshot cannot be read
  */
-export async function diffWithInstance(
+export async function diffSnapshotWithInstanceExport(
   path: string,
   instance: ConvexInstance,
   cli: ConvexCli,

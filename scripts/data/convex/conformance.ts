@@ -5,13 +5,13 @@ import type { ProcessEnvVariables } from "../../command/io";
 import { writeDataset } from "../dataset/write";
 import { diffSnapshots } from "../snapshot/diff";
 import { openSnapshot } from "../snapshot/open";
-import type { SnapshotProblem, SnapshotReport } from "../snapshot/types";
+import type { SnapshotProblem, SnapshotValidationReport } from "../snapshot/types";
 import { validateSnapshot } from "../snapshot/validate";
 import { computeAdminKey, parseInstanceSecret } from "../../systems/convex/admin-key";
-import { compareWithInstance } from "./comparison";
+import { compareSnapshotWithInstance } from "./comparison";
 import { ConvexFailure } from "../../systems/convex/api";
 import { createConvexCli } from "../../systems/convex/cli";
-import type { ConvexAccess } from "../../systems/convex/access";
+import type { ConvexAdminAccess } from "../../systems/convex/access";
 import { exportSnapshot } from "./export";
 import { importSnapshotWithCli, importSnapshot, readImportTargetContents } from "../../systems/convex/import";
 import { ConvexInstance } from "../../systems/convex/instance";
@@ -48,7 +48,7 @@ export interface ConformanceResult {
  * @throws Error if the instance already has data, because the checks would replace all of it
  */
 export async function* runConformanceChecks(
-  access: ConvexAccess,
+  access: ConvexAdminAccess,
   { folder, functions, secret, variables, signal }: ConformanceOptions,
 ): AsyncGenerator<ConformanceResult> {
   const instance = new ConvexInstance(access, { signal });
@@ -122,10 +122,13 @@ async function runCheck(what: string, check: () => Promise<string | undefined>):
   }
 }
 
-async function describeInstanceMismatch(set: SnapshotReport, instance: ConvexInstance): Promise<string | undefined> {
+async function describeInstanceMismatch(
+  set: SnapshotValidationReport,
+  instance: ConvexInstance,
+): Promise<string | undefined> {
   const snapshot = await openSnapshot(set.path);
   try {
-    return summarizeProblems((await compareWithInstance(set, snapshot, instance)).problems);
+    return summarizeProblems((await compareSnapshotWithInstance(set, snapshot, instance)).problems);
   } finally {
     await snapshot.close();
   }

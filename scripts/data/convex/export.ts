@@ -4,7 +4,7 @@ import { mkdir, open, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
-import { silentProgress, type Progress } from "../../command/progress";
+import { silentProgress, type ProgressReporter } from "../../command/progress";
 import { CliFailure, type ConvexCli } from "../../systems/convex/cli";
 import type { ConvexInstance } from "../../systems/convex/instance";
 
@@ -18,7 +18,7 @@ const POLL_INTERVAL = Duration.seconds(1);
 export interface ExportOptions {
   /** Whether to export stored files too. @default true */
   readonly includeFiles?: boolean;
-  readonly progress?: Progress;
+  readonly progress?: ProgressReporter;
   readonly signal?: AbortSignal;
 }
 
@@ -86,7 +86,7 @@ async function flushToDisk(path: string): Promise<void> {
 async function waitForRunningExport(
   instance: ConvexInstance,
   deadline: number,
-  progress: Progress,
+  progress: ProgressReporter,
   signal: AbortSignal | undefined,
 ): Promise<void> {
   const busy = async (): Promise<boolean> =>

@@ -14,7 +14,7 @@ export const CLOSED_RUN_ERROR_SUMMARY = "closed by data import";
  * Status given to an ingestion run that an import closes. With "failed", the app would stop querying the exchange for
  * five minutes.
  */
-export const ABANDONED_STATUS = "abandoned";
+export const ABANDONED_RUN_STATUS = "abandoned";
 /** Fields that change when a run is closed. */
 const CLOSED_FIELDS: ReadonlySet<string> = new Set([
   "status",
@@ -47,7 +47,7 @@ export async function closeRunningIngestionRuns(instance: ConvexInstance): Promi
     if (typeof row.id !== "string") continue;
     const done = await instance.call("mutation", "ingestion_runs:complete", {
       id: row.id,
-      status: ABANDONED_STATUS,
+      status: ABANDONED_RUN_STATUS,
       new_count: Number(row.new_count ?? 0),
       updated_count: Number(row.updated_count ?? 0),
       error_count: Number(row.error_count ?? 0),
@@ -68,7 +68,7 @@ export function isRunClosedByImport(before: ConvexDocument, now: ConvexDocument)
   return (
     before.status === "running" &&
     // Earlier releases closed runs with the status "failed".
-    [ABANDONED_STATUS, "failed"].includes(String(now.status)) &&
+    [ABANDONED_RUN_STATUS, "failed"].includes(String(now.status)) &&
     now.error_summary === CLOSED_RUN_ERROR_SUMMARY &&
     listDifferingFields(before, now).every(
       (field) =>

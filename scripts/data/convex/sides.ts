@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { Environment } from "../../../environments/schema";
 import type { Connection } from "../../systems/connection";
 import type { CutoverSide } from "../../systems/sides";
-import { createConvexAccess, type ConvexAccess } from "../../systems/convex/access";
+import { createConvexAccess, type ConvexAdminAccess } from "../../systems/convex/access";
 import { createConvexCli, type ConvexCli } from "../../systems/convex/cli";
 import { ConvexInstance } from "../../systems/convex/instance";
 
@@ -11,7 +11,7 @@ import { ConvexInstance } from "../../systems/convex/instance";
  * Returns a path in the environment's local data folder, which holds the operator's snapshots, upload records and
  * reports.
  */
-export function dataFolder(env: Environment, ...below: readonly string[]): string {
+export function localDataPath(env: Environment, ...below: readonly string[]): string {
   return join(".gvfx", env.name, "data", ...below);
 }
 
@@ -23,7 +23,7 @@ export interface ConvexDependencies {
    * Resolves the address and credentials of Convex on the legacy host or on Nomad.
    * @default read from the environment
    */
-  readonly access?: (connection: Connection, side: CutoverSide) => ConvexAccess | Promise<ConvexAccess>;
+  readonly access?: (connection: Connection, side: CutoverSide) => ConvexAdminAccess | Promise<ConvexAdminAccess>;
 }
 
 export interface ConvexClients {

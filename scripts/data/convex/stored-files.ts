@@ -2,8 +2,8 @@
  * Compares the stored files of a running Convex with a snapshot: finds missing and extra files, and downloads and
  * hashes each one.
  */
-import { silentProgress, type Progress } from "../../command/progress";
-import type { SnapshotProblem, Snapshot } from "../snapshot/types";
+import { silentProgress, type ProgressReporter } from "../../command/progress";
+import type { SnapshotProblem, SnapshotReader } from "../snapshot/types";
 import type { StoredFileLookup, DownloadedFileDigest } from "./artifacts";
 import { ConvexFailure } from "../../systems/convex/api";
 import { storedFileUrlPath, type ConvexInstance, type StoredFile } from "../../systems/convex/instance";
@@ -25,7 +25,7 @@ interface SnapshotRow {
   readonly internalId: string | undefined;
 }
 
-export interface StoredFilesResult extends StoredFileLookup {
+export interface StoredFilesCheckResult extends StoredFileLookup {
   readonly inSnapshot: number;
   readonly inInstance: number;
   /** Number of files that were downloaded with the expected hash and size. */
@@ -41,9 +41,9 @@ export interface StoredFilesResult extends StoredFileLookup {
  */
 export async function checkStoredFiles(
   instance: ConvexInstance,
-  snapshot: Snapshot,
-  { progress = silentProgress, signal }: { readonly progress?: Progress; readonly signal?: AbortSignal } = {},
-): Promise<StoredFilesResult> {
+  snapshot: SnapshotReader,
+  { progress = silentProgress, signal }: { readonly progress?: ProgressReporter; readonly signal?: AbortSignal } = {},
+): Promise<StoredFilesCheckResult> {
   const { side } = instance.access;
   const expected = await readStorageRows(snapshot);
   const present = new Map<string, StoredFile>();
@@ -120,7 +120,7 @@ export async function checkStoredFiles(
   };
 }
 
-async function readStorageRows(snapshot: Snapshot): Promise<Map<string, SnapshotRow>> {
+async function readStorageRows(snapshot: SnapshotReader): Promise<Map<string, SnapshotRow>> {
   const rows = new Map<string, SnapshotRow>();
   if (!snapshot.hasFiles) return rows;
   const text = (value: unknown): string | undefined => (typeof value === "string" ? value : undefined);

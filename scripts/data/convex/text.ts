@@ -1,5 +1,5 @@
 /** Formats the output of the Convex data commands. */
-import type { SnapshotProblem, SnapshotReport } from "../snapshot/types";
+import type { SnapshotProblem, SnapshotValidationReport } from "../snapshot/types";
 import { formatCount, formatColumns } from "../../command/format";
 import type { ComparisonReport } from "./comparison";
 import type { ImportTargetContents } from "../../systems/convex/import";
@@ -20,7 +20,7 @@ export function formatSnapshotProblems(problems: readonly SnapshotProblem[]): st
     .join("\n");
 }
 
-export function formatSnapshotSummary({ path, bytes, sha256, tables, files }: SnapshotReport): string {
+export function formatSnapshotSummary({ path, bytes, sha256, tables, files }: SnapshotValidationReport): string {
   const rows = [
     ["table", "documents", "bytes"],
     ...tables.map(({ name, documents, bytes: size }) => [name, formatCount(documents), formatCount(size)]),

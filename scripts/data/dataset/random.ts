@@ -1,6 +1,6 @@
 /** Seeded pseudorandom number generator (mulberry32, public domain by T. Ettinger). */
 
-export class Random {
+export class SeededRandom {
   constructor(private state: number) {}
 
   /** Returns an unsigned 32-bit integer. */
@@ -20,7 +20,7 @@ export class Random {
 const BASE32 = "0123456789abcdefghjkmnpqrstvwxyz";
 
 /** Generates a Convex-style id: 32 characters of Crockford's base 32, starting with the table's prefix. */
-export function randomId(random: Random, table: string): string {
+export function randomId(random: SeededRandom, table: string): string {
   let id = table;
   for (let left = 0, bits = 0; id.length < 32; left -= 5, bits >>>= 5) {
     if (left < 5) [bits, left] = [random.next(), 30];

@@ -1,6 +1,6 @@
 /** The tables of a generated data set. Together they contain every Convex value type. */
 import { serializeFields, serializeFloat, type DatasetValue } from "./notation";
-import { Random, randomId } from "./random";
+import { SeededRandom, randomId } from "./random";
 
 export interface DatasetTable {
   readonly name: string;
@@ -10,7 +10,7 @@ export interface DatasetTable {
   /** Minimum number of documents, regardless of the data set's size. */
   readonly minDocuments: number;
   document(
-    random: Random,
+    random: SeededRandom,
     index: number,
     ids: { readonly id: string; readonly creationTime: string; readonly file: string | undefined },
   ): string;
@@ -63,7 +63,7 @@ const SAMPLE_INTEGERS = [
 ];
 const PAIRS = ["BTC-USDT", "ETH-USDT", "SOL-USDT", "XRP-USDT", "ALGO-USDT", "XAUTUSDT"];
 
-function generateBytes(random: Random, length: number): Uint8Array {
+function generateBytes(random: SeededRandom, length: number): Uint8Array {
   return Uint8Array.from({ length }, () => random.next() & 255);
 }
 
@@ -71,7 +71,7 @@ function generateBytes(random: Random, length: number): Uint8Array {
  * Returns a document with one field of each value type. The values rotate with `index`, so that every sample value
  * occurs.
  */
-function generateAllValueTypes(random: Random, index: number): Record<string, DatasetValue> {
+function generateAllValueTypes(random: SeededRandom, index: number): Record<string, DatasetValue> {
   return {
     nothing: null,
     yes: index % 2 === 0,
@@ -96,7 +96,7 @@ function generateAllValueTypes(random: Random, index: number): Record<string, Da
   };
 }
 
-function generateNestedValue(random: Random, index: number, depth: number): DatasetValue {
+function generateNestedValue(random: SeededRandom, index: number, depth: number): DatasetValue {
   if (depth === 0)
     return index % 2 === 0
       ? { leaf: BigInt(index), weight: index / 8 }
@@ -184,7 +184,7 @@ export function* generateDocuments(
   size: number,
   files: readonly string[],
 ): Generator<string> {
-  const random = new Random(seed ^ Math.imul(table.number, 0x9e3779b1));
+  const random = new SeededRandom(seed ^ Math.imul(table.number, 0x9e3779b1));
   const prefix = table.name.charAt(4).replace(/[ilou]/, "x") + String(table.number).slice(-2);
   let written = 0;
   for (let index = 0; index < table.minDocuments || written < size; index++) {

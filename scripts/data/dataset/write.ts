@@ -4,9 +4,9 @@ import { createWriteStream } from "node:fs";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { ZipFile, type ReadStreamOptions } from "yazl";
-import { silentProgress, type Progress } from "../../command/progress";
+import { silentProgress, type ProgressReporter } from "../../command/progress";
 import { serializeFields } from "./notation";
-import { Random, randomId } from "./random";
+import { SeededRandom, randomId } from "./random";
 import { DATASET_TABLES, generateDocuments } from "./tables";
 
 export interface DatasetOptions {
@@ -21,10 +21,10 @@ export interface DatasetOptions {
   /** Number of stored files. @default 64, or fewer if each would be smaller than 1 KiB */
   readonly files?: number;
   /** Receives progress updates. @default silent */
-  readonly progress?: Progress;
+  readonly progress?: ProgressReporter;
 }
 
-export interface Dataset {
+export interface WrittenDatasetSummary {
   readonly path: string;
   /** Document count by table name. */
   readonly documents: Readonly<Record<string, number>>;
@@ -59,7 +59,7 @@ interface StoredFile {
 export async function writeDataset(
   path: string,
   { seed, bytes, fileShare = 0.25, files: wanted = 64, progress = silentProgress }: DatasetOptions,
-): Promise<Dataset> {
+): Promise<WrittenDatasetSummary> {
   const step = progress.step("writing a data set", bytes);
   let written = 0;
   const advance = (n: number): void => {
@@ -126,7 +126,7 @@ export async function writeDataset(
 }
 
 async function generateStoredFiles(seed: number, bytes: number, wanted: number): Promise<StoredFile[]> {
-  const random = new Random(seed ^ 0x5ee1f11e);
+  const random = new SeededRandom(seed ^ 0x5ee1f11e);
   const count = Math.max(4, Math.min(wanted, Math.floor(bytes / 1024)));
   const files: StoredFile[] = [];
   for (let index = 0; index < count; index++) {

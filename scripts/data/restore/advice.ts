@@ -8,7 +8,7 @@ import {
   type RestoreStep,
 } from "./types";
 
-export const STEPS_BEFORE_SWAP: readonly RestoreStep["kind"][] = ["stop-backups", "stop-jobs", "prove-idle"];
+export const STEPS_BEFORE_VOLUME_SWAP: readonly RestoreStep["kind"][] = ["stop-backups", "stop-jobs", "prove-idle"];
 
 /** Returns the ordered steps that the operator must take before trading resumes on restored data. */
 export function listStepsBeforeTrading(environment: string, gvfx: string): string[] {
@@ -34,7 +34,7 @@ export function describeRestoreFailure(
   const undo = `${gvfx} data restore --undo --confirm ${environment}`;
   // If an earlier run was interrupted while swapping volumes, they are still inconsistent. Give the advice for a failed
   // swap even when this run failed at an earlier step.
-  switch (plan.begun && STEPS_BEFORE_SWAP.includes(at) ? "swap" : at) {
+  switch (plan.begun && STEPS_BEFORE_VOLUME_SWAP.includes(at) ? "swap" : at) {
     case "stop-backups":
     case "stop-jobs":
     case "prove-idle":

@@ -15,19 +15,19 @@ import { discardRestoreFolders, startJobsAfterRestore, undoInPlaceRestore } from
 import { printLiveFingerprint } from "./fingerprint-action";
 import { printBackupList } from "./list-action";
 import { parseTargetNodeAndTime } from "./time-options";
-import { createRestoreAccess, type RestoreAccess } from "./restore-access";
+import { createRestoreClients, type RestoreClients } from "./restore-access";
 import { runRestoreCommand, type RestoreOptions } from "./restore-action";
 
 export interface RestoreDependencies extends CommandIo {
-  /** Creates the clients for nodes, secrets and Nomad. @default createRestoreAccess */
-  readonly access?: (connection: Connection) => RestoreAccess;
+  /** Creates the clients for nodes, secrets and Nomad. @default createRestoreClients */
+  readonly access?: (connection: Connection) => RestoreClients;
   /** Root folder for reports, with one subfolder per environment. @default ".gvfx" */
   readonly reports?: string;
 }
 
 /** Context passed to every backup and restore action. */
 export interface RestoreCommandContext extends CommandContext {
-  readonly access: RestoreAccess;
+  readonly access: RestoreClients;
   /** Marks the start of changes, so that a later interrupt is not reported as "nothing was changed". */
   readonly markChanged: () => void;
   /** Whether to continue even if Consul cannot be queried for other procedures that are in progress. */
@@ -39,7 +39,7 @@ export interface RestoreCommandContext extends CommandContext {
 }
 
 export function restoreCommands(environment: () => Environment, io: RestoreDependencies = {}): Command[] {
-  const { access = createRestoreAccess, reports = ".gvfx" } = io;
+  const { access = createRestoreClients, reports = ".gvfx" } = io;
   let changed = false;
   const run = createCommandActionFactory(environment, io, {
     explain: (error, { signal }) =>

@@ -2,7 +2,7 @@
 import { loadShellScript } from "../../../constructs/shell-script";
 import { quoted } from "../../../contracts/shell";
 import { buildPostgresContainerLookupScript } from "../../systems/platform-postgres";
-import { DOCKER_RUN_LABEL_OPTION, buildNodeScript } from "./shell";
+import { DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "./shell";
 import { CONVEX_FINGERPRINT_SQL, SERVER_IDENTITY_SQL, TABLE_FINGERPRINTS_SQL } from "./fingerprint-sql";
 import type { WalReplayEnd } from "./wal-replay";
 
@@ -63,11 +63,11 @@ done`;
 }
 
 /** Prefix of the output line that says why Postgres rejected the restored files. */
-export const POSTGRES_REFUSAL_PREFIX = "refused ";
+export const POSTGRES_START_FAILURE_PREFIX = "refused ";
 
 /**
  * Returns a script that starts Postgres on a restored volume without a network, prints its fingerprint, and stops it
- * cleanly. If Postgres rejects the files, the script prints a POSTGRES_REFUSAL_PREFIX line and still exits with 0.
+ * cleanly. If Postgres rejects the files, the script prints a POSTGRES_START_FAILURE_PREFIX line and still exits with 0.
  * @param volume folder of the restored volume. Recovery modifies its pgdata
  * @param end recovery target, which Postgres must reach in order to start.
  * @default the end of the base backup's WAL
@@ -80,12 +80,12 @@ export function buildVerifyDatabaseScript(
 ): string {
   const target = !end ? [] : end.lsn ? [`recovery_target_lsn=${end.lsn}`] : ["recovery_target=immediate"];
   const settings = [...POSTGRES_SETTINGS, ...target].map((setting) => `-c ${setting}`).join(" ");
-  return buildNodeScript(
+  return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/verify-database.sh", {
       PG_HBA_RULE: quoted(PG_HBA_RULE),
       STANDBY_SIGNAL: quoted(`${volume}/pgdata/standby.signal`),
       RECOVERY_SIGNAL: quoted(`${volume}/pgdata/recovery.signal`),
-      REFUSED_PREFIX: POSTGRES_REFUSAL_PREFIX,
+      REFUSED_PREFIX: POSTGRES_START_FAILURE_PREFIX,
       RUN_LABEL: DOCKER_RUN_LABEL_OPTION,
       PGDATA,
       POSTGRES_MOUNT,
@@ -102,7 +102,7 @@ export function buildVerifyDatabaseScript(
 
 /** Returns a script that prints the fingerprint of the live Postgres on a volume, for comparison with a restore. */
 export function buildLiveFingerprintScript(volume: string, convexDatabase: string): string {
-  return buildNodeScript(
+  return wrapRemoteShellScript(
     `${buildPostgresContainerLookupScript(volume)}
 ${fingerprintCommands('"$container"', convexDatabase)}`,
     {},

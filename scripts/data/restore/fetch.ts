@@ -6,7 +6,7 @@ import { quoted } from "../../../contracts/shell";
 import { hostVolume } from "../../../contracts/volumes";
 import { RESTORE_STATE_FILE } from "./node-facts";
 import { buildOpenRepositoryCommands, repositorySecrets, type ResticRepository } from "./repository";
-import { buildNodeScript } from "./shell";
+import { wrapRemoteShellScript } from "./shell";
 import type { BackupStreamReplay } from "./types";
 
 /** Returns the folder into which a restic snapshot of the backup stream (WAL and object versions) is extracted. */
@@ -46,7 +46,7 @@ export interface ResticSnapshotPath {
 
 /** Returns a script that writes a snapshot to standard output as a tar archive. */
 export function buildDumpSnapshotScript(repository: ResticRepository, { id, path = "/" }: ResticSnapshotPath): string {
-  return buildNodeScript(
+  return wrapRemoteShellScript(
     `${buildOpenRepositoryCommands(repository)}\nread_repository dump --archive tar ${id} ${path}`,
     repositorySecrets(repository),
   );
@@ -66,7 +66,7 @@ export function buildRestoreSnapshotScript(
   { id, path }: ResticSnapshotPath,
   into: string,
 ): string {
-  return buildNodeScript(
+  return wrapRemoteShellScript(
     `container=gvfx-restore-restic-$$
 mkdir -p ${quoted(into)}
 ${buildOpenRepositoryCommands(repository, `--name "$container" --volume ${quoted(into)}:/restore`)}
@@ -105,7 +105,7 @@ export function buildArchiveLiveStreamScript(
   const { identity, mark, wal, objects } = STREAM_FILES;
   const live = `${volumesRoot}/${hostVolume(JOBS.backup)}/${STREAMS_FOLDER}/${stream}`;
   const replaced = `a new base backup replaced the stream in ${live} since this restore point was chosen. Fix: repeat the command`;
-  return buildNodeScript(
+  return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/archive-live-stream.sh", {
       LIVE_FOLDER: quoted(live),
       BASE_FILE: quoted(`${live}/${STREAM_FILES.base}`),

@@ -7,7 +7,7 @@ import { createHash, type Hash } from "node:crypto";
 import { z } from "zod";
 import { inventoryLineSchema, RUN_FOLDER, type BackupManifest, type InventoryLine } from "../../../contracts/backup";
 import { ProblemError } from "../../../contracts/problem";
-import { buildNodeScript } from "./shell";
+import { wrapRemoteShellScript } from "./shell";
 
 /** Path, size and hash of a file on the node's disk. */
 export interface HashedFile {
@@ -16,7 +16,7 @@ export interface HashedFile {
   readonly hash: string;
 }
 
-export interface HashedFolder {
+export interface FolderFileHashes {
   readonly files: readonly HashedFile[];
   /** Paths of entries that are neither regular files nor folders. */
   readonly others: readonly string[];
@@ -32,7 +32,7 @@ export function extractedBackupFolder(folder: string): string {
 
 /** Returns a script that prints a file of the backup, and fails if the file is missing. */
 export function buildReadFileScript(path: string): string {
-  return buildNodeScript(
+  return wrapRemoteShellScript(
     `[ -f ${quoted(path)} ] || fail ${quoted(`there is no ${path}: the backup is incomplete; choose another restore point`)}\ncat ${quoted(path)}`,
   );
 }
@@ -42,7 +42,7 @@ export function buildReadFileScript(path: string): string {
  * as empty.
  */
 export function buildHashFilesScript(folder: string, algorithm: HashAlgorithm = "sha256"): string {
-  return buildNodeScript(
+  return wrapRemoteShellScript(
     `[ -d ${quoted(folder)} ] || return 0
 work=$(mktemp -d)
 cd ${quoted(folder)}
@@ -57,7 +57,7 @@ awk 'NR == FNR { hash = $1; path = $0; sub(/^[0-9a-f]+ [ *]\\.\\//, "", path); h
   );
 }
 
-export function parseHashes(lines: readonly string[]): HashedFolder {
+export function parseHashes(lines: readonly string[]): FolderFileHashes {
   const files: HashedFile[] = [];
   const others: string[] = [];
   for (const line of lines) {
@@ -123,7 +123,7 @@ const NOT_IN_MANIFEST = [/^backup_manifest$/, /^pg_wal\//, /^postgresql\.auto\.c
  */
 export function findPostgresFileProblems(
   text: string,
-  found: HashedFolder,
+  found: FolderFileHashes,
   manifest: Pick<BackupManifest, "postgres">,
 ): string[] {
   const problems: string[] = [];
@@ -223,7 +223,7 @@ const EMPTY_DIGEST = createHash("sha256").digest("hex");
  */
 export function findRestoredObjectProblems(
   inventory: readonly InventoryLine[],
-  found: HashedFolder,
+  found: FolderFileHashes,
   where: string,
 ): string[] {
   const problems: string[] = [];

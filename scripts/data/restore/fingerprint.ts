@@ -12,7 +12,7 @@ export interface TableFingerprint {
 }
 
 /** A Convex row's reference to an object in the object store. */
-export interface ObjectReference {
+export interface ObjectStoreReference {
   readonly table: string;
   readonly id: string;
   readonly bucket: string;
@@ -32,7 +32,7 @@ export interface DatabaseFingerprint {
   /** Convex's storage layout, or undefined if Convex's database does not exist. */
   readonly layout: "double" | "backend" | "unknown" | undefined;
   readonly convex: readonly TableFingerprint[];
-  readonly references: readonly ObjectReference[];
+  readonly references: readonly ObjectStoreReference[];
 }
 
 const rows = z.number().int().nonnegative();
@@ -109,7 +109,7 @@ function parseInt64(size: string): number {
 
 /** Lists the references whose object is missing, or has a different size or hash. */
 export function findDanglingReferences(
-  references: readonly ObjectReference[],
+  references: readonly ObjectStoreReference[],
   inventory: readonly InventoryLine[],
 ): string[] {
   const byLastPart = new Map<string, InventoryLine[]>();

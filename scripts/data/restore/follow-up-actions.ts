@@ -2,16 +2,16 @@
 import { UserError } from "../../command/errors";
 import { takeClaimOrConfirmSkip } from "../../procedure/open-claims";
 import { withLocks, type ProcedureEndState } from "../../procedure/lock-lifetime";
-import { createBarReporter } from "../../procedure/reporter";
+import { createProgressBarReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
-import type { Step, Steps } from "../../procedure/step";
+import type { RunnableProcedureStep, ProcedureStepSequence } from "../../procedure/step";
 import { runScript } from "../../systems/ssh";
 import { createRestoreRun } from "./owner-mutex";
 import type { RestoreCommandContext } from "./command";
 import { listStepsBeforeTrading } from "./advice";
-import { VOLUMES_CONSISTENT_STATE, RESTORE_CLAIM_ID } from "./procedure";
+import { END_STATE_WITH_CONSISTENT_VOLUMES, RESTORE_CLAIM_ID } from "./procedure";
 import {
-  DATA_JOBS,
+  DATA_PLANE_JOBS,
   maxRestoreDowntime,
   startJobsInDependencyOrder,
   stopJobsInDependencyOrder,
@@ -81,7 +81,7 @@ export async function undoInPlaceRestore(
   )
     return 1;
   const lines: string[] = [];
-  await runProcedure(defineUndo(context, takeOver, lines), { signal, reporter: createBarReporter(progress) });
+  await runProcedure(defineUndo(context, takeOver, lines), { signal, reporter: createProgressBarReporter(progress) });
   write([...lines, ...listStepsBeforeTrading(env.name, gvfx).map((line) => `Next: ${line}`)].join("\n"));
   return 0;
 }
@@ -117,26 +117,26 @@ function defineUndo(context: RestoreCommandContext, takeOver: string | undefined
     endState: () => end,
   };
 
-  function planSteps(): Steps {
+  function planSteps(): ProcedureStepSequence {
     context.markChanged();
-    const downtime = { reason: "undo", atMost: maxRestoreDowntime(env, [...DATA_JOBS, ...ran]) };
+    const downtime = { reason: "undo", atMost: maxRestoreDowntime(env, [...DATA_PLANE_JOBS, ...ran]) };
     return [
       { title: "stop the app and the data plane", downtime, uninterruptible: true, run: stopJobs },
       { title: "swap the volumes back", downtime, hidden: true, run: swapBack },
-      { ...defineStartStep(context, jobs, DATA_JOBS), downtime },
+      { ...defineStartStep(context, jobs, DATA_PLANE_JOBS), downtime },
     ];
   }
 
   async function stopJobs(): Promise<void> {
     await jobs.stopBackups(jobStopTimeout(env, JOBS.backup));
-    await stopJobsInDependencyOrder(jobs, env, [...DATA_JOBS, ...ran].reverse());
+    await stopJobsInDependencyOrder(jobs, env, [...DATA_PLANE_JOBS, ...ran].reverse());
   }
 
   async function swapBack(): Promise<void> {
     const users = (await on(buildListVolumeUsersScript(volumesRoot))).filter((line) => line.startsWith("user "));
     if (users.length > 0) throw new Error(`a volume is still in use, and nothing was renamed: ${users.join("; ")}`);
     output.push(...(await on(buildUndoSwapScript(volumesRoot, formatFileTimestamp(now())))));
-    end = VOLUMES_CONSISTENT_STATE;
+    end = END_STATE_WITH_CONSISTENT_VOLUMES;
   }
 }
 
@@ -165,8 +165,8 @@ async function recoverFromFailedUndo(
       advice: `the volumes are partly swapped (${half.join("; ")}): start nothing on them; ${again}`,
     };
   try {
-    const steps = [defineStartStep(context, jobs, [...DATA_JOBS, ...ran])];
-    await runProcedure({ steps }, { reporter: createBarReporter(context.progress) });
+    const steps = [defineStartStep(context, jobs, [...DATA_PLANE_JOBS, ...ran])];
+    await runProcedure({ steps }, { reporter: createProgressBarReporter(context.progress) });
     return { restarted: true, advice: `no volume is partly swapped, and the stopped jobs are running again; ${again}` };
   } catch (error) {
     return {
@@ -176,7 +176,11 @@ async function recoverFromFailedUndo(
   }
 }
 
-function defineStartStep({ env }: RestoreCommandContext, jobs: DataJobControl, ids: readonly string[]): Step {
+function defineStartStep(
+  { env }: RestoreCommandContext,
+  jobs: DataJobControl,
+  ids: readonly string[],
+): RunnableProcedureStep {
   return {
     id: "start-jobs",
     title: `start ${ids.join(", ")}`,
@@ -198,7 +202,7 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
     );
   const jobs = access.jobs();
   const facts = await jobs.facts();
-  const misplaced = facts.find(({ id, node }) => DATA_JOBS.includes(id) && node && node !== env.dataPlane.node);
+  const misplaced = facts.find(({ id, node }) => DATA_PLANE_JOBS.includes(id) && node && node !== env.dataPlane.node);
   if (misplaced)
     throw new UserError(
       `${misplaced.id} is still pinned to ${misplaced.node}, but the data node is ${env.dataPlane.node}. Nothing was started.\n` +
@@ -206,12 +210,12 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
     );
   const stopped = facts.filter(({ state }) => state === "stopped").map(({ id }) => id);
   const appJobs = APP_JOBS.filter((id) => stopped.includes(id));
-  const ids = [...DATA_JOBS, ...appJobs];
+  const ids = [...DATA_PLANE_JOBS, ...appJobs];
   // Halt trading unless the API is already running. Halt even if the API job is not registered, as after the loss of
   // the whole cluster, because the next deploy starts the API.
   const halts = !facts.some(({ id, state }) => id === JOBS.api && state === "running");
   let halted = false;
-  const halt: Step = {
+  const halt: RunnableProcedureStep = {
     id: "halt-trading",
     title: "halt trading",
     async run() {
@@ -225,7 +229,7 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
     claim: () => takeClaimOrConfirmSkip(context, "restore", RESTORE_CLAIM_ID, false),
     beforeStep: async () => context.markChanged(),
     steps: [
-      { ...defineStartStep(context, jobs, DATA_JOBS), id: "start-data-plane" },
+      { ...defineStartStep(context, jobs, DATA_PLANE_JOBS), id: "start-data-plane" },
       ...(halts ? [halt] : []),
       ...(appJobs.length > 0 ? [defineStartStep(context, jobs, appJobs)] : []),
     ],
@@ -234,10 +238,12 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
       if (stopped.length === 0) return { state: "unchanged" };
       // After a failed `--start`, the app may need a deploy to recover. That deploy starts the API, so allow it only if
       // no trading halt is outstanding.
-      return halts && !halted ? VOLUMES_CONSISTENT_STATE : { state: "half-done", deployable: ["data-plane", "app"] };
+      return halts && !halted
+        ? END_STATE_WITH_CONSISTENT_VOLUMES
+        : { state: "half-done", deployable: ["data-plane", "app"] };
     },
   };
-  await runProcedure(procedure, { reporter: createBarReporter(context.progress) });
+  await runProcedure(procedure, { reporter: createProgressBarReporter(context.progress) });
   write(`"${env.name}" runs: ${ids.join(", ")} are healthy.`);
   if (halts) write(`Trading is halted. Reconcile with the exchange, and then resume: ${gvfx} trading resume`);
   return 0;

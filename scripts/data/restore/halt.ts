@@ -5,9 +5,9 @@
 import { Duration } from "../../../contracts/units";
 import { UserError } from "../../command/errors";
 import type { Connection } from "../../systems/connection";
-import { createSqlOnlyAppDatabase, createTradingHaltClients } from "../../trading/access";
+import { createSqlOnlyKillSwitchDatabase, createTradingHaltClients } from "../../trading/access";
 import { haltTrading } from "../../trading/operations";
-import { judgeGatewayHalt, type TradingState } from "../../trading/state";
+import { judgeGatewayHalt, type TradingHaltState } from "../../trading/state";
 
 const HALT_REASON = "restored from a backup; reconcile with the exchange";
 
@@ -15,10 +15,10 @@ const HALT_REASON = "restored from a backup; reconcile with the exchange";
  * Halts trading without waiting for orders. No API is running, so a "placed" trade in the restored data is not in
  * flight.
  */
-export function haltRestoredApp(connection: Connection, now: Date): Promise<TradingState> {
+export function haltRestoredApp(connection: Connection, now: Date): Promise<TradingHaltState> {
   const access = {
     ...createTradingHaltClients(connection),
-    listDatabases: () => [createSqlOnlyAppDatabase(connection)],
+    listDatabases: () => [createSqlOnlyKillSwitchDatabase(connection)],
   };
   const options = { wait: Duration.seconds(0), say: () => undefined };
   return haltTrading(access, { since: now.toISOString(), reason: HALT_REASON }, options);
@@ -29,7 +29,7 @@ export function haltRestoredApp(connection: Connection, now: Date): Promise<Trad
  * @param withoutGateways accept the kill switch alone, for example when Consul is down
  * @throws UserError if the halt is incomplete
  */
-export function requireTradingHalted(state: TradingState, withoutGateways: boolean, gvfx: string): void {
+export function requireTradingHalted(state: TradingHaltState, withoutGateways: boolean, gvfx: string): void {
   const open = state.killSwitches.find(({ state: value }) => value !== "on" && value !== "unused");
   if (open)
     throw new UserError(

@@ -3,8 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import { runScript } from "../../systems/ssh";
-import type { RestoreAccess } from "./restore-access";
-import { DATA_JOBS } from "./jobs";
+import type { RestoreClients } from "./restore-access";
+import { DATA_PLANE_JOBS } from "./jobs";
 import { buildInspectNodeScript, parseNodeFacts } from "./node-facts";
 import { type NodeFacts, type RestoreFacts, type UnreachableNode } from "./types";
 
@@ -20,7 +20,7 @@ const ELECTION_RETRY_DELAY = Duration.seconds(2);
 /** Inspects every app node over SSH. A node whose inspection fails is returned as unreachable. */
 export function inspectNodes(
   env: Environment,
-  access: RestoreAccess,
+  access: RestoreClients,
   signal?: AbortSignal,
 ): Promise<(NodeFacts | UnreachableNode)[]> {
   return Promise.all(
@@ -50,7 +50,7 @@ export function inspectNodes(
  * @default 2 s
  */
 export async function inspectJobs(
-  access: Pick<RestoreAccess, "jobs">,
+  access: Pick<RestoreClients, "jobs">,
   signal?: AbortSignal,
   every = ELECTION_RETRY_DELAY,
 ): Promise<NonNullable<RestoreFacts["jobs"]>> {
@@ -60,7 +60,7 @@ export async function inspectJobs(
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error);
       if (tries >= ELECTION_MAX_ATTEMPTS || !LEADER_UNREACHABLE.test(message))
-        return { unknown: `${DATA_JOBS.length} jobs could not be queried: ${message}` };
+        return { unknown: `${DATA_PLANE_JOBS.length} jobs could not be queried: ${message}` };
     }
     await sleep(every.milliseconds, undefined, { signal });
   }

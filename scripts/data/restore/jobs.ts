@@ -7,15 +7,15 @@ import { statefulDeadline } from "../../../constructs/jobs/stateful";
 import { pollUntil } from "../../command/poll";
 import { settleAll } from "../../command/settle";
 import { NomadApi, type NomadEndpoint } from "../../systems/nomad/api";
-import { NomadOperator, type RegisteredJob } from "../../systems/nomad/operator";
+import { NomadOperatorClient, type RegisteredJob } from "../../systems/nomad/operator";
 import type { Environment } from "../../../environments/schema";
 import { workerKillTimeout } from "../../../contracts/singleton";
 import { LONGEST_CALL } from "../../../contracts/http";
 import { APP_JOBS, type JobFacts } from "./types";
-import type { Allocation } from "../../systems/nomad/schemas";
+import type { AllocationListEntry } from "../../systems/nomad/schemas";
 
 /** The data-plane jobs, which use the restored volumes directly or indirectly. */
-export const DATA_JOBS: readonly string[] = [JOBS.postgres, JOBS.objectstore, JOBS.convex];
+export const DATA_PLANE_JOBS: readonly string[] = [JOBS.postgres, JOBS.objectstore, JOBS.convex];
 
 /** Margin added to a job's kill timeout or health deadline. */
 const TIMEOUT_MARGIN = Duration.seconds(60);
@@ -39,7 +39,7 @@ export function jobStartTimeout(env: Pick<Environment, "rollout">): Duration {
 export function maxRestoreDowntime(env: Environment, stopped: readonly string[]): Duration {
   return [
     ...[JOBS.backup, ...stopped].map((id) => jobStopTimeout(env, id)),
-    ...DATA_JOBS.map(() => jobStartTimeout(env)),
+    ...DATA_PLANE_JOBS.map(() => jobStartTimeout(env)),
   ].reduce((sum, time) => sum.plus(time));
 }
 
@@ -119,7 +119,7 @@ export function pinnedNode(job: RegisteredJob): string | undefined {
 
 export class NomadDataJobControl implements DataJobControl {
   private readonly api: NomadApi;
-  private readonly operator: NomadOperator;
+  private readonly operator: NomadOperatorClient;
   private readonly namespace: string;
 
   constructor(
@@ -127,13 +127,13 @@ export class NomadDataJobControl implements DataJobControl {
     private readonly gvfx: string,
   ) {
     this.api = new NomadApi(endpoint);
-    this.operator = new NomadOperator(endpoint);
+    this.operator = new NomadOperatorClient(endpoint);
     this.namespace = endpoint.namespace;
   }
 
   facts(): Promise<readonly JobFacts[]> {
     return Promise.all(
-      [...DATA_JOBS, ...APP_JOBS].map(async (id): Promise<JobFacts> => {
+      [...DATA_PLANE_JOBS, ...APP_JOBS].map(async (id): Promise<JobFacts> => {
         const job = await this.operator.job(id);
         return { id, state: !job ? "absent" : job.Stop ? "stopped" : "running", node: job && pinnedNode(job) };
       }),
@@ -141,7 +141,8 @@ export class NomadDataJobControl implements DataJobControl {
   }
 
   async stop(id: string, within: Duration, lostNode?: string): Promise<void> {
-    const isLeft = (allocation: Allocation): boolean => !hasEnded(allocation) && allocation.NodeName !== lostNode;
+    const isLeft = (allocation: AllocationListEntry): boolean =>
+      !hasEnded(allocation) && allocation.NodeName !== lostNode;
     await this.operator.deregister(id, false, { skipShutdownDelay: lostNode !== undefined });
     if (lostNode !== undefined && id === JOBS.api) {
       const left = await pollUntil(
@@ -175,7 +176,7 @@ export class NomadDataJobControl implements DataJobControl {
       );
     const before = new Set((await this.api.allocations(id)).map(({ ID }) => ID));
     if (job.Stop) await this.operator.register(job);
-    const counts = ({ ID }: Allocation): boolean => !job.Stop || !before.has(ID);
+    const counts = ({ ID }: AllocationListEntry): boolean => !job.Stop || !before.has(ID);
     const deploys = job.TaskGroups.some(({ Update }) => Update != null);
     await this.waitForAllocations(
       id,
@@ -187,7 +188,7 @@ export class NomadDataJobControl implements DataJobControl {
     );
   }
 
-  private awaitStop(id: string, within: Duration, isLeft: (allocation: Allocation) => boolean): Promise<void> {
+  private awaitStop(id: string, within: Duration, isLeft: (allocation: AllocationListEntry) => boolean): Promise<void> {
     return this.waitForAllocations(
       id,
       within,
@@ -201,7 +202,7 @@ export class NomadDataJobControl implements DataJobControl {
   private async waitForAllocations(
     id: string,
     within: Duration,
-    done: (allocations: readonly Allocation[]) => boolean,
+    done: (allocations: readonly AllocationListEntry[]) => boolean,
     problem: string,
     formatMessage: (seen: string) => string,
   ): Promise<void> {
@@ -223,7 +224,7 @@ export class NomadDataJobControl implements DataJobControl {
  * Returns whether an allocation has ended. One on a disconnected node counts as ended if Nomad will stop it when the
  * node returns.
  */
-function hasEnded({ ClientStatus, DesiredStatus }: Allocation): boolean {
+function hasEnded({ ClientStatus, DesiredStatus }: AllocationListEntry): boolean {
   return (
     ["complete", "failed", "lost"].includes(ClientStatus) || (ClientStatus === "unknown" && DesiredStatus === "stop")
   );
@@ -233,7 +234,7 @@ function hasEnded({ ClientStatus, DesiredStatus }: Allocation): boolean {
  * Returns whether only a backup's "report" task is left, which reads no data. With Vault, that task of a stopped run
  * waits a minute for a workload identity that Nomad no longer issues.
  */
-function isOnlyReporting({ TaskStates }: Allocation): boolean {
+function isOnlyReporting({ TaskStates }: AllocationListEntry): boolean {
   const others = Object.entries(TaskStates ?? {}).filter(([task]) => task !== "report");
   return others.length > 0 && others.every(([, { State }]) => State === "dead");
 }
@@ -243,7 +244,7 @@ function isOnlyReporting({ TaskStates }: Allocation): boolean {
  * is pending or failed.
  */
 function isHealthy(
-  { ClientStatus, DesiredStatus, DeploymentStatus, TaskStates }: Allocation,
+  { ClientStatus, DesiredStatus, DeploymentStatus, TaskStates }: AllocationListEntry,
   deploys: boolean,
 ): boolean {
   if (ClientStatus !== "running" || DesiredStatus !== "run") return false;

@@ -5,7 +5,7 @@ import { findNewestRestorePoint } from "./points";
 import { findBackups, readManifests } from "./points-source";
 import { formatRange, recoverableRanges } from "./ranges";
 import { formatBackupAge, formatRestorePoints } from "./text";
-import { recoveryTime } from "./types";
+import { recoveryTargetTime } from "./types";
 
 /** Number of backups listed without `--all`, chosen to fit one terminal screen. */
 const MAX_LISTED_BACKUPS = 12;
@@ -27,7 +27,7 @@ export async function printBackupList(
   // If there is no WAL stream to replay, report the base backup's start as the recovery point. The time of its restic
   // snapshot is later than the data.
   const dumpedAt = newest && !newest.replay ? manifests.get(newest.id)?.postgres.startedAt : undefined;
-  const recoveryPoint = dumpedAt ? new Date(dumpedAt) : newest ? recoveryTime(newest) : null;
+  const recoveryPoint = dumpedAt ? new Date(dumpedAt) : newest ? recoveryTargetTime(newest) : null;
   const lagSeconds = recoveryPoint && Math.max(0, +backups.at - +recoveryPoint) / 1_000;
   if (json)
     write(

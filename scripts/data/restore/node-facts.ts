@@ -6,7 +6,7 @@ import { JOBS } from "../../../contracts/services";
 import { hostVolume } from "../../../contracts/volumes";
 import { restoreLockFolder, parseLockOwner, PRINT_LOCK_OWNER_SHELL } from "./owner";
 import { parseRestoreRecord, PRINT_RESTORE_RECORD_SHELL } from "./record";
-import { CONTAINER_LABEL, buildNodeScript } from "./shell";
+import { RESTORE_CONTAINER_LABEL, wrapRemoteShellScript } from "./shell";
 import {
   RESTORE_FOLDER_PREFIX,
   RESTORED_VOLUMES,
@@ -40,7 +40,7 @@ export const PRINT_UNFINISHED_SWAPS_SHELL = `for half in "$root"/${RESTORE_FOLDE
 
 /** Returns a quick script that reports only unfinished swaps and undos. */
 export function buildUnfinishedSwapsScript(volumesRoot: string): string {
-  return buildNodeScript(`root=${quoted(volumesRoot)}\n${PRINT_UNFINISHED_SWAPS_SHELL}`);
+  return wrapRemoteShellScript(`root=${quoted(volumesRoot)}\n${PRINT_UNFINISHED_SWAPS_SHELL}`);
 }
 
 /** Returns the path of the restic repository on a node. */
@@ -68,7 +68,7 @@ export const VOLUME_USERS_SHELL_FUNCTION = `users_of() {
  * @param images references of the images that a restore needs
  */
 export function buildInspectNodeScript(volumesRoot: string, images: readonly string[]): string {
-  return buildNodeScript(
+  return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/inspect-node.sh", {
       VOLUMES_ROOT: quoted(volumesRoot),
       PROGRAMS: REQUIRED_PROGRAMS.join(" "),
@@ -84,7 +84,7 @@ export function buildInspectNodeScript(volumesRoot: string, images: readonly str
       UNDONE: UNDONE_VOLUME_INFIX,
       LOCK_FOLDER: quoted(restoreLockFolder(volumesRoot)),
       PRINT_LOCK_OWNER: PRINT_LOCK_OWNER_SHELL,
-      CONTAINER_LABEL,
+      CONTAINER_LABEL: RESTORE_CONTAINER_LABEL,
     }),
   );
 }

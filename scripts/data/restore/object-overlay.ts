@@ -4,9 +4,9 @@ import { posix } from "node:path";
 import type { BackupManifest, InventoryLine } from "../../../contracts/backup";
 import { mirroredObjectSchema, type MirroredObject } from "../../../contracts/backup-stream";
 import { quoted } from "../../../contracts/shell";
-import type { HashedFolder } from "./files";
+import type { FolderFileHashes } from "./files";
 import { VerificationFailed } from "./operations";
-import { buildNodeScript } from "./shell";
+import { wrapRemoteShellScript } from "./shell";
 
 export interface ObjectVersion extends MirroredObject {
   /** Name of the file that holds this version's content. */
@@ -15,7 +15,7 @@ export interface ObjectVersion extends MirroredObject {
 
 /** Returns a script that prints every line of each object version's metadata file as "./NAME.json:LINE". */
 export function buildListObjectVersionsScript(objects: string): string {
-  return buildNodeScript(`[ -d ${quoted(objects)} ] || return 0
+  return wrapRemoteShellScript(`[ -d ${quoted(objects)} ] || return 0
 cd ${quoted(objects)}
 find . -type f -name '*.json' -exec awk '{ print FILENAME ":" $0 }' {} +`);
 }
@@ -26,7 +26,7 @@ find . -type f -name '*.json' -exec awk '{ print FILENAME ":" $0 }' {} +`);
  * @param found the hashed files in the same folder
  * @throws VerificationFailed if a version is missing or damaged
  */
-export function selectObjectVersions(lines: readonly string[], found: HashedFolder, to: Date): ObjectVersion[] {
+export function selectObjectVersions(lines: readonly string[], found: FolderFileHashes, to: Date): ObjectVersion[] {
   const texts = new Map<string, string>();
   for (const line of lines) {
     const [, name, text] = /^\.\/(.+?)\.json:(.*)$/s.exec(line) ?? [];
@@ -57,7 +57,7 @@ export function selectObjectVersions(lines: readonly string[], found: HashedFold
 /** Returns a script that moves each object version from the stream's folder to its bucket and key. */
 export function buildApplyObjectVersionsScript(from: string, into: string, versions: readonly ObjectVersion[]): string {
   const folders = new Set(versions.map((version) => posix.dirname(`${into}/${objectPath(version)}`)));
-  return buildNodeScript(
+  return wrapRemoteShellScript(
     [
       ":",
       ...[...folders].map((folder) => `mkdir -p ${quoted(folder)}`),

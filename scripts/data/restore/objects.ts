@@ -4,7 +4,7 @@
 import { loadShellScript } from "../../../constructs/shell-script";
 import { OBJECT_SERVER } from "../../../contracts/images";
 import { quoted } from "../../../contracts/shell";
-import { formatDockerEnvFile, DOCKER_RUN_LABEL_OPTION, buildNodeScript } from "./shell";
+import { formatDockerEnvFile, DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "./shell";
 
 /** Timeout for MinIO to start. It normally responds within seconds, so a minute indicates an unhealthy machine. */
 const START_TIMEOUT_SECONDS = 60;
@@ -47,7 +47,7 @@ export function buildLoadObjectsScript({
     MAX_TRIES: START_TIMEOUT_SECONDS * 5,
     START_TIMEOUT_SECONDS,
   });
-  return buildNodeScript(
+  return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/load-objects.sh", {
       VOLUME: quoted(volume),
       SOURCE_FOLDER: quoted(from),

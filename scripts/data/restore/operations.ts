@@ -19,14 +19,14 @@ export class VerificationFailed extends Error {
 }
 
 /** Result of verifying a base backup's restored files. */
-export interface FilesVerification {
+export interface RestoredFilesVerificationResult {
   readonly manifest: BackupManifest;
   readonly inventory: readonly InventoryLine[];
   readonly problems: readonly string[];
 }
 
 /** Result of verifying the stream of WAL and objects that follows a base backup. */
-export interface StreamVerification extends WalReplayEnd {
+export interface BackupStreamVerificationResult extends WalReplayEnd {
   /** All objects at the target time. */
   readonly inventory: readonly InventoryLine[];
   /** Number of objects that come from the stream instead of the base backup. */
@@ -41,19 +41,19 @@ export interface RestoreOperations {
    */
   fetch(step: Extract<RestoreStep, { readonly kind: "fetch" }>, onBytes: (count: number) => void): Promise<void>;
   /** Reads and hashes everything that was restored, and compares it with the backup's manifests. */
-  checkFiles(): Promise<FilesVerification>;
+  checkFiles(): Promise<RestoredFilesVerificationResult>;
   /**
    * Verifies the stream up to the target time, and merges it into the base backup's files.
    * @throws VerificationFailed
    */
-  checkStream(base: FilesVerification): Promise<StreamVerification>;
+  checkStream(base: RestoredFilesVerificationResult): Promise<BackupStreamVerificationResult>;
   /**
    * Starts Postgres on the restored files, replays the WAL and reads every row.
    * @throws VerificationFailed if Postgres rejects the files
    */
   verifyDatabase(end?: WalReplayEnd): Promise<DatabaseFingerprint>;
   /** Loads the objects into a new object store and reads them back. @returns their differences from the inventory */
-  loadObjects(proof: Pick<FilesVerification, "inventory">): Promise<readonly string[]>;
+  loadObjects(proof: Pick<RestoredFilesVerificationResult, "inventory">): Promise<readonly string[]>;
   markVerified(): Promise<void>;
   /**
    * Stops running backups, because one that spans a restore would mix rows and objects of different states.

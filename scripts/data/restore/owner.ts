@@ -3,7 +3,7 @@
  * node's volumesRoot, containing one file named after the owning run's id.
  */
 import { quoted } from "../../../contracts/shell";
-import { CONTAINER_LABEL, buildNodeScript, SECRETS_FOLDER_PREFIX } from "./shell";
+import { RESTORE_CONTAINER_LABEL, wrapRemoteShellScript, SECRETS_FOLDER_PREFIX } from "./shell";
 import type { RestoreProblem, RestoreLockOwner } from "./types";
 
 /** One invocation of a command that changes restore data on a node. */
@@ -73,7 +73,7 @@ export function buildAcquireLockScript({ id, owner, takenOver }: RestoreRun, who
 ${removeRunResourcesCommands(takenOver)}
 fi
 `;
-  return buildNodeScript(`owner=${quoted(owner)}
+  return wrapRemoteShellScript(`owner=${quoted(owner)}
 ${take}if ${takenOver === undefined ? "" : `mv "$owner/${takenOver}" "$owner/${id}" 2>/dev/null || `}problem=$(mkdir "$owner" 2>&1); then
   printf '%s\\n' ${quoted(who)} >"$owner/${id}"
   echo ${LOCK_ACQUIRED_OUTPUT}
@@ -85,15 +85,15 @@ fi`);
 
 /** Returns a script that releases the lock. It does nothing if another run has taken the lock over. */
 export function buildReleaseLockScript({ id, owner }: RestoreRun): string {
-  return buildNodeScript(`if rm ${quoted(`${owner}/${id}`)} 2>/dev/null; then rmdir ${quoted(owner)}; fi`);
+  return wrapRemoteShellScript(`if rm ${quoted(`${owner}/${id}`)} 2>/dev/null; then rmdir ${quoted(owner)}; fi`);
 }
 
 function removeRunResourcesCommands(run: string): string {
-  return `docker ps --all --quiet --filter label=${CONTAINER_LABEL}=${run} | xargs -r docker rm --force >/dev/null
+  return `docker ps --all --quiet --filter label=${RESTORE_CONTAINER_LABEL}=${run} | xargs -r docker rm --force >/dev/null
 rm -rf ${SECRETS_FOLDER_PREFIX}${run}.*`;
 }
 
 /** Returns a script that removes the containers and secrets of only the given runs. */
 export function buildRunCleanupScript(runs: readonly string[]): string {
-  return buildNodeScript(runs.map(removeRunResourcesCommands).join("\n"));
+  return wrapRemoteShellScript(runs.map(removeRunResourcesCommands).join("\n"));
 }

@@ -9,14 +9,14 @@ import {
   APP_JOBS,
   discardOldDataCommandLine,
   inPlaceRestoreCommandLine,
-  isUnreachable,
+  isUnreachableNode,
   restoreFolder,
   type JobFacts,
   type NodeFacts,
   type RestoreFacts,
   type RestorePlan,
   type RestoreProblem,
-  type RestoreRecord,
+  type RestorePointWithSource,
   type RestoreRequest,
   type RestoreStep,
 } from "./types";
@@ -31,12 +31,13 @@ export const LEGACY_WRITERS_WARNING =
   "a restore does not stop a legacy worker or API that uses this Convex: " +
   "stop it yourself first, and keep it stopped until the orders are reconciled";
 
-export type PlanResult = { readonly plan: RestorePlan } | { readonly problems: readonly RestoreProblem[] };
+export type RestorePlanningResult = { readonly plan: RestorePlan } | { readonly problems: readonly RestoreProblem[] };
 
 /** Returns the restore plan, or all the problems that block it. */
-export function planRestore(facts: RestoreFacts, request: RestoreRequest): PlanResult {
+export function planRestore(facts: RestoreFacts, request: RestoreRequest): RestorePlanningResult {
   const target = facts.nodes.find(({ name }) => name === request.target);
-  if (!target || isUnreachable(target)) return { problems: [unreachableTargetProblem(facts, request, target?.silent)] };
+  if (!target || isUnreachableNode(target))
+    return { problems: [unreachableTargetProblem(facts, request, target?.silent)] };
   const folder = restoreFolder(target.volumesRoot, request.point);
   const proven =
     request.mode === "in-place"
@@ -119,7 +120,7 @@ function jobsToStop({ jobs }: RestoreFacts, target: string): readonly string[] {
 /** Returns the node to which Postgres is still pinned, if that node is unreachable and is not the restore's target. */
 function lostDataNode({ jobs, nodes }: RestoreFacts, target: string): string | undefined {
   const node = jobs && !("unknown" in jobs) ? jobs.find(({ id }) => id === JOBS.postgres)?.node : undefined;
-  return node !== target && nodes.some((each) => each.name === node && isUnreachable(each)) ? node : undefined;
+  return node !== target && nodes.some((each) => each.name === node && isUnreachableNode(each)) ? node : undefined;
 }
 
 function unreachableTargetProblem(
@@ -132,7 +133,7 @@ function unreachableTargetProblem(
       what: `"${target}" is not an app node of the environment`,
       fix: `use one of ${nodes.map(({ name }) => name).join(", ")}`,
     };
-  const other = nodes.find((node) => !isUnreachable(node))?.name;
+  const other = nodes.find((node) => !isUnreachableNode(node))?.name;
   return {
     what: `the target node ${target} is unreachable: ${why}`,
     fix:
@@ -171,7 +172,7 @@ function runningRestoreProblems({ name, restoreContainers }: NodeFacts): Restore
 function sourceProblems({ nodes }: RestoreFacts, { from }: RestoreRequest): RestoreProblem[] {
   if (from.kind === "s3") return [];
   const source = nodes.find(({ name }) => name === from.node);
-  if (source && isUnreachable(source))
+  if (source && isUnreachableNode(source))
     return [
       {
         what: `${from.node}, which has the backups, is unreachable: ${source.silent}`,
@@ -241,7 +242,7 @@ function inPlaceProblems(
       fix: `fix the connection (${gvfx} doctor), or restore without Nomad: --beside`,
     });
   for (const other of facts.nodes) {
-    if (other.name === name || isUnreachable(other)) continue;
+    if (other.name === name || isUnreachableNode(other)) continue;
     const used = other.volumes.filter(({ usedBy }) => usedBy.length > 0);
     if (used.length > 0)
       problems.push({
@@ -281,7 +282,7 @@ function planNotes(
   stopped: readonly string[],
 ): string[] {
   const filled = target.volumes.filter(({ state }) => state === "filled").map(({ name }) => name);
-  const silent = nodes.filter(isUnreachable);
+  const silent = nodes.filter(isUnreachableNode);
   const { mode } = request;
   const list: string[] = [];
   if (ready)
@@ -327,7 +328,7 @@ function planNotes(
   return list;
 }
 
-function describeRecord(record: RestoreRecord | undefined): string {
+function describeRecord(record: RestorePointWithSource | undefined): string {
   if (!record) return "";
   const { postgres, objects } = record.manifest;
   return (

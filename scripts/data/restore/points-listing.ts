@@ -20,7 +20,7 @@ import {
   FAIL_WITH_RESTIC_ERROR_SHELL,
   type ResticRepository,
 } from "./repository";
-import { buildNodeScript } from "./shell";
+import { wrapRemoteShellScript } from "./shell";
 
 /**
  * Folder in the backup volume that caches manifests as `<snapshot id>.json`. The cache avoids starting restic, which
@@ -56,7 +56,7 @@ done`;
  */
 export function buildListBackupsScript(repository: ResticRepository, volumesRoot: string): string {
   const local = `[ -e ${quoted(`${repositoryFolder(volumesRoot)}/config`)} ] || { echo ${NO_REPOSITORY_OUTPUT}; return; }\n${PRINT_STREAMS}`;
-  return buildNodeScript(
+  return wrapRemoteShellScript(
     `${scriptPreamble(volumesRoot)}
 echo connected
 ${repository.place.kind === "local" ? local : ""}
@@ -84,7 +84,7 @@ export function buildPrintManifestsScript(
 printf '%s\\n' ${ids.join(" ")} | xargs -n 1 -P ${CONCURRENT_DUMPS} sh -c 'restic --no-cache --no-lock dump "$0" ${BACKUP_PATHS.manifest} >"$0" 2>/dev/null || : >"$0"'
 for id in *; do printf '%s %s\\n' "$id" "$(tr -d '\\n' <"$id")"; done
 rm -r "$PWD"`;
-  return buildNodeScript(
+  return wrapRemoteShellScript(
     `${scriptPreamble(volumesRoot)}
 cache=$volume/${MANIFEST_CACHE_FOLDER}
 mkdir "$cache" 2>/dev/null || true

@@ -13,7 +13,13 @@ import {
   parseManifests,
   type BackupListing,
 } from "./points-listing";
-import { isUnreachable, recoveryTime, type NodeFacts, type RepositorySource, type UnreachableNode } from "./types";
+import {
+  isUnreachableNode,
+  recoveryTargetTime,
+  type NodeFacts,
+  type BackupRepositoryLocation,
+  type UnreachableNode,
+} from "./types";
 
 /** How long to wait for the other nodes to connect once one node has listed its backups. SSH's own timeout is 5 s. */
 const CONNECT_GRACE = Duration.ms(1_500);
@@ -25,8 +31,8 @@ const MAX_CURRENT_LAG = Duration.seconds(10);
 
 export type BackupSearchContext = Pick<RestoreCommandContext, "env" | "access" | "signal" | "logError">;
 
-export interface LocatedBackups extends BackupListing {
-  readonly source: RepositorySource;
+export interface BackupListingWithRepository extends BackupListing {
+  readonly source: BackupRepositoryLocation;
   /** The node on which restic runs. */
   readonly node: string;
 }
@@ -53,13 +59,15 @@ export async function findBackups(
   context: BackupSearchContext,
   from: string,
   inspected?: NodeInspection,
-): Promise<LocatedBackups> {
+): Promise<BackupListingWithRepository> {
   const { env } = context;
   const names = env.nodes.map(({ name }) => name);
   if (!["local", "s3", ...names].includes(from))
     throw new Error(`--from ${from} is not a backup location: use local, s3, or an app node (${names.join(", ")})`);
-  const unreachable = (from === "local" ? (inspected?.nodes ?? []) : []).filter(isUnreachable);
-  const usable = inspected?.nodes.filter((node) => !isUnreachable(node) && node.hasRepository).map(({ name }) => name);
+  const unreachable = (from === "local" ? (inspected?.nodes ?? []) : []).filter(isUnreachableNode);
+  const usable = inspected?.nodes
+    .filter((node) => !isUnreachableNode(node) && node.hasRepository)
+    .map(({ name }) => name);
   const candidates =
     from === "local" ? (usable ?? names) : from !== "s3" ? [from] : inspected ? [inspected.destination] : names;
   const { found, failures } = await listBackupsOnNodes(context, candidates, from === "s3", inspected === undefined);
@@ -94,7 +102,7 @@ export async function findBackups(
 
 function newestRecoveryTime(listing: BackupListing): number {
   const point = findNewestRestorePoint(listing);
-  return point ? +recoveryTime(point) : 0;
+  return point ? +recoveryTargetTime(point) : 0;
 }
 
 const hasCurrentBackups = (listing: BackupListing): boolean =>
@@ -106,8 +114,8 @@ async function listBackupsOnNodes(
   nodes: readonly string[],
   s3: boolean,
   dropSlowNodes: boolean,
-): Promise<{ readonly found: LocatedBackups[]; readonly failures: NodeFailure[] }> {
-  const found: LocatedBackups[] = [];
+): Promise<{ readonly found: BackupListingWithRepository[]; readonly failures: NodeFailure[] }> {
+  const found: BackupListingWithRepository[] = [];
   const failures: NodeFailure[] = [];
   const unneeded = new AbortController();
   const attempts = nodes.map((node) => ({ node, connected: false, late: false, hangUp: new AbortController() }));
@@ -117,7 +125,7 @@ async function listBackupsOnNodes(
   await Promise.all(
     attempts.map(async (attempt) => {
       const { node, hangUp } = attempt;
-      const source: RepositorySource = s3 ? { kind: "s3" } : { kind: "local", node };
+      const source: BackupRepositoryLocation = s3 ? { kind: "s3" } : { kind: "local", node };
       const text = buildListBackupsScript(await context.access.repository(source), volumesRootOf(context, node));
       const timer = setTimeout(() => {
         attempt.late = dropSlowNodes;
@@ -148,7 +156,7 @@ async function listBackupsOnNodes(
  */
 export async function readManifests(
   context: BackupSearchContext,
-  { source, node, bases, cached }: LocatedBackups,
+  { source, node, bases, cached }: BackupListingWithRepository,
   points: readonly { readonly id: string }[],
 ): Promise<ReadonlyMap<string, BackupManifest | null>> {
   const originalOf = (copy: string): string => bases.find(({ id }) => id === copy)?.original ?? copy;

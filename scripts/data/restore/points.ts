@@ -8,7 +8,7 @@ import {
   type BackupCatalog,
   type WalReplaySpan,
 } from "./ranges";
-import { recoveryTime, shortSnapshotId, type RestorePoint } from "./types";
+import { recoveryTargetTime, shortSnapshotId, type RestorePoint } from "./types";
 
 export interface RestorePointSelector {
   /** Selects the newest recovery point at or before this time. */
@@ -134,7 +134,7 @@ function requireReplayPoint(
           ? "is in a gap between the recoverable ranges"
           : "is outside the recoverable range",
         before
-          ? `${ranges.length > 0 ? "give a time in a range, or " : ""}use --at ${time} for the newest recovery point before it, ${recoveryTime(before).toISOString()}`
+          ? `${ranges.length > 0 ? "give a time in a range, or " : ""}use --at ${time} for the newest recovery point before it, ${recoveryTargetTime(before).toISOString()}`
           : `nothing that old is kept here; choose from: ${list} --all`,
       ];
   throw new ProblemError(

@@ -1,18 +1,18 @@
 /** Executes a restore plan as a procedure. No running job is touched until the restored data is verified. */
 import type { Duration } from "../../../contracts/units";
-import { Interrupted } from "../../command/errors";
-import type { Progress } from "../../command/progress";
+import { CommandInterrupted } from "../../command/errors";
+import type { ProgressReporter } from "../../command/progress";
 import type { ProcedureEndState, ProcedureLockOptions } from "../../procedure/lock-lifetime";
-import { createBarReporter } from "../../procedure/reporter";
+import { createProgressBarReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
-import type { Steps } from "../../procedure/step";
-import { describeRestoreFailure, STEPS_BEFORE_SWAP, listStepsBeforeTrading } from "./advice";
+import type { ProcedureStepSequence } from "../../procedure/step";
+import { describeRestoreFailure, STEPS_BEFORE_VOLUME_SWAP, listStepsBeforeTrading } from "./advice";
 import { findDanglingReferences, findRestoredServerProblems, type DatabaseFingerprint } from "./fingerprint";
 import {
   VerificationFailed,
-  type FilesVerification,
+  type RestoredFilesVerificationResult,
   type RestoreOperations,
-  type StreamVerification,
+  type BackupStreamVerificationResult,
 } from "./operations";
 import { inPlaceRestoreCommandLine, type RestorePlan, type RestoreStep } from "./types";
 
@@ -25,7 +25,7 @@ export const RESTORE_CLAIM_ID = "restore";
  * End state of an unfinished restore that left no volume partly swapped. It permits a deploy of the data plane, but not
  * of the app, because that would start the worker.
  */
-export const VOLUMES_CONSISTENT_STATE: ProcedureEndState = { state: "half-done", deployable: ["data-plane"] };
+export const END_STATE_WITH_CONSISTENT_VOLUMES: ProcedureEndState = { state: "half-done", deployable: ["data-plane"] };
 
 export interface StepRecord {
   readonly step: string;
@@ -37,8 +37,8 @@ export interface StepRecord {
 export interface RestoreResult {
   readonly outcome: "done" | "not-proven" | "failed" | "interrupted";
   readonly steps: readonly StepRecord[];
-  readonly files: FilesVerification | undefined;
-  readonly stream?: StreamVerification;
+  readonly files: RestoredFilesVerificationResult | undefined;
+  readonly stream?: BackupStreamVerificationResult;
   readonly fingerprint: DatabaseFingerprint | undefined;
   /** Every mismatch that the verification found. */
   readonly problems: readonly string[];
@@ -51,7 +51,7 @@ export interface RestoreResult {
 }
 
 export interface RestoreRunOptions extends Pick<ProcedureLockOptions, "mutex" | "claim"> {
-  readonly progress: Progress;
+  readonly progress: ProgressReporter;
   readonly signal?: AbortSignal;
   /** Name of Convex's database. */
   readonly convexDatabase: string;
@@ -100,10 +100,10 @@ export async function runRestore(
     // Even a successful restore is half done until the app is started again.
     endState(failed) {
       if (!isHalfDone()) return { state: "unchanged" };
-      return !failed || reached("start-jobs") ? VOLUMES_CONSISTENT_STATE : { state: "half-done" };
+      return !failed || reached("start-jobs") ? END_STATE_WITH_CONSISTENT_VOLUMES : { state: "half-done" };
     },
   };
-  const reporter = createBarReporter(progress, (error) =>
+  const reporter = createProgressBarReporter(progress, (error) =>
     error instanceof VerificationFailed ? error.message : "aborted",
   );
   await runProcedure(procedure, { signal, reporter }).catch((error: unknown) => {
@@ -128,9 +128,14 @@ export async function runRestore(
     if (request.mode === "rehearse" && step !== "remove" && !notProven)
       await operations.remove().catch(() => undefined);
     // If neither this run nor an earlier one renamed a volume, restart the stopped jobs on the old data.
-    if (STEPS_BEFORE_SWAP.includes(step) && !plan.begun) restarted = await restartJobs(plan, operations, progress);
+    if (STEPS_BEFORE_VOLUME_SWAP.includes(step) && !plan.begun)
+      restarted = await restartJobs(plan, operations, progress);
     failure = {
-      outcome: notProven ? "not-proven" : error instanceof Interrupted || signal?.aborted ? "interrupted" : "failed",
+      outcome: notProven
+        ? "not-proven"
+        : error instanceof CommandInterrupted || signal?.aborted
+          ? "interrupted"
+          : "failed",
       error: error.message,
       next: restarted
         ? [
@@ -147,7 +152,7 @@ function defineSteps(
   operations: RestoreOperations,
   found: VerificationResults,
   options: RestoreRunOptions,
-): Steps<string> {
+): ProcedureStepSequence<string> {
   const stop = steps.find((step) => step.kind === "stop-jobs");
   const downtime = stop && options.downtime && { reason: "restore", atMost: options.downtime(stop.jobs) };
   return steps.map((step, index) => ({
@@ -161,8 +166,8 @@ function defineSteps(
 }
 
 interface VerificationResults {
-  files: FilesVerification | undefined;
-  stream?: StreamVerification;
+  files: RestoredFilesVerificationResult | undefined;
+  stream?: BackupStreamVerificationResult;
   fingerprint: DatabaseFingerprint | undefined;
   problems: string[];
 }
@@ -271,7 +276,7 @@ const UNINTERRUPTIBLE_STEPS: readonly RestoreStep["kind"][] = ["swap", "start-jo
 async function restartJobs(
   { steps }: RestorePlan,
   operations: RestoreOperations,
-  progress: Progress,
+  progress: ProgressReporter,
 ): Promise<boolean> {
   const stop = steps.find((step) => step.kind === "stop-jobs");
   if (!stop) return false;

@@ -5,7 +5,13 @@
 import { quoted } from "../../../contracts/shell";
 import { z } from "zod";
 import { parseBackupManifest } from "../../../contracts/backup";
-import { isUnreachable, restoreName, type NodeFacts, type RestoreRecord, type UnreachableNode } from "./types";
+import {
+  isUnreachableNode,
+  restoreFolderSuffix,
+  type NodeFacts,
+  type RestorePointWithSource,
+  type UnreachableNode,
+} from "./types";
 
 /** Subfolder of a verified restore that holds the record and the backup's files other than the volumes. */
 export const RESTORE_RECORD_FOLDER = "backup";
@@ -42,9 +48,9 @@ const pointSchema = z.object({
 });
 
 /** Returns shell code that records which backup a restore's folder holds. */
-export function buildWriteRecordCommand(
+export function buildWriteRestoreRecordCommand(
   folder: string,
-  { point, from }: Pick<RestoreRecord, "point" | "from">,
+  { point, from }: Pick<RestorePointWithSource, "point" | "from">,
 ): string {
   const content: z.output<typeof pointSchema> = { id: point.id, time: point.time, replay: point.replay, from };
   return `printf '%s\\n' ${quoted(JSON.stringify(content))} >${quoted(`${folder}/${RESTORE_RECORD_FOLDER}/${POINT_FILE}`)}`;
@@ -62,15 +68,15 @@ export const PRINT_RESTORE_RECORD_SHELL =
 
 /**
  * Parses a record that PRINT_RESTORE_RECORD_SHELL printed.
- * @param name the restoreName part of the folder's name
+ * @param name the restoreFolderSuffix part of the folder's name
  * @param printed the text after the folder on the "record" line
  * @returns undefined if the record is unreadable or does not match the name. The caller then reads the repository
  */
-export function parseRestoreRecord(name: string, printed: string | undefined): RestoreRecord | undefined {
+export function parseRestoreRecord(name: string, printed: string | undefined): RestorePointWithSource | undefined {
   const [point, manifest] = (printed ?? "").split(" ").map((part) => Buffer.from(part, "base64").toString("utf8"));
   try {
     const { from, ...recorded } = pointSchema.parse(JSON.parse(point));
-    return restoreName(recorded) === name
+    return restoreFolderSuffix(recorded) === name
       ? { point: recorded, from, manifest: parseBackupManifest(manifest) }
       : undefined;
   } catch {
@@ -82,9 +88,9 @@ export function parseRestoreRecord(name: string, printed: string | undefined): R
 export function listVerifiedRestoreRecords(
   nodes: readonly (NodeFacts | UnreachableNode)[],
   name: string,
-): readonly RestoreRecord[] {
+): readonly RestorePointWithSource[] {
   const node = nodes.find((candidate) => candidate.name === name);
-  return node && !isUnreachable(node) ? node.restored.flatMap(({ record }) => (record ? [record] : [])) : [];
+  return node && !isUnreachableNode(node) ? node.restored.flatMap(({ record }) => (record ? [record] : [])) : [];
 }
 
 /**
@@ -94,10 +100,10 @@ export function listVerifiedRestoreRecords(
  * @returns undefined if the repository must be read instead, as it must to find the newest backup
  */
 export function findRestoreRecord(
-  records: readonly RestoreRecord[],
+  records: readonly RestorePointWithSource[],
   snapshot: string | undefined,
   time?: Date,
-): RestoreRecord | undefined {
+): RestorePointWithSource | undefined {
   return snapshot === undefined || snapshot.length < SHORT_ID_DIGITS
     ? undefined
     : records.find(({ point }) => point.id.startsWith(snapshot) && point.replay?.to.getTime() === time?.getTime());

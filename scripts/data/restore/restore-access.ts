@@ -6,21 +6,21 @@ import type { Environment } from "../../../environments/schema";
 import type { Connection } from "../../systems/connection";
 import { readSecretValue } from "../../systems/secrets";
 import type { SshTarget } from "../../systems/ssh";
-import { withoutCredentials } from "../../systems/credentials";
+import { omitCredentialVariables } from "../../systems/credentials";
 import type { ProcessEnvVariables } from "../../command/io";
 import { readImageLock } from "../../../environments/files";
 import { imageLockPath } from "../../systems/image-lock";
 import { gvfxInvocation } from "../../command/invocation";
-import type { TradingState } from "../../trading/state";
+import type { TradingHaltState } from "../../trading/state";
 import { haltRestoredApp } from "./halt";
 import { NomadDataJobControl, type DataJobControl } from "./jobs";
 import type { ResticRepository } from "./repository";
-import type { RepositorySource } from "./types";
+import type { BackupRepositoryLocation } from "./types";
 
 /** Images that a restore runs. */
 const RESTORE_IMAGE_ROLES = ["restic", "postgres", "minio", "minioClient"] as const satisfies readonly ImageRole[];
 
-export interface RestoreAccess {
+export interface RestoreClients {
   readonly images: ImageLock;
   /** References of the images that a restore runs. */
   readonly references: readonly string[];
@@ -29,17 +29,17 @@ export interface RestoreAccess {
    * Returns the location and credentials of a backup repository.
    * @throws Error that names a missing secret and where to store it
    */
-  repository(from: RepositorySource): Promise<ResticRepository>;
+  repository(from: BackupRepositoryLocation): Promise<ResticRepository>;
   objectstore(): Promise<{ readonly rootUser: string; readonly rootPassword: string }>;
   /** Returns a client that stops and starts the Nomad jobs. @throws Error if there is no Nomad token */
   jobs(): DataJobControl;
   /** Halts trading through both the kill switch and the gateways, without using the app's API. */
-  haltTrading(now: Date): Promise<TradingState>;
+  haltTrading(now: Date): Promise<TradingHaltState>;
   /** Environment variables for the ssh process, with all credentials removed. */
   readonly sshVariables: ProcessEnvVariables;
 }
 
-export function createRestoreAccess(connection: Connection): RestoreAccess {
+export function createRestoreClients(connection: Connection): RestoreClients {
   const { env } = connection;
   const images = loadPinnedImages(env);
   const secret = (field: string): Promise<string> => readSecretValue(connection, field);
@@ -80,7 +80,7 @@ export function createRestoreAccess(connection: Connection): RestoreAccess {
     jobs: () => new NomadDataJobControl(connection.nomad("operator"), gvfxInvocation(env.name)),
     haltTrading: (now) => haltRestoredApp(connection, now),
     sshVariables: Object.fromEntries(
-      Object.entries(withoutCredentials(connection.variables)).filter(
+      Object.entries(omitCredentialVariables(connection.variables)).filter(
         ([name]) => !SECRETS.some(({ field }) => field === name),
       ),
     ),

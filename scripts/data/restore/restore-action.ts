@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { convexDatabase } from "../../../constructs/jobs/postgres";
 import { ProblemError } from "../../../contracts/problem";
 import type { Environment } from "../../../environments/schema";
-import { EXIT } from "../../command/exit-codes";
+import { EXIT_CODE } from "../../command/exit-codes";
 import { takeClaimOrConfirmSkip } from "../../procedure/open-claims";
 import { createRestoreRun } from "./owner-mutex";
 import type { RestoreCommandContext } from "./command";
@@ -22,13 +22,13 @@ import { formatFileTimestamp } from "./swap";
 import { formatPlan, formatProblems, formatReport } from "./text";
 import {
   inPlaceRestoreCommandLine,
-  recoveryTime,
+  recoveryTargetTime,
   type NodeFacts,
-  type RepositorySource,
+  type BackupRepositoryLocation,
   type RestoreFacts,
   type RestoreMode,
   type RestorePlan,
-  type RestoreRecord,
+  type RestorePointWithSource,
   type UnreachableNode,
 } from "./types";
 
@@ -66,7 +66,7 @@ export async function runRestoreCommand(context: RestoreCommandContext, options:
   }
   if (plan.request.mode === "in-place" && options.confirm !== env.name) {
     logError(
-      `This replaces the data of "${env.name}" with that of ${recoveryTime(plan.request.point).toISOString()}. ` +
+      `This replaces the data of "${env.name}" with that of ${recoveryTargetTime(plan.request.point).toISOString()}. ` +
         `Nothing was changed; to proceed: ` +
         `${inPlaceRestoreCommandLine(gvfx, env.name, plan.request)}${options.takeOver === undefined ? "" : ` --take-over ${options.takeOver}`}`,
     );
@@ -107,7 +107,7 @@ export async function runRestoreCommand(context: RestoreCommandContext, options:
   const report = buildRestoreReport(env, plan, execution, startedAt, now());
   const files = writeReport(context.reports, report, startedAt);
   write(json ? JSON.stringify(report, null, 2) : formatReport(report, files));
-  if (execution.outcome === "interrupted") return EXIT.interrupted;
+  if (execution.outcome === "interrupted") return EXIT_CODE.interrupted;
   if (execution.outcome === "failed") return 2;
   return execution.outcome === "done" && !isRecoveryPointTooOld(report) ? 0 : 1;
 }
@@ -169,7 +169,7 @@ function chooseTargetNode(
   env: Pick<Environment, "dataPlane">,
   { to }: RestoreOptions,
   mode: RestoreMode,
-  from: RepositorySource,
+  from: BackupRepositoryLocation,
 ): string {
   return to ?? (mode === "rehearse" && from.kind === "local" ? from.node : env.dataPlane.node);
 }
@@ -203,7 +203,7 @@ async function choosePointFromRepository(
   selector: RestorePointSelector,
   place: string,
   destination: string,
-): Promise<RestoreRecord> {
+): Promise<RestorePointWithSource> {
   const { env, gvfx } = context;
   const backups = await findBackups(context, place, { nodes, destination });
   const point = chooseRestorePoint(backups, selector, `${gvfx} data backups`, env.nomad.namespace);

@@ -26,7 +26,7 @@ const SECRET_DELIMITER = "GVFX_END_OF_SECRET";
  * @param secrets written to tmpfs, readable only by root, and removed on any exit
  * @param cleanUp runs on any exit
  */
-export function buildNodeScript(body: string, secrets: SecretFiles = {}, cleanUp = ":"): string {
+export function wrapRemoteShellScript(body: string, secrets: SecretFiles = {}, cleanUp = ":"): string {
   const files = Object.entries(secrets);
   return loadShellScript("scripts/data/restore/node-script.sh", {
     CLEAN_UP: cleanUp,
@@ -61,6 +61,6 @@ export function formatDockerEnvFile(values: Readonly<Record<string, string>>): s
 }
 
 /** Label of every container that a restore starts, with the run's id as the value. */
-export const CONTAINER_LABEL = "gvfx.restore";
+export const RESTORE_CONTAINER_LABEL = "gvfx.restore";
 /** The `docker run` option that labels a container with the current run's id. */
-export const DOCKER_RUN_LABEL_OPTION = `--label ${CONTAINER_LABEL}="$gvfx_run"`;
+export const DOCKER_RUN_LABEL_OPTION = `--label ${RESTORE_CONTAINER_LABEL}="$gvfx_run"`;

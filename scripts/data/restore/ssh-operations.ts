@@ -12,7 +12,7 @@ import { convexDatabase } from "../../../constructs/jobs/postgres";
 import { settleAll } from "../../command/settle";
 import { runScript, type RunScriptOptions, type SshTarget } from "../../systems/ssh";
 import { streamBetweenNodes } from "../../systems/ssh-stream";
-import { buildVerifyDatabaseScript, POSTGRES_REFUSAL_PREFIX } from "./database";
+import { buildVerifyDatabaseScript, POSTGRES_START_FAILURE_PREFIX } from "./database";
 import {
   buildDumpSnapshotScript,
   buildArchiveLiveStreamScript,
@@ -33,7 +33,7 @@ import {
   findPostgresFileProblems,
   buildReadFileScript,
   extractedBackupFolder,
-  type HashedFolder,
+  type FolderFileHashes,
 } from "./files";
 import { parseFingerprint } from "./fingerprint";
 import { startJobsInDependencyOrder, stopJobsInDependencyOrder, jobStopTimeout, type DataJobControl } from "./jobs";
@@ -44,10 +44,10 @@ import {
   buildApplyObjectVersionsScript,
 } from "./object-overlay";
 import { buildLoadObjectsScript } from "./objects";
-import { VerificationFailed, type FilesVerification, type RestoreOperations } from "./operations";
+import { VerificationFailed, type RestoredFilesVerificationResult, type RestoreOperations } from "./operations";
 import type { ResticRepository } from "./repository";
 import { buildRunCleanupScript, prefixScriptWithLockCheck, prefixScriptWithRunId, type RestoreRun } from "./owner";
-import { buildNodeScript } from "./shell";
+import { wrapRemoteShellScript } from "./shell";
 import {
   buildMovePgdataScript,
   buildListVolumeUsersScript,
@@ -57,7 +57,7 @@ import {
   buildSwapVolumesScript,
 } from "./swap";
 import { RESTORED_VOLUMES, type RestorePlan } from "./types";
-import { parseStreamPosition, parseReplayEnd, buildScanWalScript } from "./wal-replay";
+import { parseBackupStreamPosition, parseReplayEnd, buildScanWalScript } from "./wal-replay";
 
 /**
  * Maximum attempts to fetch a backup. A transfer can fail if a restic prune removes a pack file, or the WAL receiver
@@ -68,7 +68,7 @@ const MAX_FETCH_ATTEMPTS = 2;
 type ByteProgressCallback = (count: number) => void;
 
 /** The repository and credentials needed to restore files and objects. */
-export interface RestoreSources {
+export interface RepositoryAndObjectStoreCredentials {
   readonly repository: ResticRepository;
   /** MinIO's root credentials. */
   readonly objectstore: { readonly rootUser: string; readonly rootPassword: string };
@@ -82,7 +82,7 @@ export interface SshDependencies {
   readonly run: RestoreRun;
   readonly machine: (node: string) => SshTarget;
   /** Undefined if the plan fetches nothing, because an already verified restore needs no repository. */
-  readonly sources: RestoreSources | undefined;
+  readonly sources: RepositoryAndObjectStoreCredentials | undefined;
   /** Nomad job client. Only an in-place restore needs it. */
   readonly jobs: DataJobControl | undefined;
   /** Environment variables for the ssh process. */
@@ -120,10 +120,10 @@ export function createSshRestoreOperations({
    * Checks that this run still holds the node's lock, which Nomad does not enforce.
    * @throws SshFailure after a takeover
    */
-  const requireLock = (): Promise<unknown> => runUninterruptible(buildNodeScript(":"));
+  const requireLock = (): Promise<unknown> => runUninterruptible(wrapRemoteShellScript(":"));
 
   const readFile = async (path: string): Promise<string> => (await on(buildReadFileScript(path))).join("\n");
-  const hashFiles = async (...args: Parameters<typeof buildHashFilesScript>): Promise<HashedFolder> =>
+  const hashFiles = async (...args: Parameters<typeof buildHashFilesScript>): Promise<FolderFileHashes> =>
     parseHashes(await on(buildHashFilesScript(...args)));
   const { replay } = request.point;
 
@@ -175,7 +175,7 @@ export function createSshRestoreOperations({
   return {
     async pull(references) {
       await on(
-        buildNodeScript(
+        wrapRemoteShellScript(
           references
             .map(
               (reference) =>
@@ -188,7 +188,7 @@ export function createSshRestoreOperations({
     async fetch(_step, onBytes) {
       for (let attempt = 1; ; attempt++) {
         try {
-          await on(buildNodeScript(buildPrepareFolderCommands(folder)));
+          await on(wrapRemoteShellScript(buildPrepareFolderCommands(folder)));
           await settleAll([fetchSnapshot({ id: request.point.id }, `${folder}/raw`, onBytes), fetchStream(onBytes)]);
           return;
         } catch (error) {
@@ -202,7 +202,7 @@ export function createSshRestoreOperations({
         }
       }
     },
-    async checkFiles(): Promise<FilesVerification> {
+    async checkFiles(): Promise<RestoredFilesVerificationResult> {
       const [manifest, backupManifest, inventory] = await settleAll([
         readFile(`${run}${relativeToRunFolder(BACKUP_PATHS.manifest)}`).then(parseBackupManifest),
         readFile(`${run}${relativeToRunFolder(BACKUP_PATHS.postgres)}/backup_manifest`).then((text) => `${text}\n`),
@@ -235,7 +235,7 @@ export function createSshRestoreOperations({
         on(buildListObjectVersionsScript(objects)),
         hashFiles(objects),
       ]);
-      const mark = parseStreamPosition({ identity, mark: markText }, replay!, postgres);
+      const mark = parseBackupStreamPosition({ identity, mark: markText }, replay!, postgres);
       const versions = selectObjectVersions(descriptions, files, to);
       const [scanned] = await settleAll([
         on(buildScanWalScript(image("postgres"), { stream, pgdata: `${postgresVolume}/pgdata` }, postgres, mark, to)),
@@ -251,8 +251,9 @@ export function createSshRestoreOperations({
       const lines = await on(
         buildVerifyDatabaseScript(image("postgres"), postgresVolume, convexDatabase(env.dataPlane.convexInstance), end),
       );
-      const refused = lines.find((line) => line.startsWith(POSTGRES_REFUSAL_PREFIX));
-      if (refused !== undefined) throw new VerificationFailed([refused.slice(POSTGRES_REFUSAL_PREFIX.length).trim()]);
+      const refused = lines.find((line) => line.startsWith(POSTGRES_START_FAILURE_PREFIX));
+      if (refused !== undefined)
+        throw new VerificationFailed([refused.slice(POSTGRES_START_FAILURE_PREFIX.length).trim()]);
       return parseFingerprint(lines);
     },
     async loadObjects({ inventory }) {
@@ -313,7 +314,7 @@ function relativeToRunFolder(path: string): string {
   return path.slice(RUN_FOLDER.length);
 }
 
-function requireSources(sources: RestoreSources | undefined): RestoreSources {
+function requireSources(sources: RepositoryAndObjectStoreCredentials | undefined): RepositoryAndObjectStoreCredentials {
   if (!sources) throw new Error("this plan restores nothing from a repository, so none was opened; plan it again");
   return sources;
 }

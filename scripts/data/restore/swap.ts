@@ -12,9 +12,9 @@ import {
   UNDONE_VOLUME_INFIX,
   VOLUME_USERS_SHELL_FUNCTION,
 } from "./node-facts";
-import { buildNodeScript } from "./shell";
-import { RESTORE_RECORD_FOLDER, buildWriteRecordCommand } from "./record";
-import { RESTORE_FOLDER_PREFIX, RESTORED_VOLUMES, type RestoreRecord } from "./types";
+import { wrapRemoteShellScript } from "./shell";
+import { RESTORE_RECORD_FOLDER, buildWriteRestoreRecordCommand } from "./record";
+import { RESTORE_FOLDER_PREFIX, RESTORED_VOLUMES, type RestorePointWithSource } from "./types";
 
 const QUOTED_VOLUME_NAMES = RESTORED_VOLUMES.map(quoted).join(" ");
 
@@ -25,7 +25,7 @@ export function formatFileTimestamp(moment: Date): string {
 
 /** Returns a script that moves the restored Postgres files to pgdata in the new volume. */
 export function buildMovePgdataScript(folder: string, run: string): string {
-  return buildNodeScript(`volume=${quoted(`${folder}/volumes/${RESTORED_VOLUMES[0]}`)}
+  return wrapRemoteShellScript(`volume=${quoted(`${folder}/volumes/${RESTORED_VOLUMES[0]}`)}
 mkdir -p "$volume"
 chmod 0755 "$volume"
 [ -e "$volume/pgdata" ] || mv ${quoted(`${run}/postgres`)} "$volume/pgdata"
@@ -40,9 +40,9 @@ export function buildMarkVerifiedScript(
   folder: string,
   run: string,
   readBack: string,
-  restored: Pick<RestoreRecord, "point" | "from">,
+  restored: Pick<RestorePointWithSource, "point" | "from">,
 ): string {
-  return buildNodeScript(`for volume in ${QUOTED_VOLUME_NAMES}; do [ -n "$(ls -A ${quoted(`${folder}/volumes`)}/$volume 2>/dev/null)" ] || fail ${quoted(`${folder}/volumes`)}"/$volume is empty or missing: the restored data was removed, so the restore is not verified"; done
+  return wrapRemoteShellScript(`for volume in ${QUOTED_VOLUME_NAMES}; do [ -n "$(ls -A ${quoted(`${folder}/volumes`)}/$volume 2>/dev/null)" ] || fail ${quoted(`${folder}/volumes`)}"/$volume is empty or missing: the restored data was removed, so the restore is not verified"; done
 rm -rf ${quoted(readBack)}
 mkdir -p ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}`)}
 for part in manifest.json objects.jsonl cluster; do [ ! -e ${quoted(run)}/$part ] || mv ${quoted(run)}/$part ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}`)}/; done
@@ -51,7 +51,7 @@ for newer in ${quoted(`${streamExtractionFolder(folder)}${STREAM_SNAPSHOT_PATHS.
   mkdir -p ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}/cluster`)}
   mv -f "$newer" ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}/cluster`)}/
 done
-${buildWriteRecordCommand(folder, restored)}
+${buildWriteRestoreRecordCommand(folder, restored)}
 rm -rf ${quoted(`${folder}/raw`)}
 sync
 echo proven >${quoted(`${folder}/${RESTORE_STATE_FILE}`)}`);
@@ -59,7 +59,7 @@ echo proven >${quoted(`${folder}/${RESTORE_STATE_FILE}`)}`);
 
 /** Returns a script that prints "user VOLUME WHO" for each container or process that uses a volume. */
 export function buildListVolumeUsersScript(volumesRoot: string): string {
-  return buildNodeScript(`${VOLUME_USERS_SHELL_FUNCTION}
+  return wrapRemoteShellScript(`${VOLUME_USERS_SHELL_FUNCTION}
 for volume in ${QUOTED_VOLUME_NAMES}; do
   users_of ${quoted(volumesRoot)}/$volume | while read -r user; do echo "user $volume $user"; done
   [ ! -e ${quoted(volumesRoot)}/$volume/pgdata/postmaster.pid ] || echo "note $volume was not stopped cleanly: its postmaster.pid is left"
@@ -71,7 +71,7 @@ done`);
  * name. The timestamp is saved in the restore's folder, so an interrupted swap resumes with the same names.
  */
 export function buildSwapVolumesScript(volumesRoot: string, folder: string, stamp: string): string {
-  return buildNodeScript(
+  return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/swap.sh", {
       VOLUMES_ROOT: quoted(volumesRoot),
       RESTORE_FOLDER: quoted(folder),
@@ -106,7 +106,7 @@ function selectUndoCommands(volumesRoot: string): string {
  * reason why there is none.
  */
 export function buildUndoPrecheckScript(volumesRoot: string): string {
-  return buildNodeScript(`${selectUndoCommands(volumesRoot)}echo "undo $stamp"`);
+  return wrapRemoteShellScript(`${selectUndoCommands(volumesRoot)}echo "undo $stamp"`);
 }
 
 /**
@@ -114,7 +114,7 @@ export function buildUndoPrecheckScript(volumesRoot: string): string {
  * the restored volumes return to their folder, which stays verified. Otherwise they are kept under a timestamped name.
  */
 export function buildUndoSwapScript(volumesRoot: string, moment: string): string {
-  return buildNodeScript(
+  return wrapRemoteShellScript(
     loadShellScript("scripts/data/restore/undo.sh", {
       SELECT_UNDO: selectUndoCommands(volumesRoot),
       VOLUMES: QUOTED_VOLUME_NAMES,
@@ -141,7 +141,7 @@ export function buildDiscardOldDataScript(volumesRoot: string, what: "all" | "be
   done
 done
 `;
-  return buildNodeScript(`root=${quoted(volumesRoot)}
+  return wrapRemoteShellScript(`root=${quoted(volumesRoot)}
 half=$(${PRINT_UNFINISHED_SWAPS_SHELL.replaceAll("\n", "; ")})
 [ -z "$half" ] || fail "a restore on this node is half in place ($half), and all of its folders may be needed: finish it, or revert it (data restore --undo); nothing was removed"
 ${what === "all" ? aside : ""}for folder in "$root/${RESTORE_FOLDER_PREFIX}"*; do
@@ -153,6 +153,6 @@ done`);
 
 /** Returns a script that removes one restore's folder. It refuses a folder that no restore created. */
 export function buildRemoveRestoreFolderScript(folder: string): string {
-  return buildNodeScript(`[ ! -e ${quoted(folder)} ] || [ -f ${quoted(`${folder}/${RESTORE_STATE_FILE}`)} ] || fail ${quoted(`${folder} was not made by a restore; it is left alone`)}
+  return wrapRemoteShellScript(`[ ! -e ${quoted(folder)} ] || [ -f ${quoted(`${folder}/${RESTORE_STATE_FILE}`)} ] || fail ${quoted(`${folder} was not made by a restore; it is left alone`)}
 rm -rf ${quoted(folder)}`);
 }

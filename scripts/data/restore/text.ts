@@ -1,7 +1,7 @@
 /** Formats restore plans, restore points and reports for the terminal. */
 import type { BackupManifest } from "../../../contracts/backup";
 import { isRecoveryPointTooOld, type RestoreReport } from "./report";
-import { recoveryTime, shortSnapshotId, type RestorePlan, type RestorePoint, type RestoreProblem } from "./types";
+import { recoveryTargetTime, shortSnapshotId, type RestorePlan, type RestorePoint, type RestoreProblem } from "./types";
 
 export interface RestorePointWithManifest {
   readonly point: RestorePoint;
@@ -54,7 +54,7 @@ export function formatPlan({ request, folder, steps, notes }: RestorePlan, now: 
   const replayed = point.replay ? `, replayed to ${point.replay.to.toISOString()}` : "";
   return [
     `Restore backup ${shortSnapshotId(point)} of ${point.time.toISOString()}${replayed} ` +
-      `(${formatBackupAge(now.getTime() - recoveryTime(point).getTime())} old) from ` +
+      `(${formatBackupAge(now.getTime() - recoveryTargetTime(point).getTime())} old) from ` +
       `${from.kind === "s3" ? "S3" : from.node}, ${what}`,
     `  ${steps.map(({ kind }) => kind).join(" > ")}`,
     ...notes.map((note) => `  Note: ${note}`),

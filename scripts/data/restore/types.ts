@@ -46,7 +46,7 @@ export interface BackupStreamReplay {
 }
 
 /** Where the repository is read: on the disk of an app node, or at the environment's S3 address. */
-export type RepositorySource = { readonly kind: "local"; readonly node: string } | { readonly kind: "s3" };
+export type BackupRepositoryLocation = { readonly kind: "local"; readonly node: string } | { readonly kind: "s3" };
 
 /**
  * What happens to the data after it is restored to a separate folder and verified. `beside`: it stays there.
@@ -68,9 +68,9 @@ export interface VolumeFacts {
 }
 
 /** A chosen restore point with its source and manifest, from which a restore is planned. */
-export interface RestoreRecord {
+export interface RestorePointWithSource {
   readonly point: RestorePoint;
-  readonly from: RepositorySource;
+  readonly from: BackupRepositoryLocation;
   readonly manifest: BackupManifest;
 }
 
@@ -91,7 +91,7 @@ export interface RestoredFolder {
    * The folder's saved record, which allows a swap without the repository. Absent if the folder is unverified or the
    * record is unreadable.
    */
-  readonly record?: RestoreRecord;
+  readonly record?: RestorePointWithSource;
 }
 
 /** The run that holds a node's restore lock, as recorded in the lock file. */
@@ -167,7 +167,7 @@ export interface RestoreRequest {
   readonly mode: RestoreMode;
   readonly point: RestorePoint;
   readonly target: string;
-  readonly from: RepositorySource;
+  readonly from: BackupRepositoryLocation;
   /** Id of the dead run whose lock on the target this restore takes over. */
   readonly takeOver?: string;
 }
@@ -177,7 +177,7 @@ export type RestoreStep =
   | { readonly kind: "pull"; readonly node: string; readonly images: readonly string[] }
   | {
       readonly kind: "fetch";
-      readonly from: RepositorySource;
+      readonly from: BackupRepositoryLocation;
       readonly node: string;
       readonly way: "same-node" | "stream" | "s3";
     }
@@ -213,7 +213,7 @@ export interface RestoreProblem {
   readonly fix: string;
 }
 
-export function isUnreachable(node: NodeFacts | UnreachableNode): node is UnreachableNode {
+export function isUnreachableNode(node: NodeFacts | UnreachableNode): node is UnreachableNode {
   return "silent" in node;
 }
 
@@ -223,7 +223,7 @@ export function shortSnapshotId({ id }: Pick<RestorePoint, "id">): string {
 }
 
 /** Returns the point in time to which a restore point recovers the data. */
-export function recoveryTime({ time, replay }: RestorePoint): Date {
+export function recoveryTargetTime({ time, replay }: RestorePoint): Date {
   return replay?.to ?? time;
 }
 
@@ -250,17 +250,17 @@ export function discardOldDataCommandLine(
   return `${gvfx} data restore --discard-old ${what === "beside" ? "--beside " : ""}--to ${node} --confirm ${environment}`;
 }
 
-/** Name prefix of a restore's folder on a node. The point's restoreName follows it. */
+/** Name prefix of a restore's folder on a node. The point's restoreFolderSuffix follows it. */
 export const RESTORE_FOLDER_PREFIX = "gvfx-restore-";
 
 /**
  * Names a restore by its base backup's short id and its target time, so that data verified for one time is never used
  * for another.
  */
-export function restoreName(point: Pick<RestorePoint, "id" | "replay">): string {
+export function restoreFolderSuffix(point: Pick<RestorePoint, "id" | "replay">): string {
   return `${shortSnapshotId(point)}${point.replay ? `-${point.replay.to.toISOString().replace(/[-:.]/g, "")}` : ""}`;
 }
 
 export function restoreFolder(volumesRoot: string, point: Pick<RestorePoint, "id" | "replay">): string {
-  return `${volumesRoot}/${RESTORE_FOLDER_PREFIX}${restoreName(point)}`;
+  return `${volumesRoot}/${RESTORE_FOLDER_PREFIX}${restoreFolderSuffix(point)}`;
 }

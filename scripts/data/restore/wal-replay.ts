@@ -12,7 +12,7 @@ import {
 } from "../../../contracts/backup-stream";
 import { quoted } from "../../../contracts/shell";
 import { VerificationFailed } from "./operations";
-import { DOCKER_RUN_LABEL_OPTION, buildNodeScript } from "./shell";
+import { DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "./shell";
 import type { BackupStreamReplay } from "./types";
 
 type PostgresBackupInfo = BackupManifest["postgres"];
@@ -36,7 +36,7 @@ export interface WalReplayEnd {
  * Parses the fetched stream's mark (its latest time and LSN), and checks that the stream matches the base backup.
  * @throws VerificationFailed if it is not the chosen stream, or ends before the target
  */
-export function parseStreamPosition(
+export function parseBackupStreamPosition(
   texts: { identity: string; mark: string },
   replay: BackupStreamReplay,
   base: PostgresBackupInfo,
@@ -83,7 +83,7 @@ export function buildScanWalScript(
 ): string {
   const dump = `pg_waldump --path /wal --timeline ${base.timeline} --start ${base.checkpointLsn} --end ${mark.lsn} --rmgr Transaction`;
   const scan = `{ ${dump}; echo "status $?"; } | awk ${quoted(FIND_COMMITS_AWK)}`;
-  return buildNodeScript(`wal=${quoted(`${folders.pgdata}/pg_wal`)}
+  return wrapRemoteShellScript(`wal=${quoted(`${folders.pgdata}/pg_wal`)}
 stream=${quoted(`${folders.stream}/${STREAM_FILES.wal}`)}
 size=$(find "$wal" -maxdepth 1 -type f -printf '%s\\n' | sort -n | tail -n 1)
 for partial in "$stream"/*.partial; do

@@ -22,7 +22,7 @@ export interface ArchiveMember {
   readonly start: number;
 }
 
-export interface Archive {
+export interface OpenedZipArchive {
   readonly path: string;
   /** Size of the zip file in bytes. */
   readonly bytes: number;
@@ -41,7 +41,7 @@ const ENCRYPTED_FLAG = 1;
  * Opens a zip file and checks its structure.
  * @throws SnapshotError if it is not a zip file, is truncated, or has an unreadable directory
  */
-export async function openArchive(path: string): Promise<Archive> {
+export async function openArchive(path: string): Promise<OpenedZipArchive> {
   const handle = await open(path, "r").catch((error: NodeJS.ErrnoException) => {
     throw SnapshotError.inaccessible(
       path,

@@ -1,14 +1,14 @@
 /** Entry point of the worker threads that checkers.ts starts to validate blocks of documents. */
 import { parentPort } from "node:worker_threads";
 import type { ThreadResponse, ThreadRequest } from "./checkers";
-import { LineChecker } from "./line-checker";
+import { DocumentLineChecker } from "./line-checker";
 
-let checker = new LineChecker();
+let checker = new DocumentLineChecker();
 
 parentPort!.on("message", (question: ThreadRequest) => {
   if (question === null) {
     parentPort!.postMessage({ totals: checker.totals() } satisfies ThreadResponse);
-    checker = new LineChecker();
+    checker = new DocumentLineChecker();
     return;
   }
   const result = checker.check({ buffer: Buffer.from(question.buffer), length: question.length });

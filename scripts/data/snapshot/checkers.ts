@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import { ProblemError } from "../../../contracts/problem";
 import { SOURCE_ROOT } from "../../../environments/source-root";
-import { LineChecker, type LineBlockResult, type LineCheckerTotals } from "./line-checker";
+import { DocumentLineChecker, type LineBlockResult, type LineCheckerTotals } from "./line-checker";
 import type { LineBlock } from "./lines";
 
 export interface LineBlockChecker {
@@ -40,14 +40,14 @@ export function createLineBlockChecker(bytes: number): LineBlockChecker {
 
 export class MainThreadChecker implements LineBlockChecker {
   readonly maxPendingBlocks = 1;
-  private checker = new LineChecker();
+  private checker = new DocumentLineChecker();
 
   async check(block: LineBlock): Promise<{ result: LineBlockResult; buffer: Buffer }> {
     return { result: this.checker.check(block), buffer: block.buffer };
   }
   async totals(): Promise<LineCheckerTotals[]> {
     const totals = this.checker.totals();
-    this.checker = new LineChecker();
+    this.checker = new DocumentLineChecker();
     return [totals];
   }
   async close(): Promise<void> {}

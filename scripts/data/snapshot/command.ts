@@ -6,7 +6,7 @@ import { Command, Option } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
-import { EXIT } from "../../command/exit-codes";
+import { EXIT_CODE } from "../../command/exit-codes";
 import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import { diffSnapshotWithConvex, compareSnapshotWithConvex } from "../convex/file-comparison";
 import { explainConvexError } from "../convex/error-hints";
@@ -42,7 +42,7 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
     } catch (error) {
       if (!(error instanceof SnapshotError) || !error.isCorrupt) throw error;
       printResult({ path: error.path, problems: [error.problem] }, error.message);
-      return EXIT.failed;
+      return EXIT_CODE.failed;
     }
   };
   const against = (what: string): Option => new Option("--against <side>", what).choices(CUTOVER_SIDES);
@@ -70,14 +70,14 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
             task.printResult(report, () =>
               formatValidationResult(formatSnapshotSummary(report), formatSnapshotProblems(report.problems), side),
             );
-            return report.problems.length > 0 ? EXIT.failed : EXIT.ok;
+            return report.problems.length > 0 ? EXIT_CODE.failed : EXIT_CODE.ok;
           }
           const compared = await compareSnapshotWithConvex(task.connection, report, side, convex);
           task.printResult(
             { ...report, against: { side, ...compared } },
             () => `${formatSnapshotSummary(report)}\n\n${formatComparison(compared, side)}`,
           );
-          return compared.problems.length > 0 ? EXIT.failed : EXIT.ok;
+          return compared.problems.length > 0 ? EXIT_CODE.failed : EXIT_CODE.ok;
         }),
       ),
     );
@@ -103,7 +103,7 @@ export function snapshotCommands(environment: () => Environment, io: SnapshotCom
           task.printResult({ first: file, second: other ?? side, tables: diffs }, () =>
             formatSnapshotDiff(diffs, file, other ?? `Convex of ${side}`),
           );
-          return diffs.some(hasDifferences) ? EXIT.failed : EXIT.ok;
+          return diffs.some(hasDifferences) ? EXIT_CODE.failed : EXIT_CODE.ok;
         }),
       ),
     );

@@ -2,7 +2,7 @@
 import { Readable } from "node:stream";
 import { promisify } from "node:util";
 import { crc32, createInflateRaw, inflateRaw, type InflateRaw } from "node:zlib";
-import type { Archive, ArchiveMember } from "./archive";
+import type { OpenedZipArchive, ArchiveMember } from "./archive";
 import { SnapshotError } from "./types";
 
 /** A member up to this compressed size is read in one call, because setting up streams would cost more. */
@@ -16,8 +16,8 @@ const CHUNK_BYTES = 256 * 1024;
  * Yields a zip member's uncompressed bytes in chunks.
  * @throws SnapshotError if the data is corrupt, or its size or CRC-32 does not match the central directory
  */
-export async function* readMemberContents(
-  archive: Archive,
+export async function* readZipMemberContents(
+  archive: OpenedZipArchive,
   member: ArchiveMember,
   signal?: AbortSignal,
 ): AsyncGenerator<Buffer> {
@@ -57,7 +57,7 @@ const inflateWithEngine = promisify(
 );
 
 async function* readSmallMember(
-  archive: Archive,
+  archive: OpenedZipArchive,
   member: ArchiveMember,
   damaged: (what: string) => SnapshotError,
 ): AsyncGenerator<Buffer> {
@@ -78,7 +78,7 @@ async function* readSmallMember(
  * Reads a byte range of the zip file in chunks. A read stream is avoided, because destroying it would close the shared
  * file handle.
  */
-async function* readByteRange(archive: Archive, start: number, length: number): AsyncGenerator<Buffer> {
+async function* readByteRange(archive: OpenedZipArchive, start: number, length: number): AsyncGenerator<Buffer> {
   for (let at = 0; at < length;) {
     const piece = Buffer.allocUnsafe(Math.min(READ_BYTES, length - at));
     const { bytesRead } = await archive.handle.read(piece, 0, piece.length, start + at);
@@ -89,7 +89,7 @@ async function* readByteRange(archive: Archive, start: number, length: number): 
 }
 
 async function* streamLargeMember(
-  archive: Archive,
+  archive: OpenedZipArchive,
   member: ArchiveMember,
   damaged: (what: string) => SnapshotError,
 ): AsyncGenerator<Buffer> {

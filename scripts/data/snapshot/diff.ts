@@ -1,16 +1,16 @@
 /** Compares two snapshots, document by document. */
 import { silentProgress, type ProgressStep } from "../../command/progress";
-import { readMemberContents } from "./contents";
+import { readZipMemberContents } from "./contents";
 import { MultisetDigest } from "./digest";
-import { IdFingerprint, IdTable } from "./id-table";
+import { IdFingerprint, DocumentIdHashTable } from "./id-table";
 import { forEachLine } from "./lines";
 import { STORAGE_TABLE } from "./members";
 import { openSnapshot, type OpenedSnapshot } from "./open";
 import { DocumentScanner } from "./scanner";
-import { parseStorageRow } from "./storage-row";
-import { SnapshotError, type DiffKind, type SnapshotOptions, type TableDiff } from "./types";
+import { parseStoredFileRow } from "./storage-row";
+import { SnapshotError, type DiffKind, type SnapshotProgressOptions, type TableDiff } from "./types";
 
-export interface DiffOptions extends SnapshotOptions {
+export interface DiffOptions extends SnapshotProgressOptions {
   /** Maximum number of differing documents listed per table. @default 10 */
   readonly samples?: number;
   /**
@@ -90,7 +90,7 @@ class TableDiffer {
   ) {}
 
   async run(): Promise<TableDiff> {
-    const ids = new IdTable({ values: true, mostSlots: this.options.mostSlots });
+    const ids = new DocumentIdHashTable({ values: true, mostSlots: this.options.mostSlots });
     const digests = [new MultisetDigest(), new MultisetDigest()] as const;
     await this.comparePartition(ids, digests);
     // The first pass computes digests of the whole table. The remaining id partitions, each of which rereads the table,
@@ -110,7 +110,7 @@ class TableDiffer {
   }
 
   private async comparePartition(
-    ids: IdTable,
+    ids: DocumentIdHashTable,
     digests: readonly [MultisetDigest, MultisetDigest] | undefined,
   ): Promise<void> {
     const hash = digests?.[0] ?? new MultisetDigest();
@@ -180,7 +180,7 @@ class TableDiffer {
       );
       onDocument(fingerprint.compute(buffer, idStart, idEnd), id);
     };
-    await forEachLine(readMemberContents(snapshot.archive, member, signal), onLine, (bytes) => step.advance(bytes));
+    await forEachLine(readZipMemberContents(snapshot.archive, member, signal), onLine, (bytes) => step.advance(bytes));
   }
 
   /**
@@ -188,7 +188,7 @@ class TableDiffer {
    * and size.
    */
   private storedFileIdentity(snapshot: OpenedSnapshot, line: string): string {
-    const row = parseStorageRow(line);
+    const row = parseStoredFileRow(line);
     if (typeof row === "string")
       throw new SnapshotError(snapshot.path, {
         place: "_storage/documents.jsonl",

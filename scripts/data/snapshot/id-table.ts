@@ -17,7 +17,7 @@ const MAX_LOAD_FACTOR = 0.7;
  */
 const MAX_SLOTS = 2 ** 23;
 
-export interface IdTableOptions {
+export interface DocumentIdHashTableOptions {
   /** Whether each id carries a 64-bit value. This doubles the memory per id, and halves the ids per pass. */
   readonly values?: boolean;
   /** Maximum number of slots. @default as many as fit in 64 MiB */
@@ -52,9 +52,9 @@ export class IdFingerprint {
   }
 }
 
-export type LookupResult = "new" | "again" | "elsewhere";
+export type IdLookupResult = "new" | "again" | "elsewhere";
 
-export class IdTable {
+export class DocumentIdHashTable {
   private ids!: Uint32Array;
   private values: Uint32Array | undefined;
   /** One flag per slot, set by `mark`. Allocated only if the table has values. */
@@ -71,7 +71,7 @@ export class IdTable {
   /** Partitions deferred to later passes. Each may be split again during its own pass. */
   private readonly pendingPartitions: { readonly mask: number; readonly part: number }[] = [];
 
-  constructor({ values = false, mostSlots }: IdTableOptions = {}) {
+  constructor({ values = false, mostSlots }: DocumentIdHashTableOptions = {}) {
     this.withValues = values;
     this.mostSlots = mostSlots ?? (values ? MAX_SLOTS / 2 : MAX_SLOTS);
     this.allocate(Math.min(INITIAL_SLOTS, this.mostSlots));
@@ -95,7 +95,7 @@ export class IdTable {
    * Adds an id's fingerprint to the table. Returns "new" if it was added, "again" if it was already present, or
    * "elsewhere" if it belongs to a partition that a later pass handles.
    */
-  add(high: number, low: number): LookupResult {
+  add(high: number, low: number): IdLookupResult {
     const seen = this.find(high, low);
     if (seen !== "new") return seen;
     if (this.filled + 1 > this.slots * MAX_LOAD_FACTOR) {
@@ -110,7 +110,7 @@ export class IdTable {
   }
 
   /** Looks up a fingerprint without adding it. Returns "new" if it is absent. */
-  find(high: number, low: number): LookupResult {
+  find(high: number, low: number): IdLookupResult {
     if ((high & this.mask) !== this.part) return "elsewhere";
     const { ids } = this;
     const last = this.slots - 1;

@@ -35,7 +35,7 @@ export interface LineCheckerTotals {
 const CONVEX_ID_PATTERN = /^[0-9a-z]{31,37}$/;
 const [MIN_ID_LENGTH, MAX_ID_LENGTH] = [31, 37];
 
-export class LineChecker {
+export class DocumentLineChecker {
   private readonly digest = new MultisetDigest();
   private readonly scanner = new DocumentScanner();
   private readonly fingerprint = new IdFingerprint();

@@ -6,7 +6,7 @@ export const MAX_LINE_BYTES = 16 * 1024 * 1024;
  * Size of a block of lines: large enough to amortize the transfer to a worker thread, and small enough that a few
  * blocks use little memory.
  */
-export const BLOCK_BYTES = 768 * 1024;
+export const LINE_BLOCK_BYTES = 768 * 1024;
 const NEWLINE = 10;
 
 /** Thrown when a line is too long to be a Convex document. */
@@ -31,14 +31,14 @@ export async function* splitIntoLineBlocks(
   chunks: AsyncIterable<Buffer>,
   buffer: (bytes: number) => Buffer,
 ): AsyncGenerator<LineBlock> {
-  let block = buffer(BLOCK_BYTES);
+  let block = buffer(LINE_BLOCK_BYTES);
   let filled = 0;
   /** Offset just after the last newline in the current block. */
   let whole = 0;
   for await (const chunk of chunks) {
     if (filled + chunk.length + 1 > block.length) {
       if (filled - whole > MAX_LINE_BYTES) throw new LineTooLong();
-      const next = buffer(Math.max(BLOCK_BYTES, filled - whole + chunk.length + 1));
+      const next = buffer(Math.max(LINE_BLOCK_BYTES, filled - whole + chunk.length + 1));
       block.copy(next, 0, whole, filled);
       const full = { buffer: block, length: whole };
       [block, filled, whole] = [next, filled - whole, 0];

@@ -1,12 +1,12 @@
 /** Classifies a zip archive's members by path, according to the layout of `convex export`. */
-import type { Archive, ArchiveMember } from "./archive";
+import type { OpenedZipArchive, ArchiveMember } from "./archive";
 import type { SnapshotProblem } from "./types";
 
 export const STORAGE_TABLE = "_storage";
 export const TABLE_LIST_PATH = "_tables/documents.jsonl";
 export const STORAGE_DOCUMENTS_PATH = `${STORAGE_TABLE}/documents.jsonl`;
 
-export interface SnapshotMembers {
+export interface SnapshotZipMembers {
   readonly tables: ReadonlyMap<string, ArchiveMember>;
   readonly schemas: ReadonlyMap<string, ArchiveMember>;
   /** _tables/documents.jsonl, which lists the tables and their numbers. */
@@ -26,7 +26,7 @@ const STORED_FILE_PATTERN = /^_storage\/([^/.]+)(?:\.[^/]+)?$/;
 /**
  * Groups an archive's members into tables, schemas and stored files, and reports missing, extra and duplicate members.
  */
-export function classifyMembers({ members }: Archive): SnapshotMembers {
+export function classifyZipMembers({ members }: OpenedZipArchive): SnapshotZipMembers {
   const tables = new Map<string, ArchiveMember>();
   const schemas = new Map<string, ArchiveMember>();
   const files = new Map<string, ArchiveMember>();

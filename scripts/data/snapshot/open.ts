@@ -1,14 +1,14 @@
 /** Opens a snapshot for reading: its documents by table, its stored files. */
-import { openArchive, type Archive, type ArchiveMember } from "./archive";
-import { readMemberContents } from "./contents";
+import { openArchive, type OpenedZipArchive, type ArchiveMember } from "./archive";
+import { readZipMemberContents } from "./contents";
 import { splitIntoLineBlocks, forEachLineInBlock } from "./lines";
-import { classifyMembers, STORAGE_TABLE } from "./members";
+import { classifyZipMembers, STORAGE_TABLE } from "./members";
 import { DocumentScanner } from "./scanner";
-import { SnapshotError, type Snapshot, type SnapshotDocument } from "./types";
+import { SnapshotError, type SnapshotReader, type SnapshotDocument } from "./types";
 
 /** An open snapshot that also exposes its zip members, which a diff needs. */
-export interface OpenedSnapshot extends Snapshot {
-  readonly archive: Archive;
+export interface OpenedSnapshot extends SnapshotReader {
+  readonly archive: OpenedZipArchive;
   /** Returns the documents.jsonl member of a table, or of "_storage". */
   member(table: string): ArchiveMember | undefined;
   /** The member that holds a stored file. */
@@ -21,7 +21,7 @@ export interface OpenedSnapshot extends Snapshot {
  */
 export async function openSnapshot(path: string): Promise<OpenedSnapshot> {
   const archive = await openArchive(path);
-  const members = classifyMembers(archive);
+  const members = classifyZipMembers(archive);
   const [first] = [...archive.problems, ...members.problems];
   if (first !== undefined) {
     await archive.close();
@@ -43,11 +43,14 @@ export async function openSnapshot(path: string): Promise<OpenedSnapshot> {
   };
 }
 
-async function* readDocuments(archive: Archive, member: ArchiveMember | undefined): AsyncGenerator<SnapshotDocument> {
+async function* readDocuments(
+  archive: OpenedZipArchive,
+  member: ArchiveMember | undefined,
+): AsyncGenerator<SnapshotDocument> {
   if (member === undefined) return;
   const scanner = new DocumentScanner();
   let lines = 0;
-  for await (const block of splitIntoLineBlocks(readMemberContents(archive, member), (bytes) =>
+  for await (const block of splitIntoLineBlocks(readZipMemberContents(archive, member), (bytes) =>
     Buffer.allocUnsafeSlow(bytes),
   )) {
     const documents: SnapshotDocument[] = [];

@@ -5,7 +5,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { NumberKindCounter } from "./number-kinds";
-import { validateEncodedValue } from "./special-values";
+import { validateConvexEncodedValue } from "./special-values";
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
@@ -132,7 +132,7 @@ export class DocumentScanner {
         byte = bytes[this.at];
         if (bytes[keyStart] === DOLLAR && keyEnd > keyStart) {
           const problem = first
-            ? validateEncodedValue(bytes, keyStart, keyEnd, this.at)
+            ? validateConvexEncodedValue(bytes, keyStart, keyEnd, this.at)
             : "a field's name begins with $, which is reserved for Convex's own notation";
           if (problem !== undefined) return this.fail(problem, keyStart);
         } else if (depth === 0 && bytes[keyStart] === UNDERSCORE) {

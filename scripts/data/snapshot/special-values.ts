@@ -10,7 +10,7 @@ const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$
  * Validates an object whose first field name starts with $. Returns the problem, or undefined if it is valid.
  * @param value offset of the field's value
  */
-export function validateEncodedValue(
+export function validateConvexEncodedValue(
   bytes: Uint8Array,
   keyStart: number,
   keyEnd: number,

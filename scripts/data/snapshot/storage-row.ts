@@ -1,7 +1,7 @@
 /** Parses the rows of _storage/documents.jsonl. */
 
 /** Metadata of a stored file, from its row in _storage. */
-export interface StorageRow {
+export interface StoredFileRow {
   readonly id: string;
   /** Base64-encoded SHA-256 of the content. */
   readonly sha256: string;
@@ -16,7 +16,7 @@ export interface StorageRow {
  * Parses a row of _storage. Returns the row, or a string that says why it is invalid.
  * @param text a line of valid JSON
  */
-export function parseStorageRow(text: string): StorageRow | string {
+export function parseStoredFileRow(text: string): StoredFileRow | string {
   const row = JSON.parse(text) as Record<string, unknown>;
   const { _id: id, _creationTime: creationTime, sha256, size, contentType, internalId } = row;
   if (typeof id !== "string") return "it has no _id";

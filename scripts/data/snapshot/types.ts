@@ -1,5 +1,5 @@
 /** Types that describe a snapshot: the zip file that `convex export` writes and `convex import` reads. */
-import type { Progress } from "../../command/progress";
+import type { ProgressReporter } from "../../command/progress";
 
 /** A defect found in a snapshot, with its location and fix. */
 export interface SnapshotProblem {
@@ -15,7 +15,7 @@ export interface SnapshotProblem {
   readonly more?: number;
 }
 
-export interface SnapshotTable {
+export interface SnapshotTableSummary {
   readonly name: string;
   /** Number of documents in the table. */
   readonly documents: number;
@@ -26,7 +26,7 @@ export interface SnapshotTable {
 }
 
 /** Summary of a snapshot's stored files. */
-export interface SnapshotFiles {
+export interface StoredFilesSummary {
   readonly count: number;
   /** Total uncompressed size of the stored files. */
   readonly bytes: number;
@@ -34,23 +34,23 @@ export interface SnapshotFiles {
   readonly digest: string;
 }
 
-export interface SnapshotReport {
+export interface SnapshotValidationReport {
   readonly path: string;
   /** Size of the zip file in bytes. */
   readonly bytes: number;
   /** SHA-256 of the zip file, in hex. */
   readonly sha256: string;
   /** Summary of each table, sorted by name. */
-  readonly tables: readonly SnapshotTable[];
+  readonly tables: readonly SnapshotTableSummary[];
   /** Summary of the stored files, or undefined if the snapshot was exported without them. */
-  readonly files: SnapshotFiles | undefined;
+  readonly files: StoredFilesSummary | undefined;
   /** Defects found. Empty if the snapshot passed every offline check. */
   readonly problems: readonly SnapshotProblem[];
 }
 
-export interface SnapshotOptions {
+export interface SnapshotProgressOptions {
   /** Receives progress updates. @default silent */
-  readonly progress?: Progress;
+  readonly progress?: ProgressReporter;
   readonly signal?: AbortSignal;
 }
 
@@ -61,7 +61,7 @@ export interface SnapshotDocument {
 }
 
 /** An open snapshot. Its structure is validated on opening, and its contents as they are read. */
-export interface Snapshot {
+export interface SnapshotReader {
   readonly path: string;
   /** Size of the zip file in bytes. */
   readonly bytes: number;

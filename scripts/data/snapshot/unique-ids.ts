@@ -3,8 +3,8 @@
  * the full ids.
  */
 import type { ArchiveMember } from "./archive";
-import { readMemberContents } from "./contents";
-import { IdFingerprint, IdTable } from "./id-table";
+import { readZipMemberContents } from "./contents";
+import { IdFingerprint, DocumentIdHashTable } from "./id-table";
 import { forEachLine } from "./lines";
 import { DocumentScanner } from "./scanner";
 import { readMemberOrReportCorruption, type ValidationContext } from "./validate-documents";
@@ -16,7 +16,7 @@ export class DuplicateIdDetector {
   private readonly suspects = new Set<string>();
   private unlisted = 0;
 
-  constructor(private readonly table: IdTable = new IdTable()) {}
+  constructor(private readonly table: DocumentIdHashTable = new DocumentIdHashTable()) {}
 
   add(high: number, low: number): void {
     if (this.table.add(high, low) !== "again") return;
@@ -64,7 +64,7 @@ export class DuplicateIdDetector {
     for (const member of members) {
       const scanner = new DocumentScanner();
       await readMemberOrReportCorruption(reading, member, () =>
-        forEachLine(readMemberContents(reading.archive, member, reading.signal), (window, start, end, line) => {
+        forEachLine(readZipMemberContents(reading.archive, member, reading.signal), (window, start, end, line) => {
           if (!scanner.scan(window, start, end) || scanner.idStart === -1) return;
           const { idStart, idEnd } = scanner;
           onId(

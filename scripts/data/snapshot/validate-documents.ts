@@ -1,7 +1,7 @@
 /** Validates a documents.jsonl: each line's syntax, `_id`, `_creationTime` and number types. */
-import type { Archive, ArchiveMember } from "./archive";
+import type { OpenedZipArchive, ArchiveMember } from "./archive";
 import type { LineBlockChecker } from "./checkers";
-import { readMemberContents } from "./contents";
+import { readZipMemberContents } from "./contents";
 import { MultisetDigest } from "./digest";
 import type { LineBlockResult } from "./line-checker";
 import { splitIntoLineBlocks, LineTooLong } from "./lines";
@@ -12,7 +12,7 @@ import type { DuplicateIdDetector } from "./unique-ids";
 
 /** State and options shared by all steps of a snapshot's validation. */
 export interface ValidationContext {
-  readonly archive: Archive;
+  readonly archive: OpenedZipArchive;
   readonly problems: ProblemCollector;
   readonly signal: AbortSignal | undefined;
   readonly acceptMixedNumbers: boolean;
@@ -65,7 +65,7 @@ export async function validateDocuments(
   };
   const read = await readMemberOrReportCorruption(reading, member, async () => {
     try {
-      for await (const block of splitIntoLineBlocks(readMemberContents(archive, member, signal), memory)) {
+      for await (const block of splitIntoLineBlocks(readZipMemberContents(archive, member, signal), memory)) {
         const { length } = block;
         waiting.push(checkers.check(block));
         if (waiting.length > checkers.maxPendingBlocks) await take();

@@ -2,13 +2,13 @@
 import { createHash } from "node:crypto";
 import type { ArchiveMember } from "./archive";
 import type { LineBlockChecker } from "./checkers";
-import { readMemberContents } from "./contents";
+import { readZipMemberContents } from "./contents";
 import { MultisetDigest } from "./digest";
 import { forEachLine } from "./lines";
-import { STORAGE_TABLE, STORAGE_DOCUMENTS_PATH, type SnapshotMembers } from "./members";
+import { STORAGE_TABLE, STORAGE_DOCUMENTS_PATH, type SnapshotZipMembers } from "./members";
 import { DocumentScanner } from "./scanner";
-import { parseStorageRow, type StorageRow } from "./storage-row";
-import type { SnapshotFiles } from "./types";
+import { parseStoredFileRow, type StoredFileRow } from "./storage-row";
+import type { StoredFilesSummary } from "./types";
 import type { DuplicateIdDetector } from "./unique-ids";
 import { readMemberOrReportCorruption, validateDocuments, type ValidationContext } from "./validate-documents";
 
@@ -17,15 +17,15 @@ const MAX_CONCURRENT_FILES = 3;
 const EXPORT_AGAIN_FIX =
   "Export again with files; a stored file that is not the one its row names must not be imported";
 
-export async function validateFiles(
+export async function validateStoredFiles(
   reading: ValidationContext,
-  { storage, files }: SnapshotMembers,
+  { storage, files }: SnapshotZipMembers,
   {
     ids,
     checkers,
     required,
   }: { readonly ids: DuplicateIdDetector; readonly checkers: LineBlockChecker; readonly required: boolean },
-): Promise<SnapshotFiles | undefined> {
+): Promise<StoredFilesSummary | undefined> {
   const { problems } = reading;
   const report = (place: string, what: string, kind?: string): void =>
     problems.add(STORAGE_TABLE, { place, what, fix: EXPORT_AGAIN_FIX }, kind);
@@ -38,7 +38,7 @@ export async function validateFiles(
       });
     return undefined;
   }
-  const rows = new Map<string, StorageRow>();
+  const rows = new Map<string, StoredFileRow>();
   let broken = false;
   if (storage === undefined) report(STORAGE_DOCUMENTS_PATH, `it is missing, and ${files.size} stored files are there`);
   else {
@@ -46,9 +46,9 @@ export async function validateFiles(
     await validateDocuments(reading, storage, ids, checkers);
     const scanner = new DocumentScanner();
     await readMemberOrReportCorruption(reading, storage, () =>
-      forEachLine(readMemberContents(reading.archive, storage, reading.signal), (buffer, start, end, line) => {
+      forEachLine(readZipMemberContents(reading.archive, storage, reading.signal), (buffer, start, end, line) => {
         if (!scanner.scan(buffer, start, end)) return; // validateDocuments has already reported this line.
-        const row = parseStorageRow(buffer.toString("utf8", start, end));
+        const row = parseStoredFileRow(buffer.toString("utf8", start, end));
         if (typeof row === "string") report(`${STORAGE_DOCUMENTS_PATH} line ${line}`, row);
         else rows.set(row.id, row);
       }),
@@ -68,7 +68,7 @@ export async function validateFiles(
       );
     const hash = createHash("sha256");
     const read = await readMemberOrReportCorruption(reading, member, async () => {
-      for await (const chunk of readMemberContents(reading.archive, member, reading.signal)) {
+      for await (const chunk of readZipMemberContents(reading.archive, member, reading.signal)) {
         hash.update(chunk);
         reading.advance(chunk.length);
       }

@@ -1,11 +1,11 @@
 /** Validates a snapshot's table list against its table folders, and each table's generated_schema.jsonl. */
 import type { ArchiveMember } from "./archive";
-import { readMemberContents } from "./contents";
+import { readZipMemberContents } from "./contents";
 import { forEachLine } from "./lines";
-import { TABLE_LIST_PATH, type SnapshotMembers } from "./members";
+import { TABLE_LIST_PATH, type SnapshotZipMembers } from "./members";
 import { readMemberOrReportCorruption, type ValidationContext } from "./validate-documents";
 
-export async function checkTableList(reading: ValidationContext, { list, tables }: SnapshotMembers): Promise<void> {
+export async function checkTableList(reading: ValidationContext, { list, tables }: SnapshotZipMembers): Promise<void> {
   const { problems } = reading;
   if (list === undefined) {
     problems.add(TABLE_LIST_PATH, {
@@ -46,7 +46,7 @@ export async function checkTableList(reading: ValidationContext, { list, tables 
       );
   };
   const read = await readMemberOrReportCorruption(reading, list, () =>
-    forEachLine(readMemberContents(reading.archive, list, reading.signal), check, reading.advance),
+    forEachLine(readZipMemberContents(reading.archive, list, reading.signal), check, reading.advance),
   );
   // If the table list is corrupt, do not report tables that are missing from it: they may be in its unreadable part.
   if (read === undefined) return;
@@ -73,7 +73,7 @@ function parseTableListRow(text: string): { name: string; id: number } | string 
 /** Checks only the size and CRC-32 of a zip member whose content an import ignores. */
 export async function checkMemberIntegrity(reading: ValidationContext, member: ArchiveMember): Promise<void> {
   await readMemberOrReportCorruption(reading, member, async () => {
-    for await (const chunk of readMemberContents(reading.archive, member, reading.signal))
+    for await (const chunk of readZipMemberContents(reading.archive, member, reading.signal))
       reading.advance(chunk.length);
   });
 }
@@ -98,7 +98,7 @@ export async function checkSchema(
   let first: string | undefined;
   const read = await readMemberOrReportCorruption(reading, member, () =>
     forEachLine(
-      readMemberContents(reading.archive, member, reading.signal),
+      readZipMemberContents(reading.archive, member, reading.signal),
       (window, start, end, line) => void (line === 1 && (first = window.toString("utf8", start, end).trim())),
       reading.advance,
     ),

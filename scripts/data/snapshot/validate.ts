@@ -3,17 +3,17 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { silentProgress } from "../../command/progress";
 import { errorMessage } from "../../command/format";
-import { openArchive, type Archive } from "./archive";
+import { openArchive, type OpenedZipArchive } from "./archive";
 import { createLineBlockChecker } from "./checkers";
-import { classifyMembers } from "./members";
+import { classifyZipMembers } from "./members";
 import { ProblemCollector } from "./problems";
-import { SnapshotError, type SnapshotOptions, type SnapshotReport } from "./types";
+import { SnapshotError, type SnapshotProgressOptions, type SnapshotValidationReport } from "./types";
 import { DuplicateIdDetector } from "./unique-ids";
-import { validateFiles } from "./validate-files";
+import { validateStoredFiles } from "./validate-files";
 import { validateDocuments, type ValidationContext } from "./validate-documents";
 import { checkMemberIntegrity, checkSchema, checkTableList } from "./validate-tables";
 
-export interface ValidateOptions extends SnapshotOptions {
+export interface ValidateOptions extends SnapshotProgressOptions {
   /**
    * Whether a snapshot without stored files is invalid.
    * @default true, because they include the app's model artefacts
@@ -30,7 +30,7 @@ export interface ValidateOptions extends SnapshotOptions {
  * Validates a snapshot offline, and reports all problems at once.
  * @throws SnapshotError if the file cannot be read as a snapshot at all
  */
-export async function validateSnapshot(path: string, options: ValidateOptions = {}): Promise<SnapshotReport> {
+export async function validateSnapshot(path: string, options: ValidateOptions = {}): Promise<SnapshotValidationReport> {
   const archive = await openArchive(path);
   try {
     return await validateArchive(archive, options);
@@ -40,10 +40,10 @@ export async function validateSnapshot(path: string, options: ValidateOptions = 
 }
 
 async function validateArchive(
-  archive: Archive,
+  archive: OpenedZipArchive,
   { progress = silentProgress, signal, filesRequired = true, acceptMixedNumbers = false }: ValidateOptions,
-): Promise<SnapshotReport> {
-  const members = classifyMembers(archive);
+): Promise<SnapshotValidationReport> {
+  const members = classifyZipMembers(archive);
   const problems = new ProblemCollector();
   for (const problem of [...archive.problems, ...members.problems]) problems.add(problem.place, problem);
   const sha256 = await hashFile(archive, progress, signal);
@@ -68,7 +68,7 @@ async function validateArchive(
       const read = await validateDocuments(reading, member, ids, checkers);
       if (read) tables.push({ name, documents: read.documents, bytes: member.bytes, digest: read.digest });
     }
-    const files = await validateFiles(reading, members, { ids, checkers, required: filesRequired });
+    const files = await validateStoredFiles(reading, members, { ids, checkers, required: filesRequired });
     await ids.reportDuplicates(reading, [...members.tables.values(), ...(members.storage ? [members.storage] : [])]);
     const found = problems.all();
     const count = found.reduce((sum, { more = 0 }) => sum + 1 + more, 0);
@@ -87,8 +87,8 @@ async function validateArchive(
 }
 
 async function hashFile(
-  { path, bytes }: Archive,
-  progress: NonNullable<SnapshotOptions["progress"]>,
+  { path, bytes }: OpenedZipArchive,
+  progress: NonNullable<SnapshotProgressOptions["progress"]>,
   signal: AbortSignal | undefined,
 ): Promise<string> {
   const step = progress.step("hashing the file", bytes);

@@ -12,9 +12,9 @@ import { formatDiffComment, formatDiffText, diffExitCode, type EnvironmentDiff, 
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parseStackNames } from "../stack-names";
-import { declareExitCodes, EXIT } from "../../command/exit-codes";
+import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 
-export interface DiffDependencies extends CommandIo {
+export interface DiffCommandDependencies extends CommandIo {
   /** Synthesizes the stacks. @default cached synthesis into the environment's output folder */
   readonly synthesize?: (env: Environment) => Promise<SynthResult>;
   /** Creates the function that plans a stack. @default runs `terraform plan` */
@@ -28,11 +28,11 @@ interface Flags {
   readonly from?: string;
 }
 
-export function diffCommand(environment: () => Environment, io: DiffDependencies = {}): Command {
+export function diffCommand(environment: () => Environment, io: DiffCommandDependencies = {}): Command {
   const { synthesize = synthesizeCached, planner = terraformPlanner } = io;
   const run = createCommandActionFactory(environment, io);
   return declareExitCodes(new Command("diff"), {
-    onError: EXIT.failed,
+    onError: EXIT_CODE.failed,
     meanings: "0 no changes, 2 changes, 1 guardrail violation or failed plan",
   })
     .description("summarize what a deploy would change, destructive changes first")

@@ -46,7 +46,7 @@ export async function withTemporaryPlanFolder<T>(
 }
 
 /** Maps each resource's address to its construct path. */
-export function constructPathsByAddress({ terraform }: SynthesizedStack): Map<string, string> {
+export function mapAddressesToConstructPaths({ terraform }: SynthesizedStack): Map<string, string> {
   return new Map(
     Object.entries(terraform.resource ?? {}).flatMap(([type, blocks]) =>
       Object.entries(blocks).map(
@@ -62,7 +62,7 @@ export async function planAndDescribeStack(
   planner: StackPlanner,
   file: string,
 ): Promise<StackPlanOutcome> {
-  const paths = constructPathsByAddress(synthesized);
+  const paths = mapAddressesToConstructPaths(synthesized);
   try {
     const plan = await planner(stack, file);
     return {

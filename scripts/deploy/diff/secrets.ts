@@ -6,7 +6,7 @@ import { SECRET_KEYS, SECRET_PATTERNS } from "../../../constructs/guardrails/sec
 
 const REDACTED = "(secret)";
 /**
- * Pattern for field names that indicate a secret in any program, such as PGPASSWORD, VaultToken or a registry's
+ * Pattern for field names that indicate a secret in any program, such as PGPASSWORD, VaultTokenMetadata or a registry's
  * "password".
  */
 const GENERIC_SECRET_NAME = String.raw`[\w-]*(?:PASSWORD|PASSPHRASE|SECRET|TOKEN|API_?KEY|PRIVATE_?KEY)`;

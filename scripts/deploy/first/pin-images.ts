@@ -15,7 +15,7 @@ import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { imageLockPath, updateImageLock } from "../../systems/image-lock";
 import type { RegistryClient } from "../../systems/registry";
-import { requireImagePlatform } from "../images/platform";
+import { requireImageForNodeArchitecture } from "../images/platform";
 import { parseImageLocation } from "../images/reference";
 
 export type RegistryClientFactory = (host: string) => Pick<RegistryClient, "digest" | "platforms">;
@@ -52,7 +52,11 @@ export async function pinMissingImages(env: Environment, openRegistry: RegistryC
     const [registry, tag] = [openRegistry(host), selectImageTagToPin(role, lock)];
     const digest = await registry.digest(repository, tag);
     if (digest === undefined) throw new Error(`${name(role)} is not in its registry`);
-    requireImagePlatform(name(role), (await registry.platforms(repository, digest))?.keys(), nodePlatform(env));
+    requireImageForNodeArchitecture(
+      name(role),
+      (await registry.platforms(repository, digest))?.keys(),
+      nodePlatform(env),
+    );
     pins.set(role, { digest, source: tag });
   };
   await Promise.all(

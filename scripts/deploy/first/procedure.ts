@@ -9,12 +9,12 @@ import { UserError } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
 import { kitCreateCommandLine } from "../../keys/kit/status";
 import { writeCaFile } from "../../keys/rotation/files";
-import { describeSettingDifferences, initSecrets, type SecretInput } from "../../keys/secrets/init";
+import { describeDotenvSettingDifferences, initSecrets, type OperatorSuppliedSecrets } from "../../keys/secrets/init";
 import { readSecretPaths, type SecretPathReadResult } from "../../keys/secrets/state";
 import { acquireLockFile } from "../../procedure/lock";
 import type { StepReporter } from "../../procedure/reporter";
 import { runProcedure } from "../../procedure/runner";
-import type { Step } from "../../procedure/step";
+import type { RunnableProcedureStep } from "../../procedure/step";
 import { isDisposableEnvironment } from "../../systems/connect";
 import type { Connection } from "../../systems/connection";
 import { imageLockPath } from "../../systems/image-lock";
@@ -39,7 +39,7 @@ export interface FirstDeployOptions {
   readonly stacks: DeployStacksOptions;
   /** Connects with the given Nomad token or, without one, with the operator's credentials. */
   readonly connect: (nomadToken?: string) => Connection;
-  readonly secrets: SecretInput;
+  readonly secrets: OperatorSuppliedSecrets;
   readonly openRegistry: RegistryClientFactory;
   readonly volumes: (connection: Connection) => FirstBootClients;
   readonly checkHealth: PlatformHealthCheck;
@@ -77,7 +77,7 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
       return { report: write, done: (note) => note && write(note) };
     },
   };
-  const differences = describeSettingDifferences(env, options.secrets);
+  const differences = describeDotenvSettingDifferences(env, options.secrets);
   for (const line of differences) write(line);
   await runProcedure(
     {
@@ -108,7 +108,7 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
   );
 }
 
-function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
+function createSteps(env: Environment, options: FirstDeployOptions): RunnableProcedureStep[] {
   const { terraform, synthesize, write } = options.stacks;
   let { secrets } = options;
   const resumed = existsSync(firstDeployMarkerPath(env));
@@ -134,7 +134,7 @@ function createSteps(env: Environment, options: FirstDeployOptions): Step[] {
     }
   };
 
-  const deploy = (stack: StackId): Step => ({
+  const deploy = (stack: StackId): RunnableProcedureStep => ({
     title: stack,
     async run({ report }) {
       for (const address of await untaintProtectedJobs(terraform, stack, (await synthesize(env)).stacks[stack]))

@@ -4,9 +4,9 @@
  */
 import { ProblemError } from "../../../contracts/problem";
 import type { Environment } from "../../../environments/schema";
-import { Interrupted } from "../../command/errors";
+import { CommandInterrupted } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
-import { createSecretReader, type SecretInput } from "../../keys/secrets/init";
+import { createMissingSecretSupplier, type OperatorSuppliedSecrets } from "../../keys/secrets/init";
 import { missingSecretsByJob, computeSecretsState, type SecretPathReadResult } from "../../keys/secrets/state";
 
 /**
@@ -19,12 +19,13 @@ import { missingSecretsByJob, computeSecretsState, type SecretPathReadResult } f
 export async function collectSecrets(
   env: Environment,
   stored: ReadonlyMap<string, SecretPathReadResult>,
-  input: SecretInput,
-): Promise<SecretInput> {
+  input: OperatorSuppliedSecrets,
+): Promise<OperatorSuppliedSecrets> {
   const state = computeSecretsState(env, stored);
   // Validate the input now, so that a misspelled secret in the dotenv file fails before foundation is deployed, even if
   // that secret could be generated.
-  for (const one of state.secrets) if (one.state === "missing") await createSecretReader(input)(one.secret, false);
+  for (const one of state.secrets)
+    if (one.state === "missing") await createMissingSecretSupplier(input)(one.secret, false);
   const required = missingSecretsByJob(state).flatMap(({ job, lacks }) => (job === "operator" ? [] : lacks));
   const wanted = new Set(
     required.flatMap((one) => (one.state === "missing" && one.secret.origin === "operator" ? [one.secret] : [])),
@@ -33,7 +34,7 @@ export async function collectSecrets(
   for (const { field, purpose } of wanted) {
     if (values.has(field) || !input.prompt) continue;
     const answer = await input.prompt(`${field} (${purpose}):`).catch((error: Error) => {
-      throw error.name === "ExitPromptError" ? new Interrupted() : error;
+      throw error.name === "ExitPromptError" ? new CommandInterrupted() : error;
     });
     if (answer.trim() !== "") values.set(field, answer.trim());
   }

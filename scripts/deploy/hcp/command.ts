@@ -5,25 +5,25 @@ import type { Environment } from "../../../environments/schema";
 import { UnexpectedResponse } from "../../systems/http";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
-import { EXIT, declareExitCodes } from "../../command/exit-codes";
+import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
 import { gvfxInvocation } from "../../command/invocation";
 import { pluralize } from "../../command/format";
 import { HcpClient } from "../../systems/hcp";
-import { findFormerStates, findLeftoverStateFiles } from "../../systems/terraform/former-states";
+import { findUnmigratedLocalStates, findLeftoverStateFiles } from "../../systems/terraform/former-states";
 import { initializeHcp } from "./init";
 import { migrateStatesToHcp } from "./move";
 import { hcpTokenVariableName } from "../../systems/terraform/token";
 import { desiredWorkspaces, type HcpBackend } from "./desired-workspaces";
 
-export interface HcpDependencies extends CommandIo {
+export interface HcpCommandDependencies extends CommandIo {
   /** Creates the API client. @default an HTTPS client for the backend's hostname */
   readonly client?: (backend: HcpBackend, token: string) => HcpClient;
 }
 
-export function hcpCommand(environment: () => Environment, io: HcpDependencies = {}): Command {
+export function hcpCommand(environment: () => Environment, io: HcpCommandDependencies = {}): Command {
   const { client = (backend, token) => new HcpClient(`https://${backend.hostname}`, backend.organization, token) } = io;
   const run = createCommandActionFactory(environment, io);
-  const command = declareExitCodes(new Command("hcp"), { onError: EXIT.failed }).description(
+  const command = declareExitCodes(new Command("hcp"), { onError: EXIT_CODE.failed }).description(
     "set up HCP Terraform as the state backend",
   );
   /**
@@ -81,7 +81,7 @@ export function hcpCommand(environment: () => Environment, io: HcpDependencies =
             ? "everything else is up to date"
             : `${pluralize(changes, "change")} ${plan ? "would be " : ""}made`,
         );
-        return plan && changes > 0 ? 2 : missing.length > 0 ? EXIT.failed : EXIT.ok;
+        return plan && changes > 0 ? 2 : missing.length > 0 ? EXIT_CODE.failed : EXIT_CODE.ok;
       }),
     );
   command
@@ -102,7 +102,7 @@ export function hcpCommand(environment: () => Environment, io: HcpDependencies =
         const { env, write } = task;
         const { backend, token } = login(task, "may write states");
         const gvfx = gvfxInvocation(env.name);
-        const states = findFormerStates(env, from);
+        const states = findUnmigratedLocalStates(env, from);
         await migrateStatesToHcp({
           client: client(backend, token),
           workspacePrefix: backend.workspacePrefix,

@@ -2,10 +2,10 @@
  * Reconciles HCP Terraform with an environment's needs. Reads the current settings, changes only what differs, and is
  * safe to repeat.
  */
-import type { HcpClient, Workspace } from "../../systems/hcp";
+import type { HcpClient, HcpWorkspace } from "../../systems/hcp";
 import { WORKSPACE_SETTINGS, type DesiredWorkspaceVariable, type DesiredWorkspace } from "./desired-workspaces";
 
-export interface InitOptions {
+export interface HcpInitOptions {
   readonly client: Pick<HcpClient, keyof HcpClient>;
   readonly project: string;
   readonly agentPool: string;
@@ -38,7 +38,7 @@ export async function initializeHcp({
   variables,
   dryRun,
   say,
-}: InitOptions): Promise<HcpInitResult> {
+}: HcpInitOptions): Promise<HcpInitResult> {
   let changes = 0;
   const change = async <T>(line: string, work: () => Promise<T>): Promise<T | undefined> => {
     changes += 1;
@@ -133,7 +133,7 @@ export async function initializeHcp({
 
 /** Describes each workspace setting that differs from the desired value. */
 function describeWorkspaceDrift(
-  { attributes, projectId, agentPoolId }: Workspace,
+  { attributes, projectId, agentPoolId }: HcpWorkspace,
   poolId: string,
   wantedProject: string | undefined,
 ): string[] {

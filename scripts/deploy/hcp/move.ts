@@ -9,7 +9,7 @@ import { z } from "zod";
 import { parseJson } from "../../command/json";
 import { pluralize } from "../../command/format";
 import { HcpError, type HcpClient } from "../../systems/hcp";
-import { MOVED_STATE_SUFFIX, type FormerState } from "../../systems/terraform/former-states";
+import { MOVED_STATE_SUFFIX, type UnmigratedLocalState } from "../../systems/terraform/former-states";
 import { UserError } from "../../command/errors";
 
 const stateSchema = z.object({
@@ -24,13 +24,13 @@ type State = z.output<typeof stateSchema>;
 export interface StateMigrationOptions {
   readonly client: Pick<HcpClient, "workspace" | "state" | "writeState">;
   readonly workspacePrefix: string;
-  readonly states: readonly FormerState[];
+  readonly states: readonly UnmigratedLocalState[];
   /** The command that creates a missing workspace, for error messages. */
   readonly init: string;
   readonly say: (line: string) => void;
 }
 
-interface StateMovePlan extends FormerState {
+interface StateMovePlan extends UnmigratedLocalState {
   readonly workspace: string;
   readonly id: string;
   readonly text: string;
@@ -82,7 +82,7 @@ export async function migrateStatesToHcp({
 }
 
 async function planStateMove(
-  former: FormerState,
+  former: UnmigratedLocalState,
   workspace: string,
   client: StateMigrationOptions["client"],
   init: string,

@@ -19,11 +19,11 @@ import type { RegistryClient } from "../../systems/registry";
 import { openRegistry } from "../../systems/registry-access";
 import { run as runProgram } from "../../systems/run";
 import { imageLockPath, updateImageLock } from "../../systems/image-lock";
-import { requireImagePlatform } from "./platform";
+import { requireImageForNodeArchitecture } from "./platform";
 import { pushImage, type PushOptions } from "./push";
 import { parseImageLocation } from "./reference";
 import { deriveImageTagFromCommit } from "./revision";
-import { declareExitCodes, EXIT } from "../../command/exit-codes";
+import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 
 /** Maps each of the app's image roles to its name in images/build.mjs. */
 const APP_IMAGE_NAMES: Readonly<Record<"backend" | "frontend" | "rlService", string>> = {
@@ -34,7 +34,7 @@ const APP_IMAGE_NAMES: Readonly<Record<"backend" | "frontend" | "rlService", str
 type AppRole = keyof typeof APP_IMAGE_NAMES;
 const APP_ROLES = Object.keys(APP_IMAGE_NAMES) as AppRole[];
 
-export interface ImagesDependencies extends CommandIo {
+export interface ImagesCommandDependencies extends CommandIo {
   /** The Docker client. @default the local Docker daemon */
   readonly engine?: PushOptions["engine"];
   /** Opens a registry client. @default authenticates with the operator's credentials for that registry */
@@ -57,7 +57,7 @@ interface BuildFlags extends SourceFlags {
   readonly buildArg?: readonly string[];
 }
 
-export function imagesCommand(environment: () => Environment, io: ImagesDependencies = {}): Command {
+export function imagesCommand(environment: () => Environment, io: ImagesCommandDependencies = {}): Command {
   const {
     engine = new DockerClient(),
     tagOf = deriveImageTagFromCommit,
@@ -75,7 +75,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
     wait,
   });
 
-  const command = declareExitCodes(new Command("images"), { onError: EXIT.failed }).description(
+  const command = declareExitCodes(new Command("images"), { onError: EXIT_CODE.failed }).description(
     "build and push images, and pin their digests",
   );
   const addSourceOptions = (of: Command): Command =>
@@ -179,7 +179,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
             `not in the registry, and nothing was pinned: ${missing.map(({ role, tag }) => `${env.images[role]}:${tag}`).join(", ")}`,
           );
         for (const { role, tag, platforms } of found)
-          requireImagePlatform(`${env.images[role]}:${tag}`, platforms?.keys(), nodePlatform(env));
+          requireImageForNodeArchitecture(`${env.images[role]}:${tag}`, platforms?.keys(), nodePlatform(env));
         pin(task, new Map(found.map(({ role, tag, digest }) => [role, { digest: digest!, source: tag }])));
       }),
     );
@@ -217,7 +217,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesDependen
         const platforms = await registry(task.connection, home.host)
           .platforms(home.repository, digest)
           .catch(() => undefined);
-        if (platforms) requireImagePlatform(from, platforms.keys(), platform);
+        if (platforms) requireImageForNodeArchitecture(from, platforms.keys(), platform);
         const selected = platforms?.get(platform) ?? digest;
         const reference = `${target}:${selected.slice("sha256:".length, "sha256:".length + 12)}`;
         for (const args of [

@@ -2,7 +2,11 @@
 import { ProblemError } from "../../../contracts/problem";
 
 /** @throws ProblemError unless the image exists for the nodes' platform */
-export function requireImagePlatform(image: string, platforms: Iterable<string> | undefined, wanted: string): void {
+export function requireImageForNodeArchitecture(
+  image: string,
+  platforms: Iterable<string> | undefined,
+  wanted: string,
+): void {
   const found = [...(platforms ?? [])];
   if (found.includes(wanted)) return;
   throw new ProblemError(

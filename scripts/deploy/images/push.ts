@@ -6,7 +6,7 @@ import type { LockedImage } from "../../../contracts/images";
 import { ProblemError } from "../../../contracts/problem";
 import type { RegistryClient } from "../../systems/registry";
 import type { DockerClient } from "../../systems/docker";
-import { requireImagePlatform } from "./platform";
+import { requireImageForNodeArchitecture } from "./platform";
 import { parseImageLocation } from "./reference";
 
 export interface PushOptions {
@@ -52,9 +52,9 @@ export async function pushImage(
   const local = (
     await engine.call(["image", "inspect", "--format", "{{.Os}}/{{.Architecture}}", reference])
   ).output.trim();
-  if (/^\w+\/\w+$/.test(local)) requireImagePlatform(reference, [local], platform);
+  if (/^\w+\/\w+$/.test(local)) requireImageForNodeArchitecture(reference, [local], platform);
   const lockEntry = async (digest: string): Promise<LockedImage> => {
-    requireImagePlatform(reference, (await client.platforms(home.repository, digest))?.keys(), platform);
+    requireImageForNodeArchitecture(reference, (await client.platforms(home.repository, digest))?.keys(), platform);
     return { digest, source: tag };
   };
   const existingDigest = await client.digest(home.repository, tag);

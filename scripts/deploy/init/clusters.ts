@@ -7,10 +7,10 @@ import { DEFAULT_RESERVED } from "../../../environments/schema/defaults";
 import { UserError } from "../../command/errors";
 import type { ConsulAgent, NodeFacts, NomadAgent } from "../../systems/node-agents";
 import { matchDevices } from "./devices";
-import type { Device, Tailnet } from "./tailnet";
+import type { TailscaleStatusDevice, DiscoveredTailnet } from "./tailnet";
 
 export interface DiscoveredNode extends NodeFacts {
-  readonly device: Device;
+  readonly device: TailscaleStatusDevice;
 }
 
 /**
@@ -136,7 +136,7 @@ export interface DiscoveredNomadCluster {
 /** Summarizes the Nomad cluster that already runs on the nodes. Returns undefined if no node runs Nomad. */
 export function findNomadCluster(
   nodes: readonly DiscoveredNode[],
-  tailnet: Tailnet,
+  tailnet: DiscoveredTailnet,
 ): DiscoveredNomadCluster | undefined {
   const found = filterNomadNodes(nodes);
   if (found.length === 0) return undefined;

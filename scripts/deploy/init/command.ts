@@ -2,51 +2,55 @@
 import { lstatSync, writeFileSync } from "node:fs";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { findPlaceholders, hasClusterPlaceholders } from "../../../environments/placeholders";
-import { checkLocalFile, localEnvironmentFileName, requireFreeName } from "../../../environments/load";
+import {
+  validateLocalEnvironmentFile,
+  localEnvironmentFileName,
+  requireUnusedEnvironmentName,
+} from "../../../environments/load";
 import { DEFAULT_ENVIRONMENT } from "../../../environments/output";
 import { EnvironmentError } from "../../../environments/parse";
 import { IN_CHECKOUT, rejectCheckoutSubdirectory } from "../../../environments/source-root";
 import type { Environment, EnvironmentFile } from "../../../environments/schema";
-import { label } from "../../../environments/schema/fields";
+import { dnsLabel } from "../../../environments/schema/fields";
 import { runAction } from "../../command/action";
 import { UserError } from "../../command/errors";
-import { resolveIo, type CommandIo, type ResolvedCommandIo } from "../../command/io";
+import { applyCommandIoDefaults, type CommandIo, type ResolvedCommandIo } from "../../command/io";
 import { promptLine } from "../../command/terminal";
-import { readCredentials, withoutCredentials } from "../../systems/credentials";
+import { readCredentials, omitCredentialVariables } from "../../systems/credentials";
 import { runScript } from "../../systems/ssh";
 import { checkPrerequisites, type RunProgram } from "../preview/prerequisites";
 import { discoverEnvironment, type DiscoverySources } from "./discover";
 import { sshKeyscan } from "./host-keys";
 import { fitMemoryLimits } from "./memory";
 import { applyOverrides, parseOverride, type EnvironmentFieldOverride } from "./overrides";
-import { InitQuestionnaire, QUESTIONS, type Answers, type Prompt } from "./questions";
+import { InitQuestionnaire, INIT_QUESTIONS, type InitAnswers, type TerminalPrompt } from "./questions";
 import { downloadText } from "./releases";
-import { renderEnvironmentSource } from "./source";
+import { renderEnvironmentFileCode } from "./source";
 import { formatSummary } from "./summary";
 import { createTailscaleCli } from "./tailnet";
 
 /** Timeout of each SSH script. The slowest one searches a home folder for the app's checkout. */
 const SCRIPT_TIMEOUT_MS = 90_000;
 
-export interface InitDependencies extends CommandIo, Partial<DiscoverySources> {
+export interface InitCommandDependencies extends CommandIo, Partial<DiscoverySources> {
   /** Asks the operator a question. @default a terminal prompt if standard input is a TTY */
-  readonly prompt?: Prompt;
+  readonly prompt?: TerminalPrompt;
   /** Runs a program, to check which prerequisites are installed. @default starts a real process */
   readonly run?: RunProgram;
 }
 
-interface InitOptions extends Answers {
+interface InitOptions extends InitAnswers {
   readonly name: string;
   readonly acceptHostKeys?: boolean;
   readonly releases?: string;
   readonly set?: readonly EnvironmentFieldOverride[];
 }
 
-export function initCommand(dependencies: InitDependencies = {}): Command {
+export function initCommand(dependencies: InitCommandDependencies = {}): Command {
   const command = new Command("init")
     .description("discover your machines and write the environment file; changes no machine")
     .option("--name <name>", "the environment's name; the file is gvfx.<name>.ts", parseName, DEFAULT_ENVIRONMENT);
-  for (const [flag, subject] of Object.values(QUESTIONS)) command.option(flag, subject);
+  for (const [flag, subject] of Object.values(INIT_QUESTIONS)) command.option(flag, subject);
   return command
     .addOption(new Option("--accept-host-keys", "trust the host keys without verifying them").conflicts("hostKeys"))
     .option("--releases <url>", "a mirror of releases.hashicorp.com, for checksums and archives", parseMirror)
@@ -60,14 +64,14 @@ Needs Tailscale, and an SSH key for the machines. CONSUL_HTTP_TOKEN and NOMAD_TO
     .action((options: InitOptions) =>
       runAction(
         command,
-        () => resolveIo(dependencies, false),
+        () => applyCommandIoDefaults(dependencies, false),
         (io) => init(options, io, dependencies),
         {},
       ),
     );
 }
 
-async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: InitDependencies): Promise<void> {
+async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: InitCommandDependencies): Promise<void> {
   const { name, set: overrides = [] } = options;
   const { variables } = io;
   const path = localEnvironmentFileName(name);
@@ -76,7 +80,7 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
     throw new UserError(
       `${path} exists, and init overwrites no file.\nFix: edit it, move it away, or choose another --name`,
     );
-  requireFreeName(name);
+  requireUnusedEnvironmentName(name);
 
   const interview = new InitQuestionnaire(
     options,
@@ -86,11 +90,11 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
   const { consulToken, consulCa } = readCredentials(variables, io.readFile);
   try {
     const { file: found, memoryMib } = await discoverEnvironment({
-      tailscale: createTailscaleCli(withoutCredentials(variables)),
+      tailscale: createTailscaleCli(omitCredentialVariables(variables)),
       keyScan: sshKeyscan,
       script: (target, script) =>
         runScript(target, script, {
-          variables: withoutCredentials(variables),
+          variables: omitCredentialVariables(variables),
           signal: AbortSignal.timeout(SCRIPT_TIMEOUT_MS),
         }),
       download: downloadText,
@@ -113,7 +117,10 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
     const limits = fitMemoryLimits(validate(name, build(overrides)), memoryMib);
     const file = build([...limits, ...overrides]);
     const environment = validate(name, file);
-    const source = renderEnvironmentSource(file, `${IN_CHECKOUT ? "." : "tv-goldviewfx-platform"}/environments/schema`);
+    const source = renderEnvironmentFileCode(
+      file,
+      `${IN_CHECKOUT ? "." : "tv-goldviewfx-platform"}/environments/schema`,
+    );
     writeFileSync(path, source, { flag: "wx" });
     const { checks } = await checkPrerequisites(environment, variables, dependencies.run);
     io.write(formatSummary(path, environment, notes, checks, variables));
@@ -134,7 +141,7 @@ function validate(name: string, file: EnvironmentFile): Environment {
     );
   };
   try {
-    const environment = checkLocalFile(name, file);
+    const environment = validateLocalEnvironmentFile(name, file);
     const left = findPlaceholders(environment);
     if (hasClusterPlaceholders(left)) refuse(left.map(({ path }) => `${path}: is a value of the shipped example`));
     return environment;
@@ -145,7 +152,7 @@ function validate(name: string, file: EnvironmentFile): Environment {
 }
 
 function parseName(text: string): string {
-  const { error } = label("").safeParse(text);
+  const { error } = dnsLabel("").safeParse(text);
   if (error) throw new InvalidArgumentError(`${error.issues[0].message}.`);
   return text;
 }

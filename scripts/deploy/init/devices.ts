@@ -1,18 +1,18 @@
 /** Looks up tailnet devices by name or address, and formats device lists. */
 import { UserError } from "../../command/errors";
-import type { Device, Tailnet } from "./tailnet";
+import type { TailscaleStatusDevice, DiscoveredTailnet } from "./tailnet";
 
 /** Maximum number of rows in a device list: about one terminal screen. */
 const MAX_LISTED = 20;
 
-const isUsable = ({ expired, shared }: Device): boolean => !expired && !shared;
+const isUsable = ({ expired, shared }: TailscaleStatusDevice): boolean => !expired && !shared;
 
 /**
  * Returns the devices that match a name or address. A reinstalled machine joins as "name-1" and keeps its host name, so
  * a device with the exact name wins only while it is online.
  * @param word a tailnet name, host name or address
  */
-export function matchDevices({ devices }: Tailnet, word: string): Device[] {
+export function matchDevices({ devices }: DiscoveredTailnet, word: string): TailscaleStatusDevice[] {
   const wanted = word.toLowerCase().replace(/\.$/, "");
   const unique = devices.filter(({ tailnetName, address }) => [tailnetName, address].includes(wanted));
   if (unique.length > 0) return unique;
@@ -22,7 +22,7 @@ export function matchDevices({ devices }: Tailnet, word: string): Device[] {
 }
 
 /** @throws UserError unless exactly one device matches, and it can be used */
-export function findDevice(tailnet: Tailnet, word: string): Device {
+export function findDevice(tailnet: DiscoveredTailnet, word: string): TailscaleStatusDevice {
   const found = matchDevices(tailnet, word);
   if (found.length === 0)
     throw new UserError(
@@ -48,12 +48,12 @@ export function findDevice(tailnet: Tailnet, word: string): Device {
  * Formats devices as a table.
  * @param wanted a name that was not found. If the list is truncated, the most similar names are kept.
  */
-export function formatDevices(devices: readonly Device[], wanted: string = ""): string {
+export function formatDevices(devices: readonly TailscaleStatusDevice[], wanted: string = ""): string {
   const pairs = [...wanted.toLowerCase().matchAll(/(?=(..))/g)].map(([, pair]) => pair);
-  const rank = (device: Device): number =>
+  const rank = (device: TailscaleStatusDevice): number =>
     pairs.filter((pair) => device.name.includes(pair)).length + (isUsable(device) && device.online ? 0.5 : 0);
   const listed = devices.toSorted((a, b) => rank(b) - rank(a)).slice(0, MAX_LISTED);
-  const label = (device: Device): string => (device.shared ? device.tailnetName : device.name);
+  const label = (device: TailscaleStatusDevice): string => (device.shared ? device.tailnetName : device.name);
   const width = Math.max(...listed.map((device) => label(device).length));
   const rows = listed.map(
     (device) =>
@@ -63,7 +63,7 @@ export function formatDevices(devices: readonly Device[], wanted: string = ""): 
   return [...rows.sort(), ...(omitted > 0 ? [`  and ${omitted} more: tailscale status`] : [])].join("\n");
 }
 
-function describeState({ self, online, expired, shared }: Device): string[] {
+function describeState({ self, online, expired, shared }: TailscaleStatusDevice): string[] {
   if (self) return ["this machine"];
   return [...(shared ? ["shared from another tailnet"] : []), ...(expired ? ["expired"] : online ? [] : ["offline"])];
 }

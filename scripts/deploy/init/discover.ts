@@ -41,8 +41,8 @@ import {
 } from "../../systems/node-agents";
 import { findOverride, type EnvironmentFieldOverride } from "./overrides";
 import type { InitQuestionnaire } from "./questions";
-import { readChecksum, sortVersions, type TextDownloader } from "./releases";
-import { readTailnet, type Tailnet, type TailscaleCli } from "./tailnet";
+import { fetchReleaseChecksum, sortVersions, type TextDownloader } from "./releases";
+import { readTailnet, type DiscoveredTailnet, type TailscaleCli } from "./tailnet";
 
 /** The external systems that discovery reads. Tests can replace them. */
 export interface DiscoverySources {
@@ -69,7 +69,7 @@ export interface DiscoveryContext extends DiscoverySources {
 }
 
 /** The tailnet tags written for the default environment only, because environments on one tailnet cannot share tags. */
-const MIGRATION_PLAN_TAILNET_TAGS = {
+const DEFAULT_ENVIRONMENT_TAILNET_TAGS = {
   server: "tag:nomad-server",
   client: "tag:nomad-client",
   app: "tag:gvfx-app",
@@ -140,7 +140,7 @@ export async function discoverEnvironment(context: DiscoveryContext): Promise<Di
     tailnet: {
       controlServer: tailnet.controlServer,
       operators: [operator],
-      tags: name === DEFAULT_ENVIRONMENT ? MIGRATION_PLAN_TAILNET_TAGS : undefined,
+      tags: name === DEFAULT_ENVIRONMENT ? DEFAULT_ENVIRONMENT_TAILNET_TAGS : undefined,
       legacyIdentity: legacy.tagged || legacyNode ? undefined : "user",
     },
     consul: consul.section,
@@ -177,7 +177,7 @@ async function runDiscoveryScript({ script }: DiscoveryContext, target: SshTarge
 
 async function discoverConsul(
   context: DiscoveryContext,
-  tailnet: Tailnet,
+  tailnet: DiscoveredTailnet,
   nodes: readonly DiscoveredNode[],
   from: SshTarget,
 ): Promise<{ section: NonNullable<EnvironmentFile["consul"]>; agents: ConsulAgent[] }> {
@@ -212,7 +212,7 @@ async function discoverConsul(
 
 async function discoverNomad(
   { interview, say, note }: DiscoveryContext,
-  tailnet: Tailnet,
+  tailnet: DiscoveredTailnet,
   nodes: readonly DiscoveredNode[],
 ): Promise<EnvironmentFile["nomad"]> {
   const found = findNomadCluster(nodes, tailnet);
@@ -282,7 +282,7 @@ async function discoverVersions(
     const version = set("version") ?? found;
     const url = set("url") ?? releaseUrl(id, version, architecture, releases);
     if (!URL.canParse(url)) throw new UserError(`"${url}" is not a URL.\nFix: correct --set versions.${id}.url`);
-    const sha256 = set("sha256") ?? (await readChecksum(download, id, version, url));
+    const sha256 = set("sha256") ?? (await fetchReleaseChecksum(download, id, version, url));
     return { version, url: url === releaseUrl(id, version) ? undefined : url, sha256 };
   };
   const running = sortVersions(filterNomadNodes(nodes).map(({ nomad }) => nomad.Version.Version));

@@ -1,33 +1,33 @@
 /** Selects the tailnet devices for the app nodes, the witness and the legacy host, with their SSH addresses. */
 import { port } from "../../../contracts/units";
-import type { Path } from "../../../environments/schema/paths";
+import type { FieldPath } from "../../../environments/schema/paths";
 import { UserError } from "../../command/errors";
 import { parseList } from "../../command/options";
 import { findDevice } from "./devices";
 import type { SshAddress } from "./host-keys";
 import { findOverride, type EnvironmentFieldOverride } from "./overrides";
 import type { InitQuestionnaire } from "./questions";
-import type { Device, Tailnet } from "./tailnet";
+import type { TailscaleStatusDevice, DiscoveredTailnet } from "./tailnet";
 
 export interface SelectedMachine {
-  readonly device: Device;
+  readonly device: TailscaleStatusDevice;
   readonly ssh: SshAddress;
 }
 
 /** Path of each machine's section in the environment file: the two app nodes, the witness and the legacy host. */
-const MACHINE_FIELD_PATHS: readonly Path[] = [["nodes", 0], ["nodes", 1], ["witness"], ["legacy", "host"]];
+const MACHINE_FIELD_PATHS: readonly FieldPath[] = [["nodes", 0], ["nodes", 1], ["witness"], ["legacy", "host"]];
 
 /**
  * @param localUser the SSH user for the legacy host, if that is this machine
  * @returns the two app nodes, the witness and the legacy host, in this order
  */
 export async function chooseMachines(
-  tailnet: Tailnet,
+  tailnet: DiscoveredTailnet,
   interview: InitQuestionnaire,
   overrides: readonly EnvironmentFieldOverride[],
   localUser: string | undefined,
 ): Promise<SelectedMachine[]> {
-  const parse = (text: string): { device: Device; user?: string; port?: string } => {
+  const parse = (text: string): { device: TailscaleStatusDevice; user?: string; port?: string } => {
     const [, user, name, number] = /^(?:([^@\s]+)@)?([^@:]+)(?::(\d+))?$/.exec(text) ?? [];
     if (!name)
       throw new UserError(

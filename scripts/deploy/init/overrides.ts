@@ -1,7 +1,12 @@
 /** Implements `--set path=value`, which overrides any field of the environment file before validation. */
 import { InvalidArgumentError } from "commander";
 import type { EnvironmentFile } from "../../../environments/schema";
-import { formatPath, isNonArrayObject, valueAt, type Path } from "../../../environments/schema/paths";
+import {
+  formatFieldPath,
+  isNonArrayObject,
+  valueAtFieldPath,
+  type FieldPath,
+} from "../../../environments/schema/paths";
 import { withDefaults } from "../../../environments/with-defaults";
 import { UserError } from "../../command/errors";
 import { parseJson } from "../../command/json";
@@ -39,9 +44,9 @@ export function parseOverride(
 }
 
 /** Returns the value that the overrides set for a field, as text, for the discovery steps that depend on it. */
-export function findOverride(overrides: readonly EnvironmentFieldOverride[], path: Path): string | undefined {
+export function findOverride(overrides: readonly EnvironmentFieldOverride[], path: FieldPath): string | undefined {
   const last = overrides.findLast((override) => override.path.every((part, i) => part === path[i]));
-  const value = last && valueAt(last.value, path.slice(last.path.length));
+  const value = last && valueAtFieldPath(last.value, path.slice(last.path.length));
   return typeof value === "string" || typeof value === "number" ? `${value}` : undefined;
 }
 
@@ -53,11 +58,11 @@ export function applyOverrides(file: EnvironmentFile, overrides: readonly Enviro
   const result = structuredClone(file);
   for (const { path, value } of overrides) {
     const parent = path.slice(0, -1);
-    const before = valueAt(withDefaults(result), parent);
+    const before = valueAtFieldPath(withDefaults(result), parent);
     const group = ensureParentContainer(result, path);
-    if (GROUP_WITHOUT_MERGED_DEFAULTS.test(formatPath(parent)) && isNonArrayObject(before)) {
-      const after = valueAt(withDefaults(result), parent);
-      for (const key of Object.keys(before)) if (valueAt(after, [key]) === undefined) group[key] = before[key];
+    if (GROUP_WITHOUT_MERGED_DEFAULTS.test(formatFieldPath(parent)) && isNonArrayObject(before)) {
+      const after = valueAtFieldPath(withDefaults(result), parent);
+      for (const key of Object.keys(before)) if (valueAtFieldPath(after, [key]) === undefined) group[key] = before[key];
     }
     const key = path.at(-1)!;
     if (value !== undefined) group[key] = structuredClone(value);
@@ -75,7 +80,7 @@ function ensureParentContainer(file: object, path: EnvironmentFieldOverride["pat
   for (const [i, part] of path.entries()) {
     if (typeof part === "number" ? !Array.isArray(at) || part > at.length : !isNonArrayObject(at))
       throw new UserError(
-        `--set ${formatPath(path)}: ${formatPath(path.slice(0, i))} has no place for "${part}".\n` +
+        `--set ${formatFieldPath(path)}: ${formatFieldPath(path.slice(0, i))} has no place for "${part}".\n` +
           "Fix: correct the path; docs/reference/environment.md lists the fields",
       );
     if (i < path.length - 1) at = (at as Container)[part] ??= typeof path[i + 1] === "number" ? [] : {};

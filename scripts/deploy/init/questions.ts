@@ -2,7 +2,7 @@
 import { quoted } from "../../../contracts/shell";
 import { UserError } from "../../command/errors";
 
-export const QUESTIONS = {
+export const INIT_QUESTIONS = {
   nodes: ["--nodes <a,b>", "the two machines that run the app; the first holds the data"],
   witness: ["--witness <machine>", "the third machine, which only votes"],
   legacy: ["--legacy <machine>", "the machine where the app runs today"],
@@ -15,21 +15,21 @@ export const QUESTIONS = {
   legacyCheckout: ["--legacy-checkout <folder>", "the app's checkout on the legacy host"],
 } as const;
 
-export type Question = keyof typeof QUESTIONS;
-export type Answers = { [K in Question]?: K extends "adoptNomad" ? boolean : string };
-type TextQuestion = Exclude<Question, "adoptNomad">;
+export type InitQuestionName = keyof typeof INIT_QUESTIONS;
+export type InitAnswers = { [K in InitQuestionName]?: K extends "adoptNomad" ? boolean : string };
+type TextQuestion = Exclude<InitQuestionName, "adoptNomad">;
 
 /** Returns a line typed at the terminal. */
-export type Prompt = (question: string) => Promise<string>;
+export type TerminalPrompt = (question: string) => Promise<string>;
 
 export class InitQuestionnaire {
   /** Answers that were typed, not given by flags. */
-  private readonly typed: Answers = {};
+  private readonly typed: InitAnswers = {};
 
   /** @param prompt reads an answer from the terminal; undefined if there is no terminal */
   constructor(
-    readonly flags: Answers,
-    private readonly prompt: Prompt | undefined,
+    readonly flags: InitAnswers,
+    private readonly prompt: TerminalPrompt | undefined,
   ) {}
 
   get interactive(): boolean {
@@ -55,7 +55,7 @@ export class InitQuestionnaire {
   async askOptional(question: TextQuestion): Promise<string | undefined> {
     const given = this.flags[question]?.trim();
     if (given) return given;
-    const [flag, subject] = QUESTIONS[question];
+    const [flag, subject] = INIT_QUESTIONS[question];
     const answer = (await this.prompt?.(`Enter ${subject} (${flag.split(" ")[0]}): `))?.trim() || undefined;
     this.typed[question] = answer;
     return answer;
@@ -65,7 +65,7 @@ export class InitQuestionnaire {
    * Asks a yes/no question. Only "y" or "yes" confirms.
    * @param answer the flags that are equivalent to confirming, recorded for `typedFlags`
    */
-  async confirm(text: string, answer: Answers): Promise<boolean> {
+  async confirm(text: string, answer: InitAnswers): Promise<boolean> {
     const confirmed = /^y(es)?$/i.test((await this.prompt?.(`${text} [y/N] `))?.trim() ?? "");
     if (confirmed) Object.assign(this.typed, answer);
     return confirmed;
@@ -75,7 +75,7 @@ export class InitQuestionnaire {
   typedFlags(): string {
     return Object.entries(this.typed)
       .flatMap(([question, value]) => {
-        const flag = QUESTIONS[question as Question][0].split(" ")[0];
+        const flag = INIT_QUESTIONS[question as InitQuestionName][0].split(" ")[0];
         if (typeof value !== "string") return value ? [flag] : [];
         return [flag, /^[\w@:,./+-]+$/.test(value) ? value : quoted(value)];
       })
@@ -83,7 +83,7 @@ export class InitQuestionnaire {
   }
 }
 
-function missingAnswersError(questions: readonly Question[]): UserError {
-  const lines = questions.map((question) => `  ${QUESTIONS[question].join("  ")}`);
+function missingAnswersError(questions: readonly InitQuestionName[]): UserError {
+  const lines = questions.map((question) => `  ${INIT_QUESTIONS[question].join("  ")}`);
   return new UserError(`Answers are missing, so nothing was written.\nFix: add\n${lines.join("\n")}`);
 }

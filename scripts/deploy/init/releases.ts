@@ -1,6 +1,6 @@
 /** Fetches the checksums of Nomad's and Consul's release archives from HashiCorp or a mirror. */
 import { UserError } from "../../command/errors";
-import { request, requireOk } from "../../systems/http";
+import { request, requireStatus200 } from "../../systems/http";
 
 const MAX_REDIRECTS = 5;
 
@@ -15,7 +15,7 @@ export const downloadText: TextDownloader = async (first) => {
     const { location } = response.headers;
     const next = location && response.status >= 300 && response.status < 400 ? new URL(location, url).href : undefined;
     if (!next || redirects === MAX_REDIRECTS || (url.startsWith("https:") && !next.startsWith("https:")))
-      return requireOk(response, "the server").text;
+      return requireStatus200(response, "the server").text;
     url = next;
   }
 };
@@ -24,7 +24,7 @@ export const downloadText: TextDownloader = async (first) => {
  * Returns an archive's checksum from the SHA256SUMS file next to it.
  * @throws UserError if that file cannot be read or does not list the archive
  */
-export async function readChecksum(
+export async function fetchReleaseChecksum(
   get: TextDownloader,
   program: string,
   version: string,

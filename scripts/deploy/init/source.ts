@@ -6,7 +6,7 @@ import type { EnvironmentFile } from "../../../environments/schema";
 const WIDTH = 120;
 
 /** @param schemaModule the module from which the generated file imports its `EnvironmentFile` type */
-export function renderEnvironmentSource(file: EnvironmentFile, schemaModule: string): string {
+export function renderEnvironmentFileCode(file: EnvironmentFile, schemaModule: string): string {
   return [
     "/**",
     " * Written by `gvfx init`. Edit it freely and commit it; it holds no secrets.",

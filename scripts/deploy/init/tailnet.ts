@@ -10,7 +10,7 @@ import { parseJson } from "../../command/json";
 const TAILSCALE_CLI_PATHS = ["tailscale", "/Applications/Tailscale.app/Contents/MacOS/Tailscale"];
 const TIMEOUT_MS = 15_000;
 
-export interface Device {
+export interface TailscaleStatusDevice {
   /** The device's fully qualified MagicDNS name, without the trailing dot. */
   readonly tailnetName: string;
   /** The first DNS label of `tailnetName`. */
@@ -27,8 +27,8 @@ export interface Device {
   readonly shared: boolean;
 }
 
-export interface Tailnet {
-  readonly devices: readonly Device[];
+export interface DiscoveredTailnet {
+  readonly devices: readonly TailscaleStatusDevice[];
   /** Login name of the local machine's owner. Undefined if the machine is tagged. */
   readonly login: string | undefined;
   /** URL of a self-hosted control server. Undefined for Tailscale's own service. */
@@ -84,7 +84,7 @@ export function createTailscaleCli(
   };
 }
 
-export async function readTailnet(cli: TailscaleCli): Promise<Tailnet> {
+export async function readTailnet(cli: TailscaleCli): Promise<DiscoveredTailnet> {
   const status = statusSchema.safeParse(parseJson(await cli(["status", "--json"]))).data;
   if (!status) throw new Error("tailscale status --json printed an unknown format.\nFix: update Tailscale");
   const { BackendState: state, Self: self } = status;
@@ -92,7 +92,7 @@ export async function readTailnet(cli: TailscaleCli): Promise<Tailnet> {
     throw new UserError(`Tailscale is not connected (${state}), so no machine can be found.\nFix: tailscale up`);
   const suffix =
     status.CurrentTailnet?.MagicDNSSuffix || status.MagicDNSSuffix || self.DNSName.replace(/^[^.]*\.?/, "");
-  const devices = [self, ...Object.values(status.Peer ?? {})].flatMap((peer): Device[] => {
+  const devices = [self, ...Object.values(status.Peer ?? {})].flatMap((peer): TailscaleStatusDevice[] => {
     const address = peer.TailscaleIPs?.find(isTailnetAddress);
     const tailnetName = peer.DNSName.replace(/\.$/, "") || peer.HostName;
     // Like tailscale status, omit Mullvad's exit nodes and the devices of users that a machine is shared with.

@@ -13,7 +13,7 @@ import { checkPrerequisites } from "./prerequisites";
 import { renderPreviewPage } from "./page";
 import { readSynthesizedStacks } from "../../systems/terraform/manifest";
 import { renderPrerequisitesText, renderPreviewText, renderPreviewSummary, type TerminalTextOptions } from "./text";
-import { declareExitCodes, EXIT } from "../../command/exit-codes";
+import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 
 const PREVIEW_PAGE_PATH = join("dist", "preview", "index.html");
 
@@ -23,14 +23,14 @@ const PREVIEW_PAGE_PATH = join("dist", "preview", "index.html");
  */
 const WIDTH = { least: 88, most: 120, unknown: 100 } as const;
 
-export interface PreviewDependencies extends CommandIo {
+export interface PreviewCommandDependencies extends CommandIo {
   /** Width and color of the output. @default detected from the terminal */
   readonly look?: TerminalTextOptions;
 }
 
-export function previewCommand(environment: () => Environment, io: PreviewDependencies = {}): Command {
+export function previewCommand(environment: () => Environment, io: PreviewCommandDependencies = {}): Command {
   const { look = detectTerminalOptions(), write = (text) => void process.stdout.write(text) } = io;
-  return declareExitCodes(new Command("preview"), { onError: EXIT.failed })
+  return declareExitCodes(new Command("preview"), { onError: EXIT_CODE.failed })
     .description("summarize what would be deployed, and write the details as an HTML page")
     .option("--all", "also print the details, and missing prerequisites", false)
     .action(

@@ -2,15 +2,21 @@
 import { html, rawHtml, type Html } from "./page/html";
 import { FLOW_COLOR_COUNT } from "./page/style";
 import type { PlatformModel } from "./model";
-import { TEXT_METRICS, type Box, type TopologyDrawing, type Label, type FlowLineGroup } from "./topology/drawing";
+import {
+  TEXT_METRICS,
+  type DiagramBox,
+  type TopologyDrawing,
+  type DiagramLabel,
+  type FlowLineGroup,
+} from "./topology/drawing";
 import { layOutTopology, NARROW_LAYOUT, WIDE_LAYOUT } from "./topology/layout";
 
-export type TopologyFormat = "wide" | "narrow";
+export type TopologyLayoutName = "wide" | "narrow";
 
 /** Corner radius of the flow lines, in pixels. */
 const CORNER_RADIUS = 5;
 
-export function renderTopologySvg(model: PlatformModel, format: TopologyFormat): Html {
+export function renderTopologySvg(model: PlatformModel, format: TopologyLayoutName): Html {
   const drawing = layOutTopology(model, format === "wide" ? WIDE_LAYOUT : NARROW_LAYOUT);
   const size = html`viewBox="0 0 ${drawing.width} ${drawing.height}" width="${drawing.width}" height="${drawing.height}"`;
   return html`<svg class="topology ${format}" ${size} role="img" aria-label="${ariaLabel(model)}">
@@ -24,13 +30,13 @@ function ariaLabel({ nodes, jobs, flows }: PlatformModel): string {
   return `${nodes.length} nodes, ${jobs.length} jobs and ${flows.length} flows between them; the tables below list them`;
 }
 
-function boxSvg({ id, x, y, width, height, style }: Box): Html {
+function boxSvg({ id, x, y, width, height, style }: DiagramBox): Html {
   const position = html`x="${formatCoordinate(x)}" y="${formatCoordinate(y)}"`;
   const size = html`width="${formatCoordinate(width)}" height="${formatCoordinate(height)}"`;
   return html`<rect data-box="${id}" class="${style}" ${position} ${size} rx="${style === "people" || style === "outside" ? 14 : 7}"/>`;
 }
 
-function labelSvg({ in: box, x, y, text, whole, style, anchor }: Label): Html {
+function labelSvg({ in: box, x, y, text, whole, style, anchor }: DiagramLabel): Html {
   const position = html`x="${formatCoordinate(x)}" y="${formatCoordinate(y)}"`;
   const alignment = anchor && anchor !== "start" ? html` text-anchor="${anchor}"` : rawHtml("");
   const title = whole ? html`<title>${whole}</title>` : rawHtml("");

@@ -5,7 +5,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { Command } from "commander";
 import { STACK_IDS } from "../../../contracts/stacks";
-import { otherBackends } from "../../../environments/load";
+import { otherEnvironmentsTerraformBackends } from "../../../environments/load";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { pullRequestCommentMarker, formatDiffComment } from "../diff/report";
@@ -17,7 +17,7 @@ import { decoded } from "../../../contracts/text-file";
 import { upsertPullRequestComment } from "../../systems/github";
 import { mergeDiffs, parseDiffJson } from "./merge";
 import { findChangedStacks } from "./changed-stacks";
-import { declareExitCodes, EXIT } from "../../command/exit-codes";
+import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 
 const DEFAULT_GITHUB_API_URL = "https://api.github.com";
 
@@ -30,7 +30,7 @@ interface CommentFlags {
 
 export function reviewCommand(environment: () => Environment, io: CommandIo = {}): Command {
   const run = createCommandActionFactory(environment, io);
-  const command = declareExitCodes(new Command("review"), { onError: EXIT.failed }).description(
+  const command = declareExitCodes(new Command("review"), { onError: EXIT_CODE.failed }).description(
     "for CI: list changed stacks and comment on a pull request",
   );
 
@@ -45,8 +45,8 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
         const asked: readonly string[] = parseStackList(of);
         write(
           JSON.stringify(
-            findChangedStacks(before, after ?? outputFolder(name), otherBackends(name)).filter((stack) =>
-              asked.includes(stack),
+            findChangedStacks(before, after ?? outputFolder(name), otherEnvironmentsTerraformBackends(name)).filter(
+              (stack) => asked.includes(stack),
             ),
           ),
         );

@@ -17,7 +17,7 @@ export function parseDiffJson(text: string, from: string): EnvironmentDiff {
   return parsed.data;
 }
 
-export interface MergeOptions {
+export interface DiffMergeOptions {
   readonly environment: string;
   /** The stacks that the change affects. Any that no diff covers is reported as having no plan. */
   readonly expected: readonly string[];
@@ -28,7 +28,7 @@ export interface MergeOptions {
 /** @throws Error if a diff belongs to another environment */
 export function mergeDiffs(
   diffs: readonly EnvironmentDiff[],
-  { environment, expected, absent }: MergeOptions,
+  { environment, expected, absent }: DiffMergeOptions,
 ): EnvironmentDiff {
   const other = diffs.find((diff) => diff.environment !== environment);
   if (other)

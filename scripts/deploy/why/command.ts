@@ -4,7 +4,7 @@ import { jobsOf } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
-import { EXIT, declareExitCodes } from "../../command/exit-codes";
+import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
 import { createCommandHints } from "../../systems/connect";
 import { NomadApi } from "../../systems/nomad/api";
 import { NomadClient } from "../../systems/nomad/client";
@@ -12,9 +12,9 @@ import { findDeadAllocations, formatDeadAllocation } from "../../systems/nomad/d
 import { formatFailedDeployment, findFailedDeployment } from "../../systems/nomad/failed-deployments";
 import { formatRecentOomKills } from "../../systems/nomad/oom-kills";
 
-export function whyCommand(environment: () => Environment, io: CommandIo = {}): Command {
+export function explainFailedDeploymentCommand(environment: () => Environment, io: CommandIo = {}): Command {
   const run = createCommandActionFactory(environment, io);
-  return declareExitCodes(new Command("why"), { onError: EXIT.failed })
+  return declareExitCodes(new Command("why"), { onError: EXIT_CODE.failed })
     .description(
       "show why a job's latest deployment failed (version, allocations, events, health checks), which system jobs are down on a node, and which tasks ran out of memory",
     )
@@ -43,9 +43,9 @@ export function whyCommand(environment: () => Environment, io: CommandIo = {}): 
         // Compare only the id's first segment, to include the runs of a periodic job (<job>/periodic-<time>).
         const ofAsked = allocations.filter(({ jobId }) => asked.includes(jobId.split("/")[0]));
         for (const line of formatRecentOomKills(ofAsked, new Date())) write(line);
-        if (failures.length + dead.length > 0) return EXIT.failed;
+        if (failures.length + dead.length > 0) return EXIT_CODE.failed;
         write("no job's latest deployment failed, and no system job is down");
-        return EXIT.ok;
+        return EXIT_CODE.ok;
       }),
     );
 }

@@ -1,5 +1,5 @@
 /** Sends repeated requests to endpoints and records each result, to show what users would have seen during a fault. */
-import type { Measurement, TimelineLane } from "../../health/acceptance/result";
+import type { AcceptanceMeasurement, TimelineLane } from "../../health/acceptance/result";
 import { errorMessage } from "../../command/format";
 
 export interface ProbeTarget {
@@ -85,7 +85,7 @@ export function buildProbeTimelineLane({ label, samples }: ProbeHistory): Timeli
   return { label, stretches };
 }
 
-export function buildOutageMeasurements(watched: readonly ProbeHistory[], atMostMs?: number): Measurement[] {
+export function buildOutageMeasurements(watched: readonly ProbeHistory[], atMostMs?: number): AcceptanceMeasurement[] {
   return watched.map((it) => ({
     title: `${it.label}: longest time without a response`,
     value: Math.round(measureLongestOutage(it)),

@@ -6,7 +6,7 @@ import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import type { HeldClaim } from "../../procedure/claims";
 import { fail, pass } from "../../command/outcome";
-import type { CheckResult, Measurement } from "../../health/acceptance/result";
+import type { CheckResult, AcceptanceMeasurement } from "../../health/acceptance/result";
 import { waitUntilNoProblems, type DrillOutcome } from "./failover";
 import { startProbing, buildOutageMeasurements, buildProbeTimelineLane, type ProbeTarget } from "./availability-probes";
 import type { DrillCluster } from "./cluster";
@@ -118,7 +118,7 @@ export async function runDataPlaneDrill(
         : fail("it is missing or differs", "restore from the newest backup (docs/guides/restore.md)"),
   });
   for (const id of [model, ...stored.keys()]) await files.remove(id);
-  const writes: Measurement = { title: "writes acknowledged", value: stored.size, unit: "files" };
+  const writes: AcceptanceMeasurement = { title: "writes acknowledged", value: stored.size, unit: "files" };
   return {
     checks,
     figures: [writes, ...buildOutageMeasurements(watched)],

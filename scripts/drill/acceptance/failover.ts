@@ -3,8 +3,8 @@
  * and regain their replica counts.
  */
 import { JOBS } from "../../../contracts/services";
-import { fail, pass, type Outcome } from "../../command/outcome";
-import type { CheckResult, Measurement, TimelineLane } from "../../health/acceptance/result";
+import { fail, pass, type CheckOutcome } from "../../command/outcome";
+import type { CheckResult, AcceptanceMeasurement, TimelineLane } from "../../health/acceptance/result";
 import { errorMessage } from "../../command/format";
 import {
   catchErrorMessage,
@@ -33,7 +33,7 @@ const GATEWAY_DISCOVERY_MS = 10_000;
 
 export interface DrillOutcome {
   readonly checks: readonly CheckResult[];
-  readonly figures: readonly Measurement[];
+  readonly figures: readonly AcceptanceMeasurement[];
   readonly lanes: readonly TimelineLane[];
 }
 
@@ -76,7 +76,7 @@ export async function runFailoverDrill(
   const watch = startProbing(world.targets, clock, signal);
   const checks: CheckResult[] = [];
   const faults: { from: number; to: number; kind: "fault"; what: string }[] = [];
-  const gaps: Measurement[] = [];
+  const gaps: AcceptanceMeasurement[] = [];
   try {
     const spare = appNodes.find((node) => node !== dataNode)!;
     for (const id of ["drained", "worker-node"]) {
@@ -150,7 +150,7 @@ export async function runFailoverDrill(
  * Moves the movable jobs off a node, and waits until they run elsewhere. The data plane must stay with its data, so the
  * data node is not drained: it is marked ineligible, and the movable allocations are stopped in rounds.
  */
-async function evacuateNode(world: DrillCluster, node: string, signal: AbortSignal): Promise<Outcome> {
+async function evacuateNode(world: DrillCluster, node: string, signal: AbortSignal): Promise<CheckOutcome> {
   if (node !== world.dataNode) await world.drain(node);
   else {
     await world.close(node);
@@ -186,7 +186,7 @@ async function migrateAllocations(
   world: DrillCluster,
   node: string,
   signal: AbortSignal,
-): Promise<Outcome | undefined> {
+): Promise<CheckOutcome | undefined> {
   for (;;) {
     signal.throwIfAborted();
     const before = await world.healthyAllocations();
@@ -220,7 +220,7 @@ export async function waitUntilNoProblems(
   signal: AbortSignal,
   problems: () => Promise<readonly string[]>,
   ms = CONVERGENCE_TIMEOUT_MS,
-): Promise<Outcome> {
+): Promise<CheckOutcome> {
   const began = clock.now();
   for (;;) {
     signal.throwIfAborted();

@@ -1,5 +1,5 @@
 /** Measures the longest time in which the worker wrote no order book row. */
-import type { MarketData } from "../../data/backfill/market-data";
+import type { MarketDataReader } from "../../data/backfill/market-data";
 
 /** How far before `since` to search for the row that starts a gap. */
 const LOOK_BACK_MS = 10_000;
@@ -9,7 +9,7 @@ const LOOK_BACK_MS = 10_000;
  * because a stopped worker also loses rows from before the stop.
  */
 export async function longestIngestionGap(
-  data: Pick<MarketData, "now" | "times">,
+  data: Pick<MarketDataReader, "now" | "times">,
   pairs: readonly string[],
   since: number,
 ): Promise<number> {

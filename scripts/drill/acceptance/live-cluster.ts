@@ -4,7 +4,7 @@ import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import { request } from "../../systems/http";
 import { createConvexQueryClient } from "../../systems/convex/queries";
-import { apiAddresses, createBackfillAccess } from "../../data/backfill/backfill-access";
+import { apiAddresses, createBackfillConnections } from "../../data/backfill/backfill-access";
 import { convexAddress } from "../../systems/convex/access";
 import { createLabFaultInjector } from "../../lab/break/command";
 import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
@@ -12,12 +12,12 @@ import { assessLease } from "../../worker/assess";
 import { readLease } from "../../worker/read-lease";
 import type { Connection } from "../../systems/connection";
 import { requireLab } from "../../systems/connect";
-import { NomadOperator } from "../../systems/nomad/operator";
+import { NomadOperatorClient } from "../../systems/nomad/operator";
 import { frontendAddresses, rlServiceAddresses } from "../../health/acceptance/options";
 import type { InferenceDrillCluster } from "./inference";
 import { longestIngestionGap } from "./ingestion-gap";
 import type { FileStore } from "./cluster";
-import { requestApp } from "../../systems/app/request";
+import { sendAppRequest } from "../../systems/app/request";
 import { callFunction } from "../../systems/convex/functions";
 
 /** Response timeout. A slower response counts as a failed user request. */
@@ -37,8 +37,8 @@ const TRAINING_TIMEOUT = Duration.minutes(20);
 export function connectDrillCluster(connection: Connection, signal: AbortSignal): InferenceDrillCluster {
   const { env } = connection;
   // Draining a node requires the management token.
-  const nomad = new NomadOperator(connection.nomad("management"));
-  const { data } = createBackfillAccess(connection, "nomad", signal);
+  const nomad = new NomadOperatorClient(connection.nomad("management"));
+  const { data } = createBackfillConnections(connection, "nomad", signal);
   const lease = createWorkerLeaseClients(connection);
   const rl = new Map(rlServiceAddresses(connection, "nomad").map((url, index) => [env.nodes[index].name, url]));
   const pairs = env.markets.crypto;
@@ -104,13 +104,13 @@ export function connectDrillCluster(connection: Connection, signal: AbortSignal)
 }
 
 async function requireHttpOk(url: string): Promise<void> {
-  const { status } = await requestApp(url, { responseTimeout: RESPONSE_TIMEOUT, side: "nomad" });
+  const { status } = await sendAppRequest(url, { responseTimeout: RESPONSE_TIMEOUT, side: "nomad" });
   if (status !== 200) throw new Error(`answered ${status}`);
 }
 
 /** Posts JSON and returns the response body. Throws unless the status is 200. */
 async function postJson(url: string, body: object, responseTimeout: Duration): Promise<string> {
-  const { status, text } = await requestApp(url, { body, responseTimeout });
+  const { status, text } = await sendAppRequest(url, { body, responseTimeout });
   if (status !== 200) throw new Error(`answered ${status}: ${text.trim().slice(0, 120)}`);
   return text;
 }

@@ -5,7 +5,7 @@ import { tailnetMachines } from "../../../constructs/tailnet/parties";
 import { onTailnet, tailnetPolicy } from "../../../constructs/tailnet/policy";
 import type { CommandActionFactory } from "../../systems/command-context";
 import { formatTable } from "../../command/format";
-import { EXIT } from "../../command/exit-codes";
+import { EXIT_CODE } from "../../command/exit-codes";
 import type { Connection, NetworkProbeHost } from "../../systems/connection";
 import { groupBy } from "../../command/collections";
 import { planConnectionAttempts, identifyLocalHost, type ConnectionAttempt } from "./attempts";
@@ -70,7 +70,7 @@ Exit status: 0 access matches the policy, 1 it does not.`,
         );
         const wrong = all.filter(({ granted, reached }) => granted !== reached);
         printResult({ connections: all }, () => formatAccessReport(all, wrong));
-        return wrong.length === 0 ? EXIT.ok : EXIT.failed;
+        return wrong.length === 0 ? EXIT_CODE.ok : EXIT_CODE.failed;
       }),
     );
 }

@@ -3,8 +3,8 @@
  * platform must recover without an operator.
  */
 import { Duration } from "../../../contracts/units";
-import type { LoadResult } from "../../lab/load/tally";
-import { measurePaging, type PagingMeasurements, type ReceivedAlerts } from "./paging";
+import type { LoadTestResult } from "../../lab/load/tally";
+import { measureAlertDelivery, type AlertDeliveryMeasurements, type ReceivedAlerts } from "./paging";
 import type { RecoveryMatrixCell } from "./matrix";
 
 export interface LabHealth {
@@ -21,7 +21,7 @@ export interface RecoveryLab {
   readonly begin: (moment: RecoveryMatrixCell["moment"]) => Promise<() => Promise<void>>;
   readonly injectFault: (fault: RecoveryMatrixCell["fault"]) => Promise<void>;
   readonly healFault: (fault: RecoveryMatrixCell["fault"]) => Promise<void>;
-  readonly traffic: (signal: AbortSignal) => Promise<readonly LoadResult[]>;
+  readonly traffic: (signal: AbortSignal) => Promise<readonly LoadTestResult[]>;
   /** Returns the leased workers' total overlap and longest gap since the given time, in milliseconds. */
   readonly workers: (since: number) => Promise<{ readonly twoMs: number; readonly noneMs: number }>;
   /** Probes until `signal` aborts, and returns the longest time in which no gateway served the API, in milliseconds. */
@@ -37,7 +37,7 @@ export interface RecoveryLab {
   readonly say: (line: string) => void;
 }
 
-export interface RecoveryResult extends PagingMeasurements {
+export interface RecoveryResult extends AlertDeliveryMeasurements {
   readonly fault: string;
   readonly moment: string;
   readonly lastsSeconds: number;
@@ -56,7 +56,7 @@ export interface RecoveryResult extends PagingMeasurements {
 /** The recovery time that the platform guarantees. */
 export const RECOVERY_TIME_LIMIT = Duration.minutes(2);
 /** An outage of trading or serving that lasts this long must have triggered a page. */
-export const PAGING_TIME_LIMIT = Duration.seconds(60);
+export const OUTAGE_ALERT_TIME_LIMIT = Duration.seconds(60);
 /**
  * Time to wait for an alert to resolve. The guardian resolves it after a few healthy checks, but may never do so if it
  * restarted after paging.
@@ -129,7 +129,7 @@ export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: Rec
   );
   const { unresolved: _unresolved, ...paging } = await readPaging(scene, faultAt);
   const loads = await traffic;
-  const sum = (of: (load: LoadResult) => number): number => loads.reduce((all, load) => all + of(load), 0);
+  const sum = (of: (load: LoadTestResult) => number): number => loads.reduce((all, load) => all + of(load), 0);
   const { twoMs, noneMs } = await scene.workers(began);
   return {
     fault: fault.id,
@@ -146,8 +146,8 @@ export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: Rec
   };
 }
 
-async function readPaging(scene: RecoveryLab, from: number): Promise<ReturnType<typeof measurePaging>> {
-  return measurePaging(await scene.received(), from, scene.wallNow(), scene.deadManInterval);
+async function readPaging(scene: RecoveryLab, from: number): Promise<ReturnType<typeof measureAlertDelivery>> {
+  return measureAlertDelivery(await scene.received(), from, scene.wallNow(), scene.deadManInterval);
 }
 
 /** Polls until `done` returns true or `atMostMs` elapses. Returns the milliseconds waited. */
@@ -186,8 +186,8 @@ async function waitUntilHealthy(
  * guardian's heartbeat to the dead man's switch did not stop.
  */
 export function isSilentOutage({ noWorkerMs, notServingMs, page, heartbeatWithheld }: RecoveryResult): boolean {
-  const paged = page !== null && page.afterSeconds <= PAGING_TIME_LIMIT.seconds;
-  return Math.max(noWorkerMs, notServingMs) >= PAGING_TIME_LIMIT.milliseconds && !paged && !heartbeatWithheld;
+  const paged = page !== null && page.afterSeconds <= OUTAGE_ALERT_TIME_LIMIT.seconds;
+  return Math.max(noWorkerMs, notServingMs) >= OUTAGE_ALERT_TIME_LIMIT.milliseconds && !paged && !heartbeatWithheld;
 }
 
 export function hasRecoveredInTime({ wellAfterSeconds, twoWorkersMs }: RecoveryResult): boolean {

@@ -7,12 +7,12 @@ import { join } from "node:path";
 import { Option, type Command } from "commander";
 import { Duration } from "../../../contracts/units";
 import type { CommandActionFactory } from "../../systems/command-context";
-import { parseList, parseSubset, parsePositiveInteger } from "../../command/options";
-import { EXIT } from "../../command/exit-codes";
+import { parseList, createSubsetParser, parsePositiveInteger } from "../../command/options";
+import { EXIT_CODE } from "../../command/exit-codes";
 import { requireLab } from "../../systems/connect";
-import { Interrupted } from "../../command/errors";
+import { CommandInterrupted } from "../../command/errors";
 import {
-  PAGING_TIME_LIMIT,
+  OUTAGE_ALERT_TIME_LIMIT,
   hasRecoveredInTime,
   runRecoveryMatrixCell,
   isSilentOutage,
@@ -63,12 +63,12 @@ export function registerRecoveryDrill(
     )
     .addOption(
       new Option("--faults <ids>", "only these faults")
-        .argParser(parseSubset("fault", FAULT_IDS))
+        .argParser(createSubsetParser("fault", FAULT_IDS))
         .default(FAULT_IDS, "all"),
     )
     .addOption(
       new Option("--moments <ids>", "only these moments")
-        .argParser(parseSubset("moment", MOMENT_IDS))
+        .argParser(createSubsetParser("moment", MOMENT_IDS))
         .default(MOMENT_IDS, "all"),
     )
     .addOption(
@@ -90,7 +90,7 @@ Without options it runs the sample of --seed ${DEFAULT_SEED}, and holds each fau
 --seed with --faults repeats those cells of the sample. Without --seed, --faults, --moments and --lasts select every combination.
 
 It needs a healthy lab, and leaves it healthy; Ctrl-C heals it, too. Results are in ${RESULTS_FOLDER}.
-Exit status: 0 if the lab always recovered within ${RECOVERY_TIME_LIMIT}, two workers never ran at once, and every outage of ${PAGING_TIME_LIMIT} paged in that time or withheld the heartbeat; 1 otherwise; ${EXIT.interrupted} interrupted.`,
+Exit status: 0 if the lab always recovered within ${RECOVERY_TIME_LIMIT}, two workers never ran at once, and every outage of ${OUTAGE_ALERT_TIME_LIMIT} paged in that time or withheld the heartbeat; 1 otherwise; ${EXIT_CODE.interrupted} interrupted.`,
     )
     .action(
       run(async ({ env, printResult, json, write, signal }, flags: RecoveryFlags, command: Command) => {
@@ -122,14 +122,14 @@ Exit status: 0 if the lab always recovered within ${RECOVERY_TIME_LIMIT}, two wo
             if (results.at(-1)!.wellAfterSeconds === null) break;
           }
         } catch (error) {
-          if (!(error instanceof Interrupted)) throw error;
+          if (!(error instanceof CommandInterrupted)) throw error;
         } finally {
           await close();
         }
         const all =
           results.length === cells.length && results.every(hasRecoveredInTime) && !results.some(isSilentOutage);
         printResult({ passed: all, seed, results }, () => `\n${formatRecoveryResultsTable(results)}`);
-        return signal.aborted ? EXIT.interrupted : all ? EXIT.ok : EXIT.failed;
+        return signal.aborted ? EXIT_CODE.interrupted : all ? EXIT_CODE.ok : EXIT_CODE.failed;
       }),
     );
 }

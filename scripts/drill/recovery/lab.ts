@@ -10,9 +10,9 @@ import { DockerClient } from "../../systems/docker";
 import { connect } from "../../systems/connect";
 import { parseJsonBody, request } from "../../systems/http";
 import { listLabMachines, findPublishedPortAddress } from "../../systems/lab/machines";
-import { NomadOperator } from "../../systems/nomad/operator";
+import { NomadOperatorClient } from "../../systems/nomad/operator";
 import { readSecretValue } from "../../systems/secrets";
-import { openDrillLab, publishedUrl } from "../local-lab";
+import { openDrillLab, publishedPortUrl } from "../local-lab";
 import { withoutDrillChanges, withForcedJobVersion } from "../job-variants";
 import { RECOVERY_TIME_LIMIT, type RecoveryLab } from "./cell";
 import { receivedAlertsSchema } from "./paging";
@@ -37,15 +37,15 @@ export async function openRecoveryLab(
   const engine = new DockerClient();
   const machines = listLabMachines(env, lab);
   const nodes = machines.filter(({ role }) => role === "node");
-  const receiver = publishedUrl(
+  const receiver = publishedPortUrl(
     machines.find(({ role }) => role === "exchange")!,
     lab.exchange.alertsPort,
   );
-  const gateways = nodes.map((node) => publishedUrl(node, env.ports.api));
+  const gateways = nodes.map((node) => publishedPortUrl(node, env.ports.api));
   const breaker = createLabFaultInjector(env, lab, engine);
   const token = await readSecretValue(connect(env), "API_TOKEN");
   const { scene, close, workers } = await openDrillLab(env, lab, { signal, say });
-  const operator = new NomadOperator(connect(env).nomad("operator"));
+  const operator = new NomadOperatorClient(connect(env).nomad("operator"));
   const versions = new Set<string>();
   let broken: readonly FaultRecord[] = [];
 
@@ -149,7 +149,10 @@ export async function openRecoveryLab(
 }
 
 /** Returns the jobs whose latest deployment has not finished. */
-async function findDeployingJobs(operator: NomadOperator, jobs: readonly { readonly id: string }[]): Promise<string[]> {
+async function findDeployingJobs(
+  operator: NomadOperatorClient,
+  jobs: readonly { readonly id: string }[],
+): Promise<string[]> {
   const states = await Promise.all(
     jobs.map(async ({ id }) => ({ id, state: await operator.deployment(id).catch(() => undefined) })),
   );

@@ -2,7 +2,7 @@
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { type Environment, type Lab } from "../../../environments/schema";
-import { Random } from "../../data/dataset/random";
+import { SeededRandom } from "../../data/dataset/random";
 import type { FaultAction } from "../../lab/break/fault-injector";
 import { CONSUL_SERVERS_TARGET, NOMAD_SERVERS_TARGET } from "../../lab/break/targets";
 
@@ -164,7 +164,7 @@ const PAST_THE_PAGE_LIMIT = Duration.seconds(65);
  * replacement, so that each occurs even in a lab that skips the tailnet faults.
  */
 export function sampleRecoveryMatrixCells(seed: number): RecoveryMatrixCell[] {
-  const random = new Random(seed);
+  const random = new SeededRandom(seed);
   const undrawn: InterruptedOperation[] = [];
   return RECOVERY_FAULTS.map((fault) => {
     if (undrawn.length === 0) undrawn.push(...INTERRUPTED_OPERATIONS);

@@ -20,7 +20,7 @@ export const receivedAlertsSchema = z.object({
 });
 export type ReceivedAlerts = z.output<typeof receivedAlertsSchema>;
 
-export interface PagingMeasurements {
+export interface AlertDeliveryMeasurements {
   /** The first critical alert, with its delay from the start of the fault; null if none arrived. */
   readonly page: { readonly afterSeconds: number; readonly kind: string; readonly summary: string } | null;
   /** Ids of the outage causes that the received critical alerts reported, in order. */
@@ -46,12 +46,12 @@ const toSeconds = (ms: number): number => Math.ceil(ms / 1_000);
  * @param from start of the fault, in epoch milliseconds
  * @param to end of the observation, in epoch milliseconds
  */
-export function measurePaging(
+export function measureAlertDelivery(
   { alerts, heartbeats }: ReceivedAlerts,
   from: number,
   to: number,
   deadManInterval: Duration,
-): PagingMeasurements & { readonly unresolved: boolean } {
+): AlertDeliveryMeasurements & { readonly unresolved: boolean } {
   // Ignore alerts that were raised before this fault began, even if they were delivered during it.
   const raised = alerts.filter(({ at, body }) => Math.min(at, body.at ?? at) >= from);
   const critical = raised.filter(({ body }) => body.severity === "critical");

@@ -3,7 +3,7 @@ import { pluralize } from "../../command/format";
 import type { CarriedOverRuns, WorkerJobPolicy } from "../result";
 
 /** One-line description of each worker policy that the drill compares. */
-export const POLICY_DESCRIPTIONS: Readonly<Record<WorkerJobPolicy, string>> = {
+export const WORKER_POLICY_DESCRIPTIONS: Readonly<Record<WorkerJobPolicy, string>> = {
   lease: "the platform's worker, which runs only while it holds the lease",
   plain:
     "the same program under the usual hand-written policy: no lease, no disconnect block, rescheduled without limit",

@@ -1,5 +1,5 @@
 /** Assigns workers to timeline lanes: one lane per node, plus another for each worker that ran there concurrently. */
-import type { Interval } from "../analysis-intervals";
+import type { TimeInterval } from "../analysis-intervals";
 import {
   WORKER_FROZEN_AFTER_MS,
   HEARTBEAT_TICK_MS,
@@ -14,7 +14,7 @@ export interface WorkerTimelineLane {
   readonly stretches: readonly (WorkerRunningInterval & {
     /** The worker's number among the workers of the same job, from 1 in start order. */ readonly ordinal: number;
   })[];
-  readonly phases: readonly (Interval & Pick<LeasePhase, "phase" | "reason" | "allocation">)[];
+  readonly phases: readonly (TimeInterval & Pick<LeasePhase, "phase" | "reason" | "allocation">)[];
 }
 
 /**

@@ -5,7 +5,7 @@ import { Size } from "../../../contracts/units";
 import { pluralize } from "../../command/format";
 import { countMissingRuns } from "../analysis-summary";
 import { WORKER_FROZEN_AFTER_MS, HEARTBEAT_TICK_MS, type DrillReport } from "../result";
-import { describeEarlierRuns, formatUtcTime, POLICY_DESCRIPTIONS } from "./format";
+import { describeEarlierRuns, formatUtcTime, WORKER_POLICY_DESCRIPTIONS } from "./format";
 
 /** The simulated parts of the lab that the drill depends on, each with a description. */
 const TEST_DOUBLES: readonly (readonly [string, string])[] = [
@@ -35,7 +35,7 @@ export function renderMethodologySection(): Html {
 <li>The exchange counts a connection as heard until its worker's last message, not until the socket is closed.</li>
 <li>Both policies went through the same fault at the same time, on the same machines. The plain policy's worker connects and trades alike, but keeps nothing in the database: duplicate ingestion runs and rows are the lease's alone.</li>
 </ul>
-<dl class="names"><dt>lease</dt><dd>${POLICY_DESCRIPTIONS.lease}</dd><dt>plain</dt><dd>${POLICY_DESCRIPTIONS.plain}</dd></dl>`;
+<dl class="names"><dt>lease</dt><dd>${WORKER_POLICY_DESCRIPTIONS.lease}</dd><dt>plain</dt><dd>${WORKER_POLICY_DESCRIPTIONS.plain}</dd></dl>`;
 }
 
 export function renderTestDoublesSection(): Html {

@@ -12,7 +12,7 @@ import {
   type DrillReport,
   type WorkerJobPolicy,
 } from "../result";
-import { POLICY_DESCRIPTIONS, formatDurationMs } from "./format";
+import { WORKER_POLICY_DESCRIPTIONS, formatDurationMs } from "./format";
 
 export function verdictTitle(report: DrillReport): string {
   const { runs, notRun } = report;
@@ -33,7 +33,7 @@ export function verdictTitle(report: DrillReport): string {
 }
 
 /** Renders summary cards for the leased and the plain worker side by side. */
-export function policyComparisonHtml(report: DrillReport): Html {
+export function renderWorkerPolicyComparison(report: DrillReport): Html {
   return html`<div class="policies">${WORKER_JOB_POLICIES.map((policy) => policyCard(policy, report))}</div>`;
 }
 
@@ -43,7 +43,7 @@ const MAX_NAMED_CASES = 2;
 function policyCard(policy: WorkerJobPolicy, { runs }: DrillReport): Html {
   const measured = runs.filter(({ error }) => error === null);
   if (measured.length === 0)
-    return html`<div class="card ${policy}"><h2>${policy}</h2><p>${POLICY_DESCRIPTIONS[policy]}</p><p>Nothing was measured.</p></div>`;
+    return html`<div class="card ${policy}"><h2>${policy}</h2><p>${WORKER_POLICY_DESCRIPTIONS[policy]}</p><p>Nothing was measured.</p></div>`;
   const measures = measured.map((run) => run.measures[policy]);
   const twice = measured.filter((run) => run.measures[policy].overlapMs > 0);
   // Some drill cases allow two leased workers to overlap briefly. The plain worker has no expectations, so its overlaps
@@ -52,7 +52,7 @@ function policyCard(policy: WorkerJobPolicy, { runs }: DrillReport): Html {
   const where = [...new Set(twice.map(({ title }) => title))];
   const down = measures.filter(({ downForMs }) => downForMs === null).length;
   const most = (of: (m: (typeof measures)[number]) => number): number => Math.max(...measures.map(of));
-  return html`<div class="card ${policy}"><h2><span class="swatch ${policy}"></span>${policy}</h2><p>${POLICY_DESCRIPTIONS[policy]}</p>
+  return html`<div class="card ${policy}"><h2><span class="swatch ${policy}"></span>${policy}</h2><p>${WORKER_POLICY_DESCRIPTIONS[policy]}</p>
 <p class="figure${twice.length > 0 && !allowed ? " twice" : ""}">${formatDurationMs(most(({ overlapMs }) => overlapMs))}</p>
 <p class="of">longest overlap in a run, at most ${formatDurationMs(most(({ overlapAtMostMs }) => overlapAtMostMs))}; overlap in ${twice.length} of ${pluralize(measured.length, "run")}${where.length > 0 ? `${allowed ? ", within what is expected there" : ""}: ${where.length > MAX_NAMED_CASES ? pluralize(where.length, "case") : where.join("; ")}` : ""}</p>
 <p class="figure second">${formatDurationMs(most(({ longestGapMs }) => longestGapMs))}</p>

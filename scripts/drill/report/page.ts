@@ -1,11 +1,11 @@
 /** The report of a drill as one self-contained page. */
-import { renderHtmlDocument, type Section } from "../../deploy/preview/page/document";
+import { renderHtmlDocument, type HtmlPageSection } from "../../deploy/preview/page/document";
 import { html } from "../../deploy/preview/page/html";
 import { PREVIEW_PAGE_CSS as BASE } from "../../deploy/preview/page/style";
 import { summarizeCases, computeDrillVerdict } from "../analysis-summary";
 import type { DrillReport } from "../result";
 import { renderCaseSections } from "./cases";
-import { renderCaseResultsTable, policyComparisonHtml, verdictTitle } from "./overview";
+import { renderCaseResultsTable, renderWorkerPolicyComparison, verdictTitle } from "./overview";
 import {
   renderTestDoublesSection,
   renderMethodologySection,
@@ -17,7 +17,7 @@ import { legendHtml } from "./legend";
 import { formatUtcTime, shortCommit } from "./format";
 
 export function renderDrillReportPage(report: DrillReport): string {
-  const sections: readonly Section[] = [
+  const sections: readonly HtmlPageSection[] = [
     { id: "glance", title: "At a glance", body: renderCaseResultsTable(summarizeCases(report)) },
     { id: "cases", title: "Worker timelines", body: html`${legendHtml()}${renderCaseSections(report.runs)}` },
     { id: "not-run", title: "Not run", body: renderSkippedRunsSection(report) },
@@ -34,7 +34,7 @@ export function renderDrillReportPage(report: DrillReport): string {
 <h1 class="${computeDrillVerdict(report)}">${verdictTitle(report)}</h1>
 <p class="quiet">Environment ${report.settings.environment}, commit <code title="${report.commit}">${shortCommit(report.commit)}</code>, ${formatUtcTime(report.createdAt)}.
 The worker is the lab's double. The other doubles and the method are described below.</p>
-${policyComparisonHtml(report)}
+${renderWorkerPolicyComparison(report)}
 </header>`,
     sections,
   });

@@ -1,5 +1,5 @@
 /** The timeline's time axis. Positions are fractions of the drawing's width, so that it fits any window. */
-import type { Interval } from "../analysis-intervals";
+import type { TimeInterval } from "../analysis-intervals";
 
 /**
  * Minimum width of the drawing, in pixels. Labels keep their size, so those that do not overlap at this width never do.
@@ -16,7 +16,7 @@ const AXIS_LABEL_WIDTH_PX = 46;
 export class TimeScale {
   /** @param zero the time that the axis labels as 0 s: the first fault or action */
   constructor(
-    private readonly window: Interval,
+    private readonly window: TimeInterval,
     readonly zero: number,
   ) {}
 

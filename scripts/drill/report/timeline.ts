@@ -2,7 +2,7 @@
 import { truncateToWidth } from "../../deploy/preview/topology/drawing";
 import { html, rawHtml, type Html } from "../../deploy/preview/page/html";
 import { firstDisruptionTime, findWorkerOverlaps, findWorkerGaps } from "../analysis";
-import { intervalLength, type Interval } from "../analysis-intervals";
+import { intervalLength, type TimeInterval } from "../analysis-intervals";
 import { WORKER_JOB_POLICIES, type DrillCaseRun, type DrillEvent, type WorkerJobPolicy } from "../result";
 import { LABEL_OFFSET_PX, placeDurationLabels, placeEventLabels } from "./labels";
 import { assignTimelineLanes, workerNodeNames, type WorkerTimelineLane } from "./lanes";
@@ -135,7 +135,7 @@ function laneSvg(
 function ordinalsSvg(
   { stretches }: WorkerTimelineLane,
   top: number,
-  overlaps: readonly Interval[],
+  overlaps: readonly TimeInterval[],
   run: DrillCaseRun,
   scale: TimeScale,
 ): Html {
@@ -162,7 +162,7 @@ function spanText(from: number, to: number, { zero }: TimeScale): string {
  * longest first. A label without room appears only in its marker's tooltip.
  */
 function dimensionsSvg(policy: WorkerJobPolicy, run: DrillCaseRun, scale: TimeScale, top: number, y: number): Html {
-  const byLength = (intervals: readonly Interval[]): Interval[] =>
+  const byLength = (intervals: readonly TimeInterval[]): TimeInterval[] =>
     intervals.toSorted((a, b) => intervalLength(b) - intervalLength(a));
   const all = [
     ...byLength(findWorkerOverlaps(policy, run)).map((interval) => ({

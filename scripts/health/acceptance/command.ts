@@ -17,11 +17,11 @@ import {
   baselineSchema,
   compareWithBaseline,
   measureWorkloads,
-  DEFAULT_LOAD_SHAPE,
+  DEFAULT_LOAD_TEST_SETTINGS,
   type LatencyBaseline,
-  type Workload,
+  type LatencyTestWorkload,
 } from "./perf";
-import { sectionChecks, type ExpectedSectionState } from "./sections";
+import { marketSectionChecks, type ExpectedMarketSectionState } from "./sections";
 import { smokeChecks } from "./smoke";
 import { perfWorkloads } from "./workloads";
 
@@ -29,9 +29,9 @@ export interface AcceptanceCommandDependencies extends AcceptanceDependencies {
   /** Builds the checks of `gvfx smoke`. @default checks against the real environment */
   readonly smoke?: (connection: Connection, side: CutoverSide, signal: AbortSignal) => Promise<AcceptanceCheck[]>;
   /** Builds the checks of `gvfx sections`. @default checks against the real environment */
-  readonly sections?: (connection: Connection, expected: ExpectedSectionState) => Promise<AcceptanceCheck[]>;
+  readonly sections?: (connection: Connection, expected: ExpectedMarketSectionState) => Promise<AcceptanceCheck[]>;
   /** Builds the workloads of `gvfx perf`. @default perfWorkloads */
-  readonly workloads?: (connection: Connection, side: CutoverSide) => Promise<Workload[]>;
+  readonly workloads?: (connection: Connection, side: CutoverSide) => Promise<LatencyTestWorkload[]>;
   /** Returns the path of the performance baseline. @default .gvfx/<environment>/perf-baseline.json */
   readonly baseline?: (env: Environment) => string;
 }
@@ -39,7 +39,8 @@ export interface AcceptanceCommandDependencies extends AcceptanceDependencies {
 export function acceptanceCommands(environment: () => Environment, io: AcceptanceCommandDependencies = {}): Command[] {
   const {
     smoke = async (connection, side, signal) => smokeChecks(await resolveSmokeOptions(connection, side, signal)),
-    sections = async (connection, expected) => sectionChecks(await resolveSectionCheckOptions(connection, expected)),
+    sections = async (connection, expected) =>
+      marketSectionChecks(await resolveSectionCheckOptions(connection, expected)),
   } = io;
   const { workloads = perfWorkloads, baseline: baselineFile = (env) => join(".gvfx", env.name, "perf-baseline.json") } =
     io;
@@ -68,9 +69,12 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", HELP)
       .action(
-        perform("sections", async ({ connection, signal }, { expect }: { readonly expect: ExpectedSectionState }) => ({
-          checks: await runAcceptanceChecks(await sections(connection, expect), signal),
-        })),
+        perform(
+          "sections",
+          async ({ connection, signal }, { expect }: { readonly expect: ExpectedMarketSectionState }) => ({
+            checks: await runAcceptanceChecks(await sections(connection, expect), signal),
+          }),
+        ),
       ),
     new Command("perf")
       .description("measure a side's latency against a recorded baseline, such as legacy's")
@@ -84,7 +88,7 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
           const file = baselineFile(env);
           const known = record ? undefined : readBaseline(file);
           const asked = await workloads(connection, side);
-          const measured = await measureWorkloads(asked, DEFAULT_LOAD_SHAPE, {
+          const measured = await measureWorkloads(asked, DEFAULT_LOAD_TEST_SETTINGS, {
             now: () => performance.now(),
             signal,
             say,
@@ -94,7 +98,7 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
             environment: env.name,
             side,
             at: now().toISOString(),
-            shape: DEFAULT_LOAD_SHAPE,
+            shape: DEFAULT_LOAD_TEST_SETTINGS,
             workloads: measured,
           };
           if (record) {

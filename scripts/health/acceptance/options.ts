@@ -7,15 +7,15 @@ import { JOBS } from "../../../contracts/services";
 import { kvPaths } from "../../../contracts/kv";
 import { allPairs } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
-import { apiAddresses, readApiToken, createBackfillAccess } from "../../data/backfill/backfill-access";
+import { apiAddresses, readApiToken, createBackfillConnections } from "../../data/backfill/backfill-access";
 import { findWorkersWithoutLease } from "../../systems/legacy/connect";
-import { openIfCredentialsSet, type Connection } from "../../systems/connection";
+import { openClientIfCredentialsSet, type Connection } from "../../systems/connection";
 import { createCommandHints } from "../../systems/connect";
 import { resolveCutoverSideUrls, type CutoverSide } from "../../systems/sides";
 import { assessLease } from "../../worker/assess";
 import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
 import { readLease } from "../../worker/read-lease";
-import type { ExpectedSectionState, SectionCheckOptions } from "./sections";
+import type { ExpectedMarketSectionState, MarketSectionCheckOptions } from "./sections";
 import type { SmokeOptions } from "./smoke";
 import { ConsulCluster } from "../../systems/consul/cluster";
 
@@ -36,7 +36,7 @@ export async function resolveSmokeOptions(
 ): Promise<SmokeOptions> {
   const { env } = connection;
   const [convex, token] = await Promise.all([resolveConvexSide(connection, side), readApiToken(connection, side)]);
-  const { data } = createBackfillAccess(connection, convex, signal);
+  const { data } = createBackfillConnections(connection, convex, signal);
   const lease = async () =>
     assessLease(
       await readLease(createWorkerLeaseClients(connection).sources, () => findWorkersWithoutLease(connection)),
@@ -61,7 +61,7 @@ export async function resolveSmokeOptions(
         verdict === "held" || (verdict === "unleased" && (await resolveConvexSide(connection, "legacy")) === convex)
       );
     },
-    ...(openIfCredentialsSet(() => createWorkerLeaseClients(connection)) && {
+    ...(openClientIfCredentialsSet(() => createWorkerLeaseClients(connection)) && {
       twoWorkers: async () => {
         const { verdict, runs } = await lease();
         return verdict === "two" ? runs : undefined;
@@ -69,7 +69,7 @@ export async function resolveSmokeOptions(
     }),
     ...(env.egress &&
       side === "nomad" &&
-      openIfCredentialsSet(() => createWorkerLeaseClients(connection)) && {
+      openClientIfCredentialsSet(() => createWorkerLeaseClients(connection)) && {
         publicAddress: async () => {
           const { workers } = await readLease(createWorkerLeaseClients(connection).sources);
           if ("problem" in workers) throw new Error(workers.problem);
@@ -108,8 +108,8 @@ async function resolveConvexSide(connection: Connection, side: CutoverSide): Pro
  */
 export async function resolveSectionCheckOptions(
   connection: Connection,
-  expected: ExpectedSectionState,
-): Promise<SectionCheckOptions> {
+  expected: ExpectedMarketSectionState,
+): Promise<MarketSectionCheckOptions> {
   return {
     expected,
     frontends: frontendAddresses(connection, "nomad"),

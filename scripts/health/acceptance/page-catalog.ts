@@ -3,7 +3,7 @@
  * their HTML contains no pair names.
  */
 import type { MarketCatalog, Section } from "../../../contracts/markets";
-import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
 
 const REBUILD_FRONTEND_FIX = "the frontend's image has another catalog: build it with this environment's pairs";
 
@@ -39,7 +39,7 @@ export function checkPageTradingPairs(
   scripts: readonly string[],
   section: Section,
   wanted: readonly string[],
-): Outcome {
+): CheckOutcome {
   const offered = scripts.flatMap(findCatalogs).map((catalog) => catalog[section].join(", "));
   const expected = wanted.join(", ");
   if (offered.includes(expected)) return pass(`a page with ${expected}`);

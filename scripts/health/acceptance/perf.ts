@@ -7,9 +7,9 @@ import { fail, inconclusive, pass } from "../../command/outcome";
 import { pluralize } from "../../command/format";
 import { percentile } from "../../command/collections";
 import type { AcceptanceFindings } from "./action";
-import type { CheckResult, Measurement } from "./result";
+import type { CheckResult, AcceptanceMeasurement } from "./result";
 
-export interface Workload {
+export interface LatencyTestWorkload {
   /** Unique id that matches the workload to its baseline entry. */
   readonly id: string;
   readonly title: string;
@@ -17,7 +17,7 @@ export interface Workload {
   sendRequest(signal: AbortSignal): Promise<void>;
 }
 
-export interface LoadShape {
+export interface LoadTestSettings {
   /** Number of concurrent requests. */
   readonly concurrency: number;
   /** Number of measured requests per workload, after `concurrency` warm-up requests. */
@@ -28,7 +28,7 @@ export interface LoadShape {
  * Default load for `gvfx perf`. The concurrency matches the app's own scripts/perf; their 20 requests are raised to
  * 200, enough for a 95th percentile.
  */
-export const DEFAULT_LOAD_SHAPE: LoadShape = { concurrency: 5, iterations: 200 };
+export const DEFAULT_LOAD_TEST_SETTINGS: LoadTestSettings = { concurrency: 5, iterations: 200 };
 
 const workloadResultSchema = z.object({
   id: z.string(),
@@ -52,8 +52,8 @@ export type LatencyBaseline = z.output<typeof baselineSchema>;
 
 /** Measures the workloads one at a time, so that they do not affect each other. */
 export async function measureWorkloads(
-  workloads: readonly Workload[],
-  { concurrency, iterations }: LoadShape,
+  workloads: readonly LatencyTestWorkload[],
+  { concurrency, iterations }: LoadTestSettings,
   {
     now,
     signal,
@@ -96,14 +96,14 @@ export async function measureWorkloads(
  * @param atMostRatio highest passing ratio of the 95th percentile to the baseline's
  */
 export function compareWithBaseline(
-  workloads: readonly Workload[],
+  workloads: readonly LatencyTestWorkload[],
   measured: readonly WorkloadResult[],
   baseline: LatencyBaseline | undefined,
   atMostRatio: number,
   record: string,
 ): AcceptanceFindings {
   const checks: CheckResult[] = [];
-  const figures: Measurement[] = [];
+  const figures: AcceptanceMeasurement[] = [];
   for (const { id, p50, p95, perSecond, failed } of measured) {
     const title = workloads.find((workload) => workload.id === id)?.title ?? id;
     const before = baseline?.workloads.find((workload) => workload.id === id);

@@ -1,14 +1,14 @@
 /** Renders an acceptance command's results as a text table, JSON, and a self-contained HTML page. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Verdict } from "../../command/outcome";
+import type { CheckVerdict } from "../../command/outcome";
 import { renderHtmlDocument } from "../../deploy/preview/page/document";
 import { html, type Html } from "../../deploy/preview/page/html";
 import { PREVIEW_PAGE_CSS as BASE } from "../../deploy/preview/page/style";
 import { renderHtmlTable } from "../../deploy/preview/page/table";
 import { pluralize } from "../../command/format";
 import { formatVerdict } from "../../command/verdict";
-import type { AcceptanceResult, Measurement, TimelineLane } from "./result";
+import type { AcceptanceResult, AcceptanceMeasurement, TimelineLane } from "./result";
 
 export function formatAcceptanceResult({ name, environment, checks, figures }: AcceptanceResult): string {
   const width = Math.max(0, ...checks.map(({ title }) => title.length), ...figures.map(({ title }) => title.length));
@@ -29,7 +29,7 @@ export function formatAcceptanceResult({ name, environment, checks, figures }: A
 }
 
 function formatCheckCounts(checks: AcceptanceResult["checks"]): string {
-  const count = (verdict: Verdict): number => checks.filter(({ outcome }) => outcome.verdict === verdict).length;
+  const count = (verdict: CheckVerdict): number => checks.filter(({ outcome }) => outcome.verdict === verdict).length;
   const [failed, unknown] = [count("fail"), count("inconclusive")];
   return [
     `${count("pass")} of ${pluralize(checks.length, "check")} passed`,
@@ -38,8 +38,8 @@ function formatCheckCounts(checks: AcceptanceResult["checks"]): string {
   ].join(", ");
 }
 
-const isWithinLimit = ({ value, atMost }: Measurement): boolean => atMost === undefined || value <= atMost;
-const figureText = ({ value, unit, atMost }: Measurement): string =>
+const isWithinLimit = ({ value, atMost }: AcceptanceMeasurement): boolean => atMost === undefined || value <= atMost;
+const figureText = ({ value, unit, atMost }: AcceptanceMeasurement): string =>
   `${formatNumber(value)} ${unit}${atMost === undefined ? "" : ` (at most ${formatNumber(atMost)})`}`;
 const formatNumber = (value: number): string =>
   Number.isInteger(value) ? String(value) : value.toFixed(Math.abs(value) < 10 ? 2 : 1);
@@ -57,7 +57,7 @@ export function writeAcceptanceReport(
   return page;
 }
 
-const VERDICT_HEADINGS: Readonly<Record<Verdict, string>> = {
+const VERDICT_HEADINGS: Readonly<Record<CheckVerdict, string>> = {
   pass: "Everything passed",
   fail: "Not everything passed",
   inconclusive: "Some checks were inconclusive",

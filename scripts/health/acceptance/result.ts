@@ -1,6 +1,6 @@
 /** The result of an acceptance command: checks with their verdicts, measured figures, and a timeline. */
 import { setMaxListeners } from "node:events";
-import { inconclusive, pass, type Outcome, type Verdict } from "../../command/outcome";
+import { inconclusive, pass, type CheckOutcome, type CheckVerdict } from "../../command/outcome";
 import { errorMessage } from "../../command/format";
 import { worstVerdict } from "../../command/verdict";
 
@@ -8,13 +8,13 @@ export interface AcceptanceCheck {
   /** Identifies the check in the JSON output. Unique within a command. */
   readonly id: string;
   readonly title: string;
-  run(signal: AbortSignal): Promise<Outcome>;
+  run(signal: AbortSignal): Promise<CheckOutcome>;
 }
 
-export type CheckResult = Pick<AcceptanceCheck, "id" | "title"> & { readonly outcome: Outcome };
+export type CheckResult = Pick<AcceptanceCheck, "id" | "title"> & { readonly outcome: CheckOutcome };
 
 /** A measured value with its unit and optional limit. */
-export interface Measurement {
+export interface AcceptanceMeasurement {
   readonly title: string;
   readonly value: number;
   /** Unit printed after the value, such as "ms", "requests" or "ratio". */
@@ -42,13 +42,13 @@ export interface AcceptanceResult {
   readonly environment: string;
   /** When the command began, in ISO 8601. */
   readonly createdAt: string;
-  readonly verdict: Verdict;
+  readonly verdict: CheckVerdict;
   readonly checks: readonly CheckResult[];
-  readonly figures: readonly Measurement[];
+  readonly figures: readonly AcceptanceMeasurement[];
   readonly lanes: readonly TimelineLane[];
 }
 
-export function overallVerdict(checks: readonly Pick<CheckResult, "outcome">[]): Verdict {
+export function overallVerdict(checks: readonly Pick<CheckResult, "outcome">[]): CheckVerdict {
   return worstVerdict(checks.map(({ outcome }) => outcome.verdict));
 }
 
@@ -64,7 +64,7 @@ export async function runAcceptanceChecks(
   );
 }
 
-async function runCheckSafely(run: AcceptanceCheck["run"], signal: AbortSignal): Promise<Outcome> {
+async function runCheckSafely(run: AcceptanceCheck["run"], signal: AbortSignal): Promise<CheckOutcome> {
   try {
     return await run(signal);
   } catch (error) {
@@ -82,7 +82,7 @@ const MAX_LISTED_ITEMS = 6;
  * Combines check results into one outcome for a gate: the worst verdict, the checks with that verdict, and their fixes.
  * @param again the command that shows every check
  */
-export function combineCheckResults(checks: readonly CheckResult[], again: string): Outcome {
+export function combineCheckResults(checks: readonly CheckResult[], again: string): CheckOutcome {
   if (checks.length === 0) return inconclusive("nothing was checked", `see why: ${again}`);
   const verdict = overallVerdict(checks);
   if (verdict === "pass") return pass(`${checks.length} checks passed`);

@@ -6,17 +6,17 @@ import { z } from "zod";
 import { hasPair, mayBeEmpty, SECTIONS, type MarketCatalog, type Section } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
 import { parseJsonBody, type HttpResponse } from "../../systems/http";
-import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
 import { checkPageTradingPairs, findPageScriptUrls } from "./page-catalog";
 import type { AcceptanceCheck } from "./result";
-import { FRONTEND_PROXY_PREFIX, requestApp } from "../../systems/app/request";
+import { FRONTEND_PROXY_PREFIX, sendAppRequest } from "../../systems/app/request";
 
-export type ExpectedSectionState = "open" | "closed";
+export type ExpectedMarketSectionState = "open" | "closed";
 
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 
-export interface SectionCheckOptions {
-  readonly expected: ExpectedSectionState;
+export interface MarketSectionCheckOptions {
+  readonly expected: ExpectedMarketSectionState;
   /** Base URLs of the frontend, one per gateway. Each is checked. */
   readonly frontends: readonly string[];
   /** Base URLs of the API, one per gateway. */
@@ -36,7 +36,7 @@ const pairsSchema = z.object({ data: z.array(z.object({ pair: z.string(), sectio
 
 const candlesSchema = z.object({ data: z.array(z.object({ open_time: z.string(), close: z.coerce.number() })) });
 
-export function sectionChecks(options: SectionCheckOptions): AcceptanceCheck[] {
+export function marketSectionChecks(options: MarketSectionCheckOptions): AcceptanceCheck[] {
   const { expected, frontends, apis, token, catalog } = options;
   return SECTIONS.flatMap((section): AcceptanceCheck[] => [
     {
@@ -70,7 +70,7 @@ export function sectionChecks(options: SectionCheckOptions): AcceptanceCheck[] {
  */
 function candlesCheck(
   section: Section,
-  { frontends, catalog, ingested, interval = "1m" }: SectionCheckOptions,
+  { frontends, catalog, ingested, interval = "1m" }: MarketSectionCheckOptions,
 ): AcceptanceCheck {
   const load = async (
     url: string,
@@ -116,16 +116,16 @@ function candlesCheck(
  * being checked.
  */
 const requestNomadSide = (url: string, token: string | undefined, signal: AbortSignal): Promise<HttpResponse> =>
-  requestApp(url, { side: "nomad", token, signal, responseTimeout: RESPONSE_TIMEOUT });
+  sendAppRequest(url, { side: "nomad", token, signal, responseTimeout: RESPONSE_TIMEOUT });
 
 async function checkEveryUrl(
   urls: readonly string[],
   signal: AbortSignal,
-  judge: (url: string) => Promise<Outcome>,
-): Promise<Outcome> {
+  judge: (url: string) => Promise<CheckOutcome>,
+): Promise<CheckOutcome> {
   if (urls.length === 0) return inconclusive("the environment names no address", "add one");
   const outcomes = await Promise.all(
-    urls.map(async (url): Promise<Outcome> => {
+    urls.map(async (url): Promise<CheckOutcome> => {
       try {
         const outcome = await judge(url);
         return outcome.verdict === "pass" ? outcome : { ...outcome, detail: `${url}: ${outcome.detail}` };
@@ -147,9 +147,9 @@ async function checkEveryUrl(
 async function checkSectionRoute(
   url: string,
   section: Section,
-  { expected, catalog }: SectionCheckOptions,
+  { expected, catalog }: MarketSectionCheckOptions,
   signal: AbortSignal,
-): Promise<Outcome> {
+): Promise<CheckOutcome> {
   const { status, headers, text } = await requestNomadSide(url, undefined, signal);
   if (expected === "closed") {
     // An app without this page also returns 404, so check that the gateway sent it.
@@ -188,7 +188,7 @@ async function checkSectionRoute(
   );
 }
 
-function checkPairList(answer: HttpResponse, section: Section, wanted: readonly string[]): Outcome {
+function checkPairList(answer: HttpResponse, section: Section, wanted: readonly string[]): CheckOutcome {
   if (answer.status !== 200) return fail(`the list of ${section} answered ${answer.status}`, "see the log of the API");
   const read = pairsSchema.safeParse(parseJsonBody(answer, "the list of pairs"));
   if (!read.success)

@@ -8,12 +8,12 @@ import { FEEDS, mayBeEmpty, type Feed } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
 import { formatElapsed } from "../../command/format";
 import { parseJsonBody, type HttpResponse } from "../../systems/http";
-import type { MarketData } from "../../data/backfill/market-data";
-import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
+import type { MarketDataReader } from "../../data/backfill/market-data";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
 import type { WorkerState } from "../../worker/sources";
 import type { CutoverSide } from "../../systems/sides";
 import { formatTruncatedList, type AcceptanceCheck } from "./result";
-import { FRONTEND_PROXY_PREFIX, requestApp } from "../../systems/app/request";
+import { FRONTEND_PROXY_PREFIX, sendAppRequest } from "../../systems/app/request";
 
 /**
  * Response timeout, equal to the gateway's timeout for ordinary API calls. It is long because reads go to Convex, which
@@ -33,7 +33,7 @@ export interface SmokeOptions {
   readonly token: string | undefined;
   /** Pairs that the worker ingests. */
   readonly pairs: readonly string[];
-  readonly data: MarketData;
+  readonly data: MarketDataReader;
   /** Longest time without a row of each feed while the worker runs (coverage.maxSilence of the environment). */
   readonly maxSilence: Readonly<Record<Feed, Duration>>;
   /** Candle interval to query: the shortest that is ingested. */
@@ -95,8 +95,8 @@ export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
   const { apis, frontends, rlServices, token, side } = options;
   const ask = (url: string, given: string | undefined, signal: AbortSignal) => requestSide(side, url, given, signal);
   const each =
-    (urls: readonly string[], judge: (url: string, signal: AbortSignal) => Promise<Outcome>) =>
-    async (signal: AbortSignal): Promise<Outcome> =>
+    (urls: readonly string[], judge: (url: string, signal: AbortSignal) => Promise<CheckOutcome>) =>
+    async (signal: AbortSignal): Promise<CheckOutcome> =>
       combineUrlOutcomes(
         await Promise.all(
           urls.map(
@@ -250,7 +250,7 @@ async function requestSide(
   token: string | undefined,
   signal: AbortSignal,
 ): Promise<HttpResponse> {
-  const answer = await requestApp(url, { side, token, signal, responseTimeout: RESPONSE_TIMEOUT });
+  const answer = await sendAppRequest(url, { side, token, signal, responseTimeout: RESPONSE_TIMEOUT });
   const answeredBy = answer.headers[SIDE_HEADER];
   if (side === "nomad" && answeredBy !== side)
     throw new Error(`answered ${answer.status} by ${answeredBy ?? "the gateway itself"}, and not by ${side}`);
@@ -259,11 +259,11 @@ async function requestSide(
 
 /** Runs a check of one URL, and reports a thrown error as a failure unless the check was interrupted. */
 async function failIfUnreachable(
-  judge: () => Promise<Outcome>,
+  judge: () => Promise<CheckOutcome>,
   url: string,
   { commands }: SmokeOptions,
   signal: AbortSignal,
-): Promise<Outcome> {
+): Promise<CheckOutcome> {
   try {
     return await judge();
   } catch (error) {
@@ -272,7 +272,7 @@ async function failIfUnreachable(
   }
 }
 
-function combineUrlOutcomes(outcomes: readonly (readonly [string, Outcome])[]): Outcome {
+function combineUrlOutcomes(outcomes: readonly (readonly [string, CheckOutcome])[]): CheckOutcome {
   const bad = outcomes.filter(([, { verdict }]) => verdict !== "pass");
   if (outcomes.length === 0) return inconclusive("the environment names no address", "add one");
   if (bad.length === 0)
@@ -289,7 +289,7 @@ function checkResponseSchema(
   path: string,
   shape: z.ZodType,
   found: (body: unknown) => string,
-): Outcome {
+): CheckOutcome {
   if (answer.status !== 200)
     return fail(
       `${path} answered ${answer.status}`,
@@ -310,7 +310,7 @@ function checkResponseSchema(
   );
 }
 
-function checkAllUnauthorized(answers: readonly (readonly [string, number])[]): Outcome {
+function checkAllUnauthorized(answers: readonly (readonly [string, number])[]): CheckOutcome {
   const open = answers.filter(([, status]) => status !== 401);
   return open.length === 0
     ? pass("401")
@@ -320,7 +320,7 @@ function checkAllUnauthorized(answers: readonly (readonly [string, number])[]): 
       );
 }
 
-function checkHtmlPage({ status, headers, text }: HttpResponse): Outcome {
+function checkHtmlPage({ status, headers, text }: HttpResponse): CheckOutcome {
   if (status !== 200) return fail(`the page answered ${status}`, "see the log of the frontend");
   return /text\/html/.test(headers["content-type"] ?? "") && /<html/i.test(text)
     ? pass("a page")
@@ -345,7 +345,7 @@ export async function newestRowTime(
 const workerLogHint = ({ commands }: SmokeOptions): string =>
   `the worker's log: ${commands.log}; other problems: ${commands.why}`;
 
-async function checkFeedsAreFresh(options: SmokeOptions, signal: AbortSignal): Promise<Outcome> {
+async function checkFeedsAreFresh(options: SmokeOptions, signal: AbortSignal): Promise<CheckOutcome> {
   const now = await options.data.now();
   const stale: string[] = [];
   const pairs = options.pairs.filter((pair) => !mayBeEmpty(pair));
@@ -364,7 +364,7 @@ async function checkFeedsAreFresh(options: SmokeOptions, signal: AbortSignal): P
   );
 }
 
-async function checkNewRowsArrive(options: SmokeOptions, signal: AbortSignal): Promise<Outcome> {
+async function checkNewRowsArrive(options: SmokeOptions, signal: AbortSignal): Promise<CheckOutcome> {
   const pair = options.pairs.find((one) => !mayBeEmpty(one)) ?? options.pairs[0];
   const look = async (): Promise<number> =>
     Math.max(

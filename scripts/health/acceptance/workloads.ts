@@ -4,8 +4,8 @@ import type { Connection } from "../../systems/connection";
 import { apiAddresses, readApiToken } from "../../data/backfill/backfill-access";
 import type { CutoverSide } from "../../systems/sides";
 import { frontendAddresses } from "./options";
-import type { Workload } from "./perf";
-import { requestApp } from "../../systems/app/request";
+import type { LatencyTestWorkload } from "./perf";
+import { sendAppRequest } from "../../systems/app/request";
 
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 
@@ -14,16 +14,16 @@ const RESPONSE_TIMEOUT = Duration.seconds(15);
  * address, the first.
  * @throws Error when the lab is not running, or a credential is missing
  */
-export async function perfWorkloads(connection: Connection, side: CutoverSide): Promise<Workload[]> {
+export async function perfWorkloads(connection: Connection, side: CutoverSide): Promise<LatencyTestWorkload[]> {
   const { env } = connection;
   const token = await readApiToken(connection, side);
   const [[api], [frontend]] = [apiAddresses(connection, side), frontendAddresses(connection, side)];
   const pair = env.markets.crypto[0];
-  const get = (id: string, title: string, url: string, bearer?: string): Workload => ({
+  const get = (id: string, title: string, url: string, bearer?: string): LatencyTestWorkload => ({
     id,
     title,
     async sendRequest(signal) {
-      const { status } = await requestApp(url, { side, token: bearer, signal, responseTimeout: RESPONSE_TIMEOUT });
+      const { status } = await sendAppRequest(url, { side, token: bearer, signal, responseTimeout: RESPONSE_TIMEOUT });
       if (status !== 200) throw new Error(`${url} answered ${status}`);
     },
   });

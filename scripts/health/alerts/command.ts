@@ -12,7 +12,7 @@ import type { CommandIo } from "../../command/io";
 import { UserError } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
-import { EXIT } from "../../command/exit-codes";
+import { EXIT_CODE } from "../../command/exit-codes";
 import type { Connection } from "../../systems/connection";
 import { NomadClient } from "../../systems/nomad/client";
 import { runScript } from "../../systems/ssh";
@@ -68,7 +68,7 @@ Exit status: 0 when everything sent was accepted, 1 when not, 2 when the test co
           );
         const passed = result.alertError === null && result.heartbeatError === null;
         printResult({ passed, ...result }, formatResult(result, gvfx));
-        return passed ? EXIT.ok : EXIT.failed;
+        return passed ? EXIT_CODE.ok : EXIT_CODE.failed;
       }),
     );
   return alerts;

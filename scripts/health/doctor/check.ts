@@ -1,8 +1,8 @@
 /** Types for a doctor check and its outcomes. */
 import type { DoctorContext } from "./context";
-import type { Outcome } from "../../command/outcome";
+import type { CheckOutcome } from "../../command/outcome";
 
-export interface Check {
+export interface DoctorCheck {
   /** Unique id in the JSON output, for example `server-1.clock`. */
   readonly id: string;
   /** The node or service that is checked. Results are grouped by target. */
@@ -10,21 +10,24 @@ export interface Check {
   readonly title: string;
   /** The endpoints and credentials that the check uses. */
   readonly needs: readonly string[];
-  run(context: DoctorContext): Promise<Outcome>;
+  run(context: DoctorContext): Promise<CheckOutcome>;
 }
 
 /** A passing check outcome with a warning. It changes neither the overall verdict nor the exit status. */
-export type WarningOutcome = Extract<Outcome, { verdict: "pass" }> & { readonly warning: true; readonly mend: string };
+export type WarningOutcome = Extract<CheckOutcome, { verdict: "pass" }> & {
+  readonly warning: true;
+  readonly mend: string;
+};
 
 export function passWithWarning(detail: string, mend: string): WarningOutcome {
   return { verdict: "pass", warning: true, detail, mend };
 }
 
-export function isWarning(outcome: Outcome): outcome is WarningOutcome {
+export function isWarning(outcome: CheckOutcome): outcome is WarningOutcome {
   return "warning" in outcome;
 }
 
-export interface CheckScope {
+export interface DoctorCheckSelection {
   /** Adds the checks that only a deploy needs: local tools, tailnet permissions and cluster adoption. @default false */
   readonly forDeploy?: boolean;
 }

@@ -1,7 +1,7 @@
 /** Checks a remote clock's offset against a limit, allowing for measurement uncertainty. */
 import type { Duration } from "../../../contracts/units";
 import type { ClockOffset } from "../../systems/http";
-import { fail, inconclusive, pass, type Outcome } from "../../command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
 
 /**
  * Evaluates a clock offset. It is inconclusive if the uncertainty spans the limit.
@@ -13,7 +13,7 @@ export function checkClockOffset(
   limit: Duration,
   consequence: string,
   mend: string,
-): Outcome {
+): CheckOutcome {
   if (!offset) return inconclusive("the clock could not be read", mend);
   const distance = Math.abs(offset.milliseconds);
   const seen =

@@ -8,11 +8,11 @@ import { environmentFilePath, loadEnvironment } from "../../../environments/load
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
-import { EXIT, declareExitCodes } from "../../command/exit-codes";
+import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
 import { overallVerdict } from "../acceptance/result";
-import type { Check, CheckScope } from "./check";
+import type { DoctorCheck, DoctorCheckSelection } from "./check";
 import { fail } from "../../command/outcome";
-import { adoptionChecks } from "./checks/adoption";
+import { nomadClusterAdoptionChecks } from "./checks/adoption";
 import { planBucketCheck } from "./checks/backup-bucket";
 import { consulChecks } from "./checks/consul";
 import { localMachineChecks } from "./checks/local-machine";
@@ -23,10 +23,10 @@ import { registryChecks } from "./checks/registry";
 import { tailnetChecks } from "./checks/tailnet";
 import { vaultChecks } from "./checks/vault";
 import { vultrChecks } from "./checks/vultr";
-import { API_ADDRESSES, createDoctorContext, type ApiAddresses } from "./context";
-import { listSecretValues, withoutCredentials } from "../../systems/credentials";
+import { EXTERNAL_API_URLS, createDoctorContext, type ExternalApiUrls } from "./context";
+import { listSecretValues, omitCredentialVariables } from "../../systems/credentials";
 import { listSkippedChecks } from "./not-checked";
-import { NO_PROGRESS, startTerminalProgress } from "./progress";
+import { SILENT_PROGRESS_DISPLAY, startTerminalProgress } from "./progress";
 import { EXIT_CODES, formatJsonReport, redactSecrets, formatTextReport } from "./report";
 import { createTimeoutSignal, runChecks } from "./runner";
 
@@ -44,7 +44,7 @@ export interface DoctorDependencies extends CommandIo {
    * @default finds values left over from the example environment
    */
   readonly toFillIn?: typeof findPlaceholders;
-  readonly apis?: ApiAddresses;
+  readonly apis?: ExternalApiUrls;
   /** Show progress while checks run. @default whether standard output is a terminal */
   readonly terminal?: boolean;
   /** Time limit for all checks. @default 60 s */
@@ -52,11 +52,11 @@ export interface DoctorDependencies extends CommandIo {
 }
 
 /** Returns every check that applies to the environment. */
-export function allChecks(env: Environment, scope: CheckScope = {}): Check[] {
+export function allChecks(env: Environment, scope: DoctorCheckSelection = {}): DoctorCheck[] {
   return [
     ...nodeChecks(env),
     memoryCheck(env),
-    ...(scope.forDeploy ? adoptionChecks(env) : []),
+    ...(scope.forDeploy ? nomadClusterAdoptionChecks(env) : []),
     ...consulChecks(env),
     ...vaultChecks(env),
     ...registryChecks(env),
@@ -71,7 +71,7 @@ export function allChecks(env: Environment, scope: CheckScope = {}): Check[] {
  * Returns a failing check for each placeholder value left over from the example environment. These replace the real
  * checks, which would contact nonexistent addresses.
  */
-function placeholderChecks(env: Environment, values: ReturnType<typeof findPlaceholders>): Check[] {
+function placeholderChecks(env: Environment, values: ReturnType<typeof findPlaceholders>): DoctorCheck[] {
   const file = environmentFilePath(env.name);
   return values.map(({ path, value }) => ({
     id: `environment.${path}`,
@@ -90,12 +90,12 @@ export function doctorCommand(io: DoctorDependencies = {}): Command {
   const {
     environment = () => loadEnvironment(process.env.GVFX_ENV),
     toFillIn = findPlaceholders,
-    apis = API_ADDRESSES,
+    apis = EXTERNAL_API_URLS,
     write = (text) => void process.stdout.write(text),
     terminal = process.stdout.isTTY,
     limit = RUN_TIMEOUT,
   } = io;
-  return declareExitCodes(new Command("doctor"), { onError: EXIT.failed })
+  return declareExitCodes(new Command("doctor"), { onError: EXIT_CODE.failed })
     .description("check nodes, Consul, Vault, registry and tailnet before a deploy, and print fixes")
     .option("--json", "print the results as JSON", false)
     .addHelpText("after", HELP)
@@ -112,13 +112,13 @@ export function doctorCommand(io: DoctorDependencies = {}): Command {
             : placeholderChecks(env, left);
           const run = createTimeoutSignal(limit, signal);
           try {
-            const progress = terminal && !json ? await startTerminalProgress(checks) : NO_PROGRESS;
+            const progress = terminal && !json ? await startTerminalProgress(checks) : SILENT_PROGRESS_DISPLAY;
             const seen = await runChecks(
               checks,
               createDoctorContext(env, credentials, {
                 signal: run.signal,
                 apis,
-                sshVariables: withoutCredentials(variables),
+                sshVariables: omitCredentialVariables(variables),
                 identityFile: nowhere ? undefined : connection.identityFile(),
                 reach: connection.translateAddress,
               }),
@@ -133,7 +133,7 @@ export function doctorCommand(io: DoctorDependencies = {}): Command {
                 bucket ? [...listSkippedChecks(env), ...bucket.skipped] : [],
               ),
             );
-            return signal.aborted ? EXIT.interrupted : EXIT_CODES[overallVerdict(results)];
+            return signal.aborted ? EXIT_CODE.interrupted : EXIT_CODES[overallVerdict(results)];
           } finally {
             run.release();
           }

@@ -1,5 +1,5 @@
 /** The context that all doctor checks share: one client per service, and one cached probe per node. */
-import type { Credentials } from "../../systems/credentials";
+import type { OperatorCredentials } from "../../systems/credentials";
 import { ConsulClient } from "../../systems/consul/client";
 import { readDockerLogin } from "../../systems/docker-config";
 import { RegistryClient, canonicalRegistryName, type RegistryCredentials } from "../../systems/registry";
@@ -10,22 +10,22 @@ import { VaultClient } from "../../systems/vault";
 import { VULTR_API, VultrClient } from "../../systems/vultr";
 import type { Environment } from "../../../environments/schema";
 import type { ProcessEnvVariables } from "../../command/io";
-import { readConsulAgent, type ConsulAgent } from "./existing-consul/agent";
+import { readConsulAgent, type ConsulAgentInspectionResult } from "./existing-consul/agent";
 import type { NodeFacts } from "./probe/facts";
 import { buildProbePlan, type ProbedNode } from "./probe/plan";
 import { probeNode } from "./probe/probe";
 
 /** URLs of the Tailscale and Vultr APIs. Tests override them. */
-export interface ApiAddresses {
+export interface ExternalApiUrls {
   readonly tailscale: string;
   readonly vultr: string;
 }
 
-export const API_ADDRESSES: ApiAddresses = { tailscale: TAILSCALE_API, vultr: VULTR_API };
+export const EXTERNAL_API_URLS: ExternalApiUrls = { tailscale: TAILSCALE_API, vultr: VULTR_API };
 
 export interface DoctorContext {
   readonly env: Environment;
-  readonly credentials: Credentials;
+  readonly credentials: OperatorCredentials;
   readonly consul: ConsulClient;
   /** Returns a client for one of `vault.servers`, or by default for `vault.address`. */
   vault(server?: string): VaultClient;
@@ -39,7 +39,7 @@ export interface DoctorContext {
   readonly tailscale: TailscaleClient | undefined;
   devices(tailscale: TailscaleClient): Promise<TailnetDevice[]>;
   facts(node: ProbedNode): Promise<NodeFacts>;
-  consulAgent(node: ProbedNode): Promise<ConsulAgent>;
+  consulAgent(node: ProbedNode): Promise<ConsulAgentInspectionResult>;
   sshTarget(node: ProbedNode): SshTarget;
   /** Options for the child processes that checks start. */
   readonly programOptions: { readonly signal: AbortSignal; readonly variables?: ProcessEnvVariables };
@@ -49,7 +49,7 @@ export interface DoctorContextOptions {
   /** Aborts every request and SSH session. */
   readonly signal: AbortSignal;
   /** URLs of the external APIs. @default the public ones */
-  readonly apis?: ApiAddresses;
+  readonly apis?: ExternalApiUrls;
   /** Environment variables for ssh, Terraform and credential helpers. @default this process's */
   readonly sshVariables?: Readonly<Record<string, string | undefined>>;
   /** The only private key file to try for SSH logins. @default the keys that the operator's ssh finds */
@@ -60,8 +60,8 @@ export interface DoctorContextOptions {
 
 export function createDoctorContext(
   env: Environment,
-  credentials: Credentials,
-  { signal, apis = API_ADDRESSES, sshVariables, identityFile, reach = (address) => address }: DoctorContextOptions,
+  credentials: OperatorCredentials,
+  { signal, apis = EXTERNAL_API_URLS, sshVariables, identityFile, reach = (address) => address }: DoctorContextOptions,
 ): DoctorContext {
   const programOptions = { signal, ...(sshVariables ? { variables: sshVariables } : {}) };
   const sshTarget = (node: ProbedNode): SshTarget => ({
@@ -125,7 +125,7 @@ function oncePerNode<Result>(read: (node: ProbedNode) => Promise<Result>): (node
 
 function createVaultClient(
   env: Environment,
-  credentials: Credentials,
+  credentials: OperatorCredentials,
   { signal, reach }: Required<Pick<DoctorContextOptions, "signal" | "reach">>,
   server?: string,
 ): VaultClient {

@@ -1,6 +1,6 @@
 /** Shows doctor's progress on a terminal, one line per target. */
 import { listenForNotices } from "../../command/notices";
-import type { Check } from "./check";
+import type { DoctorCheck } from "./check";
 import type { DoctorCheckResult } from "./runner";
 
 export interface DoctorProgressDisplay {
@@ -10,10 +10,13 @@ export interface DoctorProgressDisplay {
   readonly done: () => Promise<void>;
 }
 
-export const NO_PROGRESS: DoctorProgressDisplay = { onResult: () => undefined, done: async () => undefined };
+export const SILENT_PROGRESS_DISPLAY: DoctorProgressDisplay = {
+  onResult: () => undefined,
+  done: async () => undefined,
+};
 
 /** Starts the progress display. listr2 is imported lazily, because piped output does not need it. */
-export async function startTerminalProgress(checks: readonly Check[]): Promise<DoctorProgressDisplay> {
+export async function startTerminalProgress(checks: readonly DoctorCheck[]): Promise<DoctorProgressDisplay> {
   const { Listr } = await import("listr2");
   const targets = [...new Set(checks.map((check) => check.target))].map((target) => {
     let finish = (): void => undefined;

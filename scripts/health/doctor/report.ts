@@ -4,11 +4,11 @@ import { groupBy } from "../../command/collections";
 import { pluralize } from "../../command/format";
 import { formatVerdict } from "../../command/verdict";
 import { isWarning, type SkippedCheck } from "./check";
-import type { Verdict } from "../../command/outcome";
+import type { CheckVerdict } from "../../command/outcome";
 import { type DoctorCheckResult } from "./runner";
 
 /** Exit code for each verdict. 2 is skipped because shells use it for incorrect usage. */
-export const EXIT_CODES: Readonly<Record<Verdict, number>> = { pass: 0, fail: 1, inconclusive: 3 };
+export const EXIT_CODES: Readonly<Record<CheckVerdict, number>> = { pass: 0, fail: 1, inconclusive: 3 };
 
 /**
  * Formats one line per check, grouped by target. A check that did not pass is followed by its fix, printed once for
@@ -66,8 +66,8 @@ function formatSummary(results: readonly DoctorCheckResult[]): string {
   return `${results.length} checks: ${pass} passed${warnings > 0 ? ` (${pluralize(warnings, "warning")})` : ""}, ${fail} failed, ${inconclusive} inconclusive; ${next}`;
 }
 
-function countVerdicts(results: readonly DoctorCheckResult[]): Record<Verdict, number> {
-  const of = (verdict: Verdict): number => results.filter(({ outcome }) => outcome.verdict === verdict).length;
+function countVerdicts(results: readonly DoctorCheckResult[]): Record<CheckVerdict, number> {
+  const of = (verdict: CheckVerdict): number => results.filter(({ outcome }) => outcome.verdict === verdict).length;
   return { pass: of("pass"), fail: of("fail"), inconclusive: of("inconclusive") };
 }
 

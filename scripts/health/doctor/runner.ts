@@ -3,16 +3,16 @@ import { setMaxListeners } from "node:events";
 import { ProblemError } from "../../../contracts/problem";
 import type { Duration } from "../../../contracts/units";
 import { errorMessage } from "../../command/format";
-import type { Check } from "./check";
-import { inconclusive, type Outcome } from "../../command/outcome";
+import type { DoctorCheck } from "./check";
+import { inconclusive, type CheckOutcome } from "../../command/outcome";
 import type { DoctorContext } from "./context";
 
 export interface DoctorCheckResult {
-  readonly check: Check;
-  readonly outcome: Outcome;
+  readonly check: DoctorCheck;
+  readonly outcome: CheckOutcome;
 }
 
-export interface RunOptions {
+export interface DoctorRunOptions {
   /** Ends the run; unfinished checks are inconclusive. */
   readonly signal: AbortSignal;
   /** Called as each check ends. */
@@ -21,9 +21,9 @@ export interface RunOptions {
 
 /** Runs the checks concurrently, and returns their results in the order given. */
 export async function runChecks(
-  checks: readonly Check[],
+  checks: readonly DoctorCheck[],
   context: DoctorContext,
-  { signal, onResult }: RunOptions,
+  { signal, onResult }: DoctorRunOptions,
 ): Promise<DoctorCheckResult[]> {
   const ended = new Promise<"ended">((resolve) => {
     if (signal.aborted) resolve("ended");
@@ -48,7 +48,7 @@ export async function runChecks(
   );
 }
 
-async function runCheckSafely(check: Check, context: DoctorContext): Promise<Outcome> {
+async function runCheckSafely(check: DoctorCheck, context: DoctorContext): Promise<CheckOutcome> {
   try {
     return await check.run(context);
   } catch (error) {

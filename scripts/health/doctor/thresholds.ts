@@ -72,7 +72,7 @@ export const MIN_TOKEN_LIFETIME = Duration.hours(1);
  * Minimum remaining lifetime of a personal device's tailnet key, such as a laptop's. It is renewed at each login, and
  * must outlast the migration.
  */
-export const MIN_USER_KEY_LIFETIME = Duration.days(30);
+export const MIN_PERSONAL_DEVICE_KEY_LIFETIME = Duration.days(30);
 /**
  * Minimum remaining lifetime of a CA certificate, so that there is time to plan a rotation before the cluster's
  * connections fail.

@@ -1,7 +1,7 @@
 /** Reads past alerts from Prometheus and from the guardian's ledger. */
 import { GUARDIAN_LEDGER } from "../../../contracts/variables";
 import type { Connection } from "../../systems/connection";
-import { NomadVariables, type VariableItems } from "../../systems/nomad/variables";
+import { NomadVariablesClient, type VariableItems } from "../../systems/nomad/variables";
 import type { HistoryEvent } from "./events";
 import { queryRange } from "../../systems/prometheus";
 
@@ -73,7 +73,7 @@ function mergeIntoIntervals(times: readonly number[], step: number): { from: num
  * verdicts, of which a night has about a hundred.
  */
 async function readGuardianEvents(connection: Connection, since: number): Promise<HistoryEvent[]> {
-  const variables = new NomadVariables(connection.nomad("reader"));
+  const variables = new NomadVariablesClient(connection.nomad("reader"));
   const first = `${GUARDIAN_LEDGER}/${new Date(since).toISOString().replace(/[-:.]/g, "")}`;
   const entries = await variables.readAll((await variables.list(GUARDIAN_LEDGER)).filter((path) => path >= first));
   return entries.flatMap((items) => {

@@ -8,7 +8,7 @@ import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { gvfxInvocation } from "../../command/invocation";
-import { EXIT, declareExitCodes } from "../../command/exit-codes";
+import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
 import type { Connection } from "../../systems/connection";
 import { NomadClient } from "../../systems/nomad/client";
 import { runInteractive, runScript, type SshTarget } from "../../systems/ssh";
@@ -86,7 +86,7 @@ export function logsAndExecCommands(environment: () => Environment, io: LogsAndE
                 status,
               },
             );
-          return silent ? EXIT.failed : EXIT.ok;
+          return silent ? EXIT_CODE.failed : EXIT_CODE.ok;
         },
         { interrupt: {} },
       ),

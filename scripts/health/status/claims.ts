@@ -1,12 +1,12 @@
 /** Reads, evaluates and formats claims (Consul records of operator commands in progress) for `gvfx status`. */
-import { openClaims } from "../../procedure/open-claims";
-import { formatClaim, type ClaimStatus } from "../../procedure/claims";
+import { openProcedureClaims } from "../../procedure/open-claims";
+import { formatClaim, type ProcedureClaimStatus } from "../../procedure/claims";
 import type { Connection, CommandHints } from "../../systems/connection";
 import { tryQuery } from "./observation";
-import type { Problem, QueryResult } from "./report";
+import type { StatusProblem, QueryResult } from "./report";
 
-export interface ObservedClaims {
-  readonly claims: QueryResult<readonly ClaimStatus[]>;
+export interface ObservedProcedureClaims {
+  readonly claims: QueryResult<readonly ProcedureClaimStatus[]>;
   /**
    * Why the cutover's ledger could not be read. The ledger is the only record of a running cutover that wrote no claim
    * to Consul.
@@ -14,14 +14,14 @@ export interface ObservedClaims {
   readonly ledgerError?: string;
 }
 
-export async function readClaims(connection: Connection): Promise<ObservedClaims> {
+export async function readClaims(connection: Connection): Promise<ObservedProcedureClaims> {
   let ledgerError: string | undefined;
   const asReader = { ...connection, nomad: () => connection.nomad("reader") };
-  const claims = await tryQuery(() => openClaims(asReader, (line) => (ledgerError = line)).inspect());
+  const claims = await tryQuery(() => openProcedureClaims(asReader, (line) => (ledgerError = line)).inspect());
   return { claims, ledgerError };
 }
 
-export function findClaimProblems(claims: ObservedClaims["claims"], help: CommandHints): Problem[] {
+export function findClaimProblems(claims: ObservedProcedureClaims["claims"], help: CommandHints): StatusProblem[] {
   if ("error" in claims)
     return claims.unasked ? [] : [{ what: `the claims cannot be read: ${claims.error}`, help: help.consul() }];
   return claims.value
@@ -32,13 +32,13 @@ export function findClaimProblems(claims: ObservedClaims["claims"], help: Comman
     }));
 }
 
-const CLAIM_STATE_TEXTS: Readonly<Record<ClaimStatus["state"], string>> = {
+const CLAIM_STATE_TEXTS: Readonly<Record<ProcedureClaimStatus["state"], string>> = {
   running: "is running",
   "half-done": "is incomplete",
   stale: "exited without releasing its claim, which blocks nothing",
 };
 
-export function formatClaimsSection(claims: ObservedClaims["claims"] | undefined): string[] {
+export function formatClaimsSection(claims: ObservedProcedureClaims["claims"] | undefined): string[] {
   if (!claims || "error" in claims || claims.value.length === 0) return [];
   const lines = claims.value.map((claim) => {
     const { state, downtime } = claim;

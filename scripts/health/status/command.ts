@@ -6,7 +6,7 @@ import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { formatJson } from "../../command/json";
-import { EXIT } from "../../command/exit-codes";
+import { EXIT_CODE } from "../../command/exit-codes";
 import { parseDuration } from "../../command/options";
 import type { Connection } from "../../systems/connection";
 import { NomadApi } from "../../systems/nomad/api";
@@ -92,7 +92,7 @@ Exit status: 0 when healthy (or with --since), 1 when unhealthy, 3 when no probl
                 ? formatJson({ since, now, happenings: found, missing: others.missing })
                 : formatEventHistory(env, found, since, now, others.missing),
             );
-            return EXIT.ok;
+            return EXIT_CODE.ok;
           }
           for (;;) {
             const status = await look(connection);
@@ -101,7 +101,11 @@ Exit status: 0 when healthy (or with --since), 1 when unhealthy, 3 when no probl
             );
             if (watch) await pause(WATCH_INTERVAL.milliseconds, undefined, { signal }).catch(() => undefined);
             if (watch && !signal.aborted) continue;
-            return status.problems.length > 0 ? EXIT.failed : status.unasked.length > 0 ? EXIT.inconclusive : EXIT.ok;
+            return status.problems.length > 0
+              ? EXIT_CODE.failed
+              : status.unasked.length > 0
+                ? EXIT_CODE.inconclusive
+                : EXIT_CODE.ok;
           }
         },
       ),

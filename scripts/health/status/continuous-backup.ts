@@ -7,7 +7,7 @@ import { nodeWithoutData, type Environment } from "../../../environments/schema"
 import { formatRange } from "../../data/restore/ranges";
 import type { CommandHints } from "../../systems/connection";
 import type { NomadClient } from "../../systems/nomad/client";
-import { formatTimeSpan, type ObservedPlatform, type Problem } from "./report";
+import { formatTimeSpan, type ObservedPlatform, type StatusProblem } from "./report";
 
 /**
  * Age at which the backup stream's report is stale. Allows for a Nomad leader election and for this machine's clock
@@ -33,7 +33,7 @@ export interface ContinuousBackupStatus {
   readonly lagSeconds?: number;
   /** Set while the backup node is down, in which case backups are stored on the data node. */
   readonly singleNode?: { readonly node: string; readonly offSite: boolean };
-  readonly problem?: Problem;
+  readonly problem?: StatusProblem;
 }
 
 export async function readBackupReports(nomad: NomadClient): Promise<BackupReports> {

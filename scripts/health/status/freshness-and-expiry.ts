@@ -5,7 +5,7 @@ import { allPairs, mayBeEmpty } from "../../../contracts/markets";
 import { JOBS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
-import type { MarketData } from "../../data/backfill/market-data";
+import type { MarketDataReader } from "../../data/backfill/market-data";
 import { readCertificateExpiry } from "../../systems/certificate";
 import type { NomadClient } from "../../systems/nomad/client";
 import { LIVE_FEEDS, newestRowTime } from "../acceptance/smoke";
@@ -33,7 +33,7 @@ export async function backupAge(env: Environment, nomad: NomadClient, help: Comm
  */
 export async function measureFeedAges(
   env: Environment,
-  data: MarketData,
+  data: MarketDataReader,
   help: CommandHints,
 ): Promise<DataFreshness[]> {
   const pairs = env.markets.bingxOverride ?? allPairs(env.markets);

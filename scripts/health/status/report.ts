@@ -58,7 +58,7 @@ export interface ObservedPlatform {
   };
 }
 
-export interface Problem {
+export interface StatusProblem {
   readonly what: string;
   readonly help: string;
 }
@@ -97,7 +97,11 @@ export function assessJobs({ nomad, consul, expected }: ObservedPlatform): JobSt
 }
 
 /** Returns the platform's problems, each with a command that helps to fix it. */
-export function platformProblems(seen: ObservedPlatform, jobs: readonly JobStatus[], help: CommandHints): Problem[] {
+export function platformProblems(
+  seen: ObservedPlatform,
+  jobs: readonly JobStatus[],
+  help: CommandHints,
+): StatusProblem[] {
   return [
     ...consulProblems(seen, help),
     ...vaultProblems(seen, help),
@@ -117,7 +121,7 @@ export function platformProblems(seen: ObservedPlatform, jobs: readonly JobStatu
 }
 
 /** Reports all undeployed jobs as one problem, because one deploy creates them all. */
-function undeployedJobProblems(jobs: readonly JobStatus[], { deploy }: CommandHints): Problem[] {
+function undeployedJobProblems(jobs: readonly JobStatus[], { deploy }: CommandHints): StatusProblem[] {
   const missing = jobs.filter(({ problem }) => problem === NOT_DEPLOYED).map(({ id }) => id);
   return missing.length === 0 ? [] : [{ what: `${missing.join(", ")}: ${NOT_DEPLOYED}`, help: deploy }];
 }
@@ -129,7 +133,7 @@ function colocatedReplicaProblems(
   { nomad, expected }: ObservedPlatform,
   jobs: readonly JobStatus[],
   { reschedule: moved }: CommandHints,
-): Problem[] {
+): StatusProblem[] {
   const takes = ({ name, status, eligible, draining }: NomadNode): boolean =>
     expected.nodes.includes(name) && status === "ready" && eligible && !draining;
   if ("error" in nomad || nomad.value.nodes.filter(takes).length < 2) return [];
@@ -250,11 +254,11 @@ function failedQueryProblems(
   name: string,
   seen: { readonly error: string; readonly unasked?: true },
   help: string,
-): Problem[] {
+): StatusProblem[] {
   return seen.unasked ? [] : [{ what: `${name}: ${seen.error}`, help }];
 }
 
-function consulProblems({ consul, expected }: ObservedPlatform, help: CommandHints): Problem[] {
+function consulProblems({ consul, expected }: ObservedPlatform, help: CommandHints): StatusProblem[] {
   if ("error" in consul) return failedQueryProblems("Consul", consul, help.consul());
   const { leader, servers } = consul.value;
   if (!leader) return [{ what: "Consul has no leader", help: help.consul() }];
@@ -272,14 +276,14 @@ function consulProblems({ consul, expected }: ObservedPlatform, help: CommandHin
 function vaultProblems(
   { vault }: ObservedPlatform,
   { vault: look, sealed, deploy, vaultName }: CommandHints,
-): Problem[] {
+): StatusProblem[] {
   if (!vault) return [];
   if ("error" in vault) return failedQueryProblems(vaultName, vault, look);
   if (!vault.value.initialized) return [{ what: `${vaultName} is not initialized`, help: deploy }];
   return vault.value.sealed ? [{ what: `${vaultName} is sealed`, help: sealed }] : [];
 }
 
-function nomadProblems({ nomad, expected }: ObservedPlatform, help: CommandHints): Problem[] {
+function nomadProblems({ nomad, expected }: ObservedPlatform, help: CommandHints): StatusProblem[] {
   if ("error" in nomad)
     return failedQueryProblems(
       "Nomad",
@@ -323,13 +327,13 @@ function nomadProblems({ nomad, expected }: ObservedPlatform, help: CommandHints
   ];
 }
 
-function gatewayProblems({ gateways }: ObservedPlatform, help: CommandHints): Problem[] {
+function gatewayProblems({ gateways }: ObservedPlatform, help: CommandHints): StatusProblem[] {
   return gateways.flatMap(({ node, problem }) =>
     problem ? [{ what: `the API through the gateway of ${node}: ${problem}`, help: help.job(JOBS.gateway) }] : [],
   );
 }
 
-function leaseProblems({ consul, lease }: ObservedPlatform, help: CommandHints): Problem[] {
+function leaseProblems({ consul, lease }: ObservedPlatform, help: CommandHints): StatusProblem[] {
   // A Consul outage is already reported as a problem of its own.
   if ("error" in consul || !consul.value.leader) return [];
   if ("error" in lease) return failedQueryProblems("the worker's lease", lease, help.lease);
@@ -379,7 +383,7 @@ export interface ExpiringItem {
   readonly help: string;
 }
 
-export function findStalenessProblems(ages: readonly DataFreshness[], now: Date): Problem[] {
+export function findStalenessProblems(ages: readonly DataFreshness[], now: Date): StatusProblem[] {
   return ages.flatMap(({ what, since, firstDue, atMost, help }) => {
     if (firstDue && now < firstDue) return [];
     if (since === undefined) return [{ what: `${what}: none within ${formatTimeSpan(atMost.milliseconds)}`, help }];
@@ -391,7 +395,7 @@ export function findStalenessProblems(ages: readonly DataFreshness[], now: Date)
   });
 }
 
-export function findExpiryProblems(ends: readonly ExpiringItem[], now: Date): Problem[] {
+export function findExpiryProblems(ends: readonly ExpiringItem[], now: Date): StatusProblem[] {
   return ends.flatMap(({ what, at, renewWithin, help }) => {
     const left = at.getTime() - now.getTime();
     if (left > renewWithin.milliseconds) return [];

@@ -2,16 +2,16 @@
 import { ProblemError } from "../../../contracts/problem";
 import { CLUSTER_PORTS, JOBS } from "../../../contracts/services";
 import { authorityOf } from "../../../environments/files";
-import { createBackfillAccess } from "../../data/backfill/backfill-access";
-import { readKitStatus, type KitStatus } from "../../keys/kit/status";
-import { openIfCredentialsSet, type Connection, type CommandHints } from "../../systems/connection";
+import { createBackfillConnections } from "../../data/backfill/backfill-access";
+import { readKitStatus, type KitFreshnessStatus } from "../../keys/kit/status";
+import { openClientIfCredentialsSet, type Connection, type CommandHints } from "../../systems/connection";
 import { createCommandHints } from "../../systems/connect";
 import { openAdminKeyStore } from "../../systems/convex/admin-key-store";
 import { MissingCredential } from "../../systems/credentials";
 import { createTradingHaltClients } from "../../trading/access";
 import { readTradingStateIfHalted } from "../../trading/operations";
-import type { TradingState } from "../../trading/state";
-import { findClaimProblems, readClaims, type ObservedClaims } from "./claims";
+import type { TradingHaltState } from "../../trading/state";
+import { findClaimProblems, readClaims, type ObservedProcedureClaims } from "./claims";
 import { assessContinuousBackup, readBackupReports, type ContinuousBackupStatus } from "./continuous-backup";
 import { observePlatform, tryQuery } from "./observation";
 import { backupAge, readCertificateExpiries, nomadCertificateLabel, measureFeedAges } from "./freshness-and-expiry";
@@ -25,7 +25,7 @@ import {
   type ExpiringItem,
   type JobStatus,
   type ObservedPlatform,
-  type Problem,
+  type StatusProblem,
   type QueryResult,
 } from "./report";
 import { createPlatformStatusClients } from "./sources";
@@ -37,16 +37,16 @@ export interface PlatformStatus extends ObservedPlatform {
   readonly jobs: readonly JobStatus[];
   readonly ages: readonly DataFreshness[];
   readonly ends: readonly ExpiringItem[];
-  readonly claims: ObservedClaims["claims"];
+  readonly claims: ObservedProcedureClaims["claims"];
   readonly continuousBackup: QueryResult<ContinuousBackupStatus>;
   /** Status of the recovery kit. A missing or stale kit is only a warning, because the platform runs without one. */
-  readonly kit: KitStatus;
+  readonly kit: KitFreshnessStatus;
   /**
    * The trading halt's state; absent if Consul records no halt. A halt that is fully in effect is not reported as a
    * problem, because the operator ordered it.
    */
-  readonly trading?: TradingState;
-  readonly problems: readonly Problem[];
+  readonly trading?: TradingHaltState;
+  readonly problems: readonly StatusProblem[];
   /** What could not be checked, and why. */
   readonly unasked: readonly string[];
   /** Vault's display name. Absent in an environment without Vault. */
@@ -92,7 +92,7 @@ async function readFeedAges(
 ): Promise<DataFreshness[]> {
   if ("error" in lease || lease.value.owner !== "nomad" || lease.value.verdict !== "held") return [];
   await requireAdminKey(connection);
-  return measureFeedAges(connection.env, createBackfillAccess(connection, "nomad").data, help);
+  return measureFeedAges(connection.env, createBackfillConnections(connection, "nomad").data, help);
 }
 
 /**
@@ -118,13 +118,13 @@ function nomadServers({ env, urls }: Connection): { readonly node: string; reado
 }
 
 const nomadCaCertificate = (connection: Connection): string | undefined =>
-  authorityOf(connection.env) ?? openIfCredentialsSet(() => connection.nomad("reader"))?.transport?.ca;
+  authorityOf(connection.env) ?? openClientIfCredentialsSet(() => connection.nomad("reader"))?.transport?.ca;
 
-interface StatusQueryResults extends ObservedClaims {
+interface StatusQueryResults extends ObservedProcedureClaims {
   readonly backup: QueryResult<readonly DataFreshness[]>;
   readonly continuousBackup: QueryResult<ContinuousBackupStatus>;
-  readonly kit: KitStatus;
-  readonly trading?: TradingState;
+  readonly kit: KitFreshnessStatus;
+  readonly trading?: TradingHaltState;
   readonly feeds: QueryResult<readonly DataFreshness[]>;
   readonly ends: QueryResult<readonly ExpiringItem[]>;
 }
@@ -140,7 +140,7 @@ export function assembleStatus(
   const jobs = assessJobs(platform);
   const known = <T>(of: QueryResult<readonly T[]>): readonly T[] => ("value" in of ? of.value : []);
   const ages = [...known(backup), ...known(feeds)];
-  const failed = (what: string, of: QueryResult<unknown>, command: string): Problem[] =>
+  const failed = (what: string, of: QueryResult<unknown>, command: string): StatusProblem[] =>
     "error" in of && !of.unasked ? [{ what: `${what}: ${of.error}`, help: command }] : [];
   // If Nomad is unreachable, report that once instead of for every query that depends on it.
   const nomadAnswers = "value" in platform.nomad;

@@ -1,6 +1,6 @@
 /** Formats a platform's status for the terminal. */
 import { formatTable, pluralize } from "../../command/format";
-import type { KitStatus } from "../../keys/kit/status";
+import type { KitFreshnessStatus } from "../../keys/kit/status";
 import type { LeaseStatus } from "../../worker/assess";
 import { formatLeaseAlarm } from "../../worker/text";
 import { formatContinuousBackupRows, type ContinuousBackupStatus } from "./continuous-backup";
@@ -10,7 +10,7 @@ import {
   type ExpiringItem,
   type JobStatus,
   type ObservedPlatform,
-  type Problem,
+  type StatusProblem,
   type QueryResult,
 } from "./report";
 
@@ -96,7 +96,7 @@ export function formatJobsSection(jobs: readonly JobStatus[]): string[] {
   ];
 }
 
-export function formatRecoverySection(backup: QueryResult<ContinuousBackupStatus>, kit: KitStatus): string[] {
+export function formatRecoverySection(backup: QueryResult<ContinuousBackupStatus>, kit: KitFreshnessStatus): string[] {
   return [
     "",
     "Recovery",
@@ -137,7 +137,7 @@ export function formatWorkerCountAlarm({ lease }: Pick<ObservedPlatform, "lease"
   return alarm ? [`${alarm} ${lease.value.runs}`] : [];
 }
 
-export function formatHealthVerdict(problems: readonly Problem[]): string[] {
+export function formatHealthVerdict(problems: readonly StatusProblem[]): string[] {
   return problems.length === 0
     ? ["Healthy."]
     : [

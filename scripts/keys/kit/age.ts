@@ -35,7 +35,7 @@ export async function checkRecipients(recipients: readonly string[]): Promise<vo
  * Encrypts data, and returns the ciphertext with a key that decrypts it. For recipients, that key is an extra identity
  * that exists only in memory.
  */
-export async function encrypt(
+export async function encryptWithAge(
   plain: Uint8Array,
   lock: EncryptionKey,
 ): Promise<{ sealed: Uint8Array; key: DecryptionKey }> {
@@ -57,7 +57,7 @@ export async function encrypt(
  * @param getKey receives true if the file is encrypted with a passphrase
  * @throws ProblemError if it is not an age file, is damaged, or the key is wrong
  */
-export async function decrypt(
+export async function decryptWithAge(
   file: string,
   content: Buffer,
   getKey: (passphrase: boolean) => Promise<DecryptionKey>,

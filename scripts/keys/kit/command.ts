@@ -8,17 +8,17 @@ import { Command, Option } from "commander";
 import { quoted } from "../../../contracts/shell";
 import { rejectCheckoutSubdirectory } from "../../../environments/source-root";
 import type { Environment } from "../../../environments/schema";
-import { Interrupted, UserError } from "../../command/errors";
+import { CommandInterrupted, UserError } from "../../command/errors";
 import { errorMessage } from "../../command/format";
 import type { CommandIo } from "../../command/io";
 import { withLocks } from "../../procedure/lock-lifetime";
 import { openStoredClaims } from "../../procedure/open-claims";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import { SecretValueSource, inputDisplayName, type ValueSourceDependencies } from "../secrets/value-source";
-import { checkRecipients, decrypt, parseIdentities, type EncryptionKey } from "./age";
+import { checkRecipients, decryptWithAge, parseIdentities, type EncryptionKey } from "./age";
 import { unpackKit, type RecoveryKit } from "./archive";
-import type { OnConflict } from "./conflict";
-import { collectKitContents, listUncommittedFiles, readGitRevision, requireNewFile, writeKit } from "./create";
+import type { KitConflictPolicy } from "./conflict";
+import { collectKitContents, listUncommittedFiles, readGitRevision, requireUnusedOutputPath, writeKit } from "./create";
 import { restoreCutoverRecords } from "./cutover";
 import { restoreFiles } from "./restore-files";
 import { restoreSecrets } from "./secrets";
@@ -78,7 +78,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
   }
 
   async function openKit(file: string, { identity }: OpenFlags): Promise<RecoveryKit> {
-    const archive = await decrypt(file, readKitFile(file), async (byPassphrase) => {
+    const archive = await decryptWithAge(file, readKitFile(file), async (byPassphrase) => {
       if (byPassphrase) return { passphrase: await askPassphrase("Passphrase of the kit:") };
       if (identity === undefined)
         throw new UserError(`${file} is encrypted to a recipient's key.\nFix: add --identity KEY_FILE`);
@@ -110,7 +110,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
     )
     .action(
       run(async ({ env, connection, write, logError, now }, file: string, flags: { recipient?: string[] }) => {
-        requireNewFile(file);
+        requireUnusedOutputPath(file);
         const lock = await chooseEncryptionKey(flags.recipient ?? []);
         const claim = () => openStoredClaims(connection, logError).take("kit");
         const kit = await withLocks({ claim }, () => collectKitContents(connection, now()));
@@ -137,7 +137,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
     .option("--overwrite", "on a conflict, replace the existing content and keep a copy")
     .action(
       run(async (context, file: string, flags: RestoreFlags) => {
-        const onConflict: OnConflict = flags.overwrite ? "overwrite" : flags.keepExisting ? "keep" : "refuse";
+        const onConflict: KitConflictPolicy = flags.overwrite ? "overwrite" : flags.keepExisting ? "keep" : "refuse";
         const kit = await openKit(file, flags);
         context.write(`${file}: the kit of "${kit.environment}", created ${kit.createdAt}`);
         if (flags.secrets) return restoreToCluster(context, kit, onConflict);
@@ -173,7 +173,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
 async function restoreToCluster(
   { env, connection, write }: CommandContext,
   kit: RecoveryKit,
-  onConflict: OnConflict,
+  onConflict: KitConflictPolicy,
 ): Promise<void> {
   if (kit.environment !== env.name)
     throw new UserError(
@@ -214,6 +214,6 @@ function readKitFile(file: string): Buffer {
 /** Prompts for a password on standard error, because standard output may be captured by `eval`. */
 function promptOnStderr(message: string): Promise<string> {
   return password({ message, mask: false }, { output: process.stderr }).catch((error: Error) => {
-    throw error.name === "ExitPromptError" ? new Interrupted() : error;
+    throw error.name === "ExitPromptError" ? new CommandInterrupted() : error;
   });
 }

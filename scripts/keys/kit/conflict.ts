@@ -1,7 +1,7 @@
 /** How `kit restore` handles a file or secret that already exists with different content. */
 import { UserError } from "../../command/errors";
 
-export type OnConflict = "refuse" | "keep" | "overwrite";
+export type KitConflictPolicy = "refuse" | "keep" | "overwrite";
 
 export function conflictError(conflicts: readonly string[]): UserError {
   return new UserError(

@@ -7,7 +7,7 @@ import { UserError } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../../systems/connection";
 import { run } from "../../systems/run";
-import { decrypt, encrypt, type EncryptionKey } from "./age";
+import { decryptWithAge, encryptWithAge, type EncryptionKey } from "./age";
 import { packKit, unpackKit, type RecoveryKit } from "./archive";
 import { readCutoverRecords } from "./cutover";
 import { listStateFiles, parseTerraformState, readKitFiles } from "./files";
@@ -17,7 +17,7 @@ import { readSecrets } from "./secrets";
  * Checks that the output file does not exist and that its folder does. An earlier kit is never replaced, because it may
  * hold the only copy of a key.
  */
-export function requireNewFile(file: string): void {
+export function requireUnusedOutputPath(file: string): void {
   if (existsSync(file))
     throw new UserError(
       `${file} exists, and a kit replaces no file.\nFix: choose a new name, such as one with today's date`,
@@ -93,14 +93,14 @@ export async function listUncommittedFiles({ files }: RecoveryKit): Promise<stri
 
 /** Encrypts and writes a kit. The file gets its final name only after it has been read back, decrypted and compared. */
 export async function writeKit(file: string, kit: RecoveryKit, lock: EncryptionKey): Promise<void> {
-  const { sealed, key } = await encrypt(await packKit(kit), lock);
+  const { sealed, key } = await encryptWithAge(await packKit(kit), lock);
   const temporary = `${file}.${process.pid}.tmp`;
   try {
     writeFileSync(temporary, sealed, { mode: 0o600, flag: "wx", flush: true });
-    const readBack = await unpackKit(file, await decrypt(file, readFileSync(temporary), async () => key));
+    const readBack = await unpackKit(file, await decryptWithAge(file, readFileSync(temporary), async () => key));
     if (!isDeepStrictEqual(readBack, kit))
       throw new Error(`${file} did not read back as it was written.\nFix: write it to another disk`);
-    requireNewFile(file);
+    requireUnusedOutputPath(file);
     renameSync(temporary, file);
   } finally {
     rmSync(temporary, { force: true });

@@ -8,7 +8,7 @@ import { CUTOVER_VARIABLES } from "../../../contracts/variables";
 import { isDeepStrictEqual } from "node:util";
 import type { Connection } from "../../systems/connection";
 import { ConsulCluster } from "../../systems/consul/cluster";
-import { NomadVariables } from "../../systems/nomad/variables";
+import { NomadVariablesClient } from "../../systems/nomad/variables";
 import type { CutoverRecords } from "./archive";
 
 function openConsul(connection: Connection): ConsulCluster {
@@ -23,12 +23,12 @@ function listCutoverKeys({ env }: Connection): string[] {
 }
 
 export function listCutoverLedgerPaths(connection: Connection): Promise<string[]> {
-  return new NomadVariables(connection.nomad("reader")).list(CUTOVER_VARIABLES);
+  return new NomadVariablesClient(connection.nomad("reader")).list(CUTOVER_VARIABLES);
 }
 
 async function readLedger(connection: Connection): Promise<CutoverRecords["ledger"]> {
   const paths = await listCutoverLedgerPaths(connection);
-  const entries = await new NomadVariables(connection.nomad("reader")).readAll(paths);
+  const entries = await new NomadVariablesClient(connection.nomad("reader")).readAll(paths);
   return Object.fromEntries(paths.map((path, index) => [path, entries[index]]));
 }
 
@@ -66,7 +66,7 @@ export async function restoreCutoverRecords(
   if (missing.length === 0) return lines;
   if (Object.entries(present).some(([path, items]) => !isDeepStrictEqual(items, ledger[path])))
     return [...lines, "the cutover's ledger has entries that the kit lacks, and stays as it is"];
-  const variables = new NomadVariables(connection.nomad("management"));
+  const variables = new NomadVariablesClient(connection.nomad("management"));
   for (const path of missing) await variables.create(path, ledger[path]);
   return [...lines, `created in Nomad: ${missing.length} entries of the cutover's ledger`];
 }

@@ -18,7 +18,7 @@ const stateSchema = z.object({
   outputs: z.unknown().optional(),
 });
 
-export const isStateFile = (path: string): boolean => path.endsWith(".tfstate");
+export const isTerraformStatePath = (path: string): boolean => path.endsWith(".tfstate");
 
 /** Parses a Terraform state file. Returns undefined for any other content. */
 export function parseTerraformState(content: Buffer): z.infer<typeof stateSchema> | undefined {
@@ -56,7 +56,7 @@ export function readKitFiles(env: Environment): Map<string, Buffer> {
     listKitPaths(env)
       .filter((path) => existsSync(path))
       .map((path) => [path, readFileSync(path)] as const)
-      .filter(([path, content]) => !(isStateFile(path) && isEmptyTerraformState(content))),
+      .filter(([path, content]) => !(isTerraformStatePath(path) && isEmptyTerraformState(content))),
   );
 }
 

@@ -6,8 +6,8 @@ import { replaceFile } from "../../systems/replace-file";
 import { decoded } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import type { RecoveryKit } from "./archive";
-import { conflictError, type OnConflict } from "./conflict";
-import { isEmptyTerraformState, isStateFile, listKitPaths, parseTerraformState } from "./files";
+import { conflictError, type KitConflictPolicy } from "./conflict";
+import { isEmptyTerraformState, isTerraformStatePath, listKitPaths, parseTerraformState } from "./files";
 
 /**
  * Writes a kit's files to disk. The environment file may itself be in the kit, so it is loaded only when needed: to
@@ -16,7 +16,7 @@ import { isEmptyTerraformState, isStateFile, listKitPaths, parseTerraformState }
  */
 export function restoreFiles(
   kit: RecoveryKit,
-  onConflict: OnConflict,
+  onConflict: KitConflictPolicy,
   environment: () => Environment,
   now: Date,
 ): string[] {
@@ -47,7 +47,7 @@ export function restoreFiles(
 function compareWithDisk(path: string, content: Buffer): "absent" | "same" | { readonly differs: string } {
   if (!existsSync(path)) return "absent";
   const present = readFileSync(path);
-  if (isStateFile(path) && isEmptyTerraformState(present)) return "absent";
+  if (isTerraformStatePath(path) && isEmptyTerraformState(present)) return "absent";
   const textOf = (bytes: Buffer): string => decoded(bytes).replaceAll("\r\n", "\n");
   if (textOf(present) === textOf(content)) return "same";
   const [here, kept] = [parseTerraformState(present), parseTerraformState(content)];

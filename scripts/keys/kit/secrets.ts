@@ -7,7 +7,7 @@ import { gvfxInvocation } from "../../command/invocation";
 import { secretDisplayPath, type SecretStore } from "../../systems/secret-store";
 import { missingSecretsByJob, computeSecretsState } from "../secrets/state";
 import type { KitSecrets } from "./archive";
-import { conflictError, type OnConflict } from "./conflict";
+import { conflictError, type KitConflictPolicy } from "./conflict";
 
 const SECRET_PATHS = [...new Set(SECRETS.map(({ path }) => path))].sort();
 
@@ -41,7 +41,7 @@ export async function restoreSecrets(
   env: Environment,
   store: SecretStore,
   secrets: KitSecrets,
-  onConflict: OnConflict,
+  onConflict: KitConflictPolicy,
 ): Promise<string[]> {
   const unknown = Object.keys(secrets).filter((path) => !SECRET_PATHS.includes(path));
   if (unknown.length > 0)

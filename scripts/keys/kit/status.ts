@@ -16,10 +16,10 @@ import type { Connection } from "../../systems/connection";
 import { replaceFile } from "../../systems/replace-file";
 import type { RecoveryKit, KitSecrets } from "./archive";
 import { listCutoverLedgerPaths } from "./cutover";
-import { isStateFile, parseTerraformState, readKitFiles } from "./files";
+import { isTerraformStatePath, parseTerraformState, readKitFiles } from "./files";
 import { readSecrets } from "./secrets";
 
-export interface KitStatus {
+export interface KitFreshnessStatus {
   /** Freshness of the kit. "unknown" means that no change was found, but something could not be compared. */
   readonly state: "current" | "stale" | "missing" | "unknown";
   readonly createdAt?: string;
@@ -50,7 +50,7 @@ const sha256 = (content: Buffer | string): string => createHash("sha256").update
 function digestFiles(files: RecoveryKit["files"]): KitRecord["files"] {
   return Object.fromEntries(
     [...files].map(([path, content]) => {
-      const state = isStateFile(path) ? parseTerraformState(content) : undefined;
+      const state = isTerraformStatePath(path) ? parseTerraformState(content) : undefined;
       return [path, sha256(state ? JSON.stringify([state.lineage, state.resources, state.outputs]) : content)];
     }),
   );
@@ -103,7 +103,7 @@ export const kitCreateCommandLine = ({ name }: Pick<Environment, "name">): strin
  * Compares the recorded kit with the current files, secrets and ledger. Never throws: unreadable items are reported as
  * unchecked.
  */
-export async function readKitStatus(connection: Connection): Promise<KitStatus> {
+export async function readKitStatus(connection: Connection): Promise<KitFreshnessStatus> {
   const { env } = connection;
   const unchecked: string[] = [];
   const attempt = <T>(what: string, read: () => Promise<T> | T): Promise<T | undefined> =>

@@ -1,13 +1,13 @@
 /** Implements the cluster operations of a management token rotation, through Nomad's API and SSH to the app nodes. */
 import { quoted } from "../../../contracts/shell";
-import { withoutCredentials } from "../../systems/credentials";
+import { omitCredentialVariables } from "../../systems/credentials";
 import type { Connection } from "../../systems/connection";
 import type { NomadEndpoint } from "../../systems/nomad/api";
-import { NomadOperator } from "../../systems/nomad/operator";
+import { NomadOperatorClient } from "../../systems/nomad/operator";
 import { runScript } from "../../systems/ssh";
 import type { TerraformDeployOperations } from "../../systems/terraform/terraform";
 import type { AclBootstrapClient } from "./management-token";
-import { NomadAcl } from "../../systems/nomad/acl";
+import { NomadAclClient } from "../../systems/nomad/acl";
 
 /**
  * Creates the client that resets Nomad's ACL bootstrap.
@@ -25,12 +25,12 @@ export function createAclBootstrapClient(
   });
   const file = `${env.nomad.dataDir}/server/acl-bootstrap-reset`;
   const onNode = (node: string, script: string) =>
-    runScript(machine(node), script, { variables: withoutCredentials(variables) });
+    runScript(machine(node), script, { variables: omitCredentialVariables(variables) });
   const appNodes = env.nodes.map(({ name }) => name);
   return {
-    isManagementToken: async (token) => new NomadAcl(await endpoint(token)).hasManagementToken(),
+    isManagementToken: async (token) => new NomadAclClient(await endpoint(token)).hasManagementToken(),
     async resetIndex() {
-      const { status, text } = await new NomadAcl(await endpoint("")).bootstrap();
+      const { status, text } = await new NomadAclClient(await endpoint("")).bootstrap();
       // A 200 response means that the bootstrap request unintentionally created a management token. Do not print the
       // body, which contains that token. The rotation's last step deletes it.
       if (status === 200)
@@ -49,7 +49,7 @@ export function createAclBootstrapClient(
     async open(index, token) {
       // Move Nomad's leadership to an app node if necessary, because the reset file is written on the leader over SSH.
       // The environment has no SSH login for the witness server, whose host key the deploy generates.
-      const nomad = new NomadOperator(await endpoint(token));
+      const nomad = new NomadOperatorClient(await endpoint(token));
       const servers = await nomad.servers();
       if (!appNodes.includes(servers.find(({ leader }) => leader)?.name ?? "")) {
         const next = servers.find(({ name }) => appNodes.includes(name));
@@ -73,6 +73,6 @@ export function createAclBootstrapClient(
             `remove it manually, as root`,
         );
     },
-    deleteOtherTokens: async (token) => new NomadAcl(await endpoint(token)).deleteOtherBootstrapTokens(),
+    deleteOtherTokens: async (token) => new NomadAclClient(await endpoint(token)).deleteOtherBootstrapTokens(),
   };
 }

@@ -7,20 +7,20 @@ import { kitCreateCommandLine } from "../kit/status";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { runProcedure } from "../../procedure/runner";
-import type { Steps } from "../../procedure/step";
+import type { ProcedureStepSequence } from "../../procedure/step";
 import { claimForDeploy, continueWithoutClaimOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import { Terraform, type TerraformDeployOperations } from "../../systems/terraform/terraform";
 import { assessLease } from "../../worker/assess";
 import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
 import { readLease } from "../../worker/read-lease";
-import { isCaFileStale, syncCaFile, rotationFile, writeCaFile } from "./files";
+import { isCaFileStale, syncCaFile, openKeyGenerationsFile, writeCaFile } from "./files";
 import { planManagementTokenRotation, type AclBootstrapClient } from "./management-token";
 import { createAclBootstrapClient } from "./acl-bootstrap";
-import { sharedKeyCliName, planSharedKeyRotation, type RotationFile } from "./shared-keys";
+import { sharedKeyCliName, planSharedKeyRotation, type KeyGenerationsFile } from "./shared-keys";
 import { TOKEN_HOLDER_NAMES, planCertificateRotation, planTokenRotation, type TokenHolderName } from "./tokens";
 import { approveNodeSshLogins } from "../../systems/machines";
-import { declareExitCodes, EXIT } from "../../command/exit-codes";
+import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 
 const SHARED_KEYS_BY_NAME = Object.fromEntries(SHARED_KEYS.map((key) => [sharedKeyCliName(key), key])) as Readonly<
   Record<string, SharedKey>
@@ -34,7 +34,7 @@ const ROTATION_TARGETS = [
 
 export interface RotationDependencies extends CommandIo {
   readonly deployer?: (env: Environment) => TerraformDeployOperations;
-  readonly file?: (env: Environment) => RotationFile;
+  readonly file?: (env: Environment) => KeyGenerationsFile;
   readonly management?: (connection: Connection, deployer: TerraformDeployOperations) => AclBootstrapClient;
   /** Updates the CA file with the deployed CA certificate. Returns whether the file changed. */
   readonly syncCaFile?: (env: Environment, deployer: TerraformDeployOperations) => Promise<boolean>;
@@ -52,7 +52,7 @@ interface RotateFlags {
 
 export function rotateCommand(environment: () => Environment, io: RotationDependencies = {}): Command {
   const {
-    file = rotationFile,
+    file = openKeyGenerationsFile,
     deployer: deployerFor = (env) => new Terraform(env),
     management = createAclBootstrapClient,
     isCaFileStale: stale = isCaFileStale,
@@ -67,7 +67,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
     if (await follow(env, deployer)) log(`${env.nomad.authorityFile}: updated`);
   };
 
-  return declareExitCodes(new Command("rotate"), { onError: EXIT.failed })
+  return declareExitCodes(new Command("rotate"), { onError: EXIT_CODE.failed })
     .description("rotate cluster keys, certificates or tokens; without an argument, show their generations")
     .addArgument(new Argument("[what...]", "what to rotate").choices(ROTATION_TARGETS))
     .option(
@@ -134,7 +134,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
         if (what.includes("management-token")) say(`commit ${rotations.path}`);
         if (!writeOnly) say(`create a new recovery kit: ${kitCreateCommandLine(env)}`);
 
-        async function planKeys(): Promise<Steps> {
+        async function planKeys(): Promise<ProcedureStepSequence> {
           if (
             writeOnly &&
             keys.includes("authority") &&
@@ -170,7 +170,7 @@ async function isLeaseHeldByLegacy(connection: Connection): Promise<boolean> {
  */
 export function caCertificateCommand(environment: () => Environment, io: RotationDependencies = {}): Command {
   const { deployer = (env) => new Terraform(env) } = io;
-  return declareExitCodes(new Command("authority"), { onError: EXIT.failed })
+  return declareExitCodes(new Command("authority"), { onError: EXIT_CODE.failed })
     .description("write Nomad's CA certificate to a file, so later stacks need no access to foundation's state")
     .addHelpText(
       "after",
@@ -191,7 +191,7 @@ function isHolder(name: string): name is TokenHolderName {
   return (TOKEN_HOLDER_NAMES as readonly string[]).includes(name);
 }
 
-function formatRotationStatus(file: RotationFile): string {
+function formatRotationStatus(file: KeyGenerationsFile): string {
   const rotation = file.read();
   return [
     ...SHARED_KEYS.map((key) => {

@@ -6,9 +6,9 @@ import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { replaceFile } from "../../systems/replace-file";
 import type { TerraformDeployOperations } from "../../systems/terraform/terraform";
-import type { RotationFile } from "./shared-keys";
+import type { KeyGenerationsFile } from "./shared-keys";
 
-export function rotationFile({ nomad: { rotationFile: path } }: Environment): RotationFile {
+export function openKeyGenerationsFile({ nomad: { rotationFile: path } }: Environment): KeyGenerationsFile {
   return {
     path,
     read: () => (existsSync(path) ? parseRotation(readText(path), path) : FIRST_GENERATIONS),

@@ -4,9 +4,9 @@
  * everything else.
  */
 import type { Rotation } from "../../../contracts/rotation";
-import type { Steps } from "../../procedure/step";
+import type { ProcedureStepSequence } from "../../procedure/step";
 import type { TerraformDeployOperations } from "../../systems/terraform/terraform";
-import { requireNoUndeployedChanges, type RotationFile } from "./shared-keys";
+import { requireNoUndeployedChanges, type KeyGenerationsFile } from "./shared-keys";
 
 /** The cluster operations needed to install a new Nomad management token. */
 export interface AclBootstrapClient {
@@ -26,7 +26,7 @@ export interface AclBootstrapClient {
 
 export interface ManagementTokenOptions {
   readonly deployer: TerraformDeployOperations;
-  readonly file: RotationFile;
+  readonly file: KeyGenerationsFile;
   readonly world: AclBootstrapClient;
   readonly say: (line: string) => void;
 }
@@ -39,7 +39,7 @@ export async function planManagementTokenRotation({
   file,
   world,
   say,
-}: ManagementTokenOptions): Promise<Steps> {
+}: ManagementTokenOptions): Promise<ProcedureStepSequence> {
   await deployer.synthesize();
   const before = (await deployer.outputs("foundation"))[TOKEN_OUTPUT_NAME];
   if (before === undefined)

@@ -4,10 +4,10 @@
  * so the same command resumes after a crash, or after another operator's deploy.
  */
 import { nextOf, SHARED_KEYS, stepOf, type Rotation, type SharedKey, type Step } from "../../../contracts/rotation";
-import type { Steps } from "../../procedure/step";
+import type { ProcedureStepSequence } from "../../procedure/step";
 import type { TerraformDeployOperations, StackId } from "../../systems/terraform/terraform";
 
-export interface RotationFile {
+export interface KeyGenerationsFile {
   readonly path: string;
   read(): Rotation;
   write(rotation: Rotation): void;
@@ -15,7 +15,7 @@ export interface RotationFile {
 
 export interface SharedKeyRotationOptions {
   readonly deployer: TerraformDeployOperations;
-  readonly file: RotationFile;
+  readonly file: KeyGenerationsFile;
   readonly say: (line: string) => void;
   /** Whether to only write the next step to the rotation file, so that a pull request can deploy it. @default false */
   readonly writeOnly?: boolean;
@@ -37,7 +37,7 @@ const STEP_DESCRIPTIONS: Readonly<Record<Step, string>> = {
 export async function planSharedKeyRotation(
   keys: readonly SharedKey[],
   { deployer, file, say, writeOnly = false, deployed = async () => undefined }: SharedKeyRotationOptions,
-): Promise<Steps> {
+): Promise<ProcedureStepSequence> {
   const isRotating = (key: SharedKey): boolean => stepOf(file.read()[key]) !== undefined;
   const inProgress = SHARED_KEYS.filter(isRotating);
   const others = inProgress.filter((key) => !keys.includes(key));
@@ -63,7 +63,7 @@ export async function planSharedKeyRotation(
    * Plans the next deploy. Keys may be at different steps, so the rotation file is reread after each deploy to see
    * which need another.
    */
-  function planDeploys(remaining: readonly SharedKey[]): Steps {
+  function planDeploys(remaining: readonly SharedKey[]): ProcedureStepSequence {
     if (remaining.length === 0) return [{ title: "verify foundation", uninterruptible: true, run: verify }];
     const run = async (): Promise<void> => {
       writeNextStep(remaining);

@@ -1,5 +1,5 @@
 /** Rotates the ACL tokens and node certificates that the stacks create, by replacing their Terraform resources. */
-import type { Steps } from "../../procedure/step";
+import type { ProcedureStepSequence } from "../../procedure/step";
 import type { TerraformDeployOperations, StackId } from "../../systems/terraform/terraform";
 import { requireNoUndeployedChanges } from "./shared-keys";
 
@@ -98,7 +98,7 @@ export interface TokenRotationOptions {
 export async function planTokenRotation(
   names: readonly TokenHolderName[],
   { deployer, say, legacyHolds, onOperatorToken }: TokenRotationOptions,
-): Promise<Steps> {
+): Promise<ProcedureStepSequence> {
   if (names.includes("legacy-lease") && (await legacyHolds()))
     throw new Error(
       "the legacy worker holds the lease with this token and would stop within the lease's TTL, so nothing was done. " +
@@ -140,7 +140,7 @@ export async function planTokenRotation(
 export async function planCertificateRotation({
   deployer,
   say,
-}: Pick<TokenRotationOptions, "deployer" | "say">): Promise<Steps> {
+}: Pick<TokenRotationOptions, "deployer" | "say">): Promise<ProcedureStepSequence> {
   await deployer.synthesize();
   await requireNoUndeployedChanges(deployer, "foundation");
   const keys = deployer.addresses("foundation", /\/pki\/.+-key$/).filter((address) => !/\.pki_ca-key/.test(address));

@@ -4,16 +4,16 @@ import { SECRETS, type Secret } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
-import { EXIT } from "../../command/exit-codes";
+import { EXIT_CODE } from "../../command/exit-codes";
 import type { Connection } from "../../systems/connection";
 import { secretDisplayPath, type SecretStore } from "../../systems/secret-store";
 import { putSecrets } from "./fill";
 import { SecretValueSource, type ValueSourceDependencies, type ValueSourceFlags } from "./value-source";
-import { describeSettingDifferences, initSecrets, readSecretInput } from "./init";
+import { describeDotenvSettingDifferences, initSecrets, readSecretInput } from "./init";
 import { createJobRestarter } from "./restarter";
 import type { JobRestarter } from "./rotate";
 import { addRestartCommand, addRotateCommand } from "./rotate-command";
-import { readSecretPaths, computeSecretsState, type SecretsState } from "./state";
+import { readSecretPaths, computeSecretsState, type SecretStoreState } from "./state";
 import { secretsExitCode, formatSecretsState } from "./text";
 
 export interface SecretsDependencies extends Omit<CommandIo, "readFile">, ValueSourceDependencies {
@@ -27,7 +27,7 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
   const given = new SecretValueSource(io, io.variables ?? process.env);
   const { store: storeOf = openStore, restarter = createJobRestarter } = io;
   const run = createCommandActionFactory(environment, io);
-  const report = ({ env, printResult }: CommandContext, state: SecretsState): number => {
+  const report = ({ env, printResult }: CommandContext, state: SecretStoreState): number => {
     const secrets = state.secrets.map(({ secret: { field, path, readers, origin }, ...rest }) => ({
       ...{ field, path, readers, origin },
       ...rest,
@@ -72,7 +72,7 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
       run(async (task, { dotenv }: { readonly dotenv?: string }) => {
         const { env, connection, logError } = task;
         const input = readSecretInput(given, dotenv, logError);
-        for (const line of describeSettingDifferences(env, input)) logError(line);
+        for (const line of describeDotenvSettingDifferences(env, input)) logError(line);
         return report(task, await initSecrets(env, storeOf(connection), input, logError));
       }),
     );
@@ -120,7 +120,7 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
               `${secretDisplayPath(env, secret.path)} was deleted, so its new version has none of the earlier values.\n` +
                 `To make the earlier version readable again: ${deletedPaths.get(secret.path)}`,
             );
-          return EXIT.ok;
+          return EXIT_CODE.ok;
         },
       ),
     );

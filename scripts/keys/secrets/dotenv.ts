@@ -10,7 +10,7 @@ interface Assignment {
   readonly lines: readonly [number, number];
 }
 
-export interface Dotenv {
+export interface ParsedDotenvFile {
   readonly assignments: readonly Assignment[];
   /** Numbers, starting at 1, of the lines that are not an assignment, a comment or blank. */
   readonly unparsedLines: readonly number[];
@@ -24,7 +24,7 @@ const TRAILING_COMMENT = /^(\s+#.*)?$/;
  * Parses a .env file. Node's own parser is avoided: it joins a line without "=" to the next key, and a byte-order mark
  * to the first key.
  */
-export function parseDotenv(text: string): Dotenv {
+export function parseDotenv(text: string): ParsedDotenvFile {
   const lines = text.replace(/^\uFEFF/, "").split(/\r\n|\r|\n/);
   const assignments: Assignment[] = [];
   const strays: number[] = [];
@@ -52,7 +52,7 @@ export function parseDotenv(text: string): Dotenv {
 }
 
 /** Returns a .env file's values by key. The last assignment of a key wins. */
-export function dotenvVariables({ assignments }: Dotenv): Readonly<Record<string, string>> {
+export function dotenvVariables({ assignments }: ParsedDotenvFile): Readonly<Record<string, string>> {
   return Object.fromEntries(assignments.map(({ key, value }) => [key, value]));
 }
 
@@ -78,7 +78,7 @@ function findClosingQuoteLine(lines: readonly string[], at: number, first: strin
  * @throws Error for a value that dotenv parsers would read differently
  */
 export function extractSecrets(
-  { assignments, unparsedLines: strays }: Dotenv,
+  { assignments, unparsedLines: strays }: ParsedDotenvFile,
   file: string,
   say: (line: string) => void,
 ): ReadonlyMap<string, string> {
@@ -130,7 +130,7 @@ export function extractSecrets(
  * @throws Error if a similarly spelled key or an unparsable line may hold it
  */
 export function requireSecretAbsentFromDotenv(
-  { assignments, unparsedLines: strays }: Dotenv,
+  { assignments, unparsedLines: strays }: ParsedDotenvFile,
   file: string,
   field: string,
 ): void {

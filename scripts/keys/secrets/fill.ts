@@ -19,7 +19,7 @@ import { requireSecretDerivationRule, generateSecretValue } from "./values";
  * @param required whether a job needs the secret in order to work
  * @returns undefined to skip the secret, or to have it generated
  */
-export type SecretReader = (secret: Secret, required: boolean) => Promise<string | undefined>;
+export type MissingSecretSupplier = (secret: Secret, required: boolean) => Promise<string | undefined>;
 
 export interface FillSecretsResult {
   /** Fields that were written, in the order of the catalog. */
@@ -36,7 +36,7 @@ export interface FillSecretsResult {
 export async function fillMissingSecrets(
   env: Environment,
   store: SecretStore,
-  ask: SecretReader,
+  ask: MissingSecretSupplier,
 ): Promise<FillSecretsResult> {
   const paths = await readSecretPaths(store);
   const state = computeSecretsState(env, paths);

@@ -10,21 +10,21 @@ import {
   parseDotenv,
   extractSecrets,
   dotenvVariables,
-  type Dotenv,
+  type ParsedDotenvFile,
 } from "./dotenv";
-import { fillMissingSecrets, type SecretReader } from "./fill";
+import { fillMissingSecrets, type MissingSecretSupplier } from "./fill";
 import { inputDisplayName, type SecretValueSource } from "./value-source";
-import { readSecretPaths, computeSecretsState, type SecretsState } from "./state";
+import { readSecretPaths, computeSecretsState, type SecretStoreState } from "./state";
 
 /** The values that an operator supplies. */
-export interface SecretInput {
+export interface OperatorSuppliedSecrets {
   /** The .env file's name, for messages. */
   readonly file: string;
   /** Fields that the file sets. */
   readonly fieldsInFile: readonly string[];
   /** Secret values by field, from the file and from earlier prompts. */
   readonly values: ReadonlyMap<string, string>;
-  readonly dotenv?: Dotenv;
+  readonly dotenv?: ParsedDotenvFile;
   /** Prompts for a value. Absent in a non-interactive session. */
   readonly prompt?: SecretValueSource["prompt"];
 }
@@ -38,7 +38,7 @@ export function readSecretInput(
   given: SecretValueSource,
   dotenv: string | undefined,
   log: (line: string) => void,
-): SecretInput {
+): OperatorSuppliedSecrets {
   const read = dotenv === undefined ? undefined : parseDotenv(given.readText(dotenv));
   const file = inputDisplayName(dotenv ?? "");
   const inFile = read ? extractSecrets(read, file, log) : new Map<string, string>();
@@ -46,7 +46,7 @@ export function readSecretInput(
 }
 
 /** Lists the .env file's non-secret settings that differ from the platform's. They are not imported. */
-export function describeSettingDifferences(env: Environment, { dotenv }: SecretInput): string[] {
+export function describeDotenvSettingDifferences(env: Environment, { dotenv }: OperatorSuppliedSecrets): string[] {
   if (!dotenv || env.legacy.retired) return [];
   // Compare only the keys that the file sets: it may be only one of legacy's .env files, or hold only secrets.
   return formatDifferences(compareSettings(dotenvVariables(dotenv), env, { partial: true }));
@@ -56,7 +56,12 @@ export function describeSettingDifferences(env: Environment, { dotenv }: SecretI
  * Returns a function that takes a missing secret from the input, or prompts for it if it is required and cannot be
  * generated.
  */
-export function createSecretReader({ file, values, dotenv, prompt }: SecretInput): SecretReader {
+export function createMissingSecretSupplier({
+  file,
+  values,
+  dotenv,
+  prompt,
+}: OperatorSuppliedSecrets): MissingSecretSupplier {
   return async (secret, required) => {
     const { field, purpose, origin } = secret;
     if (values.has(field)) return values.get(field);
@@ -71,12 +76,12 @@ export function createSecretReader({ file, values, dotenv, prompt }: SecretInput
 export async function initSecrets(
   env: Environment,
   store: SecretStore,
-  input: SecretInput,
+  input: OperatorSuppliedSecrets,
   log: (line: string) => void,
-): Promise<SecretsState> {
+): Promise<SecretStoreState> {
   const { file, fieldsInFile } = input;
   const name = secretStoreName(env);
-  const { written, emptyPaths } = await fillMissingSecrets(env, store, createSecretReader(input));
+  const { written, emptyPaths } = await fillMissingSecrets(env, store, createMissingSecretSupplier(input));
   const [taken, others] = [true, false].map((from) => written.filter((field) => fieldsInFile.includes(field) === from));
   if (taken.length > 0) log(`written, from ${file}: ${taken.join(", ")}`);
   if (others.length > 0) log(`written: ${others.join(", ")}`);

@@ -10,8 +10,8 @@ import { readLease } from "../../worker/read-lease";
 import type { Connection } from "../../systems/connection";
 import { createCommandHints } from "../../systems/connect";
 import { NomadApi } from "../../systems/nomad/api";
-import { evaluateJob } from "../../systems/nomad/dead-allocations";
-import { NomadOperator } from "../../systems/nomad/operator";
+import { forceJobEvaluation } from "../../systems/nomad/dead-allocations";
+import { NomadOperatorClient } from "../../systems/nomad/operator";
 import type { JobRestarter } from "./rotate";
 import { ConsulCluster } from "../../systems/consul/cluster";
 
@@ -22,7 +22,7 @@ const POLL_INTERVAL = Duration.seconds(2);
 
 /** Creates a job restarter that uses the operator's tokens. @throws MissingCredential, or Error if the lab is down */
 export function createJobRestarter(connection: Connection): JobRestarter {
-  const nomad = new NomadOperator(connection.nomad("operator"));
+  const nomad = new NomadOperatorClient(connection.nomad("operator"));
   const { addresses, token, transport } = connection.consul();
   const consul = new ConsulCluster(addresses, token, transport);
   const lease = createWorkerLeaseClients(connection);
@@ -38,7 +38,7 @@ export function createJobRestarter(connection: Connection): JobRestarter {
       (allocations) => allocations.every(({ id }) => id !== allocation),
       { ms: STOP_TIMEOUT.milliseconds, everyMs: POLL_INTERVAL.milliseconds, clock },
     );
-    await evaluateJob(new NomadApi(connection.nomad("operator")), job);
+    await forceJobEvaluation(new NomadApi(connection.nomad("operator")), job);
   };
   return {
     async listReplicas(job) {

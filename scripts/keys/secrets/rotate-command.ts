@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import type { Secret } from "../../../contracts/secrets";
 import { JOBS, type JobName } from "../../../contracts/services";
 import type { CommandActionFactory } from "../../systems/command-context";
-import { EXIT } from "../../command/exit-codes";
+import { EXIT_CODE } from "../../command/exit-codes";
 import { takeClaimOrConfirmSkip, continueWithoutClaimOption } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import type { SecretStore } from "../../systems/secret-store";
@@ -36,7 +36,7 @@ export function addRotateCommand(
 Needs NOMAD_TOKEN (the operator's), CONSUL_HTTP_TOKEN (the cutover operator's) and, with Vault, VAULT_TOKEN.
 While old and new replicas overlap, each rejects the other's API_TOKEN. A new Postgres or MinIO password interrupts
 the data plane for a restart. Ctrl-C stops after the current restart, and prints the command to resume.
-Exit status: 0 done, 2 refused or failed, ${EXIT.interrupted} interrupted.`,
+Exit status: 0 done, 2 refused or failed, ${EXIT_CODE.interrupted} interrupted.`,
     )
     .action(
       run(async (task, fields: readonly string[], flags: RotateFlags) => {
@@ -54,7 +54,7 @@ Exit status: 0 done, 2 refused or failed, ${EXIT.interrupted} interrupted.`,
           `done: ${restarted.length === 0 ? "no running job reads it" : `restarted ${restarted.join(", ")}`}${scheduled.length === 0 ? "" : `; ${scheduled.join(", ")} reads it at its next run`}`,
         );
         logError(`create a new recovery kit: ${kitCreateCommandLine(env)}`);
-        return EXIT.ok;
+        return EXIT_CODE.ok;
       }),
     );
 }
@@ -137,7 +137,7 @@ export function addRestartCommand(
             ? "nothing was restarted: none of them runs, or they read their secrets at every run"
             : `done: restarted ${restarted.join(", ")}`,
         );
-        return EXIT.ok;
+        return EXIT_CODE.ok;
       }),
     );
 }

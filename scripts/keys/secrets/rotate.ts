@@ -2,11 +2,11 @@
 import { SECRETS, type Secret } from "../../../contracts/secrets";
 import { JOBS, jobsOf, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
-import { Interrupted } from "../../command/errors";
+import { CommandInterrupted } from "../../command/errors";
 import { pollUntil } from "../../command/poll";
 import { restartCausesDowntime, RESTART_DOWNTIME } from "../../procedure/downtime";
 import { runProcedure, type Procedure } from "../../procedure/runner";
-import type { Steps } from "../../procedure/step";
+import type { ProcedureStepSequence } from "../../procedure/step";
 import { secretStoreName, type SecretStore } from "../../systems/secret-store";
 import { putSecrets } from "./fill";
 import { readSecretPaths, computeSecretsState } from "./state";
@@ -145,7 +145,7 @@ export async function rotateSecrets(fields: readonly string[], options: RotateOp
     say(`${JOBS.backup}: running now to change the key of its repositories`);
     await restarter.runNow(JOBS.backup);
   };
-  const steps: Steps = [
+  const steps: ProcedureStepSequence = [
     async () => {
       const values = await prepareValues(fields, options);
       return [{ title: "write the new values", run: () => write(values) }];
@@ -246,7 +246,7 @@ class RollingRestart {
 
   constructor(private readonly options: RestartOptions) {}
 
-  async plan(jobs: readonly JobName[]): Promise<Steps> {
+  async plan(jobs: readonly JobName[]): Promise<ProcedureStepSequence> {
     const { restarter, say } = this.options;
     for (const job of RESTART_ORDER.filter((one) => jobs.includes(one))) {
       const replicas = await restarter.listReplicas(job);
@@ -275,7 +275,7 @@ class RollingRestart {
    * Runs a restart procedure, and returns the restarted jobs.
    * @param steps must include the steps from `plan`
    */
-  async run(steps: Steps): Promise<readonly JobName[]> {
+  async run(steps: ProcedureStepSequence): Promise<readonly JobName[]> {
     const procedure: Procedure = {
       claim: this.options.claim,
       steps,
@@ -290,9 +290,9 @@ class RollingRestart {
     const index = this.replicas.findIndex(({ id }) => id === step);
     if (index < 0) return;
     const left = listJobs(this.replicas.slice(index));
-    const interrupted = error instanceof Interrupted;
+    const interrupted = error instanceof CommandInterrupted;
     const advice = interrupted ? "Resume" : `See why: gvfx why ${this.replicas[index].job}; then resume`;
-    throw new (interrupted ? Interrupted : Error)(
+    throw new (interrupted ? CommandInterrupted : Error)(
       `${error.message}\nThe new values are stored. Not yet fully restarted: ${left.join(", ")}. ` +
         `${advice}: gvfx secrets restart ${left.join(" ")}`,
       { cause: error },

@@ -15,15 +15,15 @@ import { requireSecretDerivationRule } from "./values";
  */
 export type SecretFieldStatus = "present" | "missing" | "stale" | "unreadable";
 
-export interface SecretState {
+export interface SecretFieldState {
   readonly secret: Secret;
   readonly state: SecretFieldStatus;
   /** Whether a job or an operator's command needs this secret in this environment. */
   readonly required: boolean;
 }
 
-export interface SecretsState {
-  readonly secrets: readonly SecretState[];
+export interface SecretStoreState {
+  readonly secrets: readonly SecretFieldState[];
   /** The jobs that the environment deploys. */
   readonly jobs: readonly JobName[];
   /** Secret paths that do not exist. A job template that reads one blocks indefinitely. */
@@ -69,7 +69,10 @@ export async function readSecretPaths(store: SecretStore): Promise<ReadonlyMap<s
   return new Map(read);
 }
 
-export function computeSecretsState(env: Environment, paths: ReadonlyMap<string, SecretPathReadResult>): SecretsState {
+export function computeSecretsState(
+  env: Environment,
+  paths: ReadonlyMap<string, SecretPathReadResult>,
+): SecretStoreState {
   const needed = secretsRequiredByFeatures(env);
   const values = secretValuesByField(paths);
   const fieldState = (secret: Secret): SecretFieldStatus => {
@@ -120,16 +123,16 @@ export function secretValuesByField(
 export interface JobMissingSecrets {
   readonly job: JobName | "operator";
   /** Unavailable secrets that the job needs in order to start or work. */
-  readonly lacks: readonly SecretState[];
+  readonly lacks: readonly SecretFieldState[];
   /** Unavailable optional secrets, without which the job has fewer features. */
-  readonly without: readonly SecretState[];
+  readonly without: readonly SecretFieldState[];
 }
 
 /**
  * Groups the unavailable secrets by the job that reads them, or under "operator" if no job does. Jobs that lack nothing
  * are omitted.
  */
-export function missingSecretsByJob({ secrets, jobs: deployed }: SecretsState): JobMissingSecrets[] {
+export function missingSecretsByJob({ secrets, jobs: deployed }: SecretStoreState): JobMissingSecrets[] {
   const absent = secrets.filter(({ state }) => state !== "present");
   const jobs = [
     ...new Set(

@@ -1,7 +1,7 @@
 /** Formats the report of missing secrets. It never includes a value. */
 import { pluralize } from "../../command/format";
 import { secretDisplayPath, secretStoreName, type SecretStoreSettings } from "../../systems/secret-store";
-import { missingSecretsByJob, type SecretsState, type SecretState } from "./state";
+import { missingSecretsByJob, type SecretStoreState, type SecretFieldState } from "./state";
 
 const STATE_LABELS = {
   present: "there",
@@ -14,7 +14,7 @@ const STATE_LABELS = {
  * Returns the exit code of `secrets check`: 0 if all required secrets exist, 1 if any is missing or stale, otherwise 2
  * if any is unreadable.
  */
-export function secretsExitCode(state: SecretsState): 0 | 1 | 2 {
+export function secretsExitCode(state: SecretStoreState): 0 | 1 | 2 {
   const required = state.secrets.filter((secret) => secret.required);
   if (
     state.missingPaths.length > 0 ||
@@ -25,12 +25,12 @@ export function secretsExitCode(state: SecretsState): 0 | 1 | 2 {
 }
 
 /** Returns the command that creates or restores a missing secret. */
-function fixCommand({ secret: { field, path, origin } }: SecretState, { deletedPaths }: SecretsState): string {
+function fixCommand({ secret: { field, path, origin } }: SecretFieldState, { deletedPaths }: SecretStoreState): string {
   return deletedPaths.get(path) ?? (origin === "operator" ? `gvfx secrets put ${field}` : "gvfx secrets init");
 }
 
-export function formatSecretsState(env: SecretStoreSettings, state: SecretsState): string {
-  const line = (one: SecretState): string =>
+export function formatSecretsState(env: SecretStoreSettings, state: SecretStoreState): string {
+  const line = (one: SecretFieldState): string =>
     `    ${one.secret.field.padEnd(24)} ${secretDisplayPath(env, one.secret.path).padEnd(30)} ` +
     `${STATE_LABELS[one.state]}${one.state === "unreadable" ? "" : `: ${fixCommand(one, state)}`}`;
   const toCreate = state.missingPaths.filter((path) => !state.deletedPaths.has(path));

@@ -20,7 +20,7 @@ import { CONSUL_SERVERS_TARGET, NOMAD_SERVERS_TARGET } from "./targets";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parseDuration } from "../../command/options";
-import { EXIT } from "../../command/exit-codes";
+import { EXIT_CODE } from "../../command/exit-codes";
 import { requireLab } from "../../systems/connect";
 
 export interface BreakCommandDependencies extends CommandIo {
@@ -93,7 +93,7 @@ export function registerBreakCommand(
           if (!time) {
             const broken = await faults.break(action, names, { delay }, write);
             if (broken.length > 0) write("recorded; undo with: npm run gvfx -- lab heal");
-            return EXIT.ok;
+            return EXIT_CODE.ok;
           }
           if (action === "restart") throw new Error("a restart leaves nothing to heal.\nFix: remove --for");
           const until = new Date(Date.now() + time.milliseconds);
@@ -101,7 +101,7 @@ export function registerBreakCommand(
           write(`heals in ${time}, or on Ctrl-C`);
           await pause(time.milliseconds, undefined, { signal }).catch(() => undefined);
           await faults.heal({ entries: broken }, write);
-          return signal.aborted ? EXIT.interrupted : EXIT.ok;
+          return signal.aborted ? EXIT_CODE.interrupted : EXIT_CODE.ok;
         },
       ),
     );

@@ -1,7 +1,7 @@
 /** Injects faults into the lab and reverts them. Active faults are recorded in the fault ledger. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
-import { filterNomadServers, type Machine } from "../../systems/lab/machines";
+import { filterNomadServers, type LabMachineDefinition } from "../../systems/lab/machines";
 import type { ContainerNetwork } from "../../systems/docker";
 import type { NomadAllocation } from "../../systems/nomad/client";
 import { runningTasks, type RunningTask } from "../../health/inside/tasks";
@@ -53,7 +53,7 @@ export interface NomadJobOperations {
 }
 
 export interface FaultInjectorProps extends NetworkNamespaceRunnerProps {
-  readonly machines: readonly Machine[];
+  readonly machines: readonly LabMachineDefinition[];
   /** Access to Nomad jobs. Undefined until Nomad is deployed; faults can then target only machines. */
   readonly jobs: NomadJobOperations | undefined;
   /**
@@ -230,7 +230,11 @@ export class FaultInjector {
     );
   }
 
-  private planMachineInjection(action: FaultAction, machine: Machine, options: FaultInjectionOptions): Injection {
+  private planMachineInjection(
+    action: FaultAction,
+    machine: LabMachineDefinition,
+    options: FaultInjectionOptions,
+  ): Injection {
     const { name, container, role } = machine;
     const { engine } = this.props;
     const agent = action.endsWith("-nomad")
@@ -331,7 +335,7 @@ export class FaultInjector {
    * Returns the network that cluster agents communicate over: the tailnet if the lab has one, else the container
    * network.
    */
-  private tailnet({ address }: Machine, network: ContainerNetwork): ContainerNetwork {
+  private tailnet({ address }: LabMachineDefinition, network: ContainerNetwork): ContainerNetwork {
     const { operator } = this.props;
     return operator ? { ...network, address, prefixLength: 32, gateway: operator.tailnet } : network;
   }
@@ -375,7 +379,7 @@ export class FaultInjector {
         title: `${job}: allocation ${task.allocation.slice(0, 8)} on ${task.node.name} restarted`,
         act: () => jobs.restartAllocation(task.allocation),
       }));
-    const inner = (task: RunningTask<Machine>, verb: string) => async (): Promise<void> =>
+    const inner = (task: RunningTask<LabMachineDefinition>, verb: string) => async (): Promise<void> =>
       void (await engine.inside(task.node.container).text([verb, task.container]));
     if (action === "kill") return tasks.map((task) => ({ title: `${where(task)} killed`, act: inner(task, "kill") }));
     return tasks.map((task) => {

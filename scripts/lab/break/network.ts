@@ -13,9 +13,9 @@ export const QUORUM_LOSS_IPTABLES_CHAIN = "GVFX-QUORUM";
 
 /** iptables chains that block only a machine's Consul traffic, or only its Nomad traffic. */
 export const CLUSTER_BLOCK_IPTABLES_CHAINS = { consul: "GVFX-CUT-CONSUL", nomad: "GVFX-CUT-NOMAD" } as const;
-export type BlockedCluster = keyof typeof CLUSTER_BLOCK_IPTABLES_CHAINS;
+export type BlockableClusterService = keyof typeof CLUSTER_BLOCK_IPTABLES_CHAINS;
 /** Port ranges to block: Consul's RPC, gossip, HTTP and gRPC; Nomad's HTTP, RPC and gossip. */
-const BLOCKED_PORT_RANGES: Readonly<Record<BlockedCluster, readonly string[]>> = {
+const BLOCKED_PORT_RANGES: Readonly<Record<BlockableClusterService, readonly string[]>> = {
   consul: ["8300:8302", "8500:8503"],
   nomad: [`${CLUSTER_PORTS.nomadHttp}:${CLUSTER_PORTS.nomadSerf}`],
 };
@@ -77,7 +77,7 @@ export function buildBlockNomadPeersScript(
  */
 export function buildBlockClusterPortsScript(
   { address, prefixLength, gateway }: ContainerNetwork,
-  cluster: BlockedCluster,
+  cluster: BlockableClusterService,
 ): string {
   return installChainScript(CLUSTER_BLOCK_IPTABLES_CHAINS[cluster], `${address}/${prefixLength}`, [
     `-s ${gateway} -j RETURN`,

@@ -1,10 +1,10 @@
 /** Resolves command-line names to fault targets: a machine, a group of machines, the Nomad quorum, or a job. */
 import { JOBS, type JobName } from "../../../contracts/services";
-import type { Machine } from "../../systems/lab/machines";
+import type { LabMachineDefinition } from "../../systems/lab/machines";
 import { resolveJobName } from "../../health/inside/tasks";
 
 export type FaultTarget =
-  | { readonly kind: "machine"; readonly name: string; readonly machine: Machine }
+  | { readonly kind: "machine"; readonly name: string; readonly machine: LabMachineDefinition }
   | { readonly kind: "nomad-servers"; readonly name: string }
   | { readonly kind: "job"; readonly name: JobName };
 
@@ -14,7 +14,10 @@ export const CONSUL_SERVERS_TARGET = "consul";
 export const NOMAD_SERVERS_TARGET = "nomad-servers";
 
 /** Resolves names to fault targets. @throws Error that lists the valid names, when a name is unknown */
-export function resolveFaultTargets(names: readonly string[], machines: readonly Machine[]): FaultTarget[] {
+export function resolveFaultTargets(
+  names: readonly string[],
+  machines: readonly LabMachineDefinition[],
+): FaultTarget[] {
   const unknown: string[] = [];
   const targets = names.flatMap((name): FaultTarget[] => {
     const machine = machines.find((candidate) => candidate.name === name);

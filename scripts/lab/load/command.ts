@@ -5,9 +5,9 @@ import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parsePositiveNumber, parseRatio } from "../../command/options";
-import { EXIT } from "../../command/exit-codes";
+import { EXIT_CODE } from "../../command/exit-codes";
 import { startLoadTest } from "./generator";
-import { formatLoadResult } from "./tally";
+import { formatLoadTestResult } from "./tally";
 
 interface LoadFlags {
   readonly url: string;
@@ -47,8 +47,8 @@ export function registerLoadCommand(lab: Command, environment: () => Environment
             signal,
           });
           const result = await done;
-          printResult(result, () => formatLoadResult(result));
-          return result.failed > 0 || result.sent === 0 ? EXIT.failed : EXIT.ok;
+          printResult(result, () => formatLoadTestResult(result));
+          return result.failed > 0 || result.sent === 0 ? EXIT_CODE.failed : EXIT_CODE.ok;
         },
       ),
     );

@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import http from "node:http";
 import { setTimeout as pause } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
-import { RequestTally, type RequestFailureKind, type LoadResult } from "./tally";
+import { RequestTally, type RequestFailureKind, type LoadTestResult } from "./tally";
 
 export interface LoadTestOptions {
   /** Base URL of the service, such as "http://127.0.0.1:18787". */
@@ -44,8 +44,8 @@ const MAX_DETAIL_LENGTH = 160;
 /** A running load test: its ID, its final result, and its result so far. */
 export interface RunningLoadTest {
   readonly run: string;
-  readonly done: Promise<LoadResult>;
-  readonly currentResult: () => LoadResult;
+  readonly done: Promise<LoadTestResult>;
+  readonly currentResult: () => LoadTestResult;
 }
 
 /** Starts sending requests at a constant rate. */
@@ -99,7 +99,7 @@ export function startLoadTest(options: LoadTestOptions): RunningLoadTest {
     tally.add({ id, method, dueMs, sentMs, endMs: now(), ...(failure ? { failure } : {}) });
   };
 
-  const sendAll = async (): Promise<LoadResult> => {
+  const sendAll = async (): Promise<LoadTestResult> => {
     for (let n = 0; n < limit && !signal?.aborted;) {
       for (
         const due = Math.min(limit, Math.floor((now() * rate) / 1_000) + 1);

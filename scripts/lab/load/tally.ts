@@ -23,7 +23,7 @@ export interface RequestCounts {
   readonly failed: number;
 }
 
-export interface LoadResult extends RequestCounts {
+export interface LoadTestResult extends RequestCounts {
   /** ID of the load test, which prefixes every request's `x-request-id`. */
   readonly run: string;
   readonly seconds: number;
@@ -70,7 +70,7 @@ export class RequestTally {
     this.outcomes.push(outcome);
   }
 
-  result(seconds: number): LoadResult {
+  result(seconds: number): LoadTestResult {
     const all = this.outcomes;
     const failures = all.filter((outcome) => outcome.failure).sort((a, b) => a.dueMs - b.dueMs);
     const latencies = all
@@ -115,7 +115,7 @@ export class RequestTally {
   }
 }
 
-export function formatLoadResult(result: LoadResult): string {
+export function formatLoadTestResult(result: LoadTestResult): string {
   const { run, seconds, rate, sent, ok, failed, late, byMethod, byKind, latency, firstFailures } = result;
   const ms = (value: number): string => `${value.toFixed(value < 10 ? 1 : 0)} ms`;
   return [

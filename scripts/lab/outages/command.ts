@@ -14,8 +14,8 @@ import {
 import { createLabOutageOperations } from "./operations";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
-import { parsePositiveNumber, parseSubset } from "../../command/options";
-import { EXIT } from "../../command/exit-codes";
+import { parsePositiveNumber, createSubsetParser } from "../../command/options";
+import { EXIT_CODE } from "../../command/exit-codes";
 import { requireLab } from "../../systems/connect";
 
 export interface OutagesCommandDependencies extends CommandIo {
@@ -35,7 +35,7 @@ export function registerOutagesCommand(
     .addOption(new Option("--minutes <n>", "duration of each outage").argParser(parsePositiveNumber).default(10))
     .addOption(
       new Option("--only <names>", `some of ${OUTAGE_TARGETS.join(",")}`)
-        .argParser(parseSubset("outage", OUTAGE_TARGETS))
+        .argParser(createSubsetParser("outage", OUTAGE_TARGETS))
         .default(OUTAGE_TARGETS, OUTAGE_TARGETS.join(",")),
     )
     .option("--json", "print the results as JSON, and nothing else", false)
@@ -62,7 +62,7 @@ export function registerOutagesCommand(
               results.push(await runOutageTest(outage, Duration.ms(Math.round(minutes * 60_000)), seen, signal));
           const all = results.every(hasOutageTestPassed);
           printResult({ passed: all, results }, () => `\n${formatOutageTable(results)}${formatOutageDetails(results)}`);
-          return signal.aborted ? EXIT.interrupted : all ? EXIT.ok : EXIT.failed;
+          return signal.aborted ? EXIT_CODE.interrupted : all ? EXIT_CODE.ok : EXIT_CODE.failed;
         },
       ),
     );

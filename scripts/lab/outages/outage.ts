@@ -3,7 +3,7 @@
  * healthy.
  */
 import { Duration } from "../../../contracts/units";
-import type { LoadResult } from "../load/tally";
+import type { LoadTestResult } from "../load/tally";
 import { isLabHealthy, type LabStatus } from "../status/report";
 
 export const OUTAGE_TARGETS = ["consul", "openbao", "nomad-servers"] as const;
@@ -26,7 +26,7 @@ export interface OutageTestOperations {
   readonly startOutage: (outage: OutageTarget) => Promise<void>;
   readonly endOutage: (outage: OutageTarget) => Promise<void>;
   /** Sends light traffic until the signal is aborted. */
-  readonly traffic: (signal: AbortSignal) => Promise<readonly LoadResult[]>;
+  readonly traffic: (signal: AbortSignal) => Promise<readonly LoadTestResult[]>;
   /** Returns the time of the latest scheduled retry of any Nomad template, in epoch milliseconds. */
   readonly lastTemplateRetry: () => Promise<number | undefined>;
   readonly now: () => number;
@@ -40,7 +40,7 @@ export interface OutageResult {
   readonly tasks: number;
   readonly restarted: readonly { readonly task: string; readonly afterSeconds: number }[];
   readonly requests: { readonly sent: number; readonly failed: number };
-  readonly firstFailures: LoadResult["firstFailures"];
+  readonly firstFailures: LoadTestResult["firstFailures"];
   /** Seconds from the end of the outage until the lab was healthy; undefined if it did not recover in time. */
   readonly secondsUntilWell: number | undefined;
   /** Problems that remained when the recovery timeout expired. */

@@ -7,10 +7,10 @@ import type { ObservedPlatform } from "../../health/status/report";
 import { DockerClient, type ContainerState } from "../../systems/docker";
 import { readStackOutputs } from "../../systems/lab/credentials";
 import { FaultLedger } from "../break/ledger";
-import { listLabMachines, type Machine } from "../../systems/lab/machines";
+import { listLabMachines, type LabMachineDefinition } from "../../systems/lab/machines";
 import { deriveLabStatus, type LabStatus, type MachineStatus } from "./report";
 
-export interface StatusSources {
+export interface LabStatusCollectorDependencies {
   /** Docker client. @default the local Docker daemon */
   readonly engine?: DockerClient;
   /** Record of the injected faults. @default .gvfx/lab/broken.json */
@@ -24,7 +24,7 @@ export interface StatusSources {
 export async function collectStatus(
   env: Environment,
   lab: Lab,
-  { engine = new DockerClient(), ledger = new FaultLedger() }: StatusSources = {},
+  { engine = new DockerClient(), ledger = new FaultLedger() }: LabStatusCollectorDependencies = {},
 ): Promise<LabStatus> {
   const isUp = readStackOutputs(env, "lab") !== undefined;
   const machines = listLabMachines(env, lab);
@@ -54,7 +54,7 @@ function stoppedLabObservation(env: Environment): ObservedPlatform {
   };
 }
 
-function machineStatus({ name, address }: Machine, state: ContainerState | undefined): MachineStatus {
+function machineStatus({ name, address }: LabMachineDefinition, state: ContainerState | undefined): MachineStatus {
   return {
     name,
     address,

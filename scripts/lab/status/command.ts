@@ -4,8 +4,8 @@ import type { Environment, Lab } from "../../../environments/schema";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { UserError } from "../../command/errors";
-import { EXIT } from "../../command/exit-codes";
-import { findClaimProblems, readClaims, type ObservedClaims } from "../../health/status/claims";
+import { EXIT_CODE } from "../../command/exit-codes";
+import { findClaimProblems, readClaims, type ObservedProcedureClaims } from "../../health/status/claims";
 import { connect, createCommandHints, requireLab } from "../../systems/connect";
 import { collectStatus } from "./collect";
 import { isLabHealthy, type LabStatus } from "./report";
@@ -20,7 +20,7 @@ export interface StatusDependencies extends CommandIo {
  * Returns the lab's status together with the claims (locks in Consul) of operator commands. Drills call `collectStatus`
  * instead, because claims must not affect their wait for a healthy platform.
  */
-async function collectWithClaims(env: Environment, lab: Lab): Promise<LabStatus & Partial<ObservedClaims>> {
+async function collectWithClaims(env: Environment, lab: Lab): Promise<LabStatus & Partial<ObservedProcedureClaims>> {
   const status = await collectStatus(env, lab);
   // Claims cannot be read while Consul is unreachable, and the status already reports that as a problem.
   if ("error" in status.consul) return status;
@@ -48,7 +48,7 @@ export function registerLabStatusCommand(
           );
         const status = await collect(env, requireLab(env));
         printResult(status, () => formatLabStatus(status));
-        return isLabHealthy(status) ? EXIT.ok : EXIT.failed;
+        return isLabHealthy(status) ? EXIT_CODE.ok : EXIT_CODE.failed;
       }),
     );
 }

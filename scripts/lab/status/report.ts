@@ -4,7 +4,7 @@ import {
   platformProblems,
   type JobStatus,
   type ObservedPlatform,
-  type Problem,
+  type StatusProblem,
 } from "../../health/status/report";
 import { createLabCommandHints } from "../../systems/lab/hints";
 import { describeFaultRecord, type FaultRecord } from "../break/ledger";
@@ -26,7 +26,7 @@ export interface LabObservation extends ObservedPlatform {
 export interface LabStatus extends LabObservation {
   readonly jobs: readonly JobStatus[];
   /** Problems found; empty when the lab is healthy. */
-  readonly problems: readonly Problem[];
+  readonly problems: readonly StatusProblem[];
 }
 
 const LAB_UP_COMMAND = "npm run lab";
@@ -46,7 +46,7 @@ export function deriveLabStatus(seen: LabObservation): LabStatus {
   };
 }
 
-function machineProblems({ machines, broken }: LabObservation): Problem[] {
+function machineProblems({ machines, broken }: LabObservation): StatusProblem[] {
   const unexplained = machines.filter(({ name }) => !broken.some((entry) => entry.name === name));
   const stopped = unexplained.filter(({ state }) => state === "stopped").map(({ name }) => name);
   return [

@@ -1,6 +1,6 @@
 /** Formats the lab's status for the terminal. */
 import { pluralize, formatTable } from "../../command/format";
-import { formatClaimsSection, type ObservedClaims } from "../../health/status/claims";
+import { formatClaimsSection, type ObservedProcedureClaims } from "../../health/status/claims";
 import {
   formatWorkerCountAlarm,
   formatClusterSection,
@@ -9,7 +9,7 @@ import {
 } from "../../health/status/text";
 import type { LabStatus } from "./report";
 
-export function formatLabStatus(status: LabStatus & Partial<ObservedClaims>): string {
+export function formatLabStatus(status: LabStatus & Partial<ObservedProcedureClaims>): string {
   const { machines, broken, jobs, problems } = status;
   return [
     ...formatWorkerCountAlarm(status),

@@ -6,15 +6,20 @@ import { createCommandActionFactory, type CommandContext } from "../../systems/c
 import type { CommandIo } from "../../command/io";
 import { formatJson, parseJson } from "../../command/json";
 import { gvfxInvocation } from "../../command/invocation";
-import { EXIT } from "../../command/exit-codes";
+import { EXIT_CODE } from "../../command/exit-codes";
 import { EXIT_CODES } from "../../health/doctor/report";
-import { openClaims } from "../../procedure/open-claims";
+import { openProcedureClaims } from "../../procedure/open-claims";
 import { describeUnfinishedClaims, type HeldClaim } from "../../procedure/claims";
 import type { Connection } from "../../systems/connection";
-import { openCutoverLedger, createCutoverWorld, readDataMoveVerdict, type CutoverWorldOptions } from "./cutover-world";
-import { planSchema, hashJson, type CutoverDirection, type Plan } from "./ledger-entry";
+import {
+  openCutoverLedger,
+  createCutoverClients,
+  readDataMoveVerdict,
+  type CutoverClientsOptions,
+} from "./cutover-world";
+import { cutoverPlanSchema, hashJson, type CutoverDirection, type CutoverPlan } from "./ledger-entry";
 import { runCutover, type CutoverRunResult } from "./procedure";
-import type { Ledger } from "./ledger";
+import type { CutoverLedger } from "./ledger";
 import { planCutover, type PlanInputs, type PlanResult } from "./planner";
 import { CUTOVER_CLAIM_ID } from "./half-done";
 import {
@@ -26,19 +31,19 @@ import {
 import { cutoverSettings, type CutoverSettings } from "./settings";
 import { cutoverSteps } from "./steps/all";
 import { cutoverStatus, formatCutoverResult, formatPlan, formatStatus } from "./format";
-import type { CutoverWorld } from "./world";
+import type { CutoverClients } from "./world";
 
 export interface CutoverDependencies extends CommandIo {
   /**
    * Opens the session that a subcommand uses. Tests replace it.
    * @default connects to the selected environment
    */
-  readonly open?: (connection: Connection, access: CutoverWorldOptions) => CutoverSession;
+  readonly open?: (connection: Connection, access: CutoverClientsOptions) => CutoverSession;
 }
 
 /** The ledger, settings and clients that a cutover subcommand uses. No request is sent until a method is called. */
 export interface CutoverSession {
-  readonly ledger: Ledger;
+  readonly ledger: CutoverLedger;
   readonly settings: CutoverSettings;
   dataMoveVerdict(): Promise<string>;
   claim(direction: CutoverDirection): Promise<HeldClaim>;
@@ -49,7 +54,7 @@ export interface CutoverSession {
   listOtherProcedures(): Promise<readonly string[]>;
   /** Releases a finished cutover's claim (its lock in Consul), in case its process was killed before releasing it. */
   endClaim(): Promise<void>;
-  world(): CutoverWorld;
+  world(): CutoverClients;
 }
 
 /** Timeout for checking which worker runs. A machine that has not responded by then is reported as not checked. */
@@ -135,7 +140,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     if ("problems" in plan) {
       logError(plan.problems.join("\n"));
       if (plan.atItsEnd) await session.endClaim();
-      return plan.atItsEnd ? EXIT.ok : EXIT.failed;
+      return plan.atItsEnd ? EXIT_CODE.ok : EXIT_CODE.failed;
     }
     const { all } = cutoverSteps(settings);
     const world = session.world();
@@ -172,11 +177,11 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
         if ("problems" in plan) {
           if (json) write(formatJson(plan));
           else logError(plan.problems.join("\n"));
-          return EXIT.failed;
+          return EXIT_CODE.failed;
         }
         if (save !== undefined) writeFileSync(save, `${JSON.stringify(plan.plan, null, 2)}\n`);
         task.printResult(plan, () => formatPlan(plan, cutoverSteps(session.settings).all));
-        return EXIT.ok;
+        return EXIT_CODE.ok;
       }),
     );
 
@@ -233,25 +238,28 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
         task.printResult({ environment: name, ...status, others, now: liveState }, () =>
           [formatStatus(name, status), ...others, ...(liveState ? [liveState] : [])].join("\n"),
         );
-        return isOpen ? EXIT.failed : EXIT.ok;
+        return isOpen ? EXIT_CODE.failed : EXIT_CODE.ok;
       }),
     );
   return command;
 }
 
-function openCutover(connection: Connection, access: CutoverWorldOptions): CutoverSession {
+function openCutover(connection: Connection, access: CutoverClientsOptions): CutoverSession {
   return {
     ledger: openCutoverLedger(connection),
     settings: cutoverSettings(connection.env),
     dataMoveVerdict: () => readDataMoveVerdict(connection),
     claim: (direction) =>
-      openClaims(connection, access.say).take(direction === "forward" ? "cutover" : "roll-back", CUTOVER_CLAIM_ID),
+      openProcedureClaims(connection, access.say).take(
+        direction === "forward" ? "cutover" : "roll-back",
+        CUTOVER_CLAIM_ID,
+      ),
     listOtherProcedures: async () =>
-      describeUnfinishedClaims(await openClaims(connection).all(), gvfxInvocation(connection.env.name), [
+      describeUnfinishedClaims(await openProcedureClaims(connection).all(), gvfxInvocation(connection.env.name), [
         CUTOVER_CLAIM_ID,
       ]),
-    endClaim: () => openClaims(connection).end(CUTOVER_CLAIM_ID),
-    world: () => createCutoverWorld(connection, access),
+    endClaim: () => openProcedureClaims(connection).end(CUTOVER_CLAIM_ID),
+    world: () => createCutoverClients(connection, access),
   };
 }
 
@@ -263,7 +271,7 @@ function exitCodeFor(execution: CutoverRunResult): number {
       return EXIT_CODES[execution.verdict];
     case "interrupted":
     case "lock-lost":
-      return EXIT.interrupted;
+      return EXIT_CODE.interrupted;
     default:
       return 1;
   }
@@ -273,8 +281,8 @@ function exitCodeFor(execution: CutoverRunResult): number {
  * Reads a plan saved by `cutover plan --save`.
  * @throws Error if the file is not a plan, was modified, or is for the opposite direction
  */
-function readPlan(file: string, direction: CutoverDirection, { commands }: CutoverSettings): Plan {
-  const plan = planSchema.safeParse(parseJson(readFileSync(file, "utf8"))).data;
+function readPlan(file: string, direction: CutoverDirection, { commands }: CutoverSettings): CutoverPlan {
+  const plan = cutoverPlanSchema.safeParse(parseJson(readFileSync(file, "utf8"))).data;
   if (!plan) throw new Error(`${file} is not a cutover plan. Fix: create one: ${commands.plan} --save ${file}`);
   const { hash, ...rest } = plan;
   if (hashJson(rest) !== hash)

@@ -1,4 +1,4 @@
-/** Connects the cutover's `CutoverWorld` and `Ledger` interfaces to an environment's real machines. */
+/** Connects the cutover's `CutoverClients` and `Ledger` interfaces to an environment's real machines. */
 import { hostname, userInfo } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
@@ -7,16 +7,16 @@ import { STACK_IDS } from "../../../contracts/stacks";
 import { Duration } from "../../../contracts/units";
 import { isProcessAlive } from "../../procedure/lock";
 import { ConsulCluster } from "../../systems/consul/cluster";
-import { NomadVariables } from "../../systems/nomad/variables";
+import { NomadVariablesClient } from "../../systems/nomad/variables";
 import { runScript, type SshTarget } from "../../systems/ssh";
-import { createBackfillAccess } from "../../data/backfill/backfill-access";
+import { createBackfillConnections } from "../../data/backfill/backfill-access";
 import { measureCoverage } from "../../data/backfill/measure";
 import { selectPairs } from "../../data/backfill/select-pairs";
 import { refuseExistingAppJobs } from "../../systems/existing-app-jobs";
 import { LEGACY_MACHINE_NAME } from "../../systems/machines";
 import { findUnwritableKeys } from "../key-permissions";
-import { borrowClaim } from "../downtime";
-import { createMoveWorld } from "../data-move/move-world";
+import { wrapClaimForNestedProcedure } from "../downtime";
+import { createDataMoveClients } from "../data-move/move-world";
 import { moveSettings } from "../data-move/settings";
 import { movesFolder } from "../data-move/journal";
 import { listStoredMoves } from "../data-move/stored-moves";
@@ -29,7 +29,7 @@ import { silentProgress } from "../../command/progress";
 import { combineCheckResults, type CheckResult } from "../../health/acceptance/result";
 import { allChecks } from "../../health/doctor/command";
 import { createDoctorContext } from "../../health/doctor/context";
-import { listSecretValues, withoutCredentials } from "../../systems/credentials";
+import { listSecretValues, omitCredentialVariables } from "../../systems/credentials";
 import { redactSecrets } from "../../health/doctor/report";
 import { createTimeoutSignal, runChecks } from "../../health/doctor/runner";
 import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
@@ -38,9 +38,9 @@ import { isDisposableEnvironment } from "../../systems/connect";
 import { NomadApi, type NomadEndpoint } from "../../systems/nomad/api";
 
 import { computeGuardianStatus, judgeRollbackTriggers } from "./guardian";
-import { NomadLedger } from "./nomad-ledger";
+import { NomadVariableLedger } from "./nomad-ledger";
 import { cutoverSettings } from "./settings";
-import type { CutoverWorld } from "./world";
+import type { CutoverClients } from "./world";
 import { createAcceptanceGates } from "./world/acceptance";
 import { judgeMarketDataCoverage } from "./world/coverage";
 import { undoDataMove, toDataMoveStatus, isSnapshotIntact } from "./world/data-move";
@@ -65,7 +65,7 @@ const LAB_HOST_CHECK_IDS = /\.(fsync|recursors)$/;
  */
 const DOCTOR_TIMEOUT = Duration.seconds(60);
 
-export interface CutoverWorldOptions {
+export interface CutoverClientsOptions {
   readonly say: (line: string) => void;
   readonly signal: AbortSignal;
 }
@@ -74,9 +74,9 @@ export interface CutoverWorldOptions {
  * Opens the cutover's ledger in the environment's Nomad cluster.
  * @throws MissingCredential, or Error if the lab is not running
  */
-export function openCutoverLedger(connection: Connection): NomadLedger {
-  return new NomadLedger({
-    variables: new NomadVariables(connection.nomad("cutover-operator")),
+export function openCutoverLedger(connection: Connection): NomadVariableLedger {
+  return new NomadVariableLedger({
+    variables: new NomadVariablesClient(connection.nomad("cutover-operator")),
     folder: join(".gvfx", connection.env.name, "cutover"),
     by: `${userInfo().username}@${hostname()}`,
     pid: process.pid,
@@ -101,15 +101,15 @@ function openEvidenceKeys(connection: Connection): Omit<MoveConsulKeys, "hold" |
  * Creates the clients through which the cutover's steps inspect and change the environment.
  * @throws MissingCredential, or Error if the lab is not running
  */
-export function createCutoverWorld(connection: Connection, { say, signal }: CutoverWorldOptions): CutoverWorld {
+export function createCutoverClients(connection: Connection, { say, signal }: CutoverClientsOptions): CutoverClients {
   const { env, variables } = connection;
   const settings = cutoverSettings(env);
   const paths = kvPaths(env.nomad.namespace);
   const consul = connection.consul();
   const kv = new ConsulCluster(consul.addresses, consul.token, consul.transport);
   const evidence = openEvidenceKeys(connection);
-  const nomad = new NomadVariables(connection.nomad("cutover-operator"));
-  const sshVariables = withoutCredentials(variables);
+  const nomad = new NomadVariablesClient(connection.nomad("cutover-operator"));
+  const sshVariables = omitCredentialVariables(variables);
   const scriptRunnerFor =
     (machine: SshTarget): WorkerMachine["run"] =>
     (script) =>
@@ -196,7 +196,7 @@ export function createCutoverWorld(connection: Connection, { say, signal }: Cuto
     isSnapshotIntact: (path) => isSnapshotIntact(path, check),
     ...createAcceptanceGates(connection, settings),
     async coverage(stepSignal) {
-      const { data } = createBackfillAccess(connection, "nomad", stepSignal);
+      const { data } = createBackfillConnections(connection, "nomad", stepSignal);
       return judgeMarketDataCoverage(
         await measureCoverage(data, {
           environment: env.name,
@@ -221,7 +221,7 @@ export function createCutoverWorld(connection: Connection, { say, signal }: Cuto
         storedMoves: listStoredMoves(movesFolder(env.name)),
         openMove: async ({ journal, folder }) => {
           const [start] = journal.entries();
-          const world = await createMoveWorld(connection, {
+          const world = await createDataMoveClients(connection, {
             checkout: variables.GVFX_APP_SOURCE?.trim() || undefined,
             acceptMixedNumbers: start?.event === "start" && start.options.acceptMixedNumbers === true,
             progress: silentProgress,
@@ -230,7 +230,7 @@ export function createCutoverWorld(connection: Connection, { say, signal }: Cuto
           });
           // The rollback already holds a claim (a lock in Consul), so the data move's undo reuses it instead of taking
           // another.
-          const hold = async () => borrowClaim(claim);
+          const hold = async () => wrapClaimForNestedProcedure(claim);
           return {
             world: { ...world, keys: { ...world.keys, hold } },
             settings: moveSettings(env),
@@ -277,7 +277,7 @@ async function runDoctorChecks(connection: Connection, stepSignal: AbortSignal):
         .filter(({ id }) => !isDisposableEnvironment(env) || !LAB_HOST_CHECK_IDS.test(id)),
       createDoctorContext(env, credentials, {
         signal,
-        sshVariables: withoutCredentials(variables),
+        sshVariables: omitCredentialVariables(variables),
         identityFile: connection.identityFile(),
         reach: connection.translateAddress,
       }),

@@ -1,15 +1,15 @@
 /** Formats a cutover's plans, run results and status for the terminal. Performs no I/O. */
-import type { CutoverDirection, LedgerEntry, Plan } from "./ledger-entry";
+import type { CutoverDirection, LedgerEntry, CutoverPlan } from "./ledger-entry";
 import type { CutoverRunResult } from "./procedure";
 import type { PlanResult } from "./planner";
 import { replayLedger } from "./state";
 import type { CutoverSettings } from "./settings";
-import type { Step } from "./step";
+import type { CutoverStepDefinition } from "./step";
 import type { CutoverSteps } from "./steps/all";
-import type { CutoverWorld } from "./world";
+import type { CutoverClients } from "./world";
 
-type SuccessfulPlanResult = Extract<PlanResult, { plan: Plan }>;
-type CutoverStep = Step<CutoverWorld>;
+type SuccessfulPlanResult = Extract<PlanResult, { plan: CutoverPlan }>;
+type CutoverStep = CutoverStepDefinition<CutoverClients>;
 
 /** Abbreviates a hash for display. */
 const shortHash = (hash: string): string => hash.slice(0, 12);

@@ -1,6 +1,6 @@
 /** Derives the guardian's status from its ledger entries, for the cutover's gates. Performs no I/O. */
 import { z } from "zod";
-import { fail, inconclusive, type Outcome } from "../../command/outcome";
+import { fail, inconclusive, type CheckOutcome } from "../../command/outcome";
 import type { Duration } from "../../../contracts/units";
 import type { GuardianStatus } from "./world";
 
@@ -94,7 +94,7 @@ export function judgeRollbackTriggers(
   { failing, verdict, silentFor }: GuardianStatus,
   silentAfter: Duration,
   rollBack: string,
-): Outcome {
+): CheckOutcome {
   if (failing.length > 0) return fail(failing.join("; "), rollBack);
   if (silentFor > silentAfter.seconds)
     return inconclusive(

@@ -5,7 +5,7 @@ import { openCutoverLedger } from "./cutover-world";
 import type { CutoverDirection, LedgerEntry } from "./ledger-entry";
 import { cutoverSettings } from "./settings";
 import { replayLedger } from "./state";
-import type { Step } from "./step";
+import type { CutoverStepDefinition } from "./step";
 import { cutoverSteps } from "./steps/all";
 
 /**
@@ -21,7 +21,7 @@ export const CUTOVER_CLAIM_ID = "cutover";
  */
 export function isCutoverHalfDone(
   entries: readonly LedgerEntry[],
-  steps: readonly Pick<Step<unknown>, "id" | "kind" | "restoresLegacy">[],
+  steps: readonly Pick<CutoverStepDefinition<unknown>, "id" | "kind" | "restoresLegacy">[],
 ): boolean {
   const { plan, finished } = replayLedger(entries);
   if (!plan || finished) return false;

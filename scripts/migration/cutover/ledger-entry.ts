@@ -17,9 +17,9 @@ const verdictSchema = z.enum(["pass", "fail", "inconclusive"]);
  * contain secrets.
  */
 const factsSchema = z.record(z.string(), z.union([z.string(), z.number(), z.boolean(), z.null()]));
-export type StepFacts = z.infer<typeof factsSchema>;
+export type RecordedStepValues = z.infer<typeof factsSchema>;
 
-export const planSchema = z.strictObject({
+export const cutoverPlanSchema = z.strictObject({
   /** Hex SHA-256 of the plan's other fields. */
   hash: z.string(),
   /** Hash of the ledger's last entry when the plan was created, or "none" if the ledger was empty. */
@@ -35,10 +35,10 @@ export const planSchema = z.strictObject({
   steps: z.array(z.string()).min(1),
 });
 /** An immutable, ordered list of the steps that a cutover or rollback will execute. */
-export type Plan = z.infer<typeof planSchema>;
+export type CutoverPlan = z.infer<typeof cutoverPlanSchema>;
 
 const entryBodySchema = z.discriminatedUnion("kind", [
-  z.strictObject({ kind: z.literal("plan"), plan: planSchema }),
+  z.strictObject({ kind: z.literal("plan"), plan: cutoverPlanSchema }),
   z.strictObject({ kind: z.literal("began"), step: z.string() }),
   z.strictObject({
     kind: z.literal("ended"),

@@ -1,7 +1,7 @@
 /** The append-only log of a cutover, with a lock that excludes a second operator. */
 import type { LedgerEntry, LedgerEntryBody, LedgerHead } from "./ledger-entry";
 
-export interface Ledger {
+export interface CutoverLedger {
   /**
    * Returns all entries, oldest first.
    * @throws Error if the ledger cannot be read, or was edited manually

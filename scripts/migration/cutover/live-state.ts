@@ -4,7 +4,7 @@
  */
 import type { CutoverDirection } from "./ledger-entry";
 import type { CutoverSettings } from "./settings";
-import type { CutoverWorld } from "./world";
+import type { CutoverClients } from "./world";
 
 export interface WorkerAndTrafficState {
   /** One description per running worker: whether it is legacy's or Nomad's, and where it runs. */
@@ -15,7 +15,7 @@ export interface WorkerAndTrafficState {
 }
 
 export async function readWorkerAndTrafficState(
-  world: Pick<CutoverWorld, "workers" | "switches">,
+  world: Pick<CutoverClients, "workers" | "switches">,
 ): Promise<WorkerAndTrafficState> {
   const [{ seen, hidden }, { traffic }] = await Promise.all([world.workers(), world.switches()]);
   return { workers: seen.map(({ side, where }) => `${side}'s (${where})`), uninspected: hidden, traffic };
@@ -40,7 +40,7 @@ export function formatWorkerAndTrafficState(
  * Consul, because `gvfx lease give` and the guardian change the switches without writing to the cutover's ledger.
  */
 export async function isCutoverReverted(
-  world: Pick<CutoverWorld, "switches">,
+  world: Pick<CutoverClients, "switches">,
   finished: CutoverDirection,
 ): Promise<boolean> {
   const { owner, traffic } = await world.switches();
@@ -52,7 +52,7 @@ export async function isCutoverReverted(
  * @returns a warning if the worker-owner or traffic key in Consul points to the other side, or cannot be read
  */
 export async function warnIfCutoverReverted(
-  world: () => Pick<CutoverWorld, "switches">,
+  world: () => Pick<CutoverClients, "switches">,
   finished: CutoverDirection,
   { commands }: CutoverSettings,
 ): Promise<string | undefined> {

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import { CUTOVER_VARIABLES } from "../../../contracts/variables";
 import { Duration } from "../../../contracts/units";
-import type { NomadVariables } from "../../systems/nomad/variables";
+import type { NomadVariablesClient } from "../../systems/nomad/variables";
 import { parseJson } from "../../command/json";
 import {
   createNextEntry,
@@ -17,7 +17,7 @@ import {
   type LedgerEntryBody,
   type LedgerHead,
 } from "./ledger-entry";
-import { LedgerConflictError, type HeldLedgerLock, type Ledger, type OtherLockHolder } from "./ledger";
+import { LedgerConflictError, type HeldLedgerLock, type CutoverLedger, type OtherLockHolder } from "./ledger";
 
 const ENTRY_PATH_PREFIX = `${CUTOVER_VARIABLES}/entry`;
 const LOCK_PATH = `${CUTOVER_VARIABLES}/lock`;
@@ -35,8 +35,8 @@ const LOCK_TTL = Duration.seconds(30);
 const LOCK_DELAY = Duration.seconds(1);
 const LOCK_RENEW_INTERVAL = Duration.seconds(3);
 
-export interface NomadLedgerOptions {
-  readonly variables: NomadVariables;
+export interface NomadVariableLedgerOptions {
+  readonly variables: NomadVariablesClient;
   /**
    * Local folder that stores the lock's id, so that the next run on this machine can immediately release the lock of a
    * killed run.
@@ -53,10 +53,10 @@ export interface NomadLedgerOptions {
 
 const lockFileSchema = z.object({ id: z.string(), pid: z.number() });
 
-export class NomadLedger implements Ledger {
+export class NomadVariableLedger implements CutoverLedger {
   private readonly now: () => Date;
 
-  constructor(private readonly options: NomadLedgerOptions) {
+  constructor(private readonly options: NomadVariableLedgerOptions) {
     this.now = options.now ?? (() => new Date());
   }
 

@@ -2,7 +2,7 @@
  * Computes a cutover plan from the environment, the data move's verdict and the ledger. Planning performs no I/O and is
  * separate from execution, so a plan can be reviewed, saved and compared before anything changes.
  */
-import { ledgerHead, hashJson, type CutoverDirection, type LedgerEntry, type Plan } from "./ledger-entry";
+import { ledgerHead, hashJson, type CutoverDirection, type LedgerEntry, type CutoverPlan } from "./ledger-entry";
 import { replayLedger, type LedgerState } from "./state";
 import type { StepKind } from "./step";
 
@@ -48,7 +48,10 @@ export interface PlanInputs {
 
 /** A plan, or the problems that prevent one. Each problem states what is wrong, why it matters and how to fix it. */
 export type PlanResult =
-  | { readonly plan: Plan; /** Ids of completed steps, which the plan skips. */ readonly done: readonly string[] }
+  | {
+      readonly plan: CutoverPlan;
+      /** Ids of completed steps, which the plan skips. */ readonly done: readonly string[];
+    }
   | {
       readonly problems: readonly string[];
       /**

@@ -2,21 +2,27 @@
  * Executes a cutover or rollback plan with the procedure runner. All state is in the ledger and on the machines, so the
  * same command resumes after being killed at any point.
  */
-import { Interrupted } from "../../command/errors";
-import type { Outcome } from "../../command/outcome";
+import { CommandInterrupted } from "../../command/errors";
+import type { CheckOutcome } from "../../command/outcome";
 import type { HeldClaim } from "../../procedure/claims";
-import { createTitleReporter } from "../../procedure/reporter";
+import { createStepTitleReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
-import type { Steps } from "../../procedure/step";
-import { ledgerHead, EMPTY_LEDGER_HASH, type LedgerEntry, type LedgerEntryBody, type Plan } from "./ledger-entry";
-import type { Ledger, OtherLockHolder } from "./ledger";
+import type { ProcedureStepSequence } from "../../procedure/step";
+import {
+  ledgerHead,
+  EMPTY_LEDGER_HASH,
+  type LedgerEntry,
+  type LedgerEntryBody,
+  type CutoverPlan,
+} from "./ledger-entry";
+import type { CutoverLedger, OtherLockHolder } from "./ledger";
 import { isCutoverHalfDone } from "./half-done";
 import { replayLedger } from "./state";
-import type { Step, StepContext, StepOutcome } from "./step";
+import type { CutoverStepDefinition, CutoverStepContext, StepOutcome } from "./step";
 
 export interface CutoverRunOptions<World> {
-  readonly plan: Plan;
-  readonly ledger: Ledger;
+  readonly plan: CutoverPlan;
+  readonly ledger: CutoverLedger;
   /**
    * Takes the cutover's claim: a lock in Consul that blocks conflicting commands while the cutover runs or is half
    * done.
@@ -26,9 +32,9 @@ export interface CutoverRunOptions<World> {
   readonly claim?: () => Promise<HeldClaim>;
   readonly world: World;
   /** Every step that a plan may name. */
-  readonly steps: readonly Step<World>[];
+  readonly steps: readonly CutoverStepDefinition<World>[];
   /** Evaluates the rollback triggers. Called before every forward step. */
-  readonly triggers: () => Promise<Outcome>;
+  readonly triggers: () => Promise<CheckOutcome>;
   /** Step ids whose inconclusive verdict the operator accepts, mapped to the reason to record in the ledger. */
   readonly accept: ReadonlyMap<string, string>;
   readonly say: (line: string) => void;
@@ -70,7 +76,7 @@ export async function runCutover<World>(options: CutoverRunOptions<World>): Prom
   try {
     await runProcedure(defineCutoverProcedure(options), {
       signal: options.signal,
-      reporter: createTitleReporter(options.say),
+      reporter: createStepTitleReporter(options.say),
     });
     return { outcome: "finished" };
   } catch (error) {
@@ -107,7 +113,7 @@ function defineCutoverProcedure<World>(options: CutoverRunOptions<World>): Proce
     beforeStep: plan.direction === "forward" ? checkTriggers : undefined,
     afterStep: checkGate,
     onFailure(step, error) {
-      if (error instanceof Interrupted)
+      if (error instanceof CommandInterrupted)
         throw new CutoverStopped({ outcome: options.signal.aborted ? "interrupted" : "lock-lost", step });
     },
     async onSuccess() {
@@ -117,7 +123,7 @@ function defineCutoverProcedure<World>(options: CutoverRunOptions<World>): Proce
   };
 
   /** Records the plan in the ledger, unless this run resumes it, and returns its steps. */
-  async function openPlan(): Promise<Steps<StepOutcome>> {
+  async function openPlan(): Promise<ProcedureStepSequence<StepOutcome>> {
     const planned = plan.steps.map((id) => findStep(steps, id));
     entries.push(...(await ledger.entries()));
     if (replayLedger(entries).plan?.hash !== plan.hash) {
@@ -158,7 +164,10 @@ function defineCutoverProcedure<World>(options: CutoverRunOptions<World>): Proce
  * Runs a step, and converts an exception to an inconclusive outcome.
  * @throws Interrupted if an interrupt or a lost lock aborted the step, which then has no verdict
  */
-async function evaluateStep<World>(step: Step<World>, context: StepContext<World>): Promise<StepOutcome> {
+async function evaluateStep<World>(
+  step: CutoverStepDefinition<World>,
+  context: CutoverStepContext<World>,
+): Promise<StepOutcome> {
   let outcome: StepOutcome;
   try {
     outcome = await step.perform(context);
@@ -169,11 +178,11 @@ async function evaluateStep<World>(step: Step<World>, context: StepContext<World
       mend: "resolve that error, and run the same command again: every step is idempotent",
     };
   }
-  if (context.signal.aborted && outcome.verdict !== "pass") throw new Interrupted();
+  if (context.signal.aborted && outcome.verdict !== "pass") throw new CommandInterrupted();
   return outcome;
 }
 
-function findStep<World>(steps: readonly Step<World>[], id: string): Step<World> {
+function findStep<World>(steps: readonly CutoverStepDefinition<World>[], id: string): CutoverStepDefinition<World> {
   const step = steps.find((candidate) => candidate.id === id);
   if (!step)
     throw new Error(

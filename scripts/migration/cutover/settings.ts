@@ -6,7 +6,7 @@ import { moveSettings } from "../data-move/settings";
 import { gvfxInvocation } from "../../command/invocation";
 import { createCommandHints } from "../../systems/connect";
 import { leaseCommandHints } from "../../worker/lease-access";
-import { FAILOVER_BUDGET } from "./watch-progress";
+import { WORKER_DOWNTIME_BUDGET } from "./watch-progress";
 
 /**
  * Number of the guardian's summary intervals that may pass without a ledger entry before it counts as down. A restart
@@ -78,7 +78,7 @@ export function cutoverSettings(env: Environment): CutoverSettings {
     triggers: Object.keys(env.cutover.rollback),
     triggerVerdictTimeout: Duration.ms(
       Math.max(...Object.values(env.cutover.rollback).map(({ window }) => window.milliseconds)),
-    ).plus(FAILOVER_BUDGET),
+    ).plus(WORKER_DOWNTIME_BUDGET),
     handoverDowntime: env.dataMove.stopGrace.plus(HANDOVER_ALLOWANCE),
     trafficRequests: env.cutover.trafficRequests,
     commands: {

@@ -1,5 +1,5 @@
 /** Derives a cutover's state by replaying its ledger entries. Performs no I/O. */
-import type { LedgerEntry, StepFacts, Plan } from "./ledger-entry";
+import type { LedgerEntry, RecordedStepValues, CutoverPlan } from "./ledger-entry";
 
 export interface StopReason {
   readonly step: string;
@@ -11,7 +11,7 @@ export interface StopReason {
 
 export interface LedgerState {
   /** The latest plan, or undefined if none is recorded. */
-  readonly plan: Plan | undefined;
+  readonly plan: CutoverPlan | undefined;
   /** Whether the latest plan ran to completion. */
   readonly finished: boolean;
   /**
@@ -36,11 +36,11 @@ export interface LedgerState {
    * The values that each step last recorded since the forward cutover began. A rollback can still read those of the
    * forward steps.
    */
-  readonly facts: ReadonlyMap<string, StepFacts>;
+  readonly facts: ReadonlyMap<string, RecordedStepValues>;
 }
 
 export function replayLedger(entries: readonly LedgerEntry[]): LedgerState {
-  let plan: Plan | undefined;
+  let plan: CutoverPlan | undefined;
   let finished = false;
   let passed = new Set<string>();
   let passedInPlan = new Set<string>();
@@ -48,7 +48,7 @@ export function replayLedger(entries: readonly LedgerEntry[]): LedgerState {
   let interrupted = new Set<string>();
   let stop: StopReason | undefined;
   const startedForwardSteps = new Set<string>();
-  const facts = new Map<string, StepFacts>();
+  const facts = new Map<string, RecordedStepValues>();
   for (const { at, body } of entries) {
     switch (body.kind) {
       case "plan":

@@ -3,9 +3,9 @@
  * needed, so it can be rerun after an interruption at any point.
  */
 import type { Duration } from "../../../contracts/units";
-import type { Outcome } from "../../command/outcome";
-import type { DowntimeClaim } from "../downtime";
-import type { StepFacts } from "./ledger-entry";
+import type { CheckOutcome } from "../../command/outcome";
+import type { PlannedDowntimeAnnouncer } from "../downtime";
+import type { RecordedStepValues } from "./ledger-entry";
 import type { StepRunbookText } from "../../procedure/step";
 
 /**
@@ -14,15 +14,18 @@ import type { StepRunbookText } from "../../procedure/step";
  */
 export type StepKind = "check" | "change";
 
-export type StepOutcome = Outcome & { readonly facts?: StepFacts };
+export type StepOutcome = CheckOutcome & { readonly facts?: RecordedStepValues };
 
 /**
  * Marks a step's outcome as having changed nothing. A cutover that stops after only such steps is not half done, so it
  * releases its lock in Consul.
  */
-export const markOutcomeUnchanged = (outcome: Outcome): StepOutcome => ({ ...outcome, facts: { unchanged: true } });
+export const markOutcomeUnchanged = (outcome: CheckOutcome): StepOutcome => ({
+  ...outcome,
+  facts: { unchanged: true },
+});
 
-export interface Step<World, Id extends string = string> extends StepRunbookText {
+export interface CutoverStepDefinition<World, Id extends string = string> extends StepRunbookText {
   readonly id: Id;
   readonly kind: StepKind;
   /**
@@ -40,15 +43,15 @@ export interface Step<World, Id extends string = string> extends StepRunbookText
    * @default false
    */
   readonly restoresLegacy?: boolean;
-  perform(context: StepContext<World>): Promise<StepOutcome>;
+  perform(context: CutoverStepContext<World>): Promise<StepOutcome>;
 }
 
-export interface StepContext<World> {
+export interface CutoverStepContext<World> {
   readonly world: World;
   /** The cutover's claim (its lock in Consul), on which a step can announce planned worker downtime to the guardian. */
-  readonly claim?: DowntimeClaim;
+  readonly claim?: PlannedDowntimeAnnouncer;
   /** Returns the values that a step last recorded in the ledger, or undefined if it has no result yet. */
-  fact(step: string): StepFacts | undefined;
+  fact(step: string): RecordedStepValues | undefined;
   /** Prints a progress line for the operator. */
   say(line: string): void;
   readonly signal: AbortSignal;

@@ -6,25 +6,25 @@ import { extractTriggerVerdicts, type GuardianEntry } from "./guardian";
  * Worker downtime that the watch tolerates. A failover takes up to 45 s (LONGEST_GAP); the rest covers the new worker's
  * first rows and the guardian's next check.
  */
-export const FAILOVER_BUDGET = Duration.minutes(2);
+export const WORKER_DOWNTIME_BUDGET = Duration.minutes(2);
 /**
- * Sliding window over which worker outages are summed and compared with `FAILOVER_BUDGET`, so that a crash loop of
+ * Sliding window over which worker outages are summed and compared with `WORKER_DOWNTIME_BUDGET`, so that a crash loop of
  * short outages also exceeds it.
  */
-export const FAILOVER_BUDGET_WINDOW = Duration.hours(1);
-export const FAILOVER_BUDGET_TEXT = `${FAILOVER_BUDGET} in any ${FAILOVER_BUDGET_WINDOW}`;
+export const WORKER_DOWNTIME_BUDGET_WINDOW = Duration.hours(1);
+export const WORKER_DOWNTIME_BUDGET_TEXT = `${WORKER_DOWNTIME_BUDGET} in any ${WORKER_DOWNTIME_BUDGET_WINDOW}`;
 
 const TRADING_CHECK = "trading";
 const MISSING_VERDICT = { verdict: "inconclusive", reason: "the guardian has recorded no verdict" };
 
 /** The state of the cutover's watch. Timestamps are milliseconds since the epoch. */
-export interface WatchProgress {
+export interface HealthWatchProgress {
   /**
    * Time during which ingestion and every rollback trigger passed, since worker downtime last exceeded
-   * `FAILOVER_BUDGET`.
+   * `WORKER_DOWNTIME_BUDGET`.
    */
   readonly healthyMs: number;
-  /** When and why worker downtime last exceeded `FAILOVER_BUDGET`, and whether trading has recovered since. */
+  /** When and why worker downtime last exceeded `WORKER_DOWNTIME_BUDGET`, and whether trading has recovered since. */
   readonly breach:
     { readonly at: number; readonly recovered: boolean; readonly verdict: string; readonly reason: string } | undefined;
   /** The checks that currently do not pass, each as "<name>: <reason>". */
@@ -42,11 +42,11 @@ interface TimeSpan {
  * Measures the healthy time and the failover budget breaches between `from` and `to`.
  * @param entries in any order; those before `from` only establish the verdicts at that time
  */
-export function computeWatchProgress(
+export function computeHealthWatchProgress(
   entries: readonly GuardianEntry[],
   { from, to }: TimeSpan,
   triggers: readonly string[],
-): WatchProgress {
+): HealthWatchProgress {
   const names = [TRADING_CHECK, ...triggers];
   const sorted = [...entries].sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
   const latestVerdicts = new Map<string, typeof MISSING_VERDICT>();
@@ -54,7 +54,7 @@ export function computeWatchProgress(
   const notPassing = () => names.filter((name) => verdictOf(name).verdict !== "pass");
   let healthyMs = 0;
   let gaps: TimeSpan[] = [];
-  let breach: WatchProgress["breach"];
+  let breach: HealthWatchProgress["breach"];
   let outdatedGuardian = false;
 
   for (const [index, entry] of sorted.entries()) {
@@ -77,7 +77,7 @@ export function computeWatchProgress(
     } else if (breach?.recovered === false) {
       breach = { ...breach, ...verdictOf(TRADING_CHECK) };
     } else {
-      const exceededAt = span.from + FAILOVER_BUDGET.milliseconds - spentBudgetMs(gaps, span.from);
+      const exceededAt = span.from + WORKER_DOWNTIME_BUDGET.milliseconds - spentBudgetMs(gaps, span.from);
       gaps.push(span);
       if (span.to > exceededAt) {
         breach = { at: exceededAt, recovered: false, ...verdictOf(TRADING_CHECK) };
@@ -97,14 +97,14 @@ export function computeWatchProgress(
 /**
  * Returns the milliseconds of a time span for which a guardian entry's verdict is valid. That is the whole span if the
  * guardian wrote the next entry without restarting. Otherwise the guardian may have been down, so the verdict expires
- * after `FAILOVER_BUDGET`.
+ * after `WORKER_DOWNTIME_BUDGET`.
  */
 function monitoredMs(entry: GuardianEntry, next: GuardianEntry | undefined, { from, to }: TimeSpan): number {
   if (next && next.kind !== "start") return to - from;
-  return Math.max(0, Math.min(to, Date.parse(entry.at) + FAILOVER_BUDGET.milliseconds) - from);
+  return Math.max(0, Math.min(to, Date.parse(entry.at) + WORKER_DOWNTIME_BUDGET.milliseconds) - from);
 }
 
 function spentBudgetMs(gaps: readonly TimeSpan[], at: number): number {
-  const windowStart = at - FAILOVER_BUDGET_WINDOW.milliseconds;
+  const windowStart = at - WORKER_DOWNTIME_BUDGET_WINDOW.milliseconds;
   return gaps.reduce((sum, { from, to }) => sum + Math.max(0, to - Math.max(from, windowStart)), 0);
 }

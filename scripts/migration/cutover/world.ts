@@ -2,10 +2,10 @@
  * Interfaces to the systems that a cutover inspects and changes. Tests implement them in memory. Queries have no side
  * effects, and every change is idempotent.
  */
-import type { Outcome } from "../../command/outcome";
+import type { CheckOutcome } from "../../command/outcome";
 import type { HandoverResult } from "../../worker/handover";
 import type { CutoverSide } from "../../systems/sides";
-import type { DowntimeClaim } from "../downtime";
+import type { PlannedDowntimeAnnouncer } from "../downtime";
 import type { GuardianEntry } from "./guardian";
 import type { StepOutcome } from "./step";
 
@@ -114,7 +114,7 @@ export interface GuardianStatus {
   readonly failing: readonly string[];
 }
 
-export interface CutoverWorld {
+export interface CutoverClients {
   readonly legacy: LegacyProcessControl;
   readonly lease: WorkerLease;
   switches(): Promise<CutoverSwitches>;
@@ -125,7 +125,7 @@ export interface CutoverWorld {
    */
   setSwitch(name: "traffic" | "sections", to: string): Promise<void>;
   /** Runs the checks of `gvfx doctor` and the cutover's own preflight checks. */
-  doctor(signal: AbortSignal): Promise<Outcome>;
+  doctor(signal: AbortSignal): Promise<CheckOutcome>;
   /** Runs `terraform plan` for each stack, and returns whether the plan is empty or why planning failed. */
   plans(signal: AbortSignal): Promise<ReadonlyMap<string, "empty" | "changes" | { readonly problem: string }>>;
   /** URL at which the legacy host reaches the platform's Convex. */
@@ -134,19 +134,19 @@ export interface CutoverWorld {
   dataMove(): Promise<{ readonly verdict: string | undefined; readonly snapshot: string | undefined }>;
   /** Returns whether the snapshot file exists and passes validation. */
   isSnapshotIntact(path: string): Promise<boolean>;
-  smoke(side: CutoverSide, signal: AbortSignal): Promise<Outcome>;
-  coverage(signal: AbortSignal): Promise<Outcome>;
-  sections(expected: "open" | "closed", signal: AbortSignal): Promise<Outcome>;
+  smoke(side: CutoverSide, signal: AbortSignal): Promise<CheckOutcome>;
+  coverage(signal: AbortSignal): Promise<CheckOutcome>;
+  sections(expected: "open" | "closed", signal: AbortSignal): Promise<CheckOutcome>;
   workers(): Promise<WorkerInventory>;
   traffic(requests: number, signal: AbortSignal): Promise<TrafficCheckResult>;
   /** Checks in the platform's database that every live feed has recent rows, and that new rows arrive. */
-  freshData(signal: AbortSignal): Promise<Outcome>;
+  freshData(signal: AbortSignal): Promise<CheckOutcome>;
   /** Returns the guardian's entries from `since` onwards, and the last entry before that time. */
   guardianEntries(since: Date): Promise<readonly GuardianEntry[]>;
   /** Evaluates the rollback triggers from the guardian's latest entries. */
-  triggers(): Promise<Outcome>;
+  triggers(): Promise<CheckOutcome>;
   /** Undoes the data move, as `gvfx data move undo` does, so that legacy uses its own Convex again. */
-  undoDataMove(signal: AbortSignal, claim?: DowntimeClaim): Promise<StepOutcome>;
+  undoDataMove(signal: AbortSignal, claim?: PlannedDowntimeAnnouncer): Promise<StepOutcome>;
   /** Records the verdict of the "watch" gate in Consul. Terraform reads it before legacy is retired. */
   recordWatch(verdict: "pass" | "none"): Promise<void>;
   readonly clock: { now(): Date; wait(ms: number, signal: AbortSignal): Promise<void> };

@@ -12,14 +12,21 @@ import type { CommandIo } from "../../command/io";
 import { UserError } from "../../command/errors";
 import { withLocks } from "../../procedure/lock-lifetime";
 import { formatJson } from "../../command/json";
-import { EXIT } from "../../command/exit-codes";
+import { EXIT_CODE } from "../../command/exit-codes";
 import { explainConvexError } from "../../data/convex/error-hints";
 import type { Connection } from "../../systems/connection";
 import type { MoveMeasurement } from "./estimate";
-import { JournalFile, lockMoves, createMoveId, listMoveIds, movesFolder, type MoveOptions } from "./journal";
+import {
+  JournalFile,
+  acquireDataMoveFileLock,
+  createMoveId,
+  listMoveIds,
+  movesFolder,
+  type MoveOptions,
+} from "./journal";
 import { releaseEndedMoveClaims, listStoredMoves, findLastMove } from "./stored-moves";
 import { readMeasurements } from "./measurements";
-import { createMoveWorld, type MoveWorldOptions } from "./move-world";
+import { createDataMoveClients, type DataMoveClientsOptions } from "./move-world";
 import { performMove, undoMove, type MoveRunOptions } from "./procedure";
 import { replayJournal } from "./state";
 import { MOVE_STEPS } from "./plan";
@@ -32,15 +39,15 @@ import {
   describeSkippedTimescaleObject,
   runPreflight,
 } from "./steps/preflight";
-import { moveStatus, formatFreezeDurations, formatStatus } from "./status";
-import type { MoveWorld } from "./world";
+import { moveStatus, formatHaltDurations, formatStatus } from "./status";
+import type { DataMoveClients } from "./world";
 
 export interface MoveDependencies extends CommandIo {
   /**
    * Creates the clients that a move uses. Tests replace it.
    * @default connects to the environment's machines
    */
-  readonly world?: (connection: Connection, access: MoveWorldOptions) => Promise<MoveWorld>;
+  readonly world?: (connection: Connection, access: DataMoveClientsOptions) => Promise<DataMoveClients>;
   /**
    * Returns the local folder that stores the moves' journals and snapshots.
    * @default .gvfx/<environment>/data/move
@@ -65,11 +72,11 @@ interface UndoFlags {
 /** The local folder of data moves, locked by this process, and a function that connects to the environment. */
 interface LockedMoveFolder {
   readonly folder: string;
-  readonly open: (options?: Pick<MoveOptions, "acceptMixedNumbers">) => Promise<MoveWorld>;
+  readonly open: (options?: Pick<MoveOptions, "acceptMixedNumbers">) => Promise<DataMoveClients>;
 }
 
 export function moveCommands(environment: () => Environment, io: MoveDependencies = {}): Command[] {
-  const { world = createMoveWorld, folder: folderOf = (env) => movesFolder(env.name) } = io;
+  const { world = createDataMoveClients, folder: folderOf = (env) => movesFolder(env.name) } = io;
   const run = createCommandActionFactory(environment, io, {
     explain: explainConvexError,
     interrupt: {
@@ -96,7 +103,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
         say: (line) => say(`     ${line}`),
         signal,
       });
-    return withLocks({ mutex: () => ({ release: lockMoves(folder) }) }, () => work({ folder, open }));
+    return withLocks({ mutex: () => ({ release: acquireDataMoveFileLock(folder) }) }, () => work({ folder, open }));
   };
 
   /**
@@ -112,20 +119,20 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       const status = moveStatus(runOptions.journal.entries(), runOptions.settings, now());
       if (json) write(formatJson({ ...status, error: error === undefined ? null : explainConvexError(error) }));
       else if (error === undefined) write(formatStatus(status));
-      else logError([...formatFreezeDurations(status), ...status.next.map((line) => `  ${line}`)].join("\n"));
+      else logError([...formatHaltDurations(status), ...status.next.map((line) => `  ${line}`)].join("\n"));
     };
     try {
       await what();
     } catch (error) {
       if (!json) logError(`Stopped: ${runOptions.signal.aborted ? "interrupted" : explainConvexError(error)}`);
       printStatus(error);
-      if (runOptions.signal.aborted) return EXIT.interrupted;
+      if (runOptions.signal.aborted) return EXIT_CODE.interrupted;
       // If another procedure's lock in Consul blocks the move, exit with code 2 (error), as earlier releases did,
       // because no check has failed.
-      return error instanceof UserError && error.options.problems ? EXIT.failed : EXIT.error;
+      return error instanceof UserError && error.options.problems ? EXIT_CODE.failed : EXIT_CODE.error;
     }
     printStatus();
-    return EXIT.ok;
+    return EXIT_CODE.ok;
   };
 
   const move = new Command("move")
@@ -211,7 +218,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
             signal,
           };
           const status = await runAndReport(task, runOptions, () => performMove(runOptions));
-          if (status === EXIT.ok) saveEvidenceRecord(join(folder, id), (await opened.keys.evidence()).record);
+          if (status === EXIT_CODE.ok) saveEvidenceRecord(join(folder, id), (await opened.keys.evidence()).record);
           return status;
         }),
       ),
@@ -243,7 +250,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
 
   const dryRun = async (
     { env, printResult }: CommandContext,
-    opened: MoveWorld,
+    opened: DataMoveClients,
     flags: MoveFlags,
     measurements: readonly MoveMeasurement[],
   ): Promise<number> => {
@@ -281,7 +288,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
           problems.length === 0 ? "No problems found. Nothing was changed." : createMoveRefusalError(problems).message,
         ].join("\n"),
     );
-    return problems.length === 0 ? EXIT.ok : EXIT.failed;
+    return problems.length === 0 ? EXIT_CODE.ok : EXIT_CODE.failed;
   };
 
   const uniqueMoveId = (folder: string, now: Date): string => {
@@ -307,7 +314,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
           printResult(status, () =>
             status ? formatStatus(status) : `No data move of "${env.name}" was started on this machine.`,
           );
-          return status && ["open", "undoing"].includes(status.state) ? EXIT.failed : EXIT.ok;
+          return status && ["open", "undoing"].includes(status.state) ? EXIT_CODE.failed : EXIT_CODE.ok;
         },
         { explain: explainConvexError },
       ),
@@ -367,7 +374,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
 
 const toMoveOptions = (
   { replaceEverything, appCannotTrade, acceptMixedNumbers }: MoveFlags,
-  { app }: MoveWorld,
+  { app }: DataMoveClients,
 ): MoveOptions => ({
   replaceEverything,
   appCannotTrade,

@@ -3,7 +3,7 @@ import { Duration } from "../../../contracts/units";
 import type { PlannedDowntime } from "../../procedure/step";
 import { latestHaltEstimate } from "./measurements";
 import { MOVE_STEPS } from "./plan";
-import type { Step, StepContext } from "./step";
+import type { DataMoveStep, DataMoveStepContext } from "./step";
 
 /**
  * Minimum downtime allowed per step. Covers stopping or starting the worker and the API over SSH, and any data step on
@@ -21,15 +21,15 @@ const TRIAL_EXPORT_MULTIPLIER = 10;
  */
 const ESTIMATE_MULTIPLIER = 3;
 
-const stepIndex = (id: Step["id"]): number => MOVE_STEPS.findIndex((step) => step.id === id);
+const stepIndex = (id: DataMoveStep["id"]): number => MOVE_STEPS.findIndex((step) => step.id === id);
 
 /**
  * Returns the downtime allowed for a step or its undo. Returns undefined for steps before the worker stops or after its
  * first new write.
  */
 export function allowedDowntime(
-  { id }: Step,
-  { settings, optionalFact: maybe }: StepContext,
+  { id }: DataMoveStep,
+  { settings, optionalFact: maybe }: DataMoveStepContext,
   reason: string,
 ): PlannedDowntime | undefined {
   if (stepIndex(id) < stepIndex("stop") || stepIndex(id) > stepIndex("writing")) return undefined;

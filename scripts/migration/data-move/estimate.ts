@@ -3,7 +3,7 @@
  * I/O.
  */
 import type { Duration } from "../../../contracts/units";
-import type { SnapshotFiles, SnapshotTable } from "../../data/snapshot/types";
+import type { StoredFilesSummary, SnapshotTableSummary } from "../../data/snapshot/types";
 
 /** Uncompressed bytes that a move copies. */
 export interface DataSize {
@@ -70,8 +70,10 @@ const FIXED_OVERHEAD_SECONDS = 30;
  */
 const MAX_EXTRAPOLATION_FACTOR = 10;
 
-export const snapshotBytes = (tables: readonly SnapshotTable[], files: SnapshotFiles | null | undefined): number =>
-  tables.reduce((sum, { bytes }) => sum + bytes, files?.bytes ?? 0);
+export const snapshotBytes = (
+  tables: readonly SnapshotTableSummary[],
+  files: StoredFilesSummary | null | undefined,
+): number => tables.reduce((sum, { bytes }) => sum + bytes, files?.bytes ?? 0);
 
 /**
  * Estimates the duration of the trading halt, in total and per step.

@@ -4,13 +4,13 @@
  */
 import { z } from "zod";
 import { parseJson } from "../../command/json";
-import type { StepContext, StepTimestamps } from "./step";
+import type { DataMoveStepContext, StepTimestamps } from "./step";
 
 /**
  * ISO 8601 times at which a data move halted and resumed trading and the legacy processes. Each is undefined until it
  * is reached.
  */
-export interface FreezeTimes {
+export interface TradingHaltTimestamps {
   /** When trading was halted. */
   readonly halted: string | undefined;
   /** When the legacy worker and API were stopped. */
@@ -21,7 +21,7 @@ export interface FreezeTimes {
   readonly over: string | undefined;
 }
 
-export function freezeTimes(times: readonly StepTimestamps[]): FreezeTimes {
+export function tradingHaltTimestamps(times: readonly StepTimestamps[]): TradingHaltTimestamps {
   const time = (step: string): StepTimestamps | undefined => times.find((it) => it.step === step);
   return {
     halted: time("halt-trading")?.began,
@@ -38,11 +38,11 @@ export const secondsBetween = (from: string | undefined, to: string | undefined)
  * Returns the move's evidence record as JSON, without secrets. A Consul value holds up to 512 KiB, and each table adds
  * about 150 bytes.
  */
-export function buildMoveEvidenceRecord(context: StepContext): string {
+export function buildMoveEvidenceRecord(context: DataMoveStepContext): string {
   const { move, environment, world, fact, optionalFact: maybe, settings } = context;
   const snapshot = fact("export");
   const times = context.times();
-  const freeze = freezeTimes(times);
+  const freeze = tradingHaltTimestamps(times);
   return JSON.stringify({
     version: 1,
     move,

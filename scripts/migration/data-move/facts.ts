@@ -2,8 +2,8 @@
  * The results that each step of a data move stores in the journal, for later steps, the undo and the evidence record.
  * They must not contain secrets.
  */
-import type { SnapshotFiles, SnapshotTable } from "../../data/snapshot/types";
-import type { KillSwitch } from "../../systems/app/trading";
+import type { StoredFilesSummary, SnapshotTableSummary } from "../../data/snapshot/types";
+import type { KillSwitchSetting } from "../../systems/app/trading";
 import type { DatabaseWriterProcess } from "../../systems/legacy/types";
 import type { TradingHaltEstimate } from "./estimate";
 
@@ -13,7 +13,7 @@ export interface EnvFile {
   readonly keys: readonly string[];
 }
 
-export interface MoveFacts {
+export interface DataMoveStepResults {
   readonly preflight: {
     /** The legacy processes that were running before the move, and are restarted after it. */
     readonly running: readonly DatabaseWriterProcess[];
@@ -47,14 +47,14 @@ export interface MoveFacts {
   readonly announce: { readonly told: boolean };
   readonly "note-trading": {
     readonly agents: readonly string[];
-    readonly killSwitch: KillSwitch | null;
+    readonly killSwitch: KillSwitchSetting | null;
     readonly impossible: string | null;
   };
   readonly "halt-trading": Record<string, never>;
   readonly orders: { readonly reconciled: number };
   readonly stop: Record<string, never>;
   readonly quiet: { readonly counts: Readonly<Record<string, number>>; readonly newestRun: string | null };
-  readonly export: ExportFacts;
+  readonly export: ExportStepResult;
   readonly import: Record<string, never>;
   readonly validate: { readonly tables: number };
   readonly compare: { readonly tables: number; readonly documents: number; readonly files: number };
@@ -68,10 +68,10 @@ export interface MoveFacts {
   readonly record: Record<string, never>;
 }
 
-export interface ExportFacts {
+export interface ExportStepResult {
   readonly file: string;
   readonly bytes: number;
   readonly sha256: string;
-  readonly tables: readonly SnapshotTable[];
-  readonly files: SnapshotFiles | null;
+  readonly tables: readonly SnapshotTableSummary[];
+  readonly files: StoredFilesSummary | null;
 }

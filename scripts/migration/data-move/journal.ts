@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { isRecord } from "../../command/json";
 import { JsonLinesFile as Lines } from "../../procedure/json-lines";
 import { acquireLockFile } from "../../procedure/lock";
-import type { KillSwitch } from "../../systems/app/trading";
+import type { KillSwitchSetting } from "../../systems/app/trading";
 
 export interface MoveOptions {
   /** Whether existing data on the platform may be replaced. It is backed up to a file first. */
@@ -38,7 +38,7 @@ export type JournalEntry = { readonly at: string } & (
       readonly step: string;
       /** Set if the platform's Convex was unreachable, so the undo leaves its data in place. */ readonly left?: true;
       /** A kill switch that an operator enabled as an emergency stop. The undo keeps it enabled. */
-      readonly killSwitch?: KillSwitch;
+      readonly killSwitch?: KillSwitchSetting;
     }
   | {
       readonly event: "undo-failed";
@@ -52,7 +52,7 @@ export type JournalEntry = { readonly at: string } & (
 type WithoutTimestamp<T> = T extends JournalEntry ? Omit<T, "at"> : never;
 export type NewJournalEntry = WithoutTimestamp<JournalEntry>;
 
-export interface Journal {
+export interface DataMoveJournal {
   entries(): readonly JournalEntry[];
   /** Appends an entry, and returns once it is written to disk. */
   append(entry: NewJournalEntry): void;
@@ -60,7 +60,7 @@ export interface Journal {
 
 const JOURNAL_FILE = "journal.jsonl";
 
-export class JournalFile implements Journal {
+export class JournalFile implements DataMoveJournal {
   private readonly lines: Lines<JournalEntry>;
 
   /**
@@ -108,7 +108,7 @@ export const createMoveId = (now: Date): string => now.toISOString().replace(/[-
  * @returns a function that releases the lock
  * @throws Error naming the process that holds the lock
  */
-export function lockMoves(folder: string): () => void {
+export function acquireDataMoveFileLock(folder: string): () => void {
   const path = join(folder, "lock");
   return acquireLockFile(
     path,

@@ -1,6 +1,6 @@
 /** Extracts data sizes and step durations from the journals of the moves stored on this machine. */
 import { SIZE_DEPENDENT_STEPS, snapshotBytes, type TradingHaltEstimate, type MoveMeasurement } from "./estimate";
-import type { MoveFacts } from "./facts";
+import type { DataMoveStepResults } from "./facts";
 import type { JournalEntry } from "./journal";
 import type { StoredMove } from "./stored-moves";
 import { secondsBetween } from "./evidence-record";
@@ -15,14 +15,14 @@ export function readMeasurements(moves: readonly Pick<StoredMove, "id" | "journa
  * neither.
  */
 export function latestHaltEstimate(
-  facts: Partial<Pick<MoveFacts, "preflight" | "trial">>,
+  facts: Partial<Pick<DataMoveStepResults, "preflight" | "trial">>,
 ): TradingHaltEstimate | undefined {
   return facts.trial?.estimate ?? facts.preflight?.estimate;
 }
 
 function extractMeasurement(move: string, entries: readonly JournalEntry[]): MoveMeasurement | undefined {
   const { done, times } = replayJournal(entries);
-  const facts: Partial<MoveFacts> = Object.fromEntries(done);
+  const facts: Partial<DataMoveStepResults> = Object.fromEntries(done);
   const estimated = latestHaltEstimate(facts)?.size;
   const convexBytes = facts.export ? snapshotBytes(facts.export.tables, facts.export.files) : estimated?.convexBytes;
   if (convexBytes === undefined) return undefined;

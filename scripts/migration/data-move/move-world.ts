@@ -1,13 +1,13 @@
-/** Connects the data move's `MoveWorld` interface to an environment's real machines. */
+/** Connects the data move's `DataMoveClients` interface to an environment's real machines. */
 import { mkdir, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../../contracts/kv";
 import { apiAddresses } from "../../data/backfill/backfill-access";
-import { dataFolder, createConvexClients, type ConvexClients } from "../../data/convex/sides";
-import type { Progress } from "../../command/progress";
-import { withoutCredentials } from "../../systems/credentials";
-import { openClaims } from "../../procedure/open-claims";
+import { localDataPath, createConvexClients, type ConvexClients } from "../../data/convex/sides";
+import type { ProgressReporter } from "../../command/progress";
+import { omitCredentialVariables } from "../../systems/credentials";
+import { openProcedureClaims } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
 import { secretStoreName } from "../../systems/secret-store";
 import { findStoredSecret } from "../../systems/secrets";
@@ -16,11 +16,11 @@ import { runScript } from "../../systems/ssh";
 import type { CutoverSide } from "../../systems/sides";
 import { diffSnapshots } from "../../data/snapshot/diff";
 import { TIMESCALE_URL_VARIABLE, readEffectiveEnvValues } from "../../systems/legacy/variables";
-import type { Clock, MoveWorld } from "./world";
-import { Interrupted } from "../../command/errors";
-import { createFreezeAnnouncer } from "./world/announce";
+import type { Clock, DataMoveClients } from "./world";
+import { CommandInterrupted } from "../../command/errors";
+import { createTradingHaltAnnouncer } from "./world/announce";
 import { createLegacyApiClient } from "../../systems/app/trading";
-import { resolveAppSource } from "./world/app-source";
+import { resolveConvexFunctionsSourceCode } from "./world/app-source";
 import { createCachingValidator } from "./world/snapshot-validator";
 import { createConvexAdminClient } from "./world/convex-side";
 import { createRemoteConvexImportLister } from "./world/host-convex";
@@ -30,12 +30,12 @@ import { createTimescaleMover } from "./world/timescale";
 
 const API_TOKEN_KEY = "API_TOKEN";
 
-export interface MoveWorldOptions {
+export interface DataMoveClientsOptions {
   /** Path of an app checkout from which to deploy the Convex functions. */
   readonly checkout: string | undefined;
   /** Whether the operator has confirmed that the app writes both int64 and fractional values to the same field. */
   readonly acceptMixedNumbers: boolean;
-  readonly progress: Progress;
+  readonly progress: ProgressReporter;
   readonly say: (line: string) => void;
   readonly signal: AbortSignal;
 }
@@ -44,13 +44,13 @@ export interface MoveWorldOptions {
  * Creates the clients through which the move's steps inspect and change the environment.
  * @throws MissingCredential, or Error if the lab is not running
  */
-export async function createMoveWorld(
+export async function createDataMoveClients(
   connection: Connection,
-  { checkout, acceptMixedNumbers, progress, say, signal }: MoveWorldOptions,
-): Promise<MoveWorld> {
+  { checkout, acceptMixedNumbers, progress, say, signal }: DataMoveClientsOptions,
+): Promise<DataMoveClients> {
   const { env, variables } = connection;
   const machine = connection.machine(LEGACY_MACHINE_NAME);
-  const childVariables = withoutCredentials(variables);
+  const childVariables = omitCredentialVariables(variables);
   const run = (script: string): Promise<readonly string[]> => runScript(machine, script, { variables: childVariables });
   const { legacy, dataMove } = env;
   const host = connectToLegacyHost(connection);
@@ -59,9 +59,9 @@ export async function createMoveWorld(
     (await readEffectiveEnvValues(host, dataMove, [key]))[key];
   const check = createCachingValidator({ progress, signal, acceptMixedNumbers });
   const open = (side: CutoverSide): Promise<ConvexClients> => createConvexClients(connection, side, { signal, say });
-  const convex = (opened: ConvexClients): MoveWorld["source"] =>
+  const convex = (opened: ConvexClients): DataMoveClients["source"] =>
     createConvexAdminClient(opened, {
-      recordFolder: dataFolder(env, "imports"),
+      recordFolder: localDataPath(env, "imports"),
       criticalTables: dataMove.criticalTables,
       check,
       progress,
@@ -91,19 +91,19 @@ export async function createMoveWorld(
           ({ added, removed, changed }) => added + removed + changed > 0,
         ),
       async freeBytes() {
-        await mkdir(dataFolder(env), { recursive: true, mode: 0o700 });
-        const { bavail, bsize } = await statfs(dataFolder(env));
+        await mkdir(localDataPath(env), { recursive: true, mode: 0o700 });
+        const { bavail, bsize } = await statfs(localDataPath(env));
         return bavail * bsize;
       },
     },
     keys: {
       ...createMoveConsulKeys(consul.addresses, consul.token, kvPaths(env.nomad.namespace), consul.transport),
-      hold: (move) => openClaims(connection, say).take("data-move", move),
-      end: (move) => openClaims(connection).end(move),
+      hold: (move) => openProcedureClaims(connection, say).take("data-move", move),
+      end: (move) => openProcedureClaims(connection).end(move),
     },
-    app: await resolveAppSource(dataMove.app, {
+    app: await resolveConvexFunctionsSourceCode(dataMove.app, {
       checkout,
-      cache: join(dataFolder(env), "app.git"),
+      cache: join(localDataPath(env), "app.git"),
       variables: childVariables,
       signal,
     }),
@@ -123,7 +123,7 @@ export async function createMoveWorld(
         }),
         run,
       }),
-    announce: createFreezeAnnouncer({
+    announce: createTradingHaltAnnouncer({
       alerts: env.alerts,
       reach: (url) => reachableAlertUrl(connection, url),
       environment: env.name,
@@ -141,7 +141,7 @@ const SYSTEM_CLOCK: Clock = {
     try {
       await pause(ms, undefined, { signal });
     } catch {
-      throw new Interrupted();
+      throw new CommandInterrupted();
     }
   },
 };

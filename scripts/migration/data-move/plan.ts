@@ -1,62 +1,62 @@
 /** The steps of a data move, in execution order. */
-import type { MoveFacts } from "./facts";
-import type { Step } from "./step";
+import type { DataMoveStepResults } from "./facts";
+import type { DataMoveStep } from "./step";
 import {
   closeIngestionRunsStep,
-  compareStep,
+  compareCopiedDataStep,
   exportStep,
   importStep,
   copyTimescaleStep,
-  validateStep,
+  validateImportedDataStep,
 } from "./steps/data";
 import {
   haltTradingStep,
   recordKillSwitchStep,
   settleOrdersStep,
   verifyNoWritesStep,
-  stopWritersStep,
+  stopLegacyWorkerAndApiStep,
 } from "./steps/freeze";
 import { preflightStep } from "./steps/preflight";
 import {
-  announceFreezeStep,
+  announceTradingHaltStep,
   deployFunctionsStep,
-  backUpTargetStep,
+  backUpTargetDatabasesStep,
   trialExportStep,
-  copyVariablesStep,
+  copyConvexEnvVariablesStep,
 } from "./steps/prepare";
 import {
-  recordEvidenceStep,
+  recordMoveVerdictStep,
   finalizeEvidenceRecordStep,
   resumeTradingStep,
-  startWritersStep,
+  startLegacyWorkerAndApiStep,
   switchDatabaseUrlsStep,
   verifyWritesStep,
 } from "./steps/thaw";
 
-export const MOVE_STEPS: readonly Step<keyof MoveFacts>[] = [
+export const MOVE_STEPS: readonly DataMoveStep<keyof DataMoveStepResults>[] = [
   preflightStep,
   trialExportStep,
-  backUpTargetStep,
+  backUpTargetDatabasesStep,
   deployFunctionsStep,
-  copyVariablesStep,
-  announceFreezeStep,
+  copyConvexEnvVariablesStep,
+  announceTradingHaltStep,
   // These steps halt trading.
   recordKillSwitchStep,
   haltTradingStep,
   settleOrdersStep,
   // From here on, the legacy worker and API are stopped.
-  stopWritersStep,
+  stopLegacyWorkerAndApiStep,
   verifyNoWritesStep,
   exportStep,
   importStep,
-  validateStep,
-  compareStep,
+  validateImportedDataStep,
+  compareCopiedDataStep,
   copyTimescaleStep,
   closeIngestionRunsStep,
-  recordEvidenceStep,
+  recordMoveVerdictStep,
   switchDatabaseUrlsStep,
   // From here on, the legacy processes write to the platform's Convex, and an undo discards those writes.
-  startWritersStep,
+  startLegacyWorkerAndApiStep,
   verifyWritesStep,
   resumeTradingStep,
   finalizeEvidenceRecordStep,

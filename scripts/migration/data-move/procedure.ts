@@ -4,15 +4,15 @@
  */
 import { join } from "node:path";
 import { UserError } from "../../command/errors";
-import type { Progress } from "../../command/progress";
-import type { LockScope } from "../../procedure/lock-lifetime";
-import { createTitleReporter } from "../../procedure/reporter";
+import type { ProgressReporter } from "../../command/progress";
+import type { LockedWorkContext } from "../../procedure/lock-lifetime";
+import { createStepTitleReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
-import type { Step as ProcedureStep, Steps } from "../../procedure/step";
+import type { RunnableProcedureStep as ProcedureStep, ProcedureStepSequence } from "../../procedure/step";
 import { allowedDowntime } from "./downtime";
 import type { MoveMeasurement } from "./estimate";
-import type { MoveFacts } from "./facts";
-import type { Journal } from "./journal";
+import type { DataMoveStepResults } from "./facts";
+import type { DataMoveJournal } from "./journal";
 import { MOVE_STEPS } from "./plan";
 import {
   UNDO_TRADING_HALT_STEP,
@@ -20,21 +20,21 @@ import {
   isMoveHalfDone,
   hasOnlyRunPreflight,
   replayJournal,
-  hasThawStarted,
+  hasLegacyRestartBegun,
 } from "./state";
 import { HALTED_BY_HAND_FLAG, haltTradingForUndo } from "./steps/freeze";
-import { requireSourceUnchanged, requireLegacyOwnsWorkerAndTraffic } from "./steps/safety-checks";
-import { createMoveRefusalError, type MoveSettings, type Step, type StepContext } from "./step";
-import type { MoveWorld } from "./world";
-import type { KillSwitch } from "../../systems/app/trading";
+import { requireLegacyConvexUnchanged, requireLegacyOwnsWorkerAndTraffic } from "./steps/safety-checks";
+import { createMoveRefusalError, type MoveSettings, type DataMoveStep, type DataMoveStepContext } from "./step";
+import type { DataMoveClients } from "./world";
+import type { KillSwitchSetting } from "../../systems/app/trading";
 
 export interface MoveRunOptions {
-  readonly world: MoveWorld;
+  readonly world: DataMoveClients;
   readonly settings: MoveSettings;
-  readonly journal: Journal;
+  readonly journal: DataMoveJournal;
   /** The local folder for this move's journal and snapshots. */
   readonly folder: string;
-  readonly progress: Progress;
+  readonly progress: ProgressReporter;
   readonly say: (line: string) => void;
   readonly signal: AbortSignal;
   /**
@@ -46,7 +46,7 @@ export interface MoveRunOptions {
    * The steps to run. Tests replace them.
    * @default MOVE_STEPS
    */
-  readonly plan?: readonly Step[];
+  readonly plan?: readonly DataMoveStep[];
 }
 
 /**
@@ -56,7 +56,7 @@ export interface MoveRunOptions {
 export async function performMove(options: MoveRunOptions): Promise<void> {
   const { journal, plan = MOVE_STEPS } = options;
   const context = createContext(options);
-  const defineStep = (step: Step, index: number): ProcedureStep => ({
+  const defineStep = (step: DataMoveStep, index: number): ProcedureStep => ({
     id: step.id,
     title: `${index + 1}/${plan.length} ${step.title}`,
     downtime: allowedDowntime(step, context, step.id),
@@ -100,7 +100,7 @@ export async function performMove(options: MoveRunOptions): Promise<void> {
 
 interface UndoResult {
   readonly left?: true;
-  readonly killSwitch?: KillSwitch;
+  readonly killSwitch?: KillSwitchSetting;
 }
 
 /**
@@ -132,23 +132,23 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
   journal.append({ event: "undone" });
 
   async function preconditions(): Promise<void> {
-    if (hasThawStarted(journalState) && !giveUpNewWrites && journalState.state !== "undoing")
+    if (hasLegacyRestartBegun(journalState) && !giveUpNewWrites && journalState.state !== "undoing")
       throw createMoveRefusalError([
         `the thaw has begun, so the legacy processes may have written to the platform's Convex, ` +
           `and an undo would lose those rows. Fix: resume the move (${settings.commands.resume}); ` +
           `or undo it and discard them: ${settings.commands.undo} --give-up-new-writes`,
       ]);
-    if (!hasThawStarted(journalState) && haltedByHand)
+    if (!hasLegacyRestartBegun(journalState) && haltedByHand)
       throw createMoveRefusalError([
         `${HALTED_BY_HAND_FLAG} is for an undo after the thaw; until then the move keeps trading halted. Fix: ${settings.commands.undo}`,
       ]);
     await requireLegacyOwnsWorkerAndTraffic(world, settings);
   }
 
-  async function planUndo(): Promise<Steps<UndoResult>> {
-    const halts = hasThawStarted(journalState) && !journalState.undone.has(UNDO_TRADING_HALT_STEP);
+  async function planUndo(): Promise<ProcedureStepSequence<UndoResult>> {
+    const halts = hasLegacyRestartBegun(journalState) && !journalState.undone.has(UNDO_TRADING_HALT_STEP);
     // Legacy's own Convex has had no writers since the freeze, so it can be verified before any process is stopped.
-    if (halts) await requireSourceUnchanged(context);
+    if (halts) await requireLegacyConvexUnchanged(context);
     if (journalState.state !== "undoing") journal.append({ event: "undo", gaveUpNewWrites: giveUpNewWrites });
     const halt = {
       id: UNDO_TRADING_HALT_STEP,
@@ -163,7 +163,7 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
     ];
   }
 
-  function defineStep(step: Step): ProcedureStep<UndoResult> {
+  function defineStep(step: DataMoveStep): ProcedureStep<UndoResult> {
     return {
       id: step.id,
       title: `undo: ${step.title}`,
@@ -196,7 +196,7 @@ async function runUnderClaim<Result>(
       // Gives `--json` the same `error` text as an interrupt inside a step.
       interruptMessage: "This operation was aborted",
     },
-    { signal, reporter: createTitleReporter(say) },
+    { signal, reporter: createStepTitleReporter(say) },
   );
 }
 
@@ -204,20 +204,20 @@ async function runUnderClaim<Result>(
  * Takes the move's claim, or verifies that it is still held.
  * @throws UserError if another procedure conflicts, or the claim was lost
  */
-async function requireClaim(scope: LockScope): Promise<void> {
+async function requireClaim(scope: LockedWorkContext): Promise<void> {
   if ((await scope.takeClaim())?.lost.aborted)
     throw createMoveRefusalError([
       "this move's claim was removed from Consul, so another command may change who writes. Find out who removed it, and resume the move",
     ]);
 }
 
-function createContext(options: MoveRunOptions): StepContext {
+function createContext(options: MoveRunOptions): DataMoveStepContext {
   const { journal, world, settings, folder, measurements, progress, say, signal } = options;
   const [start] = journal.entries();
   if (start?.event !== "start")
     throw new Error("the journal's first entry is not the start of a move, so the move cannot be identified");
-  const maybe = <K extends keyof MoveFacts>(step: K): MoveFacts[K] | undefined =>
-    replayJournal(journal.entries()).done.get(step) as MoveFacts[K] | undefined;
+  const maybe = <K extends keyof DataMoveStepResults>(step: K): DataMoveStepResults[K] | undefined =>
+    replayJournal(journal.entries()).done.get(step) as DataMoveStepResults[K] | undefined;
   return {
     world,
     settings,

@@ -2,7 +2,7 @@
 import type { JournalEntry } from "./journal";
 import { MOVE_STEPS } from "./plan";
 import type { StepTimestamps } from "./step";
-import type { KillSwitch } from "../../systems/app/trading";
+import type { KillSwitchSetting } from "../../systems/app/trading";
 
 /**
  * Journal id of the step that halts trading again when a move is undone after the legacy processes have restarted (the
@@ -21,7 +21,7 @@ export interface JournalState {
   /** Whether the undo leaves the platform's databases unchanged, because its Convex was unreachable. */
   readonly targetLeftInPlace: boolean;
   /** An operator's emergency stop (kill switch) that the undo found in the platform's Convex. */
-  readonly emergencyStop: KillSwitch | undefined;
+  readonly emergencyStop: KillSwitchSetting | undefined;
   readonly times: readonly StepTimestamps[];
   /** The last failure, unless the move has made progress since. */
   readonly failure: { readonly step: string; readonly message: string } | undefined;
@@ -33,7 +33,7 @@ export function replayJournal(entries: readonly JournalEntry[]): JournalState {
   const doneAt = new Map<string, string>();
   const undone = new Set<string>();
   let targetLeftInPlace = false;
-  let emergencyStop: KillSwitch | undefined;
+  let emergencyStop: KillSwitchSetting | undefined;
   let state: MoveState = "open";
   let failure: JournalState["failure"];
   for (const entry of entries) {
@@ -85,7 +85,7 @@ export function replayJournal(entries: readonly JournalEntry[]): JournalState {
  * Returns whether the move's last phase ("thaw") has started, which restarts the legacy processes. From then on, they
  * may have written to the platform's Convex.
  */
-export function hasThawStarted({ begun }: Pick<JournalState, "begun">): boolean {
+export function hasLegacyRestartBegun({ begun }: Pick<JournalState, "begun">): boolean {
   return MOVE_STEPS.some(({ id, phase }) => phase === "thaw" && begun.has(id));
 }
 

@@ -3,9 +3,9 @@ import { formatElapsed } from "../../command/format";
 import type { TradingHaltEstimate } from "./estimate";
 import type { JournalEntry } from "./journal";
 import { latestHaltEstimate } from "./measurements";
-import { UNDO_TRADING_HALT_STEP, replayJournal, hasThawStarted, type JournalState } from "./state";
+import { UNDO_TRADING_HALT_STEP, replayJournal, hasLegacyRestartBegun, type JournalState } from "./state";
 import { MOVE_STEPS } from "./plan";
-import { freezeTimes, secondsBetween } from "./evidence-record";
+import { tradingHaltTimestamps, secondsBetween } from "./evidence-record";
 import type { MoveSettings } from "./step";
 
 export interface MoveStatus {
@@ -47,7 +47,7 @@ export function moveStatus(
     throw new Error("the journal's first entry is not the start of a move. Fix: inspect the journal");
   const journalState = replayJournal(entries);
   const { state, done, begun, undone, times, failure } = journalState;
-  const freeze = freezeTimes(times);
+  const freeze = tradingHaltTimestamps(times);
   // If the move is undone, the trading halt and the process stop each end when the corresponding undo step completes.
   const undoneAt = (step: string): string | undefined =>
     entries.find((entry) => entry.event === "undo-done" && entry.step === step)?.at;
@@ -97,7 +97,7 @@ export function moveStatus(
 function nextCommands(journalState: JournalState, { resume, undo }: MoveSettings["commands"]): string[] {
   if (journalState.state === "undoing") return [`finish the undo: ${undo}`];
   if (journalState.state !== "open") return [];
-  if (!hasThawStarted(journalState)) return [`resume: ${resume}`, `or undo: ${undo}`];
+  if (!hasLegacyRestartBegun(journalState)) return [`resume: ${resume}`, `or undo: ${undo}`];
   return [`resume: ${resume}`, `or undo, discarding the writes since the thaw: ${undo} --give-up-new-writes`];
 }
 
@@ -120,7 +120,7 @@ export function formatStatus(status: MoveStatus): string {
         ({ title, state, seconds: took }) =>
           `  ${STEP_MARKS[state]}  ${title}${took === undefined ? "" : `, ${formatElapsed(took * 1_000)}`}`,
       ),
-    ...formatFreezeDurations(status),
+    ...formatHaltDurations(status),
     ...(status.failure
       ? [
           `  stopped at "${MOVE_STEPS.find(({ id }) => id === status.failure?.step)?.title ?? status.failure.step}": ${status.failure.message}`,
@@ -133,7 +133,7 @@ export function formatStatus(status: MoveStatus): string {
 /**
  * Formats how long the processes were stopped and trading was halted, and highlights either if it is still in effect.
  */
-export function formatFreezeDurations({ now, haltedSeconds, stoppedSeconds }: MoveStatus): string[] {
+export function formatHaltDurations({ now, haltedSeconds, stoppedSeconds }: MoveStatus): string[] {
   const line = (what: string, took: number | undefined, isOngoing: boolean): string[] =>
     took === undefined
       ? []

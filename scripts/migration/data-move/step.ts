@@ -1,13 +1,13 @@
 /** The interface of a data move step. Both a step and its undo can be rerun after an interruption at any point. */
 import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
-import type { Progress } from "../../command/progress";
+import type { ProgressReporter } from "../../command/progress";
 import type { PlatformSettings } from "../../systems/legacy/settings/compare";
 import type { MoveMeasurement } from "./estimate";
-import type { MoveFacts } from "./facts";
+import type { DataMoveStepResults } from "./facts";
 import type { MoveOptions } from "./journal";
-import type { MoveWorld } from "./world";
-import type { KillSwitch } from "../../systems/app/trading";
+import type { DataMoveClients } from "./world";
+import type { KillSwitchSetting } from "../../systems/app/trading";
 
 /** An environment's settings for a data move. */
 export interface MoveSettings extends Pick<
@@ -39,8 +39,8 @@ export interface MoveSettings extends Pick<
   };
 }
 
-export interface StepContext {
-  readonly world: MoveWorld;
+export interface DataMoveStepContext {
+  readonly world: DataMoveClients;
   readonly settings: MoveSettings;
   readonly environment: string;
   /** The move's id. It is also part of the names of the backup files that the move writes on the legacy host. */
@@ -55,23 +55,23 @@ export interface StepContext {
    * Returns the results of a completed step.
    * @throws Error if the step has not completed
    */
-  fact<K extends keyof MoveFacts>(step: K): MoveFacts[K];
+  fact<K extends keyof DataMoveStepResults>(step: K): DataMoveStepResults[K];
   /** Returns the results of a step, or undefined if it has not completed. */
-  optionalFact<K extends keyof MoveFacts>(step: K): MoveFacts[K] | undefined;
+  optionalFact<K extends keyof DataMoveStepResults>(step: K): DataMoveStepResults[K] | undefined;
   /** Returns whether the undo leaves the platform's databases unchanged, because its Convex was unreachable. */
   isTargetLeftInPlace(): boolean;
   /**
    * Returns the emergency stop (kill switch) that an operator enabled after legacy restarted on the platform's Convex,
    * if the undo found one.
    */
-  emergencyStop(): KillSwitch | undefined;
+  emergencyStop(): KillSwitchSetting | undefined;
   /** Returns how many times a step has been started, including the current attempt. */
-  attempts(step: keyof MoveFacts): number;
+  attempts(step: keyof DataMoveStepResults): number;
   /** Returns when each step started and completed, for the evidence record. */
   times(): readonly StepTimestamps[];
   /** Returns the path of a file in the move's local folder. */
   file(name: string): string;
-  readonly progress: Progress;
+  readonly progress: ProgressReporter;
   /** Prints a progress line for the operator. */
   say(line: string): void;
   readonly signal: AbortSignal;
@@ -91,7 +91,7 @@ export interface StepTimestamps {
  */
 export type MovePhase = "prepare" | "freeze" | "thaw";
 
-export interface Step<K extends keyof MoveFacts = keyof MoveFacts> {
+export interface DataMoveStep<K extends keyof DataMoveStepResults = keyof DataMoveStepResults> {
   readonly id: K;
   readonly title: string;
   readonly phase: MovePhase;
@@ -100,12 +100,12 @@ export interface Step<K extends keyof MoveFacts = keyof MoveFacts> {
    * @default false
    */
   readonly readOnly?: boolean;
-  run(context: StepContext): Promise<MoveFacts[K]>;
+  run(context: DataMoveStepContext): Promise<DataMoveStepResults[K]>;
   /**
    * Reverts the step, even if it only partly ran. Omitted if the step changes nothing that needs reverting.
    * @returns "left" if the platform's databases are unreachable, and therefore keep their contents
    */
-  undo?(context: StepContext): Promise<void | "left">;
+  undo?(context: DataMoveStepContext): Promise<void | "left">;
   /**
    * Whether to undo this step after the legacy processes have restarted, because its undo is slow and they do not
    * depend on it.

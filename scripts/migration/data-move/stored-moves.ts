@@ -1,13 +1,13 @@
 /** Lists the data moves stored on this machine, and selects the latest. */
 import { join } from "node:path";
-import { JournalFile, listMoveIds, type Journal } from "./journal";
+import { JournalFile, listMoveIds, type DataMoveJournal } from "./journal";
 import { hasOnlyRunPreflight, replayJournal } from "./state";
 import type { MoveConsulKeys } from "./world";
 
 export interface StoredMove {
   readonly id: string;
   readonly folder: string;
-  readonly journal: Journal;
+  readonly journal: DataMoveJournal;
 }
 
 /** Returns the moves stored in `folder`, newest first. */

@@ -5,7 +5,7 @@
 import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import type { HeldClaim } from "../../procedure/claims";
 import type { CutoverSide } from "../../systems/sides";
-import type { SnapshotReport, TableDiff } from "../../data/snapshot/types";
+import type { SnapshotValidationReport, TableDiff } from "../../data/snapshot/types";
 import type { LegacyHost } from "../../systems/legacy/types";
 import type { LegacyApi } from "../../systems/app/trading";
 
@@ -61,7 +61,7 @@ export interface SnapshotOperations {
    * Validates a snapshot file.
    * @param filesRequired whether a snapshot without stored files is reported as a problem. Defaults to true
    */
-  validate(file: string, options?: { readonly filesRequired?: boolean }): Promise<SnapshotReport>;
+  validate(file: string, options?: { readonly filesRequired?: boolean }): Promise<SnapshotValidationReport>;
   /** Compares every document and file of two snapshots byte by byte, and returns the tables that differ. */
   diff(a: string, b: string): Promise<readonly TableDiff[]>;
   /** Returns the free disk space in the local snapshot folder. */
@@ -69,12 +69,12 @@ export interface SnapshotOperations {
 }
 
 /** Whether legacy or Nomad is assigned to run the worker, and to receive the traffic. */
-export interface SideAssignments {
+export interface WorkerAndTrafficOwners {
   readonly worker: string | undefined;
   readonly traffic: string | undefined;
 }
 
-export interface MoveEvidence {
+export interface DataMoveVerdictAndRecord {
   readonly verdict: string | undefined;
   /** Details of the move that recorded the verdict, as JSON. */
   readonly record: string | undefined;
@@ -82,15 +82,15 @@ export interface MoveEvidence {
 
 /** Access to the Consul keys that a data move reads and writes. */
 export interface MoveConsulKeys {
-  owners(): Promise<SideAssignments>;
+  owners(): Promise<WorkerAndTrafficOwners>;
   /** Returns the operator's trading halt, if one is active. */
   halt(): Promise<TradingHalt | undefined>;
   /** Returns the verdict and record of the "data-move" gate. */
-  evidence(): Promise<MoveEvidence>;
+  evidence(): Promise<DataMoveVerdictAndRecord>;
   /** Returns the evidence keys that the Consul token may not write. Changes nothing. */
   unwritable(): Promise<readonly string[]>;
   /** Writes the "data-move" gate's verdict and record. An undefined value deletes its key. */
-  setEvidence(evidence: MoveEvidence): Promise<void>;
+  setEvidence(evidence: DataMoveVerdictAndRecord): Promise<void>;
   /**
    * Takes the claim that blocks other commands from changing which side writes. The same move may take it again.
    * @throws UserError naming the conflicting procedure
@@ -101,7 +101,7 @@ export interface MoveConsulKeys {
 }
 
 /** The source code of the app's Convex functions, at the pinned revision. */
-export interface AppSource {
+export interface ConvexFunctionsSourceCode {
   /** Identifies the source in messages and in the evidence record, such as "16f2e8d… of git@…". */
   readonly name: string;
   /**
@@ -148,14 +148,14 @@ export interface TimescaleMover {
   clear(): Promise<void>;
 }
 
-export interface MoveWorld {
+export interface DataMoveClients {
   readonly host: LegacyHost;
   readonly api: LegacyApi;
   readonly source: ConvexAdminClient;
   readonly target: ConvexAdminClient;
   readonly snapshots: SnapshotOperations;
   readonly keys: MoveConsulKeys;
-  readonly app: AppSource;
+  readonly app: ConvexFunctionsSourceCode;
   /** Undefined unless the environment sets `dataMove.timescale`. */
   readonly timescale: TimescaleMover | undefined;
   /**

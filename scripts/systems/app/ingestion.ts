@@ -13,7 +13,7 @@ import { Duration } from "../../../contracts/units";
 import { Unreachable, type HttpResponse } from "../http";
 import { parseJson } from "../../command/json";
 import type { CutoverSide } from "../sides";
-import { requestApp } from "./request";
+import { sendAppRequest } from "./request";
 
 /**
  * Timeout of an ingestion request. It exceeds the gateway's timeout (LONGEST_CALL), so that the gateway's error
@@ -66,7 +66,7 @@ export function createIngestionClient(address: string, token: string | undefined
       const headers = { "x-actor": "gvfx" };
       try {
         return parseResult(
-          await requestApp(`${address}${BACKFILL_PATH}`, {
+          await sendAppRequest(`${address}${BACKFILL_PATH}`, {
             token,
             side,
             headers,

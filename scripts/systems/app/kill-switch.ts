@@ -7,7 +7,7 @@ import {
   CIRCUIT_BREAKER_REASON,
   FALLBACK_AGENT_CONFIG_ID,
   formatKillSwitchReason,
-  KILL_SWITCH_PATH,
+  KILL_SWITCH_API_PATH,
   parseKillSwitchReason,
   isKillSwitchLatched,
   KILL_SWITCH_REASON_PREFIX,
@@ -17,7 +17,7 @@ import {
 import { requireJson } from "../http";
 import type { SqlDatabase } from "../legacy/psql";
 import type { CutoverSide } from "../sides";
-import { requestApp } from "./request";
+import { sendAppRequest } from "./request";
 import { tradingAgentConfigSchema } from "./trading";
 
 export interface KillSwitchWithPendingOrders extends KillSwitch {
@@ -82,7 +82,7 @@ export function createApiKillSwitchClient(
   return async (action, signal) => {
     const options = { token: await token(), headers: { "x-ops-role": "operator", "x-actor": "gvfx" }, signal };
     const send = async (path: string, body?: object): Promise<unknown> => {
-      const response = await requestApp(`${address}${path}`, { ...options, ...TIMEOUTS, body });
+      const response = await sendAppRequest(`${address}${path}`, { ...options, ...TIMEOUTS, body });
       const result = requireJson(response, `the API at ${address}`);
       if (side && response.headers[SIDE_HEADER] !== side) throw new Error(`${address} does not lead to ${side}'s API`);
       return result;
@@ -96,9 +96,9 @@ export function createApiKillSwitchClient(
     };
     const before = await read();
     if (action.kind === "enable" && (action.overwrite || !isKillSwitchLatched(before)))
-      await send(KILL_SWITCH_PATH, { enabled: true, reason: formatKillSwitchReason(action.halt) });
+      await send(KILL_SWITCH_API_PATH, { enabled: true, reason: formatKillSwitchReason(action.halt) });
     if (action.kind === "clear" && parseKillSwitchReason(before.reason))
-      await send(KILL_SWITCH_PATH, { enabled: false });
+      await send(KILL_SWITCH_API_PATH, { enabled: false });
     const { data } = tradesSchema.parse(await send("/trades?status=placed&mode=live&page_size=100"));
     const ages = data.map(({ created_at }) => (Date.now() - Date.parse(created_at)) / 1_000 || 0);
     // Read the kill switch again after listing the trades. A database failure makes the trade list look empty, whereas

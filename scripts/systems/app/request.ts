@@ -18,7 +18,7 @@ interface AppRequest extends Omit<RequestOptions, "body"> {
   readonly body?: object;
 }
 
-export function requestApp(url: string, { token, side, body, ...options }: AppRequest): Promise<HttpResponse> {
+export function sendAppRequest(url: string, { token, side, body, ...options }: AppRequest): Promise<HttpResponse> {
   return request(url, {
     ...(body && { method: "POST", body: JSON.stringify(body) }),
     ...options,

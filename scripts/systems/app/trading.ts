@@ -7,7 +7,7 @@ import { FALLBACK_AGENT_CONFIG_ID } from "../../../runtime/guardian/halt-record"
 import { request, UnexpectedResponse, type HttpResponse } from "../http";
 import { parseJson } from "../../command/json";
 
-import { requestApp } from "./request";
+import { sendAppRequest } from "./request";
 
 /**
  * Timeout of legacy API requests, well above the 4 s (OPS_READ_TIMEOUT_MS) that the app may take to read its database.
@@ -46,7 +46,14 @@ export function createLegacyApiClient(
     { body, responseTimeout = RESPONSE_TIMEOUT }: { readonly body?: object; readonly responseTimeout?: Duration } = {},
   ): Promise<HttpResponse> => {
     const headers = { "content-type": "application/json", "x-ops-role": "operator", "x-actor": "gvfx-data-move" };
-    return requestApp(`${address}${path}`, { method, token: await token(), headers, body, signal, responseTimeout });
+    return sendAppRequest(`${address}${path}`, {
+      method,
+      token: await token(),
+      headers,
+      body,
+      signal,
+      responseTimeout,
+    });
   };
   const parseResponse = <T>(response: HttpResponse, schema: z.ZodType<T>, what: string): T => {
     if (response.status === 401)
@@ -72,7 +79,7 @@ export function createLegacyApiClient(
       if (response.status === 500) throw new TradingStoreUnavailable("GET /agents answers with status 500");
       return parseResponse(response, agentsSchema, "the legacy API's /agents").map(({ id }) => id);
     },
-    async killSwitch(): Promise<KillSwitch> {
+    async killSwitch(): Promise<KillSwitchSetting> {
       const config = parseResponse(
         await send("GET", "/agent/config"),
         tradingAgentConfigSchema,
@@ -121,7 +128,7 @@ export function createLegacyApiClient(
   };
 }
 
-export interface KillSwitch {
+export interface KillSwitchSetting {
   readonly enabled: boolean;
   readonly reason: string | null;
 }
@@ -149,9 +156,9 @@ export interface LegacyApi {
    * Returns the stored kill switch. Unlike the app's GET route for it, does not report "off" when the store fails.
    * @throws TradingStoreUnavailable
    */
-  killSwitch(): Promise<KillSwitch>;
+  killSwitch(): Promise<KillSwitchSetting>;
   /** Sets an agent's kill switch. @throws Error unless the response confirms the new state */
-  setKillSwitch(agent: string, to: KillSwitch): Promise<void>;
+  setKillSwitch(agent: string, to: KillSwitchSetting): Promise<void>;
   /**
    * Has the app query the exchange for every unsettled order.
    * @returns how many were checked, and how many queries failed

@@ -5,7 +5,7 @@ import {
   parseJsonBody,
   request,
   requireJson,
-  requireOk,
+  requireStatus200,
   UnexpectedResponse,
   type ClockOffset,
   type HttpResponse,
@@ -71,7 +71,7 @@ export class ConsulClient {
 
   /** Returns the leader's address (empty if there is no leader) and the server's clock offset. Needs no token. */
   async leader(): Promise<{ readonly leader: string; readonly clock: ClockOffset | undefined }> {
-    const response = requireOk(await this.get("/v1/status/leader"), "Consul's leader");
+    const response = requireStatus200(await this.get("/v1/status/leader"), "Consul's leader");
     return { leader: z.string().parse(parseJsonBody(response, "Consul's leader")), clock: response.clockOffset };
   }
 

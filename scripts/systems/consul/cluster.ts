@@ -4,9 +4,9 @@
  */
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
-import { requestWithFailover, requireJson, requireOk, type HttpResponse, type TransportOptions } from "../http";
+import { requestWithFailover, requireJson, requireStatus200, type HttpResponse, type TransportOptions } from "../http";
 
-export interface ConsulEntry {
+export interface ConsulKvEntry {
   readonly value: string;
   /** Consul's ModifyIndex. */
   readonly index: number;
@@ -26,7 +26,7 @@ const CONNECT_TIMEOUT = Duration.seconds(3);
 export class KeysHiddenByAcl extends Error {}
 
 /** The token may not read or write a key. */
-export class AccessDenied extends Error {}
+export class ConsulKeyAccessDenied extends Error {}
 
 const valueSchema = z
   .string()
@@ -66,7 +66,7 @@ export class ConsulCluster {
    * Reads a key; undefined if it does not exist.
    * @throws Error when the token may not read it, even if Consul reports that as 404
    */
-  async read(key: string): Promise<ConsulEntry | undefined> {
+  async read(key: string): Promise<ConsulKvEntry | undefined> {
     const response = await this.send("GET", `/v1/kv/${key}?consistent`);
     if (response.status === 403 || (response.status === 404 && isFiltered(response)))
       throw accessDenied(`read Consul's key ${key}`);
@@ -94,7 +94,7 @@ export class ConsulCluster {
     });
     const response = await this.send("PUT", "/v1/txn", JSON.stringify(operations));
     if (response.status === 403) throw accessDenied(`write Consul's keys below ${prefix}`);
-    requireOk(response, `Consul's transaction on ${operations[0].KV.Key}`);
+    requireStatus200(response, `Consul's transaction on ${operations[0].KV.Key}`);
   }
 
   /**
@@ -110,7 +110,7 @@ export class ConsulCluster {
    * @param previous the entry as last read; undefined if the key must not exist
    * @returns false if the key has changed since
    */
-  async write(key: string, value: string, previous: ConsulEntry | undefined): Promise<boolean> {
+  async write(key: string, value: string, previous: ConsulKvEntry | undefined): Promise<boolean> {
     return this.checkWrite(key, await this.send("PUT", `/v1/kv/${key}?cas=${previous?.index ?? 0}`, value));
   }
 
@@ -120,7 +120,7 @@ export class ConsulCluster {
   }
 
   /** Deletes a key with check-and-set. @returns false if the key has changed since it was read */
-  async remove(key: string, previous: ConsulEntry): Promise<boolean> {
+  async remove(key: string, previous: ConsulKvEntry): Promise<boolean> {
     return this.checkWrite(key, await this.send("DELETE", `/v1/kv/${key}?cas=${previous.index}`));
   }
 
@@ -182,9 +182,9 @@ export class ConsulCluster {
 const isFiltered = ({ headers }: HttpResponse): boolean => headers["x-consul-results-filtered-by-acls"] === "true";
 
 const wasApplied = (key: string, response: HttpResponse): boolean =>
-  requireOk(response, `Consul's key ${key}`).text.trim() === "true";
+  requireStatus200(response, `Consul's key ${key}`).text.trim() === "true";
 
 const accessDenied = (action: string): Error =>
-  new AccessDenied(
+  new ConsulKeyAccessDenied(
     `the token may not ${action}; use the cutover operator's (terraform output -raw operator-consul-token of the cutover stack)`,
   );

@@ -1,7 +1,7 @@
 /** Provides the address and admin key of the legacy or the platform's Convex, for use from the operator's machine. */
 import { ProblemError } from "../../../contracts/problem";
 import { JOBS } from "../../../contracts/services";
-import { withoutCredentials } from "../credentials";
+import { omitCredentialVariables } from "../credentials";
 import type { Connection } from "../connection";
 import { createCommandHints } from "../connect";
 import { LOGIN_ENVIRONMENT_SCRIPT, wrapToRunInCheckout, wrapInLoginEnvironment } from "../legacy/shell";
@@ -14,7 +14,7 @@ import { openAdminKeyStore } from "./admin-key-store";
 /** Environment variable that supplies the legacy admin key when no command on the legacy host can print it. */
 export const LEGACY_ADMIN_KEY_VARIABLE = "LEGACY_CONVEX_ADMIN_KEY";
 
-export interface ConvexAccess {
+export interface ConvexAdminAccess {
   readonly side: CutoverSide;
   /** Base URL as reached from this machine, without a trailing slash. */
   readonly address: string;
@@ -36,7 +36,7 @@ export interface ConvexAccess {
  * Returns the address and admin key accessors for the legacy or the platform's Convex.
  * @throws Error when the lab is not up, or does not publish Convex's port
  */
-export function createConvexAccess(connection: Connection, side: CutoverSide): ConvexAccess {
+export function createConvexAccess(connection: Connection, side: CutoverSide): ConvexAdminAccess {
   const cached = memoize(
     side === "legacy" ? () => readLegacyKey(connection) : async () => (await openAdminKeyStore(connection).read()).key,
   );
@@ -105,7 +105,7 @@ async function readLegacyKey({ env, variables, machine }: Connection): Promise<s
         `for example: docker compose exec -T backend ./generate_admin_key.sh`,
     );
   const lines = await runScript(machine(LEGACY_MACHINE_NAME), buildRunAsLoginUserScript(checkout, convexAdminKey), {
-    variables: withoutCredentials(variables),
+    variables: omitCredentialVariables(variables),
   });
   // Take the last line that is an admin key, because Convex's generate_admin_key.sh prints a heading first.
   const key = lines.map((line) => line.trim()).findLast((line) => parseAdminKeyInstanceName(line) !== undefined);

@@ -4,7 +4,7 @@ import { convexToJson, jsonToConvex, type Value } from "convex/values";
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import { request, Unreachable, type HttpResponse } from "../http";
-import type { ConvexAccess } from "./access";
+import type { ConvexAdminAccess } from "./access";
 import { callFunction, type FunctionKind } from "./functions";
 import { parseJson } from "../../command/json";
 
@@ -37,7 +37,7 @@ export function isResponseTooLarge(error: unknown): boolean {
   return error instanceof Unreachable && /more than \d+ bytes/.test(error.message);
 }
 
-export interface ApiOptions {
+export interface ConvexApiOptions {
   readonly signal?: AbortSignal;
   /** How long a query is retried while the backend is unavailable. @default 30 s */
   readonly retryTimeout?: Duration;
@@ -56,8 +56,8 @@ const errorSchema = z.object({ code: z.string(), message: z.string() });
 
 export class ConvexApi {
   constructor(
-    readonly access: ConvexAccess,
-    protected readonly options: ApiOptions = {},
+    readonly access: ConvexAdminAccess,
+    protected readonly options: ConvexApiOptions = {},
   ) {}
 
   /** Posts JSON or an upload part to the admin API. @throws ConvexFailure unless the status is 200 */

@@ -8,7 +8,7 @@ import { chmod, cp, mkdir, mkdtemp, readdir, rm, symlink, writeFile } from "node
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import type { ProcessEnvVariables } from "../../command/io";
-import type { ConvexAccess } from "./access";
+import type { ConvexAdminAccess } from "./access";
 
 /** The Convex CLI version, pinned in package.json, that this code was written for and tested with. */
 export const CLI_VERSION = "1.48.0";
@@ -70,7 +70,7 @@ export interface ConvexCli {
   removeEnvironment(name: string): Promise<void>;
 }
 
-export function createConvexCli(access: ConvexAccess, io: CliDependencies): ConvexCli {
+export function createConvexCli(access: ConvexAdminAccess, io: CliDependencies): ConvexCli {
   const run = (args: readonly string[], project: TemporaryProject, input?: string) =>
     runCli(access, args, project, io, input);
   return {
@@ -180,7 +180,7 @@ async function copyFunctions(source: string, { folder }: TemporaryProject): Prom
 
 /** Runs the Convex CLI and returns its standard output. */
 async function runCli(
-  access: ConvexAccess,
+  access: ConvexAdminAccess,
   args: readonly string[],
   { folder }: TemporaryProject,
   { variables, signal, onLine = () => undefined, packageFolder = CONVEX_PACKAGE_FOLDER }: CliDependencies,

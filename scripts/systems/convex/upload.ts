@@ -7,7 +7,7 @@ import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import { Unreachable } from "../http";
-import { silentProgress, type Progress } from "../../command/progress";
+import { silentProgress, type ProgressReporter } from "../../command/progress";
 import { ConvexFailure } from "./api";
 import type { ConvexInstance } from "./instance";
 
@@ -105,7 +105,7 @@ export class UploadProgressStore {
 
 export interface UploadOptions {
   readonly records: UploadProgressStore;
-  readonly progress?: Progress;
+  readonly progress?: ProgressReporter;
   readonly signal?: AbortSignal;
   /** Size of each part. @default 5 MiB, or larger if needed to stay under 10,000 parts */
   readonly partBytes?: number;

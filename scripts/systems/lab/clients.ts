@@ -3,8 +3,8 @@ import type { Environment, Lab } from "../../../environments/schema";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { ConsulClient } from "../consul/client";
-import type { LabAccess } from "./credentials";
-import { listLabMachines, filterNomadServers, findPublishedPortAddress, type Machine } from "./machines";
+import type { LabEndpointsAndCredentials } from "./credentials";
+import { listLabMachines, filterNomadServers, findPublishedPortAddress, type LabMachineDefinition } from "./machines";
 import { NomadClient } from "../nomad/client";
 
 /**
@@ -21,7 +21,7 @@ export interface LabClients {
   readonly consul: ReadonlyMap<string, { readonly address: string; readonly client: ConsulClient }>;
 }
 
-export function createLabClients(env: Environment, lab: Lab, access: LabAccess): LabClients {
+export function createLabClients(env: Environment, lab: Lab, access: LabEndpointsAndCredentials): LabClients {
   const machines = listLabMachines(env, lab);
   const limits = { connectTimeout: CONNECT_TIMEOUT, responseTimeout: RESPONSE_TIMEOUT };
   const consul = machines
@@ -58,7 +58,7 @@ export function createLabClients(env: Environment, lab: Lab, access: LabAccess):
 }
 
 /** Returns the API URL of every Nomad server whose port is published. */
-export function nomadAddresses(machines: readonly Machine[]): string[] {
+export function nomadAddresses(machines: readonly LabMachineDefinition[]): string[] {
   return filterNomadServers(machines)
     .flatMap((machine) => findPublishedPortAddress(machine, CLUSTER_PORTS.nomadHttp) ?? [])
     .map((address) => `https://${address}`);

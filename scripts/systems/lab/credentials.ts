@@ -8,18 +8,18 @@ import type { Environment } from "../../../environments/schema";
 import { parseJson } from "../../command/json";
 
 /** An API with its token and the CA of its certificate. */
-export interface Endpoint {
+export interface LabApiEndpoint {
   readonly address: string;
   readonly token: string;
   readonly caPem: string;
 }
 
-export interface LabAccess {
-  readonly consul: Endpoint;
+export interface LabEndpointsAndCredentials {
+  readonly consul: LabApiEndpoint;
   /** Vault's endpoint; undefined in a lab without Vault. */
-  readonly vault: Endpoint | undefined;
+  readonly vault: LabApiEndpoint | undefined;
   /** Nomad's endpoint with the management token; undefined until foundation is deployed. */
-  readonly nomad: Endpoint | undefined;
+  readonly nomad: LabApiEndpoint | undefined;
   /** OpenSSH private key that logs in to every machine of the lab. */
   readonly sshPrivateKey: string;
   /** Public host keys by machine. */
@@ -60,7 +60,7 @@ function requireStringOutput(outputs: Outputs, name: string): string {
  * Reads the lab's endpoints, tokens and SSH keys from its Terraform states.
  * @throws Error when LabStack is not deployed
  */
-export function readLabAccess(env: Environment): LabAccess {
+export function readLabAccess(env: Environment): LabEndpointsAndCredentials {
   const lab = readStackOutputs(env, "lab");
   if (!lab) throw new Error("the lab is not up, so there is nothing to reach; start it with: npm run lab");
   const caPem = requireStringOutput(lab, "ca");

@@ -2,7 +2,7 @@
 import { quoted } from "../../../contracts/shell";
 import type { Environment, Lab } from "../../../environments/schema";
 import type { OpenCommandOptions } from "../connection";
-import { readHeadscaleApiKey, readLabAccess, type LabAccess } from "./credentials";
+import { readHeadscaleApiKey, readLabAccess, type LabEndpointsAndCredentials } from "./credentials";
 import { listLabMachines, findPublishedPortAddress } from "./machines";
 import { listSshEndpoints, writeSshLoginFiles } from "./ssh-login";
 import { writeCaCertificateFile } from "./variables";
@@ -17,18 +17,18 @@ export interface CaFiles {
 
 export interface LabEndpointDependencies {
   /** Reads the lab's credentials. @default from the Terraform states */
-  readonly access?: (env: Environment) => LabAccess;
+  readonly access?: (env: Environment) => LabEndpointsAndCredentials;
   /** Writes a PEM file and returns its path. @default into .gvfx/lab/ca */
   readonly writeCaFile?: (name: string, pem: string) => string;
   /** Writes the SSH key and known_hosts file, and returns the ssh options that use them. @default into .gvfx/lab/ssh */
-  readonly writeSsh?: (env: Environment, lab: Lab, access: LabAccess) => string[];
+  readonly writeSsh?: (env: Environment, lab: Lab, access: LabEndpointsAndCredentials) => string[];
 }
 
 /** Formats the URLs of all published services, with the tokens, CA files and SSH commands needed to use them. */
 export function formatPublishedEndpoints(
   env: Environment,
   lab: Lab,
-  access: LabAccess,
+  access: LabEndpointsAndCredentials,
   ca: CaFiles,
   { tokens, ssh }: { readonly tokens: boolean; readonly ssh: readonly string[] },
 ): string {
@@ -88,7 +88,7 @@ export function formatPublishedEndpoints(
 /** Returns shell exports, including tokens, for the nomad, consul, vault and bao CLIs. */
 export function formatLabShellExports(
   env: Environment,
-  access: LabAccess,
+  access: LabEndpointsAndCredentials,
   ca: CaFiles,
   tailnetKey: () => string = readHeadscaleApiKey,
 ): string {

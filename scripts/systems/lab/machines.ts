@@ -18,7 +18,7 @@ export type MachineRole =
   | "exit"
   | "control";
 
-export interface Machine {
+export interface LabMachineDefinition {
   readonly name: string;
   readonly container: string;
   readonly address: string;
@@ -28,8 +28,8 @@ export interface Machine {
 }
 
 /** Returns all lab machines in display order, nodes first. */
-export function listLabMachines(env: Environment, lab: Lab): Machine[] {
-  const machine = (name: string, role: MachineRole, address: string): Machine => ({
+export function listLabMachines(env: Environment, lab: Lab): LabMachineDefinition[] {
+  const machine = (name: string, role: MachineRole, address: string): LabMachineDefinition => ({
     name,
     container: containerName(name),
     address,
@@ -61,12 +61,12 @@ export function listLabMachines(env: Environment, lab: Lab): Machine[] {
 }
 
 /** Machines that run a Nomad server. */
-export function filterNomadServers(machines: readonly Machine[]): Machine[] {
+export function filterNomadServers(machines: readonly LabMachineDefinition[]): LabMachineDefinition[] {
   return machines.filter(({ role }) => role === "node" || role === "witness");
 }
 
 /** Returns the loopback address of a machine's port; undefined if the port is not published. */
-export function findPublishedPortAddress(machine: Machine, port: number): string | undefined {
+export function findPublishedPortAddress(machine: LabMachineDefinition, port: number): string | undefined {
   const entry = machine.published.find((published) => published.port === port);
   return entry && `127.0.0.1:${entry.on}`;
 }

@@ -3,7 +3,7 @@ import { join, resolve } from "node:path";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Environment, Lab } from "../../../environments/schema";
 import { replaceFile } from "../replace-file";
-import { readLabAccess, type LabAccess } from "./credentials";
+import { readLabAccess, type LabEndpointsAndCredentials } from "./credentials";
 import { listLabMachines, findPublishedPortAddress } from "./machines";
 
 export const SSH_FOLDER = ".gvfx/lab/ssh";
@@ -30,12 +30,15 @@ export function listSshEndpoints(env: Environment, lab: Lab): SshEndpoint[] {
 }
 
 /** Returns the contents of a known_hosts file for the endpoints. */
-export function formatKnownHosts(endpoints: readonly SshEndpoint[], hostKeys: LabAccess["hostKeys"]): string {
+export function formatKnownHosts(
+  endpoints: readonly SshEndpoint[],
+  hostKeys: LabEndpointsAndCredentials["hostKeys"],
+): string {
   return endpoints.map(({ machine, host, port }) => `[${host}]:${port} ${hostKeys[machine]}\n`).join("");
 }
 
 /** Writes the lab's SSH private key and known_hosts file, and returns the ssh options that use both files. */
-export function writeSshLoginFiles(env: Environment, lab: Lab, access: LabAccess): string[] {
+export function writeSshLoginFiles(env: Environment, lab: Lab, access: LabEndpointsAndCredentials): string[] {
   const folder = resolve(SSH_FOLDER);
   const [key, hosts] = [join(folder, "id"), join(folder, "known_hosts")];
   // Replace the files atomically: a concurrent ssh process may be reading them.

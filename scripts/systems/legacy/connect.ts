@@ -1,5 +1,5 @@
 /** Connects to an environment's legacy host and its database over SSH. */
-import { withoutCredentials } from "../credentials";
+import { omitCredentialVariables } from "../credentials";
 import type { Connection } from "../connection";
 import { LEGACY_MACHINE_NAME } from "../machines";
 import { runScript } from "../ssh";
@@ -25,7 +25,7 @@ export function buildLegacyProcessSettings({ legacy, dataMove }: Connection["env
 
 const createScriptRunner = (connection: Connection, signal?: AbortSignal): ScriptRunner => {
   const machine = connection.machine(LEGACY_MACHINE_NAME);
-  const variables = withoutCredentials(connection.variables);
+  const variables = omitCredentialVariables(connection.variables);
   return (script) => runScript(machine, script, { variables, signal });
 };
 

@@ -8,7 +8,7 @@ import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, TIMESCALE_STORE_FLAGS } fr
 import {
   DATABASE_WRITER_ENTRY_FILES,
   DATABASE_WRITER_PROCESSES,
-  type HostFile,
+  type LegacyFileContent,
   type HostStatus,
   type LegacyHost,
   type DatabaseWriterProcess,
@@ -66,7 +66,7 @@ export function createLegacyHostClient(commands: LegacyProcessSettings, run: Scr
         files,
       }),
     reaches: async (url) => (await runInCheckout(buildCheckUrlScript(url))).includes("yes"),
-    async readFile(path): Promise<HostFile | undefined> {
+    async readFile(path): Promise<LegacyFileContent | undefined> {
       const [line] = (await runInCheckout(buildReadFileScript(path))).filter((text) => text.startsWith("text"));
       if (line === undefined) return undefined;
       const bytes = Buffer.from(line.slice("text ".length), "base64");

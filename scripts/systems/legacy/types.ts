@@ -45,7 +45,7 @@ export const describeUnreadableConvexUrl = (writer: string): string =>
   `the legacy host does not show CONVEX_URL in the environment of the running ${writer}, so it may write to the wrong Convex. ` +
   `Fix: set legacy.host.ssh.user to the user that it runs as, put the variable in backend/.env, and restart it with the app's script`;
 
-export interface HostFile {
+export interface LegacyFileContent {
   readonly text: string;
   /** SHA-256 of the content, in hexadecimal. `replaceFile` checks it, so that a concurrent change is not lost. */
   readonly sha256: string;
@@ -66,7 +66,7 @@ export interface LegacyHost {
   /** Whether an HTTP request from the legacy host to the URL succeeds. */
   reaches(url: string): Promise<boolean>;
   /** Reads a file in the checkout; undefined if it does not exist. */
-  readFile(path: string): Promise<HostFile | undefined>;
+  readFile(path: string): Promise<LegacyFileContent | undefined>;
   /**
    * Replaces a file atomically, and keeps its mode and owner.
    * @param expected SHA-256 that the file must still have

@@ -1,6 +1,6 @@
 /** Nomad's ACL tokens. */
 import { z } from "zod";
-import { requireJson, requireOk, type HttpResponse } from "../http";
+import { requireJson, requireStatus200, type HttpResponse } from "../http";
 import { NomadApi } from "./api";
 
 const selfSchema = z.object({ AccessorID: z.string(), Type: z.string() });
@@ -8,7 +8,7 @@ const tokensSchema = z.array(selfSchema.extend({ Name: z.string() }));
 /** The name that Nomad gives to the token created by an ACL bootstrap (nomad/acl_endpoint.go). */
 const BOOTSTRAP_TOKEN_NAME = "Bootstrap Token";
 
-export class NomadAcl extends NomadApi {
+export class NomadAclClient extends NomadApi {
   async hasManagementToken(): Promise<boolean> {
     const response = await this.send("/v1/acl/token/self");
     return response.status !== 403 && selfSchema.parse(requireJson(response, "Nomad's token")).Type === "management";
@@ -31,7 +31,10 @@ export class NomadAcl extends NomadApi {
         ({ AccessorID, Name, Type }) => Type === "management" && Name === BOOTSTRAP_TOKEN_NAME && AccessorID !== own,
       );
     for (const { AccessorID: id } of others)
-      requireOk(await this.send(`/v1/acl/token/${id}`, { method: "DELETE" }), `removing the management token ${id}`);
+      requireStatus200(
+        await this.send(`/v1/acl/token/${id}`, { method: "DELETE" }),
+        `removing the management token ${id}`,
+      );
     return others.length;
   }
 }

@@ -10,7 +10,7 @@ import {
   parseJsonBody,
   requestWithFailover,
   requestHedged,
-  requireOk,
+  requireStatus200,
   type HttpResponse,
   type TransportOptions,
 } from "../http";
@@ -18,9 +18,9 @@ import {
   allocationsSchema,
   nodesSchema,
   deploymentSchema,
-  type Allocation,
+  type AllocationListEntry,
   type ClientNode,
-  type Deployment,
+  type NomadDeploymentResponse,
 } from "./schemas";
 
 export interface NomadEndpoint {
@@ -72,12 +72,12 @@ export class NomadApi {
     return nodesSchema.parse(await this.read("/v1/nodes", "Nomad's nodes"));
   }
 
-  async allocations(job: string): Promise<Allocation[]> {
+  async allocations(job: string): Promise<AllocationListEntry[]> {
     const found = await this.read(`/v1/job/${job}/allocations`, `Nomad's allocations of ${job}`);
     return allocationsSchema.parse(found ?? []);
   }
 
-  async latestDeployment(job: string): Promise<Deployment | undefined> {
+  async latestDeployment(job: string): Promise<NomadDeploymentResponse | undefined> {
     const found = await this.read(`/v1/job/${job}/deployment`, `Nomad's deployment of ${job}`);
     return found ? deploymentSchema.parse(found) : undefined;
   }
@@ -133,5 +133,5 @@ export class NomadApi {
 
 /** Parses a JSON response body; undefined if it is empty. @throws UnexpectedResponse unless the status is 200 */
 export function parseBody(response: HttpResponse, what: string): unknown {
-  return requireOk(response, what).text === "" ? undefined : parseJsonBody(response, what);
+  return requireStatus200(response, what).text === "" ? undefined : parseJsonBody(response, what);
 }

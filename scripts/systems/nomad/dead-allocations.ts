@@ -5,7 +5,7 @@
 import { z } from "zod";
 import { findOomKills, formatOomKill } from "../../../runtime/guardian/oom-kills";
 import { parseBody, type NomadApi } from "./api";
-import { formatTaskEvent, type Allocation } from "./schemas";
+import { formatTaskEvent, type AllocationListEntry } from "./schemas";
 
 export interface DeadAllocation {
   readonly job: string;
@@ -39,7 +39,7 @@ export function jobEvalCommand(namespace: string, job: string): string {
 }
 
 /** Has Nomad place a system job on the nodes that lack it. @throws UnexpectedResponse when Nomad refuses */
-export async function evaluateJob(nomad: NomadApi, job: string): Promise<void> {
+export async function forceJobEvaluation(nomad: NomadApi, job: string): Promise<void> {
   parseBody(await nomad.send(`/v1/job/${job}/evaluate`, { method: "PUT", body: { JobID: job } }), `evaluating ${job}`);
 }
 
@@ -90,7 +90,7 @@ export function formatDeadAllocation({ job, id, node, reason }: DeadAllocation, 
   ].join("\n");
 }
 
-function formatReason(allocation: Allocation | undefined): string {
+function formatReason(allocation: AllocationListEntry | undefined): string {
   const kill = allocation && findOomKills(allocation).find(({ restarted }) => !restarted);
   if (kill) return formatOomKill(kill);
   const [first] = Object.entries(allocation?.TaskStates ?? {}).flatMap(([task, { Events }]) =>

@@ -36,7 +36,7 @@ const ELECTION_TIMEOUT = Duration.seconds(30);
 /** Deadline of a node drain, longer than the shutdown time of any job that a failure drill drains. */
 const DRAIN_DEADLINE = Duration.minutes(2);
 
-export class NomadOperator {
+export class NomadOperatorClient {
   private readonly api: NomadApi;
 
   constructor(endpoint: NomadEndpoint) {

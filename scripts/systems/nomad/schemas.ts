@@ -34,7 +34,7 @@ export const allocationsSchema = z.array(
     TaskStates: z.record(z.string(), taskStateSchema).nullish(),
   }),
 );
-export type Allocation = z.output<typeof allocationsSchema>[number];
+export type AllocationListEntry = z.output<typeof allocationsSchema>[number];
 
 export const nodesSchema = z.array(
   z.object({
@@ -63,7 +63,7 @@ export const deploymentSchema = z.object({
   CreateTime: z.number().optional(),
   TaskGroups: z.record(z.string(), deploymentGroupSchema).nullish(),
 });
-export type Deployment = z.output<typeof deploymentSchema>;
+export type NomadDeploymentResponse = z.output<typeof deploymentSchema>;
 
 export const variableSchema = z.object({ Items: z.record(z.string(), z.string()) });
 

@@ -4,7 +4,7 @@ import { ProblemError } from "../../../contracts/problem";
 import { secretVariable } from "../../../contracts/secrets";
 import { secretHistoryVariable } from "../../../constructs/access/secret-rights";
 import { RejectedToken } from "../credentials";
-import { requireJson, requireOk } from "../http";
+import { requireJson, requireStatus200 } from "../http";
 import {
   SecretWriteConflict,
   SecretAccessDenied,
@@ -73,7 +73,7 @@ export class NomadSecretStore implements SecretStore {
     });
     if (response.status === 409) return false;
     if (response.status === 403) throw await this.explainDenial(path, "write");
-    requireOk(response, `Writing Nomad's ${variable}`);
+    requireStatus200(response, `Writing Nomad's ${variable}`);
     return true;
   }
 

@@ -9,7 +9,7 @@ export type VariableItems = Readonly<Record<string, string>>;
 /** Number of variables read concurrently. */
 const READ_CONCURRENCY = 8;
 
-export class NomadVariables {
+export class NomadVariablesClient {
   private readonly api: NomadApi;
 
   constructor(endpoint: NomadEndpoint) {

@@ -2,7 +2,7 @@
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import type { ProcessEnvVariables } from "../../command/io";
-import { readBooleanVariable, readVariable, refuseVariable } from "../client-variables";
+import { readBooleanVariable, readVariable, throwInvalidVariableError } from "../client-variables";
 
 const UNIX_SOCKET_SCHEME = "unix://";
 /** Vault CLI variables that are rejected, because they would reroute or alter requests. */
@@ -61,12 +61,12 @@ export function requireUsableConsulAddress(env: Environment, variables: ProcessE
 function refuseConsulTenancy(variables: ProcessEnvVariables): void {
   for (const name of ["CONSUL_NAMESPACE", "CONSUL_PARTITION"])
     if ((readVariable(variables, name) ?? "default") !== "default")
-      refuseVariable(name, "is set, but the platform's keys and services are in Consul's default one");
+      throwInvalidVariableError(name, "is set, but the platform's keys and services are in Consul's default one");
 }
 
 function refusePlainConsul({ consul }: Environment, variables: ProcessEnvVariables): void {
   if (readBooleanVariable(variables, "CONSUL_HTTP_SSL") && !consul.address.startsWith("https:"))
-    refuseVariable(
+    throwInvalidVariableError(
       "CONSUL_HTTP_SSL",
       `is true, but consul.address is ${consul.address}, where the token would travel without TLS`,
       "set consul.address to the HTTPS port, or unset CONSUL_HTTP_SSL",
@@ -80,14 +80,14 @@ function refusePlainConsul({ consul }: Environment, variables: ProcessEnvVariabl
 export function resolveNomadAddresses({ nomad, nodes }: Environment, variables: ProcessEnvVariables): string[] {
   const given = readVariable(variables, "NOMAD_ADDR");
   if (given && !(given.startsWith("https://") && URL.canParse(given)))
-    refuseVariable(
+    throwInvalidVariableError(
       "NOMAD_ADDR",
       "is not an https:// address, and the platform's Nomad accepts only TLS",
       `unset it, or export NOMAD_ADDR=${nomad.address}`,
     );
   const region = readVariable(variables, "NOMAD_REGION");
   if (region && region !== nomad.region)
-    refuseVariable("NOMAD_REGION", `is ${region}, but the platform is in ${nomad.region}`);
+    throwInvalidVariableError("NOMAD_REGION", `is ${region}, but the platform is in ${nomad.region}`);
   const each = nodes.map(({ tailnetAddress }) => `https://${tailnetAddress}:${CLUSTER_PORTS.nomadHttp}`);
   return [
     ...new Set([...(given ? [given] : []), nomad.address, ...each].map((address) => address.replace(/\/+$/, ""))),
@@ -100,8 +100,9 @@ export function resolveNomadAddresses({ nomad, nodes }: Environment, variables: 
  */
 export function resolveVaultAddress(vault: NonNullable<Environment["vault"]>, variables: ProcessEnvVariables): string {
   for (const name of UNSUPPORTED_VAULT_VARIABLES)
-    if (readVariable(variables, name)) refuseVariable(name, "is not supported");
-  if (readBooleanVariable(variables, "VAULT_SRV_LOOKUP")) refuseVariable("VAULT_SRV_LOOKUP", "is not supported");
+    if (readVariable(variables, name)) throwInvalidVariableError(name, "is not supported");
+  if (readBooleanVariable(variables, "VAULT_SRV_LOOKUP"))
+    throwInvalidVariableError("VAULT_SRV_LOOKUP", "is not supported");
   const { address, operatorAddress = address, servers } = vault;
   const given = readVariable(variables, "VAULT_ADDR");
   if (!given) return operatorAddress;
@@ -111,7 +112,7 @@ export function resolveVaultAddress(vault: NonNullable<Environment["vault"]>, va
   const match = known.find((one) => normalize(one) === normalize(given));
   return (
     match ??
-    refuseVariable(
+    throwInvalidVariableError(
       "VAULT_ADDR",
       `names another address than the environment's Vault (${operatorAddress})`,
       "unset it, or make it vault.operatorAddress in the environment file",

@@ -5,7 +5,7 @@ import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { readTlsAndAuthSettings, readCaFromVariables } from "../client-variables";
-import { MissingCredential, readCredentials, type Credentials } from "../credentials";
+import { MissingCredential, readCredentials, type OperatorCredentials } from "../credentials";
 import type { ProcessEnvVariables } from "../../command/io";
 import { NOMAD_TOKEN_OUTPUTS, type ConsulEndpoint, type Connection, type NomadRole } from "../connection";
 import { request, requireJson } from "../http";
@@ -35,7 +35,7 @@ export function connectAsOperator(
   variables: ProcessEnvVariables,
   readFile: (path: string) => string,
 ): Connection {
-  const credentials = (): Credentials => {
+  const credentials = (): OperatorCredentials => {
     requireUsableConsulAddress(env, variables);
     return { ...readCredentials(variables, readFile), ...(env.vault && readVaultCredentials(variables, readFile)) };
   };

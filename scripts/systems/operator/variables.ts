@@ -5,7 +5,7 @@ import { requireUsableConsulAddress, resolveNomadAddresses, resolveVaultAddress 
 import { readLocalStackOutput } from "./local-state";
 
 /** Environment variables to add to a child process; undefined unsets an inherited one. */
-export type Variables = Readonly<Record<string, string | undefined>>;
+export type ChildProcessEnvOverrides = Readonly<Record<string, string | undefined>>;
 
 /** For each stack, the foundation output that holds the Nomad token to deploy it with. */
 const DEPLOY_TOKEN_OUTPUTS: Readonly<Record<string, string>> = {
@@ -18,7 +18,7 @@ const DEPLOY_TOKEN_OUTPUTS: Readonly<Record<string, string>> = {
  * Base environment for Terraform. Unsets the Nomad connection variables used by other gvfx commands: they would
  * override the stack's provider settings, and NOMAD_CACERT conflicts with its CA ("ca_pem conflicts with ca_file").
  */
-const BASE_TERRAFORM_VARIABLES: Variables = {
+const BASE_TERRAFORM_VARIABLES: ChildProcessEnvOverrides = {
   CHECKPOINT_DISABLE: "1",
   TF_IN_AUTOMATION: "1",
   NOMAD_ADDR: undefined,
@@ -31,7 +31,7 @@ const BASE_TERRAFORM_VARIABLES: Variables = {
  * Returns Terraform's environment variables for a stack. Credentials are inherited from this process; without
  * NOMAD_TOKEN, the token comes from foundation's local state.
  */
-export function operatorTerraformVariables(env: Environment, stack: string): Variables {
+export function operatorTerraformVariables(env: Environment, stack: string): ChildProcessEnvOverrides {
   // Reject CONSUL_, NOMAD_ and VAULT_ variables that the providers would ignore or misapply, before a first deploy
   // changes anything.
   if (stack === "foundation" || stack === "cutover") requireUsableConsulAddress(env, process.env);
@@ -44,7 +44,7 @@ export function operatorTerraformVariables(env: Environment, stack: string): Var
   };
 }
 
-function nomadToken(env: Environment, stack: string): Variables {
+function nomadToken(env: Environment, stack: string): ChildProcessEnvOverrides {
   if (process.env.NOMAD_TOKEN || !(stack in DEPLOY_TOKEN_OUTPUTS)) return {};
   const token = readLocalStackOutput(env, "foundation", DEPLOY_TOKEN_OUTPUTS[stack]);
   return token ? { NOMAD_TOKEN: token } : {};

@@ -15,7 +15,7 @@ import { parseJson } from "../../command/json";
 
 type StackId = (typeof STACK_IDS)[number];
 
-export interface FormerState {
+export interface UnmigratedLocalState {
   readonly stack: StackId;
   readonly file: string;
 }
@@ -41,7 +41,7 @@ function formerStateFolders(env: Environment, stack: string): string[] {
 }
 
 /** Returns each stack's non-empty local state file, if it has one. @param folder an additional folder to search */
-export function findFormerStates(env: Environment, folder?: string): FormerState[] {
+export function findUnmigratedLocalStates(env: Environment, folder?: string): UnmigratedLocalState[] {
   return STACK_IDS.flatMap((stack) => {
     const files = [...(folder === undefined ? [] : [folder]), ...formerStateFolders(env, stack)].map((at) =>
       join(at, `${stack}.tfstate`),
@@ -78,7 +78,7 @@ export function findLeftoverStateFiles(env: Environment, folder?: string): strin
  */
 export function requireExistingState(env: Environment, stack?: string): void {
   if (env.backend.kind !== "hcp") return;
-  const files = findFormerStates(env).flatMap((former) =>
+  const files = findUnmigratedLocalStates(env).flatMap((former) =>
     stack === undefined || former.stack === stack ? [former.file] : [],
   );
   if (files.length === 0) return;

@@ -13,7 +13,7 @@ import { run, RunFailed } from "../run";
  * @param name an environment that this process has loaded
  * @throws Error with the synth's own message, for example when a guardrail is violated
  */
-export async function synthesizeInChild(name: string): Promise<void> {
+export async function synthesizeInChildProcess(name: string): Promise<void> {
   try {
     await run(process.execPath, [join(SOURCE_ROOT, "scripts", "synth.cjs")], {
       env: { GVFX_ENV: environmentSelector(name), CDKTF_OUTDIR: outputFolder(name) },

@@ -11,7 +11,7 @@ import { terraformBinary } from "./binary";
 import { requireExistingState } from "./former-states";
 import { createRunWaitReasonLogger } from "./hcp-run-waits";
 import { withInterruptSignal } from "../../command/interrupt";
-import { Interrupted } from "../../command/errors";
+import { CommandInterrupted } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
 import { noProxyVariables } from "../proxy";
 import { run, type RunResult, type RunOptions } from "../run";
@@ -32,7 +32,7 @@ import { terraformCredentialVariables } from "../connect";
 
 export type StackId = (typeof STACK_IDS)[number];
 /** A platform stack, or the extra "lab" stack that creates a lab's machines. */
-export type AnyStackId = StackId | "lab";
+export type PlatformOrLabStackId = StackId | "lab";
 
 /** Makes Terraform wait for the state lock, which an interrupted run holds until its providers have stopped. */
 const LOCK_TIMEOUT_FLAG = "-lock-timeout=3m";
@@ -53,12 +53,12 @@ export class Terraform {
     this.gvfx = gvfxInvocation(env.name);
   }
 
-  folder(stack: AnyStackId): string {
+  folder(stack: PlatformOrLabStackId): string {
     return join(outputFolder(this.env.name), "stacks", stack);
   }
 
   /** Returns the command line that runs Terraform in a stack's folder, for messages. */
-  commandIn(stack: AnyStackId): string {
+  commandIn(stack: PlatformOrLabStackId): string {
     return `${terraformBinary()} -chdir=${this.folder(stack)}`;
   }
 
@@ -68,7 +68,7 @@ export class Terraform {
   }
 
   /** Addresses of the synthesized resources whose construct path matches. */
-  addresses(stack: AnyStackId, path: RegExp): readonly string[] {
+  addresses(stack: PlatformOrLabStackId, path: RegExp): readonly string[] {
     const resources = Object.entries(
       readSynthesizedStacks(outputFolder(this.env.name))[stack].terraform.resource ?? {},
     );
@@ -82,13 +82,13 @@ export class Terraform {
   }
 
   /** Runs `terraform init` for a stack, unless it is already initialized with the same providers. */
-  async init(stack: AnyStackId): Promise<void> {
+  async init(stack: PlatformOrLabStackId): Promise<void> {
     const missing = findMissingState(this.env, stack);
     if (missing) throw missing;
     await this.prepare(stack);
   }
 
-  private async prepare(stack: AnyStackId): Promise<void> {
+  private async prepare(stack: PlatformOrLabStackId): Promise<void> {
     requireExistingState(this.env, stack);
     // Allow planning again if synthesis disabled it because the state was lost: the state may have been restored since.
     setPlanRefusal(this.folder(stack), undefined);
@@ -97,13 +97,17 @@ export class Terraform {
   }
 
   /** Runs a read-only command. Its output is not logged: it may hold secrets. */
-  async runReadOnly(stack: AnyStackId, args: readonly string[], accept: readonly number[] = [0]): Promise<RunResult> {
+  async runReadOnly(
+    stack: PlatformOrLabStackId,
+    args: readonly string[],
+    accept: readonly number[] = [0],
+  ): Promise<RunResult> {
     await this.init(stack);
     return this.terraform(stack, args, { accept });
   }
 
   /** Whether a deploy would change anything. */
-  async hasChanges(stack: AnyStackId): Promise<boolean> {
+  async hasChanges(stack: PlatformOrLabStackId): Promise<boolean> {
     return (
       (await this.runReadOnly(stack, PLAN_ARGUMENTS, [0, PLAN_HAS_CHANGES_STATUS])).status === PLAN_HAS_CHANGES_STATUS
     );
@@ -117,7 +121,7 @@ export class Terraform {
    * @returns the plan as printed by `terraform show -json`; undefined if there are no changes
    */
   async plan(
-    stack: AnyStackId,
+    stack: PlatformOrLabStackId,
     file: string,
     { refresh = true }: { readonly refresh?: boolean } = {},
   ): Promise<unknown> {
@@ -126,18 +130,22 @@ export class Terraform {
   }
 
   /** Returns a saved plan as printed by `terraform show -json`. */
-  async show(stack: AnyStackId, file: string): Promise<unknown> {
+  async show(stack: PlatformOrLabStackId, file: string): Promise<unknown> {
     return JSON.parse((await this.runReadOnly(stack, ["show", "-json", resolve(file)])).output) as unknown;
   }
 
   /** Applies a saved plan. Terraform refuses it when the state has changed since. */
-  async applyPlan(stack: AnyStackId, file: string, options: Pick<RunOptions, "onLine" | "signal"> = {}): Promise<void> {
+  async applyPlan(
+    stack: PlatformOrLabStackId,
+    file: string,
+    options: Pick<RunOptions, "onLine" | "signal"> = {},
+  ): Promise<void> {
     await this.init(stack);
     await this.change(stack, ["apply", "-input=false", "-no-color", LOCK_TIMEOUT_FLAG, resolve(file)], options);
   }
 
   /** Applies a stack without showing a plan for review. For commands whose changes are known in advance. */
-  async apply(stack: AnyStackId, options: ApplyOptions & Pick<RunOptions, "onLine"> = {}): Promise<void> {
+  async apply(stack: PlatformOrLabStackId, options: ApplyOptions & Pick<RunOptions, "onLine"> = {}): Promise<void> {
     await this.init(stack);
     // Let the apply finish despite an interrupt: stopping could leave a replaced resource destroyed but not yet
     // recreated.
@@ -148,19 +156,19 @@ export class Terraform {
   }
 
   /** Keeps a resource whose creation failed, instead of replacing it. */
-  async untaint(stack: AnyStackId, address: string): Promise<void> {
+  async untaint(stack: PlatformOrLabStackId, address: string): Promise<void> {
     await this.init(stack);
     await this.change(stack, ["untaint", "-no-color", LOCK_TIMEOUT_FLAG, address], { finish: true });
   }
 
-  async destroy(stack: AnyStackId, onLine?: (line: string) => void): Promise<void> {
+  async destroy(stack: PlatformOrLabStackId, onLine?: (line: string) => void): Promise<void> {
     // Do not check for a lost state: an empty state is harmless for a destroy, and expected when one is repeated.
     await this.prepare(stack);
     await this.change(stack, ["destroy", "-auto-approve", "-input=false", "-no-color", LOCK_TIMEOUT_FLAG], { onLine });
   }
 
   /** Returns the resource addresses in a stack's state; empty before the first deploy. */
-  async deployed(stack: AnyStackId): Promise<readonly string[]> {
+  async deployed(stack: PlatformOrLabStackId): Promise<readonly string[]> {
     try {
       return (await this.runReadOnly(stack, ["state", "list"])).output.split("\n").filter((line) => line !== "");
     } catch (error) {
@@ -170,7 +178,7 @@ export class Terraform {
   }
 
   /** Returns a deployed stack's string outputs, including sensitive ones. */
-  async outputs(stack: AnyStackId): Promise<Readonly<Record<string, string>>> {
+  async outputs(stack: PlatformOrLabStackId): Promise<Readonly<Record<string, string>>> {
     const outputs = outputsSchema.parse(JSON.parse((await this.runReadOnly(stack, ["output", "-json"])).output));
     return Object.fromEntries(
       Object.entries(outputs).flatMap(([name, { value }]) => (typeof value === "string" ? [[name, value]] : [])),
@@ -185,19 +193,19 @@ export class Terraform {
    * @default false
    */
   private change(
-    stack: AnyStackId,
+    stack: PlatformOrLabStackId,
     args: readonly string[],
     options: Pick<RunOptions, "onLine" | "signal"> & { readonly finish?: boolean },
   ): Promise<void> {
     return withInterruptSignal(async (interrupt) => {
       const signal = options.finish ? undefined : (options.signal ?? interrupt);
-      if (signal?.aborted) throw new Interrupted(`interrupted before ${stack} was changed`);
+      if (signal?.aborted) throw new CommandInterrupted(`interrupted before ${stack} was changed`);
       const began = Date.now();
       try {
         await this.terraform(stack, args, { onLine: options.onLine, signal, ownGroup: true, logAs: args[0] });
       } catch (error) {
         if (!signal?.aborted) throw await explainApplyError(this.env, stack, error, began);
-        throw new Interrupted(
+        throw new CommandInterrupted(
           `${(error as Error).message}\n${stack} was interrupted. A provisioner that was running was stopped midway, and the next deploy runs it again.\nFix: run the same command again`,
           { cause: error },
         );
@@ -206,12 +214,13 @@ export class Terraform {
       }
       // A caller that passed no abort signal cannot see the interrupt, so throw to keep it from continuing with the
       // next stack.
-      if (signal?.aborted && !options.signal) throw new Interrupted(`interrupted after Terraform finished ${stack}`);
+      if (signal?.aborted && !options.signal)
+        throw new CommandInterrupted(`interrupted after Terraform finished ${stack}`);
     });
   }
 
   private terraform(
-    stack: AnyStackId,
+    stack: PlatformOrLabStackId,
     args: readonly string[],
     { logAs, ...options }: Omit<RunOptions, "cwd" | "env" | "log"> & { readonly logAs?: string },
   ): Promise<RunResult> {

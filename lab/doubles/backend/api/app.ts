@@ -3,7 +3,7 @@ import { API_WRITES } from "../../../../contracts/http-writes";
 import { FaultInjector } from "../faults";
 import { HttpError, Router, type ApiContext, type RouteRequest, type RouteReply } from "./router";
 import { labRoutes } from "./routes/lab";
-import { learningRoutes } from "./routes/learning";
+import { rlTrainingRoutes } from "./routes/learning";
 import { marketRoutes } from "./routes/market";
 import { operationsRoutes } from "./routes/operations";
 import { tradingRoutes } from "./routes/trading";
@@ -11,7 +11,7 @@ import { tradingRoutes } from "./routes/trading";
 const CORS_ALLOWED_METHODS = "GET,POST,PUT,PATCH,DELETE,OPTIONS";
 
 export class ApiDouble {
-  private readonly router = new Router(labRoutes, operationsRoutes, marketRoutes, tradingRoutes, learningRoutes);
+  private readonly router = new Router(labRoutes, operationsRoutes, marketRoutes, tradingRoutes, rlTrainingRoutes);
   private readonly faults: FaultInjector;
   /** Number of responses by HTTP status, for /metrics. */
   private readonly responseCounts = new Map<number, number>();

@@ -32,7 +32,7 @@ export interface RouteReply {
 }
 
 export type RouteHandler = (call: RouteRequest) => Promise<RouteReply> | RouteReply;
-export type Routes = Readonly<Record<`${"GET" | "POST" | "PUT" | "PATCH" | "DELETE"} ${string}`, RouteHandler>>;
+export type RouteTable = Readonly<Record<`${"GET" | "POST" | "PUT" | "PATCH" | "DELETE"} ${string}`, RouteHandler>>;
 
 /** Thrown by a handler to respond with an error status and a JSON body. */
 export class HttpError extends Error {
@@ -54,7 +54,7 @@ export class Router {
     readonly handler: RouteHandler;
   }[];
 
-  constructor(...tables: readonly Routes[]) {
+  constructor(...tables: readonly RouteTable[]) {
     this.routes = tables.flatMap((table) =>
       Object.entries(table).map(([key, handler]) => {
         const [method, path] = key.split(" ");

@@ -1,9 +1,9 @@
 /** Entry point of the API double, on PORT (8787). Like the app, it has no SIGTERM handler and exits immediately. */
 import { hostname } from "node:os";
 import { BingxClient } from "../bingx";
-import { CRASH_AFTER_MS } from "../faults";
-import { readBackendSettings, createInstanceName } from "../settings";
-import { openStore } from "../open-store";
+import { CRASH_FAULT_DELAY_MS } from "../faults";
+import { readBackendSettings, createUniqueProcessName } from "../settings";
+import { openBackendStore } from "../open-store";
 import { ApiDouble } from "./app";
 import { RequestTracker } from "./request-tracker";
 
@@ -22,14 +22,14 @@ if (settings.fault === "crash") {
   setTimeout(() => {
     log("ends on purpose (LAB_FAULT=crash)");
     process.exit(1);
-  }, CRASH_AFTER_MS);
+  }, CRASH_FAULT_DELAY_MS);
 }
 
-const instance = createInstanceName(hostname(), process.pid);
+const instance = createUniqueProcessName(hostname(), process.pid);
 const double = new ApiDouble({
   settings,
   instance,
-  store: openStore(settings),
+  store: openBackendStore(settings),
   bingx: new BingxClient(settings.exchange),
   received: new RequestTracker(settings.exchange.baseUrl, instance, fetch),
   now: Date.now,

@@ -5,7 +5,7 @@
 import type { Feed } from "../../../../contracts/markets";
 import { writeFeedRows } from "../feeds";
 import { recordSourcesLastSeen } from "../source-status";
-import type { Row, BackendStore } from "../store";
+import type { StoredRow, BackendStore } from "../store";
 import { RowBuffer } from "./row-buffer";
 import { IngestionRunWindow, INGESTION_RUN_WINDOW_MS } from "./run-window";
 
@@ -52,7 +52,7 @@ export class IngestionWriter {
   }
 
   /** Buffers rows received from the stream or by REST. */
-  bufferRows(feed: Feed, rows: readonly Row[]): void {
+  bufferRows(feed: Feed, rows: readonly StoredRow[]): void {
     if (rows.length === 0) return;
     this.progressed = true;
     if (feed === "mark_index") for (const row of rows) this.indexPrices.set(String(row.pair), Number(row.index_price));

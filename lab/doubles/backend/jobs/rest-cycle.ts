@@ -4,7 +4,7 @@
 import { FEED_NAMES, type Feed } from "../../../../contracts/markets";
 import type { BingxClient } from "../bingx";
 import { fetchCandleRows, intervalToMs, FEED_FETCHERS } from "../feeds";
-import type { Row, BackendStore } from "../store";
+import type { StoredRow, BackendStore } from "../store";
 
 /** Number of extra candles to poll, so that REST overlaps with the stream. */
 const CANDLE_OVERLAP = 2;
@@ -56,7 +56,7 @@ export class RestFeedPoller {
       const trade = await store.query<string | null>("bingx_trades:latestTime", { pair });
       if (trade) known.set(pair, Date.parse(trade));
       for (const interval of this.intervals) {
-        const [candle] = await store.query<Row[]>("bingx_candles:listByRange", {
+        const [candle] = await store.query<StoredRow[]>("bingx_candles:listByRange", {
           pair,
           interval,
           order: "desc",
@@ -78,14 +78,14 @@ export class RestFeedPoller {
    * Polls the next pair and feed. Returns no rows until `prepare` has succeeded.
    * @throws Error if the exchange is unreachable
    */
-  async step(): Promise<{ readonly feed: Feed; readonly rows: readonly Row[] }> {
+  async step(): Promise<{ readonly feed: Feed; readonly rows: readonly StoredRow[] }> {
     const step = this.steps[this.next];
     if (!this.prepared) return { feed: step.feed, rows: [] };
     this.next = (this.next + 1) % this.steps.length;
     return { feed: step.feed, rows: await this.read(step) };
   }
 
-  private async read({ feed, pair, interval }: PollStep): Promise<readonly Row[]> {
+  private async read({ feed, pair, interval }: PollStep): Promise<readonly StoredRow[]> {
     const now = this.now();
     if (feed === "candles") {
       const key = `${pair}:${interval}`;

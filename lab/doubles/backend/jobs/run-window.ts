@@ -6,7 +6,7 @@
 import { randomUUID } from "node:crypto";
 import { FEED_NAMES, type Feed } from "../../../../contracts/markets";
 import { toIsoTime } from "../feeds";
-import { equalsFilter, updateRows, upsertRows, type Row, type BackendStore } from "../store";
+import { equalsFilter, updateRows, upsertRows, type StoredRow, type BackendStore } from "../store";
 
 /**
  * Time span that each of the worker's ingestion runs covers. It yields 420 runs in ten minutes, which is within the
@@ -75,7 +75,7 @@ export class IngestionRunWindow {
     return this.endMs !== undefined;
   }
 
-  private progressFields(): Row {
+  private progressFields(): StoredRow {
     return {
       last_tick_at: toIsoTime(Math.max(this.lastTickMs, this.startMs)),
       ticks: this.ticks,
@@ -84,7 +84,7 @@ export class IngestionRunWindow {
   }
 
   /** Returns the window's current ingestion_runs rows, one per feed. */
-  rows(): Row[] {
+  rows(): StoredRow[] {
     const failed = this.ended && this.ticks === 0;
     return FEED_NAMES.map((feed) => ({
       id: this.ids.get(feed),
@@ -114,7 +114,7 @@ export class IngestionRunWindow {
    */
   private async tryLock(store: BackendStore, timeoutMs: number, nowMs: number): Promise<boolean> {
     const started_at = toIsoTime(this.startMs);
-    const { created, run } = await store.mutation<{ created: boolean; run: Row }>("ingestion_runs:startIfIdle", {
+    const { created, run } = await store.mutation<{ created: boolean; run: StoredRow }>("ingestion_runs:startIfIdle", {
       source_type: "bingx",
       source_id: WORKER_SOURCE_ID,
       feed: LOCK_FEED,

@@ -5,14 +5,14 @@
 import type { Feed } from "../../../../contracts/markets";
 import { intervalToMs, toIsoTime } from "../feeds";
 import { groupPairsBySymbol } from "../pairs";
-import type { Row } from "../store";
+import type { StoredRow } from "../store";
 
 /** Value of `source` in rows received from the stream. */
 export const WEBSOCKET_SOURCE_NAME = "bingx_ws";
 
 export interface FeedRows {
   readonly feed: Feed;
-  readonly rows: readonly Row[];
+  readonly rows: readonly StoredRow[];
 }
 
 /** Returns the WebSocket topics (`dataType`) to subscribe to for the pairs, once per symbol. */
@@ -96,7 +96,7 @@ export class MarketStreamParser {
    * Adds the index price to a mark price row, or drops the row if that price is not known yet. Other rows are
    * unchanged.
    */
-  private addIndexPrice(feed: Feed, row: Row): Row[] {
+  private addIndexPrice(feed: Feed, row: StoredRow): StoredRow[] {
     if (feed !== "mark_index") return [row];
     const index_price = this.indexPrice(String(row.pair));
     return index_price === undefined ? [] : [{ ...row, index_price }];

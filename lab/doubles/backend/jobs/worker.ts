@@ -5,9 +5,9 @@ import { hostname } from "node:os";
 import { gunzipSync } from "node:zlib";
 import { createMonotonicClock } from "../../clock";
 import { BingxClient } from "../bingx";
-import { CRASH_AFTER_MS, FaultInjector } from "../faults";
-import { readBackendSettings, createInstanceName } from "../settings";
-import { openStore } from "../open-store";
+import { CRASH_FAULT_DELAY_MS, FaultInjector } from "../faults";
+import { readBackendSettings, createUniqueProcessName } from "../settings";
+import { openBackendStore } from "../open-store";
 import { omitAliasPairs } from "../pairs";
 import { runDataSourceMonitor } from "../source-status";
 import { IngestionWriter } from "./ingestion";
@@ -32,10 +32,10 @@ if (settings.fault === "crash") {
   setTimeout(() => {
     log("ends on purpose (LAB_FAULT=crash)");
     process.exit(1);
-  }, CRASH_AFTER_MS);
+  }, CRASH_FAULT_DELAY_MS);
 }
 
-const instance = createInstanceName(hostname(), process.pid);
+const instance = createUniqueProcessName(hostname(), process.pid);
 const job = process.env.NOMAD_JOB_ID ?? "";
 const monotonic = await createMonotonicClock();
 let socket: WebSocket | undefined;
@@ -68,7 +68,7 @@ function sendHeartbeat(): void {
 }
 
 const pairs = omitAliasPairs(settings.pairs);
-const store = openStore(settings);
+const store = openBackendStore(settings);
 const cycle = new RestFeedPoller(new BingxClient(settings.exchange), pairs, settings.intervals, Date.now);
 const ingestion = new IngestionWriter(
   store,

@@ -3,7 +3,7 @@
  * secret alone.
  */
 import { createHmac, randomBytes } from "node:crypto";
-import { seal, unseal } from "./gcm-siv";
+import { encryptGcmSiv, decryptGcmSiv } from "./gcm-siv";
 
 const KEY_FORMAT_VERSION = Buffer.from([1]);
 const NONCE_LENGTH = 12;
@@ -38,7 +38,7 @@ export function generateAdminKey(
 ): string {
   // Protobuf message AdminKey (crates/pb/protos/convex_keys.proto): field 2 is the issue time, field 3 the member id 0.
   const plaintext = Buffer.from([0x10, ...encodeVarint(issued), 0x18, 0x00]);
-  return `${instance}|${Buffer.concat([KEY_FORMAT_VERSION, nonce, seal(deriveEncryptionKey(secret), nonce, plaintext, KEY_FORMAT_VERSION)]).toString("hex")}`;
+  return `${instance}|${Buffer.concat([KEY_FORMAT_VERSION, nonce, encryptGcmSiv(deriveEncryptionKey(secret), nonce, plaintext, KEY_FORMAT_VERSION)]).toString("hex")}`;
 }
 
 /** Returns whether an admin key belongs to this instance and was generated from its secret. */
@@ -48,7 +48,12 @@ export function isAdminKey(key: string, instance: string, secret: Buffer): boole
   const bytes = Buffer.from(hex, "hex");
   const nonce = bytes.subarray(1, 1 + NONCE_LENGTH);
   if (nonce.length < NONCE_LENGTH) return false;
-  const plaintext = unseal(deriveEncryptionKey(secret), nonce, bytes.subarray(1 + NONCE_LENGTH), KEY_FORMAT_VERSION);
+  const plaintext = decryptGcmSiv(
+    deriveEncryptionKey(secret),
+    nonce,
+    bytes.subarray(1 + NONCE_LENGTH),
+    KEY_FORMAT_VERSION,
+  );
   // A key whose issue time is zero is invalid.
   return plaintext !== undefined && plaintext[0] === 0x10 && plaintext.length > 1 && plaintext[1] !== 0;
 }

@@ -80,14 +80,14 @@ function applyCounterMode(key: Buffer, tag: Buffer, text: Buffer): Buffer {
 }
 
 /** Encrypts the plaintext, and returns the ciphertext followed by the tag. @param key 16 bytes @param nonce 12 bytes */
-export function seal(key: Buffer, nonce: Buffer, plaintext: Buffer, associated: Buffer): Buffer {
+export function encryptGcmSiv(key: Buffer, nonce: Buffer, plaintext: Buffer, associated: Buffer): Buffer {
   const keys = deriveKeys(key, nonce);
   const tag = computeTag(keys, nonce, plaintext, associated);
   return Buffer.concat([applyCounterMode(keys.encryption, tag, plaintext), tag]);
 }
 
-/** Decrypts the output of `seal`. Returns undefined if authentication fails. */
-export function unseal(key: Buffer, nonce: Buffer, sealed: Buffer, associated: Buffer): Buffer | undefined {
+/** Decrypts the output of `encryptGcmSiv`. Returns undefined if authentication fails. */
+export function decryptGcmSiv(key: Buffer, nonce: Buffer, sealed: Buffer, associated: Buffer): Buffer | undefined {
   if (sealed.length < TAG_BYTES) return undefined;
   const keys = deriveKeys(key, nonce);
   const tag = sealed.subarray(sealed.length - TAG_BYTES);

@@ -11,7 +11,7 @@ export interface DeployedModule {
   readonly sha256: string;
 }
 
-export interface Deployment {
+export interface ConvexCodeDeployment {
   readonly modules: readonly DeployedModule[];
   /** The bundled schema module, or null if none was pushed. */
   readonly schema: { readonly sha256: string; readonly source: string } | null;
@@ -47,7 +47,7 @@ export interface PushRequest {
 
 export interface EvaluatedPush {
   readonly id: string;
-  readonly next: Deployment;
+  readonly next: ConvexCodeDeployment;
   readonly indexes: IndexChange;
 }
 
@@ -67,17 +67,17 @@ function hashModule({ source, sourceMap }: PushedModule): string {
 }
 
 export class DeploymentStore {
-  private current: Deployment | undefined;
+  private current: ConvexCodeDeployment | undefined;
   private readonly pending = new Map<string, EvaluatedPush>();
 
   constructor(private readonly store: Pick<DocumentStore, "fact" | "setFact" | "make">) {}
 
   async load(): Promise<void> {
     const text = await this.store.fact(DEPLOYMENT_METADATA_KEY);
-    this.current = text === undefined ? undefined : (JSON.parse(text) as Deployment);
+    this.current = text === undefined ? undefined : (JSON.parse(text) as ConvexCodeDeployment);
   }
 
-  get latest(): Deployment | undefined {
+  get latest(): ConvexCodeDeployment | undefined {
     return this.current;
   }
 
@@ -119,7 +119,7 @@ export class DeploymentStore {
     ].sort((a, b) => (a.path < b.path ? -1 : 1));
     const declared = app.schema ? parseSchemaSource(app.schema.source) : NO_SCHEMA;
     const schema = app.schema && { sha256: hashModule(app.schema), source: app.schema.source };
-    const next: Deployment = {
+    const next: ConvexCodeDeployment = {
       modules,
       schema,
       declared,
@@ -143,12 +143,15 @@ export class DeploymentStore {
    * @returns the push and the previous deployment
    * @throws InvalidPushError if this process did not start the push
    */
-  async finish(id: string, message: string | null): Promise<{ push: EvaluatedPush; before: Deployment | undefined }> {
+  async finish(
+    id: string,
+    message: string | null,
+  ): Promise<{ push: EvaluatedPush; before: ConvexCodeDeployment | undefined }> {
     const push = this.pending.get(id);
     if (!push)
       throw new InvalidPushError("the push was not started on this backend, or it was restarted since: deploy again");
     const before = this.current;
-    const deployment: Deployment = { ...push.next, deployedAt: new Date().toISOString(), message };
+    const deployment: ConvexCodeDeployment = { ...push.next, deployedAt: new Date().toISOString(), message };
     await this.store.make(deployment.declared.tables);
     await this.store.setFact(DEPLOYMENT_METADATA_KEY, JSON.stringify(deployment));
     this.current = deployment;

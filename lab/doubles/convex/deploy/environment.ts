@@ -9,14 +9,14 @@ const MAX_VALUE_BYTES = 8192;
 /** Variables that the backend sets and users cannot change. */
 const RESERVED_NAMES = ["CONVEX_CLOUD_URL", "CONVEX_SITE_URL"];
 
-export interface EnvironmentChange {
+export interface EnvironmentVariableChange {
   readonly name: string;
   /** The new value, or null to remove the variable. */
   readonly value: string | null;
 }
 
 /** Returns an error message if the change is invalid, otherwise undefined. */
-export function validateEnvironmentChange({ name, value }: EnvironmentChange): string | undefined {
+export function validateEnvironmentChange({ name, value }: EnvironmentVariableChange): string | undefined {
   if (!VARIABLE_NAME_PATTERN.test(name))
     return `the name ${JSON.stringify(name)} is not one of letters, digits and _, 40 at most, no digit first`;
   if (RESERVED_NAMES.includes(name)) return `${name} is set by the backend itself`;
@@ -37,7 +37,7 @@ export class EnvironmentVariables {
   }
 
   /** Applies all changes, or none if any is invalid. @throws Error that lists the invalid changes */
-  async update(changes: readonly EnvironmentChange[]): Promise<void> {
+  async update(changes: readonly EnvironmentVariableChange[]): Promise<void> {
     const errors = changes.flatMap((change) => validateEnvironmentChange(change) ?? []);
     if (errors.length > 0) throw new Error(errors.join("; "));
     for (const { name, value } of changes) {

@@ -11,7 +11,7 @@ import {
   buildFilterPredicate,
   selectFields,
   paginate,
-  type Filter,
+  type DocumentFilter,
 } from "./filters";
 import { v } from "./validate";
 
@@ -23,8 +23,8 @@ interface MatchedDocument {
 async function findMatchingDocuments(
   db: DocumentReader,
   table: string,
-  filters: readonly Filter[],
-  orFilters: readonly Filter[] = [],
+  filters: readonly DocumentFilter[],
+  orFilters: readonly DocumentFilter[] = [],
 ): Promise<MatchedDocument[]> {
   const passes = buildFilterPredicate(filters, orFilters);
   const found: MatchedDocument[] = [];
@@ -85,7 +85,7 @@ async function upsert(
 
 const filterValidator = v.object({ field: v.string, op: v.string, value: v.any });
 
-export const DATA_FUNCTIONS: FunctionsByPath = {
+export const GENERIC_TABLE_FUNCTIONS: FunctionsByPath = {
   "data:query": {
     kind: "query",
     args: {
@@ -102,8 +102,8 @@ export const DATA_FUNCTIONS: FunctionsByPath = {
       const found = await findMatchingDocuments(
         db,
         args.table as string,
-        args.filters as unknown as Filter[],
-        args.orFilters as unknown as Filter[] | undefined,
+        args.filters as unknown as DocumentFilter[],
+        args.orFilters as unknown as DocumentFilter[] | undefined,
       );
       const docs = sortDocuments(
         found.map(({ fields }) => fields),
@@ -134,7 +134,7 @@ export const DATA_FUNCTIONS: FunctionsByPath = {
     async run(db, args) {
       const table = args.table as string;
       const now = new Date().toISOString();
-      const filters = (args.filters ?? []) as unknown as Filter[];
+      const filters = (args.filters ?? []) as unknown as DocumentFilter[];
       let results: ConvexObject[] = [];
       if (args.action === "insert") {
         results = payloadToRows(args.payload).map((row) => applyInsertDefaults(table, { ...row }, now));

@@ -1,7 +1,7 @@
 /** Types with which the double defines the app's public Convex functions. */
 import type { DocumentReader, DocumentWriter } from "../store/documents";
 import type { ConvexObject, ConvexValue } from "../values/value";
-import type { Validator } from "./validate";
+import type { ArgumentValidator } from "./validate";
 
 /** File storage API available to functions. */
 export interface FileStorage {
@@ -14,7 +14,7 @@ export interface FileStorage {
   uploadUrl(): string;
 }
 
-type ArgumentValidators = Readonly<Record<string, Validator>>;
+type ArgumentValidators = Readonly<Record<string, ArgumentValidator>>;
 
 export interface QueryFunction {
   readonly kind: "query";

@@ -4,7 +4,7 @@ import type { StoredDocument } from "../values/document";
 import type { DocumentWriter } from "../store/documents";
 import type { ConvexObject, ConvexValue } from "../values/value";
 import type { FunctionsByPath, MutationFunction, QueryFunction } from "./definition";
-import { v, type Validator } from "./validate";
+import { v, type ArgumentValidator } from "./validate";
 
 export interface FeedTableDefinition {
   readonly table: string;
@@ -14,7 +14,7 @@ export interface FeedTableDefinition {
   readonly last: string;
   /** Additional primary key columns in the app's Postgres table. @default none */
   readonly also?: readonly string[];
-  readonly row: Readonly<Record<string, Validator>>;
+  readonly row: Readonly<Record<string, ArgumentValidator>>;
 }
 
 const timestampValidators = { created_at: v.optional(v.string), updated_at: v.optional(v.string) };

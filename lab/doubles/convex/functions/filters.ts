@@ -3,7 +3,7 @@ import { compareValues } from "../values/order";
 import { omitSystemFields } from "../values/document";
 import type { ConvexObject, ConvexValue } from "../values/value";
 
-export interface Filter {
+export interface DocumentFilter {
   readonly field: string;
   readonly op: string;
   readonly value: ConvexValue;
@@ -24,7 +24,7 @@ function matchesILike(value: ConvexValue | undefined, pattern: string): boolean 
 /**
  * Evaluates a filter with JavaScript's comparison operators, as the app does for filters that Convex cannot evaluate.
  */
-function matchesInCode(doc: ConvexObject, { field, op, value }: Filter): boolean {
+function matchesInCode(doc: ConvexObject, { field, op, value }: DocumentFilter): boolean {
   const content = doc[field];
   switch (op) {
     case "eq":
@@ -45,7 +45,7 @@ function matchesInCode(doc: ConvexObject, { field, op, value }: Filter): boolean
 }
 
 /** Evaluates a filter like Convex's query filters, which the app prefers. A missing field sorts before every value. */
-function matchesInDatabase(doc: ConvexObject, { field, op, value }: Filter): boolean {
+function matchesInDatabase(doc: ConvexObject, { field, op, value }: DocumentFilter): boolean {
   const content = doc[field];
   switch (op) {
     case "eq":
@@ -60,14 +60,14 @@ function matchesInDatabase(doc: ConvexObject, { field, op, value }: Filter): boo
   }
 }
 
-function canPushDown({ op, value }: Filter): boolean {
+function canPushDown({ op, value }: DocumentFilter): boolean {
   return ["eq", "gte", "lte", "is"].includes(op) || (op === "in" && Array.isArray(value) && value.length > 0);
 }
 
 /** Returns a predicate that requires all of `filters` and, if there are any, at least one of `orFilters`. */
 export function buildFilterPredicate(
-  filters: readonly Filter[],
-  orFilters: readonly Filter[] = [],
+  filters: readonly DocumentFilter[],
+  orFilters: readonly DocumentFilter[] = [],
 ): (doc: ConvexObject) => boolean {
   if (orFilters.length === 0 && filters.every(canPushDown))
     return (doc) => filters.every((filter) => matchesInDatabase(doc, filter));
@@ -77,7 +77,7 @@ export function buildFilterPredicate(
 }
 
 /** Returns the string equality filters as [field, value] pairs, which the store can use to narrow a scan. */
-export function extractStringEqualityFilters(filters: readonly Filter[]): [string, string][] {
+export function extractStringEqualityFilters(filters: readonly DocumentFilter[]): [string, string][] {
   return filters.flatMap(({ field, op, value }) =>
     op === "eq" && typeof value === "string" ? [[field, value] as [string, string]] : [],
   );

@@ -39,7 +39,7 @@ async function clearTable(db: DocumentWriter, table: string) {
   return { table, deleted: ids.length };
 }
 
-export const PROBE_FUNCTIONS: FunctionsByPath = {
+export const HEALTH_AND_E2E_FUNCTIONS: FunctionsByPath = {
   "e2e:ping": { kind: "query", args: {}, run: async () => ({ ok: true, timestamp: new Date().toISOString() }) },
   "e2e:reset": {
     kind: "mutation",

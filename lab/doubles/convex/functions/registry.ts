@@ -1,16 +1,16 @@
 /** Every public function of the double, by name. */
-import { DATA_FUNCTIONS } from "./data";
+import { GENERIC_TABLE_FUNCTIONS } from "./data";
 import type { FunctionsByPath, PublicFunction } from "./definition";
 import { FEED_FUNCTIONS } from "./feeds";
-import { PROBE_FUNCTIONS } from "./probe";
+import { HEALTH_AND_E2E_FUNCTIONS } from "./probe";
 import { INGESTION_AND_SYNC_RUN_FUNCTIONS } from "./runs";
 import { STORAGE_FUNCTIONS } from "./storage";
 
 export const PUBLIC_FUNCTIONS: FunctionsByPath = {
   ...FEED_FUNCTIONS,
   ...INGESTION_AND_SYNC_RUN_FUNCTIONS,
-  ...DATA_FUNCTIONS,
-  ...PROBE_FUNCTIONS,
+  ...GENERIC_TABLE_FUNCTIONS,
+  ...HEALTH_AND_E2E_FUNCTIONS,
   ...STORAGE_FUNCTIONS,
 };
 

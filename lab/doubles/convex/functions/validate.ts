@@ -2,10 +2,10 @@
 import { isConvexObject, type ConvexValue } from "../values/value";
 
 /** Returns an error message if the value is invalid, otherwise undefined. */
-export type Validator = (value: ConvexValue | undefined, path: string) => string | undefined;
+export type ArgumentValidator = (value: ConvexValue | undefined, path: string) => string | undefined;
 
 const createValidator =
-  (name: string, isValid: (value: ConvexValue | undefined) => boolean): Validator =>
+  (name: string, isValid: (value: ConvexValue | undefined) => boolean): ArgumentValidator =>
   (value, path) =>
     isValid(value)
       ? undefined
@@ -21,20 +21,20 @@ const string = createValidator("string", (value) => typeof value === "string");
 const number = createValidator("number", (value) => typeof value === "number");
 const boolean = createValidator("boolean", (value) => typeof value === "boolean");
 const bytes = createValidator("bytes", (value) => value instanceof Uint8Array);
-const any: Validator = (value, path) =>
+const any: ArgumentValidator = (value, path) =>
   value === undefined ? `Object is missing the required field \`${path}\`` : undefined;
 const literal = (...words: string[]) =>
   createValidator(`union of ${words.join(", ")}`, (value) => typeof value === "string" && words.includes(value));
 const nullable =
-  (inner: Validator): Validator =>
+  (inner: ArgumentValidator): ArgumentValidator =>
   (value, path) =>
     value === null ? undefined : inner(value, path);
 const optional =
-  (inner: Validator): Validator =>
+  (inner: ArgumentValidator): ArgumentValidator =>
   (value, path) =>
     value === undefined ? undefined : inner(value, path);
 const array =
-  (inner: Validator): Validator =>
+  (inner: ArgumentValidator): ArgumentValidator =>
   (value, path) => {
     if (!Array.isArray(value)) return createValidator("array", () => false)(value, path);
     for (const [i, element] of value.entries()) {
@@ -44,7 +44,7 @@ const array =
     return undefined;
   };
 const object =
-  (fields: Readonly<Record<string, Validator>>): Validator =>
+  (fields: Readonly<Record<string, ArgumentValidator>>): ArgumentValidator =>
   (value, path) => {
     if (!isConvexObject(value)) return createValidator("object", () => false)(value, path);
     for (const name of Object.keys(value)) {
@@ -69,7 +69,7 @@ export class ArgumentValidationError extends Error {
 }
 
 /** @throws ArgumentValidationError with the path of the first invalid value */
-export function validateArguments(args: ConvexValue, fields: Readonly<Record<string, Validator>>): void {
+export function validateArguments(args: ConvexValue, fields: Readonly<Record<string, ArgumentValidator>>): void {
   const error = object(fields)(args, "");
   if (error) throw new ArgumentValidationError(error);
 }

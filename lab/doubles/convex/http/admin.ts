@@ -5,7 +5,7 @@ import type { ConvexDoubleSettings } from "../settings";
 import { IMPORT_MODES, type ImportMode } from "../transfer/importer";
 import { storeBodyAsParts, storeUploadPart, type UploadPart } from "../transfer/upload";
 import { parseFunctionCall } from "./calls";
-import { errorResponse, jsonResponse, type Route } from "./server";
+import { errorResponse, jsonResponse, type HttpRouteHandler } from "./server";
 import { SystemQueryUnavailableError, runSystemQuery, type SystemQueryContext } from "./system-queries";
 
 /** Returns a function that verifies an admin key, which clients send as `Authorization: Convex <key>`. */
@@ -56,7 +56,7 @@ export function createAdminRoutes(
   parts: SystemQueryContext,
   objects: ObjectStore,
   isAdmin: (key: string) => boolean,
-): Route {
+): HttpRouteHandler {
   const { exports, imports } = parts;
 
   const handlers: Readonly<Record<string, (request: Request, url: URL) => Promise<Response>>> = {

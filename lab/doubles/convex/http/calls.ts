@@ -5,7 +5,7 @@ import { validateArguments } from "../functions/validate";
 import type { DocumentStore } from "../store/store";
 import {
   decodeWireValue,
-  encodeCleanJson,
+  encodeUntaggedJson,
   encodeWireValue,
   isConvexObject,
   type ConvexObject,
@@ -66,5 +66,5 @@ export function parseFunctionCall(body: unknown): FunctionCall {
     throw new InvalidCallError(`format ${JSON.stringify(format)} is not known: it must be json or convex_encoded_json`);
   const decoded = decodeWireValue(Array.isArray(args) ? (args[0] ?? {}) : args);
   if (!isConvexObject(decoded)) throw new InvalidCallError("args must be an object");
-  return { path, args: decoded, encode: format === "json" ? encodeCleanJson : encodeWireValue };
+  return { path, args: decoded, encode: format === "json" ? encodeUntaggedJson : encodeWireValue };
 }

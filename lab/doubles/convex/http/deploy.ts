@@ -1,12 +1,12 @@
 /** Routes for `convex deploy` (the CLI's push protocol) and `convex env`. */
 import { brotliDecompressSync } from "node:zlib";
 import { InvalidPushError, type DeploymentStore, type EvaluatedPush, type PushRequest } from "../deploy/deployments";
-import type { EnvironmentChange, EnvironmentVariables } from "../deploy/environment";
+import type { EnvironmentVariableChange, EnvironmentVariables } from "../deploy/environment";
 import type { DeclaredIndex, IndexChange } from "../deploy/schema-parser";
 import type { DocumentStore } from "../store/store";
-import { errorResponse, jsonResponse, type Route } from "./server";
+import { errorResponse, jsonResponse, type HttpRouteHandler } from "./server";
 
-export interface DeployDependencies {
+export interface DeployRouteDependencies {
   readonly store: DocumentStore;
   readonly deployments: DeploymentStore;
   readonly environment: EnvironmentVariables;
@@ -90,10 +90,10 @@ type Handler = (request: Request) => Promise<Response>;
  * @param checkAuthorization returns an error response if a request lacks a valid Authorization header
  */
 export function createDeployRoutes(
-  { store, deployments, environment, origins }: DeployDependencies,
+  { store, deployments, environment, origins }: DeployRouteDependencies,
   isAdmin: (key: string) => boolean,
   checkAuthorization: (request: Request) => Response | undefined,
-): Route {
+): HttpRouteHandler {
   const readAuthorizedBody = async <T extends object>(request: Request): Promise<T | Response> => {
     const content = await readJsonBody<T & { adminKey?: string }>(request);
     return isAdmin(content.adminKey ?? "")
@@ -220,7 +220,7 @@ export function createDeployRoutes(
   const update: Handler = async (request) => {
     const { changes } = await readJsonBody<{ changes: { name: string; value?: string | null }[] }>(request);
     try {
-      await environment.update(changes.map(({ name, value = null }): EnvironmentChange => ({ name, value })));
+      await environment.update(changes.map(({ name, value = null }): EnvironmentVariableChange => ({ name, value })));
       return new Response(null, { status: 200 });
     } catch (error) {
       if (!(error instanceof Error) || "code" in error) throw error;

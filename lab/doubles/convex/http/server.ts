@@ -1,8 +1,8 @@
 /** HTTP routing of the Convex double, with the routes for function calls, files and status. */
-import type { StorageFiles } from "../storage-files";
+import type { ConvexFileStorage } from "../storage-files";
 import { InvalidCallError, parseFunctionCall, type FunctionRunner } from "./calls";
 
-export type Route = (request: Request, url: URL) => Promise<Response | undefined> | Response | undefined;
+export type HttpRouteHandler = (request: Request, url: URL) => Promise<Response | undefined> | Response | undefined;
 
 const FUNCTION_KIND_BY_PATH = {
   "/api/query": "query",
@@ -31,7 +31,7 @@ export function errorResponse(status: number, code: string, message: string): Re
 /**
  * Returns the route that calls public functions. As in the real backend, an error thrown by a function has status 200.
  */
-export function createFunctionCallRoute(caller: FunctionRunner): Route {
+export function createFunctionCallRoute(caller: FunctionRunner): HttpRouteHandler {
   return async (request, url) => {
     if (request.method !== "POST" || !Object.hasOwn(FUNCTION_KIND_BY_PATH, url.pathname)) return undefined;
     const body: unknown = await request.json().catch(() => undefined);
@@ -65,7 +65,7 @@ function isUnavailable(error: Error): boolean {
   return error.name === "LeaseLost" || "code" in error || "errno" in error;
 }
 
-export function createFileStorageRoutes(files: StorageFiles): Route {
+export function createFileStorageRoutes(files: ConvexFileStorage): HttpRouteHandler {
   return async (request, url) => {
     if (url.pathname === "/api/storage/upload" && request.method === "POST") {
       if (!files.isValidUploadToken(url.searchParams.get("token") ?? ""))
@@ -95,7 +95,7 @@ export function createFileStorageRoutes(files: StorageFiles): Route {
 }
 
 /** Returns the route for /version (the health check), /instance_name, / and CORS preflight requests. */
-export function createStatusRoutes(instanceName: string, version: string): Route {
+export function createStatusRoutes(instanceName: string, version: string): HttpRouteHandler {
   const text = (content: string) =>
     new Response(content, { headers: { "content-type": "text/plain; charset=utf-8", ...CORS_HEADERS } });
   return (request, url) => {
@@ -113,7 +113,7 @@ export function createStatusRoutes(instanceName: string, version: string): Route
 
 /** Tries each route in order and returns the first response. An uncaught error is logged and returned as 503. */
 export async function dispatchRequest(
-  routes: readonly Route[],
+  routes: readonly HttpRouteHandler[],
   request: Request,
   log: (line: string) => void,
 ): Promise<Response> {

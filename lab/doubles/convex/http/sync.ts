@@ -35,7 +35,7 @@ interface Subscription {
   lastSent?: string;
 }
 
-export interface SyncDependencies {
+export interface SyncSessionDependencies {
   isAdmin(key: string): boolean;
   /** Runs a query. @param admin whether system queries are allowed */
   query(path: string, args: ConvexObject, admin: boolean): Promise<ConvexValue>;
@@ -53,7 +53,7 @@ export class SyncSession {
   private readonly subscriptions = new Map<number, Subscription>();
   private queue: Promise<void> = Promise.resolve();
 
-  constructor(private readonly parts: SyncDependencies) {}
+  constructor(private readonly parts: SyncSessionDependencies) {}
 
   receive(text: string): Promise<void> {
     return this.enqueue(() => this.handle(JSON.parse(text) as ClientMessage));

@@ -2,7 +2,7 @@
  * Lease that allows only one Convex backend to write to a database. As in Convex's crates/postgres/src/lib.rs, the
  * backend with the latest start time, by its own clock, holds the lease.
  */
-import type { Database, SqlExecutor } from "./sql";
+import type { TransactionalSqlDatabase, SqlExecutor } from "./sql";
 
 /** Thrown when another backend has acquired the lease, so this backend must stop. */
 export class LeaseLost extends Error {
@@ -24,7 +24,7 @@ export class DatabaseWriterLease {
    * Acquires the lease from its current holder, after that holder's writes in flight have finished.
    * @throws Error if this machine's clock is behind the last holder's timestamp; retry once it has caught up
    */
-  static async acquire(db: Database, now = nowMicroseconds()): Promise<DatabaseWriterLease> {
+  static async acquire(db: TransactionalSqlDatabase, now = nowMicroseconds()): Promise<DatabaseWriterLease> {
     const number = await db.transaction(async (sql) => {
       await sql.all(
         "CREATE TABLE IF NOT EXISTS lease (one integer PRIMARY KEY CHECK (one = 1), number bigint NOT NULL)",

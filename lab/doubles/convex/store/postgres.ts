@@ -1,8 +1,8 @@
 /** Postgres implementation of `Database`, using Bun's built-in client. */
 import { SQL } from "bun";
-import type { Database, Dialect, SqlParameter, Row, SqlExecutor } from "./sql";
+import type { TransactionalSqlDatabase, SqlDialect, SqlParameter, SqlResultRow, SqlExecutor } from "./sql";
 
-const dialect: Dialect = {
+const dialect: SqlDialect = {
   json: "json",
   text: (column) => `${column}::text`,
   bytewiseCollation: 'COLLATE "C"',
@@ -18,7 +18,7 @@ interface StatementRunner {
 
 const createSqlAdapter = (runner: StatementRunner): SqlExecutor => ({
   all: async (text: string, params: readonly SqlParameter[] = []) => [
-    ...((await runner.unsafe(text, [...params])) as Iterable<Row>),
+    ...((await runner.unsafe(text, [...params])) as Iterable<SqlResultRow>),
   ],
 });
 
@@ -29,7 +29,7 @@ export interface PostgresSettings {
   readonly tls: boolean;
 }
 
-export function openPostgres({ url, maxConnections, tls }: PostgresSettings): Database {
+export function openPostgres({ url, maxConnections, tls }: PostgresSettings): TransactionalSqlDatabase {
   // Keep the connection timeout short, so that with Postgres unreachable a health check gets an error response instead
   // of timing out.
   const pool = new SQL({

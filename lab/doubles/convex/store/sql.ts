@@ -1,14 +1,14 @@
 /** SQL interface of the document store, implemented by Postgres in the cluster and SQLite on the legacy host. */
 export type SqlParameter = string | number | null;
-export type Row = Readonly<Record<string, unknown>>;
+export type SqlResultRow = Readonly<Record<string, unknown>>;
 
 export interface SqlExecutor {
   /** Runs a statement with the placeholders $1, $2, … and returns all rows. */
-  all(text: string, params?: readonly SqlParameter[]): Promise<Row[]>;
+  all(text: string, params?: readonly SqlParameter[]): Promise<SqlResultRow[]>;
 }
 
 /** SQL fragments that differ between Postgres and SQLite. */
-export interface Dialect {
+export interface SqlDialect {
   /** Column type that preserves JSON text exactly and supports the ->> operator. */
   readonly json: string;
   /** Returns an expression that casts a JSON column to text. */
@@ -23,8 +23,8 @@ export interface Dialect {
   selectStrings(param: string): string;
 }
 
-export interface Database {
-  readonly dialect: Dialect;
+export interface TransactionalSqlDatabase {
+  readonly dialect: SqlDialect;
   /** Runs single read statements outside any transaction. */
   readonly reads: SqlExecutor;
   /** Runs `run` in a write transaction, which is rolled back if it throws. */

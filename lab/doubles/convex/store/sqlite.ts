@@ -1,8 +1,8 @@
 /** SQLite implementation of `Database`, for a backend without Postgres. */
 import { SQL } from "bun";
-import type { Database, Dialect, SqlParameter, Row, SqlExecutor } from "./sql";
+import type { TransactionalSqlDatabase, SqlDialect, SqlParameter, SqlResultRow, SqlExecutor } from "./sql";
 
-const dialect: Dialect = {
+const dialect: SqlDialect = {
   json: "text",
   text: (column) => column,
   bytewiseCollation: "",
@@ -14,11 +14,11 @@ const dialect: Dialect = {
 
 const createSqlAdapter = (file: SQL): SqlExecutor => ({
   all: async (text: string, params: readonly SqlParameter[] = []) => [
-    ...((await file.unsafe(text.replace(/\$(\d+)/g, "?$1"), [...params])) as Iterable<Row>),
+    ...((await file.unsafe(text.replace(/\$(\d+)/g, "?$1"), [...params])) as Iterable<SqlResultRow>),
   ],
 });
 
-export async function openSqlite(path: string): Promise<Database> {
+export async function openSqlite(path: string): Promise<TransactionalSqlDatabase> {
   const open = async () => {
     const file = new SQL({ adapter: "sqlite", filename: path, create: true });
     // WAL keeps the writer from blocking readers, and FULL syncs each commit to disk before it returns.

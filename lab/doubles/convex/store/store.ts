@@ -4,7 +4,7 @@ import { newDocument, patchDocument, type StoredDocument } from "../values/docum
 import { MutationBatcher } from "./mutation-batcher";
 import type { IndexRange, DocumentReader, DocumentWriter } from "./documents";
 import { DatabaseWriterLease } from "./lease";
-import type { Database, SqlExecutor } from "./sql";
+import type { TransactionalSqlDatabase, SqlExecutor } from "./sql";
 import { DocumentSqlTable, type PageRequest, type TableMetadata } from "./tables";
 import { TableLocks } from "./table-locks";
 
@@ -31,7 +31,7 @@ export class DocumentStore {
   private tablesByName = new Map<string, TableMetadata>();
 
   private constructor(
-    private readonly db: Database,
+    private readonly db: TransactionalSqlDatabase,
     private readonly lease: DatabaseWriterLease,
     private readonly onLeaseLost: (error: Error) => void,
   ) {}
@@ -40,7 +40,7 @@ export class DocumentStore {
    * Acquires the lease, creates missing tables and returns the store.
    * @param onLeaseLost called on the first write after another backend has acquired the lease
    */
-  static async open(db: Database, onLeaseLost: (error: Error) => void): Promise<DocumentStore> {
+  static async open(db: TransactionalSqlDatabase, onLeaseLost: (error: Error) => void): Promise<DocumentStore> {
     const store = new DocumentStore(db, await DatabaseWriterLease.acquire(db), onLeaseLost);
     await store.write(async (sql) => {
       await sql.all(

@@ -4,7 +4,7 @@
 import { INDEXES_BY_TABLE } from "../schema";
 import type { StoredDocument } from "../values/document";
 import type { IndexRange } from "./documents";
-import type { Dialect, SqlParameter, Row, SqlExecutor } from "./sql";
+import type { SqlDialect, SqlParameter, SqlResultRow, SqlExecutor } from "./sql";
 
 export interface TableMetadata {
   readonly name: string;
@@ -27,7 +27,7 @@ const SCAN_PAGE_SIZE = 1000;
 
 const quoteSqlString = (text: string) => `'${text.replaceAll("'", "''")}'`;
 
-function rowToDocument(row: Row): StoredDocument {
+function rowToDocument(row: SqlResultRow): StoredDocument {
   return { id: row.id as string, creationTime: Number(row.creation_time), text: row.doc as string };
 }
 
@@ -36,7 +36,7 @@ export class DocumentSqlTable {
   private readonly columns: string;
   constructor(
     private readonly sql: SqlExecutor,
-    private readonly dialect: Dialect,
+    private readonly dialect: SqlDialect,
     relation: number,
   ) {
     this.name = `documents_${relation}`;

@@ -8,9 +8,9 @@ import { parseDocumentFields, type StoredDocument } from "../values/document";
 import { toCanonicalText } from "../values/text";
 import {
   storedFilePath,
-  documentsPath,
+  tableDocumentsEntryPath,
   README_PATH,
-  schemaPath,
+  tableSchemaEntryPath,
   FILE_METADATA_ENTRY_PATH,
   TABLE_LIST_ENTRY_PATH,
 } from "./layout";
@@ -85,10 +85,10 @@ export async function writeSnapshot(
       encodeLines(userTables.map(({ table }) => JSON.stringify({ name: table.name, id: table.number }))),
     );
     for (const { table, documents } of userTables) {
-      await zip.add(documentsPath(table.name), encodeLines(documentTexts(documents())));
+      await zip.add(tableDocumentsEntryPath(table.name), encodeLines(documentTexts(documents())));
       // Declare the lossless encoding "uniform", as the real backend has since 2025. Without it, an import converts all
       // numbers to floats.
-      await zip.add(schemaPath(table.name), [Buffer.from('"uniform"\n')]);
+      await zip.add(tableSchemaEntryPath(table.name), [Buffer.from('"uniform"\n')]);
     }
     const storage = tables.find(({ table }) => table.name === STORAGE_TABLE);
     if (!includeStorage || !storage) return;

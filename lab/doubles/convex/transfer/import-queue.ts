@@ -4,8 +4,8 @@ import type { ObjectStore } from "../objects/object-store";
 import type { DocumentStore } from "../store/store";
 import { generateDocumentId } from "../values/document";
 import type { ImportFaultInjector } from "./faults";
-import { Importer, type ImportMode, type TableImportCounts } from "./importer";
-import { Snapshot } from "./snapshot";
+import { SnapshotImporter, type ImportMode, type TableImportCounts } from "./importer";
+import { SnapshotZipReader } from "./snapshot";
 import { concatenateParts, type UploadPart } from "./upload";
 
 export type ImportState =
@@ -54,7 +54,7 @@ const MAX_LISTED_IMPORTS = 20;
 
 export class ImportQueue {
   private readonly records = new Map<string, ImportRecord>();
-  private readonly importer: Importer;
+  private readonly importer: SnapshotImporter;
   /** Promise chain that runs import previews and imports one at a time. */
   private worker: Promise<void> = Promise.resolve();
 
@@ -65,7 +65,7 @@ export class ImportQueue {
     readonly faults: ImportFaultInjector,
     schemaTables: () => readonly string[] = () => [],
   ) {
-    this.importer = new Importer(store, objects, faults, schemaTables);
+    this.importer = new SnapshotImporter(store, objects, faults, schemaTables);
   }
 
   /**
@@ -117,7 +117,7 @@ export class ImportQueue {
 
   private preview(record: ImportRecord): Promise<void> {
     return this.runAndSaveState(record, async () => {
-      const snapshot = await Snapshot.open(concatenateParts(this.objects, record.parts));
+      const snapshot = await SnapshotZipReader.open(concatenateParts(this.objects, record.parts));
       const counts = await this.importer.preview(snapshot, record.mode);
       return {
         state: "waiting_for_confirmation",
@@ -146,7 +146,7 @@ export class ImportQueue {
   private async perform(record: ImportRecord): Promise<void> {
     const started = Date.now();
     await this.runAndSaveState(record, async () => {
-      const snapshot = await Snapshot.open(concatenateParts(this.objects, record.parts));
+      const snapshot = await SnapshotZipReader.open(concatenateParts(this.objects, record.parts));
       const checkpoints: string[] = [];
       const reportProgress = (progress_message: string) => {
         record.state = { state: "in_progress", progress_message, checkpoint_messages: [...checkpoints] };
@@ -175,7 +175,7 @@ export class ImportQueue {
       checkpoint_messages: [],
     });
     try {
-      await this.importer.preview(await Snapshot.open(concatenateParts(this.objects, parts)), mode);
+      await this.importer.preview(await SnapshotZipReader.open(concatenateParts(this.objects, parts)), mode);
     } catch (error) {
       this.records.delete(record.id);
       throw error;

@@ -13,8 +13,8 @@ import {
 } from "../values/document";
 import { toCanonicalText } from "../values/text";
 import type { ImportFaultInjector } from "./faults";
-import { documentsPath, FILE_METADATA_ENTRY_PATH } from "./layout";
-import { readSnapshotBatches, type Snapshot } from "./snapshot";
+import { tableDocumentsEntryPath, FILE_METADATA_ENTRY_PATH } from "./layout";
+import { readSnapshotBatches, type SnapshotZipReader } from "./snapshot";
 
 export const IMPORT_MODES = ["replaceAll", "replace", "requireEmpty", "append"] as const;
 export type ImportMode = (typeof IMPORT_MODES)[number];
@@ -32,7 +32,7 @@ export interface ImportProgress {
   checkpoint(text: string): void;
 }
 
-export class Importer {
+export class SnapshotImporter {
   /**
    * @param schemaTables returns the deployed schema's tables, which an import empties instead of dropping if the
    * snapshot lacks them
@@ -48,13 +48,13 @@ export class Importer {
    * Returns the incoming and existing document counts per table. Reads the whole snapshot, so a damaged one fails
    * before any change.
    */
-  async preview(snapshot: Snapshot, mode: ImportMode): Promise<TableImportCounts[]> {
+  async preview(snapshot: SnapshotZipReader, mode: ImportMode): Promise<TableImportCounts[]> {
     const counts: TableImportCounts[] = [];
     for (const table of snapshot.tables) {
       await snapshot.notation(table);
       counts.push({
         table,
-        create: await snapshot.count(documentsPath(table)),
+        create: await snapshot.count(tableDocumentsEntryPath(table)),
         present: await this.store.count(table),
       });
     }
@@ -76,15 +76,18 @@ export class Importer {
   }
 
   /** Imports the snapshot. @returns the number of documents written, excluding files */
-  async perform(snapshot: Snapshot, mode: ImportMode, progress: ImportProgress): Promise<number> {
+  async perform(snapshot: SnapshotZipReader, mode: ImportMode, progress: ImportProgress): Promise<number> {
     return mode === "append" ? this.append(snapshot, progress) : this.replace(snapshot, mode, progress);
   }
 
-  private async readDocumentBatches(snapshot: Snapshot, table: string): Promise<AsyncGenerator<StoredDocument[]>> {
-    return readSnapshotBatches(snapshot, documentsPath(table), await snapshot.notation(table));
+  private async readDocumentBatches(
+    snapshot: SnapshotZipReader,
+    table: string,
+  ): Promise<AsyncGenerator<StoredDocument[]>> {
+    return readSnapshotBatches(snapshot, tableDocumentsEntryPath(table), await snapshot.notation(table));
   }
 
-  private async append(snapshot: Snapshot, progress: ImportProgress): Promise<number> {
+  private async append(snapshot: SnapshotZipReader, progress: ImportProgress): Promise<number> {
     let written = 0;
     for (const table of snapshot.tables) {
       for await (const batch of await this.readDocumentBatches(snapshot, table)) {
@@ -98,7 +101,7 @@ export class Importer {
     return written;
   }
 
-  private async replace(snapshot: Snapshot, mode: ImportMode, progress: ImportProgress): Promise<number> {
+  private async replace(snapshot: SnapshotZipReader, mode: ImportMode, progress: ImportProgress): Promise<number> {
     const staged: StagedTable[] = [];
     let written = 0;
     const before = snapshot.hasStorage ? await this.listStoredObjectKeys() : [];
@@ -154,7 +157,7 @@ export class Importer {
    * Copies the snapshot's files to the object store under new keys, and yields their metadata. As in the real import,
    * metadata without a file is dropped, and a file without metadata is accepted.
    */
-  private async *importFiles(snapshot: Snapshot): AsyncGenerator<StoredDocument[]> {
+  private async *importFiles(snapshot: SnapshotZipReader): AsyncGenerator<StoredDocument[]> {
     const files = snapshot.files();
     for await (const batch of readSnapshotBatches(snapshot, FILE_METADATA_ENTRY_PATH, "uniform")) {
       const documents: StoredDocument[] = [];

@@ -4,8 +4,8 @@ import { STORAGE_TABLE } from "../schema";
 export const README_PATH = "README.md";
 export const TABLE_LIST_ENTRY_PATH = "_tables/documents.jsonl";
 export const FILE_METADATA_ENTRY_PATH = `${STORAGE_TABLE}/documents.jsonl`;
-export const documentsPath = (table: string) => `${table}/documents.jsonl`;
-export const schemaPath = (table: string) => `${table}/generated_schema.jsonl`;
+export const tableDocumentsEntryPath = (table: string) => `${table}/documents.jsonl`;
+export const tableSchemaEntryPath = (table: string) => `${table}/generated_schema.jsonl`;
 
 /** Matches valid names of user tables in Convex. */
 export const TABLE_NAME_PATTERN = /^[A-Za-z][A-Za-z0-9_]{0,63}$/;

@@ -4,7 +4,7 @@ import { parseCanonicalText, type SnapshotNotation } from "../values/text";
 import type { ConvexObject } from "../values/value";
 import {
   fileIdFromPath,
-  schemaPath,
+  tableSchemaEntryPath,
   FILE_METADATA_ENTRY_PATH,
   TABLE_NAME_PATTERN,
   tableNameFromPath,
@@ -16,16 +16,16 @@ import { splitLines, readCentralDirectory, readEntry, type RandomAccessFile, typ
 const DOCUMENTS_PER_BATCH = 2000;
 
 /** An open snapshot zip, whose central directory has been read. */
-export class Snapshot {
+export class SnapshotZipReader {
   private constructor(
     private readonly file: RandomAccessFile,
     private readonly entries: readonly ZipEntry[],
   ) {}
 
   /** @throws Error if the file is not a valid snapshot */
-  static async open(file: RandomAccessFile): Promise<Snapshot> {
+  static async open(file: RandomAccessFile): Promise<SnapshotZipReader> {
     const entries = await readCentralDirectory(file);
-    const snapshot = new Snapshot(file, entries);
+    const snapshot = new SnapshotZipReader(file, entries);
     for (const table of snapshot.tables)
       if (!TABLE_NAME_PATTERN.test(table))
         throw new Error(
@@ -74,12 +74,12 @@ export class Snapshot {
    * which every number is a float, as in the real import.
    */
   async notation(table: string): Promise<SnapshotNotation> {
-    for await (const line of this.lines(schemaPath(table))) {
+    for await (const line of this.lines(tableSchemaEntryPath(table))) {
       const shape = JSON.parse(line) as unknown;
       if (shape === "uniform") return "uniform";
       if (shape !== "any")
         throw new Error(
-          `InvalidGeneratedSchema: cannot parse ${schemaPath(table)}: the Convex double reads "uniform" (what exports say) and "any", and this is ${line.slice(0, 100)}`,
+          `InvalidGeneratedSchema: cannot parse ${tableSchemaEntryPath(table)}: the Convex double reads "uniform" (what exports say) and "any", and this is ${line.slice(0, 100)}`,
         );
       return "legacy";
     }
@@ -95,7 +95,7 @@ export class Snapshot {
 
 /** Yields batches of a table's documents or of file metadata. @throws Error that names the first invalid row */
 export async function* readSnapshotBatches(
-  snapshot: Snapshot,
+  snapshot: SnapshotZipReader,
   path: string,
   notation: SnapshotNotation,
 ): AsyncGenerator<StoredDocument[]> {

@@ -76,12 +76,12 @@ export function encodeWireValue(value: ConvexValue | undefined): unknown {
  * Encodes a value for `format: "json"`, ready for JSON.stringify: an int64 becomes a decimal string, and bytes become
  * base64.
  */
-export function encodeCleanJson(value: ConvexValue | undefined): unknown {
+export function encodeUntaggedJson(value: ConvexValue | undefined): unknown {
   if (typeof value === "bigint") return value.toString();
   if (typeof value === "number") return isSpecialFloat(value) && !Object.is(value, -0) ? String(value) : value;
   if (value instanceof Uint8Array) return Buffer.from(value).toString("base64");
-  if (Array.isArray(value)) return value.map(encodeCleanJson);
+  if (Array.isArray(value)) return value.map(encodeUntaggedJson);
   if (isConvexObject(value))
-    return Object.fromEntries(Object.entries(value).map(([name, content]) => [name, encodeCleanJson(content)]));
+    return Object.fromEntries(Object.entries(value).map(([name, content]) => [name, encodeUntaggedJson(content)]));
   return value;
 }

@@ -1,7 +1,7 @@
 /** Renders a self-contained HTML document. It has no scripts or external resources, so it can be shared and printed. */
 import { html, type Html } from "./html";
 
-export interface Section {
+export interface HtmlPageSection {
   /** The section's HTML id, which the navigation links to. */
   readonly id: string;
   readonly title: string;
@@ -13,7 +13,7 @@ export interface DocumentProps {
   readonly style: Html;
   /** Content shown above the navigation links. */
   readonly header: Html;
-  readonly sections: readonly Section[];
+  readonly sections: readonly HtmlPageSection[];
 }
 
 /** Returns the complete HTML document. */

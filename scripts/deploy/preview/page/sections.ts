@@ -10,11 +10,11 @@ import {
   findSharedJobSettings,
 } from "../shared-text";
 import { pluralize } from "../../../command/format";
-import type { Section } from "./document";
+import type { HtmlPageSection } from "./document";
 import { html, rawHtml, type Html } from "./html";
 import { renderHtmlTable } from "./table";
 
-export function renderPreviewSections(model: PlatformModel): Section[] {
+export function renderPreviewSections(model: PlatformModel): HtmlPageSection[] {
   return [
     { id: "topology", title: "Topology", body: renderTopologySection(model) },
     { id: "stacks", title: "Stacks", body: renderStacksSection(model) },

@@ -2,7 +2,7 @@
 import type { FlowParticipant } from "../model/flows";
 import type { NodeColumn } from "./columns";
 import type { AllocationBox } from "./allocations";
-import { truncateToWidth, splitIntoTwoLines, type Box, type Label, type TextStyle } from "./drawing";
+import { truncateToWidth, splitIntoTwoLines, type DiagramBox, type DiagramLabel, type TextStyle } from "./drawing";
 import type { LayoutDimensions } from "./layout";
 import type { RowAttachmentEdge } from "./wires";
 
@@ -13,8 +13,8 @@ const TWO_LINE_BOX_HEIGHT = 44;
 const NAME_ROW_HEIGHT = 19;
 
 export class DiagramBuilder {
-  readonly boxes: Box[] = [];
-  readonly labels: Label[] = [];
+  readonly boxes: DiagramBox[] = [];
+  readonly labels: DiagramLabel[] = [];
   /** For each diagram row, the edge where flow lines attach, keyed by the id of the row's caller or callee. */
   readonly anchors = new Map<string, RowAttachmentEdge>();
   private y = 2;
@@ -100,7 +100,7 @@ export class DiagramBuilder {
     this.y += height + ROW_GAP;
   }
 
-  private addNamedBox(box: Box, name: string, detail: string): void {
+  private addNamedBox(box: DiagramBox, name: string, detail: string): void {
     const middle = box.y + box.height / 2;
     this.boxes.push(box);
     this.addLabel(box.id, box.x + 12, middle - 4, box.width - 24, name, "name");
@@ -138,7 +138,7 @@ export class DiagramBuilder {
    * determines the frames' height.
    */
   endNodeColumns(): void {
-    const frame = ({ id, x, width, witness }: NodeColumn, y: number, height: number): Box => ({
+    const frame = ({ id, x, width, witness }: NodeColumn, y: number, height: number): DiagramBox => ({
       id,
       x,
       y,
@@ -175,7 +175,7 @@ export class DiagramBuilder {
     width: number,
     text: string,
     style: TextStyle,
-    anchor: Label["anchor"] = "start",
+    anchor: DiagramLabel["anchor"] = "start",
   ): void {
     this.labels.push({ in: box, x, y, ...truncateToWidth(text, width, style), style, anchor });
   }

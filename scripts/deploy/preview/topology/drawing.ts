@@ -1,6 +1,6 @@
 /** Data types and text measurement for the topology diagram: boxes, labels, and wires (the lines that show flows). */
 
-export interface Box {
+export interface DiagramBox {
   readonly id: string;
   readonly x: number;
   readonly y: number;
@@ -10,7 +10,7 @@ export interface Box {
   readonly style: "node" | "witness" | "job" | "copy" | "floating" | "people" | "outside" | "frame";
 }
 
-export interface Label {
+export interface DiagramLabel {
   /** Id of the box that must contain the label. */
   readonly in: string;
   readonly x: number;
@@ -56,8 +56,8 @@ export interface FlowLineEnd {
 export interface TopologyDrawing {
   readonly width: number;
   readonly height: number;
-  readonly boxes: readonly Box[];
-  readonly labels: readonly Label[];
+  readonly boxes: readonly DiagramBox[];
+  readonly labels: readonly DiagramLabel[];
   readonly wires: readonly FlowLineGroup[];
 }
 
@@ -74,7 +74,7 @@ function relativeWidth(character: string): number {
 }
 
 /** Truncates text with an ellipsis if it does not fit in `width` pixels. */
-export function truncateToWidth(text: string, width: number, style: TextStyle): Pick<Label, "text" | "whole"> {
+export function truncateToWidth(text: string, width: number, style: TextStyle): Pick<DiagramLabel, "text" | "whole"> {
   if (estimateTextWidth(text, style) <= width) return { text };
   let kept = [...text];
   while (kept.length > 1 && estimateTextWidth(`${kept.join("")}…`, style) > width) kept = kept.slice(0, -1);

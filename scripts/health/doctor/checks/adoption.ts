@@ -1,13 +1,13 @@
 /** Checks what adopting the existing Nomad cluster would change, and whether anything blocks it. */
 import type { Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import { formatAdoptionPlan, planAdoption, type AdoptionPlan } from "../../../deploy/adopt/plan";
 import { SshFailure } from "../../../systems/ssh";
-import type { Check } from "../check";
+import type { DoctorCheck } from "../check";
 import type { DoctorContext } from "../context";
 import { listNodesToProbe } from "../probe/plan";
 
-export function adoptionChecks(env: Environment): Check[] {
+export function nomadClusterAdoptionChecks(env: Environment): DoctorCheck[] {
   if (!env.nomad.adopt) return [];
   const needs = listNodesToProbe(env).map(({ user, host, port }) => `ssh ${user}@${host}:${port}`);
   return [
@@ -15,7 +15,7 @@ export function adoptionChecks(env: Environment): Check[] {
   ];
 }
 
-async function checkAdoption({ env, sshTarget, programOptions }: DoctorContext): Promise<Outcome> {
+async function checkAdoption({ env, sshTarget, programOptions }: DoctorContext): Promise<CheckOutcome> {
   const targets = new Map(listNodesToProbe(env).map((node) => [node.name, sshTarget(node)]));
   if (!targets.has(env.witness.name))
     return fail(
@@ -23,14 +23,14 @@ async function checkAdoption({ env, sshTarget, programOptions }: DoctorContext):
       "Set witness.tailnetAddress and witness.ssh.hostKey in the environment file",
     );
   try {
-    return adoptionOutcome(await planAdoption(env, (name) => targets.get(name)!, programOptions));
+    return checkNomadAdoptionPlan(await planAdoption(env, (name) => targets.get(name)!, programOptions));
   } catch (error) {
     if (!(error instanceof SshFailure)) throw error;
     return inconclusive(`not checked: ${error.message}`, "Restore SSH access to every node first");
   }
 }
 
-export function adoptionOutcome(plan: AdoptionPlan | undefined): Outcome {
+export function checkNomadAdoptionPlan(plan: AdoptionPlan | undefined): CheckOutcome {
   if (!plan) return pass("no node runs a Nomad agent that is still to be adopted");
   const { problems } = plan;
   if (problems.length === 0) return pass(formatAdoptionPlan(plan).join("\n"));

@@ -10,11 +10,11 @@ import { quoted } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
 import { errorMessage } from "../../../command/format";
 import { gvfxInvocation } from "../../../command/invocation";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import type { Connection } from "../../../systems/connection";
 import { findStoredSecret } from "../../../systems/secrets";
 import { runScript, SshFailure } from "../../../systems/ssh";
-import type { Check, SkippedCheck } from "../check";
+import type { DoctorCheck, SkippedCheck } from "../check";
 import { listNodesToProbe } from "../probe/plan";
 
 type S3Settings = NonNullable<Environment["dataPlane"]["backup"]["s3"]>;
@@ -32,11 +32,13 @@ const TEST_OBJECT_BODY = "gvfx doctor";
 const METHOD_VERBS = { GET: "list", PUT: "write to", DELETE: "delete from" } as const;
 
 /** Returns the bucket check if the S3 key can be read, and otherwise the reason for skipping it. */
-export async function planBucketCheck(connection: Connection): Promise<{ checks: Check[]; skipped: SkippedCheck[] }> {
+export async function planBucketCheck(
+  connection: Connection,
+): Promise<{ checks: DoctorCheck[]; skipped: SkippedCheck[] }> {
   const { env } = connection;
   const { s3 } = env.dataPlane.backup;
   if (!s3) return { checks: [], skipped: [] };
-  const skip = (why: string): { checks: Check[]; skipped: SkippedCheck[] } => {
+  const skip = (why: string): { checks: DoctorCheck[]; skipped: SkippedCheck[] } => {
     const how = `store ${KEY_FIELDS.join(" and ")}, then with a token that reads them: ${gvfxInvocation(env.name)} doctor`;
     return { checks: [], skipped: [{ title: `the ${CHECK_TITLE}`, why, how }] };
   };
@@ -51,7 +53,7 @@ export async function planBucketCheck(connection: Connection): Promise<{ checks:
     return skip("its key is not stored yet, or no token for the secret store is set");
 
   const node = listNodesToProbe(env).find(({ name }) => name !== env.dataPlane.node)!;
-  const run: Check["run"] = ({ sshTarget, programOptions }) =>
+  const run: DoctorCheck["run"] = ({ sshTarget, programOptions }) =>
     checkBucket(s3, { accessKeyId, secretAccessKey }, (script) =>
       runScript(sshTarget(node), script, programOptions),
     ).catch((error: unknown) => {
@@ -70,7 +72,7 @@ export async function checkBucket(
   { repository, region }: S3Settings,
   key: S3Key,
   onNode: (script: string) => Promise<readonly string[]>,
-): Promise<Outcome> {
+): Promise<CheckOutcome> {
   const { endpoint, bucket, prefix } = parseS3Repository(repository);
   // Use AWS's regional endpoint, as restic does: the global one only redirects for a bucket in another region.
   const base = `${endpoint.replace("//s3.amazonaws.com", `//s3.${region}.amazonaws.com`)}/${bucket}`;

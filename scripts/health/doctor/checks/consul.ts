@@ -4,11 +4,11 @@ import { kvPaths } from "../../../../contracts/kv";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { consulCurlHint, type ConsulServer } from "../../../systems/consul/client";
 import { AUTH_METHOD_DESCRIPTION } from "../../../systems/vault-ownership";
-import type { Check } from "../check";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import type { DoctorCheck } from "../check";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import { checkClockOffset } from "../clock";
 import type { DoctorContext } from "../context";
-import { checkService, type CheckedService } from "../../../systems/service-check";
+import { checkService, type ServiceCheckTarget } from "../../../systems/service-check";
 import { MAX_CONSUL_MINORS_BEHIND, MIN_TOKEN_LIFETIME, MAX_SERVER_CLOCK_SKEW } from "../thresholds";
 import { compareVersions, majorMinorVersion } from "../versions";
 
@@ -17,15 +17,15 @@ const REQUIRED_TOKEN_DESCRIPTION =
   'a token of the policy global-management, or one with acl = "write", operator = "read" and key_prefix "" { policy = "write" }';
 const SET_TOKEN_FIX = `export ${TOKEN_VARIABLE}=<${REQUIRED_TOKEN_DESCRIPTION}>`;
 
-export function consulChecks(env: Environment): Check[] {
+export function consulChecks(env: Environment): DoctorCheck[] {
   const { address } = env.consul;
   const onNodes = hasExistingConsulOnAnyNode(env);
   const check = (
     id: string,
     title: string,
     needsToken: boolean,
-    run: (context: DoctorContext) => Promise<Outcome>,
-  ): Check => ({
+    run: (context: DoctorContext) => Promise<CheckOutcome>,
+  ): DoctorCheck => ({
     id: `consul.${id}`,
     target: "Consul",
     title,
@@ -79,7 +79,7 @@ export function consulChecks(env: Environment): Check[] {
  * Checks that the name of the platform's Consul auth method is not taken by someone else's, such as the one that `nomad
  * setup consul` creates.
  */
-async function checkAuthMethod({ consul, env }: DoctorContext): Promise<Outcome> {
+async function checkAuthMethod({ consul, env }: DoctorContext): Promise<CheckOutcome> {
   const name = consulAuthMethod(env.nomad.namespace);
   const methods = await consul.authMethods();
   if (!methods) return inconclusive("the token may not list auth methods", SET_TOKEN_FIX);
@@ -96,7 +96,7 @@ async function checkAuthMethod({ consul, env }: DoctorContext): Promise<Outcome>
  * Checks that Consul's autopilot does not remove a stopped server. A removed server first rejoins as a non-voter, so
  * losing another node at that time would stop Consul, and with it the worker.
  */
-async function checkAutopilot({ consul, env }: DoctorContext): Promise<Outcome> {
+async function checkAutopilot({ consul, env }: DoctorContext): Promise<CheckOutcome> {
   const { length } = env.consul.servers;
   const removes = await consul.removesStoppedServers(length);
   if (removes === undefined) return inconclusive("the token may not read it (operator:read)", SET_TOKEN_FIX);
@@ -119,7 +119,7 @@ const hasExistingConsulOnAnyNode = (env: Environment): boolean =>
 const listVersions = (servers: readonly ConsulServer[]): string =>
   [...new Set(servers.map((server) => server.version))].join(", ");
 
-function describeConsulService({ env, credentials }: DoctorContext): CheckedService {
+function describeConsulService({ env, credentials }: DoctorContext): ServiceCheckTarget {
   const { address } = env.consul;
   return {
     name: "Consul",
@@ -130,7 +130,7 @@ function describeConsulService({ env, credentials }: DoctorContext): CheckedServ
   };
 }
 
-async function checkLeader({ consul, env }: DoctorContext): Promise<Outcome> {
+async function checkLeader({ consul, env }: DoctorContext): Promise<CheckOutcome> {
   const { leader } = await consul.leader();
   return leader === ""
     ? fail(
@@ -140,7 +140,7 @@ async function checkLeader({ consul, env }: DoctorContext): Promise<Outcome> {
     : pass(`${env.consul.address}, leader ${leader}`);
 }
 
-async function checkDatacenter({ consul, env }: DoctorContext): Promise<Outcome> {
+async function checkDatacenter({ consul, env }: DoctorContext): Promise<CheckOutcome> {
   const known = await consul.datacenters();
   const wanted = env.consul.datacenter;
   return known.includes(wanted)
@@ -151,7 +151,7 @@ async function checkDatacenter({ consul, env }: DoctorContext): Promise<Outcome>
       );
 }
 
-async function checkAclsEnabled({ consul, env }: DoctorContext): Promise<Outcome> {
+async function checkAclsEnabled({ consul, env }: DoctorContext): Promise<CheckOutcome> {
   return (await consul.aclsEnabled())
     ? pass("on")
     : fail(
@@ -164,7 +164,7 @@ async function checkAclsEnabled({ consul, env }: DoctorContext): Promise<Outcome
       );
 }
 
-async function checkDefaultDeny({ consul, env }: DoctorContext): Promise<Outcome> {
+async function checkDefaultDeny({ consul, env }: DoctorContext): Promise<CheckOutcome> {
   if (!(await consul.aclsEnabled())) return fail("ACLs are off, so everything is allowed", "Fix consul.acls first");
   const { workerLease } = kvPaths(env.nomad.namespace);
   return (await consul.anonymousMayRead(workerLease))
@@ -176,7 +176,7 @@ async function checkDefaultDeny({ consul, env }: DoctorContext): Promise<Outcome
     : pass(`${workerLease} is refused without a token`);
 }
 
-async function checkDeployToken({ consul }: DoctorContext): Promise<Outcome> {
+async function checkDeployToken({ consul }: DoctorContext): Promise<CheckOutcome> {
   if (!(await consul.aclsEnabled()))
     return inconclusive("not checked: without ACLs there are no tokens", "Fix consul.acls first");
   const own = await consul.ownToken();
@@ -201,8 +201,8 @@ async function checkDeployToken({ consul }: DoctorContext): Promise<Outcome> {
 
 async function withServers(
   { consul }: DoctorContext,
-  judge: (servers: readonly ConsulServer[]) => Outcome,
-): Promise<Outcome> {
+  judge: (servers: readonly ConsulServer[]) => CheckOutcome,
+): Promise<CheckOutcome> {
   const servers = await consul.servers();
   return servers ? judge(servers) : inconclusive("the token may not see the servers (operator:read)", SET_TOKEN_FIX);
 }
@@ -210,7 +210,7 @@ async function withServers(
 export function checkConsulServerHealth(
   { consul }: Pick<Environment, "consul">,
   servers: readonly ConsulServer[],
-): Outcome {
+): CheckOutcome {
   const missing = consul.servers.filter((address) => !servers.some((server) => server.address === address));
   const unhealthy = servers.filter((server) => !server.healthy);
   if (missing.length > 0)
@@ -227,7 +227,7 @@ export function checkConsulServerHealth(
 }
 
 /** Checks that the agent version that foundation installs is compatible with the existing servers. */
-export function checkConsulVersionSkew(agents: string, servers: readonly ConsulServer[]): Outcome {
+export function checkConsulVersionSkew(agents: string, servers: readonly ConsulServer[]): CheckOutcome {
   const seen = listVersions(servers);
   if (servers.length === 0)
     return inconclusive("Consul lists no server", "On a Consul server: consul operator raft list-peers");

@@ -2,8 +2,8 @@
 import { deviceName, legacyHasOwnHost, type TailnetEnvironment } from "../../../../constructs/tailnet/policy";
 import { requiredTags } from "../../../../constructs/tailnet/requirements";
 import type { TailnetDevice } from "../../../systems/tailscale";
-import { fail, pass, type Outcome } from "../../../command/outcome";
-import { MIN_USER_KEY_LIFETIME } from "../thresholds";
+import { fail, pass, type CheckOutcome } from "../../../command/outcome";
+import { MIN_PERSONAL_DEVICE_KEY_LIFETIME } from "../thresholds";
 
 export interface ExpectedDevice {
   readonly id: string;
@@ -58,7 +58,7 @@ function matchDevicesByAddress({ addresses }: ExpectedDevice, devices: readonly 
   }));
 }
 
-export function checkDeviceAddresses(expected: ExpectedDevice, devices: readonly TailnetDevice[]): Outcome {
+export function checkDeviceAddresses(expected: ExpectedDevice, devices: readonly TailnetDevice[]): CheckOutcome {
   const found = matchDevicesByAddress(expected, devices);
   const absent = found.filter(({ device }) => !device).map(({ address }) => address);
   const named = expected.name === undefined ? undefined : devices.find((device) => device.name === expected.name);
@@ -89,7 +89,7 @@ export function checkDeviceAddresses(expected: ExpectedDevice, devices: readonly
  * Checks a device's Tailscale key expiry. When the key expires, the device drops out of the tailnet, and so out of the
  * cluster.
  */
-export function deviceKeyExpiryOutcome(expected: ExpectedDevice, devices: readonly TailnetDevice[]): Outcome {
+export function deviceKeyExpiryOutcome(expected: ExpectedDevice, devices: readonly TailnetDevice[]): CheckOutcome {
   const found = matchDevicesByAddress(expected, devices);
   const ending = found.flatMap(({ device }) =>
     device && !device.keyExpiryDisabled ? [`${device.name} at ${device.expires ?? "an unknown time"}`] : [],
@@ -99,7 +99,8 @@ export function deviceKeyExpiryOutcome(expected: ExpectedDevice, devices: readon
     const left = Date.parse(device.expires ?? "") - Date.now();
     if (expected.managed && left > 0 && missingTags(expected, device).length > 0)
       return pass(`expires at ${device.expires}; foundation disables that`);
-    if (expected.personal && left >= MIN_USER_KEY_LIFETIME.milliseconds) return pass(`expires at ${device.expires}`);
+    if (expected.personal && left >= MIN_PERSONAL_DEVICE_KEY_LIFETIME.milliseconds)
+      return pass(`expires at ${device.expires}`);
   }
   if (ending.length > 0)
     return fail(
@@ -120,7 +121,7 @@ export function checkRequiredDeviceTags(
   expected: ExpectedDevice,
   devices: readonly TailnetDevice[],
   defined: (tag: string) => boolean,
-): Outcome {
+): CheckOutcome {
   const found = matchDevicesByAddress(expected, devices);
   const absent = found.filter(({ device }) => !device).map(({ address }) => address);
   if (absent.length > 0)

@@ -7,15 +7,15 @@ import { selectImageTagToPin } from "../../../deploy/first/pin-images";
 import { parseImageLocation } from "../../../deploy/images/reference";
 import { UnexpectedResponse } from "../../../systems/http";
 import { canonicalRegistryName } from "../../../systems/registry";
-import type { Check } from "../check";
-import { fail, pass, type Outcome } from "../../../command/outcome";
+import type { DoctorCheck } from "../check";
+import { fail, pass, type CheckOutcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
 import { checkService } from "../../../systems/service-check";
 import { REGISTRY_CREDENTIALS_HINT, missingLoginOutcome } from "./registry";
 
 const BUILT_FROM_APP: readonly ImageRole[] = ["backend", "frontend", "rlService"];
 
-export function imageChecks(env: Environment): Check[] {
+export function imageChecks(env: Environment): DoctorCheck[] {
   const lock = imageLock(env);
   return imageRolesOf(env).map((role) => {
     const image = pinnedRepository(env.images[role], lock[role]);
@@ -40,7 +40,12 @@ export function imageChecks(env: Environment): Check[] {
  * Checks that one image exists in its registry for the nodes' platform.
  * @param reference the image's digest, or the tag that the first deploy pins
  */
-async function checkImage(context: DoctorContext, role: ImageRole, image: string, reference: string): Promise<Outcome> {
+async function checkImage(
+  context: DoctorContext,
+  role: ImageRole,
+  image: string,
+  reference: string,
+): Promise<CheckOutcome> {
   const { env } = context;
   const { host, repository } = parseImageLocation(image);
   const registry = context.registryAt(host);

@@ -4,17 +4,17 @@ import type { Environment } from "../../../../environments/schema";
 import { MIN_TERRAFORM_VERSION } from "../../../deploy/preview/prerequisites";
 import { run } from "../../../systems/run";
 import { terraformBinary } from "../../../systems/terraform/binary";
-import type { Check, CheckScope } from "../check";
+import type { DoctorCheck, DoctorCheckSelection } from "../check";
 import { fail, pass } from "../../../command/outcome";
 import { compareVersions } from "../versions";
 
 const GIB = 2 ** 30;
 
-export function localMachineChecks(env: Environment, { forDeploy }: CheckScope = {}): Check[] {
+export function localMachineChecks(env: Environment, { forDeploy }: DoctorCheckSelection = {}): DoctorCheck[] {
   return [...(forDeploy ? [TERRAFORM_CHECK] : []), ...diskSpaceChecks(env)];
 }
 
-const TERRAFORM_CHECK: Check = {
+const TERRAFORM_CHECK: DoctorCheck = {
   id: "here.terraform",
   target: "this machine",
   title: "Terraform or OpenTofu",
@@ -37,7 +37,7 @@ const TERRAFORM_CHECK: Check = {
  * Checks local disk space for the data move's exports, so that a shortage shows before the first deploy instead of
  * during the move.
  */
-function diskSpaceChecks({ dataMove, legacy }: Pick<Environment, "dataMove" | "legacy">): Check[] {
+function diskSpaceChecks({ dataMove, legacy }: Pick<Environment, "dataMove" | "legacy">): DoctorCheck[] {
   if (legacy.retired) return [];
   return [
     {

@@ -1,11 +1,11 @@
 /** Compares the app's memory limits with what it needs and what the app nodes have. */
 import type { Environment } from "../../../../environments/schema";
-import { inconclusive, pass, type Outcome } from "../../../command/outcome";
-import { passWithWarning, type Check } from "../check";
+import { inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { passWithWarning, type DoctorCheck } from "../check";
 import { formatMib, planMemory } from "../../../systems/app/memory-limits";
 import { listNodesToProbe } from "../probe/plan";
 
-export function memoryCheck(env: Environment): Check {
+export function memoryCheck(env: Environment): DoctorCheck {
   const nodes = listNodesToProbe(env).filter(({ role }) => role === "app");
   return {
     id: "app.memory",
@@ -17,7 +17,7 @@ export function memoryCheck(env: Environment): Check {
       const facts = await Promise.all(nodes.map((node) => context.facts(node).catch(() => undefined)));
       const totalsMib = facts.flatMap((node) => node?.memoryMib ?? []);
       return totalsMib.length === nodes.length
-        ? memoryOutcome(env, totalsMib)
+        ? checkMemorySufficient(env, totalsMib)
         : inconclusive(
             "not checked: an app node's memory could not be read",
             "Restore SSH access to the app nodes (see above), and check that /proc/meminfo is readable there",
@@ -30,7 +30,7 @@ export function memoryCheck(env: Environment): Check {
  * Checks the app's memory limits and the nodes' total memory against the app's estimated need. A shortage is only a
  * warning, because the need depends on the RL models and the amount of training history.
  */
-export function memoryOutcome(env: Environment, totalsMib: readonly number[]): Outcome {
+export function checkMemorySufficient(env: Environment, totalsMib: readonly number[]): CheckOutcome {
   const { limits, smallNodes } = planMemory(env, totalsMib);
   const low = limits.filter(({ currentMib, neededMib }) => currentMib < neededMib);
   if (low.length + smallNodes.length === 0)

@@ -3,17 +3,17 @@
  */
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
-import type { ConsulAgent, InspectedConsulAgent, TokenRole } from "../existing-consul/agent";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import type { ConsulAgentInspectionResult, InspectedConsulAgent, ConsulAgentTokenRole } from "../existing-consul/agent";
 import { missingUnitSettings, buildSettingsFixCommands, buildTokenSetupCommands } from "../existing-consul/fix";
-import { deniesByDefault, missingSettings } from "../existing-consul/settings";
+import { isAclDefaultDeny, missingSettings } from "../existing-consul/settings";
 import type { ProbedNode } from "../probe/plan";
 import { MIN_EXISTING_CONSUL_VERSION } from "../thresholds";
 import { compareVersions } from "../versions";
 
 type Node = Pick<ProbedNode, "name" | "address" | "role">;
 
-export function consulSettingsOutcome(env: Environment, node: Node, agent: ConsulAgent): Outcome {
+export function consulSettingsOutcome(env: Environment, node: Node, agent: ConsulAgentInspectionResult): CheckOutcome {
   if (agent.state !== "readable") return unreadableAgentOutcome(node, agent.state);
   const unusable = checkUnfixableProblems(env, node, agent);
   if (unusable) return unusable;
@@ -35,7 +35,7 @@ function checkUnfixableProblems(
   { consul }: Environment,
   { name }: Node,
   { config }: InspectedConsulAgent,
-): Outcome | undefined {
+): CheckOutcome | undefined {
   if (config.DevMode)
     return fail("runs with -dev, so a restart loses the lease and every token", `On ${name}: start it without -dev`);
   if (compareVersions(config.Version, MIN_EXISTING_CONSUL_VERSION) < 0)
@@ -57,12 +57,12 @@ function checkUnfixableProblems(
   return undefined;
 }
 
-export function consulTokensOutcome(node: Node, agent: ConsulAgent): Outcome {
+export function consulTokensOutcome(node: Node, agent: ConsulAgentInspectionResult): CheckOutcome {
   if (agent.state !== "readable") return unreadableAgentOutcome(node, agent.state);
-  const enforced = deniesByDefault(agent.config);
+  const enforced = isAclDefaultDeny(agent.config);
   // Unless Consul's ACLs deny by default, every token appears to have every permission, so no token counts as verified.
   const stored = enforced ? agent.storedTokens : [];
-  const missing = (["agent", "dns"] satisfies TokenRole[]).filter((role) => !stored.includes(role));
+  const missing = (["agent", "dns"] satisfies ConsulAgentTokenRole[]).filter((role) => !stored.includes(role));
   if (missing.length === 0) return pass("agent and DNS tokens are stored");
   const first = enforced ? "" : "after all nodes have their settings and one has run consul acl bootstrap, ";
   return fail(
@@ -74,7 +74,11 @@ export function consulTokensOutcome(node: Node, agent: ConsulAgent): Outcome {
   );
 }
 
-export function consulDnsOutcome({ consul }: Pick<Environment, "consul">, node: Node, agent: ConsulAgent): Outcome {
+export function consulDnsOutcome(
+  { consul }: Pick<Environment, "consul">,
+  node: Node,
+  agent: ConsulAgentInspectionResult,
+): CheckOutcome {
   if (agent.state !== "readable") return unreadableAgentOutcome(node, agent.state);
   const name = `consul.service.${consul.domain}`;
   const endpoints = ["127.0.0.1", node.address].map((host) => `${host}:${CLUSTER_PORTS.dns}`);
@@ -88,7 +92,10 @@ export function consulDnsOutcome({ consul }: Pick<Environment, "consul">, node: 
     : fail(problems.join("; "), `Apply the agent's settings and tokens, then on ${node.name}: dig @127.0.0.1 ${name}`);
 }
 
-function unreadableAgentOutcome({ name }: Node, state: Exclude<ConsulAgent["state"], "readable">): Outcome {
+function unreadableAgentOutcome(
+  { name }: Node,
+  state: Exclude<ConsulAgentInspectionResult["state"], "readable">,
+): CheckOutcome {
   switch (state) {
     case "absent":
       return fail(

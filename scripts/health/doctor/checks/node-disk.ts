@@ -1,7 +1,7 @@
 /** Checks a node's disk space, inodes, synchronous write latency and volumes folder. */
 import { Size, type Duration } from "../../../../contracts/units";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import type { DiskFacts, NodeFacts } from "../probe/facts";
 import { volumesRoot, type ProbedNode } from "../probe/plan";
 import {
@@ -36,7 +36,7 @@ export function requiredFreeSpace(
 }
 
 /** Checks free space and inodes. The requirements of paths on the same filesystem are added together. */
-export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: NodeFacts): Outcome {
+export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: NodeFacts): CheckOutcome {
   const needed = requiredFreeSpace(env, node, facts.dockerRoot);
   const filesystems = new Map<string, { readonly disk: DiskFacts; readonly paths: string[]; needed: Size }>();
   for (const disk of facts.disks) {
@@ -90,7 +90,7 @@ export function syncLatencyOutcome(
   node: ProbedNode,
   { syncs }: NodeFacts,
   limit: Duration = MAX_SYNC_LATENCY_P99,
-): Outcome {
+): CheckOutcome {
   if (syncs.size === 0) return inconclusive("no disk was timed", "Run gvfx doctor again");
   const timed = [...syncs].map(([path, { folder, seconds }]) => ({
     path,
@@ -113,7 +113,7 @@ export function syncLatencyOutcome(
   );
 }
 
-export function checkVolumesFolder(node: ProbedNode, root: string, { files }: NodeFacts): Outcome {
+export function checkVolumesFolder(node: ProbedNode, root: string, { files }: NodeFacts): CheckOutcome {
   const facts = files.get(root);
   if (!facts || facts.state === "hidden") return inconclusive(`${root} could not be inspected`, GRANT_SUDO_FIX);
   if (facts.state === "absent")

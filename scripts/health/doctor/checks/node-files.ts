@@ -3,7 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import { nomadPaths } from "../../../../constructs/cluster/paths";
 import type { Environment } from "../../../../environments/schema";
 import { gvfxInvocation } from "../../../command/invocation";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import type { FileFacts, NodeFacts } from "../probe/facts";
 import { MIN_CA_LIFETIME } from "../thresholds";
 import { GRANT_SUDO_FIX } from "../check";
@@ -20,7 +20,7 @@ export function findSecretFileProblem(
   path: string,
   facts: FileFacts | undefined,
   mendAbsent: string,
-): Outcome | undefined {
+): CheckOutcome | undefined {
   if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO_FIX);
   if (facts.state === "absent") return fail(`${path} does not exist`, mendAbsent);
   if (facts.isFolder) return fail(`${path} is a folder`, `sudo rm -r ${path}; ${mendAbsent}`);
@@ -32,7 +32,7 @@ export function findSecretFileProblem(
 export function gossipKeyOutcome(
   { consul }: Pick<Environment, "consul">,
   { files, gossipKeyBytes }: NodeFacts,
-): Outcome {
+): CheckOutcome {
   const path = consul.gossipKeyFile;
   const mend =
     `Copy it from a Consul server or a node that has it: ` +
@@ -53,7 +53,7 @@ export function gossipKeyOutcome(
  * Checks that a CA certificate file exists and does not expire soon.
  * @param whose names the servers whose certificates the CA signed, for messages
  */
-export function caFileOutcome(path: string, whose: string, { files, certificates }: NodeFacts): Outcome {
+export function caFileOutcome(path: string, whose: string, { files, certificates }: NodeFacts): CheckOutcome {
   const mend = `Copy the CA certificate (PEM) that signed the ${whose} certificates to ${path}, mode 0644`;
   const facts = files.get(path);
   if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO_FIX);
@@ -66,7 +66,7 @@ export function checkCertificateExpiry(
   certificates: readonly Pick<X509Certificate, "validTo">[],
   mend: string,
   now: Date = new Date(),
-): Outcome {
+): CheckOutcome {
   if (certificates.length === 0) return fail(`${path} holds no certificate`, mend);
   // The file may contain a previous CA as well as the current one, so the latest expiry counts.
   const lasts = Math.max(...certificates.map((certificate) => Date.parse(certificate.validTo)));
@@ -84,7 +84,7 @@ export function agentCertificateOutcome(
   { name, nomad }: Pick<Environment, "name" | "nomad">,
   { files, certificates }: NodeFacts,
   now: Date = new Date(),
-): Outcome {
+): CheckOutcome {
   const path = nomadPaths({ nomad }).certificate;
   const facts = files.get(path);
   if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO_FIX);

@@ -1,9 +1,9 @@
 /** Checks whether a node's host firewall blocks the platform's ports for other nodes or for its own containers. */
 import { CLUSTER_PORTS, NOMAD_DYNAMIC_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import { GRANT_SUDO_FIX } from "../check";
-import { chainAcceptsPacket, type BaseChain, type Packet } from "../firewall/rules";
+import { chainAcceptsPacket, type BaseChain, type SimulatedPacket } from "../firewall/rules";
 import type { NodeFacts } from "../probe/facts";
 import type { ProbedNode } from "../probe/plan";
 import { requiredPorts } from "./node-ports";
@@ -13,7 +13,11 @@ const DOCKER_BRIDGE = "docker0";
 /** A sample container address on the default bridge. */
 const SAMPLE_CONTAINER_ADDRESS = "172.17.0.2";
 
-export function firewallOutcome(env: Environment, node: ProbedNode, { firewall, interfaces }: NodeFacts): Outcome {
+export function checkFirewallAllowsPlatformPorts(
+  env: Environment,
+  node: ProbedNode,
+  { firewall, interfaces }: NodeFacts,
+): CheckOutcome {
   if (!firewall)
     return inconclusive("the firewall rules could not be read", `${GRANT_SUDO_FIX}; sudo nft list ruleset`);
   const tailnet = interfaces.get(node.address) ?? "tailscale0";
@@ -38,10 +42,10 @@ export function firewallOutcome(env: Environment, node: ProbedNode, { firewall, 
 interface BlockedTraffic {
   readonly chain: BaseChain;
   readonly from: string;
-  readonly packets: readonly Packet[];
+  readonly packets: readonly SimulatedPacket[];
 }
 
-function neededPackets(env: Environment, node: ProbedNode, tailnet: string): Packet[] {
+function neededPackets(env: Environment, node: ProbedNode, tailnet: string): SimulatedPacket[] {
   const { address: destination } = node;
   const peers = [...env.nodes, env.witness].flatMap(({ tailnetAddress }) =>
     tailnetAddress && tailnetAddress !== destination ? [tailnetAddress] : [],

@@ -1,10 +1,10 @@
 /** Checks a node's tailnet address and key, outbound connections, public address and DNS resolvers. */
 import type { Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import type { NodeFacts } from "../probe/facts";
 import { requiredEndpoints, NONEXISTENT_DNS_NAME, type ProbedNode } from "../probe/plan";
 
-export function checkNodeTailnetAddress(node: ProbedNode, { addresses, tailscale }: NodeFacts): Outcome {
+export function checkNodeTailnetAddress(node: ProbedNode, { addresses, tailscale }: NodeFacts): CheckOutcome {
   if (!addresses.includes(node.address)) {
     return addresses.length === 0
       ? inconclusive("the node's addresses could not be determined", `On ${node.name}: apt-get install -y iproute2`)
@@ -23,7 +23,7 @@ export function checkNodeTailnetAddress(node: ProbedNode, { addresses, tailscale
 }
 
 /** Checks tailnet key expiry as the node itself reports it, which needs no Tailscale API credentials. */
-export function checkTailscaleKeyExpiry(node: ProbedNode, { tailscale, marked }: NodeFacts): Outcome {
+export function checkTailscaleKeyExpiry(node: ProbedNode, { tailscale, marked }: NodeFacts): CheckOutcome {
   if (!tailscale)
     return fail(
       "Tailscale is not installed",
@@ -48,7 +48,7 @@ export function checkTailscaleKeyExpiry(node: ProbedNode, { tailscale, marked }:
  * Checks that a node reaches its required endpoints. Timeouts are only inconclusive on a tailnet, whose policy may
  * block them until foundation is deployed.
  */
-export function connectivityOutcome(env: Environment, node: ProbedNode, { reach }: NodeFacts): Outcome {
+export function connectivityOutcome(env: Environment, node: ProbedNode, { reach }: NodeFacts): CheckOutcome {
   if (!reach)
     return inconclusive("connections could not be tried", `On ${node.name}: apt-get install -y bash coreutils`);
   const seen = requiredEndpoints(env, node).map(({ endpoint, purpose }) => ({
@@ -82,11 +82,11 @@ export function connectivityOutcome(env: Environment, node: ProbedNode, { reach 
 }
 
 /** Checks that the public address of the node's API and worker is on the allowlist of the exchange's API key. */
-export function publicAddressOutcome(
+export function checkPublicAddressAllowlisted(
   { addresses, askedAt, exitNodes }: NonNullable<Environment["egress"]>,
   node: ProbedNode,
   { publicAddress }: Pick<NodeFacts, "publicAddress">,
-): Outcome {
+): CheckOutcome {
   if (publicAddress === undefined)
     return exitNodes
       ? inconclusive(
@@ -106,7 +106,7 @@ const DNS_NOERROR = 0;
 const DNS_NXDOMAIN = 3;
 
 /** Checks that Consul's recursors respond. Once Consul is the node's resolver, all other names go through them. */
-export function checkDnsRecursors(node: ProbedNode, { recursors }: NodeFacts, askedFor: string): Outcome {
+export function checkDnsRecursors(node: ProbedNode, { recursors }: NodeFacts, askedFor: string): CheckOutcome {
   if (!recursors)
     return inconclusive("resolvers could not be queried", `On ${node.name}: apt-get install -y bash coreutils`);
   const wrong = [...recursors].flatMap(([address, bytes]) => {

@@ -3,7 +3,7 @@
  * to install its own.
  */
 import { FOREIGN_AGENT_FIX } from "../../../../constructs/cluster/apply/ownership";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import type { NodeFacts } from "../probe/facts";
 import { GRANT_SUDO_FIX } from "../check";
 
@@ -11,7 +11,7 @@ import { GRANT_SUDO_FIX } from "../check";
  * Fails if the node has a Nomad or Consul that the platform did not install.
  * @param kept the operator's agents that the environment uses or adopts
  */
-export function checkNoForeignAgents({ marked, foreign }: NodeFacts, kept: readonly string[] = []): Outcome {
+export function checkNoForeignAgents({ marked, foreign }: NodeFacts, kept: readonly string[] = []): CheckOutcome {
   if (!foreign)
     return inconclusive(
       "processes and data directories could not be listed",

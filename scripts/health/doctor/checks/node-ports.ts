@@ -2,7 +2,7 @@
 import { FOREIGN_AGENT_FIX } from "../../../../constructs/cluster/apply/ownership";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import type { ListeningSocket, NodeFacts } from "../probe/facts";
 import { parseEndpoint, type ProbedNode } from "../probe/plan";
 import { GRANT_SUDO_FIX } from "../check";
@@ -81,7 +81,7 @@ export function checkRequiredPortsFree(
   env: Environment,
   node: ProbedNode,
   { listeners, root, marked, foreign }: NodeFacts,
-): Outcome {
+): CheckOutcome {
   if (!listeners)
     return inconclusive("listening ports could not be listed", `On ${node.name}: apt-get install -y iproute2`);
   const nomadRuns = listeners.some((l) => l.program === "nomad" && l.port === CLUSTER_PORTS.nomadHttp);
@@ -133,7 +133,7 @@ export function checkRequiredPortsFree(
  * for a while, because the gateway first forwards traffic to legacy.
  * @returns undefined when legacy is not on this node
  */
-export function legacyPortConflictOutcome(env: Environment, node: ProbedNode): Outcome | undefined {
+export function legacyPortConflictOutcome(env: Environment, node: ProbedNode): CheckOutcome | undefined {
   const { legacy } = env;
   if (legacy.host.node !== node.name || legacy.retired) return undefined;
   const convex = parseEndpoint(legacy.convexUrl);

@@ -3,7 +3,7 @@
  * reading a Docker config file, which differ from Docker's own (Nomad's drivers/docker/utils.go).
  */
 import type { Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import { DOCKER_HUB_AUTH_KEY, registryFromAuthKey } from "../../../systems/docker-config";
 import { DOCKER_HUB, canonicalRegistryName } from "../../../systems/registry";
 import { GRANT_SUDO_FIX } from "../check";
@@ -15,9 +15,9 @@ export function registryCredentialsOutcome(
   { images }: Pick<Environment, "images">,
   node: ProbedNode,
   { files, dockerConfig, credentialHelpers }: NodeFacts,
-): Outcome {
+): CheckOutcome {
   const { host, credentials } = images.registry;
-  const helperOutcome = (helper: string, otherwise = ""): Outcome => {
+  const helperOutcome = (helper: string, otherwise = ""): CheckOutcome => {
     const program = `docker-credential-${helper}`;
     const state = credentialHelpers.get(helper) ?? "absent";
     if (state === "answers") return pass(`${program} has a login for ${host}`);

@@ -1,7 +1,7 @@
 /** Checks a node's login, host key, platform, tools, agent versions, Docker and clock. */
 import { BlockList, isIP } from "node:net";
 import type { Environment } from "../../../../environments/schema";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import { checkClockOffset } from "../clock";
 import type { NodeFacts } from "../probe/facts";
 import { HOST_KEY_FILES, type ProbedNode } from "../probe/plan";
@@ -9,7 +9,7 @@ import { MIN_DOCKER_VERSION, MAX_NODE_CLOCK_SKEW } from "../thresholds";
 import { compareVersions } from "../versions";
 import { GRANT_SUDO_FIX } from "../check";
 
-export function loginOutcome(node: ProbedNode, { login, root }: NodeFacts): Outcome {
+export function checkLoginHasRootAccess(node: ProbedNode, { login, root }: NodeFacts): CheckOutcome {
   return root
     ? pass(`${login}, with root privileges`)
     : fail(
@@ -30,7 +30,7 @@ export function hostKeyType(hostKey: string): string {
 export function hostKeyOutcome(
   { name, hostKey, host }: Pick<ProbedNode, "name" | "hostKey" | "host">,
   { files }: NodeFacts,
-): Outcome {
+): CheckOutcome {
   const pinned = hostKeyType(hostKey);
   const there = HOST_KEY_FILES.filter((path) => files.get(path)?.state === "present");
   const [first] = there;
@@ -56,7 +56,7 @@ const ARCHITECTURES: Readonly<Record<string, string>> = {
 export function checkNodePlatformAndTools(
   { versions }: Pick<Environment, "versions">,
   { system, architecture, missingTools }: NodeFacts,
-): Outcome {
+): CheckOutcome {
   const platform = `${system.toLowerCase()}_${ARCHITECTURES[architecture] ?? architecture}`;
   if (system !== "Linux") return fail(`is ${system || "unknown"}; nodes run Linux with systemd`, "Use a Linux machine");
   const foreign = (["nomad", "consul"] as const).filter(
@@ -84,7 +84,7 @@ export function agentVersionsOutcome(
   { versions }: Pick<Environment, "versions">,
   { programs }: NodeFacts,
   names: readonly ("nomad" | "consul")[] = ["nomad", "consul"],
-): Outcome {
+): CheckOutcome {
   const newer = names.filter(
     (name) => programs[name] !== undefined && compareVersions(programs[name], versions[name].version) > 0,
   );
@@ -110,11 +110,11 @@ export function agentVersionsOutcome(
 
 const INSTALL_DOCKER = "curl -fsSL https://get.docker.com | sh; systemctl enable --now docker";
 
-export function dockerOutcome(
+export function checkDockerDaemon(
   { images }: Pick<Environment, "images">,
   { docker, root }: NodeFacts,
   plainHttp: boolean,
-): Outcome {
+): CheckOutcome {
   if (!docker) return inconclusive("the Docker daemon was not checked", "Run gvfx doctor again");
   if (docker.state === "absent") return fail("Docker is not installed", INSTALL_DOCKER);
   if (docker.state === "silent") {
@@ -153,7 +153,7 @@ function cidrContainsRegistry(range: string, registry: string): boolean {
   return list.check(address, family);
 }
 
-export function nodeClockOutcome(node: ProbedNode, { clock, synchronized }: NodeFacts): Outcome {
+export function nodeClockOutcome(node: ProbedNode, { clock, synchronized }: NodeFacts): CheckOutcome {
   const mend = `On ${node.name}: timedatectl set-ntp true (or chronyc makestep); first check that this machine's clock is right`;
   const outcome = checkClockOffset(clock, MAX_NODE_CLOCK_SKEW, "the exchange refuses orders with a wrong time", mend);
   if (outcome.verdict !== "pass" || synchronized !== false) return outcome;

@@ -1,10 +1,10 @@
 /** Assembles the node checks. Each node is probed once over SSH, and the node-*.ts modules evaluate the facts. */
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { SshFailure } from "../../../systems/ssh";
-import { GRANT_SUDO_FIX, type Check } from "../check";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { GRANT_SUDO_FIX, type DoctorCheck } from "../check";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
-import type { ConsulAgent } from "../existing-consul/agent";
+import type { ConsulAgentInspectionResult } from "../existing-consul/agent";
 import type { NodeFacts } from "../probe/facts";
 import { IncompleteProbeOutput } from "../probe/lines";
 import {
@@ -18,11 +18,11 @@ import {
 import { consulDnsOutcome, consulSettingsOutcome, consulTokensOutcome } from "./node-consul";
 import { diskSpaceOutcome, syncLatencyOutcome, checkVolumesFolder } from "./node-disk";
 import { agentCertificateOutcome, caFileOutcome, gossipKeyOutcome } from "./node-files";
-import { firewallOutcome } from "./node-firewall";
+import { checkFirewallAllowsPlatformPorts } from "./node-firewall";
 import {
   checkNodeTailnetAddress,
   checkTailscaleKeyExpiry,
-  publicAddressOutcome,
+  checkPublicAddressAllowlisted,
   connectivityOutcome,
   checkDnsRecursors,
 } from "./node-network";
@@ -31,30 +31,34 @@ import { legacyPortConflictOutcome, checkRequiredPortsFree } from "./node-ports"
 import { registryCredentialsOutcome } from "./node-registry";
 import {
   nodeClockOutcome,
-  dockerOutcome,
+  checkDockerDaemon,
   hostKeyOutcome,
   hostKeyType,
-  loginOutcome,
+  checkLoginHasRootAccess,
   checkNodePlatformAndTools,
   agentVersionsOutcome,
 } from "./node-system";
 
-export function nodeChecks(env: Environment): Check[] {
+export function nodeChecks(env: Environment): DoctorCheck[] {
   return listNodesToProbe(env).flatMap((node) => checksForNode(env, node));
 }
 
-type FactsEvaluator = (facts: NodeFacts, context: DoctorContext) => Outcome | Promise<Outcome>;
+type FactsEvaluator = (facts: NodeFacts, context: DoctorContext) => CheckOutcome | Promise<CheckOutcome>;
 
-function checksForNode(env: Environment, node: ProbedNode): Check[] {
+function checksForNode(env: Environment, node: ProbedNode): DoctorCheck[] {
   const ssh = `ssh ${node.user}@${node.host}:${node.port}`;
   const base = { target: node.name, needs: [ssh] };
-  const check = (id: string, title: string, judge: FactsEvaluator): Check => ({
+  const check = (id: string, title: string, judge: FactsEvaluator): DoctorCheck => ({
     ...base,
     id: `${node.name}.${id}`,
     title,
     run: (context) => evaluateNodeFacts(node, context, judge),
   });
-  const agentCheck = (id: string, title: string, judge: (agent: ConsulAgent) => Outcome): Check =>
+  const agentCheck = (
+    id: string,
+    title: string,
+    judge: (agent: ConsulAgentInspectionResult) => CheckOutcome,
+  ): DoctorCheck =>
     check(id, title, async ({ root, listeners }, context) =>
       root && listeners
         ? judge(await context.consulAgent(node))
@@ -76,9 +80,9 @@ function checksForNode(env: Environment, node: ProbedNode): Check[] {
       ...base,
       id: `${node.name}.ssh`,
       title: "SSH with the pinned host key",
-      run: (context) => sshOutcome(node, context),
+      run: (context) => checkNodeSshLogin(node, context),
     },
-    check("login", "login", (facts) => loginOutcome(node, facts)),
+    check("login", "login", (facts) => checkLoginHasRootAccess(node, facts)),
     check("host-key", "the host key that Terraform compares", (facts) => hostKeyOutcome(node, facts)),
     check("platform", "platform and tools", (facts) => checkNodePlatformAndTools(env, facts)),
     check("programs", "versions of Nomad and Consul", (facts) =>
@@ -87,7 +91,7 @@ function checksForNode(env: Environment, node: ProbedNode): Check[] {
     ...(app
       ? [
           check("docker", "Docker daemon", async (facts, context) =>
-            dockerOutcome(env, facts, await isPlainHttpRegistry(context)),
+            checkDockerDaemon(env, facts, await isPlainHttpRegistry(context)),
           ),
         ]
       : []),
@@ -116,13 +120,13 @@ function checksForNode(env: Environment, node: ProbedNode): Check[] {
     ...(env.tailnet.enabled
       ? [
           check("key-expiry", "tailnet key", (facts) => checkTailscaleKeyExpiry(node, facts)),
-          check("firewall", "host firewall", (facts) => firewallOutcome(env, node, facts)),
+          check("firewall", "host firewall", (facts) => checkFirewallAllowsPlatformPorts(env, node, facts)),
         ]
       : []),
     check("reach", "outbound connections", (facts) => connectivityOutcome(env, node, facts)),
     check("recursors", "resolvers", (facts) => checkDnsRecursors(node, facts, resolvedName)),
     ...(app && egress
-      ? [check("public-address", "public address", (facts) => publicAddressOutcome(egress, node, facts))]
+      ? [check("public-address", "public address", (facts) => checkPublicAddressAllowlisted(egress, node, facts))]
       : []),
     ...(existingConsul
       ? [
@@ -156,7 +160,11 @@ async function isPlainHttpRegistry({ registry }: DoctorContext): Promise<boolean
   );
 }
 
-async function evaluateNodeFacts(node: ProbedNode, context: DoctorContext, judge: FactsEvaluator): Promise<Outcome> {
+async function evaluateNodeFacts(
+  node: ProbedNode,
+  context: DoctorContext,
+  judge: FactsEvaluator,
+): Promise<CheckOutcome> {
   try {
     return await judge(await context.facts(node), context);
   } catch (error) {
@@ -166,7 +174,10 @@ async function evaluateNodeFacts(node: ProbedNode, context: DoctorContext, judge
   }
 }
 
-export async function sshOutcome(node: ProbedNode, context: Pick<DoctorContext, "facts">): Promise<Outcome> {
+export async function checkNodeSshLogin(
+  node: ProbedNode,
+  context: Pick<DoctorContext, "facts">,
+): Promise<CheckOutcome> {
   try {
     const { startupOutput } = await context.facts(node);
     return startupOutput === undefined
@@ -186,7 +197,7 @@ export async function sshOutcome(node: ProbedNode, context: Pick<DoctorContext, 
   }
 }
 
-export function sshFailureOutcome(node: ProbedNode, { reason, message }: SshFailure): Outcome {
+export function sshFailureOutcome(node: ProbedNode, { reason, message }: SshFailure): CheckOutcome {
   const login = `ssh -p ${node.port} ${node.user}@${node.host}`;
   switch (reason) {
     case "host-key":

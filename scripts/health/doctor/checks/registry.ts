@@ -1,23 +1,23 @@
 /** Checks the image registry from this machine. node-registry.ts checks the nodes' credentials. */
 import type { Environment } from "../../../../environments/schema";
-import { registryCurlHint, type PullAccess } from "../../../systems/registry";
-import type { Check } from "../check";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { registryCurlHint, type PullAccessResult } from "../../../systems/registry";
+import type { DoctorCheck } from "../check";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
-import { checkService, type CheckedService } from "../../../systems/service-check";
+import { checkService, type ServiceCheckTarget } from "../../../systems/service-check";
 
 export const REGISTRY_CREDENTIALS_HINT = "docker login, or REGISTRY_USERNAME and REGISTRY_PASSWORD";
 
-export function missingLoginOutcome(host: string): Outcome {
+export function missingLoginOutcome(host: string): CheckOutcome {
   return inconclusive(
     `not checked: this machine has no login for ${host}`,
     `docker login ${host}, or export REGISTRY_USERNAME=<name> REGISTRY_PASSWORD=<password>`,
   );
 }
 
-export function registryChecks(env: Environment): Check[] {
+export function registryChecks(env: Environment): DoctorCheck[] {
   const { host, credentials } = env.images.registry;
-  const service = ({ credentials: { registryCa } }: DoctorContext): CheckedService => ({
+  const service = ({ credentials: { registryCa } }: DoctorContext): ServiceCheckTarget => ({
     name: "the registry",
     address: `https://${host}`,
     caVariable: "REGISTRY_CACERT",
@@ -27,9 +27,9 @@ export function registryChecks(env: Environment): Check[] {
   const check = (
     id: string,
     title: string,
-    run: (context: DoctorContext) => Promise<Outcome>,
+    run: (context: DoctorContext) => Promise<CheckOutcome>,
     needs: readonly string[],
-  ): Check => ({
+  ): DoctorCheck => ({
     id: `registry.${id}`,
     target: "Registry",
     title,
@@ -54,7 +54,11 @@ export function appRepositories({ images }: Pick<Environment, "images">): string
     .map((repository) => repository.slice(prefix.length));
 }
 
-async function checkRegistryReachable({ env, registry, credentials: { registryCa } }: DoctorContext): Promise<Outcome> {
+async function checkRegistryReachable({
+  env,
+  registry,
+  credentials: { registryCa },
+}: DoctorContext): Promise<CheckOutcome> {
   const { host, credentials } = env.images.registry;
   const { scheme, open } = await registry.state();
   if (scheme === "http" && credentials.delivery !== "none")
@@ -70,7 +74,7 @@ async function checkRegistryReachable({ env, registry, credentials: { registryCa
   return pass(`${host}, ${way}, ${open ? "open" : "requires credentials"}`);
 }
 
-async function checkPullAccess({ env, registry, hasRegistryLogin }: DoctorContext): Promise<Outcome> {
+async function checkPullAccess({ env, registry, hasRegistryLogin }: DoctorContext): Promise<CheckOutcome> {
   const { host, credentials: delivery } = env.images.registry;
   const repositories = appRepositories(env);
   if (repositories.length === 0) return pass(`none of the app's images is on ${host}`);
@@ -84,9 +88,9 @@ async function checkPullAccess({ env, registry, hasRegistryLogin }: DoctorContex
 export function checkImagePullAccess(
   host: string,
   open: boolean,
-  verdicts: readonly { readonly repository: string; readonly verdict: PullAccess }[],
-): Outcome {
-  const of = (verdict: PullAccess): string =>
+  verdicts: readonly { readonly repository: string; readonly verdict: PullAccessResult }[],
+): CheckOutcome {
+  const of = (verdict: PullAccessResult): string =>
     verdicts
       .filter((v) => v.verdict === verdict)
       .map((v) => v.repository)

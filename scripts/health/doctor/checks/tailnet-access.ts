@@ -6,13 +6,13 @@ import { z } from "zod";
 import { candidatePolicy, type LivePolicy } from "../../../../constructs/tailnet/candidate";
 import type { TailnetEnvironment } from "../../../../constructs/tailnet/policy";
 import { requiredScopes, requiredTags, type DeviceTagging } from "../../../../constructs/tailnet/requirements";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import type { TailnetDevice, TailscaleClient } from "../../../systems/tailscale";
 
 const CREATE_OAUTH_CLIENT_FIX = "In the admin console (Settings, Trust credentials), create an OAuth client";
 const API_KEY_PASS_DETAIL = "an API key needs no scopes or tags";
 
-export async function checkOAuthScopes(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<Outcome> {
+export async function checkOAuthScopes(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<CheckOutcome> {
   const granted = await tailscale.scopes();
   if (!granted) return checkApiKey(tailscale);
   const needed = requiredScopes(env);
@@ -26,7 +26,10 @@ export async function checkOAuthScopes(env: TailnetEnvironment, tailscale: Tails
  * Checks that the Tailscale OAuth client can tag the nodes. A client may assign only its own tags, and tags that list
  * one of them as an owner.
  */
-export async function checkOAuthClientCanTag(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<Outcome> {
+export async function checkOAuthClientCanTag(
+  env: TailnetEnvironment,
+  tailscale: TailscaleClient,
+): Promise<CheckOutcome> {
   const granted = await tailscale.scopes();
   if (!granted) return checkApiKey(tailscale);
   const { oauthClientTag: tag } = env.tailnet;
@@ -53,7 +56,7 @@ export async function checkOAuthClientCanTag(env: TailnetEnvironment, tailscale:
       );
 }
 
-async function checkApiKey(tailscale: TailscaleClient): Promise<Outcome> {
+async function checkApiKey(tailscale: TailscaleClient): Promise<CheckOutcome> {
   await tailscale.policy();
   return pass(API_KEY_PASS_DETAIL);
 }
@@ -68,7 +71,7 @@ export function sshLockoutOutcome(
   servingSsh: readonly string[],
   devices: readonly TailnetDevice[],
   live: LivePolicy,
-): Outcome {
+): CheckOutcome {
   const targets = parsePolicyRules(live).ssh.flatMap(({ dst }) => dst);
   const locked = taggedByFoundation(env).filter(
     (tagging) =>

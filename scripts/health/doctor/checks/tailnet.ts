@@ -5,8 +5,8 @@ import { requiredScopes } from "../../../../constructs/tailnet/requirements";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import { TailscaleDenied, type TailnetDevice, type TailscaleClient } from "../../../systems/tailscale";
-import type { Check, CheckScope } from "../check";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import type { DoctorCheck, DoctorCheckSelection } from "../check";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
 import { checkService } from "../../../systems/service-check";
 import { listNodesToProbe } from "../probe/plan";
@@ -34,7 +34,7 @@ function setCredentialsFix(env: TailnetEnvironment): string {
   );
 }
 
-export function tailnetChecks(env: Environment, { forDeploy }: CheckScope = {}): Check[] {
+export function tailnetChecks(env: Environment, { forDeploy }: DoctorCheckSelection = {}): DoctorCheck[] {
   if (!hasTailnet(env)) return [];
   const { controlServer } = env.tailnet;
   const service = controlServer
@@ -43,16 +43,19 @@ export function tailnetChecks(env: Environment, { forDeploy }: CheckScope = {}):
   const check = (
     id: string,
     title: string,
-    run: (tailscale: TailscaleClient, context: DoctorContext) => Promise<Outcome>,
-  ): Check => ({
+    run: (tailscale: TailscaleClient, context: DoctorContext) => Promise<CheckOutcome>,
+  ): DoctorCheck => ({
     id: `tailnet.${id}`,
     target: "Tailnet",
     title,
     needs: [service.address, TAILSCALE_CREDENTIALS_HINT],
     run: (context) => checkService(service, () => withCredentials(context, setCredentialsFix(env), run)),
   });
-  const deviceCheck = (id: string, title: string, judge: (devices: readonly TailnetDevice[]) => Outcome): Check =>
-    check(id, title, async (tailscale, context) => judge(await context.devices(tailscale)));
+  const deviceCheck = (
+    id: string,
+    title: string,
+    judge: (devices: readonly TailnetDevice[]) => CheckOutcome,
+  ): DoctorCheck => check(id, title, async (tailscale, context) => judge(await context.devices(tailscale)));
   return [
     ...expectedDevices(env).flatMap((expected) => {
       const { id, title, tags, personal } = expected;
@@ -89,8 +92,8 @@ export function tailnetChecks(env: Environment, { forDeploy }: CheckScope = {}):
 async function withCredentials(
   context: DoctorContext,
   fix: string,
-  run: (tailscale: TailscaleClient, context: DoctorContext) => Promise<Outcome>,
-): Promise<Outcome> {
+  run: (tailscale: TailscaleClient, context: DoctorContext) => Promise<CheckOutcome>,
+): Promise<CheckOutcome> {
   if (!context.tailscale) return inconclusive("not checked: no credentials of the tailnet are set", fix);
   try {
     return await run(context.tailscale, context);
@@ -107,7 +110,7 @@ async function checkDeviceTags(
   expected: ExpectedDevice,
   tailscale: TailscaleClient,
   context: DoctorContext,
-): Promise<Outcome> {
+): Promise<CheckOutcome> {
   const devices = await context.devices(tailscale);
   const outcome = checkRequiredDeviceTags(expected, devices, () => true);
   // The legacy host's tag may not be defined until foundation deploys its tailnet policy. Only the data move needs that
@@ -121,7 +124,7 @@ async function checkSshAfterTagging(
   env: TailnetEnvironment,
   tailscale: TailscaleClient,
   context: DoctorContext,
-): Promise<Outcome> {
+): Promise<CheckOutcome> {
   const nodes = listNodesToProbe(env).filter(({ port }) => port === CLUSTER_PORTS.ssh);
   const facts = await Promise.all(nodes.map((node) => context.facts(node))).catch(() => undefined);
   if (!facts) return inconclusive("not checked: SSH login to a node failed", "Restore SSH access to every node first");
@@ -133,7 +136,7 @@ async function checkSshAfterTagging(
  * Checks the key expiry of any witness devices. There may be several, because each machine that foundation creates has
  * a unique name, and the tailnet keeps removed machines.
  */
-export function checkWitnessKeyExpiry(name: string, devices: readonly TailnetDevice[]): Outcome {
+export function checkWitnessKeyExpiry(name: string, devices: readonly TailnetDevice[]): CheckOutcome {
   const found = devices.filter(
     ({ hostname }) => hostname === name || (hostname.startsWith(`${name}-`) && /-\d{14}$/.test(hostname)),
   );
@@ -150,7 +153,7 @@ export function checkWitnessKeyExpiry(name: string, devices: readonly TailnetDev
   );
 }
 
-async function checkPolicy(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<Outcome> {
+async function checkPolicy(env: TailnetEnvironment, tailscale: TailscaleClient): Promise<CheckOutcome> {
   const live = await tailscale.policy();
   if (allowsAllImplicitly(live))
     return fail(
@@ -177,7 +180,7 @@ async function checkPolicy(env: TailnetEnvironment, tailscale: TailscaleClient):
 export function splitDnsOutcome(
   { consul, nodes }: Pick<Environment, "consul" | "nodes">,
   domains: Readonly<Record<string, readonly string[]>>,
-): Outcome {
+): CheckOutcome {
   const now = domains[consul.domain] ?? [];
   if (now.length === 0) return pass("free: foundation sets it");
   const ours = nodes.map((node): string => node.tailnetAddress);

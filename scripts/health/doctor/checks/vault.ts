@@ -4,11 +4,11 @@ import { vaultRole } from "../../../../contracts/identity";
 import type { Environment } from "../../../../environments/schema";
 import { vaultCurlHint, type VaultHealth, type VaultMount } from "../../../systems/vault";
 import { findAuthMethodConflict, findKvMountConflict } from "../../../systems/vault-ownership";
-import type { Check } from "../check";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import type { DoctorCheck } from "../check";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import { checkClockOffset } from "../clock";
 import type { DoctorContext } from "../context";
-import { checkService, type CheckedService } from "../../../systems/service-check";
+import { checkService, type ServiceCheckTarget } from "../../../systems/service-check";
 import { MIN_TOKEN_LIFETIME, MIN_VAULT_VERSION, MAX_SERVER_CLOCK_SKEW } from "../thresholds";
 import { compareVersions } from "../versions";
 
@@ -26,15 +26,15 @@ interface CheckOptions {
   readonly after?: string;
 }
 
-export function vaultChecks({ vault: settings, nomad }: Environment): Check[] {
+export function vaultChecks({ vault: settings, nomad }: Environment): DoctorCheck[] {
   if (!settings) return [];
   const { address, servers, kvMount, authPath } = settings;
   const check = (
     id: string,
     title: string,
-    run: (context: DoctorContext) => Promise<Outcome>,
+    run: (context: DoctorContext) => Promise<CheckOutcome>,
     { needs = [address], server, after = "vault.answers" }: CheckOptions = {},
-  ): Check => ({
+  ): DoctorCheck => ({
     id: `vault.${id}`,
     target: "Vault",
     title,
@@ -94,7 +94,7 @@ export function vaultChecks({ vault: settings, nomad }: Environment): Check[] {
     check(
       "login",
       `login ${authPath}`,
-      async ({ vault }) => authMethodOutcome(settings, await vault().authMethods()),
+      async ({ vault }) => checkVaultAuthMethodConflict(settings, await vault().authMethods()),
       withToken,
     ),
   ];
@@ -104,15 +104,15 @@ export function vaultChecks({ vault: settings, nomad }: Environment): Check[] {
 async function runIfUnsealed(
   { servers }: Vault,
   context: DoctorContext,
-  run: (context: DoctorContext) => Promise<Outcome>,
-): Promise<Outcome> {
+  run: (context: DoctorContext) => Promise<CheckOutcome>,
+): Promise<CheckOutcome> {
   const { sealed, initialized } = await context.vault().health();
   return sealed || !initialized
     ? inconclusive("not checked: Vault is sealed", `Fix vault.${servers[0]}.unsealed first`)
     : run(context);
 }
 
-function describeVaultService(vault: Vault, { credentials }: DoctorContext, server?: string): CheckedService {
+function describeVaultService(vault: Vault, { credentials }: DoctorContext, server?: string): ServiceCheckTarget {
   const address = vaultServerUrl(vault, server);
   return {
     name: "Vault",
@@ -133,7 +133,7 @@ function vaultServerUrl(vault: Vault, server?: string): string {
 export function checkVaultUnsealed(
   address: string,
   { initialized, sealed, standby, isolationReason: apart }: VaultHealth,
-): Outcome {
+): CheckOutcome {
   if (!initialized)
     return fail(
       "is not initialized",
@@ -156,7 +156,7 @@ export function checkVaultUnsealed(
  * Checks the minimum Vault version. OpenBao always passes: its versions start at 2, and support everything in Vault
  * 1.14.
  */
-export function checkVaultVersion(server: string, { version }: VaultHealth): Outcome {
+export function checkVaultVersion(server: string, { version }: VaultHealth): CheckOutcome {
   return compareVersions(version, MIN_VAULT_VERSION) < 0
     ? fail(
         `${version} is older than ${MIN_VAULT_VERSION}, the first version that accepts Nomad's workload identities`,
@@ -178,7 +178,7 @@ function requiredCapabilities(vault: Vault, namespace: string): CapabilitiesByPa
   };
 }
 
-async function checkDeployToken(needed: CapabilitiesByPath, { vault }: DoctorContext): Promise<Outcome> {
+async function checkDeployToken(needed: CapabilitiesByPath, { vault }: DoctorContext): Promise<CheckOutcome> {
   const own = await vault().ownToken();
   if (!own)
     return fail(
@@ -207,16 +207,23 @@ async function checkDeployToken(needed: CapabilitiesByPath, { vault }: DoctorCon
     : pass("accepted, may write what foundation writes");
 }
 
-const listingDeniedOutcome = (what: string): Outcome => inconclusive(`the token may not list ${what}`, SET_TOKEN_FIX);
+const listingDeniedOutcome = (what: string): CheckOutcome =>
+  inconclusive(`the token may not list ${what}`, SET_TOKEN_FIX);
 
-export function checkVaultSecretsMount(vault: Vault, mounts: ReadonlyMap<string, VaultMount> | undefined): Outcome {
+export function checkVaultSecretsMount(
+  vault: Vault,
+  mounts: ReadonlyMap<string, VaultMount> | undefined,
+): CheckOutcome {
   if (!mounts) return listingDeniedOutcome("mounts");
   const conflict = findKvMountConflict(vault, mounts);
   if (conflict) return fail(conflict.problem, conflict.fix);
   return pass(mounts.has(vault.kvMount) ? "exists, KV version 2" : "free: foundation creates it");
 }
 
-export function authMethodOutcome(vault: Vault, methods: ReadonlyMap<string, VaultMount> | undefined): Outcome {
+export function checkVaultAuthMethodConflict(
+  vault: Vault,
+  methods: ReadonlyMap<string, VaultMount> | undefined,
+): CheckOutcome {
   if (!methods) return listingDeniedOutcome("auth methods");
   const conflict = findAuthMethodConflict(vault, methods);
   if (conflict) return fail(conflict.problem, conflict.fix);

@@ -1,7 +1,7 @@
 /** Checks the Vultr plan, operating system and API key that are used to create the witness. */
 import type { Environment } from "../../../../environments/schema";
-import type { Check } from "../check";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import type { DoctorCheck } from "../check";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
 import { checkService } from "../../../systems/service-check";
 import { VULTR_API, VULTR_CURL_HINTS } from "../../../systems/vultr";
@@ -15,14 +15,14 @@ const VULTR_SERVICE = {
 };
 const API_KEY_VARIABLE = "VULTR_API_KEY";
 
-export function vultrChecks({ vultr }: Environment): Check[] {
+export function vultrChecks({ vultr }: Environment): DoctorCheck[] {
   if (!vultr.enabled) return [];
   const check = (
     id: string,
     title: string,
     needs: readonly string[],
-    run: (context: DoctorContext) => Promise<Outcome>,
-  ): Check => ({
+    run: (context: DoctorContext) => Promise<CheckOutcome>,
+  ): DoctorCheck => ({
     id: `vultr.${id}`,
     target: "Vultr",
     title,
@@ -32,13 +32,13 @@ export function vultrChecks({ vultr }: Environment): Check[] {
   return [
     check("plan", `plan ${vultr.plan} in ${vultr.region}`, [], ({ vultr: api }) => plan(vultr, api)),
     check("os", "operating system", [], async ({ vultr: api }) =>
-      operatingSystemOutcome(vultr.os, await api.operatingSystems()),
+      checkOperatingSystemOffered(vultr.os, await api.operatingSystems()),
     ),
     check("key", "API key", [API_KEY_VARIABLE], checkApiKey),
   ];
 }
 
-async function plan({ plan, region }: VultrEnvironment, api: DoctorContext["vultr"]): Promise<Outcome> {
+async function plan({ plan, region }: VultrEnvironment, api: DoctorContext["vultr"]): Promise<CheckOutcome> {
   const regions = await api.regions();
   if (!regions.includes(region))
     return fail(
@@ -55,7 +55,7 @@ async function plan({ plan, region }: VultrEnvironment, api: DoctorContext["vult
 }
 
 /** Checks that exactly one operating system has the configured name, because Terraform looks it up by name. */
-export function operatingSystemOutcome(wanted: string, offered: readonly string[]): Outcome {
+export function checkOperatingSystemOffered(wanted: string, offered: readonly string[]): CheckOutcome {
   const found = offered.filter((name) => name === wanted).length;
   if (found === 1) return pass(wanted);
   const similar = [...new Set(offered.filter((name) => name.split(" ")[0] === wanted.split(" ")[0]))].join(", ");
@@ -65,7 +65,7 @@ export function operatingSystemOutcome(wanted: string, offered: readonly string[
   );
 }
 
-async function checkApiKey({ vultr, credentials }: DoctorContext): Promise<Outcome> {
+async function checkApiKey({ vultr, credentials }: DoctorContext): Promise<CheckOutcome> {
   if (!credentials.vultrKey)
     return inconclusive(
       `not checked: ${API_KEY_VARIABLE} is not set`,

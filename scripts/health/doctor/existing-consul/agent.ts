@@ -36,7 +36,7 @@ const configSchema = z.object({
 });
 export type AgentConfig = z.output<typeof configSchema>;
 
-export type TokenRole = "agent" | "dns";
+export type ConsulAgentTokenRole = "agent" | "dns";
 
 export interface AgentProcess {
   /** The Consul agent's last `-config-dir` argument. Files in that folder override those in earlier ones. */
@@ -60,12 +60,12 @@ export interface InspectedConsulAgent {
   /**
    * The Consul agent's token roles ("agent", "dns") whose token has the required permissions and survives a restart.
    */
-  readonly storedTokens: readonly TokenRole[];
+  readonly storedTokens: readonly ConsulAgentTokenRole[];
   /** Header bytes of the DNS response to a query for the `consul` service, by `host:port`. */
   readonly dnsAnswers: ReadonlyMap<string, readonly number[]>;
 }
 
-export type ConsulAgent = InspectedConsulAgent | { readonly state: "absent" | "no-api" | "denied" };
+export type ConsulAgentInspectionResult = InspectedConsulAgent | { readonly state: "absent" | "no-api" | "denied" };
 
 /** Runs a script as root on the node, and returns its output. */
 export type NodeScriptRunner = (script: string) => Promise<string[]>;
@@ -92,7 +92,10 @@ const NON_DNS_PORTS: readonly number[] = [P.consulSerfLan, P.consulSerfWan];
  * Reads the configuration, process details and token state of a node's Consul agent.
  * @throws SshFailure, IncompleteProbeOutput, or ZodError if the agent's settings have an unknown format
  */
-export async function readConsulAgent(run: NodeScriptRunner, query: AgentInspectionOptions): Promise<ConsulAgent> {
+export async function readConsulAgent(
+  run: NodeScriptRunner,
+  query: AgentInspectionOptions,
+): Promise<ConsulAgentInspectionResult> {
   const listeners = query.listeners.filter(({ program }) => program === "consul");
   if (listeners.length === 0) return { state: "absent" };
   const facts = new ParsedProbeOutput(await run(agentScript({ ...query, listeners })));
@@ -113,7 +116,7 @@ export async function readConsulAgent(run: NodeScriptRunner, query: AgentInspect
       mayBindDnsPort: hasNetBindCapability(facts.one("CapEff")) || Number(facts.one("unprivileged_from")) <= P.dns,
       mayGainCapability: hasNetBindCapability(facts.one("CapBnd")),
     },
-    storedTokens: facts.all("stored_token") as TokenRole[],
+    storedTokens: facts.all("stored_token") as ConsulAgentTokenRole[],
     dnsAnswers: new Map(facts.parts("dns").map(([at, bytes]) => [at, bytes.split(" ").filter(Boolean).map(Number)])),
   };
 }

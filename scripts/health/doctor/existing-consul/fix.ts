@@ -5,7 +5,7 @@
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import { quoted } from "../../../../contracts/shell";
 import { consulCurlHint } from "../../../systems/consul/client";
-import type { AgentProcess, InspectedConsulAgent, TokenRole } from "./agent";
+import type { AgentProcess, InspectedConsulAgent, ConsulAgentTokenRole } from "./agent";
 import { formatHcl, type ConsulAgentSettings } from "./settings";
 
 const BIND_CAPABILITY = "CAP_NET_BIND_SERVICE";
@@ -96,7 +96,7 @@ function restartCommands(process: AgentProcess): string[] {
 }
 
 /** Returns commands that create and store the agent's tokens without printing their secrets. */
-export function buildTokenSetupCommands(name: string, roles: readonly TokenRole[]): string[] {
+export function buildTokenSetupCommands(name: string, roles: readonly ConsulAgentTokenRole[]): string[] {
   const policies = { agent: `-templated-policy builtin/node -var name:${name}`, dns: "-templated-policy builtin/dns" };
   return [
     `export CONSUL_HTTP_ADDR=${LOCAL_API}`,

@@ -25,7 +25,7 @@ export function missingSettings(
   { config, storedTokens }: InspectedConsulAgent,
 ): ConsulAgentSettings {
   const { ACLDefaultPolicy, ACLDownPolicy } = config.ACLResolverSettings;
-  const needsTokens = !deniesByDefault(config) || storedTokens.length < 2;
+  const needsTokens = !isAclDefaultDeny(config) || storedTokens.length < 2;
   const multiplier = maxRaftMultiplier(env);
   const hosts = ["127.0.0.1", node.address];
   const scraped = env.metrics !== undefined && node.role === "app";
@@ -69,7 +69,7 @@ export function missingSettings(
   };
 }
 
-export function deniesByDefault({ ACLsEnabled, ACLResolverSettings }: AgentConfig): boolean {
+export function isAclDefaultDeny({ ACLsEnabled, ACLResolverSettings }: AgentConfig): boolean {
   return ACLsEnabled && ACLResolverSettings.ACLDefaultPolicy === "deny";
 }
 

@@ -9,12 +9,12 @@ import {
   type FirewallAction,
   type BaseChain,
   type PacketMatcher,
-  type Rule,
+  type NetfilterRule,
 } from "./rules";
 
 export function parseIptables(lines: readonly string[]): BaseChain[] {
   const policies = new Map<string, string>();
-  const chains = new Map<string, Rule[]>();
+  const chains = new Map<string, NetfilterRule[]>();
   for (const line of lines) {
     const words = line.match(/"(?:[^"\\]|\\.)*"|\S+/g) ?? [""];
     if (line.startsWith(":")) {
@@ -32,7 +32,7 @@ export function parseIptables(lines: readonly string[]): BaseChain[] {
   });
 }
 
-function parseRule(words: readonly string[]): Rule {
+function parseRule(words: readonly string[]): NetfilterRule {
   const matches: PacketMatcher[] = [];
   for (const [i, word] of words.entries()) {
     const value = words[i + 1] ?? "";

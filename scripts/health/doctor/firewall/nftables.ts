@@ -11,8 +11,8 @@ import {
   type FirewallAction,
   type BaseChain,
   type PacketMatcher,
-  type Packet,
-  type Rule,
+  type SimulatedPacket,
+  type NetfilterRule,
 } from "./rules";
 
 const tableMemberSchema = z.object({ family: z.string(), table: z.string() });
@@ -52,7 +52,7 @@ export function parseNftables(json: unknown): BaseChain[] | undefined {
         );
       return [isRecord(value) && "set" in value ? value.set : value].flat();
     };
-    const chains = new Map<string, Rule[]>();
+    const chains = new Map<string, NetfilterRule[]>();
     for (const { rule } of entries) {
       if (!rule || !sameTable(rule)) continue;
       if (!chains.has(rule.chain)) chains.set(rule.chain, []);
@@ -74,7 +74,7 @@ export function parseNftables(json: unknown): BaseChain[] | undefined {
 const IGNORED_STATEMENTS = ["counter", "log", "mangle", "set", "flow"];
 
 /** Converts an nftables rule's statements to rules. A verdict map becomes one rule per entry. */
-function parseRule(statements: readonly Record<string, unknown>[], elements: SetElementResolver): Rule[] {
+function parseRule(statements: readonly Record<string, unknown>[], elements: SetElementResolver): NetfilterRule[] {
   const matches: PacketMatcher[] = [];
   for (const statement of statements) {
     const { match, vmap, limit } = statement;
@@ -115,7 +115,7 @@ function matchAnyOf(selector: unknown, elements: readonly unknown[]): PacketMatc
  * Returns the packet's values for a selector: empty if the selector is for another protocol, undefined if it is
  * unsupported.
  */
-function selectPacketValues(selector: unknown, packet: Packet): readonly (string | number)[] | undefined {
+function selectPacketValues(selector: unknown, packet: SimulatedPacket): readonly (string | number)[] | undefined {
   if (!isRecord(selector)) return undefined;
   const { meta, ct, payload } = selector;
   if (isRecord(ct)) return ct.key === "state" || ct.key === "status" ? conntrackStatesOf(packet) : undefined;

@@ -4,7 +4,7 @@
  */
 import { BlockList, isIPv4 } from "node:net";
 
-export interface Packet {
+export interface SimulatedPacket {
   readonly protocol: "tcp" | "udp";
   readonly port: number;
   readonly source: string;
@@ -15,11 +15,11 @@ export interface Packet {
 }
 
 /** Tests a packet against one condition of a rule. Returns undefined if the result is unknown. */
-export type PacketMatcher = (packet: Packet) => boolean | undefined;
+export type PacketMatcher = (packet: SimulatedPacket) => boolean | undefined;
 export type PacketVerdict = "accept" | "drop" | "return" | "continue";
 export type FirewallAction = PacketVerdict | { readonly jump: string } | { readonly goto: string };
 
-export interface Rule {
+export interface NetfilterRule {
   readonly matches: readonly PacketMatcher[];
   readonly action: FirewallAction;
 }
@@ -31,13 +31,16 @@ export interface BaseChain {
   /** The chain's name in the firewall tool's commands, such as `inet filter input`. */
   readonly name: string;
   readonly policy: "accept" | "drop";
-  readonly rules: readonly Rule[];
+  readonly rules: readonly NetfilterRule[];
   /** All chains in the same table, by name. */
-  readonly chains: ReadonlyMap<string, readonly Rule[]>;
+  readonly chains: ReadonlyMap<string, readonly NetfilterRule[]>;
 }
 
 /** Returns whether a base chain accepts a packet, or undefined if that depends on an unsupported match. */
-export function chainAcceptsPacket({ hook, policy, rules, chains }: BaseChain, packet: Packet): boolean | undefined {
+export function chainAcceptsPacket(
+  { hook, policy, rules, chains }: BaseChain,
+  packet: SimulatedPacket,
+): boolean | undefined {
   if ((hook === "forward") !== (packet.outInterface !== undefined)) return true;
   const verdicts = new Set(
     [...possibleVerdicts(rules, chains, packet)].map((end) => (end === "return" ? policy : end)),
@@ -49,7 +52,11 @@ export function chainAcceptsPacket({ hook, policy, rules, chains }: BaseChain, p
  * Returns every verdict that the rules can give a packet. The recursion ends because the kernel rejects loops between
  * chains.
  */
-function possibleVerdicts(rules: readonly Rule[], chains: BaseChain["chains"], packet: Packet): Set<PacketVerdict> {
+function possibleVerdicts(
+  rules: readonly NetfilterRule[],
+  chains: BaseChain["chains"],
+  packet: SimulatedPacket,
+): Set<PacketVerdict> {
   const ends = new Set<PacketVerdict>();
   const enter = (chain: string): PacketVerdict[] => [...possibleVerdicts(chains.get(chain) ?? [], chains, packet)];
   for (const { matches, action } of rules) {
@@ -95,7 +102,7 @@ export function matchesInterface(name: string, pattern: string): boolean {
   return /[+*]$/.test(pattern) ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
 }
 
-export function conntrackStatesOf({ outInterface }: Packet): string[] {
+export function conntrackStatesOf({ outInterface }: SimulatedPacket): string[] {
   return outInterface === undefined ? ["new"] : ["new", "dnat"];
 }
 

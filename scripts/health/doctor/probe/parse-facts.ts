@@ -20,7 +20,7 @@ import { parseDockerConfig, type CredentialHelperState } from "./docker-config";
 import { ParsedProbeOutput } from "./lines";
 
 /** Parses the probe's output lines. @throws IncompleteProbeOutput if the script did not finish */
-export function parseFacts(lines: readonly string[], clock: ClockOffset | undefined): NodeFacts {
+export function parseProbedNodeFacts(lines: readonly string[], clock: ClockOffset | undefined): NodeFacts {
   const facts = new ParsedProbeOutput(lines);
   const { all, one, parts } = facts;
   const seen = one("network") === "known";

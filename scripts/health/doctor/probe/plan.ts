@@ -16,7 +16,7 @@ export interface ProbedNode extends SshTarget {
   readonly holdsData: boolean;
 }
 
-export interface Endpoint {
+export interface TcpEndpoint {
   readonly host: string;
   readonly port: number;
 }
@@ -39,9 +39,9 @@ export interface ProbePlan {
   readonly ownership: Readonly<Record<string, string>>;
   readonly tools: readonly string[];
   readonly docker: boolean;
-  readonly endpoints: readonly Endpoint[];
+  readonly endpoints: readonly TcpEndpoint[];
   /** DNS resolvers to test with a query for `resolvedName`. */
-  readonly recursors: readonly Endpoint[];
+  readonly recursors: readonly TcpEndpoint[];
   /**
    * The services that report the node's public address, and the interface to reach them through. Omitted if any address
    * is allowed.
@@ -117,13 +117,13 @@ export function needsConsulFiles(env: Environment, node: ProbedNode): boolean {
   return !hasExistingConsul(env, node.name) || (onlySource && node.name === env.nodes[0].name);
 }
 
-export function parseEndpoint(url: string): Endpoint {
+export function parseEndpoint(url: string): TcpEndpoint {
   const { hostname, port, protocol } = new URL(url);
   return { host: hostname, port: Number(port || (protocol === "https:" ? 443 : 80)) };
 }
 
 /** Returns the host and port of the image registry. */
-export function registryEndpoint(env: Environment): Endpoint {
+export function registryEndpoint(env: Environment): TcpEndpoint {
   return parseEndpoint(`https://${env.images.registry.host}`);
 }
 
@@ -131,7 +131,7 @@ export function registryEndpoint(env: Environment): Endpoint {
 export function requiredEndpoints(
   env: Environment,
   node: ProbedNode,
-): { readonly endpoint: Endpoint; readonly purpose: string }[] {
+): { readonly endpoint: TcpEndpoint; readonly purpose: string }[] {
   const consul = env.consul.servers
     .filter((host) => host !== node.address)
     .flatMap((host) => [

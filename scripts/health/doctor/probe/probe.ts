@@ -2,7 +2,7 @@
 import type { ClockOffset } from "../../../systems/http";
 import { runScript, type RunScriptOptions, type SshTarget } from "../../../systems/ssh";
 import type { NodeFacts } from "./facts";
-import { parseFacts } from "./parse-facts";
+import { parseProbedNodeFacts } from "./parse-facts";
 import type { ProbePlan } from "./plan";
 import { CLOCK_SAMPLE_PROMPT, buildProbeScript } from "./script";
 
@@ -33,7 +33,7 @@ export async function probeNode(
       }
     },
   });
-  return { ...parseFacts(lines, best), startupOutput };
+  return { ...parseProbedNodeFacts(lines, best), startupOutput };
 }
 
 /** Returns epoch milliseconds with sub-millisecond precision. */

@@ -10,10 +10,10 @@ import { FOREIGN_AGENTS } from "../../../../constructs/cluster/apply/ownership";
 import { PROGRAMS } from "../../../../constructs/cluster/paths";
 import { PROBE_SCRIPT_BODY } from "./body";
 import { DOCKER_CONFIG_PROBE } from "./docker-config";
-import type { Endpoint, ProbePlan } from "./plan";
+import type { TcpEndpoint, ProbePlan } from "./plan";
 
 /** Number of round trips for reading the node's clock. The shortest one is used, as in NTP. */
-export const CLOCK_SAMPLES = 5;
+export const CLOCK_SAMPLE_COUNT = 5;
 /** Number of synchronous writes to time: the fewest that yield a 99th percentile. */
 export const SYNC_WRITE_SAMPLES = 100;
 /** Time limit for the write test. A disk that needs longer has already proven too slow. */
@@ -36,7 +36,7 @@ function shellListFunction(name: string, lines: readonly string[]): string {
   return `${name}() {\n${lines.length === 0 ? "  :" : `  printf '%s\\n' ${lines.map(quoted).join(" ")}`}\n}`;
 }
 
-const formatEndpoint = ({ host, port }: Endpoint): string => `${host} ${port}`;
+const formatEndpoint = ({ host, port }: TcpEndpoint): string => `${host} ${port}`;
 
 /** Returns the complete probe script for one node. */
 export function buildProbeScript(plan: ProbePlan): string {
@@ -50,7 +50,7 @@ export function buildProbeScript(plan: ProbePlan): string {
     dns_question: encodeDnsQuery(plan.resolvedName),
     address_by: plan.publicAddress?.by ? `--interface ${plan.publicAddress.by}` : "",
     docker_wanted: plan.docker ? "yes" : "",
-    clock_samples: `${CLOCK_SAMPLES}`,
+    clock_samples: `${CLOCK_SAMPLE_COUNT}`,
     sync_samples: `${SYNC_WRITE_SAMPLES}`,
     sync_limit: `${SYNC_LIMIT_SECONDS}`,
     limit: `${COMMAND_TIMEOUT_SECONDS}`,

@@ -1,14 +1,14 @@
 /** Collects the forward and rollback steps of the cutover. */
 import type { StepOrder } from "../planner";
 import type { CutoverSettings } from "../settings";
-import type { Step } from "../step";
-import type { CutoverWorld } from "../world";
+import type { CutoverStepDefinition } from "../step";
+import type { CutoverClients } from "../world";
 import { forwardSteps } from "./forward";
 import { rollBackSteps } from "./roll-back";
 
 export interface CutoverSteps {
   readonly order: StepOrder;
-  readonly all: readonly Step<CutoverWorld>[];
+  readonly all: readonly CutoverStepDefinition<CutoverClients>[];
 }
 
 export function cutoverSteps(settings: CutoverSettings): CutoverSteps {

@@ -3,14 +3,14 @@ import { STACK_IDS } from "../../../../contracts/stacks";
 import { fail, inconclusive } from "../../../command/outcome";
 import { pollUntil } from "../../../command/poll";
 import type { CutoverSettings } from "../settings";
-import { markOutcomeUnchanged, type Step, type StepContext } from "../step";
-import { FAILOVER_BUDGET_TEXT } from "../watch-progress";
-import type { CutoverWorld } from "../world";
+import { markOutcomeUnchanged, type CutoverStepDefinition, type CutoverStepContext } from "../step";
+import { WORKER_DOWNTIME_BUDGET_TEXT } from "../watch-progress";
+import type { CutoverClients } from "../world";
 import { judgeWorkerHandover, judgeSingleWorker } from "./outcomes";
 import { checkWorkerAndFreshData, watchPlatformHealth } from "./watch";
 
-type CutoverStep = Step<CutoverWorld>;
-type Context = StepContext<CutoverWorld>;
+type CutoverStep = CutoverStepDefinition<CutoverClients>;
+type Context = CutoverStepContext<CutoverClients>;
 
 export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] {
   const { commands } = settings;
@@ -131,7 +131,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       otherwise: [commands.rollBack],
       async perform(context) {
         await context.world.setSwitch("traffic", "nomad");
-        const outcome = await checkTrafficReachesSide(context, "nomad", settings);
+        const outcome = await checkTrafficSwitchTookEffect(context, "nomad", settings);
         return outcome.verdict === "pass"
           ? {
               ...outcome,
@@ -166,7 +166,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       kind: "check",
       title: `no rollback trigger fails for ${settings.watch.toString()}`,
       proves: "the platform is stable under normal load, with legacy on standby",
-      normal: `the worker runs with fresh data (failover budget: ${FAILOVER_BUDGET_TEXT}), every trigger passes, and the guardian writes regularly`,
+      normal: `the worker runs with fresh data (failover budget: ${WORKER_DOWNTIME_BUDGET_TEXT}), every trigger passes, and the guardian writes regularly`,
       look: [commands.status],
       otherwise: [
         `If a trigger failed: \`${commands.rollBack}\``,
@@ -189,13 +189,13 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
         // Recheck the traffic, the worker and its data before retiring legacy, because a run that was killed in this
         // step resumes without repeating the watch step.
         await context.world.recordWatch("none");
-        const serving = await checkTrafficReachesSide(context, "nomad", settings);
+        const serving = await checkTrafficSwitchTookEffect(context, "nomad", settings);
         const ready = serving.verdict === "pass" ? await checkWorkerAndFreshData(context, settings) : serving;
         if (ready.verdict !== "pass") return { ...ready, detail: `legacy was not retired: ${ready.detail}` };
         await context.world.recordWatch("pass");
         await context.world.legacy.stop("frontend");
         await context.world.legacy.stop("api");
-        const outcome = await checkTrafficReachesSide(context, "nomad", settings);
+        const outcome = await checkTrafficSwitchTookEffect(context, "nomad", settings);
         return outcome.verdict === "pass"
           ? {
               ...outcome,
@@ -294,7 +294,7 @@ const POLL_INTERVAL_MS = 500;
  * Sends requests through the gateways until `side` serves all of them, for at most `SWITCH_TIMEOUT_MS`. Any failed
  * request fails the check immediately.
  */
-export async function checkTrafficReachesSide(
+export async function checkTrafficSwitchTookEffect(
   { world, signal }: Context,
   side: "legacy" | "nomad",
   { trafficRequests, commands }: CutoverSettings,

@@ -1,11 +1,11 @@
 /** Gate evaluations that several cutover steps share. */
-import { fail, inconclusive, type Outcome } from "../../../command/outcome";
+import { fail, inconclusive, type CheckOutcome } from "../../../command/outcome";
 import type { HandoverResult } from "../../../worker/handover";
 import type { CutoverSettings } from "../settings";
 import type { WorkerInventory } from "../world";
 
 /** Converts the result of a worker handover to a step outcome. */
-export function judgeWorkerHandover(result: HandoverResult, { commands }: CutoverSettings): Outcome {
+export function judgeWorkerHandover(result: HandoverResult, { commands }: CutoverSettings): CheckOutcome {
   switch (result.outcome) {
     case "given":
       return {
@@ -48,7 +48,7 @@ export function judgeSingleWorker(
   side: "legacy" | "nomad",
   holder: string | undefined,
   { commands }: CutoverSettings,
-): Outcome & { readonly facts: { readonly writers: number; readonly sockets: number } } {
+): CheckOutcome & { readonly facts: { readonly writers: number; readonly sockets: number } } {
   const facts = {
     writers: seen.length,
     sockets: seen.reduce((sum, { exchangeSockets = 0 }) => sum + exchangeSockets, 0),

@@ -3,15 +3,15 @@
  * optionally undo the data move. Each step inspects the current state, so a rollback works wherever the cutover
  * stopped.
  */
-import { fail, pass, type Outcome } from "../../../command/outcome";
+import { fail, pass, type CheckOutcome } from "../../../command/outcome";
 import { UNDO_DATA_MOVE_STEP } from "../planner";
 import type { CutoverSettings } from "../settings";
-import { markOutcomeUnchanged, type Step } from "../step";
-import type { CutoverWorld } from "../world";
-import { checkTrafficReachesSide } from "./forward";
+import { markOutcomeUnchanged, type CutoverStepDefinition } from "../step";
+import type { CutoverClients } from "../world";
+import { checkTrafficSwitchTookEffect } from "./forward";
 import { judgeWorkerHandover, judgeSingleWorker } from "./outcomes";
 
-export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverWorld>[] {
+export function rollBackSteps(settings: CutoverSettings): readonly CutoverStepDefinition<CutoverClients>[] {
   const { commands } = settings;
   return [
     {
@@ -97,7 +97,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
         await world.recordWatch("none");
         await world.setSwitch("traffic", "legacy");
         await world.setSwitch("sections", "closed");
-        return checkTrafficReachesSide(context, "legacy", settings);
+        return checkTrafficSwitchTookEffect(context, "legacy", settings);
       },
     },
     {
@@ -119,7 +119,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
       look: [commands.lease, commands.seeLegacyWorker],
       otherwise: [commands.rollBack],
       async perform(context) {
-        const landed = await checkTrafficReachesSide(context, "legacy", settings);
+        const landed = await checkTrafficSwitchTookEffect(context, "legacy", settings);
         if (landed.verdict !== "pass") return landed;
         const { world } = context;
         // A legacy worker may not use the lease, so a free lease passes too. Only another holder is a failure.
@@ -140,7 +140,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly Step<CutoverW
  * Checks that Nomad's worker has stopped. For an unreachable node, a free lease is sufficient proof, because a worker
  * exits before its lease expires.
  */
-async function checkNomadStopped(world: CutoverWorld, { commands }: CutoverSettings): Promise<Outcome> {
+async function checkNomadStopped(world: CutoverClients, { commands }: CutoverSettings): Promise<CheckOutcome> {
   const { seen, hidden } = await world.workers();
   const nomads = seen.filter(({ side }) => side === "nomad");
   if (nomads.length > 0)

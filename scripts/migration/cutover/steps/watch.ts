@@ -2,15 +2,20 @@
  * The watch step: waits until the guardian's entries show enough healthy time, then checks the worker and its data
  * directly.
  */
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import { computeGuardianStatus } from "../guardian";
 import type { CutoverSettings } from "../settings";
-import type { StepContext, StepOutcome } from "../step";
-import { FAILOVER_BUDGET_TEXT, FAILOVER_BUDGET, computeWatchProgress, type WatchProgress } from "../watch-progress";
-import type { CutoverWorld, GuardianStatus } from "../world";
+import type { CutoverStepContext, StepOutcome } from "../step";
+import {
+  WORKER_DOWNTIME_BUDGET_TEXT,
+  WORKER_DOWNTIME_BUDGET,
+  computeHealthWatchProgress,
+  type HealthWatchProgress,
+} from "../watch-progress";
+import type { CutoverClients, GuardianStatus } from "../world";
 import { judgeSingleWorker } from "./outcomes";
 
-type Context = StepContext<CutoverWorld>;
+type Context = CutoverStepContext<CutoverClients>;
 
 /**
  * Shortest pause between polls of the guardian's entries. It equals the guardian's longest check interval, so polling
@@ -19,7 +24,10 @@ type Context = StepContext<CutoverWorld>;
 const RECHECK_INTERVAL_MS = 10_000;
 
 /** Checks, without the guardian, that exactly one worker runs, that it is Nomad's, and that new market data arrives. */
-export async function checkWorkerAndFreshData({ world, signal }: Context, settings: CutoverSettings): Promise<Outcome> {
+export async function checkWorkerAndFreshData(
+  { world, signal }: Context,
+  settings: CutoverSettings,
+): Promise<CheckOutcome> {
   // Run the 15 s data check first, so that the worker check's result is still current at the end.
   const data = await world.freshData(signal);
   const worker = judgeSingleWorker(await world.workers(), "nomad", await world.lease.holder(), settings);
@@ -48,7 +56,7 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
     // Count healthy time only since a rollback trigger last detected a problem, or since the last gap in the guardian's
     // entries.
     const from = Math.max(Date.parse(since), Date.parse(wellSince));
-    const progress = computeWatchProgress(entries, { from, to: now }, triggers);
+    const progress = computeHealthWatchProgress(entries, { from, to: now }, triggers);
     pendingSince = progress.pending.length > 0 ? (pendingSince ?? now) : undefined;
     const stop = findStopOutcome(progress, { began, now, pendingSince }, settings);
     if (stop) return stop;
@@ -63,9 +71,9 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
           facts: { since, wellSince },
         };
       // A worker failover may have begun since the guardian's last check, so retry until the tolerated downtime
-      // (`FAILOVER_BUDGET`) has elapsed.
+      // (`WORKER_DOWNTIME_BUDGET`) has elapsed.
       unconfirmedSince ??= now;
-      if (now - unconfirmedSince > FAILOVER_BUDGET.milliseconds) return trading;
+      if (now - unconfirmedSince > WORKER_DOWNTIME_BUDGET.milliseconds) return trading;
       waitingFor = "the direct check of the worker and its data";
     }
     const restarted = progress.breach
@@ -82,7 +90,7 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
   }
 }
 
-function unhealthyGuardianOutcome({ failing, silentFor }: GuardianStatus, { commands }: CutoverSettings): Outcome {
+function unhealthyGuardianOutcome({ failing, silentFor }: GuardianStatus, { commands }: CutoverSettings): CheckOutcome {
   if (failing.length > 0)
     return fail(
       `the guardian reports a failing rollback trigger: ${failing.join("; ")}`,
@@ -96,20 +104,20 @@ function unhealthyGuardianOutcome({ failing, silentFor }: GuardianStatus, { comm
 
 /** Returns the outcome that ends the watch early, or undefined if the watch can continue. */
 function findStopOutcome(
-  { breach, pending, outdatedGuardian }: WatchProgress,
+  { breach, pending, outdatedGuardian }: HealthWatchProgress,
   { began, now, pendingSince = now }: { readonly began: number; readonly now: number; readonly pendingSince?: number },
   { commands, triggerVerdictTimeout: triggersJudgedWithin }: CutoverSettings,
-): Outcome | undefined {
+): CheckOutcome | undefined {
   if (outdatedGuardian)
     return inconclusive(
       "the guardian is from an older release and does not record whether the worker runs, so the time watched so far does not count",
       `upgrade it, after any earlier stack that has changes: ${commands.deploy("cutover")}; the watch restarts from that deploy`,
     );
-  // Stop if the worker's downtime exceeded `FAILOVER_BUDGET` during this run. An outage from before this run stops the
-  // watch only if the guardian reports no recovery within another `FAILOVER_BUDGET`.
-  if (breach && (breach.at >= began || (!breach.recovered && now - began > FAILOVER_BUDGET.milliseconds)))
+  // Stop if the worker's downtime exceeded `WORKER_DOWNTIME_BUDGET` during this run. An outage from before this run stops the
+  // watch only if the guardian reports no recovery within another `WORKER_DOWNTIME_BUDGET`.
+  if (breach && (breach.at >= began || (!breach.recovered && now - began > WORKER_DOWNTIME_BUDGET.milliseconds)))
     return (breach.verdict === "fail" ? fail : inconclusive)(
-      `no running worker with fresh data for more than the failover budget (${FAILOVER_BUDGET_TEXT}): ${breach.reason}`,
+      `no running worker with fresh data for more than the failover budget (${WORKER_DOWNTIME_BUDGET_TEXT}): ${breach.reason}`,
       `find the cause: ${commands.why}; ${commands.lease}. The watch restarts from the worker's recovery`,
     );
   if (now - pendingSince > triggersJudgedWithin.milliseconds)

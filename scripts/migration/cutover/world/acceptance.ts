@@ -2,10 +2,10 @@
 import type { Connection } from "../../../systems/connection";
 import { resolveSectionCheckOptions, resolveSmokeOptions } from "../../../health/acceptance/options";
 import { combineCheckResults, runAcceptanceChecks } from "../../../health/acceptance/result";
-import { sectionChecks } from "../../../health/acceptance/sections";
+import { marketSectionChecks } from "../../../health/acceptance/sections";
 import { smokeChecks } from "../../../health/acceptance/smoke";
 import type { CutoverSettings } from "../settings";
-import type { CutoverWorld } from "../world";
+import type { CutoverClients } from "../world";
 
 /**
  * Ids of the smoke checks for market data. Both are needed: "fresh" alone would keep passing for minutes after the
@@ -16,7 +16,7 @@ export const FRESH_DATA_CHECK_IDS = ["fresh", "alive"];
 export function createAcceptanceGates(
   connection: Connection,
   { commands }: CutoverSettings,
-): Pick<CutoverWorld, "smoke" | "freshData" | "sections"> {
+): Pick<CutoverClients, "smoke" | "freshData" | "sections"> {
   return {
     smoke: async (side, signal) =>
       combineCheckResults(
@@ -31,7 +31,7 @@ export function createAcceptanceGates(
     },
     sections: async (expected, signal) =>
       combineCheckResults(
-        await runAcceptanceChecks(sectionChecks(await resolveSectionCheckOptions(connection, expected)), signal),
+        await runAcceptanceChecks(marketSectionChecks(await resolveSectionCheckOptions(connection, expected)), signal),
         `${commands.sections}${expected === "open" ? "" : ` --expect ${expected}`}`,
       ),
   };

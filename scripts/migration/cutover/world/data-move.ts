@@ -8,7 +8,7 @@ import { undoMove, type MoveRunOptions } from "../../data-move/procedure";
 import { isMoveHalfDone, replayJournal } from "../../data-move/state";
 import { parseMoveId } from "../../data-move/evidence-record";
 import { findWritersWithWrongConvexUrl } from "../../data-move/steps/safety-checks";
-import type { MoveEvidence } from "../../data-move/world";
+import type { DataMoveVerdictAndRecord } from "../../data-move/world";
 import type { SnapshotValidator } from "../../data-move/world/snapshot-validator";
 import { markOutcomeUnchanged, type StepOutcome } from "../step";
 
@@ -27,7 +27,7 @@ export interface DataMoveStatus {
  * Returns the data move's verdict and snapshot path, given the verdict and record that the move stored in Consul.
  * @param folder the local folder that stores data moves
  */
-export function toDataMoveStatus({ verdict, record }: MoveEvidence, folder: string): DataMoveStatus {
+export function toDataMoveStatus({ verdict, record }: DataMoveVerdictAndRecord, folder: string): DataMoveStatus {
   const move = parseMoveId(record);
   return { verdict, snapshot: move === undefined ? undefined : join(folder, move, SNAPSHOT_FILE) };
 }
@@ -41,7 +41,7 @@ export interface UndoDataMoveOptions {
   /** The local folder that stores data moves. Used only in messages. */
   readonly folder: string;
   readonly storedMoves: readonly StoredMove[];
-  readonly evidence: () => Promise<MoveEvidence>;
+  readonly evidence: () => Promise<DataMoveVerdictAndRecord>;
   readonly openMove: (move: StoredMove) => Promise<MoveRunOptions>;
   /** Command lines for the operator to inspect the move and to undo it. */
   readonly commands: { readonly status: string; readonly undo: string };

@@ -1,6 +1,6 @@
 /** Reads the guardian's ledger entries from Nomad variables. */
 import { GUARDIAN_LEDGER } from "../../../../contracts/variables";
-import type { NomadVariables } from "../../../systems/nomad/variables";
+import type { NomadVariablesClient } from "../../../systems/nomad/variables";
 import { parseGuardianEntry, type GuardianEntry } from "../guardian";
 
 /** Formats a time as the prefix that runtime/guardian/ledger.ts gives to entry names, such as 20260101T120000000Z. */
@@ -9,7 +9,10 @@ const entryNamePrefix = (time: Date): string => time.toISOString().replace(/[-:.
 /**
  * Reads the guardian's entries from `since` onwards, and the last earlier entry, which gives the state at that time.
  */
-export async function readGuardianLedgerEntries(variables: NomadVariables, since: Date): Promise<GuardianEntry[]> {
+export async function readGuardianLedgerEntries(
+  variables: NomadVariablesClient,
+  since: Date,
+): Promise<GuardianEntry[]> {
   const paths = await variables.list(GUARDIAN_LEDGER);
   const name = (path: string): string => path.slice(GUARDIAN_LEDGER.length + 1);
   const first = paths.findIndex((path) => name(path) >= entryNamePrefix(since));

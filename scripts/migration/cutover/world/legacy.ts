@@ -6,7 +6,7 @@ import { LEASE_PROGRAM_NAME } from "../../../systems/legacy/connect";
 import { createLegacyHostClient, type LegacyProcessSettings } from "../../../systems/legacy/host";
 import { buildCheckUrlScript, buildStartProcessScript } from "../../../systems/legacy/scripts";
 import { createCheckoutScriptRunner, type ScriptRunner } from "../../../systems/legacy/shell";
-import type { Variables } from "../../../systems/legacy/settings/compare";
+import type { AppEnvVariables } from "../../../systems/legacy/settings/compare";
 import type { HostProcess } from "../../../systems/legacy/types";
 import { readLegacySettings } from "../../legacy-settings";
 import type { LegacyProcessControl, LegacyProcess } from "../world";
@@ -33,7 +33,7 @@ export function createLegacyProcessControl({
   ...commands
 }: LegacyProcessOptions): LegacyProcessControl & {
   checkReadiness(): Promise<readonly string[]>;
-  readSettings(envFiles: readonly string[]): Promise<Variables>;
+  readSettings(envFiles: readonly string[]): Promise<AppEnvVariables>;
 } {
   const host = createLegacyHostClient(commands, run);
   const runInCheckout = createCheckoutScriptRunner(run, commands.checkout);

@@ -1,10 +1,10 @@
 /** Runs `terraform plan` on each stack to find undeployed changes. */
 import { RunFailed } from "../../../systems/run";
-import { synthesizeInChild } from "../../../systems/terraform/synth-process";
+import { synthesizeInChildProcess } from "../../../systems/terraform/synth-process";
 import type { StackId, Terraform } from "../../../systems/terraform/terraform";
-import type { CutoverWorld } from "../world";
+import type { CutoverClients } from "../world";
 
-type StackPlanResults = Awaited<ReturnType<CutoverWorld["plans"]>>;
+type StackPlanResults = Awaited<ReturnType<CutoverClients["plans"]>>;
 
 export interface StackChangeCheckOptions {
   /** Stack ids, in dependency order. */
@@ -59,7 +59,7 @@ export function createStackChangeDetector(
 ): StackChangeCheckOptions["hasChanges"] {
   let synthesized: Promise<void> | undefined;
   return async (stack) => {
-    await (synthesized ??= synthesizeInChild(name));
+    await (synthesized ??= synthesizeInChildProcess(name));
     return terraform.hasChanges(stack as StackId);
   };
 }

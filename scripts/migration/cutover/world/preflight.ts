@@ -3,7 +3,7 @@
  * later steps and a rollback can succeed.
  */
 import type { NomadApi } from "../../../systems/nomad/api";
-import { fail, inconclusive, pass, type Outcome } from "../../../command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import type { CheckResult } from "../../../health/acceptance/result";
 import type { SettingDifference } from "../../../systems/legacy/settings/compare";
 import { formatDifferences } from "../../../systems/legacy/settings/report";
@@ -47,7 +47,7 @@ export async function runPreflightChecks({
   egress,
   seeLegacy,
 }: PreflightOptions): Promise<CheckResult[]> {
-  const judgeOrInconclusive = async (judge: () => Promise<Outcome>, fix: string): Promise<Outcome> =>
+  const judgeOrInconclusive = async (judge: () => Promise<CheckOutcome>, fix: string): Promise<CheckOutcome> =>
     judge().catch((error: unknown) => inconclusive((error as Error).message, fix));
   return [
     {
@@ -134,7 +134,7 @@ export async function runPreflightChecks({
   ];
 }
 
-function judgeSettings(differences: readonly SettingDifference[]): Outcome {
+function judgeSettings(differences: readonly SettingDifference[]): CheckOutcome {
   if (differences.length === 0) return pass("every setting is equal, or its difference is accepted");
   const keys = new Set(differences.map(({ key }) => key));
   return fail(
@@ -147,7 +147,7 @@ function judgeSettings(differences: readonly SettingDifference[]): Outcome {
  * Checks that worker processes and their exchange connections can be listed on every machine. The later check for a
  * single worker needs this, and would otherwise fail only after the legacy worker has been stopped.
  */
-function judgeWorkerVisibility({ seen, hidden }: WorkerInventory): Outcome {
+function judgeWorkerVisibility({ seen, hidden }: WorkerInventory): CheckOutcome {
   const withoutSocketCount = seen
     .filter(({ exchangeSockets }) => exchangeSockets === undefined)
     .map(({ where }) => where);
@@ -165,7 +165,7 @@ function judgeWorkerVisibility({ seen, hidden }: WorkerInventory): Outcome {
  * Checks that `egress.addresses` includes legacy's public address. The exchange accepts legacy's requests, so that
  * address is on the API key's allowlist, and a list without it must be wrong.
  */
-function judgeLegacyAddress(addresses: readonly string[], legacy: string | undefined): Outcome {
+function judgeLegacyAddress(addresses: readonly string[], legacy: string | undefined): CheckOutcome {
   if (!legacy)
     return inconclusive("legacy's public address is not known", "compare egress.addresses with the exchange");
   return addresses.includes(legacy)
@@ -176,7 +176,7 @@ function judgeLegacyAddress(addresses: readonly string[], legacy: string | undef
       );
 }
 
-function judgeQuorum(leader: string, peers: readonly string[], servers: number): Outcome {
+function judgeQuorum(leader: string, peers: readonly string[], servers: number): CheckOutcome {
   if (leader === "") return fail("there is no leader", "see docs/runbooks/quorum-loss.md");
   return peers.length >= servers
     ? pass(`${peers.length} servers, leader ${leader}`)
@@ -186,7 +186,7 @@ function judgeQuorum(leader: string, peers: readonly string[], servers: number):
       );
 }
 
-function judgeAppNodes(all: readonly ClientNode[], wanted: readonly string[]): Outcome {
+function judgeAppNodes(all: readonly ClientNode[], wanted: readonly string[]): CheckOutcome {
   const problems = wanted.flatMap((name) => {
     const node = all.find(({ Name }) => Name === name);
     if (!node) return [`${name} is not registered`];

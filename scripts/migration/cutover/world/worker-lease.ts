@@ -1,5 +1,5 @@
 /** Implements the cutover's `WorkerLease` with the functions behind `gvfx lease`. */
-import { Interrupted } from "../../../command/errors";
+import { CommandInterrupted } from "../../../command/errors";
 import { assessLease, type LeaseCommandHints } from "../../../worker/assess";
 import { handOverWorker } from "../../../worker/handover";
 import { readLease } from "../../../worker/read-lease";
@@ -46,7 +46,7 @@ export function createWorkerLease(sources: LeaseStateApi, commands: LeaseCommand
             `during the wait for the lease, another client gave the worker to ${result.found ?? "nobody"}; check: ${commands.status}`,
           );
         case "interrupted":
-          throw new Interrupted("interrupted during the wait for the lease");
+          throw new CommandInterrupted("interrupted during the wait for the lease");
       }
     },
   };

@@ -1,7 +1,7 @@
 /** The steps that export the data, validate it, import it, and verify that the copy is identical. */
 import { rm } from "node:fs/promises";
-import type { SnapshotTable, TableDiff } from "../../../data/snapshot/types";
-import { createMoveRefusalError, type Step, type StepContext } from "../step";
+import type { SnapshotTableSummary, TableDiff } from "../../../data/snapshot/types";
+import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import type { TimescaleMover } from "../world";
 import { requireNoWritesSinceFreeze } from "./freeze";
 import {
@@ -13,7 +13,7 @@ import {
 /** Maximum number of problems listed in an error. The rest are only counted. */
 const MAX_LISTED_PROBLEMS = 10;
 
-export const exportStep: Step<"export"> = {
+export const exportStep: DataMoveStep<"export"> = {
   id: "export",
   title: "Export legacy's Convex, and check the snapshot",
   phase: "freeze",
@@ -49,7 +49,7 @@ export const exportStep: Step<"export"> = {
   },
 };
 
-export const importStep: Step<"import"> = {
+export const importStep: DataMoveStep<"import"> = {
   id: "import",
   title: "Import it into the platform's Convex",
   phase: "freeze",
@@ -67,7 +67,7 @@ export const importStep: Step<"import"> = {
   },
 };
 
-export const validateStep: Step<"validate"> = {
+export const validateImportedDataStep: DataMoveStep<"validate"> = {
   id: "validate",
   title: "Validate the platform's Convex against the snapshot",
   phase: "freeze",
@@ -93,7 +93,7 @@ export const validateStep: Step<"validate"> = {
   },
 };
 
-export const compareStep: Step<"compare"> = {
+export const compareCopiedDataStep: DataMoveStep<"compare"> = {
   id: "compare",
   title: "Export it again, and compare byte by byte",
   phase: "freeze",
@@ -123,7 +123,7 @@ const formatTableDiff = ({ table, added, removed, changed, samples }: TableDiff,
  * Closes the ingestion runs that stopping the legacy processes left open. This is the only intended change to the data,
  * so it runs after the copy has been compared with the original.
  */
-export const closeIngestionRunsStep: Step<"close-runs"> = {
+export const closeIngestionRunsStep: DataMoveStep<"close-runs"> = {
   id: "close-runs",
   title: "Close ingestion runs that were left running",
   phase: "freeze",
@@ -137,7 +137,7 @@ export const closeIngestionRunsStep: Step<"close-runs"> = {
   },
 };
 
-export const copyTimescaleStep: Step<"timescale"> = {
+export const copyTimescaleStep: DataMoveStep<"timescale"> = {
   id: "timescale",
   title: "Copy the TIMESCALE_URL database",
   phase: "freeze",
@@ -210,7 +210,7 @@ async function compareDatabases(
  * @throws UserError if either has changed; the second export is then kept next to the first
  */
 export async function requireUnchangedSinceExport(
-  context: StepContext,
+  context: DataMoveStepContext,
   database = context.fact("preflight").timescale,
 ): Promise<void> {
   const { world, file, fact, settings } = context;
@@ -237,7 +237,7 @@ export async function requireUnchangedSinceExport(
  */
 export function requireExportedRows(
   path: string,
-  tables: readonly SnapshotTable[],
+  tables: readonly SnapshotTableSummary[],
   counts: ReadonlyMap<string, number>,
 ): void {
   const exported = new Set(tables.filter(({ documents }) => documents > 0).map(({ name }) => name));

@@ -10,7 +10,7 @@ import {
   readEffectiveEnvValues,
 } from "../../../systems/legacy/variables";
 import { UserError } from "../../../command/errors";
-import { createMoveRefusalError, type Step, type StepContext } from "../step";
+import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import {
   requireUnchangedSincePreflight,
   findEnvFilesWithWrongConvexUrl,
@@ -19,8 +19,8 @@ import {
   findEnabledTimescaleFlags,
   findWritersWithWrongConvexUrl,
 } from "./safety-checks";
-import type { MoveWorld } from "../world";
-import { TradingStoreUnavailable, type KillSwitch } from "../../../systems/app/trading";
+import type { DataMoveClients } from "../world";
+import { TradingStoreUnavailable, type KillSwitchSetting } from "../../../systems/app/trading";
 import { DATABASE_WRITER_PROCESSES } from "../../../systems/legacy/types";
 
 /** Poll interval for open orders. A market order settles within seconds. */
@@ -43,7 +43,7 @@ const HEALTH_POLL_INTERVAL_MS = 1_000;
  * Records the kill switch's original state. This is a separate step, because a retry of "halt-trading" would find the
  * switch already enabled.
  */
-export const recordKillSwitchStep: Step<"note-trading"> = {
+export const recordKillSwitchStep: DataMoveStep<"note-trading"> = {
   id: "note-trading",
   title: "Record the kill switch's state",
   phase: "freeze",
@@ -84,7 +84,7 @@ export function describeUnreadableKillSwitch({ message }: TradingStoreUnavailabl
   );
 }
 
-export const haltTradingStep: Step<"halt-trading"> = {
+export const haltTradingStep: DataMoveStep<"halt-trading"> = {
   id: "halt-trading",
   title: "Enable every agent's kill switch",
   phase: "freeze",
@@ -118,7 +118,7 @@ export async function restoreKillSwitch({
   move,
   say,
   emergencyStop: stopSince,
-}: StepContext): Promise<void> {
+}: DataMoveStepContext): Promise<void> {
   const noted = maybe("note-trading");
   if (!noted?.killSwitch) return;
   // An emergency stop that an operator enabled after the switch to the platform's Convex is stored only there, so it
@@ -168,7 +168,10 @@ export async function restoreKillSwitch({
  * @returns an operator's emergency stop, which must stay enabled after the undo
  * @throws UserError if orders stay open, or the API fails to halt trading
  */
-export async function haltTradingForUndo(context: StepContext, byHand: boolean): Promise<KillSwitch | undefined> {
+export async function haltTradingForUndo(
+  context: DataMoveStepContext,
+  byHand: boolean,
+): Promise<KillSwitchSetting | undefined> {
   const {
     world: { api },
     optionalFact: maybe,
@@ -177,7 +180,7 @@ export async function haltTradingForUndo(context: StepContext, byHand: boolean):
     signal,
   } = context;
   const noted = maybe("note-trading");
-  let emergency: KillSwitch | undefined;
+  let emergency: KillSwitchSetting | undefined;
   let reachedApi = false;
   try {
     await api.healthy();
@@ -216,7 +219,7 @@ async function reenableKillSwitch({
   world: { api },
   optionalFact: maybe,
   move,
-}: StepContext): Promise<KillSwitch | undefined> {
+}: DataMoveStepContext): Promise<KillSwitchSetting | undefined> {
   const [agents, now] = await Promise.all([api.agents(), api.killSwitch()]);
   // Keep an existing reason: it distinguishes an operator's emergency stop from the move's own halt.
   const emergency = now.enabled && now.reason !== moveHaltReason(move) ? now : undefined;
@@ -227,7 +230,7 @@ async function reenableKillSwitch({
   return emergency;
 }
 
-export const settleOrdersStep: Step<"orders"> = {
+export const settleOrdersStep: DataMoveStep<"orders"> = {
   id: "orders",
   title: "Reconcile open orders with the exchange",
   phase: "freeze",
@@ -239,7 +242,7 @@ export const settleOrdersStep: Step<"orders"> = {
  * @param next the operator's next action, for the error message
  * @throws UserError if orders are still open after `dataMove.ordersWithin`
  */
-async function settleOrders({ world, settings, say, signal }: StepContext, next: string): Promise<number> {
+async function settleOrders({ world, settings, say, signal }: DataMoveStepContext, next: string): Promise<number> {
   const until = world.clock.now().getTime() + settings.ordersWithin.milliseconds;
   let most = 0;
   for (;;) {
@@ -259,7 +262,7 @@ async function settleOrders({ world, settings, say, signal }: StepContext, next:
 }
 
 async function describeOpenOrders(
-  { api }: MoveWorld,
+  { api }: DataMoveClients,
   checked: number,
   errors: number,
   waited: string,
@@ -272,7 +275,7 @@ async function describeOpenOrders(
   return `${checked} order${checked === 1 ? " is" : "s are"} still open after ${waited}${errors > 0 ? `, ${errors} of which could not be queried at the exchange` : ""}: the other Convex would miss the outcome. Trading is halted; no process was stopped. Fix: settle or cancel them (POST /trades/<id>/cancel, or at the exchange) and ${next}.${list || "\n      (the API lists none of them: look in trade_executions for status submitted or partial)"}`;
 }
 
-export const stopWritersStep: Step<"stop"> = {
+export const stopLegacyWorkerAndApiStep: DataMoveStep<"stop"> = {
   id: "stop",
   title: "Stop the legacy worker and API",
   phase: "freeze",
@@ -312,7 +315,7 @@ export const stopWritersStep: Step<"stop"> = {
  * Throws unless the legacy worker and API are stopped, and nothing responds on the API's port.
  * @param when the text that follows "the legacy worker … runs" in the error message
  */
-export async function requireLegacyWritersStopped({ host, api }: MoveWorld, when: string): Promise<void> {
+export async function requireLegacyWritersStopped({ host, api }: DataMoveClients, when: string): Promise<void> {
   const { writers } = await host.inspect();
   const alive = DATABASE_WRITER_PROCESSES.flatMap((writer) => {
     const { running, strangers } = writers[writer];
@@ -331,7 +334,7 @@ export async function requireLegacyWritersStopped({ host, api }: MoveWorld, when
     ]);
 }
 
-export async function waitForHealthyApi({ api, clock }: MoveWorld, signal: AbortSignal): Promise<void> {
+export async function waitForHealthyApi({ api, clock }: DataMoveClients, signal: AbortSignal): Promise<void> {
   const problem = await pollUntil(
     () =>
       api.healthy().then(
@@ -347,7 +350,7 @@ export async function waitForHealthyApi({ api, clock }: MoveWorld, signal: Abort
     );
 }
 
-export const verifyNoWritesStep: Step<"quiet"> = {
+export const verifyNoWritesStep: DataMoveStep<"quiet"> = {
   id: "quiet",
   title: "Verify that writes have stopped",
   phase: "freeze",
@@ -375,7 +378,7 @@ interface WriteActivity {
   readonly newestRun: string | null;
 }
 
-async function readWriteActivity({ source }: MoveWorld): Promise<WriteActivity> {
+async function readWriteActivity({ source }: DataMoveClients): Promise<WriteActivity> {
   const [counts, newestRun] = await Promise.all([source.counts(), source.newestRun()]);
   return { counts: Object.fromEntries([...counts].sort(([a], [b]) => (a < b ? -1 : 1))), newestRun: newestRun ?? null };
 }
@@ -397,7 +400,7 @@ function describeActivityChanges(before: WriteActivity, after: WriteActivity): s
  * unchanged.
  * @throws UserError if the copy may be out of date
  */
-export async function requireNoWritesSinceFreeze({ world, fact, settings }: StepContext): Promise<void> {
+export async function requireNoWritesSinceFreeze({ world, fact, settings }: DataMoveStepContext): Promise<void> {
   const startOverCommands = `${settings.commands.undo}; then ${settings.commands.move}`;
   await requireLegacyWritersStopped(
     world,

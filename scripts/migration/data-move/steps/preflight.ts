@@ -14,8 +14,8 @@ import { readLegacySettings } from "../../legacy-settings";
 import { hasAssignment } from "../env-file";
 import { estimateTradingHalt, type DataSize, type TradingHaltEstimate } from "../estimate";
 import { formatEstimate } from "../estimate-format";
-import type { EnvFile, MoveFacts } from "../facts";
-import { createMoveRefusalError, type MoveSettings, type Step, type StepContext } from "../step";
+import type { EnvFile, DataMoveStepResults } from "../facts";
+import { createMoveRefusalError, type MoveSettings, type DataMoveStep, type DataMoveStepContext } from "../step";
 import { APP_CAN_TRADE_PROBLEM, describeUnreadableKillSwitch } from "./freeze";
 import {
   requireHostReachesTargetConvex,
@@ -24,7 +24,7 @@ import {
   findEnabledTimescaleFlags,
   type EnabledTimescaleFlag,
 } from "./safety-checks";
-import type { MoveWorld } from "../world";
+import type { DataMoveClients } from "../world";
 import { TradingStoreUnavailable } from "../../../systems/app/trading";
 import { buildProcessSearchCommand } from "../../../systems/legacy/processes";
 import {
@@ -34,7 +34,7 @@ import {
   type HostStatus,
 } from "../../../systems/legacy/types";
 
-export const preflightStep: Step<"preflight"> = {
+export const preflightStep: DataMoveStep<"preflight"> = {
   id: "preflight",
   title: "Run the preflight checks",
   phase: "prepare",
@@ -54,7 +54,7 @@ export const describeSkippedTimescaleObject = (what: string): string =>
   `not moved, because the platform's Postgres has no Timescale: ${what}`;
 
 interface PreflightFindings extends HaltFindings, SettingFindings {
-  readonly facts: MoveFacts["preflight"] | undefined;
+  readonly facts: DataMoveStepResults["preflight"] | undefined;
   readonly problems: readonly string[];
 }
 
@@ -97,7 +97,7 @@ export async function runPreflight({
   settings,
   options,
   measurements = [],
-}: Pick<StepContext, "world" | "settings" | "options" | "measurements">): Promise<PreflightFindings> {
+}: Pick<DataMoveStepContext, "world" | "settings" | "options" | "measurements">): Promise<PreflightFindings> {
   const problems: string[] = [];
   /** Runs a check and records an exception as a problem, so that the other checks still run. */
   const tryCheck = async <T>(what: string, check: () => Promise<T>): Promise<T | undefined> => {
@@ -244,7 +244,7 @@ export async function runPreflight({
 }
 
 async function measureDataSize(
-  { source, timescale }: MoveWorld,
+  { source, timescale }: DataMoveClients,
   counts: ReadonlyMap<string, number>,
   movesPostgres: boolean,
 ): Promise<DataSize> {
@@ -264,7 +264,7 @@ interface EnvFileSummary {
   readonly values: Readonly<Record<string, string>>;
 }
 
-async function inspectEnvFiles(world: MoveWorld, settings: MoveSettings): Promise<EnvFileSummary> {
+async function inspectEnvFiles(world: DataMoveClients, settings: MoveSettings): Promise<EnvFileSummary> {
   const [values, ...files] = await Promise.all([
     readEffectiveEnvValues(world.host, settings, [
       CONVEX_URL_VARIABLE,
@@ -286,7 +286,7 @@ const filesThatSet = ({ setting }: EnvFileSummary, wanted: string): string[] =>
   setting.filter(({ keys }) => keys.includes(wanted)).map(({ path }) => path);
 
 async function inspectConvex(
-  side: MoveWorld["source"],
+  side: DataMoveClients["source"],
 ): Promise<{ readonly counts: ReadonlyMap<string, number>; readonly variables: ReadonlyMap<string, string> }> {
   await side.answers();
   const [counts, variables] = await Promise.all([side.counts(), side.environment()]);
@@ -375,7 +375,7 @@ function timescaleFlagProblems(
 async function timescaleProblems(
   on: readonly EnabledTimescaleFlag[],
   files: EnvFileSummary,
-  { timescale }: MoveWorld,
+  { timescale }: DataMoveClients,
   tryCheck: <T>(what: string, check: () => Promise<T>) => Promise<T | undefined>,
   replace: boolean,
 ): Promise<readonly string[]> {

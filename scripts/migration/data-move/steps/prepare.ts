@@ -2,14 +2,14 @@
 import { rm } from "node:fs/promises";
 import { estimateTradingHalt, snapshotBytes } from "../estimate";
 import { formatEstimateSummary } from "../estimate-format";
-import { createMoveRefusalError, type Step } from "../step";
+import { createMoveRefusalError, type DataMoveStep } from "../step";
 import { truncateProblems, requireExportedRows } from "./data";
 
 /**
  * Rehearses the export, which runs twice during the freeze, so that problems such as an outdated Convex backend appear
  * before trading is halted.
  */
-export const trialExportStep: Step<"trial"> = {
+export const trialExportStep: DataMoveStep<"trial"> = {
   id: "trial",
   title: "Run a trial export of legacy's Convex",
   phase: "prepare",
@@ -45,7 +45,7 @@ export const trialExportStep: Step<"trial"> = {
   },
 };
 
-export const backUpTargetStep: Step<"keep-target"> = {
+export const backUpTargetDatabasesStep: DataMoveStep<"keep-target"> = {
   id: "keep-target",
   title: "Back up the platform's Convex",
   phase: "prepare",
@@ -76,7 +76,7 @@ export const backUpTargetStep: Step<"keep-target"> = {
   },
 };
 
-export const deployFunctionsStep: Step<"functions"> = {
+export const deployFunctionsStep: DataMoveStep<"functions"> = {
   id: "functions",
   title: "Deploy the app's functions and schema",
   phase: "prepare",
@@ -89,7 +89,7 @@ export const deployFunctionsStep: Step<"functions"> = {
   },
 };
 
-export const copyVariablesStep: Step<"variables"> = {
+export const copyConvexEnvVariablesStep: DataMoveStep<"variables"> = {
   id: "variables",
   title: "Copy Convex's environment variables",
   phase: "prepare",
@@ -114,7 +114,7 @@ export const copyVariablesStep: Step<"variables"> = {
   },
 };
 
-export const announceFreezeStep: Step<"announce"> = {
+export const announceTradingHaltStep: DataMoveStep<"announce"> = {
   id: "announce",
   title: "Announce the freeze",
   phase: "prepare",

@@ -1,9 +1,9 @@
 /** Checks that the legacy host still uses its own Convex, and that no other client writes to the platform's. */
 import { existsSync } from "node:fs";
-import { createMoveRefusalError, type MoveSettings, type StepContext } from "../step";
+import { createMoveRefusalError, type MoveSettings, type DataMoveStepContext } from "../step";
 import { isOn } from "../../../../contracts/app-store";
 import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, TIMESCALE_STORE_FLAGS } from "../../../systems/legacy/variables";
-import type { SideAssignments, MoveWorld } from "../world";
+import type { WorkerAndTrafficOwners, DataMoveClients } from "../world";
 import {
   DATABASE_WRITER_PROCESSES,
   describeUnreadableConvexUrl,
@@ -55,7 +55,7 @@ export function findEnabledTimescaleFlags(
  * @throws UserError if the legacy host reaches a different Convex, or none
  */
 export async function requireHostReachesTargetConvex(
-  { world, settings }: Pick<StepContext, "world" | "settings">,
+  { world, settings }: Pick<DataMoveStepContext, "world" | "settings">,
   imported = true,
 ): Promise<void> {
   const { convexUrl } = settings;
@@ -88,7 +88,7 @@ export async function requireHostReachesTargetConvex(
 }
 
 /** Returns a problem, with its fix, for each of Nomad's worker and API that is writing to the platform's Convex. */
-export function findNomadWriterProblems(owners: SideAssignments, { commands }: MoveSettings): string[] {
+export function findNomadWriterProblems(owners: WorkerAndTrafficOwners, { commands }: MoveSettings): string[] {
   return [
     ...(owners.worker === "nomad"
       ? [
@@ -107,7 +107,10 @@ export function findNomadWriterProblems(owners: SideAssignments, { commands }: M
  * Verifies that neither the worker nor the traffic is assigned to Nomad, which would write to the data being replaced.
  * @throws UserError if either is; also throws if Consul cannot be read
  */
-export async function requireLegacyOwnsWorkerAndTraffic({ keys }: MoveWorld, settings: MoveSettings): Promise<void> {
+export async function requireLegacyOwnsWorkerAndTraffic(
+  { keys }: DataMoveClients,
+  settings: MoveSettings,
+): Promise<void> {
   const problems = findNomadWriterProblems(await keys.owners(), settings);
   if (problems.length > 0) throw createMoveRefusalError(problems);
 }
@@ -117,7 +120,7 @@ export async function requireLegacyOwnsWorkerAndTraffic({ keys }: MoveWorld, set
  * because the guardian or an operator may have reassigned it.
  */
 export async function startLegacyWriters(
-  { world, settings }: Pick<StepContext, "world" | "settings">,
+  { world, settings }: Pick<DataMoveStepContext, "world" | "settings">,
   writers: readonly DatabaseWriterProcess[],
 ): Promise<void> {
   const requireWorkerOwnership = async (done: string): Promise<void> => {
@@ -141,7 +144,7 @@ export async function startLegacyWriters(
  * @throws UserError if any of `wanted` is not running
  */
 export async function requireLegacyWritersRunning(
-  { host }: MoveWorld,
+  { host }: DataMoveClients,
   wanted: readonly DatabaseWriterProcess[],
 ): Promise<void> {
   const { writers } = await host.inspect();
@@ -159,7 +162,7 @@ export async function requireLegacyWritersRunning(
  * Verifies that legacy's own Convex still matches the move's snapshot, before an undo points legacy back at it.
  * @throws UserError listing the differences
  */
-export async function requireSourceUnchanged({ world, fact, settings, say }: StepContext): Promise<void> {
+export async function requireLegacyConvexUnchanged({ world, fact, settings, say }: DataMoveStepContext): Promise<void> {
   const { file, tables } = fact("export");
   const fix = `restore the snapshot, and retry: ${settings.commands.import("legacy", file)}`;
   const counts = await world.source.counts().catch((error: Error) => {
@@ -187,7 +190,7 @@ export async function findEnvFilesWithWrongConvexUrl({
   world,
   settings,
   optionalFact: maybe,
-}: StepContext): Promise<string[]> {
+}: DataMoveStepContext): Promise<string[]> {
   const found: { readonly path: string; readonly url: string }[] = [];
   for (const { path, keys } of maybe("preflight")?.envFiles ?? []) {
     if (!keys.includes(CONVEX_URL_VARIABLE)) continue;
@@ -209,7 +212,7 @@ export async function findEnvFilesWithWrongConvexUrl({
 export async function findWritersWithWrongConvexUrl({
   world,
   settings,
-}: Pick<StepContext, "world" | "settings">): Promise<string[]> {
+}: Pick<DataMoveStepContext, "world" | "settings">): Promise<string[]> {
   const { writers } = await world.host.inspect();
   return DATABASE_WRITER_PROCESSES.flatMap((writer) => {
     const { running, convexUrl } = writers[writer];
@@ -228,7 +231,10 @@ export async function findWritersWithWrongConvexUrl({
  * Returns a problem for each env file and running process whose TIMESCALE_URL still points at the platform's database.
  * The messages omit the URL, which contains a password.
  */
-export async function findTargetDatabaseUsers({ world, settings }: StepContext, target: string): Promise<string[]> {
+export async function findTargetDatabaseUsers(
+  { world, settings }: DataMoveStepContext,
+  target: string,
+): Promise<string[]> {
   const [{ writers }, ...files] = await Promise.all([
     world.host.inspect(),
     ...settings.envFiles.map(async (path) => ({
@@ -258,7 +264,7 @@ export async function findTargetDatabaseUsers({ world, settings }: StepContext, 
  * Returns a problem if the "data-move" gate's verdict or record in Consul has changed since this move's preflight, as
  * it does when another move has run.
  */
-async function findEvidenceChanges({ world, fact }: StepContext): Promise<string[]> {
+async function findEvidenceChanges({ world, fact }: DataMoveStepContext): Promise<string[]> {
   const before = fact("preflight").evidence;
   const { verdict = null, record = null } = await world.keys.evidence();
   return verdict === before.verdict && record === before.record
@@ -275,7 +281,7 @@ async function findEvidenceChanges({ world, fact }: StepContext): Promise<string
  * stopped, and before the platform's Convex is replaced.
  * @throws UserError listing everything that has changed
  */
-export async function requireUnchangedSincePreflight(context: StepContext): Promise<void> {
+export async function requireUnchangedSincePreflight(context: DataMoveStepContext): Promise<void> {
   const { world, settings, fact, attempts } = context;
   const [owners, evidence, files, writers] = await Promise.all([
     world.keys.owners(),

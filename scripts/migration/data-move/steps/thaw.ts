@@ -6,7 +6,7 @@ import { pollUntil } from "../../../command/poll";
 import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, readEffectiveEnvValues } from "../../../systems/legacy/variables";
 import { restoreAssignments, replaceEnvValues } from "../env-file";
 import { buildMoveEvidenceRecord, parseMoveId } from "../evidence-record";
-import { createMoveRefusalError, type Step, type StepContext } from "../step";
+import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import { DATABASE_WRITER_PROCESSES, describeUnreadableConvexUrl } from "../../../systems/legacy/types";
 import { requireExportedRows, requireUnchangedSinceExport } from "./data";
 import { restoreKillSwitch, requireNoWritesSinceFreeze, waitForHealthyApi } from "./freeze";
@@ -20,7 +20,7 @@ const DISCARDED_WRITES_FILE = "given-up.zip";
  */
 const EVIDENCE_MAX_AGE_MS = 10 * 60_000;
 
-export const recordEvidenceStep: Step<"evidence"> = {
+export const recordMoveVerdictStep: DataMoveStep<"evidence"> = {
   id: "evidence",
   title: "Record the evidence",
   phase: "freeze",
@@ -40,7 +40,7 @@ export const recordEvidenceStep: Step<"evidence"> = {
 const envBackupPath = (path: string, move: string): string => `${path}.before-move-${move}`;
 
 /** Returns the new CONVEX_URL and, if its database is moved, the new TIMESCALE_URL. Treat the values as secrets. */
-async function newEnvValues({ world, fact, settings }: StepContext): Promise<Readonly<Record<string, string>>> {
+async function newEnvValues({ world, fact, settings }: DataMoveStepContext): Promise<Readonly<Record<string, string>>> {
   return {
     [CONVEX_URL_VARIABLE]: settings.convexUrl,
     ...(fact("preflight").timescale ? { [TIMESCALE_URL_VARIABLE]: await world.timescale!.targetUrl() } : {}),
@@ -51,7 +51,7 @@ async function newEnvValues({ world, fact, settings }: StepContext): Promise<Rea
 const formatRedactedAssignment = (key: string, value: string | undefined): string =>
   `${key}=${value === undefined ? "nothing" : key === CONVEX_URL_VARIABLE ? value : "another address"}`;
 
-async function requireCurrentEvidence(context: StepContext): Promise<void> {
+async function requireCurrentEvidence(context: DataMoveStepContext): Promise<void> {
   const { world, times, attempts, fact, say } = context;
   const proven = times().find(({ step }) => step === "evidence")?.done;
   if (proven !== undefined && world.clock.now().getTime() - Date.parse(proven) <= EVIDENCE_MAX_AGE_MS)
@@ -66,7 +66,7 @@ async function requireCurrentEvidence(context: StepContext): Promise<void> {
   return requireUnchangedSinceExport(context, database);
 }
 
-export const switchDatabaseUrlsStep: Step<"switch"> = {
+export const switchDatabaseUrlsStep: DataMoveStep<"switch"> = {
   id: "switch",
   title: "Point the legacy processes at the platform's Convex",
   phase: "freeze",
@@ -176,7 +176,7 @@ export const switchDatabaseUrlsStep: Step<"switch"> = {
   },
 };
 
-export const startWritersStep: Step<"start"> = {
+export const startLegacyWorkerAndApiStep: DataMoveStep<"start"> = {
   id: "start",
   title: "Restart the legacy processes",
   phase: "thaw",
@@ -258,7 +258,7 @@ export const startWritersStep: Step<"start"> = {
   },
 };
 
-export const verifyWritesStep: Step<"writing"> = {
+export const verifyWritesStep: DataMoveStep<"writing"> = {
   id: "writing",
   title: "Verify that the worker writes to the platform's Convex",
   phase: "thaw",
@@ -291,7 +291,7 @@ export const verifyWritesStep: Step<"writing"> = {
   },
 };
 
-export const resumeTradingStep: Step<"resume-trading"> = {
+export const resumeTradingStep: DataMoveStep<"resume-trading"> = {
   id: "resume-trading",
   title: "Restore the kill switch's state",
   phase: "thaw",
@@ -302,7 +302,7 @@ export const resumeTradingStep: Step<"resume-trading"> = {
 };
 
 /** Rewrites the move's JSON report in Consul, now that the trading halt has ended and its duration is known. */
-export const finalizeEvidenceRecordStep: Step<"record"> = {
+export const finalizeEvidenceRecordStep: DataMoveStep<"record"> = {
   id: "record",
   title: "Complete the record",
   phase: "thaw",

@@ -4,9 +4,9 @@
  */
 import { needsAlertToken, sendAlert, type DestinationSettings } from "../../../../runtime/guardian/alert-destination";
 import { request } from "../../../systems/http";
-import type { MoveWorld } from "../world";
+import type { DataMoveClients } from "../world";
 
-export function createFreezeAnnouncer({
+export function createTradingHaltAnnouncer({
   alerts,
   environment,
   readSecret,
@@ -21,7 +21,7 @@ export function createFreezeAnnouncer({
   readonly reach: (url: string) => string;
   readonly now: () => Date;
   readonly signal?: AbortSignal;
-}): MoveWorld["announce"] {
+}): DataMoveClients["announce"] {
   return async (message) => {
     try {
       const secrets = {

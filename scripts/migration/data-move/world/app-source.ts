@@ -12,7 +12,7 @@ import { ProblemError } from "../../../../contracts/problem";
 import { parseJson } from "../../../command/json";
 import type { Environment } from "../../../../environments/schema";
 import type { ProcessEnvVariables } from "../../../command/io";
-import type { AppSource } from "../world";
+import type { ConvexFunctionsSourceCode } from "../world";
 import { refuseExampleHost } from "../../../systems/example-hosts";
 
 type PinnedApp = NonNullable<Environment["dataMove"]["app"]>;
@@ -21,7 +21,7 @@ const CONVEX_CONFIG_FILE = "convex.json";
 /** Default folder of the Convex functions, used unless convex.json names another. */
 const DEFAULT_FUNCTIONS_FOLDER = "convex/";
 
-export interface AppSourceOptions {
+export interface ConvexFunctionsSourceCodeOptions {
   /**
    * A local app checkout to use instead of the configured source. It must contain the pinned commit; if none is pinned,
    * its HEAD is used.
@@ -38,10 +38,10 @@ export interface AppSourceOptions {
  * Selects the source of the app's functions: a local checkout, a folder or a Git repository.
  * @throws Error if `checkout` is not a Git checkout
  */
-export async function resolveAppSource(
+export async function resolveConvexFunctionsSourceCode(
   pinned: PinnedApp | undefined,
-  { checkout, cache, variables, signal }: AppSourceOptions,
-): Promise<AppSource> {
+  { checkout, cache, variables, signal }: ConvexFunctionsSourceCodeOptions,
+): Promise<ConvexFunctionsSourceCode> {
   const git = createGitRunner(variables, signal);
   if (checkout !== undefined) return checkoutAppSource(pinned, resolve(checkout), git);
   if (pinned === undefined) return UNCONFIGURED_APP_SOURCE;
@@ -61,7 +61,11 @@ const refuseUnknownApp = (): Promise<never> =>
         'Fix: pass --app-source with a checkout of the app, or set dataMove.app = { from: "repository", repository, revision }',
     ),
   );
-const UNCONFIGURED_APP_SOURCE: AppSource = { name: "unknown", check: refuseUnknownApp, place: refuseUnknownApp };
+const UNCONFIGURED_APP_SOURCE: ConvexFunctionsSourceCode = {
+  name: "unknown",
+  check: refuseUnknownApp,
+  place: refuseUnknownApp,
+};
 
 type GitRunner = (args: readonly string[]) => Promise<string>;
 
@@ -90,7 +94,11 @@ function createGitRunner(variables: ProcessEnvVariables, signal: AbortSignal | u
   };
 }
 
-async function checkoutAppSource(pinned: PinnedApp | undefined, folder: string, git: GitRunner): Promise<AppSource> {
+async function checkoutAppSource(
+  pinned: PinnedApp | undefined,
+  folder: string,
+  git: GitRunner,
+): Promise<ConvexFunctionsSourceCode> {
   const revision =
     pinned?.from === "repository"
       ? pinned.revision
@@ -133,7 +141,7 @@ function repositoryAppSource(
   { repository, revision }: Extract<PinnedApp, { from: "repository" }>,
   cache: string,
   git: GitRunner,
-): AppSource {
+): ConvexFunctionsSourceCode {
   const ensureFetched = async (): Promise<void> => {
     if (!existsSync(join(cache, "HEAD"))) {
       await mkdir(cache, { recursive: true, mode: 0o700 });
@@ -170,7 +178,7 @@ function repositoryAppSource(
   };
 }
 
-function folderAppSource(folder: string, name: string): AppSource {
+function folderAppSource(folder: string, name: string): ConvexFunctionsSourceCode {
   return {
     name: `${name} of this repository`,
     async check() {

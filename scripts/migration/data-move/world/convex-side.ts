@@ -2,9 +2,9 @@
 import { rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import type { Progress } from "../../../command/progress";
+import type { ProgressReporter } from "../../../command/progress";
 import { openSnapshot } from "../../../data/snapshot/open";
-import { compareWithInstance } from "../../../data/convex/comparison";
+import { compareSnapshotWithInstance } from "../../../data/convex/comparison";
 import { exportSnapshot } from "../../../data/convex/export";
 import { importSnapshot } from "../../../systems/convex/import";
 import { closeRunningIngestionRuns, INGESTION_RUNS_TABLE } from "../../../data/convex/runs";
@@ -23,7 +23,7 @@ export interface ConvexAdminClientOptions {
   readonly recordFolder: string;
   readonly criticalTables: readonly string[];
   readonly check: SnapshotValidator;
-  readonly progress: Progress;
+  readonly progress: ProgressReporter;
   readonly say: (line: string) => void;
   readonly signal: AbortSignal;
 }
@@ -86,7 +86,7 @@ export function createConvexAdminClient(
       const report = await check(file);
       const snapshot = await openSnapshot(file);
       try {
-        const { problems } = await compareWithInstance(report, snapshot, instance, {
+        const { problems } = await compareSnapshotWithInstance(report, snapshot, instance, {
           criticalTables,
           progress,
           signal,

@@ -3,7 +3,7 @@
  */
 import { z } from "zod";
 import { parseJson } from "../../../command/json";
-import type { MoveWorld } from "../world";
+import type { DataMoveClients } from "../world";
 import { BASE_SHELL_FUNCTIONS, createCheckoutScriptRunner } from "../../../systems/legacy/shell";
 import { functionUrl } from "../../../systems/convex/functions";
 
@@ -39,7 +39,7 @@ export function createRemoteConvexImportLister({
   checkout,
   adminKey,
   run,
-}: HostConvexOptions): MoveWorld["importsFromHost"] {
+}: HostConvexOptions): DataMoveClients["importsFromHost"] {
   return async (url) => {
     const lines = await createCheckoutScriptRunner(run, checkout)(listImportsScript(url, await adminKey()));
     const encoded = lines.find((line) => line.startsWith("answer "))?.slice("answer ".length) ?? "";

@@ -4,10 +4,10 @@
  */
 import type { KvPaths } from "../../../../contracts/kv";
 import { findActiveHalt, parseHaltRecord } from "../../../../runtime/guardian/halt-record";
-import { AccessDenied, ConsulCluster } from "../../../systems/consul/cluster";
+import { ConsulKeyAccessDenied, ConsulCluster } from "../../../systems/consul/cluster";
 import type { TransportOptions } from "../../../systems/http";
 import { findUnwritableKeys } from "../../key-permissions";
-import type { MoveEvidence, MoveConsulKeys } from "../world";
+import type { DataMoveVerdictAndRecord, MoveConsulKeys } from "../world";
 
 /** Name of the data move's gate. Must match constructs/cutover/evidence.ts. */
 export const DATA_MOVE_GATE = "data-move";
@@ -34,12 +34,12 @@ export function createMoveConsulKeys(
       const value = await read(paths.tradingHalt).catch((error: unknown) => {
         // Treat a denied read as "no halt": a cluster deployed by an earlier release denies access to this key, and
         // does not support trading halts.
-        if (!(error instanceof AccessDenied)) throw error;
+        if (!(error instanceof ConsulKeyAccessDenied)) throw error;
         return undefined;
       });
       return findActiveHalt(parseHaltRecord(value), []);
     },
-    async evidence(): Promise<MoveEvidence> {
+    async evidence(): Promise<DataMoveVerdictAndRecord> {
       const [verdict, record] = await Promise.all([read(verdictKey), read(recordKey)]);
       return { verdict, record };
     },

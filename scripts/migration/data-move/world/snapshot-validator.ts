@@ -3,13 +3,13 @@
  * revalidating a large snapshot lengthens the trading halt.
  */
 import { stat } from "node:fs/promises";
-import type { SnapshotReport } from "../../../data/snapshot/types";
+import type { SnapshotValidationReport } from "../../../data/snapshot/types";
 import { validateSnapshot, type ValidateOptions } from "../../../data/snapshot/validate";
 
 export type SnapshotValidator = (
   file: string,
   options?: Pick<ValidateOptions, "filesRequired">,
-) => Promise<SnapshotReport>;
+) => Promise<SnapshotValidationReport>;
 
 /**
  * Returns a snapshot validator that caches successful results.
@@ -21,7 +21,7 @@ export function createCachingValidator(
 ): SnapshotValidator {
   const validReports = new Map<
     string,
-    { readonly size: number; readonly mtimeMs: number; readonly report: SnapshotReport }
+    { readonly size: number; readonly mtimeMs: number; readonly report: SnapshotValidationReport }
   >();
   return async (file, more = {}) => {
     const { size, mtimeMs } = await stat(file);

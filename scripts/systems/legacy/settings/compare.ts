@@ -10,7 +10,7 @@ import { marketsSchema } from "../../../../environments/schema/platform";
 import { SERVICE_BY_TUNING_SECTION, findTuningError } from "../../../../environments/schema/tuning-checks";
 import { looksSecret } from "./secret-values";
 
-export type Variables = Readonly<Record<string, string>>;
+export type AppEnvVariables = Readonly<Record<string, string>>;
 export type PlatformSettings = Pick<Environment, "tuning" | "markets"> & {
   readonly legacy: Pick<Environment["legacy"], "acceptedDifferences">;
 };
@@ -79,7 +79,7 @@ const AMBIGUOUS_VALUE_PATTERN = /\$[\w{(]|^["'`]|[\\\uFFFD\u201C\u201D\u2018\u20
  * @param partial true if legacy may set further keys elsewhere, in which case only the given keys are compared
  */
 export function compareSettings(
-  legacy: Variables,
+  legacy: AppEnvVariables,
   platform: PlatformSettings,
   { partial = false }: { readonly partial?: boolean } = {},
 ): SettingDifference[] {
@@ -89,7 +89,7 @@ export function compareSettings(
     .map((difference) => withholdValues(difference, legacy));
 }
 
-function compareTuning(legacy: Variables, { tuning }: PlatformSettings): SettingDifference[] {
+function compareTuning(legacy: AppEnvVariables, { tuning }: PlatformSettings): SettingDifference[] {
   const differences = new Map<string, SettingDifference>();
   for (const entry of ENV_CONTRACT) {
     const { key } = entry;
@@ -135,7 +135,7 @@ function findObstacle(entry: EnvEntry, service: AppService, value: string | null
   return FILE_KEY.test(entry.key) ? "file" : undefined;
 }
 
-function compareMarkets(legacy: Variables, { markets }: PlatformSettings): SettingDifference[] {
+function compareMarkets(legacy: AppEnvVariables, { markets }: PlatformSettings): SettingDifference[] {
   const readPairs = (text: string | null | undefined): string[] | undefined => {
     const pairs = splitList(text ?? "");
     return pairs.length > 0 ? [...new Set(pairs)] : undefined;
@@ -174,7 +174,7 @@ function compareMarkets(legacy: Variables, { markets }: PlatformSettings): Setti
  * Reports legacy's environment variables that are not in the app's env catalog. A newer release of the app, or its
  * runtime, may read them (TZ, HTTPS_PROXY).
  */
-function findUnknownKeys(legacy: Variables): SettingDifference[] {
+function findUnknownKeys(legacy: AppEnvVariables): SettingDifference[] {
   const known = new Set([...ENV_CONTRACT.map(({ key }) => key), ...SECRETS.map(({ field }) => field)]);
   return (
     Object.keys(legacy)
@@ -184,7 +184,7 @@ function findUnknownKeys(legacy: Variables): SettingDifference[] {
   );
 }
 
-function withholdValues(difference: SettingDifference, siblings: Variables): SettingDifference {
+function withholdValues(difference: SettingDifference, siblings: AppEnvVariables): SettingDifference {
   const { key, fields, legacy, platform } = difference;
   const isSecret = (value: string | null | undefined): boolean =>
     typeof value === "string" && looksSecret(key, value, siblings);

@@ -1,7 +1,7 @@
 /** The health check and the API double's inspection routes. */
-import { invalidRequestError, readObjectBody, type Routes } from "../router";
+import { invalidRequestError, readObjectBody, type RouteTable } from "../router";
 
-export const labRoutes: Routes = {
+export const labRoutes: RouteTable = {
   "GET /health": ({ api }) => ({ body: { status: "ok", double: "api", version: api.settings.version } }),
 
   "GET /lab/requests": ({ api, query }) => ({

@@ -1,8 +1,8 @@
 /** API routes that request training from the RL service and wait for the result, or report that service's status. */
 import { findPair } from "../../pairs";
 import { fetchCandleRows } from "../../feeds";
-import { insertRow, queryRows, type Row } from "../../store";
-import { invalidRequestError, readObjectBody, type ApiContext, type RouteHandler, type Routes } from "../router";
+import { insertRow, queryRows, type StoredRow } from "../../store";
+import { invalidRequestError, readObjectBody, type ApiContext, type RouteHandler, type RouteTable } from "../router";
 import { recordAuditEvent } from "./market";
 
 /** Maximum number of candles per training request: an ordinary training window in the app. */
@@ -27,8 +27,8 @@ async function loadTrainingFeatures(
   interval: string,
   start: string,
   end: string,
-): Promise<Row[]> {
-  const stored = await api.store.query<Row[]>("bingx_candles:listByRange", {
+): Promise<StoredRow[]> {
+  const stored = await api.store.query<StoredRow[]>("bingx_candles:listByRange", {
     pair,
     interval,
     start,
@@ -70,7 +70,7 @@ const handleTraining: RouteHandler = async (call) => {
       ["seed", "seed"],
     ].flatMap(([from, to]) => (body[from] === undefined ? [] : [[to, body[from]]])),
   );
-  const result = await callRlService<Row>(api, "/training/run", {
+  const result = await callRlService<StoredRow>(api, "/training/run", {
     pair,
     period_start: start,
     period_end: end,
@@ -102,7 +102,7 @@ const handleTraining: RouteHandler = async (call) => {
 
 const getLearningStatus: RouteHandler = async ({ api }) => {
   const checkedAt = new Date(api.now()).toISOString();
-  const health = await callRlService<Row>(api, "/health").then(
+  const health = await callRlService<StoredRow>(api, "/health").then(
     (answer) => ({ status: "ok", checkedAt, environment: answer.environment, error: null }),
     (error: Error) => ({ status: "unavailable", checkedAt, error: error.message }),
   );
@@ -118,7 +118,7 @@ const getLearningStatus: RouteHandler = async ({ api }) => {
   };
 };
 
-export const learningRoutes: Routes = {
+export const rlTrainingRoutes: RouteTable = {
   "POST /agents/:agentId/training": handleTraining,
   "GET /agents/:agentId/versions": async ({ api }) => ({
     body: await queryRows(api.store, "agent_versions", { newestBy: "created_at", limit: 100 }),

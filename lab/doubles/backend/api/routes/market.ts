@@ -11,7 +11,7 @@ import {
   type RouteRequest,
   type RouteHandler,
   type RouteReply,
-  type Routes,
+  type RouteTable,
 } from "../router";
 
 function catalogSection(pair: string): "gold" | "crypto" {
@@ -153,7 +153,7 @@ const requireBingxSource =
     return handler(call);
   };
 
-export const marketRoutes: Routes = {
+export const marketRoutes: RouteTable = {
   "GET /bingx/market-data/pairs": listPairs,
   "GET /bingx/market-data/candles": listCandles,
   "POST /bingx/market-data/backfill": respondAccepted((call) =>

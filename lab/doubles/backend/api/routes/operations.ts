@@ -3,7 +3,7 @@ import { FEED_NAMES } from "../../../../../contracts/markets";
 import { summarizeMarketDataGaps } from "../../gaps";
 import { findPair, omitAliasPairs } from "../../pairs";
 import { loadSourceStatuses } from "../../source-status";
-import { equalsFilter, queryRows, upsertRows, type Row } from "../../store";
+import { equalsFilter, queryRows, upsertRows, type StoredRow } from "../../store";
 import {
   readPositiveIntParam,
   invalidRequestError,
@@ -12,7 +12,7 @@ import {
   type RouteRequest,
   type RouteHandler,
   type RouteReply,
-  type Routes,
+  type RouteTable,
 } from "../router";
 
 /**
@@ -78,7 +78,7 @@ const listIngestionRuns: RouteHandler = async ({ api, query }) => {
   const optional = Object.fromEntries(
     ["source_type", "source_id", "feed"].flatMap((name) => (query.get(name) ? [[name, query.get(name)]] : [])),
   );
-  const { data } = await api.store.query<{ data: Row[] }>("ingestion_runs:list", {
+  const { data } = await api.store.query<{ data: StoredRow[] }>("ingestion_runs:list", {
     ...optional,
     page: readPositiveIntParam(query, "page", 1, 100_000),
     page_size: readPositiveIntParam(query, "page_size", 25, 250),
@@ -90,7 +90,7 @@ const getIngestionStatus: RouteHandler = async (call) => {
   const { api } = call;
   const sources = await Promise.all(
     FEED_NAMES.map(async (feed) => {
-      const run = await api.store.query<Row | null>("ingestion_runs:latest", {
+      const run = await api.store.query<StoredRow | null>("ingestion_runs:latest", {
         source_type: "bingx",
         source_id: null,
         feed,
@@ -155,7 +155,7 @@ const configureSources: RouteHandler = async (call) => {
   };
 };
 
-export const operationsRoutes: Routes = {
+export const operationsRoutes: RouteTable = {
   "GET /ops/gaps/health": withStoreFallback(getGapHealth, ({ api }) => summarizeMarketDataGaps([], api.now())),
   "GET /ops/alerts": createListHandler("ops_alerts", "triggered_at", 100),
   "GET /ops/ingestion/runs": withStoreFallback(listIngestionRuns, () => ({ data: [], total: 0 })),
@@ -180,7 +180,7 @@ export const operationsRoutes: Routes = {
   "GET /bingx/market-data/status": listSourceStatuses,
   "GET /sync/runs": async ({ api, query }) => ({
     body: (
-      await api.store.query<{ data: Row[] }>(
+      await api.store.query<{ data: StoredRow[] }>(
         "sync_runs:list",
         query.get("source_id") ? { source_id: query.get("source_id") } : {},
       )

@@ -1,13 +1,13 @@
 /** Routes for the trading agent, its kill switch and orders. */
 import { findPair } from "../../pairs";
-import { equalsFilter, insertRow, queryRows, updateRows, type Row } from "../../store";
+import { equalsFilter, insertRow, queryRows, updateRows, type StoredRow } from "../../store";
 import {
   loadAgentConfig,
   updateAgentConfig,
   defaultAgentConfig,
   executeTrade,
   reconcileTradeExecutions,
-  type AgentConfig,
+  type TradingAgentConfigRow,
 } from "../../trading";
 import {
   readPositiveIntParam,
@@ -18,7 +18,7 @@ import {
   type RouteRequest,
   type RouteHandler,
   type RouteReply,
-  type Routes,
+  type RouteTable,
 } from "../router";
 import { recordAuditEvent } from "./market";
 
@@ -26,9 +26,9 @@ const AGENT_ID = "gold-rl-agent";
 /** Number of most recent trading signals that one pass of the trading agent processes, as in the app. */
 const SIGNALS_PER_TRADING_PASS = 5;
 
-const getAgentConfig = ({ store, settings }: ApiContext): Promise<AgentConfig> =>
+const getAgentConfig = ({ store, settings }: ApiContext): Promise<TradingAgentConfigRow> =>
   loadAgentConfig(store, settings.pairs);
-const patchAgentConfig = ({ store, settings }: ApiContext, changes: object): Promise<AgentConfig> =>
+const patchAgentConfig = ({ store, settings }: ApiContext, changes: object): Promise<TradingAgentConfigRow> =>
   updateAgentConfig(store, settings.pairs, changes);
 
 /** Returns the result of `read`, or `fallback` if it fails or exceeds OPS_READ_TIMEOUT_MS, as the app does. */
@@ -50,7 +50,7 @@ async function readWithFallback<T>(api: ApiContext, read: Promise<T>, fallback: 
   }
 }
 
-const killSwitchStatus = ({ kill_switch, kill_switch_reason }: AgentConfig): object => ({
+const killSwitchStatus = ({ kill_switch, kill_switch_reason }: TradingAgentConfigRow): object => ({
   enabled: kill_switch,
   reason: kill_switch_reason ?? null,
 });
@@ -137,7 +137,7 @@ const handleDecision: RouteHandler = async (call) => {
   };
 };
 
-async function requireTrade({ api, params }: RouteRequest): Promise<Row> {
+async function requireTrade({ api, params }: RouteRequest): Promise<StoredRow> {
   const [trade] = await queryRows(api.store, "trades", { filters: [equalsFilter("id", params.id)], limit: 1 });
   if (!trade) throw new HttpError(404, { error: "Trade not found or unavailable." });
   return trade;
@@ -194,7 +194,7 @@ const cancelTrade: RouteHandler = async (call) => {
   return { body: { trade: cancelled, execution: executed } };
 };
 
-const findCurrentRun = async ({ store }: ApiContext): Promise<Row | undefined> =>
+const findCurrentRun = async ({ store }: ApiContext): Promise<StoredRow | undefined> =>
   (
     await queryRows(store, "agent_runs", {
       filters: [{ field: "status", op: "in", value: ["running", "paused"] }],
@@ -234,13 +234,13 @@ const createRunStatusHandler =
     return { body: moved };
   };
 
-export const tradingRoutes: Routes = {
+export const tradingRoutes: RouteTable = {
   "GET /agent/config": async ({ api }) => ({
     body: await readWithFallback(api, getAgentConfig(api), {
       id: "local-fallback",
       ...defaultAgentConfig(api.settings.pairs),
       mode: "paper",
-    } as unknown as AgentConfig),
+    } as unknown as TradingAgentConfigRow),
   }),
   "PUT /agent/config": async (call) => {
     const changed = await patchAgentConfig(call.api, await readObjectBody(call));
