@@ -1,6 +1,6 @@
 /** Tests which migration steps declare downtime, and which runs leave a claim. Uses the real claims on doubles. */
 import { performMove, undoMove } from "../../scripts/migration/data-move/procedure";
-import { wrapClaimForNestedProcedure } from "../../scripts/migration/downtime";
+import { createUnreleasableClaim } from "../../scripts/migration/downtime";
 import type { Claim } from "../../scripts/procedure/claims";
 import { claimsIn, MemoryKv } from "../procedure/memory-kv";
 import { FakeWorld as CutoverDouble } from "./cutover/fake-world";
@@ -111,7 +111,7 @@ describe("data move and undo", () => {
     await performMove(mover);
     steps.length = 0;
     const outer = await world.keys.hold("outer");
-    world.keys.hold = async () => wrapClaimForNestedProcedure(outer);
+    world.keys.hold = async () => createUnreleasableClaim(outer);
     await undoMove(mover, true);
     expect([steps.join(" "), claimIn(world.state.lock)?.id]).toEqual(["start switch evidence stop", "outer"]);
   });

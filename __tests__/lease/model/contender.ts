@@ -89,7 +89,7 @@ export class Contender {
         }),
       dead: () => this.whenAwake("dead", () => this.receive({ type: "dead" })),
     });
-    this.state = context.protocol.initialState(this.clock());
+    this.state = context.protocol.initialProtocolState(this.clock());
     this.tick();
   }
 

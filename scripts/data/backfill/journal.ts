@@ -54,7 +54,7 @@ export type JournalEvent = z.output<typeof eventSchema>;
 export interface JournalState {
   /** Results of the completed pairs. */
   readonly done: readonly PairBackfillResult[];
-  /** Call and row counts so far of the incomplete pairs. */
+  /** Backfill requests sent and rows written so far, for each trading pair that is not complete. */
   readonly begun: ReadonlyMap<string, { readonly calls: number; readonly rows: number }>;
   /** The call that was sent but has no recorded outcome, if any. */
   readonly open: (StateBeforeIngestCall & { readonly pair: string }) | undefined;

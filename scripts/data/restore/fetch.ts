@@ -10,7 +10,7 @@ import { wrapRemoteShellScript } from "./shell";
 import type { BackupStreamReplay } from "./types";
 
 /** Returns the folder into which a restic snapshot of the backup stream (WAL and object versions) is extracted. */
-export function streamExtractionFolder(folder: string): string {
+export function extractedStreamFolder(folder: string): string {
   return `${folder}/raw/replay`;
 }
 
@@ -19,7 +19,7 @@ export function streamExtractionFolder(folder: string): string {
  * snapshot or from the node that is still receiving it.
  */
 export function fetchedStreamFolder(folder: string): string {
-  return `${streamExtractionFolder(folder)}${STREAM_SNAPSHOT_PATHS.stream}`;
+  return `${extractedStreamFolder(folder)}${STREAM_SNAPSHOT_PATHS.stream}`;
 }
 
 /**

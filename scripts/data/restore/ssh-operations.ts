@@ -17,7 +17,7 @@ import {
   buildDumpSnapshotScript,
   buildArchiveLiveStreamScript,
   buildPrepareFolderCommands,
-  streamExtractionFolder,
+  extractedStreamFolder,
   buildRestoreSnapshotScript,
   fetchedStreamFolder,
   buildUntarCommand,
@@ -155,7 +155,7 @@ export function createSshRestoreOperations({
   async function fetchStream(onBytes: ByteProgressCallback): Promise<void> {
     if (!replay) return;
     const { source, cluster } = replay;
-    if (source.kind === "snapshot") return void (await fetchSnapshot(source, streamExtractionFolder(folder), onBytes));
+    if (source.kind === "snapshot") return void (await fetchSnapshot(source, extractedStreamFolder(folder), onBytes));
     const root = env.nodes.find(({ name }) => name === source.node)!.volumesRoot;
     await (source.node === request.target
       ? on(buildArchiveLiveStreamScript(root, replay, fetchedStreamFolder(folder)))
@@ -164,7 +164,7 @@ export function createSshRestoreOperations({
     if (cluster !== undefined && request.mode === "beside")
       await fetchSnapshot(
         { id: cluster, path: STREAM_SNAPSHOT_PATHS.cluster },
-        streamExtractionFolder(folder),
+        extractedStreamFolder(folder),
         () => undefined,
       ).catch((error: Error) => {
         // Tolerate a backup without snapshots of Nomad, Consul or Vault: the environment may have disabled them.

@@ -2,7 +2,7 @@
 import { loadShellScript } from "../../../constructs/shell-script";
 import { STREAM_SNAPSHOT_PATHS } from "../../../contracts/backup-stream";
 import { quoted } from "../../../contracts/shell";
-import { streamExtractionFolder } from "./fetch";
+import { extractedStreamFolder } from "./fetch";
 import {
   BEFORE_RESTORE_INFIX,
   PRINT_UNFINISHED_SWAPS_SHELL,
@@ -46,7 +46,7 @@ export function buildMarkVerifiedScript(
 rm -rf ${quoted(readBack)}
 mkdir -p ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}`)}
 for part in manifest.json objects.jsonl cluster; do [ ! -e ${quoted(run)}/$part ] || mv ${quoted(run)}/$part ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}`)}/; done
-for newer in ${quoted(`${streamExtractionFolder(folder)}${STREAM_SNAPSHOT_PATHS.cluster}`)}/*.snap; do
+for newer in ${quoted(`${extractedStreamFolder(folder)}${STREAM_SNAPSHOT_PATHS.cluster}`)}/*.snap; do
   [ -s "$newer" ] || continue
   mkdir -p ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}/cluster`)}
   mv -f "$newer" ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}/cluster`)}/

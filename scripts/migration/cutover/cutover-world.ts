@@ -15,7 +15,7 @@ import { selectPairs } from "../../data/backfill/select-pairs";
 import { refuseExistingAppJobs } from "../../systems/existing-app-jobs";
 import { LEGACY_MACHINE_NAME } from "../../systems/machines";
 import { findUnwritableKeys } from "../key-permissions";
-import { wrapClaimForNestedProcedure } from "../downtime";
+import { createUnreleasableClaim } from "../downtime";
 import { createDataMoveClients } from "../data-move/move-world";
 import { moveSettings } from "../data-move/settings";
 import { movesFolder } from "../data-move/journal";
@@ -230,7 +230,7 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
           });
           // The rollback already holds a claim (a lock in Consul), so the data move's undo reuses it instead of taking
           // another.
-          const hold = async () => wrapClaimForNestedProcedure(claim);
+          const hold = async () => createUnreleasableClaim(claim);
           return {
             world: { ...world, keys: { ...world.keys, hold } },
             settings: moveSettings(env),

@@ -19,7 +19,7 @@ export interface MoveOptions {
    * @default false
    */
   readonly acceptMixedNumbers?: boolean;
-  /** The `AppSource.name` of the deployed Convex functions. A resumed move must deploy the same source. */
+  /** The `ConvexFunctionsSourceCode.name` of the deployed Convex functions. A resumed move must deploy the same source. */
   readonly app: string;
 }
 
