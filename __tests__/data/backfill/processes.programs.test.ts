@@ -8,6 +8,7 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { allPairs } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
@@ -17,6 +18,7 @@ import { backfillCommands } from "../../../scripts/data/backfill/command";
 import { createConvexQueryClient, QueryFailed, type ConvexQueryClient } from "../../../scripts/systems/convex/queries";
 import { createConvexMarketDataReader } from "../../../scripts/data/backfill/convex-market-data";
 import type { PairBackfillResult } from "../../../scripts/data/backfill/journal";
+import { withPairAliasesResolved } from "../../../scripts/data/backfill/market-data";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { silentProgress } from "../../../scripts/command/progress";
 import { describeWithBun, Process, until } from "../../lab/convex/processes";
@@ -119,7 +121,10 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
       progress: silentProgress,
       folder: () => folder,
       access: async () => ({
-        data: createConvexMarketDataReader(calls(convex.url), async () => convex.key()),
+        data: withPairAliasesResolved(
+          createConvexMarketDataReader(calls(convex.url), async () => convex.key()),
+          allPairs(env.markets),
+        ),
         api: async () => createIngestionClient(api, TOKEN),
       }),
     });
