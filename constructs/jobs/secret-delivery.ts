@@ -36,7 +36,10 @@ function withheldSecrets({ dataPlane: { backup } }: Environment): string[] {
 
 function secretBlocks({ group }: JobSpec): string[] {
   return group.tasks.flatMap(({ templates = [] }) =>
-    templates.flatMap(({ data }) => data.split(/(?=\{\{ with (?:secret|nomadVar) )/)),
+    templates
+      // Splitting the bundled programs, which have no template actions, would only slow synth down.
+      .filter(({ data }) => data.includes("{{"))
+      .flatMap(({ data }) => data.split(/(?=\{\{ with (?:secret|nomadVar) )/)),
   );
 }
 

@@ -120,11 +120,10 @@ function unpinnedImagePrecondition(
 
 /** Escapes `${` and `%{`, so that Terraform does not interpolate expressions that are meant for Nomad. */
 export function escapeTemplates(text: string): string {
-  // Use replacer functions, because $ is special in a replacement string.
-  return text.replace(/\$\{/g, () => "$${").replace(/%\{/g, () => "%%{");
+  return text.replace(/([$%])\{/g, "$1$1{");
 }
 
 /** Reverses `escapeTemplates`. */
 export function unescapeTemplates(text: string): string {
-  return text.replace(/\$\$\{/g, () => "${").replace(/%%\{/g, () => "%{");
+  return text.replace(/([$%])\1\{/g, "$1{");
 }
