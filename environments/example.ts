@@ -4,7 +4,7 @@
  * include every default, so that other files can spread them.
  */
 import type { EnvironmentInput } from "./schema";
-import { defaultLegacyHostCommands } from "./schema/legacy-commands";
+import { legacyCommands } from "./schema/legacy-commands";
 import { withDefaults } from "./with-defaults";
 
 /** Public certificate of the CA that signed the Consul servers' certificates. A copy of `consul.caFile`. */
@@ -96,7 +96,7 @@ export const production = withDefaults({
       startFrontend: "systemctl --user start gvfx-frontend",
       stopFrontend: "systemctl --user stop gvfx-frontend",
       stopWorker: "systemctl --user stop gvfx-worker",
-      convexAdminKey: defaultLegacyHostCommands(3000).convexAdminKey,
+      convexAdminKey: legacyCommands(3000).convexAdminKey,
     },
   },
   dataMove: {

@@ -24,7 +24,7 @@ import { configureBackend } from "../constructs/state/backend";
 import { PlatformStack } from "../constructs/state/platform-stack";
 import { hasTailnet } from "../constructs/tailnet/policy";
 import type { Environment, Lab } from "../environments/schema";
-import { LAB_PUBLIC_HOST_NAME } from "../environments/schema/lab";
+import { OUTSIDE_NAME } from "../environments/schema/lab";
 
 export interface LabStackProps {
   readonly environment: Environment;
@@ -108,7 +108,7 @@ export class LabStack extends PlatformStack {
       name: "exchange",
       address: lab.exchange.tailnetAddress,
       image: builtImageId("exchange"),
-      aliases: [LAB_PUBLIC_HOST_NAME],
+      aliases: [OUTSIDE_NAME],
       // Set KNOWN_ADDRESSES even when it is empty (any address allowed), because the Docker provider would keep the old
       // value if the variable were omitted.
       env: { KNOWN_ADDRESSES: allowedAddresses.join(" ") },

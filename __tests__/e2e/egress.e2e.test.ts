@@ -4,7 +4,7 @@
  */
 import { EGRESS_NETWORK, JOBS } from "../../contracts/services";
 import { loadEnvironment } from "../../environments/load";
-import { LAB_PUBLIC_HOST_NAME } from "../../environments/schema/lab";
+import { OUTSIDE_NAME } from "../../environments/schema/lab";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
@@ -184,9 +184,9 @@ describeUnless(missing, "an exchange that knows addresses", () => {
   test("with every exit node lost, the exchange is blocked, while DNS and the node's own egress work", async () => {
     const namesResolve = async () => {
       await shell(NODE, "grep -q 100.100.100.100 /etc/resolv.conf; getent ahostsv4 gvfx-api.service.consul");
-      await shell(NODE, `getent ahostsv4 ${LAB_PUBLIC_HOST_NAME}`);
+      await shell(NODE, `getent ahostsv4 ${OUTSIDE_NAME}`);
       // As the guardian posts an alert, and as a backup reaches S3: by name, from the engine's default network.
-      const post = `console.log((await fetch("http://${LAB_PUBLIC_HOST_NAME}:${lab.exchange.alertsPort}/heartbeat", { signal: AbortSignal.timeout(3000) })).ok)`;
+      const post = `console.log((await fetch("http://${OUTSIDE_NAME}:${lab.exchange.alertsPort}/heartbeat", { signal: AbortSignal.timeout(3000) })).ok)`;
       expect((await inTask(JOBS.guardian, "guardian", "bun", "-e", post)).output.trim()).toBe("true");
     };
     await namesResolve();

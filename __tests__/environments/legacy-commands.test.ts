@@ -6,10 +6,10 @@ import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
-import { LEGACY_PID_FILES, defaultLegacyHostCommands } from "../../environments/schema/legacy-commands";
+import { LEGACY_PID_FILES, legacyCommands } from "../../environments/schema/legacy-commands";
 import { leaseCommandHints } from "../../scripts/worker/lease-access";
 
-const commands = defaultLegacyHostCommands(3000);
+const commands = legacyCommands(3000);
 let folder: string;
 
 const read = (file: string): string => (existsSync(join(folder, file)) ? readFileSync(join(folder, file), "utf8") : "");

@@ -3,7 +3,7 @@
  * the field.
  */
 import { CLUSTER_PORTS, DEFAULT_PORTS } from "../../contracts/services";
-import { LEGACY_PID_FILES, defaultLegacyHostCommands } from "./legacy-commands";
+import { LEGACY_PID_FILES, legacyCommands } from "./legacy-commands";
 import { formatFieldPath, valueAtFieldPath, type FieldPath } from "./paths";
 
 /** Resources that an app node withholds from jobs. */
@@ -224,7 +224,7 @@ export function defaultsFor(file: unknown) {
       ports: { frontend: 3000, api: 8787, rlService: 9101 },
       checkout: "tv-goldviewfx",
       pidFiles: LEGACY_PID_FILES,
-      commands: defaultLegacyHostCommands(number(["legacy", "ports", "frontend"], 3000)),
+      commands: legacyCommands(number(["legacy", "ports", "frontend"], 3000)),
       convexUrl: `http://${text(["legacy", "host", "tailnetAddress"])}:3210`,
       retired: false,
     },

@@ -5,7 +5,7 @@ import { byContainer } from "../../contracts/services";
 import { dnsLabel, portNumber, tailnetAddress, withExample } from "./fields";
 
 /** The only public host name that resolves in a lab. It points to the exchange double. */
-export const LAB_PUBLIC_HOST_NAME = "outside.test";
+export const OUTSIDE_NAME = "outside.test";
 
 const image = (example: string) =>
   withExample(

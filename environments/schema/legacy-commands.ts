@@ -46,7 +46,7 @@ const startBackendCommand = (entry: string, pidFile: string, log: string, ...wra
 type CommandName = "start" | "stop" | "restart" | "status" | "convexAdminKey";
 type ProcessCommandName = "startWorker" | "startApi" | "startFrontend" | "stopFrontend";
 
-export function defaultLegacyHostCommands(frontendPort: number): Record<CommandName | ProcessCommandName, string> {
+export function legacyCommands(frontendPort: number): Record<CommandName | ProcessCommandName, string> {
   const listeners = `lsof -t -iTCP:${frontendPort} -sTCP:LISTEN`;
   const compose = "deploy/local/convex-selfhost";
   return {
