@@ -35,7 +35,7 @@ import { claimsIn, MemoryKv } from "./memory-kv";
 
 jest.mock("../../scripts/procedure/open-claims", () => ({
   ...jest.requireActual<object>("../../scripts/procedure/open-claims"),
-  claimOrConfirm: jest.fn(),
+  takeClaimOrConfirmSkip: jest.fn(),
   claimForDeploy: jest.fn(),
 }));
 jest.mock("../../scripts/systems/ssh", () => ({

@@ -11,13 +11,13 @@ import { join } from "node:path";
 const root = join(__dirname, "..", "..");
 const WRITER = `
   const { loadEnvironment } = require("./environments/load.ts");
-  const { writeSshLogin } = require("./scripts/systems/lab/ssh-login.ts");
-  const { writeCa } = require("./scripts/systems/lab/variables.ts");
+  const { writeSshLoginFiles } = require("./scripts/systems/lab/ssh-login.ts");
+  const { writeCaCertificateFile } = require("./scripts/systems/lab/variables.ts");
   const env = loadEnvironment("lab");
   process.chdir(process.argv[1]);
   const write = () => {
-    writeSshLogin(env, env.lab, { sshPrivateKey: "key", hostKeys: {} });
-    writeCa("consul", "pem");
+    writeSshLoginFiles(env, env.lab, { sshPrivateKey: "key", hostKeys: {} });
+    writeCaCertificateFile("consul", "pem");
   };
   write();
   console.log("written");

@@ -93,11 +93,11 @@ test.each([
 
 test("without Consul, --confirm or --yes lets a restore run to its end", async () => {
   await setUp();
-  const actual = jest.requireActual<{ claimOrConfirm: typeof takeClaimOrConfirmSkip }>(
+  const actual = jest.requireActual<{ takeClaimOrConfirmSkip: typeof takeClaimOrConfirmSkip }>(
     "../../../scripts/procedure/open-claims",
   );
   jest
     .mocked(takeClaimOrConfirmSkip)
-    .mockImplementation((task, ...claim) => actual.claimOrConfirm({ ...task, ask: undefined }, ...claim));
+    .mockImplementation((task, ...claim) => actual.takeClaimOrConfirmSkip({ ...task, ask: undefined }, ...claim));
   expect([await restore(...IN_PLACE), await restore("--start"), await restore("--start", "--yes")]).toEqual([0, 1, 0]);
 });
