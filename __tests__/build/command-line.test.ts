@@ -8,13 +8,13 @@ const listeners = () => process.listenerCount("SIGINT") + process.listenerCount(
 
 test.each(["SIGINT", "SIGTERM"] as const)("%s aborts the work once, and the process keeps running", async (signal) => {
   const before = listeners();
-  const told = jest.fn();
+  const listener = jest.fn();
   const seen = await withInterruptSignal(async (asked) => {
     process.emit(signal);
     process.emit("SIGINT");
     return asked.aborted;
-  }, told);
-  expect([seen, told.mock.calls.length, listeners()]).toEqual([true, 1, before]);
+  }, listener);
+  expect([seen, listener.mock.calls.length, listeners()]).toEqual([true, 1, before]);
 });
 
 test("failed work leaves no listener either", async () => {

@@ -56,5 +56,5 @@ describe("a reason is printed one sentence per line", () => {
       `${why.slice(0, -1)} v1.2 (e.g. gvfx data)`,
       `${why.slice(0, -1)} v1.2 (e.g. gvfx data)`,
     ],
-  ])("%s", (_, text, told) => expect(splitLongLinesBySentence(text)).toBe(told));
+  ])("%s", (_, text, expected) => expect(splitLongLinesBySentence(text)).toBe(expected));
 });

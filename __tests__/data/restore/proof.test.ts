@@ -39,7 +39,7 @@ const found = (files = FILES): FolderFileHashes => ({
   files: files.map(({ path, content }) => ({ path, size: content.length, hash: sha256(content) })),
   others: [],
 });
-const told = (text: string, files = FILES) => ({
+const manifestFacts = (text: string, files = FILES) => ({
   postgres: {
     ...manifest().postgres,
     manifestSha256: sha256(text),
@@ -52,18 +52,18 @@ describe("Postgres files", () => {
   const text = backupManifest();
 
   test("pass when they match the manifests, which list neither WAL nor files written later", () => {
-    expect(findPostgresFileProblems(text, found(), told(text))).toEqual([]);
+    expect(findPostgresFileProblems(text, found(), manifestFacts(text))).toEqual([]);
     const more = [
       ...FILES,
       { path: "backup_manifest", content: text },
       { path: "pg_wal/000000010000000000000002", content: "wal" },
       { path: "postgresql.auto.conf", content: "x" },
     ];
-    expect(findPostgresFileProblems(text, found(more), told(text, more))).toEqual([]);
+    expect(findPostgresFileProblems(text, found(more), manifestFacts(text, more))).toEqual([]);
   });
 
   const changed = (change: (files: typeof FILES) => typeof FILES): string =>
-    findPostgresFileProblems(text, found(change([...FILES])), told(text)).join("\n");
+    findPostgresFileProblems(text, found(change([...FILES])), manifestFacts(text)).join("\n");
   test.each([
     [
       "a flipped byte",
@@ -80,7 +80,7 @@ describe("Postgres files", () => {
   test("a modified manifest, one without strong checksums and an invalid one are refused", () => {
     const tampered = text.replace(sha256("one"), sha256("two"));
     expect(
-      findPostgresFileProblems(tampered, found([{ path: "base/1/1", content: "two" }, FILES[1]]), told(text)),
+      findPostgresFileProblems(tampered, found([{ path: "base/1/1", content: "two" }, FILES[1]]), manifestFacts(text)),
     ).toEqual([
       expect.stringMatching(new RegExp(`${sha256(tampered)}.*${sha256(text)}`)),
       expect.stringContaining("backup_manifest"),
@@ -94,7 +94,7 @@ describe("Postgres files", () => {
 
   test("a link does not count as a file", () => {
     expect(
-      findPostgresFileProblems(text, { ...found(), others: ["pg_tblspc/16384"] }, told(text)).join("\n"),
+      findPostgresFileProblems(text, { ...found(), others: ["pg_tblspc/16384"] }, manifestFacts(text)).join("\n"),
     ).toContain("pg_tblspc/16384");
   });
 });
