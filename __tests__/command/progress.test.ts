@@ -20,10 +20,11 @@ test("in a log: one line when a step starts, at most one every five seconds, and
   step.done("12 tables");
   step.failed("too late");
   expect(text()).toBe(
-    "       checking ...\n       [######------------------] 25 % checking, 5.0 s, about 15.0 s left\n       [############------------]  50 % checking, 10.0 s, about 10.0 s left\nok     checking: 12 tables (10.0 s)\n".replace(
-      " 25 %",
-      "  25 %",
-    ),
+    (
+      "       checking ...\n       [######------------------] 25 % checking, 5.0 s, about 15.0 s left\n" +
+      "       [############------------]  50 % checking, 10.0 s, about 10.0 s left\n" +
+      "ok     checking: 12 tables (10.0 s)\n"
+    ).replace(" 25 %", "  25 %"),
   );
 });
 

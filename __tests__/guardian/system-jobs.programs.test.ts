@@ -63,7 +63,11 @@ describe("system job monitoring", () => {
     expect(watch.collectMetrics()).toEqual({ evaluations: { "gvfx-gateway": 1 }, failed: { "gvfx-gateway": 0 } });
     expect(log).toEqual([
       expect.stringMatching(
-        /^warning gvfx-gateway is not running on server-1: its allocation 00000001 failed \(Failed tasks; Setup Failure: pre-run hook "identity" failed: Permission denied\).*: evaluated, attempt 1; the next in 30 s/,
+        new RegExp(
+          /^warning gvfx-gateway is not running on server-1: its allocation 00000001 failed /.source +
+            /\(Failed tasks; Setup Failure: pre-run hook "identity" failed: Permission denied\)/.source +
+            /.*: evaluated, attempt 1; the next in 30 s/.source,
+        ),
       ),
     ]);
     expect(alerts).toEqual([]);
@@ -221,7 +225,9 @@ describe("system job monitoring", () => {
       expect.objectContaining({
         severity: "critical",
         summary: expect.stringContaining(
-          "could not be evaluated in 3 attempts (POST of the evaluation answered 403: the guardian's policy lacks this permission; deploy foundation). Fix: nomad job eval -namespace gvfx -force-reschedule gvfx-gateway",
+          "could not be evaluated in 3 attempts (POST of the evaluation answered 403: " +
+            "the guardian's policy lacks this permission; deploy foundation). " +
+            "Fix: nomad job eval -namespace gvfx -force-reschedule gvfx-gateway",
         ),
       }),
     ]);
@@ -232,7 +238,8 @@ describe("system job monitoring", () => {
     nomad.errorStatusByMethod = { GET: 403 };
     await runChecksFor(MINUTE);
     expect(log).toEqual([
-      "warning gvfx-gateway cannot be checked, so a failed allocation would not be replaced: GET of /v1/job/gvfx-gateway answered 403: the guardian's policy lacks this permission; deploy foundation",
+      "warning gvfx-gateway cannot be checked, so a failed allocation would not be replaced: " +
+        "GET of /v1/job/gvfx-gateway answered 403: the guardian's policy lacks this permission; deploy foundation",
     ]);
     const none = {
       triggers: {},

@@ -14,7 +14,8 @@ writeFileSync(join(folder, "drain.sh"), DRAIN_SCRIPT);
 // gateway.
 writeFileSync(
   join(folder, "server.js"),
-  `require("node:http").createServer((q, r) => setTimeout(() => { r.setHeader("connection", "close"); r.end("done"); }, Number(q.url.slice(1)))).listen(Number(process.argv[2]), "127.0.0.1");`,
+  `require("node:http").createServer((q, r) => setTimeout(() => { r.setHeader("connection", "close"); ` +
+    `r.end("done"); }, Number(q.url.slice(1)))).listen(Number(process.argv[2]), "127.0.0.1");`,
 );
 
 async function freePort(): Promise<number> {

@@ -18,8 +18,11 @@ export interface WrittenCommand {
 }
 
 /** Matches the start of a command, but not gvfx as a namespace or alias, or cdktf as a word in a sentence. */
-const PROGRAM =
-  /npm run (?:-s |--silent )?[\w:]+|npm (?:start|test|ci)\b|npx (?:--no-install )?(?:gvfx|cdktf)\b|(?<!(?:-namespace|\bmc\b.*) |[\w./@:‹|-])(?:gvfx(?= [a-z‹<…])(?! double of| lab authority)|cdktf(?= (?:deploy|destroy|diff|get|list|synth)\b))/;
+const PROGRAM = new RegExp(
+  /npm run (?:-s |--silent )?[\w:]+|npm (?:start|test|ci)\b|npx (?:--no-install )?(?:gvfx|cdktf)\b|/.source +
+    /(?<!(?:-namespace|\bmc\b.*) |[\w./@:‹|-])/.source +
+    /(?:gvfx(?= [a-z‹<…])(?! double of| lab authority)|cdktf(?= (?:deploy|destroy|diff|get|list|synth)\b))/.source,
+);
 /** Matches the end of a command in a sentence: punctuation, or a word that continues the sentence. */
 const SENTENCE =
   /[;,.:)!?"](?=\s|$)|\)|\]\(|<\/|(?<=\s)(?:\(|-->|(?:again|and|deploys|for|from a|in|makes|or|printed|read|say|that|where|with|wrote)(?![\w-]))/;

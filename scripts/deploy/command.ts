@@ -56,7 +56,8 @@ interface Flags {
 }
 
 const HELP = `
-Without a stack, on an environment that is not fully deployed, it also pins images, writes the CA file, stores the secrets, permits the volumes' first boot and checks the platform's health. Run it again to resume.
+Without a stack, on an environment that is not fully deployed, it also pins images, writes the CA file, \
+stores the secrets, permits the volumes' first boot and checks the platform's health. Run it again to resume.
 Needs Terraform and the credentials that gvfx preview lists. Without NOMAD_TOKEN, gvfx reads the right token from foundation's state, if that is a local file.
 Holds a claim while it applies, which needs CONSUL_HTTP_TOKEN. If the claims cannot be read, it needs confirmation or --yes, also with --plan.
 Ctrl-C or a closed terminal stops Terraform gracefully. A running provisioner is stopped, and the next deploy runs it again.

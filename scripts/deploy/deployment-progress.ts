@@ -42,7 +42,10 @@ function formatProgress({ StatusDescription, TaskGroups }: NomadDeploymentRespon
   const groups = Object.values(TaskGroups ?? {}).map(
     ({ DesiredCanaries, Promoted, DesiredTotal, HealthyAllocs, UnhealthyAllocs }) => {
       const canary = DesiredCanaries > 0 && !Promoted;
-      return `${canary ? `canary ${HealthyAllocs} of ${DesiredCanaries}` : `${HealthyAllocs} of ${DesiredTotal}`} healthy${UnhealthyAllocs > 0 ? `, ${UnhealthyAllocs} unhealthy` : ""}`;
+      return (
+        `${canary ? `canary ${HealthyAllocs} of ${DesiredCanaries}` : `${HealthyAllocs} of ${DesiredTotal}`} ` +
+        `healthy${UnhealthyAllocs > 0 ? `, ${UnhealthyAllocs} unhealthy` : ""}`
+      );
     },
   );
   return `${groups.join("; ")} (${StatusDescription})`;

@@ -92,7 +92,10 @@ export function drillCommand(io: DrillDependencies = {}): Command {
           progress.close();
           const good = report.runs.filter(hasRunPassed).length;
           write(
-            `\n${good} of ${report.runs.length} runs are as expected${report.notRun.length > 0 ? `, ${report.notRun.length} were not run` : ""}${report.brokeOff?.length ? `, ${report.brokeOff.length} aborted earlier` : ""}: ${folder}/report.html`,
+            `\n${good} of ${report.runs.length} runs are as expected` +
+              `${report.notRun.length > 0 ? `, ${report.notRun.length} were not run` : ""}` +
+              `${report.brokeOff?.length ? `, ${report.brokeOff.length} aborted earlier` : ""}: ` +
+              `${folder}/report.html`,
           );
           if (signal.aborted) return EXIT_CODE.interrupted;
           return good === report.runs.length && good > 0 ? EXIT_CODE.ok : EXIT_CODE.failed;

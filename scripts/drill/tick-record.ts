@@ -73,7 +73,9 @@ export class HeartbeatTickStore {
     for (const [key, { lines }] of bad) this.unreadable.set(key, { lines, reportedCount: lines.length });
     if (bad.length > 0)
       throw new Error(
-        `lines that are not ticks obscure when a worker ran: ${bad.map(([key, { lines }]) => `${lines.length} in ${key}, the last one "${lines[lines.length - 1].slice(0, 80)}"`).join("; ")}; what writes there besides the worker's double?`,
+        "lines that are not ticks obscure when a worker ran: " +
+          `${bad.map(([key, { lines }]) => `${lines.length} in ${key}, the last one "${lines[lines.length - 1].slice(0, 80)}"`).join("; ")}; ` +
+          "what writes there besides the worker's double?",
       );
   }
 

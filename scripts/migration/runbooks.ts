@@ -70,7 +70,8 @@ function renderCutoverRunbook(env: Environment): string {
     `| no worker, stale data, or no verdict on them, within the failover budget (${WORKER_DOWNTIME_BUDGET_TEXT}) | the watch pauses |`,
     "| the budget is exceeded, or a trigger fails | the command stops; the watch restarts from the recovery |",
     `| a trigger is inconclusive, as it is just after the traffic switch | the watch pauses; the command stops after ${settings.triggerVerdictTimeout} |`,
-    `| the guardian is down | the watch pauses ${WORKER_DOWNTIME_BUDGET} after its last entry, and restarts after ${settings.guardianSilentAfter}. An outage in between goes undetected |`,
+    `| the guardian is down | the watch pauses ${WORKER_DOWNTIME_BUDGET} after its last entry, ` +
+      `and restarts after ${settings.guardianSilentAfter}. An outage in between goes undetected |`,
     "| the guardian is too old to record the worker's state | the command stops; the watch restarts when the cutover stack is deployed |",
     "",
     "The command checks the worker's process, the lease and new rows itself when the watch ends, and again just before it stops legacy.",
@@ -90,7 +91,8 @@ function renderCutoverRunbook(env: Environment): string {
     "|---|---|---|---|---|---|",
     ...Object.entries(env.cutover.rollback).map(
       ([name, { threshold, window, minimumSamples, missingData }]) =>
-        `| \`${name}\` | ${ROLLBACK_TRIGGER_DESCRIPTIONS[name as keyof typeof ROLLBACK_TRIGGER_DESCRIPTIONS]} | ${threshold} | ${window.toString()} | ${minimumSamples} | ${missingData} |`,
+        `| \`${name}\` | ${ROLLBACK_TRIGGER_DESCRIPTIONS[name as keyof typeof ROLLBACK_TRIGGER_DESCRIPTIONS]} | ` +
+        `${threshold} | ${window.toString()} | ${minimumSamples} | ${missingData} |`,
     ),
     ...GENERATED_PAGE_FOOTER,
   ].join("\n");

@@ -238,7 +238,8 @@ function explainDaemonFailure(
     return `the Docker daemon inside ${within} is not responding, so its tasks cannot be listed; see its log: docker exec ${within} journalctl -u docker -n 50.\n${detail}`;
   const fix = {
     permission:
-      "This user may not use the Docker socket. On Linux: sudo usermod -aG docker $USER, then log in again; for rootless Docker: set DOCKER_HOST=unix://$XDG_RUNTIME_DIR/docker.sock",
+      "This user may not use the Docker socket. On Linux: sudo usermod -aG docker $USER, then log in again; " +
+      "for rootless Docker: set DOCKER_HOST=unix://$XDG_RUNTIME_DIR/docker.sock",
     "not-running":
       "Start Docker Desktop, or on Linux: sudo systemctl start docker. If it is running, check which daemon this shell uses: docker context ls, and the variable DOCKER_HOST",
   }[reason];

@@ -15,7 +15,8 @@ import { runScript } from "./ssh";
 export function buildPostgresContainerLookupScript(volume: string): string {
   return `container=$(docker ps --filter volume=${quoted(volume)} --format '{{.ID}}' | head -n 1)
 for candidate in $(docker ps --filter volume=${quoted(volume)} --format '{{.ID}}'); do
-  if docker exec "$candidate" psql --username=postgres --dbname=postgres --no-psqlrc --quiet --tuples-only --command 'select 1' >/dev/null 2>&1; then container=$candidate; break; fi
+  if docker exec "$candidate" psql --username=postgres --dbname=postgres --no-psqlrc --quiet --tuples-only --command \
+'select 1' >/dev/null 2>&1; then container=$candidate; break; fi
 done
 [ -n "$container" ] || fail ${quoted(`no container uses ${volume}: Postgres is not running on this node`)}`;
 }

@@ -121,7 +121,9 @@ test("a stack that cannot be planned: exit status 1 with Terraform's error, and 
 
 test("a plan that Terraform refuses, since it would destroy the worker's job, is red", async () => {
   const said =
-    "╷\n│ Error: Instance cannot be destroyed\n│ \n│ Resource nomad_job.gvfx-worker has lifecycle.prevent_destroy set, but the\n│ plan calls for this resource to be destroyed.\n╵\n";
+    "╷\n│ Error: Instance cannot be destroyed\n│ \n" +
+    "│ Resource nomad_job.gvfx-worker has lifecycle.prevent_destroy set, but the\n" +
+    "│ plan calls for this resource to be destroyed.\n╵\n";
   const comment = join(folder, "comment.md");
   const app = new RunFailed("terraform plan", 1, said);
   await diffs("Terraform refuses", ["app", "--comment", comment], { app });

@@ -168,7 +168,8 @@ describeWithBun("the fence", "user namespaces", () => {
         const { writeFileSync } = await import("node:fs");
         const { Worker } = await import("node:worker_threads");
         const thread = await new Promise((said) => new Worker("require('node:worker_threads').parentPort.postMessage('hello')", { eval: true }).once("message", said));
-        const child = spawnSync(process.execPath, ["-e", "console.log(JSON.stringify({ options: process.env.BUN_OPTIONS ?? null, fence: process.env.WORKER_LEASE_FENCE ?? null }))"]);
+        const child = spawnSync(process.execPath, ["-e", "console.log(JSON.stringify({ options: \
+process.env.BUN_OPTIONS ?? null, fence: process.env.WORKER_LEASE_FENCE ?? null }))"]);
         writeFileSync(${JSON.stringify(seen)}, JSON.stringify({ thread, child: JSON.parse(String(child.stdout)), arguments: process.argv.slice(2) }));
         writeFileSync(${JSON.stringify(`${seen}.done`)}, "");`).concat("one", "two"),
       });

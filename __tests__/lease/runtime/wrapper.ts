@@ -80,7 +80,9 @@ export class Testbed {
     const file = join(this.path, `worker-${readdirSync(this.path).length}`);
     writeFileSync(
       file,
-      `#!/bin/sh\ntrap 'exit 7' TERM\n${before}\nread -r run </proc/sys/kernel/random/uuid\nwhile :; do read -r now idle </proc/uptime; echo "$NAME $run $now" >>${join(this.path, "ticks")}; ${body}\nsleep 0.02; done\n`,
+      `#!/bin/sh\ntrap 'exit 7' TERM\n${before}\nread -r run </proc/sys/kernel/random/uuid\nwhile :; ` +
+        `do read -r now idle </proc/uptime; echo "$NAME $run $now" >>${join(this.path, "ticks")}; ${body}\n` +
+        "sleep 0.02; done\n",
     );
     chmodSync(file, 0o755);
     return ["sh", file];

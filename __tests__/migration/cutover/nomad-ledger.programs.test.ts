@@ -28,7 +28,9 @@ describeUnless(missing, "with a Nomad server", () => {
     address = `http://127.0.0.1:${http}`;
     writeFileSync(
       join(folder, "server.hcl"),
-      `data_dir = "${folder}/data"\nbind_addr = "127.0.0.1"\nadvertise {\n  http = "127.0.0.1"\n  rpc = "127.0.0.1"\n  serf = "127.0.0.1"\n}\nports {\n  http = ${http}\n  rpc = ${rpc}\n  serf = ${serf}\n}\nserver {\n  enabled = true\n  bootstrap_expect = 1\n}\n`,
+      `data_dir = "${folder}/data"\nbind_addr = "127.0.0.1"\nadvertise {\n  http = "127.0.0.1"\n` +
+        `  rpc = "127.0.0.1"\n  serf = "127.0.0.1"\n}\nports {\n  http = ${http}\n  rpc = ${rpc}\n` +
+        `  serf = ${serf}\n}\nserver {\n  enabled = true\n  bootstrap_expect = 1\n}\n`,
     );
     agent = spawn("nomad", ["agent", "-config", join(folder, "server.hcl")], { stdio: "ignore" });
     // Variables are encrypted with Nomad's keyring, which is ready shortly after the leader is elected.

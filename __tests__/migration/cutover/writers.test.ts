@@ -17,7 +17,9 @@ describe("on this machine", () => {
     // A fake worker that opens the given number of connections to the given port, reports that, and keeps running.
     writeFileSync(
       join(folder, "jobs/worker.ts"),
-      `const net = require("node:net"); let left = Number(process.argv[3]); for (let n = left; n > 0; n--) net.connect(Number(process.argv[2]), "127.0.0.1", () => { if (--left === 0) console.log("there"); }); if (left === 0) console.log("there"); setInterval(() => {}, 1000);`,
+      `const net = require("node:net"); let left = Number(process.argv[3]); for (let n = left; n > 0; ` +
+        `n--) net.connect(Number(process.argv[2]), "127.0.0.1", () => { if (--left === 0) console.log("there"); ` +
+        `}); if (left === 0) console.log("there"); setInterval(() => {}, 1000);`,
     );
     exchange = createServer((socket) => socket.on("error", () => socket.destroy())).listen(0, "127.0.0.1");
     await new Promise((resolve) => exchange.once("listening", resolve));

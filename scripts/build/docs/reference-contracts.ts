@@ -114,7 +114,8 @@ export function renderContractsPage(env: Environment): string {
     "",
     "## The app's environment",
     "",
-    "Every environment variable in the app's contract, and its source for each service: a fixed value, a secret, a Nomad variable, or the app's default. An empty cell means that the service does not read it.",
+    "Every environment variable in the app's contract, and its source for each service: a fixed value, " +
+      "a secret, a Nomad variable, or the app's default. An empty cell means that the service does not read it.",
     "",
     `| key | type | default | ${APP_SERVICES.join(" | ")} |`,
     `|---|---|---|${APP_SERVICES.map(() => "---|").join("")}`,

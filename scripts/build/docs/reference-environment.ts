@@ -222,7 +222,8 @@ export function renderEnvironmentPage(root: string): string {
     "Every field of an [environment file](../guides/environments.md). Validation reports all errors at once, including conflicts between fields.",
     "",
     "- **required** fields must be set, unless an optional object that contains them is omitted. **none** marks an optional field without a default.",
-    '- In a default, `<name>` stands for that field\'s value. For the name "production", `gvfx-<name>` is `gvfx` and `jwt-nomad-<name>` is `jwt-nomad`, except in `backend.workspacePrefix`.',
+    '- In a default, `<name>` stands for that field\'s value. For the name "production", ' +
+      "`gvfx-<name>` is `gvfx` and `jwt-nomad-<name>` is `jwt-nomad`, except in `backend.workspacePrefix`.",
     "- A field marked like (kind: hcp) belongs to that variant of its object. Unmarked fields belong to the default variant.",
     '- A duration is a string such as `"30s"`, `"1h30m"` or `"365d"`. A size is a string such as `"512MiB"`.',
     "",

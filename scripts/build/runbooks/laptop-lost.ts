@@ -37,7 +37,8 @@ export function laptopLostRunbook(env: Environment, gvfx: string): Runbook {
           "Remove its device from the tailnet and its SSH key from every machine. Revoke its tokens at Consul, Vault, Tailscale, Vultr and the registry.",
           "Rotate the keys in the states: " +
             `${inlineCode(`${gvfx} rotate authority gossip-key consul-agents deployer operator reader guardian cutover-operator management-token --confirm ${env.name}`)}.`,
-          "Until legacy is retired, rotate `legacy-lease` too. The states' tokens could read every secret. [Rotate them](../guides/secrets.md#rotation), the exchange's keys first.",
+          "Until legacy is retired, rotate `legacy-lease` too. The states' tokens could read every secret. " +
+            "[Rotate them](../guides/secrets.md#rotation), the exchange's keys first.",
           newRecoveryKitInstruction(gvfx),
         ],
         proves: "the platform works with the new keys",

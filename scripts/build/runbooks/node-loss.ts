@@ -15,7 +15,9 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
       "`gvfx status` reports a node as down, and for an app node the guardian pages with `node:<name>`. Nomad marks it after 11 to 16 seconds of silence.",
       [
         "- API, frontend and RL service keep a replica on the other app node.",
-        "- If the node ran the worker, ingestion stops until failover, and the API can still trade on old data. Failover needs Nomad's and Consul's quorums, and Vault if used. A Consul leader election restarts the lease's TTL and delays failover.",
+        "- If the node ran the worker, ingestion stops until failover, and the API can still trade on old data. " +
+          "Failover needs Nomad's and Consul's quorums, and Vault if used. " +
+          "A Consul leader election restarts the lease's TTL and delays failover.",
         `- Postgres, MinIO and Convex are down while ${dataPlane.node} is. The witness (${witness.name}) runs no jobs.`,
         "- With one app node, continuous backup stops. Each run takes a base backup and copies it to S3, if configured.",
       ].join("\n"),

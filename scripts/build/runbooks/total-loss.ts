@@ -39,9 +39,11 @@ export function totalLossRunbook(env: Environment, gvfx: string): Runbook {
         title: "install an empty cluster",
         actions: [
           "Keep the old machines off, and remove them from the tailnet.",
-          "[Prepare three machines](node-loss.md#4-the-node-returns-or-is-replaced), and whatever else is lost: [Consul's servers](../guides/existing-consul.md), an empty Vault if you use one, " +
+          "[Prepare three machines](node-loss.md#4-the-node-returns-or-is-replaced), and whatever else is lost: " +
+            "[Consul's servers](../guides/existing-consul.md), an empty Vault if you use one, " +
             "and the registry with the digests of the image lock. [Push](../../images/README.md) an image again only if its digest is lost.",
-          "In the environment file, set each new `ssh.hostKey`. Replace every tailnet name and address that changed, also in `nomad.address`, `consul`, `vault` and `dataMove.convexUrl`. " +
+          "In the environment file, set each new `ssh.hostKey`. Replace every tailnet name and address that " +
+            "changed, also in `nomad.address`, `consul`, `vault` and `dataMove.convexUrl`. " +
             "Remove `nomad.adopt`, and unset `dataPlane.initializeEmptyVolumes`.",
           firstDeployCredentialsInstruction(gvfx),
           keepWorkerStoppedInstruction(env),
@@ -80,7 +82,8 @@ export function totalLossRunbook(env: Environment, gvfx: string): Runbook {
         normal: "no failed deployment",
         look: [`${gvfx} why`],
         otherwise: [
-          "Every token but Nomad's management token is new. Give the new ones to pipelines, [HCP Terraform](../guides/hcp.md) and a [legacy worker under the lease](../guides/legacy-lease.md).",
+          "Every token but Nomad's management token is new. Give the new ones to pipelines, " +
+            "[HCP Terraform](../guides/hcp.md) and a [legacy worker under the lease](../guides/legacy-lease.md).",
         ],
       },
       resumeTradingStep(gvfx),

@@ -45,7 +45,10 @@ export function buildOverviewLines(model: PlatformModel): OverviewLine[] {
     },
     {
       about: "secrets",
-      text: `${secrets.filter((secret) => secret.required).length} of ${pluralize(secrets.length, "secret")} are required, in ${model.secretStore}; ${prompted ? `you supply ${prompted} of them` : "all of them are generated"}`,
+      text:
+        `${secrets.filter((secret) => secret.required).length} of ${pluralize(secrets.length, "secret")} are ` +
+        `required, in ${model.secretStore}; ` +
+        `${prompted ? `you supply ${prompted} of them` : "all of them are generated"}`,
       attention: false,
     },
     {

@@ -50,7 +50,10 @@ function labelSvg({ in: box, x, y, text, whole, style, anchor }: DiagramLabel): 
 function wiresSvg({ wires }: TopologyDrawing): Html {
   return html`<g class="wires">${wires.map((wire) => html`<path class="hue${wire.hue % FLOW_COLOR_COUNT}" d="${verticalSegmentPath(wire)}"/>`)}
 ${wires.flatMap((wire) => wire.ends.map((_end, index) => html`<path class="halo" d="${horizontalBranchPath(wire, index)}"/>`))}
-${wires.map((wire) => html`<g class="hue${wire.hue % FLOW_COLOR_COUNT}"><title>${wire.title}</title>${wire.ends.map((end, index) => html`<path d="${horizontalBranchPath(wire, index)}"/>${endMark(end)}`)}</g>`)}</g>`;
+${wires.map(
+  (wire) => html`<g class="hue${wire.hue % FLOW_COLOR_COUNT}"><title>${wire.title}</title>\
+${wire.ends.map((end, index) => html`<path d="${horizontalBranchPath(wire, index)}"/>${endMark(end)}`)}</g>`,
+)}</g>`;
 }
 
 function verticalExtent({ ends }: FlowLineGroup): readonly [number, number] {

@@ -90,7 +90,9 @@ Without options it runs the sample of --seed ${DEFAULT_SEED}, and holds each fau
 --seed with --faults repeats those cells of the sample. Without --seed, --faults, --moments and --lasts select every combination.
 
 It needs a healthy lab, and leaves it healthy; Ctrl-C heals it, too. Results are in ${RESULTS_FOLDER}.
-Exit status: 0 if the lab always recovered within ${RECOVERY_TIME_LIMIT}, two workers never ran at once, and every outage of ${OUTAGE_ALERT_TIME_LIMIT} paged in that time or withheld the heartbeat; 1 otherwise; ${EXIT_CODE.interrupted} interrupted.`,
+Exit status: 0 if the lab always recovered within ${RECOVERY_TIME_LIMIT}, two workers never ran at once, \
+and every outage of ${OUTAGE_ALERT_TIME_LIMIT} paged in that time or withheld the heartbeat; 1 otherwise; \
+${EXIT_CODE.interrupted} interrupted.`,
     )
     .action(
       run(async ({ env, printResult, json, write, signal }, flags: RecoveryFlags, command: Command) => {
@@ -176,7 +178,8 @@ function formatPage(result: RecoveryResult): string {
 /** Formats the results as a Markdown table, for the terminal and the docs. */
 export function formatRecoveryResultsTable(results: readonly RecoveryResult[]): string {
   return [
-    "| fault | for | during | healthy after | last to recover | two workers | no worker | failed requests | not serving | time to page | causes | resolutions | longest heartbeat gap |",
+    "| fault | for | during | healthy after | last to recover | two workers | no worker | failed requests | " +
+      "not serving | time to page | causes | resolutions | longest heartbeat gap |",
     "|---|---|---|---|---|---|---|---|---|---|---|---|---|",
     ...results.map((it) => {
       const last = Object.entries(it.away).sort(([, a], [, b]) => b - a)[0];

@@ -27,7 +27,8 @@ ${runs.map((run) => repetition(run, `${caseId}-${run.repetition}`))}
 function expectationTable(runs: readonly DrillCaseRun[]): Html {
   const all = [...new Set(runs.flatMap(({ expectations }) => expectations.map(({ what }) => what)))];
   if (all.length === 0) return rawHtml("");
-  return html`<div class="table"><table class="expectations"><thead><tr><th scope="col">expected</th>${runs.map(({ repetition }) => html`<th scope="col">repetition ${repetition}</th>`)}</tr></thead>
+  return html`<div class="table"><table class="expectations"><thead><tr><th scope="col">expected</th>\
+${runs.map(({ repetition }) => html`<th scope="col">repetition ${repetition}</th>`)}</tr></thead>
 <tbody>${all.map(
     (what) =>
       html`<tr><th scope="row">${what}</th>${runs.map(({ repetition, expectations }) => {
@@ -44,7 +45,10 @@ function repetition(run: DrillCaseRun, id: string): Html {
     return html`<figure class="broken"><figcaption><strong>Repetition ${nth}</strong>, ${formatUtcTime(startedAt)}: ${brokeOff}</figcaption>
 ${run.stretches.length > 0 ? timelineHtml(run, id) : ""}</figure>`;
   const held = expectations.filter((expectation) => expectation.held).length;
-  return html`<figure><figcaption><strong>Repetition ${nth}</strong> ${renderPassFailMark(hasRunPassed(run))} ${held} of ${pluralize(expectations.length, "expectation")} held; ${recoveredMs === null ? "not healthy in time" : `healthy ${formatDurationMs(recoveredMs)} after the end of the fault`}. <span class="quiet">${formatUtcTime(startedAt)}</span></figcaption>
+  return html`<figure><figcaption><strong>Repetition ${nth}</strong> ${renderPassFailMark(hasRunPassed(run))} ${held} \
+of ${pluralize(expectations.length, "expectation")} held; \
+${recoveredMs === null ? "not healthy in time" : `healthy ${formatDurationMs(recoveredMs)} after the end of the fault`}. \
+<span class="quiet">${formatUtcTime(startedAt)}</span></figcaption>
 ${timelineHtml(run, id)}
 ${measurementDetailsHtml(run)}</figure>`;
 }
@@ -55,7 +59,8 @@ function measurementDetailsHtml({
 }: DrillCaseRun): Html {
   const line = (name: string, value: (policy: "lease" | "plain") => string): Html =>
     html`<tr><th scope="row">${name}</th><td data-label="lease"><div>${value("lease")}</div></td><td data-label="plain"><div>${value("plain")}</div></td></tr>`;
-  return html`<details><summary>In figures</summary><div class="table"><table><thead><tr><th scope="col">measured</th><th scope="col">lease</th><th scope="col">plain</th></tr></thead><tbody>
+  return html`<details><summary>In figures</summary><div class="table"><table><thead><tr><th scope="col">measured</th>\
+<th scope="col">lease</th><th scope="col">plain</th></tr></thead><tbody>
 ${line("overlap, observed", (policy) => formatDurationMs(measures[policy].overlapMs))}
 ${line("overlap, at most", (policy) => formatDurationMs(measures[policy].overlapAtMostMs))}
 ${line("overlap at the exchange", (policy) => formatDurationMs(measures[policy].connectionOverlapMs))}
@@ -64,5 +69,7 @@ ${line("time to a stable worker", (policy) => formatOptionalDuration(measures[po
 ${line("workers started", (policy) => String(measures[policy].starts))}
 ${line("first worker uninterrupted", (policy) => (measures[policy].undisturbed ? "yes" : "no"))}
 </tbody></table></div>
-<p>${pluralize(ordersSent, "order")} reached the exchange; duplicates: ${orders} (the plain policy's workers: ${plainOrders}); sent by a worker with a lease while another one ran: ${ordersInOverlap}. Ingestion runs that overlap: ${runs}. Duplicate rows: ${rows}.</p></details>`;
+<p>${pluralize(ordersSent, "order")} reached the exchange; duplicates: ${orders} (the plain policy's workers: \
+${plainOrders}); sent by a worker with a lease while another one ran: ${ordersInOverlap}. \
+Ingestion runs that overlap: ${runs}. Duplicate rows: ${rows}.</p></details>`;
 }

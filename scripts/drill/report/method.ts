@@ -27,13 +27,21 @@ const TEST_DOUBLES: readonly (readonly [string, string])[] = [
 ];
 
 export function renderMethodologySection(): Html {
-  return html`<p>Every worker writes a line each ${HEARTBEAT_TICK_MS} ms with its own stamp of the kernel's monotonic clock, which all machines of the lab share and wall-clock changes do not affect. A worker ran from its first line to its last; one that wrote nothing for more than ${WORKER_FROZEN_AFTER_MS} ms was frozen and did not run in between. Who ran when is not taken from Nomad or Consul; only the lease phases come from the holder's log.</p>
+  return html`<p>Every worker writes a line each ${HEARTBEAT_TICK_MS} ms with its own stamp of the kernel's monotonic \
+clock, which all machines of the lab share and wall-clock changes do not affect. \
+A worker ran from its first line to its last; one that wrote nothing for more than ${WORKER_FROZEN_AFTER_MS} ms was \
+frozen and did not run in between. Who ran when is not taken from Nomad or Consul; \
+only the lease phases come from the holder's log.</p>
 <ul>
-<li>The resolution is one tick, ${HEARTBEAT_TICK_MS} ms, on each side: a worker may have run for that long after its last line. The observed overlap is certain; “at most” adds the tick, and every pause of a worker's ticks below 5 s. The start of its program before its first line is not counted.</li>
+<li>The resolution is one tick, ${HEARTBEAT_TICK_MS} ms, on each side: a worker may have run for that long after its \
+last line. The observed overlap is certain; “at most” adds the tick, and every pause of a worker's ticks below 5 s. \
+The start of its program before its first line is not counted.</li>
 <li>A single line inside another worker's time counts as 1 ms, not as nothing.</li>
 <li>Gaps of one worker that are shorter than ${WORKER_FROZEN_AFTER_MS} ms are not seen: a busy machine delays a line, too.</li>
 <li>The exchange counts a connection as heard until its worker's last message, not until the socket is closed.</li>
-<li>Both policies went through the same fault at the same time, on the same machines. The plain policy's worker connects and trades alike, but keeps nothing in the database: duplicate ingestion runs and rows are the lease's alone.</li>
+<li>Both policies went through the same fault at the same time, on the same machines. \
+The plain policy's worker connects and trades alike, but keeps nothing in the database: duplicate ingestion runs and \
+rows are the lease's alone.</li>
 </ul>
 <dl class="names"><dt>lease</dt><dd>${WORKER_POLICY_DESCRIPTIONS.lease}</dd><dt>plain</dt><dd>${WORKER_POLICY_DESCRIPTIONS.plain}</dd></dl>`;
 }

@@ -54,7 +54,10 @@ function policyCard(policy: WorkerJobPolicy, { runs }: DrillReport): Html {
   const most = (of: (m: (typeof measures)[number]) => number): number => Math.max(...measures.map(of));
   return html`<div class="card ${policy}"><h2><span class="swatch ${policy}"></span>${policy}</h2><p>${WORKER_POLICY_DESCRIPTIONS[policy]}</p>
 <p class="figure${twice.length > 0 && !allowed ? " twice" : ""}">${formatDurationMs(most(({ overlapMs }) => overlapMs))}</p>
-<p class="of">longest overlap in a run, at most ${formatDurationMs(most(({ overlapAtMostMs }) => overlapAtMostMs))}; overlap in ${twice.length} of ${pluralize(measured.length, "run")}${where.length > 0 ? `${allowed ? ", within what is expected there" : ""}: ${where.length > MAX_NAMED_CASES ? pluralize(where.length, "case") : where.join("; ")}` : ""}</p>
+<p class="of">longest overlap in a run, at most ${formatDurationMs(most(({ overlapAtMostMs }) => overlapAtMostMs))}; \
+overlap in ${twice.length} of ${pluralize(measured.length, "run")}\
+${where.length > 0 ? `${allowed ? ", within what is expected there" : ""}: ${where.length > MAX_NAMED_CASES ? pluralize(where.length, "case") : where.join("; ")}` : ""}\
+</p>
 <p class="figure second">${formatDurationMs(most(({ longestGapMs }) => longestGapMs))}</p>
 <p class="of">longest gap; ${down === 0 ? "never down at the end of a run" : `down at the end of ${pluralize(down, "run")}`}</p></div>`;
 }
@@ -86,7 +89,9 @@ ${groups.map(
 ${summaries.filter((summary) => summary.group === group).map((summary) => caseRow(summary, scales))}</tbody>`,
 )}
 </table></div>
-<p class="note">Worst of the repetitions; a bar compares with the longest in the table, and a striped bar is an overlap. “At most” counts ${HEARTBEAT_TICK_MS} ms after each worker's last tick, in which it may still have run. A gap is measured from tick to tick.</p>`;
+<p class="note">Worst of the repetitions; a bar compares with the longest in the table, \
+and a striped bar is an overlap. “At most” counts ${HEARTBEAT_TICK_MS} ms after each worker's last tick, \
+in which it may still have run. A gap is measured from tick to tick.</p>`;
 }
 
 function caseRow(summary: CaseSummary, scales: { readonly overlapMs: number; readonly longestGapMs: number }): Html {
@@ -107,7 +112,14 @@ function caseRow(summary: CaseSummary, scales: { readonly overlapMs: number; rea
   const found = duplicates.orders + duplicates.ordersInOverlap + duplicates.runs + duplicates.rows;
   return html`<tr><th scope="row"><a href="#case-${caseId}">${title}</a></th>
 ${cell(1, time("lease", "overlapMs"))}${cell(2, time("plain", "overlapMs"))}${cell(3, time("lease", "longestGapMs"))}${cell(4, time("plain", "longestGapMs"))}
-${cell(5, measured === 0 ? nothing : html`<span class="${found > 0 ? "bad" : ""}">${found}</span><small>of ${pluralize(duplicates.ordersSent, "order")}${duplicates.plainOrders > 0 ? `; plain ${duplicates.plainOrders}` : ""}</small>`)}
+${cell(
+  5,
+  measured === 0
+    ? nothing
+    : html`<span class="${found > 0 ? "bad" : ""}">${found}</span>\
+<small>of ${pluralize(duplicates.ordersSent, "order")}\
+${duplicates.plainOrders > 0 ? `; plain ${duplicates.plainOrders}` : ""}</small>`,
+)}
 ${cell(6, html`${renderPassFailMark(held === runs)} ${held} of ${runs}${measured < runs ? html`<small>${pluralize(runs - measured, "run")} aborted</small>` : ""}`)}</tr>
 `;
 }

@@ -4,7 +4,8 @@ import { rawHtml } from "../../deploy/preview/page/html";
 const LIGHT_COLORS =
   "--lease:#2460b0;--lease-pale:#6f9cd8;--plain:#7a5c00;--plain-pale:#b39644;--on-bar:#fff;--bad:#b3122b;--good:#1d6b3a;--stripe:#b3122b;--fault-tint:#f3e3cf;--fault-line:#9a3c00";
 const DARK_COLORS =
-  "--lease:#74a9f0;--lease-pale:#4677b8;--plain:#d9b756;--plain-pale:#967a2b;--on-bar:#101216;--bad:#ff8791;--good:#7fd39a;--stripe:#ff6b78;--fault-tint:#3a2a1a;--fault-line:#f5a765";
+  "--lease:#74a9f0;--lease-pale:#4677b8;--plain:#d9b756;--plain-pale:#967a2b;--on-bar:#101216;--bad:#ff8791;" +
+  "--good:#7fd39a;--stripe:#ff6b78;--fault-tint:#3a2a1a;--fault-line:#f5a765";
 /** The light theme's colours from the style sheet shared with the preview page. The printed drill report uses them. */
 const PRINT_BASE_COLORS =
   "--paper:#fff;--card:#fff;--ink:#1c1e22;--quiet:#4d535c;--line:#d5d0c4;--tint:#f3f0e8;--gold:#8a6700;--attention:#9a3c00;--attention-tint:#fdf0e2";
@@ -13,7 +14,9 @@ const PRINT_BASE_COLORS =
  * SVG stripe pattern that marks overlaps without relying on colour. It is defined once and referenced within the page.
  */
 export const SVG_PATTERNS = rawHtml(
-  `<svg width="0" height="0" aria-hidden="true" class="patterns"><defs><pattern id="stripes" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><rect width="3" height="6" class="stripe"/></pattern></defs></svg>`,
+  `<svg width="0" height="0" aria-hidden="true" class="patterns"><defs>` +
+    `<pattern id="stripes" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)">` +
+    `<rect width="3" height="6" class="stripe"/></pattern></defs></svg>`,
 );
 
 export const DRILL_REPORT_CSS = rawHtml(`
@@ -94,7 +97,8 @@ article details p{font-size:.92rem;color:var(--quiet)}
 .swatch{display:inline-block;width:.8em;height:.8em;margin-right:.5em}
 .swatch.lease{background:var(--lease)}
 .swatch.plain{background:var(--plain)}
-@media (max-width:1000px) and (min-width:761px){.cases th,.cases td{padding:.5rem .5rem}.cases td{width:auto;min-width:5.4rem;max-width:7rem}.cases thead th{white-space:normal}.cases th[scope=row]{min-width:11rem}}
+@media (max-width:1000px) and (min-width:761px){.cases th,.cases td{padding:.5rem .5rem}.cases td{width:auto;\
+min-width:5.4rem;max-width:7rem}.cases thead th{white-space:normal}.cases th[scope=row]{min-width:11rem}}
 @media (max-width:760px){.policies{grid-template-columns:1fr}.cases td,.cases td:nth-last-child(-n+2){width:auto}.cases .group th{display:block}}
 @media (prefers-reduced-motion:reduce){html{scroll-behavior:auto}}
 @media print{

@@ -50,7 +50,9 @@ export function timelineHtml(run: DrillCaseRun, id: string): Html {
   const bottom = y - POLICY_BLOCK_GAP;
   const height = bottom + AXIS_HEIGHT;
   return html`<div class="timeline" role="group" tabindex="0" aria-label="Timeline of ${run.title}, repetition ${run.repetition}">
-<svg class="lane-names" width="${NAMES_WIDTH}" height="${height}" aria-hidden="true">${blocks.map((block) => laneNamesSvg(block, run))}<text class="quiet" x="${NAMES_WIDTH - 10}" y="${bottom + 16}" text-anchor="end">seconds</text></svg>
+<svg class="lane-names" width="${NAMES_WIDTH}" height="${height}" aria-hidden="true">\
+${blocks.map((block) => laneNamesSvg(block, run))}<text class="quiet" x="${NAMES_WIDTH - 10}" y="${bottom + 16}" \
+text-anchor="end">seconds</text></svg>
 <svg class="plot" width="100%" height="${height}" role="img" aria-labelledby="${id}-words">
 <title id="${id}-words">${timelineAltText(run)}</title>
 ${faultSvg(run, scale, rows * LABEL_ROW_HEIGHT + 2, bottom)}${axisSvg(scale, rows * LABEL_ROW_HEIGHT + 2, bottom)}
@@ -107,7 +109,9 @@ function blockSvg(block: PolicyBlock, run: DrillCaseRun, scale: TimeScale): Html
   const overlaps = findWorkerOverlaps(policy, run);
   return html`<g class="${policy}">${lanes.map((lane, index) => laneSvg(lane, policy, top + index * LANE_HEIGHT, run, scale))}${overlaps.map(
     (overlap) =>
-      html`<rect class="overlap" x="${scale.x(overlap.from)}" width="${scale.width(overlap.from, overlap.to)}" y="${top}" height="${bottom - top - 2}"><title>${overlap.instances.join(" and ")}: ${formatDurationMs(intervalLength(overlap))} at once</title></rect>`,
+      html`<rect class="overlap" x="${scale.x(overlap.from)}" width="${scale.width(overlap.from, overlap.to)}" \
+y="${top}" height="${bottom - top - 2}"><title>${overlap.instances.join(" and ")}: \
+${formatDurationMs(intervalLength(overlap))} at once</title></rect>`,
   )}${lanes.map((lane, index) => ordinalsSvg(lane, top + index * LANE_HEIGHT, overlaps, run, scale))}${dimensionsSvg(policy, run, scale, top, bottom + 11)}</g>
 `;
 }

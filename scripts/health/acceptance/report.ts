@@ -127,19 +127,17 @@ function timelineHtml(lanes: readonly TimelineLane[]): Html {
   const end = Math.max(1, ...lanes.flatMap(({ stretches }) => stretches.map(({ to }) => to)));
   const x = (at: number): string => (LABEL_WIDTH + (at / end) * CHART_WIDTH).toFixed(1);
   const seconds = (ms: number): string => `${(ms / 1_000).toFixed(1)} s`;
-  return html`<svg viewBox="0 0 ${String(LABEL_WIDTH + CHART_WIDTH + 10)} ${String(lanes.length * ROW_HEIGHT + 20)}" role="img" aria-label="Who ran, and what was done, over ${seconds(end)}">
+  return html`<svg viewBox="0 0 ${String(LABEL_WIDTH + CHART_WIDTH + 10)} ${String(lanes.length * ROW_HEIGHT + 20)}" \
+role="img" aria-label="Who ran, and what was done, over ${seconds(end)}">
 ${lanes.map(
   (
     { label, stretches },
     row,
   ) => html`<text x="0" y="${String(row * ROW_HEIGHT + 17)}" font-size="13" fill="currentColor">${label}</text>
 ${stretches.map(
-  ({
-    from,
-    to,
-    kind,
-    what,
-  }) => html`<rect x="${x(from)}" y="${String(row * ROW_HEIGHT + 5)}" width="${Math.max(1.5, ((to - from) / end) * CHART_WIDTH).toFixed(1)}" height="16" fill="${COLOURS[kind]}"><title>${what}: ${seconds(from)} to ${seconds(to)}</title></rect>
+  ({ from, to, kind, what }) => html`<rect x="${x(from)}" y="${String(row * ROW_HEIGHT + 5)}" \
+width="${Math.max(1.5, ((to - from) / end) * CHART_WIDTH).toFixed(1)}" height="16" fill="${COLOURS[kind]}">\
+<title>${what}: ${seconds(from)} to ${seconds(to)}</title></rect>
 `,
 )}`,
 )}</svg>

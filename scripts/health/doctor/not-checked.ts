@@ -19,7 +19,10 @@ export function listSkippedChecks(env: Environment): SkippedCheck[] {
           {
             title: `names below .${consul.domain} on the servers of Consul${vault ? " and Vault" : ""}`,
             why: "they fetch Nomad's signing keys by such a name, and this machine does not log in to them",
-            how: `after the first deploy, on ${servers.join(", ")}: getent hosts ${name}; without an answer, add a forward zone for ${consul.domain} to ${nodes.map((node) => node.tailnetAddress).join(", ")} to their resolver, or accept the tailnet's DNS (tailscale set --accept-dns)`,
+            how:
+              `after the first deploy, on ${servers.join(", ")}: getent hosts ${name}; without an answer, ` +
+              `add a forward zone for ${consul.domain} to ${nodes.map((node) => node.tailnetAddress).join(", ")} ` +
+              "to their resolver, or accept the tailnet's DNS (tailscale set --accept-dns)",
           },
         ]),
     ...(machines.every((machine) => hasExistingConsul(env, machine.name))

@@ -43,7 +43,8 @@ export function formatClusterSection(
         "Nomad",
         "error" in nomad
           ? formatQueryError(nomad)
-          : `leader ${nomad.value.servers.find(({ leader }) => leader)?.name ?? "none"}; ${nomad.value.servers.map(({ name, alive }) => `${name} ${alive ? "alive" : "not alive"}`).join(", ")}`,
+          : `leader ${nomad.value.servers.find(({ leader }) => leader)?.name ?? "none"}; ` +
+            `${nomad.value.servers.map(({ name, alive }) => `${name} ${alive ? "alive" : "not alive"}`).join(", ")}`,
       ],
       [
         "clients",

@@ -51,7 +51,8 @@ Exit status: 0 done, 2 refused or failed, ${EXIT_CODE.interrupted} interrupted.`
           claim: () => takeClaimOrConfirmSkip({ ...task, yes: flags.yes }, "restart"),
         });
         logError(
-          `done: ${restarted.length === 0 ? "no running job reads it" : `restarted ${restarted.join(", ")}`}${scheduled.length === 0 ? "" : `; ${scheduled.join(", ")} reads it at its next run`}`,
+          `done: ${restarted.length === 0 ? "no running job reads it" : `restarted ${restarted.join(", ")}`}` +
+            `${scheduled.length === 0 ? "" : `; ${scheduled.join(", ")} reads it at its next run`}`,
         );
         logError(`create a new recovery kit: ${kitCreateCommandLine(env)}`);
         return EXIT_CODE.ok;

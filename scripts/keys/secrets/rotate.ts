@@ -212,7 +212,8 @@ async function requireHealthy(jobs: readonly JobName[], restarter: JobRestarter)
       );
   if (unhealthy.length > 0)
     throw new Error(
-      `${unhealthy.join(", ")} ${unhealthy.length === 1 ? "is" : "are"} unhealthy, and a restart could stop the last healthy replica; nothing was done. See why: gvfx why ${unhealthy[0]}`,
+      `${unhealthy.join(", ")} ${unhealthy.length === 1 ? "is" : "are"} unhealthy, and a restart could stop the ` +
+        `last healthy replica; nothing was done. See why: gvfx why ${unhealthy[0]}`,
     );
 }
 

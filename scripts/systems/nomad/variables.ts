@@ -100,7 +100,8 @@ export class NomadVariablesClient {
   private requireSuccess(response: HttpResponse, what: string): HttpResponse {
     if (response.status === 200 || response.status === 204) return response;
     throw new Error(
-      `Nomad answered ${response.status} to ${what}${response.status === 403 ? ": permission denied; use the cutover operator's (terraform output -raw operator-nomad-token of the cutover stack)" : ""}`,
+      `Nomad answered ${response.status} to ${what}` +
+        `${response.status === 403 ? ": permission denied; use the cutover operator's (terraform output -raw operator-nomad-token of the cutover stack)" : ""}`,
     );
   }
 

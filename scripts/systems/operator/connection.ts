@@ -55,7 +55,9 @@ export function connectAsOperator(
       const token = consulToken ?? readLocalStackOutput(env, "cutover", "operator-consul-token");
       if (!token && who !== "anybody")
         throw new MissingCredential(
-          `CONSUL_HTTP_TOKEN is not set; use the cutover operator's: export CONSUL_HTTP_TOKEN="$(${output(env, "cutover", "operator-consul-token")})", and CONSUL_CACERT (PEM file) if Consul's certificate is from a private CA`,
+          "CONSUL_HTTP_TOKEN is not set; use the cutover operator's: " +
+            `export CONSUL_HTTP_TOKEN="$(${output(env, "cutover", "operator-consul-token")})", ` +
+            "and CONSUL_CACERT (PEM file) if Consul's certificate is from a private CA",
         );
       const { addresses, ...socket } = resolveConsulConnectionTarget(env, variables);
       return {

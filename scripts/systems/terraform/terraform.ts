@@ -206,7 +206,8 @@ export class Terraform {
       } catch (error) {
         if (!signal?.aborted) throw await explainApplyError(this.env, stack, error, began);
         throw new CommandInterrupted(
-          `${(error as Error).message}\n${stack} was interrupted. A provisioner that was running was stopped midway, and the next deploy runs it again.\nFix: run the same command again`,
+          `${(error as Error).message}\n${stack} was interrupted. A provisioner that was running was stopped ` +
+            "midway, and the next deploy runs it again.\nFix: run the same command again",
           { cause: error },
         );
       } finally {

@@ -162,7 +162,9 @@ function tools(state: FakeNodeState): Readonly<Record<string, string>> {
       `5: tailscale0    inet ${state.address}/32 scope global tailscale0`,
     ]),
     ss: printed(["Netid State  Recv-Q Send-Q Local Address:Port Peer Address:PortProcess", ...state.listeners]),
-    docker: `case "$*" in version*) ${state.docker === "silent" ? "echo 'Cannot connect to the Docker daemon' >&2; exit 1" : `echo ${state.docker}`} ;; *DockerRootDir*) echo /var/lib/docker ;; *) echo '{"docker.io":{"Secure":true}}' ;; esac`,
+    docker:
+      `case "$*" in version*) ${state.docker === "silent" ? "echo 'Cannot connect to the Docker daemon' >&2; exit 1" : `echo ${state.docker}`} ` +
+      `;; *DockerRootDir*) echo /var/lib/docker ;; *) echo '{"docker.io":{"Secure":true}}' ;; esac`,
     tailscale: `case $1 in version) echo 1.90.6 ;; status) echo '${status}' ;; esac`,
     nomad: state.nomad === undefined ? "exit 1" : `echo "Nomad v${state.nomad}"`,
     consul: state.consul === undefined ? "exit 1" : `echo "Consul v${state.consul}"`,

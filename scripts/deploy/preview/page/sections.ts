@@ -45,7 +45,9 @@ function renderTopologySection(model: PlatformModel): Html {
   return html`<figure>
 ${renderTopologySvg(model, "wide")}
 ${renderTopologySvg(model, "narrow")}
-<figcaption>Columns are nodes. Lines run from caller (dot) to callee (arrow). A dashed box is a single allocation that may run on either node. “any” is a dynamic port; every port is open on the tailnet only.</figcaption>
+<figcaption>Columns are nodes. Lines run from caller (dot) to callee (arrow). \
+A dashed box is a single allocation that may run on either node. “any” is a dynamic port; \
+every port is open on the tailnet only.</figcaption>
 </figure>
 ${renderHtmlTable(
   "nodes",
@@ -94,7 +96,8 @@ function renderJobsSection(model: PlatformModel): Html {
     html`${job.id}<small>stack ${job.stack}</small>`,
     job.copies,
     html`${job.placement}<small>${job.resources}${job.kept ? ", protected" : ""}</small>`,
-    html`${job.health.map((check) => html`<div>${renderCode(check)}</div>`)}${shared.checkedEvery || !job.checkedEvery ? rawHtml("") : html`<small>every ${job.checkedEvery}</small>`}`,
+    html`${job.health.map((check) => html`<div>${renderCode(check)}</div>`)}\
+${shared.checkedEvery || !job.checkedEvery ? rawHtml("") : html`<small>every ${job.checkedEvery}</small>`}`,
     html`${job.update}<small>${shared.updateLimit || !job.updateLimit ? "" : `${job.updateLimit}; `}on failure ${job.failure}</small>`,
     html`<small>${job.why}</small>`,
   ]);
@@ -124,7 +127,10 @@ ${renderHtmlTable("grants", ["from", "to", "ports", "why"], rows)}`;
 function renderSecretsSection({ secrets: paths, secretStore }: PlatformModel): Html {
   const rows = paths.map(({ path, mustExist, readers, fields }) => [
     html`${renderCode(path)}${mustExist && !fields.some((f) => f.required) ? html`<small>the path must exist, even if it is empty</small>` : ""}`,
-    html`${fields.map(({ field, origin, required, purpose }) => html`<div class="field">${renderCode(field)}<small>${required ? "required" : "optional"}, ${origin}${purpose.includes(field) ? "" : `: ${purpose}`}</small></div>`)}`,
+    html`${fields.map(
+      ({ field, origin, required, purpose }) => html`<div class="field">${renderCode(field)}<small>\
+${required ? "required" : "optional"}, ${origin}${purpose.includes(field) ? "" : `: ${purpose}`}</small></div>`,
+    )}`,
     readers.length ? readers.join(", ") : "operators only",
   ]);
   const table = renderHtmlTable("secrets", ["path", "fields", "read by"], rows);

@@ -109,7 +109,8 @@ export function syncLatencyOutcome(
   if (slow.length === 0) return pass(words);
   return fail(
     `${words}: more than ${limit}, so Nomad's servers would lose their leader under load`,
-    `On ${node.name}: put ${slow.map(({ path }) => path).join(" and ")} on a dedicated SSD or NVMe disk; iostat -x 1 shows what else writes. To accept the risk, raise nomad.maxSyncLatency`,
+    `On ${node.name}: put ${slow.map(({ path }) => path).join(" and ")} on a dedicated SSD or NVMe disk; ` +
+      "iostat -x 1 shows what else writes. To accept the risk, raise nomad.maxSyncLatency",
   );
 }
 
