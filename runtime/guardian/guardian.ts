@@ -2,101 +2,37 @@
  * The guardian's main loop. Collects samples, evaluates the rollback triggers, records and alerts on each verdict
  * change, and rolls back if permitted.
  */
-import { AlertQueue, HeartbeatSender, type AlertSettings } from "./alerts";
-import { AutoRollback, type CutoverSwitchValues } from "./auto-rollback";
-import { BackupMonitor, type BackupMonitorSettings } from "./backup-monitor";
-import { BackupStreamMonitor, type StreamMonitorSettings } from "./backup-stream-monitor";
+import { resolveUrl } from "./alert-destination";
+import { AlertQueue, HeartbeatSender } from "./alerts";
+import { AutoRollback } from "./auto-rollback";
+import { BackupMonitor } from "./backup-monitor";
+import { BackupStreamMonitor } from "./backup-stream-monitor";
 import { ProcedureClaimTracker } from "./claims";
-import { resolveUrl, type AlertSecrets } from "./alert-destination";
-import { FailedDeploymentReverter, type FailedDeploymentSettings } from "./failed-deployments";
-import { describeError } from "./http";
-import type { IncidentNotifier } from "./incident";
-import { CutoverLedgerWriter, type NomadConnection } from "./ledger";
-import { PrometheusAlertForwarder } from "./prometheus-alerts";
-import type { MetricsSnapshot } from "./metrics";
-import { HealthObserver, type OutageDetectionSettings } from "./observer";
-import { DuplicateWorkerGuard } from "./duplicate-workers";
-import { OutageMonitor } from "./outages";
+import type { ClockAndLogger, GuardianConfig, GuardianCredentials } from "./config";
 import { CutoverSwitches } from "./cutover-switches";
-import { RollbackTriggerSampler, type SamplerSettings } from "./sampler";
-import { ReplicaRebalancer, type RebalanceSettings } from "./rebalancer";
-import { StuckAllocationReplacer } from "./stuck-allocations";
-import { SystemJobRescheduler, type SystemJobSettings } from "./system-jobs";
+import { DuplicateWorkerGuard } from "./duplicate-workers";
+import type { IncidentNotifier } from "./incident";
+import { JobRepairs } from "./job-repairs";
+import { CutoverLedgerWriter } from "./ledger";
+import type { MetricsSnapshot } from "./metrics";
+import { HealthObserver } from "./observer";
+import { OutageMonitor } from "./outages";
+import { PrometheusAlertForwarder } from "./prometheus-alerts";
+import { SwitchTracker } from "./switch-tracker";
 import { TradingHaltEnforcer } from "./trading-halt";
-import {
-  evaluateTrigger,
-  combineVerdicts,
-  samplesInWindow,
-  type TriggerResult,
-  type TriggerSample,
-  type RollbackTriggerRule,
-  type TriggerVerdict,
-} from "./verdict";
+import { TriggerEvaluator } from "./trigger-evaluator";
+import { TriggerSampleCollector } from "./trigger-samples";
+import type { TriggerVerdict } from "./verdict";
 
-export type RollbackTriggerName =
-  "duplicateIngestionRuns" | "unresolvedConvexWriteFailures" | "apiErrorRatio" | "rlErrorRatio";
-
-export const ROLLBACK_TRIGGER_NAMES: readonly RollbackTriggerName[] = [
-  "duplicateIngestionRuns",
-  "unresolvedConvexWriteFailures",
-  "apiErrorRatio",
-  "rlErrorRatio",
-];
-
-export interface GuardianConfig {
-  environment: string;
-  /** Nomad namespace. */
-  namespace: string;
-  mode: "advise" | "act";
-  /** Port that serves /healthz and /metrics. */
-  port: number;
-  sources: SamplerSettings;
-  triggers: Record<RollbackTriggerName, RollbackTriggerRule>;
-  keys: { workerOwner: string; workerLease: string; traffic: string; claims: string; tradingHalt: string };
-  /** Nomad variable path prefix for the guardian's ledger entries. */
-  ledger: string;
-  /** Health check URL of the legacy API. Omitted once legacy is retired. */
-  legacyHealthUrl?: string;
-  alerts: AlertSettings;
-  outages: OutageDetectionSettings;
-  backup: BackupMonitorSettings;
-  backupStream: StreamMonitorSettings;
-  systemJobs: SystemJobSettings;
-  givenUpJobs: FailedDeploymentSettings;
-  spread: RebalanceSettings;
-  /**
-   * Interval between rounds of the main loop, each of which probes the services and evaluates the rollback triggers.
-   */
-  probeIntervalMs: number;
-  /** Interval between reads of the ingestion runs and the retry queue. */
-  readIntervalMs: number;
-  /** Interval between summary entries in the ledger. */
-  summaryIntervalMs: number;
-}
-
-export interface ClockAndLogger {
-  now: () => number;
-  log: (level: string, message: string) => void;
-}
-
-export interface GuardianCredentials {
-  apiToken: string;
-  alertSecrets: AlertSecrets;
-  writer: string;
-  nomad: NomadConnection;
-  consul: { address: string; token: string };
-}
-
-const SEVERITY_BY_VERDICT = { fail: "critical", inconclusive: "warning", pass: "info" };
+export * from "./config";
 
 export class Guardian {
-  private readonly sources: RollbackTriggerSampler;
-  private readonly switches: CutoverSwitches;
+  private readonly samples: TriggerSampleCollector;
+  private readonly switches: SwitchTracker;
   readonly ledger: CutoverLedgerWriter;
   private readonly alerts: AlertQueue;
   private readonly heartbeat: HeartbeatSender;
   private readonly backup: BackupMonitor;
-  private readonly systemJobs: SystemJobRescheduler;
   private readonly duplicateWorkerGuard: DuplicateWorkerGuard;
   private readonly claims: ProcedureClaimTracker;
   private readonly observer: HealthObserver;
@@ -104,25 +40,9 @@ export class Guardian {
   private readonly outages: OutageMonitor;
   private readonly backupStream: BackupStreamMonitor;
   private readonly rollback: AutoRollback;
-  private readonly givenUpJobs: FailedDeploymentReverter;
-  private readonly stuckAllocations: StuckAllocationReplacer;
-  private readonly spread: ReplicaRebalancer;
+  private readonly triggers: TriggerEvaluator;
+  private readonly jobRepairs: JobRepairs;
   readonly prometheusAlerts: PrometheusAlertForwarder;
-  /**
-   * The verdict last reported to the operator, by rollback trigger. A trigger's first pass is stored without being
-   * reported.
-   */
-  private readonly reported: Partial<Record<RollbackTriggerName, string>> = {};
-  private readonly samples: Record<RollbackTriggerName, TriggerSample[]> = {
-    duplicateIngestionRuns: [],
-    unresolvedConvexWriteFailures: [],
-    apiErrorRatio: [],
-    rlErrorRatio: [],
-  };
-  private readonly judgements: Partial<Record<RollbackTriggerName, TriggerResult>> = {};
-  private lastSwitches: CutoverSwitchValues | undefined;
-  /** Whether Consul responded in the current round of the main loop. */
-  private isConsulReachable = false;
   private rounds = 0;
   private readonly startedAt: number;
   private lastRoundAt = NaN;
@@ -136,8 +56,8 @@ export class Guardian {
   ) {
     // Throws if the alert destination is missing or invalid, which fails the guardian's deployment.
     resolveUrl(settings.alerts.destination, access.alertSecrets);
-    this.sources = new RollbackTriggerSampler(settings.sources, access, runtime.now);
-    this.switches = new CutoverSwitches(access.consul, settings.keys);
+    const switches = new CutoverSwitches(access.consul, settings.keys);
+    this.switches = new SwitchTracker(switches, runtime);
     this.ledger = new CutoverLedgerWriter(
       { folder: settings.ledger, namespace: settings.namespace, writer: access.writer },
       access.nomad,
@@ -151,16 +71,10 @@ export class Guardian {
       runtime,
       (severity, summary, facts) => this.alert("backup", severity, summary, facts),
     );
-    this.systemJobs = new SystemJobRescheduler(
-      { ...settings.systemJobs, namespace: settings.namespace },
-      access.nomad,
-      runtime,
-      (severity, summary, facts) => this.alert("system-job", severity, summary, facts),
-    );
     const notify: IncidentNotifier = (kind, severity, summary, facts) => {
       runtime.log(severity === "critical" ? "error" : "info", summary);
       this.ledger.append(kind, { severity, summary, ...facts });
-      this.alert(kind, severity, summary, { owner: this.currentSwitchValues().workerOwner, ...facts });
+      this.alert(kind, severity, summary, { owner: this.switches.currentValues().workerOwner, ...facts });
     };
     this.duplicateWorkerGuard = new DuplicateWorkerGuard(
       settings.sources,
@@ -168,14 +82,15 @@ export class Guardian {
       (severity, summary, facts) => notify("one-worker", severity, summary, facts),
     );
     this.claims = new ProcedureClaimTracker(runtime.now);
-    this.observer = new HealthObserver(settings, access, runtime.now, this.switches, this.claims);
+    this.samples = new TriggerSampleCollector(settings, access, runtime, this.switches, this.claims);
+    this.observer = new HealthObserver(settings, access, runtime.now, switches, this.claims);
     const haltSettings = {
       api: settings.sources.api,
       apiToken: access.apiToken,
       key: settings.keys.tradingHalt,
       idleIntervalMs: settings.outages.checkIntervalMs,
     };
-    this.tradingHalt = new TradingHaltEnforcer(haltSettings, this.switches, runtime, notify);
+    this.tradingHalt = new TradingHaltEnforcer(haltSettings, switches, runtime, notify);
     this.outages = new OutageMonitor(this.observer, runtime, notify, this.ledger, this.tradingHalt);
     const silenceExplained = () =>
       this.claims.isInDowntime() || this.outages.findings.some(({ id }) => id === "nomad" || id.startsWith("node:"));
@@ -187,25 +102,17 @@ export class Guardian {
       silenceExplained,
     );
     this.rollback = new AutoRollback(this.observer, runtime, (...alert) => this.alert(...alert), this.ledger);
-    this.givenUpJobs = new FailedDeploymentReverter(
-      { ...settings.givenUpJobs, namespace: settings.namespace },
-      access.nomad,
+    this.triggers = new TriggerEvaluator(
+      settings,
       runtime,
-      (severity, summary, facts) => this.alert("given-up", severity, summary, facts),
-      async () => this.claims.isInDowntime(),
+      this.samples.byTrigger,
+      this.switches,
+      this.rollback,
+      this.outages,
+      this.ledger,
+      (severity, summary, facts) => this.alert("verdict", severity, summary, facts),
     );
-    this.stuckAllocations = new StuckAllocationReplacer(
-      { ...settings.givenUpJobs, namespace: settings.namespace },
-      access.nomad,
-      runtime,
-      async () => this.claims.isInDowntime(),
-    );
-    this.spread = new ReplicaRebalancer(
-      { ...settings.spread, namespace: settings.namespace },
-      access.nomad,
-      runtime,
-      async () => this.claims.findConflict() !== undefined,
-    );
+    this.jobRepairs = new JobRepairs(settings, access.nomad, runtime, this.claims, (...alert) => this.alert(...alert));
     this.prometheusAlerts = new PrometheusAlertForwarder(
       runtime.now,
       (severity, summary, facts) => this.alert("measured", severity, summary, facts),
@@ -223,25 +130,17 @@ export class Guardian {
   async runRound(): Promise<void> {
     // Repair Nomad jobs in the background, in both `advise` and `act` mode, because repairs change neither the worker's
     // owner nor the traffic switch.
-    void this.systemJobs.check();
-    void this.givenUpJobs.check();
-    void this.stuckAllocations.checkJobs();
-    void this.spread.check();
-    await this.readSwitches();
+    this.jobRepairs.startChecks();
+    await this.switches.refresh();
     await this.collectSamples();
     // Before a rollback, check again whether a data plane outage explains the errors: the periodic health check may
     // still be waiting for its timeout.
-    if (
-      ROLLBACK_TRIGGER_NAMES.some((name) =>
-        this.rollback.isRollbackRequired(this.settings.triggers[name], this.samples[name]),
-      )
-    )
-      await this.observer.checkDataPlane();
-    this.evaluateTriggers();
+    if (this.triggers.samplesRequireRollback()) await this.observer.checkDataPlane();
+    this.triggers.evaluate();
     // A second worker halts trading in both `advise` and `act` mode.
     void this.duplicateWorkerGuard.check(
-      this.judgements.duplicateIngestionRuns,
-      this.currentSwitchValues().workerOwner,
+      this.triggers.judgements.duplicateIngestionRuns,
+      this.switches.currentValues().workerOwner,
     );
     if (this.settings.mode === "act") await this.rollBackIfRequired();
     this.appendSummaryIfDue();
@@ -301,154 +200,37 @@ export class Guardian {
     };
   }
 
-  /**
-   * Reads the cutover switches (worker owner and traffic) from Consul. While Consul is unreachable, keeps the last
-   * values, as the gateway does.
-   */
-  private async readSwitches(): Promise<void> {
-    try {
-      this.lastSwitches = await this.switches.read();
-      this.isConsulReachable = true;
-    } catch (error) {
-      this.isConsulReachable = false;
-      this.runtime.log("warning", `the switches cannot be read: ${describeError(error)}`);
-    }
-  }
-
   private async collectSamples(): Promise<void> {
-    const { triggers, readIntervalMs } = this.settings;
-    const [api, rl] = await Promise.all([this.sources.probeApi(), this.sources.probeRlService()]);
-    this.addSamples(
-      "apiErrorRatio",
-      api.samples.map((sample) => this.attributeSample(sample)),
-    );
-    this.addSamples("rlErrorRatio", [this.attributeSample(rl)]);
+    const fresh = await this.samples.probeServices();
     const now = this.runtime.now();
     if (now < this.nextReadAt) return;
-    this.nextReadAt = now + readIntervalMs;
+    this.nextReadAt = now + this.settings.readIntervalMs;
     // Check backups in the background, so that an unresponsive Nomad does not delay the trigger evaluation.
     void this.backup.check();
     void this.backupStream.check();
-    const windows = {
-      duplicates: triggers.duplicateIngestionRuns.windowMs,
-      failures: triggers.unresolvedConvexWriteFailures.windowMs,
-    };
-    const { duplicates, failures } = await this.sources.readIngestion(windows, api.fresh);
-    this.addSamples("duplicateIngestionRuns", [duplicates]);
-    this.addSamples("unresolvedConvexWriteFailures", [failures]);
-  }
-
-  /**
-   * Returns a probe sample as it applies to Nomad's services, or undefined if it does not apply. Probes go through the
-   * gateway, so they do not measure Nomad's services while traffic goes to legacy. An error while Consul is also
-   * unreachable becomes missing data: the fault may be this node's network, and an isolated guardian must not roll back
-   * healthy services.
-   */
-  private attributeSample(sample: TriggerSample): TriggerSample | undefined {
-    if (!this.lastSwitches) return { at: sample.at, missing: "it is not known yet where traffic goes" };
-    if (this.lastSwitches.traffic.value !== "nomad" || this.claims.isInDowntime()) return undefined;
-    return "error" in sample && sample.error && !this.isConsulReachable
-      ? {
-          at: sample.at,
-          missing: "it failed while Consul did not answer either, so the fault may be this node's own network",
-        }
-      : sample;
-  }
-
-  private addSamples(name: RollbackTriggerName, taken: (TriggerSample | undefined)[]): void {
-    this.samples[name].push(...taken.filter((sample) => sample !== undefined));
-    this.samples[name] = samplesInWindow(this.samples[name], this.settings.triggers[name].windowMs, this.runtime.now());
-  }
-
-  private evaluateTriggers(): void {
-    for (const name of ROLLBACK_TRIGGER_NAMES) {
-      const before = this.judgements[name]?.verdict;
-      const judgement = evaluateTrigger(this.settings.triggers[name], this.samples[name], this.runtime.now());
-      this.judgements[name] = judgement;
-      const facts = {
-        trigger: name,
-        previous: before ?? "none",
-        ...judgement,
-        threshold: this.settings.triggers[name].threshold,
-        ...this.currentSwitchValues(),
-      };
-      if (judgement.verdict !== before) {
-        this.runtime.log(
-          judgement.verdict === "fail" ? "error" : "info",
-          `${name}: ${facts.previous} -> ${judgement.verdict}: ${judgement.reason}`,
-        );
-        this.ledger.append("verdict", { ...facts, mode: this.settings.mode });
-      }
-      this.reportVerdict(name, facts);
-    }
-  }
-
-  private reportVerdict(name: RollbackTriggerName, facts: TriggerResult): void {
-    const { verdict, reason } = facts;
-    const previous = this.reported[name];
-    // A guardian always starts with too few samples, so neither the initial inconclusive verdict nor the first pass is
-    // alerted.
-    if (previous === undefined && verdict !== "fail")
-      return void (this.reported[name] = verdict === "pass" ? verdict : undefined);
-    // An inconclusive error ratio is expected while traffic goes to legacy, because Nomad's services are then not
-    // sampled.
-    if (verdict === "inconclusive" && name.endsWith("ErrorRatio") && this.lastSwitches?.traffic.value === "legacy")
-      return;
-    // Do not alert on a trigger verdict that an outage explains, because the outage has its own page. A failing trigger
-    // is still reported if a rollback can help.
-    const advice =
-      this.lastSwitches?.owner.value === "nomad" && this.requiresRollback(name) ? this.rollback.formatAdvice() : "";
-    const explained = this.outages.explainsErrors() || (verdict === "fail" && !this.requiresRollback(name));
-    if (verdict === previous || (previous !== "fail" && !advice && explained)) return;
-    this.reported[name] = verdict;
-    this.alert("verdict", SEVERITY_BY_VERDICT[verdict], `${name} is ${verdict}: ${reason}. ${advice}`.trim(), {
-      ...facts,
-      previous: previous ?? "none",
-    });
-  }
-
-  private requiresRollback(name: RollbackTriggerName): boolean {
-    return (
-      this.judgements[name]?.verdict === "fail" &&
-      this.rollback.isRollbackRequired(this.settings.triggers[name], this.samples[name])
-    );
+    await this.samples.readIngestion(fresh);
   }
 
   private async rollBackIfRequired(): Promise<void> {
-    const reasons = ROLLBACK_TRIGGER_NAMES.filter((name) => this.requiresRollback(name)).map(
-      (name) => `${name}: ${this.judgements[name]?.reason}`,
-    );
-    this.lastSwitches = (await this.rollback.rollBackIfRequired(reasons, this.lastSwitches)) ?? this.lastSwitches;
+    const reasons = this.triggers.listRollbackReasons();
+    this.switches.last = (await this.rollback.rollBackIfRequired(reasons, this.switches.last)) ?? this.switches.last;
   }
 
   private appendSummaryIfDue(): void {
     if (this.runtime.now() < this.nextSummaryAt) return;
     this.nextSummaryAt = this.runtime.now() + this.settings.summaryIntervalMs;
-    const each = Object.fromEntries(
-      ROLLBACK_TRIGGER_NAMES.map((name) => [
-        name,
-        `${this.judgements[name]?.verdict}: ${this.judgements[name]?.reason}`,
-      ]),
-    );
     const { verdict, reason } = this.outages.trading ?? { verdict: "inconclusive", reason: "not checked yet" };
     this.ledger.append("summary", {
       verdict: this.verdict(),
-      ...each,
+      ...this.triggers.summarize(),
       trading: `${verdict}: ${reason}`,
-      ...this.currentSwitchValues(),
+      ...this.switches.currentValues(),
       mode: this.settings.mode,
     });
   }
 
   verdict(): TriggerVerdict {
-    return combineVerdicts(ROLLBACK_TRIGGER_NAMES.map((name) => this.judgements[name]?.verdict ?? "inconclusive"));
-  }
-
-  private currentSwitchValues(): { workerOwner: string; traffic: string } {
-    return {
-      workerOwner: this.lastSwitches?.owner.value ?? "unknown",
-      traffic: this.lastSwitches?.traffic.value ?? "unknown",
-    };
+    return this.triggers.verdict();
   }
 
   private alert(kind: string, severity: string, summary: string, facts: object): void {
@@ -479,31 +261,12 @@ export class Guardian {
   }
 
   collectMetrics(): MetricsSnapshot {
-    const none: TriggerResult = {
-      verdict: "inconclusive",
-      value: null,
-      answered: 0,
-      attempted: 0,
-      reason: "not judged yet",
-    };
-    const { owner, traffic } = {
-      owner: this.lastSwitches?.owner.value ?? "unknown",
-      traffic: this.lastSwitches?.traffic.value ?? "unknown",
-    };
     return {
-      triggers: Object.fromEntries(
-        ROLLBACK_TRIGGER_NAMES.map((name) => [
-          name,
-          { ...(this.judgements[name] ?? none), threshold: this.settings.triggers[name].threshold },
-        ]),
-      ),
+      triggers: this.triggers.collectMetrics(),
       overall: this.verdict(),
-      switches: { workerOwner: owner, traffic },
+      switches: this.switches.currentValues(),
       backup: { ...this.backup.gauges(), ...this.backupStream.gauges() },
-      systemJobs: this.systemJobs.collectMetrics(),
-      revivals: this.givenUpJobs.revertCounts(),
-      spread: this.spread.moveCounts(),
-      versions: this.givenUpJobs.deployedVersions(),
+      ...this.jobRepairs.collectMetrics(),
       procedures: [...new Set(this.claims.listLive().map(({ kind }) => kind))],
       outages: this.outages.listReportedFindings(),
       tradingHalt: this.tradingHalt.halt ?? (this.tradingHalt.hasReadRecord ? null : undefined),

@@ -1,0 +1,66 @@
+/** The guardian's settings, credentials and runtime dependencies. */
+import type { AlertSecrets } from "./alert-destination";
+import type { AlertSettings } from "./alerts";
+import type { BackupMonitorSettings } from "./backup-monitor";
+import type { StreamMonitorSettings } from "./backup-stream-monitor";
+import type { FailedDeploymentSettings } from "./failed-deployments";
+import type { NomadConnection } from "./ledger";
+import type { OutageDetectionSettings } from "./observer";
+import type { RebalanceSettings } from "./rebalancer";
+import type { SamplerSettings } from "./sampler";
+import type { SystemJobSettings } from "./system-jobs";
+import type { RollbackTriggerRule } from "./verdict";
+
+export type RollbackTriggerName =
+  "duplicateIngestionRuns" | "unresolvedConvexWriteFailures" | "apiErrorRatio" | "rlErrorRatio";
+
+export const ROLLBACK_TRIGGER_NAMES: readonly RollbackTriggerName[] = [
+  "duplicateIngestionRuns",
+  "unresolvedConvexWriteFailures",
+  "apiErrorRatio",
+  "rlErrorRatio",
+];
+
+export interface GuardianConfig {
+  environment: string;
+  /** Nomad namespace. */
+  namespace: string;
+  mode: "advise" | "act";
+  /** Port that serves /healthz and /metrics. */
+  port: number;
+  sources: SamplerSettings;
+  triggers: Record<RollbackTriggerName, RollbackTriggerRule>;
+  keys: { workerOwner: string; workerLease: string; traffic: string; claims: string; tradingHalt: string };
+  /** Nomad variable path prefix for the guardian's ledger entries. */
+  ledger: string;
+  /** Health check URL of the legacy API. Omitted once legacy is retired. */
+  legacyHealthUrl?: string;
+  alerts: AlertSettings;
+  outages: OutageDetectionSettings;
+  backup: BackupMonitorSettings;
+  backupStream: StreamMonitorSettings;
+  systemJobs: SystemJobSettings;
+  givenUpJobs: FailedDeploymentSettings;
+  spread: RebalanceSettings;
+  /**
+   * Interval between rounds of the main loop, each of which probes the services and evaluates the rollback triggers.
+   */
+  probeIntervalMs: number;
+  /** Interval between reads of the ingestion runs and the retry queue. */
+  readIntervalMs: number;
+  /** Interval between summary entries in the ledger. */
+  summaryIntervalMs: number;
+}
+
+export interface ClockAndLogger {
+  now: () => number;
+  log: (level: string, message: string) => void;
+}
+
+export interface GuardianCredentials {
+  apiToken: string;
+  alertSecrets: AlertSecrets;
+  writer: string;
+  nomad: NomadConnection;
+  consul: { address: string; token: string };
+}

@@ -1,0 +1,67 @@
+/** Runs the guardian's repairs of Nomad jobs: system jobs, failed deployments, stuck allocations and replica spread. */
+import type { ProcedureClaimTracker } from "./claims";
+import type { ClockAndLogger, GuardianConfig } from "./config";
+import { FailedDeploymentReverter } from "./failed-deployments";
+import type { NomadConnection } from "./ledger";
+import type { MetricsSnapshot } from "./metrics";
+import { ReplicaRebalancer } from "./rebalancer";
+import { StuckAllocationReplacer } from "./stuck-allocations";
+import { SystemJobRescheduler } from "./system-jobs";
+
+export class JobRepairs {
+  private readonly systemJobs: SystemJobRescheduler;
+  private readonly givenUpJobs: FailedDeploymentReverter;
+  private readonly stuckAllocations: StuckAllocationReplacer;
+  private readonly spread: ReplicaRebalancer;
+
+  constructor(
+    settings: GuardianConfig,
+    nomad: NomadConnection,
+    runtime: ClockAndLogger,
+    claims: ProcedureClaimTracker,
+    alert: (kind: string, severity: string, summary: string, facts: object) => void,
+  ) {
+    this.systemJobs = new SystemJobRescheduler(
+      { ...settings.systemJobs, namespace: settings.namespace },
+      nomad,
+      runtime,
+      (severity, summary, facts) => alert("system-job", severity, summary, facts),
+    );
+    this.givenUpJobs = new FailedDeploymentReverter(
+      { ...settings.givenUpJobs, namespace: settings.namespace },
+      nomad,
+      runtime,
+      (severity, summary, facts) => alert("given-up", severity, summary, facts),
+      async () => claims.isInDowntime(),
+    );
+    this.stuckAllocations = new StuckAllocationReplacer(
+      { ...settings.givenUpJobs, namespace: settings.namespace },
+      nomad,
+      runtime,
+      async () => claims.isInDowntime(),
+    );
+    this.spread = new ReplicaRebalancer(
+      { ...settings.spread, namespace: settings.namespace },
+      nomad,
+      runtime,
+      async () => claims.findConflict() !== undefined,
+    );
+  }
+
+  /** Starts every check that is due, and does not wait for them. */
+  startChecks(): void {
+    void this.systemJobs.check();
+    void this.givenUpJobs.check();
+    void this.stuckAllocations.checkJobs();
+    void this.spread.check();
+  }
+
+  collectMetrics(): Pick<MetricsSnapshot, "systemJobs" | "revivals" | "spread" | "versions"> {
+    return {
+      systemJobs: this.systemJobs.collectMetrics(),
+      revivals: this.givenUpJobs.revertCounts(),
+      spread: this.spread.moveCounts(),
+      versions: this.givenUpJobs.deployedVersions(),
+    };
+  }
+}
