@@ -93,8 +93,8 @@ export function redactSecrets({ check, outcome }: DoctorCheckResult, secrets: re
   return {
     check,
     outcome:
-      outcome.verdict === "pass"
-        ? { ...outcome, detail: clean(outcome.detail) }
-        : { ...outcome, detail: clean(outcome.detail), mend: clean(outcome.mend) },
+      "mend" in outcome
+        ? { ...outcome, detail: clean(outcome.detail), mend: clean(outcome.mend) }
+        : { ...outcome, detail: clean(outcome.detail) },
   };
 }
