@@ -89,6 +89,14 @@ function formatImageVersion(version: string): string {
 
 const variableName = (path: string): string => `${path.startsWith(secretVariable("")) ? "secret" : "variable"} ${path}`;
 
+/** Finds the keys of Vault secrets and Nomad variables that a part of a template uses. */
+function findReferencedKeys(text: string): string[] {
+  return [
+    ...text.matchAll(/\.Data\.data\.([A-Za-z_]\w*)|index \.Data\.data "([^"]+)"/g),
+    ...text.matchAll(/\{\{ *\.([A-Za-z_]\w*)\.Value|\(index \. "([^"]+)"\)\.Value/g),
+  ].map(([, dotted, quoted]) => dotted ?? quoted);
+}
+
 /** Finds the Vault secrets and Nomad variables that a template reads, each with the keys that it uses. */
 function findTemplateReferences(text: string): Map<string, Set<string>> {
   const found = new Map<string, Set<string>>();
@@ -97,17 +105,15 @@ function findTemplateReferences(text: string): Map<string, Set<string>> {
   )) {
     const name = kind === "secret" ? `secret ${path.replace("/data/", "/")}` : variableName(path);
     const keys = found.get(name) ?? new Set<string>();
-    for (const [, dotted, quoted] of block.matchAll(/\.Data\.data\.([A-Za-z_]\w*)|index \.Data\.data "([^"]+)"/g))
-      keys.add(dotted ?? quoted);
-    for (const [, dotted, quoted] of block.matchAll(/\{\{ *\.([A-Za-z_]\w*)\.Value|\(index \. "([^"]+)"\)\.Value/g))
-      keys.add(dotted ?? quoted);
+    for (const key of findReferencedKeys(block)) keys.add(key);
     found.set(name, keys);
   }
   return found;
 }
 
 /**
- * Describes a template change: the secrets and variables that it starts or stops reading, or else its changed lines.
+ * Describes a template change: the secrets and variables that it starts or stops reading, and the number of other
+ * changed lines. Never shows a line, which may contain a secret.
  * @param before the template object or its text; undefined if the template is new
  */
 export function describeTemplateChange(file: string, before: unknown, after: unknown): string[] {
@@ -116,8 +122,25 @@ export function describeTemplateChange(file: string, before: unknown, after: unk
   const references = describeReferenceChanges(findTemplateReferences(was ?? ""), findTemplateReferences(is ?? ""));
   if (was === undefined) return [`file ${file} is new`, ...references];
   if (is === undefined) return [`file ${file} is removed`, ...references];
-  if (references.length > 0) return references;
-  return [`file ${file}: ${describeLineChanges(was, is)}`];
+  if (references.length === 0) return [`file ${file}: ${describeLineChanges(was, is)}`];
+  const [restWas, restIs] = [omitReferenceLines(was, is), omitReferenceLines(is, was)];
+  return restWas === restIs ? references : [...references, `file ${file}: ${describeLineChanges(restWas, restIs)}`];
+}
+
+/** Matches an action that opens or closes the block in which a secret or variable is read. */
+const BLOCK_ACTION = /\{\{-? *(?:(?:with secret|with nomadVar|if nomadVarExists) "[^"]+"|end) *-?\}\}/g;
+
+/**
+ * Removes from a template what `describeReferenceChanges` reports: the actions around each block, and the lines that
+ * use a key that the other version does not.
+ */
+function omitReferenceLines(template: string, otherVersion: string): string {
+  const otherKeys = new Set(findReferencedKeys(otherVersion));
+  return template
+    .replace(BLOCK_ACTION, "")
+    .split("\n")
+    .filter((line) => line !== "" && findReferencedKeys(line).every((key) => otherKeys.has(key)))
+    .join("\n");
 }
 
 function templateText(template: unknown): string | undefined {
@@ -144,7 +167,7 @@ function describeReferenceChanges(
 
 /** Counts added and removed lines regardless of their position, such as "2 lines added, 1 line removed". */
 function describeLineChanges(before: string, after: string): string {
-  const [was, is] = [before, after].map((text) => text.split("\n"));
+  const [was, is] = [before, after].map((text) => (text === "" ? [] : text.split("\n")));
   const extra = (of: readonly string[], over: readonly string[]): number => {
     const left = new Map<string, number>();
     for (const line of over) left.set(line, (left.get(line) ?? 0) + 1);
