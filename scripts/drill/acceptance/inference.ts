@@ -14,7 +14,7 @@ import {
   measureLongestOutage,
   type ProbeTarget,
 } from "./availability-probes";
-import type { DrillCluster } from "./cluster";
+import type { DrillCluster, HealthyAllocation } from "./cluster";
 import { JOBS } from "../../../contracts/services";
 
 export interface InferenceDrillCluster extends DrillCluster {
@@ -37,7 +37,7 @@ const MAX_OUTAGE_MS = 10_000;
 const TRAINING_STAGGER_MS = 500;
 /** Time under load before the node is killed, to show that requests succeed. */
 const BASELINE_MS = 3_000;
-/** Time for Nomad to detect the lost node, and then for its replica to be rescheduled or the node to return. */
+/** Time for Nomad to detect the lost node, for the node to return, and for the guardian to move a replica back. */
 const RECOVERY_TIMEOUT_MS = 180_000;
 
 /**
@@ -51,7 +51,8 @@ export async function runInferenceDrill(
   const { clock, appNodes, dataNode } = world;
   const began = clock.now();
   const lost = appNodes.find((node) => node !== dataNode)!;
-  const before = (await world.healthyAllocations()).filter(({ job }) => job === JOBS.rlService);
+  const listReplicas = async () => (await world.healthyAllocations()).filter(({ job }) => job === JOBS.rlService);
+  const before = await listReplicas();
   if (!before.some(({ node }) => node === lost) || !before.some(({ node }) => node === dataNode))
     return preconditionFailureOutcome(
       "a replica of the RL service on each app node",
@@ -100,14 +101,11 @@ export async function runInferenceDrill(
     faults.push({ from, to: clock.now() - began, kind: "fault", what: `${lost} lost` });
     checks.push({
       id: "back",
-      title: "the RL service has as many replicas as before",
+      title: "the RL service has as many replicas as before, on the same nodes",
       outcome: await waitUntilNoProblems(
         world,
         signal,
-        async () =>
-          (await world.healthyAllocations()).filter(({ job }) => job === JOBS.rlService).length >= before.length
-            ? []
-            : ["a replica is missing"],
+        async () => findRecoveryProblems(before, await listReplicas()),
         RECOVERY_TIMEOUT_MS,
       ),
     });
@@ -136,4 +134,13 @@ export async function runInferenceDrill(
     figures: buildOutageMeasurements([watched], MAX_OUTAGE_MS),
     lanes: [{ label: "injected fault", stretches: faults }, buildProbeTimelineLane(watched)],
   };
+}
+
+/** Compares the replicas with those before the fault. Replicas that share one node would not survive its loss. */
+function findRecoveryProblems(before: readonly HealthyAllocation[], now: readonly HealthyAllocation[]): string[] {
+  const emptyNodes = [...new Set(before.map(({ node }) => node))].filter(
+    (name) => !now.some(({ node }) => node === name),
+  );
+  if (emptyNodes.length > 0) return emptyNodes.map((node) => `no replica runs on ${node}`);
+  return now.length < before.length ? ["a replica is missing"] : [];
 }

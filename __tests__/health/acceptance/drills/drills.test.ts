@@ -126,6 +126,16 @@ describe("inference", () => {
     expect([...world.dead]).toEqual([]);
   });
 
+  test("planted: the replicas return, but all on one node", async () => {
+    // Nomad reschedules the lost replica on the data node, and nothing moves it back.
+    world.heal = async (node) => {
+      if (world.dead.delete(node)) await world.drain(node);
+    };
+    expect(wrong(await runInferenceDrill(world, silent, never))).toEqual({
+      back: expect.stringContaining("no replica runs on server-2"),
+    });
+  });
+
   test("planted: a repeated training, two failed trainings, a missing inference replica", async () => {
     world.planted.repeats = true;
     await scene("a training that was repeated", "inference");
