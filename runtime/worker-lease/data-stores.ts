@@ -119,6 +119,11 @@ async function findConvexProblem(url: string) {
 
 /** Probes Postgres as pg_isready does: any response except "not ready" is healthy. Returns the problem, if any. */
 function findPostgresProblem(url: string): Promise<string | undefined> {
+  // Never quote the URL, because it contains the password.
+  if (!URL.canParse(url))
+    return Promise.resolve(
+      "TIMESCALE_URL is not a valid URL. Fix: correct it, and percent-encode special characters in its password",
+    );
   const { hostname, port } = new URL(url);
   return new Promise((resolve) => {
     const socket = connect({ host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || 5432) });

@@ -124,3 +124,12 @@ test("releasing the lease first closes its own worker's runs, but a refused sess
   await lease.perform({ type: "release", session: "a" });
   expect(runs[0].status).toBe("abandoned");
 });
+
+test("an invalid Postgres URL is reported without its password", async () => {
+  const outcome = await observeWith(FREE, { TIMESCALE_URL: "postgres://app:hunter2/x@127.0.0.1/db" });
+  expect(outcome).toMatchObject({
+    type: "observe-failed",
+    why: expect.stringContaining("TIMESCALE_URL is not a valid URL"),
+  });
+  expect(JSON.stringify(outcome)).not.toContain("hunter2");
+});
