@@ -64,10 +64,11 @@ test("runs that depend on a changed value are removed for repetition; the others
       ],
     },
   ]);
-  const told = /^3 .*`aaaa`.*`nomad\.failoverHeartbeatTtl` .*33s.*: `node-killed` \(1, 2\), `redeploy` \(1\)\.$/m.exec(
-    renderDrillSummary(summarizeDrillReport(report)),
-  );
-  expect(renderDrillReportPage(report)).toContain(told![0].replaceAll("`", ""));
+  const notice =
+    /^3 .*`aaaa`.*`nomad\.failoverHeartbeatTtl` .*33s.*: `node-killed` \(1, 2\), `redeploy` \(1\)\.$/m.exec(
+      renderDrillSummary(summarizeDrillReport(report)),
+    );
+  expect(renderDrillReportPage(report)).toContain(notice![0].replaceAll("`", ""));
 });
 
 test("after two resumes each run keeps its original commit and values, unless it is repeated", () => {

@@ -77,8 +77,8 @@ describe("the page", () => {
     };
     expect(verdictTitle(begunAgain)).toMatch(/ \(1 .+\)$/);
     expect(verdictTitle(begunAgain).replace(/ \(1 .+\)$/, "")).toBe(verdictTitle({ ...held, settings }));
-    const told = renderDrillReportPage(begunAgain);
-    for (const word of [`${title}, repetition 2`, "the <engine> was gone"]) expect(told).toContain(escaped(word));
+    const rendered = renderDrillReportPage(begunAgain);
+    for (const word of [`${title}, repetition 2`, "the <engine> was gone"]) expect(rendered).toContain(escaped(word));
     expect(renderDrillSummary(summarizeDrillReport(begunAgain))).toMatch(/; 1 run .+\.$/m);
     expect(JSON.parse(serializeReportSummary(begunAgain)).brokeOff).toHaveLength(1);
   });
@@ -258,14 +258,14 @@ describe("as data", () => {
       of: 10_000,
       samples: 6,
     });
-    const told = readFileSync("docs/reference/drill.md", "utf8");
+    const reference = readFileSync("docs/reference/drill.md", "utf8");
     for (const field of [
       ...Object.keys(record),
       ...Object.keys(report.runs[0]),
       ...Object.keys(summarizeDrillReport(report).summary[0].policies!.lease),
       ...Object.keys(summarizeDrillReport(report).margins),
     ])
-      expect(told).toMatch(new RegExp(`\`${field}(\\[\\])?\``));
+      expect(reference).toMatch(new RegExp(`\`${field}(\\[\\])?\``));
   });
 });
 

@@ -76,11 +76,11 @@ async function started(port: number): Promise<void> {
     const end = ended(child);
     await started(port);
     await new Promise((resolve) => setTimeout(resolve, 300));
-    const told = Date.now();
+    const signalledAt = Date.now();
     child.kill("SIGTERM");
     const { code, at } = await end;
     expect(code).toBe(128 + 15);
-    expect(at - told).toBeLessThan(3_000);
+    expect(at - signalledAt).toBeLessThan(3_000);
   });
 
   test("the command's own exit code is passed on", async () => {

@@ -23,25 +23,25 @@ const diffOf = async (plans: Plans): Promise<EnvironmentDiff> => ({
   guardrails: { held: 7 },
 });
 
-async function told(plan: unknown): Promise<{ readonly status: number; readonly text: string }> {
+async function renderDiff(plan: unknown): Promise<{ readonly status: number; readonly text: string }> {
   const diff = await diffOf([["app", plan]]);
   return { status: diffExitCode(diff), text: formatDiffText(diff) + formatDiffComment(diff) + JSON.stringify(diff) };
 }
 
 /** Compares the description of the plans, as stacks of one diff, with the transcript's scene. */
-async function expectTold(scene: string, plans: Plans): Promise<void> {
+async function expectDiffTranscript(scene: string, plans: Plans): Promise<void> {
   const diff = await diffOf(plans);
   expectTranscript("diff", [], { written: formatDiffText(diff), status: diffExitCode(diff) }, [], scene);
 }
 
 test.each(Object.entries(PLANS))("%s, as Terraform plans it", async (name, { status }) => {
-  const diff = await told(planOf(name));
+  const diff = await renderDiff(planOf(name));
   expect(diff.status).toBe(status);
   expect(diff.text).not.toMatch(/hunter|the-id-may-be-its-value/);
 });
 
 test("describes each plan", () =>
-  expectTold(
+  expectDiffTranscript(
     "what Terraform plans",
     Object.keys(PLANS).map((name) => [name, planOf(name)]),
   ));
@@ -102,8 +102,8 @@ const CHANGES: Plans = [
   ],
 ];
 
-test.each(CHANGES)("%s", async (_what, plan) => expect((await told(plan)).status).toBe(2));
-test("describes each of these changes", () => expectTold("what providers plan", CHANGES));
+test.each(CHANGES)("%s", async (_what, plan) => expect((await renderDiff(plan)).status).toBe(2));
+test("describes each of these changes", () => expectDiffTranscript("what providers plan", CHANGES));
 
 const NO_PLANS: Plans = [
   ["a state", { format_version: "1.0", values: {} }],
@@ -116,9 +116,9 @@ const NO_PLANS: Plans = [
 ];
 
 test.each(NO_PLANS)("%s is refused, not treated as a plan without changes", async (_what, plan) =>
-  expect((await told(plan)).status).toBe(1),
+  expect((await renderDiff(plan)).status).toBe(1),
 );
-test("says what input to give instead", () => expectTold("what is no plan", NO_PLANS));
+test("says what input to give instead", () => expectDiffTranscript("what is no plan", NO_PLANS));
 
 describe("in a job, no secret is shown", () => {
   interface Spec {
@@ -168,16 +168,16 @@ describe("in a job, no secret is shown", () => {
   ];
 
   test.each(JOBS)("%s", async (_what, plan) => {
-    const diff = await told(plan);
+    const diff = await renderDiff(plan);
     expect(diff.text).not.toContain("hunter");
     expect(diff.status).toBe(2);
   });
-  test("still shows what changes", () => expectTold("secrets in a job", JOBS));
+  test("still shows what changes", () => expectDiffTranscript("secrets in a job", JOBS));
 });
 
 test("a set member that forces a replacement is named only if it is not secret", async () => {
   const replacedBy = (path: readonly unknown[], after_sensitive: object) =>
-    told(
+    renderDiff(
       planWith(
         change(
           "x",
@@ -194,7 +194,7 @@ test("a set member that forces a replacement is named only if it is not secret",
 
 test("shows where two long values with a common prefix differ, splits no character, and names invisible ones", async () => {
   const values = (before: string, after: string) =>
-    told(planWith(change("x", ["update"], { value: before }, { value: after })));
+    renderDiff(planWith(change("x", ["update"], { value: before }, { value: after })));
   expect((await values(`${"🔴".repeat(100)}old`, `${"🔴".repeat(100)}new`)).text).toContain(
     `value …${"🔴".repeat(20)}old to …${"🔴".repeat(20)}new`,
   );

@@ -398,11 +398,11 @@ describe("the command", () => {
     const deployment = { job: "gvfx-api", version: 3, status: "successful", why: "", at };
     const past = async () => ({ nodes: [], allocations: [], deployments: [deployment] });
     const alert = { at: at + 1_000, until: at + 31_000, who: "witness", what: "alert", then: "NodeAway" } as const;
-    const told = async () => ({ events: [alert], missing: ["guardian's ledger: no answer"] });
+    const readPartialAlerts = async () => ({ events: [alert], missing: ["guardian's ledger: no answer"] });
     const command = statusCommand(() => environment, {
       write: (text) => void lines.push(text),
       readHistory: past,
-      readAlerts: told,
+      readAlerts: readPartialAlerts,
     });
     await parsed(command, ["--since", "6h"], (text) => void lines.push(text));
     expect(process.exitCode).toBe(0);

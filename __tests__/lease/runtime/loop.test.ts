@@ -16,7 +16,7 @@ test("acquires the lease, starts the worker with its environment, and renews eve
 
 test("in standby, logs what it is waiting for whenever that changes", async () => {
   const { loop, advance, answers, lines } = createLoopFixture();
-  const told = () => lines.filter(({ event }) => event === "phase").map(({ message }) => message);
+  const phaseMessages = () => lines.filter(({ event }) => event === "phase").map(({ message }) => message);
   answers.observe = () => ({ type: "observed", owner: "legacy", ownerIndex: 7, holder: null });
   loop.run();
   await advance(3_000);
@@ -24,7 +24,7 @@ test("in standby, logs what it is waiting for whenever that changes", async () =
   await advance(3_000);
   answers.observe = () => ({ type: "observe-failed", why: "Consul gives no usable response" });
   await advance(3_000);
-  expect(told()).toEqual([
+  expect(phaseMessages()).toEqual([
     "standby: the owner is legacy",
     "standby: the lease is held by session s0",
     "standby: Consul gives no usable response",

@@ -143,30 +143,30 @@ export class FakeWorld implements CutoverClients {
     this[key] = to;
     this.changed(`${name} ${to}`);
   }
-  private async told<T>(call: string, value: T): Promise<T> {
+  private async respond<T>(call: string, value: T): Promise<T> {
     await this.before(call);
     return value;
   }
-  doctor = () => this.told("doctor", this.planted.doctor ?? WELL);
+  doctor = () => this.respond("doctor", this.planted.doctor ?? WELL);
   plans = () =>
-    this.told(
+    this.respond(
       "plans",
       this.planted.plans ??
         new Map<string, "empty">(["foundation", "data-plane", "app", "cutover"].map((stack) => [stack, "empty"])),
     );
-  dataMove = () => this.told("dataMove", this.planted.dataMove ?? { verdict: "pass", snapshot: "legacy.zip" });
-  isSnapshotIntact = () => this.told("snapshotKept", this.planted.snapshotKept ?? true);
+  dataMove = () => this.respond("dataMove", this.planted.dataMove ?? { verdict: "pass", snapshot: "legacy.zip" });
+  isSnapshotIntact = () => this.respond("snapshotKept", this.planted.snapshotKept ?? true);
   smoke = (side: "legacy" | "nomad") =>
-    this.told(
+    this.respond(
       `smoke ${side}`,
       this.planted.smoke ??
         (side === "legacy" && !(this.running.has("api") && this.running.has("frontend"))
           ? { verdict: "fail" as const, detail: "legacy does not answer", mend: "start it" }
           : WELL),
     );
-  coverage = () => this.told("coverage", this.planted.coverage ?? WELL);
+  coverage = () => this.respond("coverage", this.planted.coverage ?? WELL);
   sections = (expected: "open" | "closed") =>
-    this.told(
+    this.respond(
       "sections",
       this.planted.sections ??
         (this.sections_ === expected ? WELL : { verdict: "fail" as const, detail: "closed", mend: "open" }),
@@ -187,7 +187,7 @@ export class FakeWorld implements CutoverClients {
     const failed = this.traffic_ === "legacy" && !this.running.has("frontend") ? requests : 0;
     return this.planted.traffic ?? { requests, failed, bySide: landed };
   }
-  freshData = () => this.told("freshData", this.planted.freshData ?? WELL);
+  freshData = () => this.respond("freshData", this.planted.freshData ?? WELL);
   readonly guardianLog: GuardianEntry[] = [];
   /** This guardian writes a summary whenever its ledger is read. */
   async guardianEntries(): Promise<readonly GuardianEntry[]> {
@@ -202,7 +202,7 @@ export class FakeWorld implements CutoverClients {
     return this.guardianLog;
   }
   triggers = () => Promise.resolve(this.planted.triggers ?? WELL);
-  undoDataMove = () => this.told("dataBack", this.planted.dataBack ?? WELL);
+  undoDataMove = () => this.respond("dataBack", this.planted.dataBack ?? WELL);
   async recordWatch(verdict: "pass" | "none"): Promise<void> {
     await this.before(`watch ${verdict}`);
     this.watchEvidence = verdict;

@@ -12,7 +12,7 @@ import { MemoryLedger } from "./memory-ledger";
 
 const env = { ...environment, cutover: { ...environment.cutover, watch: Duration.minutes(2) } };
 
-export interface Told {
+export interface CommandOutput {
   readonly status: number;
   readonly out: string;
   readonly err: string;
@@ -29,7 +29,7 @@ export class Operator {
   ) {}
 
   /** @param args what follows `gvfx cutover` */
-  async types(...args: readonly string[]): Promise<Told> {
+  async types(...args: readonly string[]): Promise<CommandOutput> {
     const [out, err]: string[][] = [[], []];
     const command = cutoverCommand(() => env, {
       variables: {},
@@ -58,9 +58,9 @@ export class Operator {
    * Runs the command and compares its output with the transcript.
    * @param scene "" for a successful run; other scenes show only the last step
    */
-  async reads(scene: string, name: string, ...args: readonly string[]): Promise<Told> {
-    const told = await this.types(name, ...args);
-    const { out: written, err: complained, status } = told;
+  async reads(scene: string, name: string, ...args: readonly string[]): Promise<CommandOutput> {
+    const output = await this.types(name, ...args);
+    const { out: written, err: complained, status } = output;
     const steps = [
       [/^2> Steps of the [^]*\n(?=2> \d+\/\d+ )/gm, "2> …\n"],
       [/^2> Steps of the .*\n(2> {5}.*\n?)+/gm, "2> …\n"],
@@ -77,6 +77,6 @@ export class Operator {
       ],
       scene,
     );
-    return told;
+    return output;
   }
 }
