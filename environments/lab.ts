@@ -106,7 +106,8 @@ export const labWithoutTailnet: EnvironmentInput = {
     gateway: { cpuMhz: 100, memory: "128MiB" },
     postgres: { cpuMhz: 200, memory: "384MiB" },
     objectstore: { cpuMhz: 100, memory: "384MiB" },
-    convex: { cpuMhz: 200, memory: "384MiB" },
+    // Production's limit, so that the real backend (GVFX_LAB_CONVEX) runs with production's settings.
+    convex: { cpuMhz: 200, memory: "384MiB", memoryMax: "3GiB" },
   },
   tuning: {
     api: {

@@ -1,6 +1,7 @@
 /**
  * The Convex backend job. It is a singleton without local state: its data is in Postgres and its files are in MinIO.
  */
+import { convexSettings } from "../../contracts/convex-settings";
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { secretFor } from "../../contracts/secrets";
 import { CONVEX_BUCKETS, DEFAULT_PORTS, JOBS, serviceName } from "../../contracts/services";
@@ -58,6 +59,9 @@ export function convexJob(env: Environment, lock: ImageLock): JobSpec {
           // Keep old document revisions for 2 days, as Convex's own compose file does. By default they stay in
           // Postgres, and so in every backup, for 14 days.
           DOCUMENT_RETENTION_DELAY: String(Duration.days(2).seconds),
+          ...convexSettings(env.resources.convex.memoryMax ?? env.resources.convex.memory),
+          // Convex uses glibc's allocator, which by default keeps freed memory in up to 8 arenas per core of the host.
+          MALLOC_ARENA_MAX: "4",
           // Set the region and all five buckets. If any is missing, Convex silently falls back to local disk, which is
           // lost on restart.
           AWS_REGION: "us-east-1",

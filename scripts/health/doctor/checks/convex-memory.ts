@@ -1,0 +1,24 @@
+/** Compares Convex's memory limit with the smallest one that its settings fit. */
+import { MIN_CONVEX_MEMORY } from "../../../../contracts/convex-settings";
+import type { Environment } from "../../../../environments/schema";
+import { pass } from "../../../command/outcome";
+import { passWithWarning, type DoctorCheck } from "../check";
+
+/** A low limit is only a warning, because earlier releases accepted it, and a lightly loaded backend stays below it. */
+export function convexMemoryCheck(env: Environment): DoctorCheck {
+  const { memory, memoryMax } = env.resources.convex;
+  const limit = memoryMax ?? memory;
+  return {
+    id: "app.convex-memory",
+    target: "app",
+    title: "Convex's memory limit",
+    needs: [],
+    run: async () =>
+      limit.bytes >= MIN_CONVEX_MEMORY.bytes
+        ? pass(String(limit))
+        : passWithWarning(
+            `Convex is limited to ${limit}, but can use ${MIN_CONVEX_MEMORY}, so it may be killed under load or in an export`,
+            `set resources.convex.${memoryMax ? "memoryMax" : "memory"} to at least "${MIN_CONVEX_MEMORY}", then deploy data-plane`,
+          ),
+  };
+}
