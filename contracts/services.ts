@@ -244,6 +244,17 @@ export const CONVEX_BUCKETS = {
   S3_STORAGE_SEARCH_BUCKET: "convex-search",
 } as const;
 
+/** The buckets of exports and import uploads. Their objects expire, and are not backed up. */
+export const EXPIRING_BUCKETS: readonly string[] = [
+  CONVEX_BUCKETS.S3_STORAGE_EXPORTS_BUCKET,
+  CONVEX_BUCKETS.S3_STORAGE_SNAPSHOT_IMPORTS_BUCKET,
+];
+
+/** The buckets that a backup contains, in alphabetical order. Backups of earlier releases contain all five. */
+export const BACKED_UP_BUCKETS: readonly string[] = Object.values(CONVEX_BUCKETS)
+  .filter((bucket) => !EXPIRING_BUCKETS.includes(bucket))
+  .sort();
+
 /**
  * Consul KV keys that control who runs the worker and where traffic is routed. `worker-owner` and `worker-lease` are in
  * the same folder, so that one Consul transaction covers both.

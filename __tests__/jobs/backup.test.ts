@@ -1,6 +1,7 @@
 /** The backup job. __tests__/data/backup runs what it delivers. */
 import { spawnSync } from "node:child_process";
 import { jobViolations } from "../../constructs/guardrails/rules";
+import { backupStreamJob } from "../../constructs/jobs/backup-stream";
 import { backupJob } from "../../constructs/jobs/backup";
 import { DATABASE_SCRIPT, RESTIC_SCRIPT } from "../../constructs/jobs/backup-scripts";
 import { deployTimeout } from "../../constructs/nomad/job";
@@ -78,11 +79,17 @@ describe("the job", () => {
     expect(settings()).toMatchObject({ reserveBytes: 2 * 2 ** 30, dataNode: "server-1" });
   });
 
-  test("covers the whole cluster of databases and all five buckets", () => {
+  test("covers the whole cluster of databases and every bucket but those of exports and import uploads", () => {
     expect(task("database").Env).toMatchObject({
       POSTGRES_SERVER: "host=gvfx-postgres.service.consul port=5432 user=gvfx_backup",
     });
-    expect([...settings().buckets].sort()).toEqual(Object.values(CONVEX_BUCKETS).sort());
+    expect(settings().buckets).toEqual(["convex-files", "convex-modules", "convex-search"]);
+    const stream = JSON.stringify(backupStreamJob(environment, pinned));
+    expect(
+      Object.values(CONVEX_BUCKETS)
+        .filter((bucket) => stream.includes(bucket))
+        .sort(),
+    ).toEqual(settings().buckets);
   });
 
   test("each task reads only its own secrets, and the key is a file that only root reads", () => {

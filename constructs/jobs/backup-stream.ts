@@ -10,7 +10,7 @@ import { BACKUP_MOUNT } from "../../contracts/backup";
 import { STREAM_STATUS_VARIABLE, STREAMS_FOLDER } from "../../contracts/backup-stream";
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { ALERT_FIELDS } from "../../contracts/secrets";
-import { CONVEX_BUCKETS, JOBS, serviceName } from "../../contracts/services";
+import { BACKED_UP_BUCKETS, JOBS, serviceName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
 import type { Environment } from "../../environments/schema";
@@ -110,7 +110,7 @@ function objectMirrorTask(env: Environment, lock: ImageLock): TaskSpec {
   const settings: MirrorSettings = {
     environment: env.name,
     namespace: env.nomad.namespace,
-    buckets: Object.values(CONVEX_BUCKETS).sort(),
+    buckets: [...BACKED_UP_BUCKETS],
     objectstore: `http://${serviceName("objectstore")}.service.${env.consul.domain}:${env.ports.objectstore}`,
     markerBucket: MARKER_BUCKET,
     streamsFolder: STREAMS_PATH,

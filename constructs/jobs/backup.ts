@@ -7,7 +7,7 @@ import { existsSync } from "node:fs";
 import { BACKUP_MOUNT, BACKUP_STATUS_VARIABLE, LOCAL_REPOSITORY } from "../../contracts/backup";
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { ALERT_FIELDS, BACKUP_KEY_BEFORE, secretFor } from "../../contracts/secrets";
-import { CLUSTER_PORTS, CONVEX_BUCKETS, JOBS, serviceName } from "../../contracts/services";
+import { BACKED_UP_BUCKETS, CLUSTER_PORTS, JOBS, serviceName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
 import { readText } from "../../contracts/text-file";
@@ -174,7 +174,7 @@ function backupProgramTemplates(env: Environment): TemplateSpec[] {
   const settings = {
     environment: env.name,
     namespace: env.nomad.namespace,
-    buckets: Object.values(CONVEX_BUCKETS).sort(),
+    buckets: [...BACKED_UP_BUCKETS],
     objectstore: `http://${serviceName("objectstore")}.service.${env.consul.domain}:${env.ports.objectstore}`,
     deletedMarginMs: MAX_CLOCK_SKEW.milliseconds,
     stepMs: STEP_TIMEOUT.milliseconds,

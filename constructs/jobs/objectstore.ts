@@ -1,10 +1,18 @@
 /**
  * The object store job: a single MinIO server with Convex's five buckets, pinned to the node that has its volume. The
  * buckets are versioned and keep deleted objects for the retention period, so a backup always finds the objects that
- * its database rows reference.
+ * its database rows reference. Exports and import uploads expire instead.
  */
+import { MAX_IMPORT_AGE } from "../../contracts/convex-settings";
 import { imageReference, OBJECT_SERVER, type ImageLock } from "../../contracts/images";
-import { CONVEX_BUCKETS, DEFAULT_PORTS, JOBS, serviceName } from "../../contracts/services";
+import {
+  BACKED_UP_BUCKETS,
+  CONVEX_BUCKETS,
+  DEFAULT_PORTS,
+  EXPIRING_BUCKETS,
+  JOBS,
+  serviceName,
+} from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { NODE_TAILNET_ADDRESS } from "../nomad/placement";
@@ -26,6 +34,9 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
       GVFX_INITIALIZE: env.dataPlane.initializeEmptyVolumes ? "yes" : "no",
       MINIO_BROWSER: "off",
       MINIO_UPDATE: "off",
+      // MinIO removes incomplete multipart uploads by this setting, not by a lifecycle rule. Its default of 24 hours
+      // would end an interrupted import upload that could still be resumed.
+      MINIO_API_STALE_UPLOADS_EXPIRY: MAX_IMPORT_AGE.toString(),
     },
     templates: [
       secretEnvTemplate(env, JOBS.objectstore, ["MINIO_ROOT_USER", "MINIO_ROOT_PASSWORD"]),
@@ -53,9 +64,7 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
         "BACKUP_STORE_SECRET",
       ]),
       { data: BUCKETS, destination: "local/buckets.sh", perms: "0755" },
-      jsonTemplate("convex-policy", CONVEX_POLICY),
-      jsonTemplate("backup-policy", BACKUP_POLICY),
-      jsonTemplate("lifecycle", lifecycle(env.dataPlane.backup.objectRetention)),
+      ...bucketSetupTemplates(env.dataPlane.backup.objectRetention),
     ],
     ...secretAccess(env, JOBS.objectstore),
     // Reserve 256 MiB: the 2025-08 release of MinIO's client `mc` is OOM-killed at 128 MiB while it lists a user's
@@ -81,6 +90,16 @@ export function objectstoreJob(env: Environment, lock: ImageLock): JobSpec {
     volume: { name: "data", source: JOBS.objectstore },
     tasks: [server, buckets],
   });
+}
+
+/** Returns the policies and lifecycle rules that the BUCKETS script reads. */
+export function bucketSetupTemplates(objectRetention: Duration): TemplateSpec[] {
+  return [
+    jsonTemplate("convex-policy", CONVEX_POLICY),
+    jsonTemplate("backup-policy", BACKUP_POLICY),
+    jsonTemplate("lifecycle", lifecycle(objectRetention)),
+    jsonTemplate("expiry", EXPIRY_LIFECYCLE),
+  ];
 }
 
 function jsonTemplate(name: string, value: unknown): TemplateSpec {
@@ -163,6 +182,22 @@ export function lifecycle(retention: Duration) {
   };
 }
 
+/**
+ * The lifecycle configuration of EXPIRING_BUCKETS. An object expires a day after Convex last starts or resumes an import
+ * of it, so that this attempt can finish. Expiry only adds a delete marker; the space is freed one day later.
+ */
+const EXPIRY_LIFECYCLE = {
+  Rules: [
+    {
+      ID: "gvfx-expiry",
+      Status: "Enabled",
+      Filter: { Prefix: "" },
+      Expiration: { Days: MAX_IMPORT_AGE.hours / 24 + 1 },
+    },
+    ...lifecycle(Duration.days(1)).Rules,
+  ],
+};
+
 /** MinIO's entrypoint script. It refuses an empty volume, which indicates the wrong disk, except on the first boot. */
 const START_SCRIPT = `#!/bin/sh
 set -eu
@@ -172,8 +207,7 @@ exec ${OBJECT_SERVER} server /data
 
 /** The poststart script that creates or updates MinIO's buckets, users and policies. */
 export const BUCKETS = loadShellScript("constructs/jobs/objectstore-buckets.sh", {
-  CONVEX_BUCKETS: Object.values(CONVEX_BUCKETS).join(" "),
+  BACKED_UP_BUCKETS: BACKED_UP_BUCKETS.join(" "),
+  EXPIRING_BUCKETS: EXPIRING_BUCKETS.join(" "),
   MARKER_BUCKET,
-  // DEPLOYED_COMMENT is part of the deployed script, so removing or rewording it would restart the object store.
-  DEPLOYED_COMMENT: "# Attaching what is attached already is an error to mc.",
 });

@@ -4,10 +4,10 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { promisify } from "node:util";
 import { AwsClient } from "aws4fetch";
-import { BACKUP_POLICY, BUCKETS, CONVEX_POLICY, lifecycle } from "../../../constructs/jobs/objectstore";
+import { BUCKETS, bucketSetupTemplates } from "../../../constructs/jobs/objectstore";
 import { Duration } from "../../../contracts/units";
 import { waitFor } from "../../jobs/nomad-agent";
 
@@ -28,6 +28,7 @@ const client = (accessKeyId: string, secretAccessKey: string) =>
 export class MinioServer {
   readonly convex = client(MINIO_KEYS.AWS_ACCESS_KEY_ID, MINIO_KEYS.AWS_SECRET_ACCESS_KEY);
   readonly backup = client(MINIO_KEYS.BACKUP_STORE_KEY_ID, MINIO_KEYS.BACKUP_STORE_SECRET);
+  readonly root = client(MINIO_KEYS.MINIO_ROOT_USER, MINIO_KEYS.MINIO_ROOT_PASSWORD);
   url = "";
   process: ChildProcess | undefined;
   private readonly folder = mkdtempSync(join(tmpdir(), "gvfx-minio-"));
@@ -41,19 +42,22 @@ export class MinioServer {
     this.url = `http://127.0.0.1:${(probe.address() as AddressInfo).port}`;
     await once(probe.close(), "close");
     await this.start();
-    const files = {
-      "convex-policy": CONVEX_POLICY,
-      "backup-policy": BACKUP_POLICY,
-      lifecycle: lifecycle(Duration.days(30)),
-    };
-    for (const [name, value] of Object.entries(files))
-      writeFileSync(join(this.folder, `${name}.json`), JSON.stringify(value));
-    await promisify(execFile)("sh", ["-c", BUCKETS.replaceAll("/local/", `${this.folder}/`)], {
-      env: { ...this.environment(), MINIO_URL: this.url, MC_CONFIG_DIR: join(this.folder, "mc") },
-    });
+    await this.setUpBuckets();
   }
 
-  async start(): Promise<void> {
+  async setUpBuckets(): Promise<void> {
+    for (const { destination, data } of bucketSetupTemplates(Duration.days(30)))
+      writeFileSync(join(this.folder, basename(destination)), data);
+    await this.runScript(BUCKETS.replaceAll("/local/", `${this.folder}/`));
+  }
+
+  /** Runs a shell script, in which mc's alias `gvfx` is this server's root user. Returns its output. */
+  async runScript(script: string): Promise<string> {
+    const env = { ...this.environment(), MINIO_URL: this.url, MC_CONFIG_DIR: join(this.folder, "mc") };
+    return (await promisify(execFile)("sh", ["-ec", script], { env })).stdout;
+  }
+
+  async start(settings: NodeJS.ProcessEnv = {}): Promise<void> {
     this.process = spawn("minio", ["server", "--address", new URL(this.url).host, join(this.folder, "data")], {
       stdio: "ignore",
       env: {
@@ -61,6 +65,7 @@ export class MinioServer {
         MINIO_BROWSER: "off",
         MINIO_UPDATE: "off",
         MINIO_API_REQUESTS_MAX: String(this.queueLength),
+        ...settings,
       },
     });
     await waitFor("MinIO", async () => (await fetch(`${this.url}/minio/health/cluster`)).ok);

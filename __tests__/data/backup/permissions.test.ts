@@ -112,8 +112,8 @@ describe("in MinIO", () => {
         BACKUP_STORE_KEY_ID: "BACKUP",
         BACKUP_STORE_SECRET: "backup-secret",
       };
-      const script = BUCKETS.replace("/local/lifecycle.json", join(root, "lifecycle.json"));
-      writeFileSync(join(root, "lifecycle.json"), "{}");
+      const script = BUCKETS.replaceAll("/local/", `${root}/`);
+      for (const rules of ["lifecycle.json", "expiry.json"]) writeFileSync(join(root, rules), "{}");
       expect(spawnSync("sh", ["-c", script], { env, encoding: "utf8" })).toMatchObject({ status: 0, stderr: "" });
       const calls = readFileSync(join(root, "log"), "utf8").trim().split("\n");
       for (const name of Object.values(CONVEX_BUCKETS))

@@ -265,6 +265,7 @@ export function createSshRestoreOperations({
           from: `${run}${relativeToRunFolder(BACKUP_PATHS.objects)}`,
           volume: objectVolume,
           readBack,
+          // All five: Convex needs the expiring buckets too, and backups of earlier releases contain their objects.
           buckets: Object.values(CONVEX_BUCKETS),
           ...objectstore,
         }),
