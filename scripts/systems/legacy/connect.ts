@@ -33,10 +33,14 @@ const createScriptRunner = (connection: Connection, signal?: AbortSignal): Scrip
 export const connectToLegacyHost = (connection: Connection, signal?: AbortSignal): LegacyHost =>
   createLegacyHostClient(buildLegacyProcessSettings(connection.env), createScriptRunner(connection, signal));
 
+/** Returns a runner for scripts in the legacy host's checkout, as its login user. */
+export const connectToLegacyCheckout = (connection: Connection, signal?: AbortSignal): ScriptRunner =>
+  createCheckoutScriptRunner(createScriptRunner(connection, signal), connection.env.legacy.checkout);
+
 /** Returns a client for the Postgres database in the legacy processes' TIMESCALE_URL. */
 export function connectToLegacyDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {
-  const { dataMove, legacy } = connection.env;
-  const run = createCheckoutScriptRunner(createScriptRunner(connection, signal), legacy.checkout);
+  const { dataMove } = connection.env;
+  const run = connectToLegacyCheckout(connection, signal);
   const host = connectToLegacyHost(connection, signal);
   return {
     address: "the database of TIMESCALE_URL on the legacy host",

@@ -1,0 +1,42 @@
+/** Finds out how the Convex backend on the legacy host stores its data, from its process or container. */
+import { loadShellScript } from "../../../constructs/shell-script";
+import { PROCESS_SHELL_FUNCTIONS } from "./processes";
+import { LOGIN_PATH_SCRIPT, type ScriptRunner } from "./shell";
+
+/** Convex's environment variable for the number of rows that an export reads at a time. */
+export const EXPORT_PAGE_SIZE_VARIABLE = "EXPORT_WORKER_PAGE_SIZE";
+const DEFAULT_EXPORT_PAGE_SIZE = 1_000;
+
+export interface SqliteConvexBackend {
+  readonly store: "sqlite";
+  /** Rows that an export reads at a time. */
+  readonly exportPageSize: number;
+  /** Memory that the backend could still get, including swap; undefined if the host does not report it. */
+  readonly availableBytes: number | undefined;
+}
+
+/** `server` means Postgres or MySQL; `unknown`, that the SSH user sees neither a process nor a container. */
+export type LegacyConvexBackend = SqliteConvexBackend | { readonly store: "server" | "unknown" };
+
+/**
+ * Inspects the Convex backend that listens on the port of `url`.
+ * @param run runs a script as the login user of the legacy host
+ */
+export async function inspectLegacyConvexBackend(run: ScriptRunner, url: string): Promise<LegacyConvexBackend> {
+  const script = loadShellScript("scripts/systems/legacy/convex-backend.sh", {
+    PORT: new URL(url).port || "80",
+    PAGE_SIZE_VARIABLE: EXPORT_PAGE_SIZE_VARIABLE,
+  });
+  const lines = await run([LOGIN_PATH_SCRIPT, PROCESS_SHELL_FUNCTIONS, script].join("\n"));
+  const field = (name: string): string | undefined =>
+    lines.find((line) => line.startsWith(`${name} `))?.slice(name.length + 1);
+  const store = field("store");
+  if (store !== "sqlite") return { store: store === "server" ? "server" : "unknown" };
+  const availableKib = field("available");
+  return {
+    store,
+    // Convex ignores a value that is not a number.
+    exportPageSize: Number(field("page-size")?.match(/^[1-9]\d*$/)?.[0] ?? DEFAULT_EXPORT_PAGE_SIZE),
+    availableBytes: availableKib === undefined ? undefined : Number(availableKib) * 1_024,
+  };
+}
