@@ -177,12 +177,13 @@ describe("calls", () => {
     expect(answers).toEqual([]);
   });
 
-  test("a refusal is reported by its first line and not retried; missing functions are reported as not deployed", async () => {
+  test("a refusal is reported by its reason and not retried; missing functions are reported as not deployed", async () => {
     answers.push({
       status: 200,
       body: {
         status: "error",
-        errorMessage: "Could not find public function for 'bingx_trades:latestTime'.\n  at handler",
+        errorMessage:
+          "[Request ID: 5f2c] Server Error\nCould not find public function for 'bingx_trades:latestTime'.\n  at handler",
       },
     });
     await expect(convex.query("bingx_trades:latestTime", {})).rejects.toThrow(

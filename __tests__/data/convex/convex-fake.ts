@@ -13,6 +13,9 @@ export const INSTANCE = "fake";
 export const SECRET = createHash("sha256").update("of the fake").digest();
 export const KEY = computeAdminKey(INSTANCE, SECRET);
 
+/** Convex's response to every failure of its own, which hides the cause. */
+const INTERNAL_ERROR: [number, unknown] = [500, { code: "InternalServerError", message: "Try again later." }];
+
 export interface FakeImport {
   readonly _id: string;
   readonly content: Buffer;
@@ -30,6 +33,8 @@ export class ConvexFake {
   readonly asked: string[] = [];
   /** Number of upcoming requests that get a 503. */
   awayFor = 0;
+  /** Selects requests that get a 500, as when the backend's Postgres or object store is down. */
+  failsOn: (line: string) => boolean = () => false;
   /** Number of upcoming count requests that report that the tables are not counted yet. */
   uncountedFor = 0;
   /** Page size in bytes above which the response is larger than a client accepts. */
@@ -110,11 +115,12 @@ export class ConvexFake {
     this.asked.push(line);
     if (this.cutBefore(line)) return void request.socket.destroy();
     if (this.awayFor-- > 0) return this.send(response, 503, { code: "ServiceUnavailable", message: "try again" });
+    if (this.failsOn(line)) return this.send(response, ...INTERNAL_ERROR);
     const admin = call
       ? call.path.startsWith("_system/")
       : url.pathname.startsWith("/api/import") || url.pathname === "/api/perform_import";
     if (admin && request.headers.authorization !== `Convex ${KEY}`)
-      return this.send(response, 403, { code: "BadAdminKey", message: `not a key: ${request.headers.authorization}` });
+      return this.send(response, 401, { code: "BadAdminKey", message: `not a key: ${request.headers.authorization}` });
     const [status, answer] = call
       ? this.call(call.path, jsonToConvex(call.args[0]) as ConvexDocument)
       : this.http(url, body);
@@ -132,20 +138,17 @@ export class ConvexFake {
       200,
       { status: "success", value: convexToJson(value as Value), logLines: [] },
     ];
-    const failed = (errorMessage: string): [number, unknown] => [200, { status: "error", errorMessage, logLines: [] }];
-    if (!path.startsWith("_system/") && !this.deployed)
-      return failed(
-        `Could not find public function for '${path}'. Did you forget to run \`npx convex dev\` or \`npx convex deploy\`?`,
-      );
+    const failed = (reason: string): [number, unknown] => [
+      200,
+      { status: "error", errorMessage: `[Request ID: 5f2c] Server Error\n${reason}`, logLines: [] },
+    ];
+    if (!path.startsWith("_system/") && !this.deployed) return failed(`Could not find public function for '${path}'.`);
     switch (path) {
       case "_system/cli/tables:default":
         return ok({ page: [...this.tables.keys()].map((name) => ({ name })), isDone: true, continueCursor: "end" });
       case "_system/cli/tableSize:default":
         if (this.uncountedFor-- > 0)
-          return [
-            503,
-            { code: "TableSummariesUnavailable", message: "Table summaries unavailable (still bootstrapping)" },
-          ];
+          return [503, { code: "TableSummariesUnavailable", message: "Table count unavailable while bootstrapping" }];
         return ok(this.tables.get(args.tableName as string)?.length ?? 0);
       case "_system/cli/tableData:default":
         return this.page(args, ok);
@@ -205,7 +208,8 @@ export class ConvexFake {
     const internalId = /^\/api\/storage\/(.+)$/.exec(url.pathname)?.[1];
     if (internalId) {
       const file = [...this.files.values()].find((candidate) => candidate.internalId === internalId);
-      return file?.content ? [200, file.content] : [404, { code: "FileNotFound", message: "no file" }];
+      if (!file) return [404, { code: "FileNotFound", message: "no file" }];
+      return file.content ? [200, file.content] : INTERNAL_ERROR;
     }
     switch (url.pathname) {
       case "/version":
@@ -217,7 +221,7 @@ export class ConvexFake {
       }
       case "/api/import/upload_part": {
         const upload = this.uploads.get(url.searchParams.get("uploadToken")!);
-        if (!upload) return [400, { code: "NoSuchUpload", message: "the upload is not known" }];
+        if (!upload) return INTERNAL_ERROR;
         const number = Number(url.searchParams.get("partNumber"));
         upload.set(number, body);
         return [200, `part ${number}`];
@@ -228,7 +232,7 @@ export class ConvexFake {
           partTokens: string[];
         };
         const upload = this.uploads.get(uploadToken);
-        if (!upload) return [400, { code: "NoSuchUpload", message: "the upload is not known" }];
+        if (!upload) return INTERNAL_ERROR;
         const content = Buffer.concat(partTokens.map((token) => upload.get(Number(token.slice("part ".length)))!));
         this.uploads.delete(uploadToken);
         const _id = `import${this.imports.length + 1}`;
@@ -238,11 +242,10 @@ export class ConvexFake {
       case "/api/perform_import": {
         const { importId } = JSON.parse(body.toString()) as { importId: string };
         const found = this.imports.find(({ _id }) => _id === importId)!;
-        if (found.state.state !== "waiting_for_confirmation")
-          return [400, { code: "ImportNotWaiting", message: "it does not wait" }];
+        if (found.state.state !== "waiting_for_confirmation") return [200, Buffer.alloc(0)];
         found.state = { state: "in_progress", progress_message: "Importing" };
         this.performed++;
-        return [200, null];
+        return [200, Buffer.alloc(0)];
       }
       default:
         return [404, { code: "NotFound", message: url.pathname }];

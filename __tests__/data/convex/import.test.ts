@@ -95,6 +95,12 @@ test("an upload that the backend has discarded starts again", async () => {
   expect(fake.imports.map(({ content: got }) => got.equals(content))).toEqual([true]);
 });
 
+test("a part is sent again when the backend's object store fails", async () => {
+  fake.failsOn = (line) => line === "POST /api/import/upload_part" && parts() === 2;
+  await expect(run({ retryTimeout: Duration.seconds(5) })).resolves.toMatchObject({ how: "imported" });
+  expect(fake.imports.map(({ content: got }) => got.equals(content))).toEqual([true]);
+});
+
 test("a different file with the same name does not resume the upload", async () => {
   fake.cutBefore = nth("POST /api/import/upload_part", 3);
   await expect(run()).rejects.toThrow();

@@ -64,7 +64,7 @@ test("a key that is echoed in a response is redacted", async () => {
     .instance()
     .admin(`/api/import/upload_part?uploadToken=none&partNumber=1`, new Uint8Array(3))
     .catch((error: Error) => error);
-  expect((failure as Error).message).toMatch(/ 400 .*\/api\/import\/upload_part: NoSuchUpload/);
+  expect((failure as Error).message).toMatch(/ 500 .*\/api\/import\/upload_part: InternalServerError/);
   expect((failure as Error).message).not.toContain(KEY);
 });
 
@@ -79,6 +79,12 @@ test("a query is retried while the backend is down; a mutation is not, because i
   expect(fake.asked.filter((line) => line === "ingestion_runs:complete")).toHaveLength(1);
 });
 
+test("a query is retried while the backend's database is down", async () => {
+  fake.tables.set("a", []);
+  fake.failsOn = () => fake.asked.length <= 2;
+  await expect(fake.instance().tables()).resolves.toEqual(["a"]);
+});
+
 test("undeployed functions are distinguished from failing functions", async () => {
   fake.deployed = false;
   await expect(fake.instance().call("query", "storage:getFileUrl", { storageId: "x" })).rejects.toMatchObject({
@@ -90,6 +96,7 @@ test("a stored file is hashed while it streams; a missing file gives undefined",
   const row = fake.store("f1", Buffer.from("hello"));
   const { internalId } = fake.files.get("f1")!;
   expect(await fake.instance().hashFile(internalId)).toEqual({ sha256: row.sha256, size: 5 });
+  expect(await fake.instance().hashFile("unknown")).toBeUndefined();
   fake.files.get("f1")!.content = undefined;
   expect(await fake.instance().hashFile(internalId)).toBeUndefined();
 });

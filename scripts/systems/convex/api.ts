@@ -5,7 +5,7 @@ import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import { request, Unreachable, type HttpResponse } from "../http";
 import type { ConvexAdminAccess } from "./access";
-import { callFunction, type FunctionKind } from "./functions";
+import { callFunction, parseFunctionError, type FunctionKind } from "./functions";
 import { parseJson } from "../../command/json";
 
 /** Response timeout. Convex takes seconds to read a 5 MB page, or to count a table right after it starts. */
@@ -27,8 +27,18 @@ export class ConvexFailure extends Error {
   constructor(
     readonly reason: ConvexFailureReason,
     message: string,
+    /** HTTP status of the response, if that is what failed. */
+    readonly status?: number,
   ) {
     super(message);
+  }
+
+  /**
+   * Whether a retry may succeed. Convex responds with 500 while its Postgres or object store is down, and with 429 when
+   * it throttles.
+   */
+  get isTransient(): boolean {
+    return this.reason === "unavailable" || this.status === 500 || this.status === 429;
   }
 }
 
@@ -114,7 +124,7 @@ export class ConvexApi {
         return this.read(response, path, key);
       } catch (error) {
         const unavailable =
-          (error instanceof ConvexFailure && error.reason === "unavailable") ||
+          (error instanceof ConvexFailure && error.isTransient) ||
           (error instanceof Unreachable && ["refused", "other"].includes(error.reason) && !isResponseTooLarge(error));
         if (!unavailable || Date.now() >= deadline || this.options.signal?.aborted) throw error;
         await this.pause();
@@ -134,7 +144,7 @@ export class ConvexApi {
       );
     throw new ConvexFailure(
       "function-failed",
-      `${path} failed at Convex of ${this.access.side}: ${this.redact(errorMessage, key)}`,
+      `${path} failed at Convex of ${this.access.side}: ${this.redact(parseFunctionError(errorMessage), key)}`,
     );
   }
 
@@ -152,6 +162,7 @@ export class ConvexApi {
     return new ConvexFailure(
       status === 503 || status === 502 || status === 504 ? "unavailable" : "refused",
       `Convex of ${side} at ${address} answered with status ${status} to ${what}: ${this.redact(detail, key)}`,
+      status,
     );
   }
 

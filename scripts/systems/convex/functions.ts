@@ -11,6 +11,14 @@ interface CallOptions extends TransportOptions {
 
 export const functionUrl = (address: string, kind: FunctionKind): string => `${address}/api/${kind}`;
 
+/**
+ * Returns why a function failed. Convex starts the message with a line "[Request ID: …] Server Error", and omits the
+ * rest if it redacts its logs.
+ */
+export function parseFunctionError(errorMessage = "no reason given"): string {
+  return errorMessage.replace(/^\[Request ID: [^\]]*\] Server Error\n/, "");
+}
+
 /** Calls a Convex function without retrying. @param path the function's name, such as "data:query" */
 export function callFunction(
   address: string,

@@ -207,7 +207,7 @@ async function pollStatus(
  */
 async function confirmImport(instance: ConvexInstance, { id }: ImportStatus): Promise<void> {
   try {
-    await instance.admin("/api/perform_import", { importId: id });
+    await instance.confirmImport(id);
   } catch (error) {
     const now = await instance.importStatus(id);
     if (now?.state === "waiting_for_confirmation") throw error;

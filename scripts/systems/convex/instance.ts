@@ -147,6 +147,17 @@ export class ConvexInstance extends ConvexApi {
     return found === null ? undefined : parseImportStatus(found);
   }
 
+  /** Starts an import that waits for confirmation. Convex ignores the request for an import in any other state. */
+  async confirmImport(importId: string): Promise<void> {
+    await this.admin("/api/perform_import", { importId });
+  }
+
+  /** Whether the backend has the route with which the CLI predicts a deploy's effect on large tables. */
+  async hasSchemaEvaluation(): Promise<boolean> {
+    const url = `${this.access.address}/api/deploy2/evaluate_schema`;
+    return (await request(url, { method: "POST", body: "{}", signal: this.options.signal })).status !== 404;
+  }
+
   /** State of the newest export; undefined when there was none. */
   async exportState(): Promise<string | undefined> {
     const found = (await this.system("_system/cli/exports:getLatest", {})) as ConvexDocument | null;
@@ -156,7 +167,7 @@ export class ConvexInstance extends ConvexApi {
   /**
    * Streams a stored file to compute its hash and size, without saving it.
    * @param internalId the ID in its URL, /api/storage/<internalId>
-   * @returns undefined when there is no such file
+   * @returns undefined when there is no such file, or the backend cannot read it from its object store
    */
   async hashFile(internalId: string): Promise<{ readonly sha256: string; readonly size: number } | undefined> {
     const hash = createHash("sha256");
@@ -169,7 +180,8 @@ export class ConvexInstance extends ConvexApi {
         size += chunk.length;
       },
     });
-    if (status === 404) return undefined;
+    // Convex responds with 404 if it has no row for the file, and with 500 if it has the row but not the object.
+    if (status === 404 || status === 500) return undefined;
     if (status !== 200)
       throw new ConvexFailure(
         "refused",

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import { request, requireJson, UnexpectedResponse, Unreachable } from "../http";
-import { callFunction } from "./functions";
+import { callFunction, parseFunctionError } from "./functions";
 
 /** Query timeout. Even the largest query takes only seconds, so one that exceeds this is hung. */
 const RESPONSE_TIMEOUT = Duration.seconds(60);
@@ -52,7 +52,7 @@ export function createConvexQueryClient(
       signal,
     });
     const read = responseSchema.parse(requireJson(response, `Convex's ${path}`));
-    if (read.status === "error") throw new QueryFailed(path, firstLine(read.errorMessage));
+    if (read.status === "error") throw new QueryFailed(path, firstLine(parseFunctionError(read.errorMessage)));
     return read.value;
   };
   return {
@@ -86,6 +86,6 @@ function isTransient(error: unknown): boolean {
 }
 
 /** Returns the first line of an error message, dropping the stack trace that follows. */
-function firstLine(text = "no reason given"): string {
+function firstLine(text: string): string {
   return text.split("\n")[0].slice(0, 300);
 }

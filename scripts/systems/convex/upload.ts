@@ -169,8 +169,8 @@ export async function uploadSnapshot(
     return { importId, resumedParts: parts.length };
   } catch (error) {
     step.failed(signal?.aborted ? "interrupted" : "see below");
-    // The backend no longer has the upload, or already finished it and the response was lost. Restart from the first
-    // part.
+    // The backend no longer has the upload, or already finished it and the response was lost; it responds with 500 to
+    // both. Restart from the first part.
     if (known && error instanceof ConvexFailure && error.reason === "refused") {
       await records.remove(name, snapshot);
       return uploadSnapshot(instance, snapshot, options);
@@ -213,8 +213,7 @@ async function withRetries<T>(
     try {
       return await work();
     } catch (error) {
-      const transient =
-        error instanceof Unreachable || (error instanceof ConvexFailure && error.reason === "unavailable");
+      const transient = error instanceof Unreachable || (error instanceof ConvexFailure && error.isTransient);
       if (!transient || signal?.aborted || Date.now() >= deadline) throw error;
       await wait(retryEvery.milliseconds, undefined, { signal });
     }
