@@ -122,7 +122,7 @@ describeWithContainers("the Convex double, with the real CLI, Postgres and MinIO
     await expect(cluster.call("query", "_system/cli/tables:default", {}, "tv-goldviewfx|01")).rejects.toThrow(
       "BadAdminKey",
     );
-    expect((await fetch(`${cluster.url}/api/export/request/zip`, { method: "POST" })).status).toBe(401);
+    expect((await fetch(`${cluster.url}/api/export/request/zip`, { method: "POST" })).status).toBe(403);
   });
 
   test.each([["legacy"], ["cluster"]])(

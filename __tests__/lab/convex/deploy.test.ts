@@ -62,7 +62,7 @@ describe("a schema's text", () => {
       { name: "t.b", fields: ["x"] },
       { name: "t.b", fields: ["y"] },
     ];
-    expect(diffIndexes([a, b], [a, changed])).toEqual({ added: [changed], removed: [b], identical: [a] });
+    expect(diffIndexes([a, b], [a, changed])).toEqual({ added: [changed], removed: [b] });
   });
 });
 
@@ -118,9 +118,7 @@ describe("deployments", () => {
     const deployments = new DeploymentStore(new MemoryFacts());
     const store = { query: async (run: (db: object) => Promise<unknown>) => run({}) } as unknown as DocumentStore;
     const caller = new FunctionRunner(store, {} as never, (path) => deployments.isDeployed(path));
-    await expect(caller.call("e2e:ping", {})).rejects.toThrow(
-      "Could not find public function for 'e2e:ping'. Did you forget to run `npx convex dev`",
-    );
+    await expect(caller.call("e2e:ping", {})).rejects.toThrow("Could not find public function for 'e2e:ping'.");
     await deployments.finish(deployments.start(push()).id, null);
     expect(await caller.call("e2e:ping", {})).toMatchObject({ ok: true });
   });
@@ -131,7 +129,6 @@ describe("the push protocol", () => {
   const deployments = new DeploymentStore(facts);
   const route = createDeployRoutes(
     {
-      store: facts as unknown as DocumentStore,
       deployments,
       environment: new EnvironmentVariables(facts),
       origins: { cloud: "http://c:3210", site: "http://c:3211" },
@@ -159,14 +156,13 @@ describe("the push protocol", () => {
   test("every step needs the key of this instance", async () => {
     for (const step of [
       "get_config_hashes",
-      "deploy2/evaluate_schema",
       "deploy2/evaluate_push",
       "deploy2/start_push",
       "deploy2/wait_for_schema",
       "deploy2/finish_push",
       "deploy2/report_push_completed",
     ]) {
-      expect([step, (await call(`/api/${step}`, push(), { key: "wrong" })).status]).toEqual([step, 403]);
+      expect([step, (await call(`/api/${step}`, push(), { key: "wrong" })).status]).toEqual([step, 401]);
     }
     expect((await call("/api/update_environment_variables", { changes: [] }, { key: "wrong" })).status).toBe(401);
   });
@@ -182,15 +178,6 @@ describe("the push protocol", () => {
     ).toMatchObject({ componentDiffs: {} });
     expect(deployments.latest).toBeUndefined();
 
-    const { answer: predicted } = await call("/api/deploy2/evaluate_schema", push());
-    expect(predicted).toMatchObject({
-      componentSchemaEvaluations: {
-        "": {
-          schemaValidation: true,
-          indexes: [{ name: "trades.by_pair", change: "added", needsBackfill: true, numDocs: 7 }, {}, {}],
-        },
-      },
-    });
     const { answer: started } = await call("/api/deploy2/start_push", push());
     expect(started).toMatchObject({
       externalDepsId: null,

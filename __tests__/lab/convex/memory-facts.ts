@@ -25,9 +25,4 @@ export class MemoryFacts {
   async make(names: readonly string[]): Promise<void> {
     this.made.push(...names);
   }
-
-  /** Returns the same row count for every table. */
-  async count(): Promise<number> {
-    return 7;
-  }
 }

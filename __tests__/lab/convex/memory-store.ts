@@ -50,7 +50,7 @@ export class MemoryStore implements DocumentWriter {
   }
 
   async insert(table: string, rows: readonly ConvexObject[]): Promise<StoredDocument[]> {
-    const documents = rows.map(newDocument);
+    const documents = rows.map((row) => newDocument(row, 10_001));
     this.of(table).push(...documents);
     return documents;
   }

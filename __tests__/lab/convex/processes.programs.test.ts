@@ -92,7 +92,7 @@ describeWithBun("the Convex double as a process, with the real CLI", () => {
       join(folder, "app"),
       schemaText('trades: defineTable({ n: v.int64() }).index("by_n", ["n"]), notes: defineTable(v.any())'),
     );
-    await expect(backend.value("e2e:ping")).rejects.toThrow("Did you forget to run `npx convex dev`");
+    await expect(backend.value("e2e:ping")).rejects.toThrow("Could not find public function");
     const deploy = ["deploy", "--typecheck", "disable", "-y"];
     const first = await backend.cli(deploy, { cwd: app });
     expect(first).toMatchObject({ code: 0, output: expect.stringMatching(/\[\+\] trades\.by_n\s+n/) });

@@ -75,7 +75,7 @@ describe("documents", () => {
   });
 
   test("new documents differ in id and time, and leave out what is undefined", () => {
-    const [first, second] = [newDocument({ a: 1, b: undefined }), newDocument({ a: 1 })];
+    const [first, second] = [newDocument({ a: 1, b: undefined }, 10_001), newDocument({ a: 1 }, 10_001)];
     expect(first.id).not.toBe(second.id);
     expect(second.creationTime).toBeGreaterThan(first.creationTime);
     expect(Object.keys(parseCanonicalText(first.text) as object)).toEqual(["_creationTime", "_id", "a"]);

@@ -17,6 +17,7 @@ import { SyncSession } from "./http/sync";
 import { runSystemQuery } from "./http/system-queries";
 import { createDiskObjectStore } from "./objects/disk";
 import { createS3ObjectStore } from "./objects/s3";
+import { INDEXES_BY_TABLE } from "./schema";
 import { readSettings, deriveUploadSigningKey, type ConvexDoubleSettings } from "./settings";
 import { ConvexFileStorage } from "./storage-files";
 import type { TransactionalSqlDatabase } from "./store/sql";
@@ -95,6 +96,7 @@ async function main(): Promise<void> {
   log(`this is a double; instance ${settings.instanceName}`);
   for (const note of settings.notes) log(note);
   const store = await openStore(settings);
+  if (!settings.needsDeploy) await store.make(Object.keys(INDEXES_BY_TABLE));
   const objects = settings.s3
     ? createS3ObjectStore(settings.s3, settings.instanceName)
     : createDiskObjectStore(join(settings.dataFolder, "storage"));
@@ -118,7 +120,7 @@ async function main(): Promise<void> {
   await system.imports.load();
   const isAdmin = createAdminKeyVerifier(settings);
   const pushes = createDeployRoutes(
-    { store, deployments, environment, origins: { cloud: settings.cloudOrigin, site: settings.siteOrigin } },
+    { deployments, environment, origins: { cloud: settings.cloudOrigin, site: settings.siteOrigin } },
     isAdmin,
     (request) => rejectUnlessAdmin(request, isAdmin),
   );

@@ -15,7 +15,7 @@ export interface ConvexDoubleSettings {
   readonly ports: { readonly api: number; readonly site: number };
   /** DOUBLE_DATA_FOLDER: folder for documents and files when Postgres or S3 is not configured. */
   readonly dataFolder: string;
-  /** DOUBLE_NEEDS_DEPLOY: whether a function can be called only after its module is deployed. */
+  /** DOUBLE_NEEDS_DEPLOY: whether the app's functions and tables exist only after a deploy, as in the real backend. */
   readonly needsDeploy: boolean;
   /**
    * DOUBLE_TABLE_SUMMARIES_AFTER: seconds after startup during which table sizes are unavailable, as in the real

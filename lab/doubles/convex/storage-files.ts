@@ -92,10 +92,13 @@ export class ConvexFileStorage implements FileStorage {
     return given.length === right.length && timingSafeEqual(given, right) && Number(claim.split(".")[0]) * 1000 >= now;
   }
 
-  /** Opens a stored file by the last segment of its URL. Returns undefined if it does not exist. */
+  /**
+   * Opens a stored file by the last segment of its URL. Returns undefined if it has no metadata, and no stream if its
+   * object is missing.
+   */
   async open(
     internalId: string,
-  ): Promise<{ stream: ReadableStream<Uint8Array>; contentType: string; size: number; sha256: string } | undefined> {
+  ): Promise<{ stream?: ReadableStream<Uint8Array>; contentType: string; size: number; sha256: string } | undefined> {
     const entry = await this.documentStore.query(async (db) => {
       for await (const document of db.scan(STORAGE_TABLE, [["internalId", internalId]]))
         return parseFileMetadata(parseDocumentFields(document));
@@ -104,7 +107,7 @@ export class ConvexFileStorage implements FileStorage {
     if (!entry) return undefined;
     const { storageKey, contentType, size, sha256 } = entry;
     return {
-      stream: this.objects.stream("files", storageKey),
+      stream: (await this.objects.exists("files", storageKey)) ? this.objects.stream("files", storageKey) : undefined,
       contentType: contentType ?? "application/octet-stream",
       size,
       sha256,

@@ -50,7 +50,6 @@ export function parseSchemaSource(source: string): DeclaredSchema {
 export interface IndexChange {
   readonly added: readonly DeclaredIndex[];
   readonly removed: readonly DeclaredIndex[];
-  readonly identical: readonly DeclaredIndex[];
 }
 
 /** Compares two lists of indexes. An index whose fields changed counts as both removed and added. */
@@ -60,6 +59,5 @@ export function diffIndexes(before: readonly DeclaredIndex[], after: readonly De
   return {
     added: after.filter((index) => !had.has(key(index))),
     removed: before.filter((index) => !has.has(key(index))),
-    identical: after.filter((index) => had.has(key(index))),
   };
 }

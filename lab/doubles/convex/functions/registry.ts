@@ -14,14 +14,18 @@ export const PUBLIC_FUNCTIONS: FunctionsByPath = {
   ...STORAGE_FUNCTIONS,
 };
 
+/** The function is not deployed, or the double does not implement it. */
+export class MissingFunctionError extends Error {
+  constructor(path: string) {
+    super(`Could not find public function for '${path}'.`);
+  }
+}
+
 /** Looks up a public function by "mod:fn" or "mod.js:fn". Throws if it is unknown or not of the given kind. */
 export function findPublicFunction(path: string, kind?: PublicFunction["kind"]): PublicFunction {
   const name = path.replace(/\.js:/, ":");
   const found = Object.hasOwn(PUBLIC_FUNCTIONS, name) ? PUBLIC_FUNCTIONS[name] : undefined;
-  if (!found)
-    throw new Error(
-      `Could not find public function for '${name}'. The Convex double runs only the functions in lab/doubles/convex/functions/.`,
-    );
+  if (!found) throw new MissingFunctionError(name);
   if (kind && found.kind !== kind)
     throw new Error(
       `Trying to execute ${name} as ${kind === "query" ? "Query" : kind === "mutation" ? "Mutation" : "Action"}, but it is defined as ${found.kind}.`,

@@ -5,7 +5,13 @@ import type { ConvexDoubleSettings } from "../settings";
 import { IMPORT_MODES, type ImportMode } from "../transfer/importer";
 import { storeBodyAsParts, storeUploadPart, type UploadPart } from "../transfer/upload";
 import { parseFunctionCall } from "./calls";
-import { errorResponse, jsonResponse, type HttpRouteHandler } from "./server";
+import {
+  badAdminKeyResponse,
+  errorResponse,
+  functionErrorResponse,
+  jsonResponse,
+  type HttpRouteHandler,
+} from "./server";
 import { SystemQueryUnavailableError, runSystemQuery, type SystemQueryContext } from "./system-queries";
 
 /** Returns a function that verifies an admin key, which clients send as `Authorization: Convex <key>`. */
@@ -20,22 +26,16 @@ export function rejectUnlessAdmin(request: Request, isAdmin: (key: string) => bo
   const header = request.headers.get("authorization") ?? "";
   if (!header.startsWith("Convex "))
     return errorResponse(
-      401,
+      403,
       "MissingAdminKey",
       "this needs an admin key: send the header Authorization: Convex <key>",
     );
-  if (!isAdmin(header.slice("Convex ".length)))
-    return errorResponse(
-      403,
-      "BadAdminKey",
-      "The provided admin key was invalid for this instance: make one with ./generate_admin_key.sh in the backend's container",
-    );
-  return undefined;
+  return isAdmin(header.slice("Convex ".length)) ? undefined : badAdminKeyResponse();
 }
 
 interface FinishUploadRequest {
   readonly import: { readonly mode?: string; readonly format?: string; readonly tableName?: string };
-  readonly partTokens: readonly UploadPart[];
+  readonly partTokens: readonly string[];
 }
 
 function parseImportMode(mode: string | null | undefined, format: string | null | undefined): ImportMode | Response {
@@ -64,7 +64,7 @@ export function createAdminRoutes(
       if (exports.inProgress)
         return errorResponse(400, "ExportInProgress", "There is already an export requested or in progress.");
       await exports.request(url.searchParams.get("includeStorage") === "true");
-      return jsonResponse(null);
+      return new Response();
     },
     "POST /api/import/start_upload": async () => jsonResponse({ uploadToken: imports.newUploadToken() }),
     "POST /api/import/upload_part": async (request, url) => {
@@ -72,25 +72,23 @@ export function createAdminRoutes(
       const number = Number(url.searchParams.get("partNumber"));
       if (await imports.faults.shouldRejectPart(number))
         return errorResponse(503, "ServiceUnavailable", `part ${number} was not taken: DOUBLE_IMPORT_FAULTS`);
-      return jsonResponse(await storeUploadPart(objects, url.searchParams.get("uploadToken") ?? "", number, content));
+      const part = await storeUploadPart(objects, url.searchParams.get("uploadToken") ?? "", number, content);
+      // A part token is an opaque string.
+      return jsonResponse(JSON.stringify(part));
     },
     "POST /api/import/finish_upload": async (request) => {
       const body = (await request.json()) as FinishUploadRequest;
       const mode = parseImportMode(body.import.mode, body.import.format);
       if (mode instanceof Response) return mode;
-      return jsonResponse({ importId: (await imports.start(body.partTokens, mode)).id });
+      const uploaded = body.partTokens.map((token) => JSON.parse(token) as UploadPart);
+      return jsonResponse({ importId: (await imports.start(uploaded, mode)).id });
     },
     "POST /api/perform_import": async (request) => {
       const { importId } = (await request.json()) as { importId: string };
       const record = imports.get(importId);
       if (!record) return errorResponse(404, "ImportNotFound", `no import ${importId}`);
-      return (await imports.confirm(record))
-        ? jsonResponse(null)
-        : errorResponse(
-            400,
-            "ImportNotWaiting",
-            `import ${importId} is ${record.state.state}, it does not wait to be confirmed`,
-          );
+      await imports.confirm(record);
+      return new Response();
     },
     "POST /api/import": async (request, url) => {
       const mode = parseImportMode(url.searchParams.get("mode"), url.searchParams.get("format"));
@@ -156,6 +154,6 @@ async function handleSystemQuery(
   } catch (error) {
     if (error instanceof SystemQueryUnavailableError) return errorResponse(503, error.reason, error.message);
     if (!(error instanceof Error) || "code" in error) throw error;
-    return jsonResponse({ status: "error", errorMessage: error.message, logLines: [] });
+    return functionErrorResponse(error.message);
   }
 }

@@ -1,6 +1,6 @@
 /** Parses and runs the function calls of POST /api/query, /api/mutation and /api/action. */
 import type { FileStorage, PublicFunction } from "../functions/definition";
-import { findPublicFunction } from "../functions/registry";
+import { findPublicFunction, MissingFunctionError } from "../functions/registry";
 import { validateArguments } from "../functions/validate";
 import type { DocumentStore } from "../store/store";
 import {
@@ -27,10 +27,7 @@ export class FunctionRunner {
 
   /** Runs a public function by name. @throws any error that the function throws */
   async call(path: string, args: ConvexObject, kind?: PublicFunction["kind"]): Promise<ConvexValue> {
-    if (!this.isCallable(path))
-      throw new Error(
-        `Could not find public function for '${path}'. Did you forget to run \`npx convex dev\` or \`npx convex deploy\`?`,
-      );
+    if (!this.isCallable(path)) throw new MissingFunctionError(path);
     const found = findPublicFunction(path, kind);
     validateArguments(args, found.args);
     if (found.kind === "query") return this.store.query((db) => found.run(db, args, this.files));

@@ -3,11 +3,9 @@ import { brotliDecompressSync } from "node:zlib";
 import { InvalidPushError, type DeploymentStore, type EvaluatedPush, type PushRequest } from "../deploy/deployments";
 import type { EnvironmentVariableChange, EnvironmentVariables } from "../deploy/environment";
 import type { DeclaredIndex, IndexChange } from "../deploy/schema-parser";
-import type { DocumentStore } from "../store/store";
-import { errorResponse, jsonResponse, type HttpRouteHandler } from "./server";
+import { badAdminKeyResponse, errorResponse, jsonResponse, type HttpRouteHandler } from "./server";
 
 export interface DeployRouteDependencies {
-  readonly store: DocumentStore;
   readonly deployments: DeploymentStore;
   readonly environment: EnvironmentVariables;
   /** Public URLs of the instance. */
@@ -90,25 +88,14 @@ type Handler = (request: Request) => Promise<Response>;
  * @param checkAuthorization returns an error response if a request lacks a valid Authorization header
  */
 export function createDeployRoutes(
-  { store, deployments, environment, origins }: DeployRouteDependencies,
+  { deployments, environment, origins }: DeployRouteDependencies,
   isAdmin: (key: string) => boolean,
   checkAuthorization: (request: Request) => Response | undefined,
 ): HttpRouteHandler {
   const readAuthorizedBody = async <T extends object>(request: Request): Promise<T | Response> => {
     const content = await readJsonBody<T & { adminKey?: string }>(request);
-    return isAdmin(content.adminKey ?? "")
-      ? content
-      : errorResponse(403, "BadAdminKey", "The provided admin key was invalid for this instance");
+    return isAdmin(content.adminKey ?? "") ? content : badAdminKeyResponse();
   };
-  const describeIndexes = async (indexes: readonly DeclaredIndex[], change: string) =>
-    Promise.all(
-      indexes.map(async (index) => ({
-        ...databaseIndexJson(index),
-        change,
-        needsBackfill: change === "added",
-        numDocs: await store.count(index.name.split(".")[0]),
-      })),
-    );
 
   const pushHandlers: Readonly<Record<string, Handler>> = {
     "/api/get_config_hashes": async (request) => {
@@ -125,28 +112,6 @@ export function createDeployRoutes(
         moduleHashes,
         udfServerVersion: latest?.udfServerVersion ?? null,
         nodeVersion: null,
-      });
-    },
-    "/api/deploy2/evaluate_schema": async (request) => {
-      const content = await readAuthorizedBody<PushRequest>(request);
-      if (content instanceof Response) return content;
-      const { next, indexes } = deployments.evaluate(content);
-      const predictions = [
-        ...(await describeIndexes(indexes.added, "added")),
-        ...(await describeIndexes(indexes.removed, "dropped")),
-        ...(await describeIndexes(indexes.identical, "identical")),
-      ];
-      return jsonResponse({
-        componentSchemaEvaluations: {
-          "": {
-            definitionPath: "",
-            schemaValidation: next.declared.schemaValidation,
-            tables: [],
-            indexes: predictions,
-            discardedStagedValidators: [],
-          },
-        },
-        newComponentDefinitions: [],
       });
     },
     "/api/deploy2/evaluate_push": async (request) => {

@@ -1,4 +1,6 @@
 /** HTTP routing of the Convex double, with the routes for function calls, files and status. */
+import { randomBytes } from "node:crypto";
+import { MissingFunctionError } from "../functions/registry";
 import type { ConvexFileStorage } from "../storage-files";
 import { InvalidCallError, parseFunctionCall, type FunctionRunner } from "./calls";
 
@@ -28,12 +30,24 @@ export function errorResponse(status: number, code: string, message: string): Re
   return jsonResponse({ code, message }, status);
 }
 
+export function badAdminKeyResponse(): Response {
+  return errorResponse(401, "BadAdminKey", "The provided admin key was invalid for this instance");
+}
+
+/** Reports a failed function. As in the real backend, the reason starts on the message's second line. */
+export function functionErrorResponse(reason: string): Response {
+  const errorMessage = `[Request ID: ${randomBytes(8).toString("hex")}] Server Error\n${reason}\n`;
+  return jsonResponse({ status: "error", errorMessage, logLines: [] });
+}
+
 /**
  * Returns the route that calls public functions. As in the real backend, an error thrown by a function has status 200.
  */
 export function createFunctionCallRoute(caller: FunctionRunner): HttpRouteHandler {
   return async (request, url) => {
     if (request.method !== "POST" || !Object.hasOwn(FUNCTION_KIND_BY_PATH, url.pathname)) return undefined;
+    if (!request.headers.get("content-type")?.startsWith("application/json"))
+      return errorResponse(400, "BadJsonBody", "the request needs the header Content-Type: application/json");
     const body: unknown = await request.json().catch(() => undefined);
     let call;
     try {
@@ -51,8 +65,8 @@ export function createFunctionCallRoute(caller: FunctionRunner): HttpRouteHandle
       return jsonResponse({ status: "success", value: call.encode(value), logLines: [] });
     } catch (error) {
       if (!(error instanceof Error) || isUnavailable(error)) throw error;
-      const message = `${error.name === "Error" ? "Uncaught Error" : error.name}: ${error.message}`;
-      return jsonResponse({ status: "error", errorMessage: message, logLines: [] });
+      if (error instanceof MissingFunctionError) return functionErrorResponse(error.message);
+      return functionErrorResponse(`${error.name === "Error" ? "Uncaught Error" : error.name}: ${error.message}`);
     }
   };
 }
@@ -83,6 +97,7 @@ export function createFileStorageRoutes(files: ConvexFileStorage): HttpRouteHand
     if (!internalId || request.method !== "GET") return undefined;
     const file = await files.open(internalId);
     if (!file) return errorResponse(404, "FileNotFound", `no file ${internalId}`);
+    if (!file.stream) return errorResponse(500, "InternalServerError", `the object of file ${internalId} is missing`);
     const headers = {
       "content-type": file.contentType,
       "content-length": String(file.size),

@@ -111,10 +111,7 @@ function listFunctionSpecs({ deployments }: SystemQueryContext): ConvexValue {
 
 function countDocuments({ store, countsFrom }: SystemQueryContext, table: string): Promise<number> {
   if (Date.now() < countsFrom)
-    throw new SystemQueryUnavailableError(
-      "TableSummariesUnavailable",
-      "Table summary unavailable (still bootstrapping)",
-    );
+    throw new SystemQueryUnavailableError("TableSummariesUnavailable", "Table count unavailable while bootstrapping");
   return store.count(table);
 }
 

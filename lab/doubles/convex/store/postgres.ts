@@ -6,6 +6,7 @@ const dialect: SqlDialect = {
   json: "json",
   text: (column) => `${column}::text`,
   bytewiseCollation: 'COLLATE "C"',
+  indexNullsFirst: "NULLS FIRST",
   float: "float8",
   expandTriples: (param) =>
     `(SELECT r->>0 AS a, (r->>1)::float8 AS b, (r->>2)::json AS c FROM json_array_elements(${param}::text::json) AS r)`,

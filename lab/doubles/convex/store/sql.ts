@@ -15,6 +15,8 @@ export interface SqlDialect {
   text(column: string): string;
   /** Collation clause for bytewise comparison, which is how Convex orders strings. */
   readonly bytewiseCollation: string;
+  /** Clause of an index column that sorts nulls before all values, as Convex sorts missing fields. */
+  readonly indexNullsFirst: string;
   /** Type of a float column. */
   readonly float: string;
   /** Returns a FROM item that expands a JSON array of triples into the columns a (text), b (float) and c (json). */

@@ -6,6 +6,7 @@ const dialect: SqlDialect = {
   json: "text",
   text: (column) => column,
   bytewiseCollation: "",
+  indexNullsFirst: "",
   float: "real",
   expandTriples: (param) =>
     `(SELECT json_extract(value, '$[0]') AS a, json_extract(value, '$[1]') AS b, json_extract(value, '$[2]') AS c FROM json_each(${param}))`,

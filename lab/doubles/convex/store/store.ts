@@ -1,16 +1,13 @@
 /** The Convex double's document store, persisted in a SQL database. */
-import { INDEXES_BY_TABLE, STORAGE_TABLE } from "../schema";
+import { STORAGE_TABLE } from "../schema";
 import { newDocument, patchDocument, type StoredDocument } from "../values/document";
+import { FIRST_TABLE_NUMBER, STORAGE_TABLE_NUMBER } from "../values/id";
 import { MutationBatcher } from "./mutation-batcher";
 import type { IndexRange, DocumentReader, DocumentWriter } from "./documents";
 import { DatabaseWriterLease } from "./lease";
 import type { TransactionalSqlDatabase, SqlExecutor } from "./sql";
 import { DocumentSqlTable, type PageRequest, type TableMetadata } from "./tables";
 import { TableLocks } from "./table-locks";
-
-/** First number that Convex assigns to a user table. System tables have lower numbers. */
-const FIRST_TABLE_NUMBER = 10_001;
-const FIRST_SYSTEM_TABLE_NUMBER = 1;
 
 /**
  * A SQL table that holds imported documents until it replaces a live Convex table. One left over from an unfinished
@@ -50,7 +47,7 @@ export class DocumentStore {
     });
     await store.load();
     await store.dropStaged();
-    await store.ensureTables([STORAGE_TABLE, ...Object.keys(INDEXES_BY_TABLE)]);
+    await store.ensureTables([STORAGE_TABLE]);
     return store;
   }
 
@@ -108,7 +105,7 @@ export class DocumentStore {
     name: string,
     taken: readonly number[] = this.tables().map((table) => table.number),
   ): number {
-    let number = name.startsWith("_") ? FIRST_SYSTEM_TABLE_NUMBER : FIRST_TABLE_NUMBER;
+    let number = name === STORAGE_TABLE ? STORAGE_TABLE_NUMBER : FIRST_TABLE_NUMBER;
     while (taken.includes(number)) number++;
     return number;
   }
@@ -156,9 +153,10 @@ export class DocumentStore {
     };
     return {
       ...this.reader(sql),
-      async insert(table, rows) {
-        const documents = rows.map(newDocument);
-        await relation(table).insert(documents);
+      insert: async (table, rows) => {
+        const target = relation(table);
+        const documents = rows.map((row) => newDocument(row, this.tablesByName.get(table)!.number));
+        await target.insert(documents);
         return documents;
       },
       async patch(table, changes) {

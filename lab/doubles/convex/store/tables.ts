@@ -62,8 +62,9 @@ export class DocumentSqlTable {
     await this.sql.all(`CREATE UNIQUE INDEX ${this.name}_id ON ${this.name} (id)`);
     const indexes = Object.hasOwn(INDEXES_BY_TABLE, table) ? Object.values(INDEXES_BY_TABLE[table]) : [];
     for (const [i, fields] of [...indexes, []].entries()) {
+      const keys = fields.map((field) => `${this.fieldExpression(field)} ${this.dialect.indexNullsFirst}`);
       await this.sql.all(
-        `CREATE INDEX ${this.name}_${i} ON ${this.name} (${[...fields.map((field) => this.fieldExpression(field)), "creation_time", "id"].join(", ")})`,
+        `CREATE INDEX ${this.name}_${i} ON ${this.name} (${[...keys, "creation_time", "id"].join(", ")})`,
       );
     }
   }
@@ -82,10 +83,10 @@ export class DocumentSqlTable {
     if (by?.to !== undefined) conditions.push(`${this.fieldExpression(by.field)} <= ${param(by.to)}`);
     const where = conditions.length > 0 ? ` WHERE ${conditions.join(" AND ")}` : "";
     const direction = order.toUpperCase();
-    // Convex sorts missing values before all others, so use NULLS FIRST when ascending and NULLS LAST when descending.
-    const keys = [...(by ? [this.fieldExpression(by.field)] : []), "creation_time", "id"].map(
-      (key) => `${key} ${direction}`,
-    );
+    // Convex sorts a missing field before all values.
+    const nulls = order === "asc" ? "NULLS FIRST" : "NULLS LAST";
+    const keys = [`creation_time ${direction}`, `id ${direction}`];
+    if (by) keys.unshift(`${this.fieldExpression(by.field)} ${direction} ${nulls}`);
     const last = limit === undefined ? "" : ` LIMIT ${Math.max(0, Math.floor(limit))}`;
     const rows = await this.sql.all(
       `SELECT ${this.columns} FROM ${this.name}${where} ORDER BY ${keys.join(", ")}${last}`,

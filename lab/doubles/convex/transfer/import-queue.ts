@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import type { ObjectStore } from "../objects/object-store";
 import type { DocumentStore } from "../store/store";
-import { generateDocumentId } from "../values/document";
+import { generateDocumentId } from "../values/id";
 import type { ImportFaultInjector } from "./faults";
 import { SnapshotImporter, type ImportMode, type TableImportCounts } from "./importer";
 import { SnapshotZipReader } from "./snapshot";
@@ -33,6 +33,8 @@ export interface ImportRecord {
 }
 
 const METADATA_KEY_PREFIX = "import:";
+/** Number of the system table _snapshot_imports. */
+const IMPORTS_TABLE_NUMBER = 541;
 
 /** Returns the change summary that the CLI prints before it asks for confirmation. */
 export function formatChangeSummary(counts: readonly TableImportCounts[], mode: ImportMode): string {
@@ -110,7 +112,13 @@ export class ImportQueue {
   }
 
   private newRecord(parts: readonly UploadPart[], mode: ImportMode, state: ImportState): ImportRecord {
-    const record: ImportRecord = { id: generateDocumentId(), requested: Date.now(), mode, parts, state };
+    const record: ImportRecord = {
+      id: generateDocumentId(IMPORTS_TABLE_NUMBER),
+      requested: Date.now(),
+      mode,
+      parts,
+      state,
+    };
     this.records.set(record.id, record);
     return record;
   }
@@ -135,12 +143,11 @@ export class ImportQueue {
     return record;
   }
 
-  /** Confirms an import and queues it. @returns false if it was not waiting for confirmation */
-  async confirm(record: ImportRecord): Promise<boolean> {
-    if (record.state.state !== "waiting_for_confirmation") return false;
+  /** Confirms an import and queues it. Does nothing if it is not waiting for confirmation. */
+  async confirm(record: ImportRecord): Promise<void> {
+    if (record.state.state !== "waiting_for_confirmation") return;
     await this.saveState(record, { state: "in_progress", progress_message: "Importing", checkpoint_messages: [] });
     this.enqueue(record, () => this.perform(record));
-    return true;
   }
 
   private async perform(record: ImportRecord): Promise<void> {

@@ -84,7 +84,8 @@ export class SnapshotImporter {
     snapshot: SnapshotZipReader,
     table: string,
   ): Promise<AsyncGenerator<StoredDocument[]>> {
-    return readSnapshotBatches(snapshot, tableDocumentsEntryPath(table), await snapshot.notation(table));
+    const number = (await snapshot.readTableNumbers()).get(table);
+    return readSnapshotBatches(snapshot, tableDocumentsEntryPath(table), await snapshot.notation(table), number);
   }
 
   private async append(snapshot: SnapshotZipReader, progress: ImportProgress): Promise<number> {

@@ -98,13 +98,14 @@ export async function* readSnapshotBatches(
   snapshot: SnapshotZipReader,
   path: string,
   notation: SnapshotNotation,
+  tableNumber?: number,
 ): AsyncGenerator<StoredDocument[]> {
   let batch: StoredDocument[] = [];
   let row = 0;
   for await (const line of snapshot.lines(path)) {
     row++;
     try {
-      batch.push(parseImportedDocument(line, notation));
+      batch.push(parseImportedDocument(line, notation, tableNumber));
     } catch (error) {
       throw new Error(
         `Row ${row} of ${path} wasn't a valid Convex value: ${error instanceof Error ? error.message : String(error)}`,

@@ -2,8 +2,8 @@
  * Stores each document as the JSON text that it was written or imported with. A mutation reserializes only the fields
  * that it changes.
  */
-import { randomBytes } from "node:crypto";
 import { scanCanonicalDocument } from "./canonical";
+import { FIRST_TABLE_NUMBER, generateDocumentId } from "./id";
 import { JsonScanner } from "./scanner";
 import { parseCanonicalText, parseSnapshotText, toCanonicalText, type SnapshotNotation } from "./text";
 import { isConvexObject, type ConvexObject, type ConvexValue } from "./value";
@@ -14,14 +14,6 @@ export interface StoredDocument {
   readonly creationTime: number;
   /** The whole document, including _id and _creationTime, in the JSON format of a Convex export. */
   readonly text: string;
-}
-
-const BASE32_ALPHABET = "0123456789abcdefghjkmnpqrstvwxyz";
-/**
- * Returns a random id in Convex's format (32 characters of Crockford's base 32), but without an embedded table number.
- */
-export function generateDocumentId(): string {
-  return Array.from(randomBytes(32), (byte) => BASE32_ALPHABET[byte & 31]).join("");
 }
 
 let lastCreationTime = 0;
@@ -52,8 +44,8 @@ function joinRawFields(parts: Map<string, string>): string {
   return `{${names.map((name) => `${JSON.stringify(name)}:${parts.get(name)!}`).join(",")}}`;
 }
 
-export function newDocument(fields: ConvexObject): StoredDocument {
-  const [id, creationTime] = [generateDocumentId(), nextCreationTime()];
+export function newDocument(fields: ConvexObject, tableNumber: number): StoredDocument {
+  const [id, creationTime] = [generateDocumentId(tableNumber), nextCreationTime()];
   return { id, creationTime, text: toCanonicalText({ ...fields, _creationTime: creationTime, _id: id }) };
 }
 
@@ -62,7 +54,11 @@ export function newDocument(fields: ConvexObject): StoredDocument {
  * is generated.
  * @throws Error if the line is not a valid document
  */
-export function parseImportedDocument(line: string, notation: SnapshotNotation = "uniform"): StoredDocument {
+export function parseImportedDocument(
+  line: string,
+  notation: SnapshotNotation = "uniform",
+  tableNumber = FIRST_TABLE_NUMBER,
+): StoredDocument {
   const offsets = notation === "uniform" ? scanCanonicalDocument(line) : undefined;
   if (offsets?.id && offsets.creationTime) {
     return validateSystemFields(
@@ -78,7 +74,7 @@ export function parseImportedDocument(line: string, notation: SnapshotNotation =
     throw new Error(
       `Field name ${wrong} starts with an underscore, which is only allowed for system fields like '_id'.`,
     );
-  const { _id = generateDocumentId(), _creationTime = nextCreationTime() } = fields;
+  const { _id = generateDocumentId(tableNumber), _creationTime = nextCreationTime() } = fields;
   return validateSystemFields(_id, _creationTime, toCanonicalText({ ...fields, _id, _creationTime }));
 }
 
