@@ -10,7 +10,7 @@ import { Command } from "commander";
 import { SOURCE_ROOT } from "../../environments/source-root";
 import { EXIT_CODE } from "../command/exit-codes";
 import { parseAdminKeyInstanceName } from "../systems/convex/admin-key";
-import { runConformanceChecks } from "../data/convex/conformance";
+import { runConformanceChecks } from "../data/convex/conformance/run";
 import type { ConvexAdminAccess } from "../systems/convex/access";
 
 async function checkConvexConformance({
@@ -52,7 +52,7 @@ async function checkConvexConformance({
 const program = new Command("conformance").description("check that a real program behaves as the platform expects");
 program
   .command("convex")
-  .description("check a disposable Convex; replaces all its data")
+  .description("check a new, disposable Convex; replaces all its data")
   .requiredOption("--url <address>", "its API URL, for example http://127.0.0.1:3210")
   .requiredOption("--admin-key <key>", "from its generate_admin_key.sh")
   .addHelpText("after", "\nIf INSTANCE_SECRET is set, admin keys derived from it are checked too.")

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { runConformanceChecks, type ConformanceResult } from "../../../scripts/data/convex/conformance";
+import { runConformanceChecks, type ConformanceResult } from "../../../scripts/data/convex/conformance/run";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { problem } from "../../command/problem";
 import { DoubleProcess, HAS_BUN } from "./double-process";
@@ -10,7 +10,7 @@ import { DoubleProcess, HAS_BUN } from "./double-process";
 jest.setTimeout(300_000);
 
 (HAS_BUN ? describe : describe.skip)("the double of Convex (skipped without bun: set GVFX_BUN)", () => {
-  const double = new DoubleProcess("made-for-it");
+  const double = new DoubleProcess("made-for-it", { DOUBLE_NEEDS_DEPLOY: "true" });
   const folder = mkdtempSync(join(tmpdir(), "gvfx-conformance-"));
   beforeAll(() => double.start());
   afterAll(async () => {
@@ -27,7 +27,7 @@ jest.setTimeout(300_000);
   test("meets the platform's requirements of a Convex", async () => {
     const all = await run();
     expect(all.filter(({ differs }) => differs !== undefined)).toEqual([]);
-    expect(all).toHaveLength(8);
+    expect(all).toHaveLength(19);
   });
 
   test("a Convex that has data is left alone", async () => {

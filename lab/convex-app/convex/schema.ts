@@ -2,4 +2,7 @@
 import * as server from "convex/server";
 import { v } from "convex/values";
 
-export default server.defineSchema({ ingestion_runs: server.defineTable(v.any()) }, { schemaValidation: false });
+export default server.defineSchema(
+  { ingestion_runs: server.defineTable(v.any()).index("by_started_at", ["started_at"]) },
+  { schemaValidation: false },
+);

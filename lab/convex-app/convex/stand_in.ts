@@ -1,5 +1,5 @@
 /** Handler of the placeholder functions, which are deployed but never run: the Convex double implements them itself. */
-import { actionGeneric, mutationGeneric, queryGeneric } from "convex/server";
+import { mutationGeneric, queryGeneric } from "convex/server";
 
 function throwPlaceholderError(): never {
   throw new Error(
@@ -9,4 +9,3 @@ function throwPlaceholderError(): never {
 
 export const placeholderQuery = queryGeneric({ handler: throwPlaceholderError });
 export const placeholderMutation = mutationGeneric({ handler: throwPlaceholderError });
-export const placeholderAction = actionGeneric({ handler: throwPlaceholderError });

@@ -1,0 +1,42 @@
+/** What a conformance check receives, and how it reports a difference. */
+import { isDeepStrictEqual, inspect } from "node:util";
+import type { ConvexCli } from "../../../systems/convex/cli";
+import type { ConvexInstance } from "../../../systems/convex/instance";
+import type { SnapshotValidationReport } from "../../snapshot/types";
+
+export interface ConformanceContext {
+  readonly instance: ConvexInstance;
+  readonly cli: ConvexCli;
+  /** The generated data set. */
+  readonly dataset: SnapshotValidationReport;
+  /** Path of the checkout whose functions are deployed. */
+  readonly functions: string;
+  readonly signal: AbortSignal | undefined;
+  /** Returns the path of a working file. */
+  file(name: string): string;
+}
+
+export interface ConformanceCheck {
+  /** The expected behaviour. */
+  readonly what: string;
+  /** @throws Error that says how Convex differs */
+  run(context: ConformanceContext): Promise<void>;
+}
+
+const format = (value: unknown): string => inspect(value, { depth: 4, breakLength: Infinity });
+
+/** @throws Error that shows both values, unless they are deeply equal */
+export function requireEqual(subject: string, actual: unknown, expected: unknown): void {
+  // Cloning gives both values the same prototypes, which the comparison includes.
+  if (!isDeepStrictEqual(structuredClone(actual), structuredClone(expected)))
+    throw new Error(`${subject}: ${format(actual)}, expected ${format(expected)}`);
+}
+
+/** @throws Error unless `work` fails with a message that matches */
+export async function requireFailure(work: Promise<unknown>, expected: RegExp): Promise<void> {
+  const outcome = await work.then(
+    () => "success",
+    (error: Error) => error.message,
+  );
+  if (!expected.test(outcome)) throw new Error(`${format(outcome)}, expected a failure that matches ${expected}`);
+}

@@ -1,0 +1,77 @@
+/** Conformance checks that import small snapshots over the data set, once the schema is deployed. */
+import { createHash, randomBytes } from "node:crypto";
+import { writeFile } from "node:fs/promises";
+import { buffer } from "node:stream/consumers";
+import { ZipFile } from "yazl";
+import { encodeDocumentId, STORAGE_TABLE_NUMBER } from "../../../systems/convex/ids";
+import { importSnapshot, readImportTargetContents, type ImportResult } from "../../../systems/convex/import";
+import { serializeFields } from "../../dataset/notation";
+import { STORAGE_DOCUMENTS_PATH, TABLE_LIST_PATH } from "../../snapshot/members";
+import { INGESTION_RUNS_TABLE } from "../runs";
+import { requireEqual, requireFailure, type ConformanceCheck, type ConformanceContext } from "./check";
+
+/** Above the numbers of the data set's and the schema's tables. */
+const TABLE_NUMBER = 10_020;
+
+const generateId = (tableNumber: number): string => encodeDocumentId(tableNumber, randomBytes(16));
+
+/** Returns the members of a snapshot with one table. Rows without `_id` get a valid one. */
+export function buildTableMembers(table: string, rows: readonly Record<string, string>[]): Record<string, string> {
+  return {
+    [TABLE_LIST_PATH]: `${JSON.stringify({ name: table, id: TABLE_NUMBER })}\n`,
+    [`${table}/documents.jsonl`]: rows
+      .map((row, index) => `${serializeFields({ _id: generateId(TABLE_NUMBER), _creationTime: index + 1, ...row })}\n`)
+      .join(""),
+    [`${table}/generated_schema.jsonl`]: '"uniform"\n',
+  };
+}
+
+/** Replaces all data with a snapshot that has these members. @param members content by path */
+export async function importMembers(
+  { instance, file, signal }: ConformanceContext,
+  members: Readonly<Record<string, string>>,
+): Promise<ImportResult> {
+  const zip = new ZipFile();
+  for (const [name, content] of Object.entries(members)) zip.addBuffer(Buffer.from(content), name);
+  zip.end();
+  const content = await buffer(zip.outputStream);
+  const sha256 = createHash("sha256").update(content).digest("hex");
+  const snapshot = { path: file(`${sha256}.zip`), bytes: content.length, sha256 };
+  await writeFile(snapshot.path, content);
+  return importSnapshot(instance, snapshot, { recordFolder: file("uploads"), signal });
+}
+
+export const IMPORT_CHECKS: readonly ConformanceCheck[] = [
+  {
+    what: "an import with a damaged file fails, and changes nothing",
+    async run(context) {
+      const before = await readImportTargetContents(context.instance);
+      const id = generateId(STORAGE_TABLE_NUMBER);
+      const row = { _id: id, sha256: createHash("sha256").update("intact").digest("base64") };
+      const members = {
+        ...buildTableMembers("notes", [{ text: "new" }]),
+        [STORAGE_DOCUMENTS_PATH]: `${JSON.stringify(row)}\n`,
+        [`_storage/${id}`]: "damaged",
+      };
+      await requireFailure(importMembers(context, members), /could not import .*sha-?256/is);
+      requireEqual("contents", await readImportTargetContents(context.instance), before);
+    },
+  },
+  {
+    what: "replacing all data keeps the schema's tables, and the stored files if the snapshot has no _storage",
+    async run(context) {
+      const { instance } = context;
+      await importMembers(context, buildTableMembers("notes", [{ text: "new" }]));
+      requireEqual("counts", Object.fromEntries(await instance.counts()), { [INGESTION_RUNS_TABLE]: 0, notes: 1 });
+      requireEqual("has files", (await readImportTargetContents(instance)).hasFiles, true);
+    },
+  },
+  {
+    what: "confirming a completed import again succeeds, and does not repeat it",
+    async run({ instance }) {
+      const [newest] = await instance.imports();
+      await instance.confirmImport(newest.id);
+      requireEqual("state", (await instance.importStatus(newest.id))?.state, "completed");
+    },
+  },
+];
