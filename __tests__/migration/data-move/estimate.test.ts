@@ -1,8 +1,10 @@
 /** The estimate of the trading halt, against the halt of a move in memory whose operations take time. */
 import { Duration } from "../../../contracts/units";
-import { estimateSnapshotBytes } from "../../../scripts/data/convex/size";
+import { THROTTLE_BYTES_PER_SECOND } from "../../../scripts/data/convex/reference-figures";
+import { estimateDataSize } from "../../../scripts/data/convex/size";
 import {
   estimateTradingHalt,
+  type DataSize,
   type TradingHaltEstimate,
   type MoveMeasurement,
 } from "../../../scripts/migration/data-move/estimate";
@@ -18,7 +20,15 @@ import { Operator } from "./operator";
 
 const GB = 1e9;
 const QUIET = Duration.seconds(75);
-const convex = (gigabytes: number) => ({ convexBytes: gigabytes * GB, postgresBytes: 0 });
+const convex = (gigabytes: number, more: Partial<DataSize> = {}): DataSize => ({
+  convexBytes: gigabytes * GB,
+  fileBytes: 0,
+  documents: gigabytes * 3e6,
+  indexEntries: gigabytes * 9e6,
+  postgresBytes: 0,
+  concurrentExports: false,
+  ...more,
+});
 const stepOf = ({ steps }: TradingHaltEstimate, id: string) => steps.find(({ step }) => step === id);
 
 /** Legacy's Convex holds 5 GB, an export of either side takes 10 minutes and an import an hour. */
@@ -30,7 +40,7 @@ function largeWorld(): FakeWorld {
     side.exportTo = (file) => take(600).then(() => exportTo(file));
     side.importFrom = (file) => take(3_600).then(() => importFrom(file));
   }
-  world.source.bytes = async () => 5 * GB;
+  world.source.size = async () => ({ convexBytes: 5 * GB, fileBytes: 5 * GB, documents: 4, indexEntries: 12 });
   const { validate } = world.snapshots;
   world.snapshots.validate = async (file) => ({
     ...(await validate(file)),
@@ -49,8 +59,27 @@ test("without a measurement every step has a reference rate, and follows the siz
   expect(large.steps.map(({ step, basis }) => `${step} ${basis}`)).toEqual(
     ["export", "import", "validate", "compare", "evidence"].map((step) => `${step} reference`),
   );
-  expect(large.seconds - large.fixedSeconds).toBe(10 * (small.seconds - small.fixedSeconds));
+  expect((large.seconds - large.fixedSeconds) / (small.seconds - small.fixedSeconds)).toBeCloseTo(10, 0);
   expect(estimateTradingHalt(convex(1), Duration.seconds(5), []).seconds).toBe(small.seconds - 70);
+});
+
+test("an import takes longer with more documents or indexes, is quicker for files, and never beats the throttle", () => {
+  const seconds = (more: Partial<DataSize>) =>
+    stepOf(estimateTradingHalt(convex(1, more), QUIET, []), "import")!.seconds;
+  expect(seconds({ indexEntries: 18e6 })).toBeGreaterThan(seconds({}));
+  expect(seconds({ documents: 9e6 })).toBeGreaterThan(seconds({}));
+  const fewDocuments = { documents: 1_000, indexEntries: 2_000 };
+  expect(seconds({ ...fewDocuments, fileBytes: GB })).toBeLessThan(seconds(fewDocuments));
+  expect(seconds(fewDocuments)).toBeGreaterThan(GB / THROTTLE_BYTES_PER_SECOND);
+});
+
+test("concurrent exports save the time of one export", () => {
+  const [serial, concurrent] = [false, true].map((concurrentExports) =>
+    estimateTradingHalt(convex(1, { concurrentExports }), QUIET, [
+      { move: "m", size: convex(1), seconds: { trial: 500 } },
+    ]),
+  );
+  expect(Math.abs(serial.seconds - concurrent.seconds - 500)).toBeLessThanOrEqual(1);
 });
 
 test("the newest measurement of a step counts, unless it was of far less data", () => {
@@ -85,7 +114,7 @@ test("the trial export refines the estimate, and a move that was undone predicts
 
 test("a size that cannot be read is reported, and does not stop the move", async () => {
   const operator = new Operator();
-  operator.world.source.bytes = () => Promise.reject(new Error("no page"));
+  operator.world.source.size = () => Promise.reject(new Error("no page"));
   expect(await dryRun(operator)).toMatchObject({ code: 0, estimate: null, estimateError: "no page" });
   const { code, said } = await operator.types("move");
   expect([code, said]).toEqual([0, expect.stringContaining("could not be estimated: no page")]);
@@ -96,14 +125,23 @@ test("a journal without estimates, as earlier releases wrote it, provides measur
   const entries: JournalEntry[] = [
     { at: at(0), event: "done", step: "trial", facts: { seconds: 30 } },
     { at: at(0), event: "begin", step: "export" },
-    { at: at(40), event: "done", step: "export", facts: { tables: [{ bytes: 700 }], files: { bytes: 300 } } },
+    {
+      at: at(40),
+      event: "done",
+      step: "export",
+      facts: { tables: [{ bytes: 700, documents: 2 }], files: { bytes: 300 } },
+    },
     { at: at(40), event: "begin", step: "import" },
     { at: at(900), event: "begin", step: "import" },
     { at: at(910), event: "done", step: "import", facts: {} },
     { at: at(910), event: "begin", step: "validate" },
   ];
   expect(readMeasurements([{ id: "m", journal: { entries: () => entries, append: () => undefined } }])).toEqual([
-    { move: "m", size: { convexBytes: 1_000, postgresBytes: 0 }, seconds: { trial: 30, export: 40 } },
+    {
+      move: "m",
+      size: convex(0, { convexBytes: 1_000, fileBytes: 300, documents: 2, indexEntries: 6 }),
+      seconds: { trial: 30, export: 40 },
+    },
   ]);
 });
 
@@ -121,12 +159,12 @@ test("a large Postgres beside a small Convex counts, and its copy gets the downt
     return copy();
   };
   await performMove(options(world, new MemoryJournal(world), { settings }));
-  const { seconds } = stepOf(estimateTradingHalt({ convexBytes: 0, postgresBytes: 50 * GB }, QUIET, []), "timescale")!;
+  const { seconds } = stepOf(estimateTradingHalt(convex(0, { postgresBytes: 50 * GB }), QUIET, []), "timescale")!;
   expect(seconds).toBeGreaterThan(600);
   expect(allowedSeconds).toBeGreaterThan(2 * seconds);
 });
 
-test("the size of a Convex is one page per table times its count, plus its files", async () => {
+test("the size of a Convex is one page per table times its count, plus its files, with the indexes of its schema", async () => {
   let read = 0;
   const instance = {
     async *documents(table: string) {
@@ -135,11 +173,15 @@ test("the size of a Convex is one page per table times its count, plus its files
         yield { n: 12n, raw: new ArrayBuffer(3), text: "é" };
       }
     },
+    system: async () => ({ active: JSON.stringify({ tables: [{ tableName: "trades", indexes: [{}, {}] }] }) }),
     async *files() {
       yield { size: 7 } as StoredFile;
     },
   };
   const line = Buffer.byteLength('{"n":12,"raw":{"$bytes":"AAAA"},"text":"é"}\n');
   const counts = new Map(Object.entries({ trades: 1_000_000, emptied: 5 }));
-  expect([await estimateSnapshotBytes(instance, counts), read]).toEqual([line * 1_000_000 + 7, 100]);
+  expect([await estimateDataSize(instance, counts), read]).toEqual([
+    { convexBytes: line * 1e6 + 7, fileBytes: 7, documents: 1e6, indexEntries: 4e6 },
+    100,
+  ]);
 });

@@ -135,6 +135,7 @@ export class FakeWorld implements DataMoveClients {
   } = {};
   free = 2 ** 40;
   reachable = true;
+  hasChangeLog = false;
   /** The number of the call at which the operator's machine dies, and whether that call takes effect first. */
   killAt: { call: number; after: boolean } | undefined;
   /** While true, no call or write has any effect, so the code's error handling leaves no trace. */
@@ -371,7 +372,15 @@ export class FakeWorld implements DataMoveClients {
             .filter(([table]) => !table.startsWith("_"))
             .map(([table, rows]) => [table, rows.length]),
         ),
-      bytes: async () => JSON.stringify(rowsOf()).length,
+      size: async () => ({
+        convexBytes: JSON.stringify(rowsOf()).length,
+        fileBytes: 0,
+        documents: 4,
+        indexEntries: 12,
+      }),
+      markWrites: async () => (this.hasChangeLog ? { cursor: JSON.stringify(rowsOf()), files: "" } : undefined),
+      writtenSince: async ({ cursor }) =>
+        this.hasChangeLog ? diff(JSON.parse(cursor) as Rows, rowsOf()).map(({ table }) => table) : undefined,
       imports: async () => [...this.imports[side]],
       newestRun: async () =>
         (rowsOf().ingestion_runs ?? [])

@@ -1,30 +1,77 @@
-/** Estimates the data size of a running Convex without exporting it. */
+/** Describes the size of Convex data in the dimensions that determine an import's duration and disk use. */
+import { z } from "zod";
 import type { ConvexInstance } from "../../systems/convex/instance";
 import type { ConvexDocument } from "../../systems/convex/values";
+import type { StoredFilesSummary, SnapshotTableSummary } from "../snapshot/types";
 
 /** Documents sampled per table: one page, which is cheap for the backend. */
 const SAMPLE_SIZE = 100;
+/** Convex indexes every table by id and by creation time. */
+const BUILT_IN_INDEXES = 2;
+
+export interface ConvexDataSize {
+  /** Uncompressed size of the documents and stored files together. */
+  readonly convexBytes: number;
+  /** The part of `convexBytes` that is stored files. */
+  readonly fileBytes: number;
+  readonly documents: number;
+  /** One entry per document and index of its table. */
+  readonly indexEntries: number;
+}
+
+/** Returns the number of indexes of a table, including the built-in ones. */
+export type IndexCounter = (table: string) => number;
+
+const deployedSchema = z.object({
+  tables: z.array(z.object({ tableName: z.string(), indexes: z.array(z.unknown()) })),
+});
+
+/** Reads the index counts of the deployed schema. Without a schema, tables have only the built-in indexes. */
+export async function readIndexCounts(instance: Pick<ConvexInstance, "system">): Promise<IndexCounter> {
+  const { active } = z
+    .object({ active: z.string().nullish() })
+    .parse(await instance.system("_system/frontend/getSchemas:default", {}));
+  const tables = active ? deployedSchema.parse(JSON.parse(active)).tables : [];
+  return (table) => BUILT_IN_INDEXES + (tables.find(({ tableName }) => tableName === table)?.indexes.length ?? 0);
+}
+
+export function computeDataSize(
+  tables: readonly Omit<SnapshotTableSummary, "digest">[],
+  files: Pick<StoredFilesSummary, "bytes"> | null | undefined,
+  countIndexes: IndexCounter,
+): ConvexDataSize {
+  const sum = (of: (table: (typeof tables)[number]) => number): number =>
+    Math.round(tables.reduce((total, table) => total + of(table), 0));
+  const fileBytes = files?.bytes ?? 0;
+  return {
+    convexBytes: sum(({ bytes }) => bytes) + fileBytes,
+    fileBytes,
+    documents: sum(({ documents }) => documents),
+    indexEntries: sum(({ name, documents }) => documents * countIndexes(name)),
+  };
+}
 
 /**
- * Estimates a snapshot's uncompressed size in bytes. Table sizes are extrapolated from the newest documents; file sizes
- * are exact.
+ * Estimates the size of a running Convex without exporting it. Table sizes are extrapolated from the newest documents;
+ * file sizes are exact.
  * @param counts document count by table
  */
-export async function estimateSnapshotBytes(
-  instance: Pick<ConvexInstance, "documents" | "files">,
+export async function estimateDataSize(
+  instance: Pick<ConvexInstance, "documents" | "files" | "system">,
   counts: ReadonlyMap<string, number>,
-): Promise<number> {
-  let total = 0;
-  for (const [table, count] of counts) {
+): Promise<ConvexDataSize> {
+  const tables: Omit<SnapshotTableSummary, "digest">[] = [];
+  for (const [name, documents] of counts) {
     let [sampled, bytes] = [0, 0];
-    for await (const document of instance.documents(table, "desc", SAMPLE_SIZE)) {
+    for await (const document of instance.documents(name, "desc", SAMPLE_SIZE)) {
       bytes += serializedSize(document);
       if (++sampled === SAMPLE_SIZE) break;
     }
-    if (sampled > 0) total += (bytes / sampled) * count;
+    if (sampled > 0) tables.push({ name, documents, bytes: (bytes / sampled) * documents });
   }
-  for await (const { size } of instance.files()) total += size;
-  return Math.round(total);
+  let fileBytes = 0;
+  for await (const { size } of instance.files()) fileBytes += size;
+  return computeDataSize(tables, { bytes: fileBytes }, await readIndexCounts(instance));
 }
 
 function serializedSize(document: ConvexDocument): number {

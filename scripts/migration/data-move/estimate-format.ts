@@ -25,11 +25,7 @@ export function formatEstimate(
     ]),
     `  Open orders can add ${ordersWithin}, and the worker's first write ${writesWithin}.`,
     ...(isImportGuessed
-      ? [
-          "  The reference rates were measured on a double of Convex.",
-          "  The real import's rate is unknown until it is rehearsed, and may be several times slower.",
-          "  See docs/guides/data-move.md#the-trading-halt.",
-        ]
+      ? ["  Reference rates depend on the hardware. See docs/guides/data-move.md#the-trading-halt."]
       : []),
   ];
 }

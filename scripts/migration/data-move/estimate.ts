@@ -3,14 +3,24 @@
  * I/O.
  */
 import type { Duration } from "../../../contracts/units";
+import {
+  FIXED_HALT_SECONDS,
+  POSTGRES_SECONDS_PER_BYTE,
+  REFERENCE_SECONDS,
+  THROTTLED_BYTES,
+  THROTTLE_BYTES_PER_SECOND,
+  TYPICAL_DOCUMENT,
+  computeCost,
+} from "../../data/convex/reference-figures";
+import { computeDataSize, type ConvexDataSize } from "../../data/convex/size";
 import type { StoredFilesSummary, SnapshotTableSummary } from "../../data/snapshot/types";
 
-/** Uncompressed bytes that a move copies. */
-export interface DataSize {
-  /** Size of Convex's documents and stored files. */
-  readonly convexBytes: number;
+/** The data that a move copies. */
+export interface DataSize extends ConvexDataSize {
   /** Size of the TIMESCALE_URL database without indexes, or 0 if it is not moved. */
   readonly postgresBytes: number;
+  /** Whether legacy's Convex has a change log, so that the two verifying exports run at the same time. */
+  readonly concurrentExports: boolean;
 }
 
 /** The steps whose duration depends on the size of the data. */
@@ -49,31 +59,29 @@ export interface TradingHaltEstimate {
   readonly fixedSeconds: number;
 }
 
-const GB = 1e9;
-/**
- * Reference rates in seconds per GB, measured with `npm run bench:move` on two cores against a test double of Convex.
- */
-const EXPORT_SECONDS_PER_GB = 40;
-const REFERENCE_RATES: Readonly<Record<SizeDependentStep, { exports: number; convex: number; postgres: number }>> = {
-  export: { exports: 1, convex: 25, postgres: 0 },
-  import: { exports: 0, convex: 240, postgres: 0 },
-  validate: { exports: 0, convex: 30, postgres: 0 },
-  compare: { exports: 1, convex: 45, postgres: 0 },
-  timescale: { exports: 0, convex: 0, postgres: 120 },
-  evidence: { exports: 1, convex: 55, postgres: 45 },
-};
-/** Fixed time for setting the kill switch twice, stopping and starting the processes, and rewriting their env files. */
-const FIXED_OVERHEAD_SECONDS = 30;
 /**
  * Largest factor by which a measurement is scaled up. A measurement of much less data is mostly startup time, which
  * would be multiplied too.
  */
 const MAX_EXTRAPOLATION_FACTOR = 10;
 
-export const snapshotBytes = (
-  tables: readonly SnapshotTableSummary[],
-  files: StoredFilesSummary | null | undefined,
-): number => tables.reduce((sum, { bytes }) => sum + bytes, files?.bytes ?? 0);
+/**
+ * Corrects an estimated size with a snapshot's exact figures.
+ * @param estimated journals of earlier releases have only its bytes, or no estimate
+ */
+export function refineDataSize(
+  estimated: Partial<DataSize> = {},
+  snapshot?: { readonly tables: readonly SnapshotTableSummary[]; readonly files?: StoredFilesSummary | null },
+): DataSize {
+  const { convexBytes = 0, fileBytes = 0, postgresBytes = 0, concurrentExports = false } = estimated;
+  const { documents = convexBytes / TYPICAL_DOCUMENT.bytes } = estimated;
+  const { indexEntries = documents * TYPICAL_DOCUMENT.indexEntries } = estimated;
+  const indexesPerDocument = documents > 0 ? indexEntries / documents : TYPICAL_DOCUMENT.indexEntries;
+  const convex = snapshot
+    ? computeDataSize(snapshot.tables, snapshot.files, () => indexesPerDocument)
+    : { convexBytes, fileBytes, documents, indexEntries };
+  return { ...convex, postgresBytes, concurrentExports };
+}
 
 /**
  * Estimates the duration of the trading halt, in total and per step.
@@ -87,7 +95,7 @@ export function estimateTradingHalt(
   const steps = SIZE_DEPENDENT_STEPS.map((step) => estimateStep(step, size, measurements))
     .filter(({ seconds }) => seconds > 0)
     .map((step) => ({ ...step, seconds: Math.ceil(step.seconds) }));
-  const fixedSeconds = Math.ceil(quietFor.milliseconds / 1_000) + FIXED_OVERHEAD_SECONDS;
+  const fixedSeconds = Math.ceil(quietFor.milliseconds / 1_000) + FIXED_HALT_SECONDS;
   return { seconds: steps.reduce((sum, { seconds }) => sum + seconds, fixedSeconds), size, steps, fixedSeconds };
 }
 
@@ -95,21 +103,37 @@ function estimateStep(step: SizeDependentStep, size: DataSize, measurements: rea
   const reference = (of: DataSize): number => referenceSeconds(step, of, referenceExportSeconds(of));
   const earlier = scaleMeasurement(step, size, measurements, reference);
   if (earlier) return { step, basis: "move", ...earlier };
-  const trial =
-    REFERENCE_RATES[step].exports > 0 && scaleMeasurement("trial", size, measurements, referenceExportSeconds);
+  const includesExport = referenceSeconds(step, size, 1) > referenceSeconds(step, size, 0);
+  const trial = includesExport && scaleMeasurement("trial", size, measurements, referenceExportSeconds);
   if (trial) return { step, basis: "trial", ...trial, seconds: referenceSeconds(step, size, trial.seconds) };
   return { step, basis: "reference", seconds: reference(size) };
 }
 
-const referenceExportSeconds = ({ convexBytes }: DataSize): number => (EXPORT_SECONDS_PER_GB * convexBytes) / GB;
+const referenceExportSeconds = (size: DataSize): number => computeCost(REFERENCE_SECONDS.export, size);
 
-function referenceSeconds(
-  step: SizeDependentStep,
-  { convexBytes, postgresBytes }: DataSize,
-  exportSeconds: number,
-): number {
-  const { exports, convex, postgres } = REFERENCE_RATES[step];
-  return exports * exportSeconds + (convex * convexBytes + postgres * postgresBytes) / GB;
+function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds: number): number {
+  const seconds = (operation: keyof typeof REFERENCE_SECONDS): number =>
+    computeCost(REFERENCE_SECONDS[operation], size);
+  const diff = seconds("diffSnapshots");
+  switch (step) {
+    case "export":
+      return exportSeconds + seconds("validateSnapshot");
+    case "import": {
+      const throttled = computeCost(THROTTLED_BYTES, size) / THROTTLE_BYTES_PER_SECOND;
+      return Math.max(seconds("importDocuments"), throttled) + seconds("importFiles");
+    }
+    case "validate":
+      return seconds("validateImport");
+    case "compare":
+      // The two backends export in parallel, but both diffs share this process's thread.
+      return exportSeconds + (size.concurrentExports ? 2 : 1) * diff;
+    case "timescale":
+      return POSTGRES_SECONDS_PER_BYTE.copy * size.postgresBytes;
+    case "evidence":
+      return (
+        (size.concurrentExports ? 0 : exportSeconds + diff) + POSTGRES_SECONDS_PER_BYTE.compare * size.postgresBytes
+      );
+  }
 }
 
 /**

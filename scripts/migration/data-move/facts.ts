@@ -2,6 +2,7 @@
  * The results that each step of a data move stores in the journal, for later steps, the undo and the evidence record.
  * They must not contain secrets.
  */
+import type { WriteMarker } from "../../data/convex/write-marker";
 import type { StoredFilesSummary, SnapshotTableSummary } from "../../data/snapshot/types";
 import type { KillSwitchSetting } from "../../systems/app/trading";
 import type { DatabaseWriterProcess } from "../../systems/legacy/types";
@@ -57,7 +58,13 @@ export interface DataMoveStepResults {
   readonly export: ExportStepResult;
   readonly import: Record<string, never>;
   readonly validate: { readonly tables: number };
-  readonly compare: { readonly tables: number; readonly documents: number; readonly files: number };
+  readonly compare: {
+    readonly tables: number;
+    readonly documents: number;
+    readonly files: number;
+    /** Set if this step also verified legacy's Convex: it had the exported data at some time after this marker. */
+    readonly legacyMarker?: WriteMarker;
+  };
   readonly timescale: { readonly tables: number; readonly rows: number } | null;
   readonly "close-runs": { readonly closed: number };
   readonly evidence: Record<string, never>;

@@ -1,5 +1,5 @@
 /** Extracts data sizes and step durations from the journals of the moves stored on this machine. */
-import { SIZE_DEPENDENT_STEPS, snapshotBytes, type TradingHaltEstimate, type MoveMeasurement } from "./estimate";
+import { SIZE_DEPENDENT_STEPS, refineDataSize, type TradingHaltEstimate, type MoveMeasurement } from "./estimate";
 import type { DataMoveStepResults } from "./facts";
 import type { JournalEntry } from "./journal";
 import type { StoredMove } from "./stored-moves";
@@ -24,8 +24,7 @@ function extractMeasurement(move: string, entries: readonly JournalEntry[]): Mov
   const { done, times } = replayJournal(entries);
   const facts: Partial<DataMoveStepResults> = Object.fromEntries(done);
   const estimated = latestHaltEstimate(facts)?.size;
-  const convexBytes = facts.export ? snapshotBytes(facts.export.tables, facts.export.files) : estimated?.convexBytes;
-  if (convexBytes === undefined) return undefined;
+  if (!estimated && !facts.export) return undefined;
   const seconds = SIZE_DEPENDENT_STEPS.flatMap((step) => {
     // Ignore a retried step: its duration includes waiting for the operator, or omits work done by the first attempt.
     if (entries.filter((entry) => entry.event === "begin" && entry.step === step).length !== 1) return [];
@@ -34,7 +33,7 @@ function extractMeasurement(move: string, entries: readonly JournalEntry[]): Mov
   });
   return {
     move,
-    size: { convexBytes, postgresBytes: estimated?.postgresBytes ?? 0 },
+    size: refineDataSize(estimated, facts.export),
     seconds: { ...Object.fromEntries(seconds), trial: facts.trial?.seconds ?? undefined },
   };
 }

@@ -3,6 +3,8 @@
  * implement them in memory.
  */
 import type { TradingHalt } from "../../../runtime/guardian/halt-record";
+import type { ConvexDataSize } from "../../data/convex/size";
+import type { WriteMarker } from "../../data/convex/write-marker";
 import type { HeldClaim } from "../../procedure/claims";
 import type { CutoverSide } from "../../systems/sides";
 import type { SnapshotValidationReport, TableDiff } from "../../data/snapshot/types";
@@ -21,10 +23,14 @@ export interface ConvexAdminClient {
   /** Returns the row count of each non-empty table. */
   counts(): Promise<ReadonlyMap<string, number>>;
   /**
-   * Estimates the uncompressed size of all documents and stored files.
+   * Estimates the size of all documents, their indexes and the stored files.
    * @param counts the result of `counts()`
    */
-  bytes(counts: ReadonlyMap<string, number>): Promise<number>;
+  size(counts: ReadonlyMap<string, number>): Promise<ConvexDataSize>;
+  /** Marks the current state for `writtenSince`. Returns undefined if the backend's change log cannot be read. */
+  markWrites(): Promise<WriteMarker | undefined>;
+  /** Returns the tables written since the marker, or undefined if the backend's change log cannot be read. */
+  writtenSince(marker: WriteMarker): Promise<readonly string[] | undefined>;
   /**
    * Returns the sorted ids of the latest completed imports. Once there is one, they uniquely identify this Convex
    * instance.

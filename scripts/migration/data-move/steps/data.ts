@@ -1,8 +1,9 @@
 /** The steps that export the data, validate it, import it, and verify that the copy is identical. */
 import { rm } from "node:fs/promises";
+import { settleAll } from "../../../command/settle";
 import type { SnapshotTableSummary, TableDiff } from "../../../data/snapshot/types";
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
-import type { TimescaleMover } from "../world";
+import type { ConvexAdminClient, TimescaleMover } from "../world";
 import { requireNoWritesSinceFreeze } from "./freeze";
 import {
   requireUnchangedSincePreflight,
@@ -93,25 +94,64 @@ export const validateImportedDataStep: DataMoveStep<"validate"> = {
   },
 };
 
+/**
+ * Verifies the copy. If legacy's Convex has a change log, also verifies at the same time that it still has the exported
+ * data. An export proves that only for the moment at which it starts, so without a change log to cover the time since,
+ * legacy's export must wait until just before the switch.
+ */
 export const compareCopiedDataStep: DataMoveStep<"compare"> = {
   id: "compare",
   title: "Export it again, and compare byte by byte",
   phase: "freeze",
-  async run({ world, file, fact }) {
-    const { file: original, tables, files } = fact("export");
-    const secondExport = file("again.zip");
-    await world.target.exportTo(secondExport);
-    const diffs = await world.snapshots.diff(original, secondExport);
-    if (diffs.length > 0)
-      throw createMoveRefusalError(truncateProblems(diffs.map((diff) => formatTableDiff(diff, "by the import"))));
-    await rm(secondExport, { force: true });
+  async run(context) {
+    const { tables, files } = context.fact("export");
+    // Take the marker before the export starts, so that the two leave no gap.
+    const legacyMarker = await context.world.source.markWrites();
+    await settleAll([requireIdenticalCopy(context), legacyMarker && requireIdenticalLegacyExport(context)]);
     return {
       tables: tables.length,
       documents: tables.reduce((sum, { documents }) => sum + documents, 0),
       files: files?.count ?? 0,
+      ...(legacyMarker && { legacyMarker }),
     };
   },
 };
+
+/** Exports a Convex again, and returns its differences from the move's snapshot. Keeps the file only if it differs. */
+async function diffNewExport(
+  { world, file, fact }: DataMoveStepContext,
+  convex: ConvexAdminClient,
+  name: string,
+): Promise<readonly TableDiff[]> {
+  await convex.exportTo(file(name));
+  const diffs = await world.snapshots.diff(fact("export").file, file(name));
+  if (diffs.length === 0) await rm(file(name), { force: true });
+  return diffs;
+}
+
+async function requireIdenticalCopy(context: DataMoveStepContext): Promise<void> {
+  const diffs = await diffNewExport(context, context.world.target, "again.zip");
+  if (diffs.length > 0)
+    throw createMoveRefusalError(truncateProblems(diffs.map((diff) => formatTableDiff(diff, "by the import"))));
+}
+
+async function requireIdenticalLegacyExport(context: DataMoveStepContext): Promise<void> {
+  const diffs = await diffNewExport(context, context.world.source, "legacy-again.zip");
+  refuseLegacyChanges(
+    context,
+    diffs.map((diff) => formatTableDiff(diff, "since the export")),
+  );
+}
+
+function refuseLegacyChanges({ settings }: DataMoveStepContext, changes: readonly string[]): void {
+  if (changes.length > 0)
+    throw createMoveRefusalError(
+      truncateProblems(changes),
+      `Legacy's data was changed after it was copied, so the copy is out of date. ` +
+        `Another client writes to it although worker and API are stopped. ` +
+        `Find that client, and start over: ${settings.commands.undo}; then ${settings.commands.move}`,
+    );
+}
 
 const formatTableDiff = ({ table, added, removed, changed, samples }: TableDiff, how: string): string =>
   `${table}: ${added} added, ${removed} missing, ${changed} changed ${how} (${samples
@@ -203,31 +243,28 @@ async function compareDatabases(
 }
 
 /**
- * Verifies that legacy's data has not changed since the export. Exports its Convex again and compares the two exports
- * byte by byte, then compares its TIMESCALE_URL database with the copy. Unlike row counts, this detects rows that were
- * updated in place. Takes as long as the first export.
+ * Verifies that legacy's data has not changed since the export. Unlike row counts, this detects rows that were updated
+ * in place. Reads Convex's change log if the "compare" step left a marker and the log is readable, and otherwise
+ * exports it again. Then compares legacy's TIMESCALE_URL database with the copy.
  * @param database whether to compare the database too; by default, only if it was moved
- * @throws UserError if either has changed; the second export is then kept next to the first
+ * @throws UserError if either has changed
  */
 export async function requireUnchangedSinceExport(
   context: DataMoveStepContext,
   database = context.fact("preflight").timescale,
 ): Promise<void> {
-  const { world, file, fact, settings } = context;
+  const { world, fact, say } = context;
   await requireNoWritesSinceFreeze(context);
-  const secondExport = file("legacy-again.zip");
-  await world.source.exportTo(secondExport);
-  const diffs = await world.snapshots.diff(fact("export").file, secondExport);
-  const changed = diffs.map((diff) => formatTableDiff(diff, "since the export"));
-  if (database) changed.push(...(await compareDatabases(world.timescale!)).wrong);
-  if (changed.length > 0)
-    throw createMoveRefusalError(
-      truncateProblems(changed),
-      `Legacy's data was changed after it was copied, so the copy is out of date. ` +
-        `Another client writes to it although worker and API are stopped. ` +
-        `Find that client, and start over: ${settings.commands.undo}; then ${settings.commands.move}`,
+  const { legacyMarker } = fact("compare");
+  const written = legacyMarker && (await world.source.writtenSince(legacyMarker));
+  if (legacyMarker && !written) say("the change log of legacy's Convex cannot be read, so it is exported again");
+  if (written)
+    refuseLegacyChanges(
+      context,
+      written.map((table) => `${table}: written since the export`),
     );
-  await rm(secondExport, { force: true });
+  else await requireIdenticalLegacyExport(context);
+  if (database) refuseLegacyChanges(context, (await compareDatabases(world.timescale!)).wrong);
 }
 
 /**

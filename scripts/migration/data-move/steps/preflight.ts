@@ -248,10 +248,10 @@ async function measureDataSize(
   counts: ReadonlyMap<string, number>,
   movesPostgres: boolean,
 ): Promise<DataSize> {
-  const convexBytes = await source.bytes(counts);
-  if (!movesPostgres) return { convexBytes, postgresBytes: 0 };
+  const convex = { ...(await source.size(counts)), concurrentExports: (await source.markWrites()) !== undefined };
+  if (!movesPostgres) return { ...convex, postgresBytes: 0 };
   if (!timescale) throw new Error("dataMove.timescale does not name the database of TIMESCALE_URL");
-  return { convexBytes, postgresBytes: await timescale.bytes() };
+  return { ...convex, postgresBytes: await timescale.bytes() };
 }
 
 interface EnvFileSummary {

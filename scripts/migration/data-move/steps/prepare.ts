@@ -1,6 +1,6 @@
 /** The slow steps that can run while legacy is still trading, which keeps the freeze short. */
 import { rm } from "node:fs/promises";
-import { estimateTradingHalt, snapshotBytes } from "../estimate";
+import { estimateTradingHalt, refineDataSize } from "../estimate";
 import { formatEstimateSummary } from "../estimate-format";
 import { createMoveRefusalError, type DataMoveStep } from "../step";
 import { truncateProblems, requireExportedRows } from "./data";
@@ -35,7 +35,7 @@ export const trialExportStep: DataMoveStep<"trial"> = {
     say(`an export takes ${seconds.toFixed(0)} s; the freeze has two of them`);
     const sampled = maybe("preflight")?.estimate?.size;
     if (!sampled) return { seconds };
-    const size = { ...sampled, convexBytes: snapshotBytes(tables, files) };
+    const size = refineDataSize(sampled, { tables, files });
     const estimate = estimateTradingHalt(size, settings.quietFor, [
       { move, size, seconds: { trial: seconds } },
       ...measurements,

@@ -55,7 +55,10 @@ async function requireCurrentEvidence(context: DataMoveStepContext): Promise<voi
   const { world, times, attempts, fact, say } = context;
   const proven = times().find(({ step }) => step === "evidence")?.done;
   if (proven !== undefined && world.clock.now().getTime() - Date.parse(proven) <= EVIDENCE_MAX_AGE_MS)
-    return requireNoWritesSinceFreeze(context);
+    // Reading the change log is cheap, so repeat it to cover the time since the evidence too.
+    return fact("compare").legacyMarker
+      ? requireUnchangedSinceExport(context, false)
+      : requireNoWritesSinceFreeze(context);
   // Compare legacy's Postgres with its copy only on the first attempt: an interrupted attempt may already have pointed
   // TIMESCALE_URL at the copy.
   const database = fact("preflight").timescale && attempts("switch") === 1;

@@ -9,7 +9,8 @@ import { exportSnapshot } from "../../../data/convex/export";
 import { importSnapshot } from "../../../systems/convex/import";
 import { closeRunningIngestionRuns, INGESTION_RUNS_TABLE } from "../../../data/convex/runs";
 import type { ConvexClients } from "../../../data/convex/sides";
-import { estimateSnapshotBytes } from "../../../data/convex/size";
+import { estimateDataSize } from "../../../data/convex/size";
+import { createWriteMarker, findTablesWrittenSince } from "../../../data/convex/write-marker";
 import type { ConvexAdminClient } from "../world";
 import type { SnapshotValidator } from "./snapshot-validator";
 
@@ -33,6 +34,10 @@ export function createConvexAdminClient(
   { recordFolder, criticalTables, check, progress, say, signal }: ConvexAdminClientOptions,
 ): ConvexAdminClient {
   const { side, address } = instance.access;
+  const ignoreUnlessInterrupted = (error: unknown): undefined => {
+    if (signal.aborted) throw error;
+    return undefined;
+  };
   return {
     side,
     address,
@@ -42,7 +47,9 @@ export function createConvexAdminClient(
       await instance.tables();
     },
     counts: async () => new Map([...(await instance.counts())].filter(([, rows]) => rows > 0)),
-    bytes: (counts) => estimateSnapshotBytes(instance, counts),
+    size: (counts) => estimateDataSize(instance, counts),
+    markWrites: () => createWriteMarker(instance, signal).catch(ignoreUnlessInterrupted),
+    writtenSince: (marker) => findTablesWrittenSince(instance, marker, signal).catch(ignoreUnlessInterrupted),
     imports: async () =>
       (await instance.imports()).flatMap(({ id, state }) => (state === "completed" ? [id] : [])).sort(),
     async newestRun() {

@@ -1,0 +1,51 @@
+/**
+ * The rates and expansion factors from which the trading halt and an import's disk use are estimated. Calibrate them
+ * with `npm run bench:move`.
+ */
+import type { ConvexDataSize } from "./size";
+
+/** A cost that is linear in each dimension of the data. An omitted dimension costs nothing. */
+export type LinearCost = Readonly<
+  Partial<Record<"perDocumentByte" | "perDocument" | "perIndexEntry" | "perFileByte", number>>
+>;
+
+export function computeCost(
+  { perDocumentByte = 0, perDocument = 0, perIndexEntry = 0, perFileByte = 0 }: LinearCost,
+  { convexBytes, fileBytes, documents, indexEntries }: ConvexDataSize,
+): number {
+  return (
+    perDocumentByte * (convexBytes - fileBytes) +
+    perDocument * documents +
+    perIndexEntry * indexEntries +
+    perFileByte * fileBytes
+  );
+}
+
+const GB = 1e9;
+const secondsPerGb = (seconds: number): LinearCost => ({ perDocumentByte: seconds / GB, perFileByte: seconds / GB });
+
+/** Seconds per operation. Measured on two cores against the double of Convex, except `importDocuments`, an assumption. */
+export const REFERENCE_SECONDS = {
+  export: secondsPerGb(40),
+  validateSnapshot: secondsPerGb(25),
+  validateImport: secondsPerGb(30),
+  diffSnapshots: secondsPerGb(45),
+  /** Writing documents and index entries, if the write throttle does not slow it. */
+  importDocuments: { perDocumentByte: 100 / GB, perDocument: 60e-6, perIndexEntry: 40e-6 },
+  /** Uploading the snapshot, and storing its files. Neither is throttled. */
+  importFiles: { perDocumentByte: 10 / GB, perFileByte: 40 / GB },
+} as const satisfies Record<string, LinearCost>;
+
+/** Seconds per byte of the app's Postgres tables. The copy includes one comparison. */
+export const POSTGRES_SECONDS_PER_BYTE = { copy: 120 / GB, compare: 45 / GB } as const;
+
+/** Fixed time for setting the kill switch twice, stopping and starting the processes, and rewriting their env files. */
+export const FIXED_HALT_SECONDS = 30;
+
+/** Bytes that Convex counts against its write throttle: each document and index entry, with its ids and timestamp. */
+export const THROTTLED_BYTES: LinearCost = { perDocumentByte: 1, perDocument: 40, perIndexEntry: 110 };
+/** The write throttle of the platform's Convex (`MAX_BYTES_WRITTEN_PER_SECOND`). */
+export const THROTTLE_BYTES_PER_SECOND = 4 * 2 ** 20;
+
+/** Assumed for a measurement from an earlier release, which recorded only bytes. */
+export const TYPICAL_DOCUMENT = { bytes: 330, indexEntries: 3 } as const;
