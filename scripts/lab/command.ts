@@ -46,7 +46,8 @@ export function createLabCommand(io: LabCommandDependencies = {}): Command {
       "after",
       "\nGVFX_APP_SOURCE=<checkout of the app> builds and runs the real app in place of its doubles;\n" +
         "GVFX_APP_IMAGES=backend,frontend limits it to some of its images (the RL service downloads 4 GB).\n" +
-        "GVFX_LAB_CONVEX=official runs Convex's own image in place of its double, with the checkout's functions.",
+        "GVFX_LAB_CONVEX=official (or an image) runs the real Convex on both sides, with the checkout's functions;\n" +
+        "an empty GVFX_APP_IMAGES then keeps the app's doubles.",
     )
     .action(
       run(async ({ env, write }, { timings, owner }: { timings: boolean; owner?: CutoverSide }) => {

@@ -18,8 +18,7 @@ import { UNPINNED_IMAGES, type ImageRole } from "../../contracts/images";
 import { selectImageTagToPin } from "../deploy/first/pin-images";
 import { seedExistingCluster } from "./existing-cluster";
 import { LabRegistry } from "./registry";
-import { createConvexCli } from "../systems/convex/cli";
-import { createConvexAccess } from "../systems/convex/access";
+import { buildLegacyImageWithConvex, deployConvexFunctions } from "./real-convex";
 import { DockerClient } from "../systems/docker";
 import { connect } from "../systems/connect";
 import { run } from "../systems/run";
@@ -70,12 +69,14 @@ export async function deployLab(
     run: ({ report }) => deployStack(env, stack, { terraform, say: report }).then(() => undefined),
   });
 
+  const realConvex = appSource?.convex;
+  const labImages = locallyBuiltImageNames(lab).filter((name) => !(realConvex && name === "legacy"));
   const prepare: ProcedureStepSequence = [
     { title: "Docker and tools", run: () => checkLabPrerequisites(env, lab) },
     {
       title: "images of the lab",
       run: async ({ report }) =>
-        void (await run(process.execPath, ["scripts/lab/images.mjs", ...locallyBuiltImageNames(lab)], {
+        void (await run(process.execPath, ["scripts/lab/images.mjs", ...labImages], {
           onLine: report,
           log: ".gvfx/lab/logs/images.log",
         })),
@@ -89,6 +90,14 @@ export async function deployLab(
         ]
       : []),
     { title: "official images", run: ({ report }) => registry.pullMissingImages(report) },
+    ...(realConvex
+      ? [
+          {
+            title: `image of the legacy host, with ${realConvex}`,
+            run: ({ report }: StepContext) => buildLegacyImageWithConvex(realConvex, report),
+          },
+        ]
+      : []),
   ];
   const firstImages: RunnableProcedureStep = {
     title: `images of the data plane to the registry, the first to ${env.dataPlane.node}`,
@@ -110,21 +119,15 @@ export async function deployLab(
         `${await new LabSecrets(env, readLabAccess(env).vault, readLabAccess(env).consul).fill()} paths written`,
     },
   ];
-  const functions: readonly RunnableProcedureStep[] = appSource?.convex
-    ? [
-        {
-          title: `the functions of ${appSource.checkout} to Convex`,
-          run: ({ report }) => {
-            const connection = connect(env, {});
-            const cli = createConvexCli(createConvexAccess(connection, "nomad"), {
-              variables: process.env,
-              onLine: report,
-            });
-            return cli.deploy(appSource.checkout);
+  const functions = (side: CutoverSide): readonly RunnableProcedureStep[] =>
+    appSource?.convex
+      ? [
+          {
+            title: `the functions of ${appSource.checkout} to ${side === "legacy" ? "legacy's" : "the platform's"} Convex`,
+            run: ({ report }) => deployConvexFunctions(env, side, appSource.checkout, report),
           },
-        },
-      ]
-    : [];
+        ]
+      : [];
   // Each stack is synthesized when the digests of its images are known.
   const synth = { title: "synth", run: () => synthesizeLab(environmentSelector(env.name)) };
   const tagOf = (role: ImageRole): string => selectImageTagToPin(role, UNPINNED_IMAGES);
@@ -136,7 +139,7 @@ export async function deployLab(
       run: () => seedExistingCluster(env, readLabAccess(env).consul.token, `${env.images.haproxy}:${tagOf("haproxy")}`),
     },
   ];
-  const dataPlane = [deploy("data-plane", "Postgres, MinIO, Convex"), ...functions];
+  const dataPlane = [...functions("legacy"), deploy("data-plane", "Postgres, MinIO, Convex"), ...functions("nomad")];
   const platform: ProcedureStepSequence = [
     { parallel: [machines, [firstImages]] },
     synth,
@@ -280,7 +283,10 @@ export function formatLabComponentsTable(lab: Lab, appSource?: AppCheckoutSettin
           ] as const,
         ]
       : []),
-    ["legacy host", "double: the same doubles as hand-started processes"],
+    [
+      "legacy host",
+      `double: the app's doubles as hand-started processes${appSource?.convex ? ", with the real Convex on SQLite" : ""}`,
+    ],
     ["exchange, alert destination", "doubles"],
   ];
   const width = Math.max(...rows.map(([part]) => part.length));

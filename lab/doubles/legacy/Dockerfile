@@ -1,5 +1,14 @@
 # Double of the legacy host: an SSH server, and doubles of the app's manually started processes.
+# An image of the real Convex backend, to run instead of the Convex double. The default contains none.
+ARG CONVEX_IMAGE=postgres:17-bookworm
+
 FROM oven/bun:1-debian AS bun
+
+# Takes the backend's shared libraries too, because it may need a newer glibc than this host has.
+FROM ${CONVEX_IMAGE} AS convex
+RUN mkdir /export && if [ -e /convex/convex-local-backend ]; then \
+      cp -L /convex/convex-local-backend $(ldd /convex/convex-local-backend | grep -o '/[^ ]*') /export/; \
+    fi && chmod -R a+rx /export
 
 # The app stores market data in a Postgres server on the same host.
 FROM postgres:17-bookworm
@@ -8,6 +17,7 @@ RUN apt-get update \
  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends bash ca-certificates curl lsof openssh-server procps tini zsh \
  && rm -rf /var/lib/apt/lists/* /etc/ssh/ssh_host_*
 COPY --from=bun /usr/local/bin/bun /usr/local/bin/bun
+COPY --from=convex /export/ /usr/local/lib/convex/
 # The password hash '*' disables password logins without locking the account, so SSH keys work.
 RUN useradd --create-home --shell /bin/bash --password '*' trader \
  && install -d -o trader -g trader /convex/data

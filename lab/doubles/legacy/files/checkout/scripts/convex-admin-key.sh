@@ -4,4 +4,4 @@ set -eu
 cd "$(dirname "$0")/.."
 set -a
 . ./convex/.env
-exec bun run convex/generate-admin-key.js
+exec scripts/convex-backend.sh admin-key

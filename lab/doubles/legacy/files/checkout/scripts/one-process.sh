@@ -17,7 +17,7 @@ case "${2:-}" in
   rl-service) name=rl-service; env_file=backend/.env; command=(bash -c 'cd "$0" && exec uv run uvicorn server:app --host 0.0.0.0 --port "${RL_SERVICE_PORT:-9101}"' "$ROOT_DIR/backend/rl-service") ;;
   frontend) name=frontend; env_file=frontend/.env.local; command=(bun run "$ROOT_DIR/frontend/server.js") ;;
   # Convex stops only on SIGINT.
-  convex) name=convex; env_file=convex/.env; signal=INT; command=(bun run "$ROOT_DIR/convex/main.js") ;;
+  convex) name=convex; env_file=convex/.env; signal=INT; command=("$ROOT_DIR/scripts/convex-backend.sh" serve) ;;
   *) echo "Usage: $0 {start|stop|status} {api|worker|rl-service|frontend|convex}" >&2; exit 2 ;;
 esac
 pid_file="$ROOT_DIR/.pids/$name.pid"

@@ -1,0 +1,33 @@
+/** The steps of `gvfx lab up` that the real Convex backend (GVFX_LAB_CONVEX) needs, and its double does not. */
+import type { Environment } from "../../environments/schema";
+import { connect } from "../systems/connect";
+import { createConvexAccess } from "../systems/convex/access";
+import { createConvexCli } from "../systems/convex/cli";
+import { ConvexInstance } from "../systems/convex/instance";
+import { DockerClient } from "../systems/docker";
+import { run } from "../systems/run";
+import type { CutoverSide } from "../systems/sides";
+
+/** Builds the legacy host's image with the backend from `convexImage`, which must be in the Docker daemon. */
+export async function buildLegacyImageWithConvex(convexImage: string, onLine: (line: string) => void): Promise<void> {
+  // The Dockerfile ignores the id. It forces a rebuild when the tag has moved to another image.
+  const id = (await new DockerClient().text(["image", "inspect", "--format", "{{.Id}}", convexImage])).trim();
+  const buildArgs = ["--build-arg", `CONVEX_IMAGE=${convexImage}`, "--build-arg", `CONVEX_IMAGE_ID=${id}`];
+  await run(process.execPath, ["scripts/lab/images.mjs", ...buildArgs, "legacy"], {
+    onLine,
+    log: ".gvfx/lab/logs/legacy-image.log",
+  });
+}
+
+/** Deploys the functions and schema of a checkout of the app to one side's Convex. */
+export async function deployConvexFunctions(
+  env: Environment,
+  side: CutoverSide,
+  checkout: string,
+  onLine: (line: string) => void,
+): Promise<void> {
+  const access = createConvexAccess(connect(env, {}), side);
+  // Unlike the CLI, this query waits for a backend that is still starting, and explains a refused admin key.
+  await new ConvexInstance(access).tables();
+  await createConvexCli(access, { variables: process.env, onLine }).deploy(checkout);
+}
