@@ -46,6 +46,17 @@ describe("market", () => {
     ).toEqual([]);
   });
 
+  test("the history of candles can be shortened, and restored", async () => {
+    const exchange = new ExchangeDouble(() => []);
+    const candles = async (query = "") =>
+      (await ask(exchange, "GET", `/openApi/swap/v3/quote/klines?symbol=BTC-USDT&interval=1m${query}`)).body.data;
+    await ask(exchange, "PUT", `/lab/candle-history?from=${NOW - 10 * MINUTE}`);
+    expect(await candles()).toHaveLength(10);
+    expect(await candles(`&endTime=${NOW - 11 * MINUTE}`)).toEqual([]);
+    await ask(exchange, "PUT", "/lab/candle-history");
+    expect(await candles()).toHaveLength(500);
+  });
+
   test("candles are contiguous: each opens at the previous close, whenever they are requested", () => {
     fc.assert(
       fc.property(fc.constantFrom(...TRADING_SYMBOLS), fc.integer({ min: 1, max: 100 }), (symbol, limit) => {

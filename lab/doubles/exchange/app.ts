@@ -23,6 +23,8 @@ export class ExchangeDouble {
   readonly record = new ConnectionLog();
   /** Whether the worker double should place its periodic orders, which the app's worker never does. */
   private workerOrdersEnabled = true;
+  /** Open time of the oldest candle, if the history was shortened. The app's worker needs hours for all of it. */
+  private candlesFromMs: number | undefined;
 
   /**
    * @param connections returns the open WebSockets
@@ -42,7 +44,9 @@ export class ExchangeDouble {
     const url = new URL(request.url);
     if (!url.pathname.startsWith("/lab/")) this.requests.add(request.method, url.pathname);
     const market =
-      request.method === "GET" ? handleMarketDataRequest(url.pathname, url.searchParams, nowMs) : undefined;
+      request.method === "GET"
+        ? handleMarketDataRequest(url.pathname, url.searchParams, nowMs, this.candlesFromMs)
+        : undefined;
     if (market) return jsonResponse(market);
     if (url.pathname === ORDER_PATH || url.pathname === OPEN_ORDERS_PATH) {
       const signed = {
@@ -85,6 +89,9 @@ export class ExchangeDouble {
       case "DELETE /lab/worker-orders":
         this.workerOrdersEnabled = false;
         return jsonResponse(this.workerOrdersEnabled);
+      case "PUT /lab/candle-history":
+        this.candlesFromMs = parseOptionalNumber(searchParams.get("from"));
+        return jsonResponse({ from: this.candlesFromMs ?? null });
       case "GET /lab/connections":
         return jsonResponse({
           connections: this.connections(),

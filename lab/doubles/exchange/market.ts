@@ -94,17 +94,19 @@ export function candleAt(symbol: string, openTime: number, lengthMs: number, now
 /**
  * Returns up to `limit` candles that open in [from, to], oldest first. It selects the newest ones, or the oldest if
  * only `from` is given.
+ * @param historyStartMs no candle opens earlier
  */
 export function candlesInRange(
   symbol: string,
   lengthMs: number,
   range: { readonly from?: number; readonly to?: number; readonly limit: number },
   nowMs: number,
+  historyStartMs = HISTORY_START_MS,
 ): Candle[] {
   const newest = Math.floor(Math.min(range.to ?? nowMs, nowMs) / lengthMs) * lengthMs;
   const requestedStart =
     range.from === undefined ? newest - (range.limit - 1) * lengthMs : Math.ceil(range.from / lengthMs) * lengthMs;
-  const oldest = Math.max(requestedStart, Math.ceil(HISTORY_START_MS / lengthMs) * lengthMs);
+  const oldest = Math.max(requestedStart, Math.ceil(historyStartMs / lengthMs) * lengthMs);
   const count = Math.min(range.limit, Math.max(0, Math.floor((newest - oldest) / lengthMs) + 1));
   const first = range.from !== undefined && range.to === undefined ? oldest : newest - (count - 1) * lengthMs;
   return Array.from({ length: count }, (_, i) => candleAt(symbol, first + i * lengthMs, lengthMs, nowMs));

@@ -29,7 +29,12 @@ const unknownSymbolError = (symbol: string): ResponseEnvelope =>
   errorEnvelope(109425, `${symbol || "symbol"} not exist`);
 const invalidParameterError = (what: string): ResponseEnvelope => errorEnvelope(109400, what);
 
-type QuoteHandler = (symbol: string, params: URLSearchParams, nowMs: number) => ResponseEnvelope;
+type QuoteHandler = (
+  symbol: string,
+  params: URLSearchParams,
+  nowMs: number,
+  candlesFromMs?: number,
+) => ResponseEnvelope;
 
 const MAX_CANDLES = 1440;
 const MAX_ROWS = 1000;
@@ -45,7 +50,7 @@ function readTimeParam(params: URLSearchParams, name: string): number | undefine
   return Number.isFinite(value) && value > 0 ? value : undefined;
 }
 
-const getKlines: QuoteHandler = (symbol, params, nowMs) => {
+const getKlines: QuoteHandler = (symbol, params, nowMs, candlesFromMs) => {
   const length = parseCandleIntervalMs(params.get("interval") ?? "");
   if (!length) return invalidParameterError(`interval "${params.get("interval") ?? ""}" is none; use for example 1m`);
   const rows = candlesInRange(
@@ -57,6 +62,7 @@ const getKlines: QuoteHandler = (symbol, params, nowMs) => {
       limit: readLimitParam(params, 500, MAX_CANDLES),
     },
     nowMs,
+    candlesFromMs,
   );
   // The real exchange returns the newest candle first.
   return successEnvelope(
@@ -164,11 +170,12 @@ export function handleMarketDataRequest(
   path: string,
   params: URLSearchParams,
   nowMs: number,
+  candlesFromMs?: number,
 ): ResponseEnvelope | undefined {
   if (!Object.hasOwn(QUOTE_HANDLERS, path))
     return path === "/openApi/swap/v2/server/time" ? successEnvelope({ serverTime: nowMs }) : undefined;
   const symbol = params.get("symbol") ?? "";
   if (!TRADING_SYMBOLS.includes(symbol) && !(path.endsWith("/contracts") && !params.has("symbol")))
     return unknownSymbolError(symbol);
-  return QUOTE_HANDLERS[path](symbol, params, nowMs);
+  return QUOTE_HANDLERS[path](symbol, params, nowMs, candlesFromMs);
 }

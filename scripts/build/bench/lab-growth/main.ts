@@ -1,0 +1,68 @@
+/** `npm run bench:growth`: samples a running lab, and prints how fast its data, WAL and memory grow. */
+import { setTimeout as pause } from "node:timers/promises";
+import { Command } from "commander";
+import { Duration } from "../../../../contracts/units";
+import { loadEnvironment } from "../../../../environments/load";
+import { errorMessage } from "../../../command/format";
+import { parseDuration } from "../../../command/options";
+import { connect, requireLab } from "../../../systems/connect";
+import { createConvexAccess } from "../../../systems/convex/access";
+import { ConvexInstance } from "../../../systems/convex/instance";
+import { shortenExchangeHistory, waitForCatchUp } from "./catch-up";
+import { takeSample } from "./sampler";
+import { appendSample, readSamples } from "./samples";
+import { formatGrowth, summarizeGrowth } from "./summary";
+
+interface GrowthOptions {
+  readonly for: Duration;
+  readonly every: Duration;
+  readonly wait: boolean;
+  readonly summarize?: string;
+}
+
+const say = (line: string): void => console.error(`${new Date().toISOString()} ${line}`);
+
+/** Samples the lab. @returns the file of samples */
+async function recordSamples({ for: duration, every, wait }: GrowthOptions): Promise<string> {
+  const env = loadEnvironment(process.env.GVFX_ENV ?? "lab");
+  requireLab(env);
+  const convex = new ConvexInstance(createConvexAccess(connect(env, {}), "nomad"));
+  await shortenExchangeHistory(env);
+  // A trial sample, so that a lab that cannot be measured fails before the wait.
+  const { tasks } = await takeSample(env, convex);
+  if (wait && Object.entries(tasks).some(([task, { isDouble }]) => task.startsWith("worker") && isDouble))
+    throw new Error(
+      "the lab runs the worker's double, whose writes differ from the app's.\n" +
+        "Fix: GVFX_APP_SOURCE=<checkout of the app> npm run lab, or measure the double with --no-wait",
+    );
+  if (wait) await waitForCatchUp(convex, say);
+
+  const file = `.gvfx/lab/growth/${new Date().toISOString().replaceAll(":", "-")}.jsonl`;
+  say(`sampling for ${duration}; for the figures so far: npm run bench:growth -- --summarize ${file}`);
+  const end = Date.now() + duration.milliseconds;
+  for (;;) {
+    const began = Date.now();
+    await takeSample(env, convex).then(
+      (sample) => appendSample(file, sample),
+      (error: unknown) => say(`skipped a sample: ${errorMessage(error)}`),
+    );
+    if (began >= end) return file;
+    await pause(Math.max(0, Math.min(began + every.milliseconds, end) - Date.now()));
+  }
+}
+
+new Command("npm run bench:growth --")
+  .description("measure the hourly growth of a running lab's databases, WAL, object store and memory")
+  .option("--for <duration>", "how long to sample", parseDuration, Duration.hours(2))
+  .option("--every <duration>", "time between samples", parseDuration, Duration.minutes(1))
+  .option("--no-wait", "do not wait for the end of the worker's initial backfill")
+  .option("--summarize <file>", "print the figures of an earlier or interrupted run")
+  .action(async (options: GrowthOptions) => {
+    const file = options.summarize ?? (await recordSamples(options));
+    console.log(formatGrowth(summarizeGrowth(readSamples(file))));
+  })
+  .parseAsync()
+  .catch((error: unknown) => {
+    console.error(errorMessage(error));
+    process.exitCode = 1;
+  });
