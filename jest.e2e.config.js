@@ -5,7 +5,10 @@
 module.exports = {
   ...require("./jest.programs.config.js"),
   // Each excluded test needs a separate lab, and has its own npm script.
-  testMatch: ["**/*.e2e.test.ts", "!**/{lifecycle,existing-machines,data-loss,app-nodes-lost,total-loss}.e2e.test.ts"],
+  testMatch: [
+    "**/*.e2e.test.ts",
+    "!**/{lifecycle,existing-machines,data-loss,app-nodes-lost,total-loss,real-convex}.e2e.test.ts",
+  ],
   // All tests share one lab, which is created before the first test and destroyed after the last.
   globalSetup: "<rootDir>/__tests__/e2e/lab-setup.ts",
   globalTeardown: "<rootDir>/__tests__/e2e/lab-teardown.ts",

@@ -54,5 +54,6 @@ module.exports = {
     runbooks: labSet("runbooks"),
     "app-functions": { script: "test:programs", only: APP_PROGRAMS },
     "app-images": labSet("real-app", "real-app-browser", "trading-halt"),
+    "real-convex": { script: "test:real-convex" },
   },
 };

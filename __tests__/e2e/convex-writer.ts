@@ -1,7 +1,12 @@
 /** Writes to the lab's Convex, with a record of what was acknowledged. */
 import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
+import { connect } from "../../scripts/systems/connect";
+import { createConvexAccess } from "../../scripts/systems/convex/access";
+import { callFunction, type FunctionKind } from "../../scripts/systems/convex/functions";
+import { ConvexInstance } from "../../scripts/systems/convex/instance";
 import { request } from "../../scripts/systems/http";
+import type { CutoverSide } from "../../scripts/systems/sides";
 import { environment, lab } from "./lab-fixture";
 
 export const ROWS_PER_SECOND = 20;
@@ -12,24 +17,28 @@ const ROWS_PER_FILE = 10;
 export const convexOn = (node: string): string =>
   `http://127.0.0.1:${lab.published.find(({ machine, port }) => machine === node && port === environment.ports.convex)!.on}`;
 
+/** Returns an admin client of one side's Convex. It keeps the first admin key that it reads. */
+export const connectToConvex = (side: CutoverSide): ConvexInstance =>
+  new ConvexInstance(createConvexAccess(connect(environment, {}), side));
+
 export async function callConvex<T>(
-  kind: "query" | "mutation" | "action",
+  kind: FunctionKind,
   path: string,
-  args: unknown,
+  args: object,
   url = convexOn(environment.dataPlane.node),
 ): Promise<T> {
-  const answer = await request(`${url}/api/${kind}`, {
-    method: "POST",
-    headers: { "content-type": "application/json" },
-    body: JSON.stringify({ path, args, format: "json" }),
-  });
+  const answer = await callFunction(url, kind, path, args, {});
   const { status, value, errorMessage } = JSON.parse(answer.text);
-  if (status !== "success") throw new Error(`${path}: ${errorMessage}`);
+  if (status !== "success") throw new Error(`${path}: ${errorMessage ?? answer.text}`);
   return value;
 }
 
-export const insertRow = (table: string, payload: object) =>
-  callConvex("mutation", "data:write", { table, action: "insert", payload });
+export const insertRow = (table: string, payload: object, url?: string) =>
+  callConvex("mutation", "data:write", { table, action: "insert", payload, select: ["id"] }, url);
+
+/** Returns all rows of a table, without Convex's own fields. */
+export const readRows = async <Row>(table: string, url?: string): Promise<Row[]> =>
+  (await callConvex<{ data: Row[] }>("query", "data:query", { table, filters: [] }, url)).data;
 
 /** Stores random text. */
 export async function storeFile(bytes: number): Promise<{ storageId: string; content: string }> {

@@ -1,7 +1,9 @@
 /**
- * Kills the data node five times under writes, at 1 GB. It stays down after the last, so this needs a lab of its own.
+ * Kills the data node five times under writes, with GVFX_E2E_GB of data. It stays down after the last, so this needs a
+ * lab of its own.
  */
 import { setTimeout as pause } from "node:timers/promises";
+import { parsePositiveNumber } from "../../scripts/command/options";
 import type { RestoreReport } from "../../scripts/data/restore/report";
 import { describeUnless } from "../systems/terraform/terraform";
 import { awaitStream } from "./backups";
@@ -11,6 +13,7 @@ import { labMissing, environment, eventually, gvfxData, gvfxLab } from "./lab-fi
 import { loseDataNodeAndRecover } from "./runbook-data-node";
 import { check, log, step } from "./sequence";
 
+const GIGABYTES = parsePositiveNumber(process.env.GVFX_E2E_GB ?? "1");
 const RPO_SECONDS = 10;
 /** A speed target, so it needs an idle machine. */
 const RTO_SECONDS = 180;
@@ -21,6 +24,8 @@ async function startWriting(): Promise<ConvexWriter> {
   await eventually(180, async () => void (await insertRow("ready", {})));
   await awaitStream();
   const writer = new ConvexWriter();
+  // The real backend's first write is slow: it loads the functions and creates the table.
+  await eventually(60, () => expect(writer.acknowledged).not.toEqual([]));
   await pause(20_000 + Math.random() * 5_000);
   return writer;
 }
@@ -36,7 +41,7 @@ function expectLittleLost(writer: ConvexWriter, restoredRows: number): void {
 describeUnless(labMissing(), "the data node is killed under writes", () => {
   let recoverySeconds: number;
 
-  step("the data is 1 GB", 30, () => growData(1e9));
+  step(`the data is ${GIGABYTES} GB`, 15 + 45 * GIGABYTES, () => growData(GIGABYTES * 1e9));
 
   for (const kill of [1, 2, 3, 4])
     step(`kill ${kill}: a restore on the other node has every file and all but ${RPO_SECONDS} s`, 15, async () => {

@@ -1,8 +1,9 @@
 /** Grows the lab's data to a given size: 90 % documents in Postgres, 10 % files. */
+import { randomUUID } from "node:crypto";
 import { convexDatabase } from "../../constructs/jobs/postgres";
 import { JOBS } from "../../contracts/services";
 import { awaitStream, streamStatus } from "./backups";
-import { insertRow, storeFile } from "./convex-writer";
+import { connectToConvex, insertRow, storeFile } from "./convex-writer";
 import { environment, eventually, inTask, setJobStopped } from "./lab-fixture";
 import { awaitAlert } from "./received-alerts";
 import { log, secondsSince } from "./sequence";
@@ -10,8 +11,11 @@ import { log, secondsSince } from "./sequence";
 const TABLE = "filler";
 const FILE_BYTES = 250_000;
 const FILES_AT_ONCE = 4;
-/** About 550 bytes each, with the index. */
-const ROWS_AT_ONCE = 100_000;
+const ROWS_PER_STATEMENT = 100_000;
+/** Few enough for the real backend's limit of one second per mutation, on a busy machine. */
+const ROWS_PER_MUTATION = 250;
+const MUTATIONS_AT_ONCE = 2;
+const MUTATIONS_PER_ROUND = 40;
 
 async function sql(text: string): Promise<string> {
   const database = convexDatabase(environment.dataPlane.convexInstance);
@@ -19,12 +23,17 @@ async function sql(text: string): Promise<string> {
   return (await inTask(JOBS.postgres, "postgres", ...psql)).output.trim();
 }
 
+const megabytes = (count: number) => `${Math.round(count / 1e6)} MB`;
 const databaseBytes = async () => Number(await sql("SELECT sum(pg_database_size(oid)) FROM pg_database"));
-const fileBytes = async () =>
-  Number(await sql(`SELECT coalesce(sum((doc->>'size')::numeric), 0) FROM convex__storage`));
+
+async function fileBytes(): Promise<number> {
+  let bytes = 0;
+  for await (const { size } of connectToConvex("nomad").files()) bytes += size;
+  return bytes;
+}
 
 /** Rows like the app's trades, written straight into the table of the Convex double. */
-async function addRows(): Promise<void> {
+async function addRowsWithSql(): Promise<void> {
   const last = Number(
     await sql(
       `SELECT coalesce(max(substr(id, 3)::bigint), 0) FROM (SELECT id FROM convex_${TABLE} WHERE id >= 'zz' ORDER BY id DESC LIMIT 1) AS last`,
@@ -33,7 +42,38 @@ async function addRows(): Promise<void> {
   await sql(`INSERT INTO convex_${TABLE} SELECT id, n + 0.5, json_build_object('_creationTime', n + 0.5, '_id', id,
     'id', gen_random_uuid(), 'pair', 'Gold-USDT', 'trade_id', n, 'price', 2000 + random() * 100, 'quantity', random(),
     'side', 'buy', 'executed_at', clock_timestamp(), 'created_at', now(), 'source', 'bingx')
-    FROM generate_series(${last + 1}, ${last + ROWS_AT_ONCE}) AS n, concat('zz', lpad(n::text, 30, '0')) AS id`);
+    FROM generate_series(${last + 1}, ${last + ROWS_PER_STATEMENT}) AS n, concat('zz', lpad(n::text, 30, '0')) AS id`);
+}
+
+/** The same rows through the app's function, because only the real backend itself can write its tables. */
+async function addRowsWithMutations(): Promise<void> {
+  const createRow = () => ({
+    pair: "Gold-USDT",
+    trade_id: randomUUID(),
+    price: 2_000 + Math.random() * 100,
+    quantity: Math.random(),
+    side: "buy",
+    executed_at: new Date().toISOString(),
+    source: "bingx",
+  });
+  // The backend refuses writes above its throughput limit, so each is retried.
+  const insertBatch = () =>
+    eventually(120, async () => void (await insertRow(TABLE, Array.from({ length: ROWS_PER_MUTATION }, createRow))));
+  for (let sent = 0; sent < MUTATIONS_PER_ROUND; sent += MUTATIONS_AT_ONCE)
+    await Promise.all(Array.from({ length: MUTATIONS_AT_ONCE }, insertBatch));
+}
+
+/** Adds rows until the databases are within half a round of `bytes`. */
+async function growDatabases(bytes: number): Promise<void> {
+  await insertRow(TABLE, { first: true });
+  const isDouble = (await sql(`SELECT to_regclass('convex_${TABLE}') IS NOT NULL`)) === "t";
+  let [size, roundBytes] = [await databaseBytes(), 0];
+  while (size + roundBytes / 2 < bytes) {
+    await (isDouble ? addRowsWithSql() : addRowsWithMutations());
+    roundBytes = (await databaseBytes()) - size;
+    size += roundBytes;
+    log(`  Postgres ${megabytes(size)} of ${megabytes(bytes)}`);
+  }
 }
 
 /**
@@ -44,15 +84,13 @@ async function addRows(): Promise<void> {
 export async function growData(bytes: number): Promise<void> {
   const before = await streamStatus();
   await setJobStopped(JOBS.backupStream, true);
-  await insertRow(TABLE, { first: true });
-  while ((await databaseBytes()) < bytes * 0.9 - ROWS_AT_ONCE * 275) await addRows();
+  await growDatabases(bytes * 0.9);
   for (let left = bytes * 0.1 - (await fileBytes()); left > 0; left -= FILE_BYTES * FILES_AT_ONCE)
     await Promise.all(Array.from({ length: FILES_AT_ONCE }, () => storeFile(FILE_BYTES)));
   await sql("VACUUM (FREEZE, ANALYZE)");
   await sql("CHECKPOINT");
   const walBytes = Number(await sql("SELECT sum(size) FROM pg_ls_waldir()"));
   const slots = await sql("SELECT wal_status FROM pg_replication_slots");
-  const megabytes = (count: number) => `${Math.round(count / 1e6)} MB`;
   log(
     `  Postgres ${megabytes(await databaseBytes())}, files ${megabytes(await fileBytes())}; pg_wal ${megabytes(walBytes)}, slot ${slots}`,
   );

@@ -3,28 +3,29 @@
  * rollback.
  * Run it with `npm run test:lifecycle`. Waits are for recovery only: each safety assertion is made once, on a record.
  */
-import { readFileSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
 import { findOverlaps } from "../../scripts/drill/analysis-intervals";
-import type { CutoverStatus } from "../../scripts/migration/cutover/format";
 import { movesFolder } from "../../scripts/migration/data-move/journal";
 import type { CutoverSide } from "../../scripts/systems/sides";
-import { run, type RunOptions } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
 import { HaltScenario } from "./halt-scenario";
+import { askConsul, environment, eventually, labMissing, namespace, setJobStopped } from "./lab-fixture";
 import {
-  askConsul,
-  environment,
-  eventually,
-  GVFX_LAB,
-  LAB,
-  labMissing,
-  namespace,
-  onLegacy,
-  setJobStopped,
-} from "./lab-fixture";
+  awaitHealthy,
+  gvfx,
+  interruptCommands,
+  listLegacyProcesses,
+  readCutover,
+  readKey,
+  readRollbackCommands,
+  readSwitches,
+  RECOVER_WITHIN_S,
+  runCli,
+  selectEnvironment,
+} from "./lab-cli";
 import { awaitAlert, readAlerts, type ReceivedAlert } from "./received-alerts";
 import { loseDataNodeAndRecover, replaceDataNode } from "./runbook-data-node";
 import { check, log, step } from "./sequence";
@@ -33,51 +34,13 @@ import { enableLegacyTicks, sideOf, WorkerTicks } from "./worker-ticks";
 const PAGE_WITHIN_S = 60;
 /** Longer than the limit, so that a late page is reported with its time. */
 const WAIT_FOR_PAGE_S = 90;
-const RECOVER_WITHIN_S = 180;
 /** Several rounds of the guardian, in which a repeated alert would arrive. */
 const QUIET_MS = 20_000;
 const DATA_NODE = environment.dataPlane.node;
 const KEYS = kvPaths(namespace);
 
-/** GVFX_ENV: the operator edits the environment after the node loss. */
-let selected = LAB;
 let recorder: WorkerTicks | undefined;
 const ticks = (): WorkerTicks => (recorder ??= new WorkerTicks());
-
-const ended = new AbortController();
-const runCli = (command: string, options: RunOptions = {}) =>
-  run(process.execPath, ["scripts/gvfx.mjs", ...command.split(" ")], {
-    env: { ...GVFX_LAB, GVFX_ENV: selected },
-    signal: ended.signal,
-    ...options,
-  });
-
-/** Runs a command and logs its output. @throws RunFailed unless it exits with 0, or with a status in `accept` */
-async function gvfx(command: string, options: RunOptions = {}): Promise<string> {
-  log(`$ gvfx ${command}`);
-  const lines: string[] = [];
-  await runCli(command, {
-    ...options,
-    onLine: (line) => {
-      log(`  ${line}`);
-      lines.push(line);
-      options.onLine?.(line);
-    },
-  });
-  return lines.join("\n");
-}
-
-const readCutover = async () =>
-  JSON.parse((await runCli("cutover status --json", { accept: [0, 1] })).output) as CutoverStatus;
-const readKey = async (key: string) => (await askConsul(`/v1/kv/${key}?raw`)).text;
-const readSwitches = () => Promise.all([KEYS.workerOwner, KEYS.traffic, KEYS.sections].map(readKey));
-const awaitHealthy = () => eventually(RECOVER_WITHIN_S, async () => void (await runCli("lab status")));
-
-async function listLegacyProcesses(): Promise<string[]> {
-  const names = ["api", "frontend", "worker"];
-  const { output } = await onLegacy(...names.map((name) => `scripts/one-process.sh status ${name}`));
-  return names.filter((name) => output.includes(`${name} running`));
-}
 
 async function expectNoClaim(): Promise<void> {
   const { status, text } = await askConsul(`/v1/kv/${KEYS.claims}?raw`);
@@ -105,13 +68,6 @@ async function expectPage(faultAt: Date, matches: (alert: ReceivedAlert) => bool
   return page!;
 }
 
-/** The gvfx commands in the runbook's code blocks, each once, without the alternative that gives up the data. */
-function readRollbackCommands(): string[] {
-  const page = readFileSync("docs/runbooks/roll-back.md", "utf8");
-  const commands = [...page.matchAll(/^npm run gvfx -- ([^#\n]+)/gm)].map(([, command]) => command.trim());
-  return [...new Set(commands)].filter((command) => !command.includes("--data"));
-}
-
 describeUnless(labMissing(), "lifecycle", () => {
   const trading = new HaltScenario();
   let haltedAt: Date;
@@ -121,7 +77,7 @@ describeUnless(labMissing(), "lifecycle", () => {
   let nodeKilledAt: Date;
 
   afterAll(async () => {
-    ended.abort();
+    interruptCommands();
     await Promise.all([recorder?.close(), trading.attempts?.stop()]);
   });
 
@@ -261,7 +217,7 @@ describeUnless(labMissing(), "lifecycle", () => {
     });
     await trading.awaitOrder();
     await trading.attempts.stop();
-    selected = recovered.environment;
+    selectEnvironment(recovered.environment);
     await expectOneWorker("nomad", DATA_NODE);
   });
 
@@ -271,7 +227,7 @@ describeUnless(labMissing(), "lifecycle", () => {
 
   // The rollback checks the gateway and the processes of every node.
   step("the lost node is replaced", 12, async () => {
-    selected = (await replaceDataNode()).environment;
+    selectEnvironment((await replaceDataNode()).environment);
     await expectOneWorker("nomad");
   });
 

@@ -91,7 +91,7 @@ export async function loseDataNodeAndRecover({ afterKill, beforeResume }: DataNo
     tableHashes([...outputs].find(([command]) => command.includes(word))![1]),
   );
   expect(restored).toContainEqual(expect.stringMatching(/^ingestion_runs [1-9]/));
-  expect(live).toEqual(expect.arrayContaining(restored));
+  expect(live).toEqual(expect.arrayContaining(omitBackendBookkeeping(restored)));
   expect(await claimKinds()).not.toContain("restore");
   const verification = commandsIn(operator.section(DATA_NODE_PAGE, "Verification"));
   expect(await operator.awaitChecks(verification, 90)).toContain("server-2");
@@ -141,6 +141,12 @@ async function resumeTrading(operator: Operator, marker: number, beforeResume?: 
     }
   }
   return servedAt;
+}
+
+/** Omits the real backend's system tables, some of which it writes as soon as it starts. Keeps that of the files. */
+function omitBackendBookkeeping(hashes: readonly string[]): readonly string[] {
+  const isFileTable = (line: string) => line.startsWith("_file_storage ");
+  return hashes.some(isFileTable) ? hashes.filter((line) => !line.startsWith("_") || isFileTable(line)) : hashes;
 }
 
 /** "name rows hash" of each table in a command's output. */

@@ -1,0 +1,59 @@
+/** Runs gvfx commands for the tests that follow an operator's procedure, and reads the state of the migration. */
+import { readFileSync } from "node:fs";
+import { kvPaths } from "../../contracts/kv";
+import type { CutoverStatus } from "../../scripts/migration/cutover/format";
+import { run, type RunOptions } from "../../scripts/systems/run";
+import { askConsul, eventually, GVFX_LAB, LAB, namespace, onLegacy } from "./lab-fixture";
+import { log } from "./sequence";
+
+export const RECOVER_WITHIN_S = 180;
+const KEYS = kvPaths(namespace);
+
+let selected = LAB;
+const ended = new AbortController();
+
+/** Sets GVFX_ENV for later commands, as when the operator edits the environment after a node loss. */
+export const selectEnvironment = (selector: string): void => void (selected = selector);
+/** Interrupts the commands that a timed-out test left running. */
+export const interruptCommands = (): void => ended.abort();
+
+export const runCli = (command: string, options: RunOptions = {}) =>
+  run(process.execPath, ["scripts/gvfx.mjs", ...command.split(" ")], {
+    env: { ...GVFX_LAB, GVFX_ENV: selected },
+    signal: ended.signal,
+    ...options,
+  });
+
+/** Runs a command and logs its output. @throws RunFailed unless it exits with 0, or with a status in `accept` */
+export async function gvfx(command: string, options: RunOptions = {}): Promise<string> {
+  log(`$ gvfx ${command}`);
+  const lines: string[] = [];
+  await runCli(command, {
+    ...options,
+    onLine: (line) => {
+      log(`  ${line}`);
+      lines.push(line);
+      options.onLine?.(line);
+    },
+  });
+  return lines.join("\n");
+}
+
+export const readCutover = async () =>
+  JSON.parse((await runCli("cutover status --json", { accept: [0, 1] })).output) as CutoverStatus;
+export const readKey = async (key: string) => (await askConsul(`/v1/kv/${key}?raw`)).text;
+export const readSwitches = () => Promise.all([KEYS.workerOwner, KEYS.traffic, KEYS.sections].map(readKey));
+export const awaitHealthy = () => eventually(RECOVER_WITHIN_S, async () => void (await runCli("lab status")));
+
+export async function listLegacyProcesses(): Promise<string[]> {
+  const names = ["api", "frontend", "worker"];
+  const { output } = await onLegacy(...names.map((name) => `scripts/one-process.sh status ${name}`));
+  return names.filter((name) => output.includes(`${name} running`));
+}
+
+/** The gvfx commands in the runbook's code blocks, each once, without the alternative that gives up the data. */
+export function readRollbackCommands(): string[] {
+  const page = readFileSync("docs/runbooks/roll-back.md", "utf8");
+  const commands = [...page.matchAll(/^npm run gvfx -- ([^#\n]+)/gm)].map(([, command]) => command.trim());
+  return [...new Set(commands)].filter((command) => !command.includes("--data"));
+}
