@@ -4,10 +4,12 @@ ARG CONVEX_IMAGE=postgres:17-bookworm
 
 FROM oven/bun:1-debian AS bun
 
-# Takes the backend's shared libraries too, because it may need a newer glibc than this host has.
+# Takes the backend's shared libraries too, because it may need a newer glibc than this host has. The link to
+# their loader keeps the process's name, by which the data move finds the backend.
 FROM ${CONVEX_IMAGE} AS convex
-RUN mkdir /export && if [ -e /convex/convex-local-backend ]; then \
-      cp -L /convex/convex-local-backend $(ldd /convex/convex-local-backend | grep -o '/[^ ]*') /export/; \
+RUN mkdir -p /export/loader && if [ -e /convex/convex-local-backend ]; then \
+      cp -L /convex/convex-local-backend $(ldd /convex/convex-local-backend | grep -o '/[^ ]*') /export/ \
+      && cd /export/loader && ln -s ../ld-linux* convex-local-backend; \
     fi && chmod -R a+rx /export
 
 # The app stores market data in a Postgres server on the same host.

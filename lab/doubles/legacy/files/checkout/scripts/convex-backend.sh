@@ -13,7 +13,9 @@ if [ ! -e "${backend[0]}" ]; then
 fi
 
 # A backend that needs newer libraries than this host's runs with those of its own image.
-if ! "${backend[@]}" --version >/dev/null 2>&1; then backend=("$REAL_DIR"/ld-linux* --library-path "$REAL_DIR" "${backend[@]}"); fi
+if ! "${backend[@]}" --version >/dev/null 2>&1; then
+  backend=("$REAL_DIR/loader/convex-local-backend" --library-path "$REAL_DIR" "${backend[@]}")
+fi
 
 instance=(--instance-name "$INSTANCE_NAME" --instance-secret "$INSTANCE_SECRET")
 if [ "$1" = admin-key ]; then exec "${backend[@]}" keygen admin-key "${instance[@]}"; fi
