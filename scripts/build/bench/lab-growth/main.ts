@@ -27,7 +27,6 @@ async function recordSamples({ for: duration, every, wait }: GrowthOptions): Pro
   const env = loadEnvironment(process.env.GVFX_ENV ?? "lab");
   requireLab(env);
   const convex = new ConvexInstance(createConvexAccess(connect(env, {}), "nomad"));
-  await shortenExchangeHistory(env);
   // A trial sample, so that a lab that cannot be measured fails before the wait.
   const { tasks } = await takeSample(env, convex);
   if (wait && Object.entries(tasks).some(([task, { isDouble }]) => task.startsWith("worker") && isDouble))
@@ -35,6 +34,7 @@ async function recordSamples({ for: duration, every, wait }: GrowthOptions): Pro
       "the lab runs the worker's double, whose writes differ from the app's.\n" +
         "Fix: GVFX_APP_SOURCE=<checkout of the app> npm run lab, or measure the double with --no-wait",
     );
+  await shortenExchangeHistory(env);
   if (wait) await waitForCatchUp(convex, say);
 
   const file = `.gvfx/lab/growth/${new Date().toISOString().replaceAll(":", "-")}.jsonl`;
