@@ -3,6 +3,7 @@
  * remaining stacks match the example environment, at a smaller size. docs/guides/lab.md lists the components that are
  * test doubles.
  */
+import { STORE_SWITCHES } from "../contracts/app-store";
 import { byContainer } from "../contracts/services";
 import { production } from "./example";
 import type { EnvironmentInput } from "./schema";
@@ -104,8 +105,8 @@ export const labWithoutTailnet: EnvironmentInput = {
     rlService: { cpuMhz: 100, memory: "128MiB", memoryMax: "2GiB" },
     worker: { cpuMhz: 200, memory: "256MiB", memoryMax: "1GiB" },
     gateway: { cpuMhz: 100, memory: "128MiB" },
-    postgres: { cpuMhz: 200, memory: "384MiB" },
-    objectstore: { cpuMhz: 100, memory: "384MiB" },
+    postgres: { cpuMhz: 200, memory: "384MiB", memoryMax: "2GiB" },
+    objectstore: { cpuMhz: 100, memory: "384MiB", memoryMax: "1GiB" },
     // Production's limit, so that the real backend (GVFX_LAB_CONVEX) runs with production's settings.
     convex: { cpuMhz: 200, memory: "384MiB", memoryMax: "3GiB" },
   },
@@ -343,6 +344,16 @@ export const labWithEgress: EnvironmentInput = {
       BINGX_BASE_URL: `http://${EXCHANGE_PUBLIC_ADDRESS}:8080`,
       BINGX_WS_URL: `ws://${EXCHANGE_PUBLIC_ADDRESS}:8080/ws`,
     },
+  },
+};
+
+/** The lab with the platform's market data in Convex. Legacy keeps its own in Postgres, so a data move is refused. */
+export const labWithMarketDataInConvex: EnvironmentInput = {
+  ...lab,
+  tuning: {
+    ...lab.tuning,
+    api: { ...lab.tuning.api, [STORE_SWITCHES.marketData]: "false" },
+    worker: { ...lab.tuning.worker, [STORE_SWITCHES.marketData]: "false" },
   },
 };
 

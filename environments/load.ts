@@ -4,7 +4,14 @@ import { dirname, relative, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { ProblemError } from "../contracts/problem";
 import { isEnvironmentFilePath, readEnvironmentFile, resolveEnvironmentPaths } from "./from-file";
-import { lab, labLegacyOnServer1, labWithEgress, labWithoutTailnet, labWithoutServer1 } from "./lab";
+import {
+  lab,
+  labLegacyOnServer1,
+  labWithEgress,
+  labWithMarketDataInConvex,
+  labWithoutTailnet,
+  labWithoutServer1,
+} from "./lab";
 import { labExistingMachines } from "./lab-existing";
 import { labRebuilt, labWithS3, labWitnessLeft } from "./lab-s3";
 import { DEFAULT_ENVIRONMENT } from "./output";
@@ -46,6 +53,7 @@ const LAB_VARIANTS: Readonly<Record<string, EnvironmentFile>> = {
   "lab-legacy-on-server-1": labLegacyOnServer1,
   "lab-without-tailnet": labWithoutTailnet,
   "lab-with-egress": labWithEgress,
+  "lab-market-data-in-convex": labWithMarketDataInConvex,
   "lab-with-s3": labWithS3,
   "lab-rebuilt": labRebuilt,
   "lab-witness-left": labWitnessLeft,
