@@ -17,6 +17,7 @@ import { planBucketCheck } from "./checks/backup-bucket";
 import { consulChecks } from "./checks/consul";
 import { localMachineChecks } from "./checks/local-machine";
 import { imageChecks } from "./checks/images";
+import { convexMemoryCheck } from "./checks/convex-memory";
 import { memoryCheck } from "./checks/memory";
 import { nodeChecks } from "./checks/nodes";
 import { registryChecks } from "./checks/registry";
@@ -56,6 +57,7 @@ export function allChecks(env: Environment, scope: DoctorCheckSelection = {}): D
   return [
     ...nodeChecks(env),
     memoryCheck(env),
+    convexMemoryCheck(env),
     ...(scope.forDeploy ? nomadClusterAdoptionChecks(env) : []),
     ...consulChecks(env),
     ...vaultChecks(env),
