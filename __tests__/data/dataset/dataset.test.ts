@@ -1,7 +1,9 @@
 import { readFileSync } from "node:fs";
 import fc from "../../properties";
+import { APP_TABLES } from "../../../scripts/data/dataset/app-tables";
 import { serializeFloat, serializeValue } from "../../../scripts/data/dataset/notation";
 import { writeDataset } from "../../../scripts/data/dataset/write";
+import { validateSnapshot } from "../../../scripts/data/snapshot/validate";
 import { smallDataset, temporary, unzip, linesIn } from "../snapshot/zip-files";
 
 test("the same seed and size give the same bytes, and another seed gives different bytes", async () => {
@@ -57,6 +59,13 @@ test("even the smallest data set contains every Convex value type", async () => 
     .map(([, content]) => content.toString("utf8"))
     .join("");
   expect(KINDS.filter(([, pattern]) => !pattern.test(text)).map(([kind]) => kind)).toEqual([]);
+});
+
+test("the app's tables make a valid snapshot", async () => {
+  const path = temporary();
+  await writeDataset(path, { seed: 1, bytes: 50_000, tables: APP_TABLES });
+  const { problems, tables } = await validateSnapshot(path);
+  expect([problems, tables.map(({ name }) => name)]).toEqual([[], ["bingx_candles", "bingx_trades"]]);
 });
 
 test("without files, the data set looks like an export without file storage", async () => {

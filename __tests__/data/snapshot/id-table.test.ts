@@ -44,7 +44,7 @@ test("no two of many ids share a fingerprint, or half of one", () => {
   const seen = new Set<number>();
   const count = 50_000;
   for (let i = 0; i < count; i++) {
-    const [high, low] = print(randomId(random, "kg2"));
+    const [high, low] = print(randomId(random, 540));
     seen.add(high * 2 ** 21 + (low & (2 ** 21 - 1)));
   }
   expect(seen.size).toBe(count);

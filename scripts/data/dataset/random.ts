@@ -1,4 +1,5 @@
 /** Seeded pseudorandom number generator (mulberry32, public domain by T. Ettinger). */
+import { encodeDocumentId } from "../../systems/convex/ids";
 
 export class SeededRandom {
   constructor(private state: number) {}
@@ -17,14 +18,9 @@ export class SeededRandom {
   }
 }
 
-const BASE32 = "0123456789abcdefghjkmnpqrstvwxyz";
-
-/** Generates a Convex-style id: 32 characters of Crockford's base 32, starting with the table's prefix. */
-export function randomId(random: SeededRandom, table: string): string {
-  let id = table;
-  for (let left = 0, bits = 0; id.length < 32; left -= 5, bits >>>= 5) {
-    if (left < 5) [bits, left] = [random.next(), 30];
-    id += BASE32[bits & 31];
-  }
-  return id;
+/** Generates a document id that Convex accepts for the table with the given number. */
+export function randomId(random: SeededRandom, tableNumber: number): string {
+  const unique = Buffer.allocUnsafe(16);
+  for (let offset = 0; offset < unique.length; offset += 4) unique.writeUInt32LE(random.next(), offset);
+  return encodeDocumentId(tableNumber, unique);
 }

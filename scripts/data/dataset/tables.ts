@@ -61,7 +61,7 @@ const SAMPLE_INTEGERS = [
   -9223372036854775808n,
   1234567890123456789n,
 ];
-const PAIRS = ["BTC-USDT", "ETH-USDT", "SOL-USDT", "XRP-USDT", "ALGO-USDT", "XAUTUSDT"];
+export const PAIRS = ["BTC-USDT", "ETH-USDT", "SOL-USDT", "XRP-USDT", "ALGO-USDT", "XAUTUSDT"];
 
 function generateBytes(random: SeededRandom, length: number): Uint8Array {
   return Uint8Array.from({ length }, () => random.next() & 255);
@@ -171,7 +171,7 @@ export const DATASET_TABLES: readonly DatasetTable[] = [
   },
 ];
 
-function addSystemFields(text: string, id: string, creationTime: string): string {
+export function addSystemFields(text: string, id: string, creationTime: string): string {
   // Prepending "_creationTime" and "_id" keeps the fields sorted by name: "_" sorts before lowercase letters, and no
   // generated field starts with an uppercase letter.
   return `{"_creationTime":${creationTime},"_id":"${id}",${text.slice(1)}`;
@@ -185,11 +185,10 @@ export function* generateDocuments(
   files: readonly string[],
 ): Generator<string> {
   const random = new SeededRandom(seed ^ Math.imul(table.number, 0x9e3779b1));
-  const prefix = table.name.charAt(4).replace(/[ilou]/, "x") + String(table.number).slice(-2);
   let written = 0;
   for (let index = 0; index < table.minDocuments || written < size; index++) {
     if (table.share === 0 && index >= table.minDocuments) return;
-    const id = randomId(random, prefix);
+    const id = randomId(random, table.number);
     // Make every fourth creation time a whole number, to cover floats that are written like 1767225600000.0.
     const creationTime = serializeFloat(1_767_225_600_000 + index + (index % 4) * 0.25);
     const line = table.document(random, index, {

@@ -5,9 +5,10 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { ZipFile, type ReadStreamOptions } from "yazl";
 import { silentProgress, type ProgressReporter } from "../../command/progress";
+import { STORAGE_TABLE_NUMBER } from "../../systems/convex/ids";
 import { serializeFields } from "./notation";
 import { SeededRandom, randomId } from "./random";
-import { DATASET_TABLES, generateDocuments } from "./tables";
+import { DATASET_TABLES, generateDocuments, type DatasetTable } from "./tables";
 
 export interface DatasetOptions {
   readonly seed: number;
@@ -20,6 +21,8 @@ export interface DatasetOptions {
   readonly fileShare?: number;
   /** Number of stored files. @default 64, or fewer if each would be smaller than 1 KiB */
   readonly files?: number;
+  /** @default tables outside the app's schema that contain every value type */
+  readonly tables?: readonly DatasetTable[];
   /** Receives progress updates. @default silent */
   readonly progress?: ProgressReporter;
 }
@@ -58,7 +61,14 @@ interface StoredFile {
 
 export async function writeDataset(
   path: string,
-  { seed, bytes, fileShare = 0.25, files: wanted = 64, progress = silentProgress }: DatasetOptions,
+  {
+    seed,
+    bytes,
+    fileShare = 0.25,
+    files: wanted = 64,
+    tables = DATASET_TABLES,
+    progress = silentProgress,
+  }: DatasetOptions,
 ): Promise<WrittenDatasetSummary> {
   const step = progress.step("writing a data set", bytes);
   let written = 0;
@@ -77,11 +87,8 @@ export async function writeDataset(
   const text = (name: string, content: string): void => add(name, () => [Buffer.from(content)]);
 
   text("README.md", "# A generated data set\n\nIn the form of a snapshot of a Convex deployment.\n");
-  text(
-    "_tables/documents.jsonl",
-    DATASET_TABLES.map(({ name, number }) => `{"id":${number},"name":"${name}"}\n`).join(""),
-  );
-  for (const table of DATASET_TABLES) {
+  text("_tables/documents.jsonl", tables.map(({ name, number }) => `{"id":${number},"name":"${name}"}\n`).join(""));
+  for (const table of tables) {
     add(`${table.name}/documents.jsonl`, function* () {
       documents[table.name] = 0;
       let piece = "";
@@ -130,7 +137,7 @@ async function generateStoredFiles(seed: number, bytes: number, wanted: number):
   const count = Math.max(4, Math.min(wanted, Math.floor(bytes / 1024)));
   const files: StoredFile[] = [];
   for (let index = 0; index < count; index++) {
-    const id = randomId(random, "kg2");
+    const id = randomId(random, STORAGE_TABLE_NUMBER);
     const [contentType, extension] = CONTENT_TYPES[index % CONTENT_TYPES.length];
     // The third file is empty, to cover zero-byte files.
     const size = index === 2 ? 0 : Math.floor(bytes / count) + random.below(512);
