@@ -6,9 +6,11 @@ import { spawn } from "node:child_process";
 import { copyFileSync, mkdtempSync, rmSync, statSync, truncateSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { convexDatabase } from "../../constructs/jobs/postgres";
 import { kvPaths } from "../../contracts/kv";
 import { writeDataset } from "../../scripts/data/dataset/write";
 import { listMoveIds, movesFolder } from "../../scripts/migration/data-move/journal";
+import type { MoveStatus } from "../../scripts/migration/data-move/status";
 import type { SnapshotValidationReport, TableDiff } from "../../scripts/data/snapshot/types";
 import { describeUnless } from "../systems/terraform/terraform";
 import {
@@ -98,8 +100,9 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     await writeDataset(set, { seed: 6, bytes: 24 * MIB });
   }, 120_000);
   afterAll(async () => {
+    const last = await json<MoveStatus | null>(["move", "status"], [0, 1]);
     const undone =
-      listMoveIds(MOVES).length > 0 ? await gvfxData(["move", "undo", "--give-up-new-writes"], [0, 1, 2]) : undefined;
+      last && last.state !== "undone" ? await gvfxData(["move", "undo", "--give-up-new-writes"], [0, 1, 2]) : undefined;
     // Restores the lab's normal state: an interrupted undo may have left the legacy processes stopped.
     await startLegacy();
     await askConsul(`/v1/kv/${traffic}`, { method: "PUT", body: trafficBefore });
@@ -157,6 +160,10 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     const { said } = await gvfxData(["move", "--resume"]);
     process.stderr.write(`${said}\n`);
     expect(await consulKey(`${evidence}/data-move`)).toBe("pass");
+    expect((await json<MoveStatus>(["move", "status"])).backup).toEqual({
+      walChain: "intact",
+      baseBackup: expect.any(String),
+    });
     expect(JSON.parse(await consulKey(`${evidence}/data-move.record`))).toMatchObject({ environment: "lab" });
     const lines = (text: string) => text.split("\n").filter((line) => !/^(CONVEX|TIMESCALE)_URL=/.test(line));
     expect(lines(await legacyEnv())).toEqual(lines(envBefore));
@@ -188,4 +195,14 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     const [move] = listMoveIds(MOVES);
     await gvfxData(["import", join(MOVES, move, "legacy.zip"), "--to", "legacy", "--replace-everything"]);
   }, 300_000);
+
+  test("an undo returns the import's disk space", async () => {
+    const database = convexDatabase(environment.dataPlane.convexInstance);
+    const size = async () => Number((await askApp(`SELECT pg_database_size('${database}')`))[0]);
+    const before = await size();
+    const { said } = await gvfxData(["move", "undo", "--give-up-new-writes"]);
+    expect(said).not.toMatch(/not erased|keep their space/);
+    // The data set has 18 MiB of documents.
+    expect(await size()).toBeLessThan(before - 10 * MIB);
+  }, 600_000);
 });

@@ -14,16 +14,19 @@ import { silentProgress } from "../../../scripts/command/progress";
 import { unzip, withLines } from "../snapshot/zip-files";
 import { readZipMemberContents } from "../../../scripts/data/snapshot/contents";
 import { ConvexFake, INSTANCE, KEY, SECRET } from "./convex-fake";
+import { StorageDouble } from "./storage-double";
 import { environment as production } from "../../jobs/worked-example";
 import { useConsulDouble } from "../../procedure/consul-variables";
 
 const withConsul = useConsulDouble();
 
 let fake: ConvexFake;
+let nodes: StorageDouble;
 let folder: string;
 let file: string;
 beforeEach(async () => {
   fake = await new ConvexFake().start();
+  nodes = new StorageDouble();
   folder = mkdtempSync(join(tmpdir(), "gvfx-data-"));
   file = join(folder, "s.zip");
 });
@@ -49,6 +52,7 @@ async function data(
     variables: withConsul(),
     access,
     keys,
+    storage: () => nodes,
     progress: silentProgress,
     write: (text) => void written.push(text),
     logError: (text) => void complaints.push(text),
@@ -139,6 +143,23 @@ test("the imported data is compared with the snapshot, and matches", async () =>
   await imports(file);
   const args = ["import", file, "--to", "nomad"];
   expectSaid(args, await data(args));
+});
+
+test("an import that would fill a disk is refused, even with --yes", async () => {
+  await writeDataset(file, { seed: 1, bytes: 20_000 });
+  nodes.free.backup = 1e9;
+  await refused("a full disk");
+  expect((await data(["import", file, "--to", "nomad", "--yes"])).status).toBe(1);
+  nothingSent();
+});
+
+test("unreadable disks refuse an import; with --yes it runs, and claims no backup", async () => {
+  await writeDataset(file, { seed: 1, bytes: 20_000 });
+  nodes.failure = "no route to host";
+  await refused("unreadable disks");
+  await imports(file);
+  const { written } = await data(["import", file, "--to", "nomad", "--yes", "--json"]);
+  expect(JSON.parse(written)).toMatchObject({ imported: true, backup: { walChain: "unknown", baseBackup: null } });
 });
 
 test("runs are closed on request, and the output says how many", async () => {

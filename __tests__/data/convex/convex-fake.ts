@@ -152,6 +152,8 @@ export class ConvexFake {
         return ok(this.tables.get(args.tableName as string)?.length ?? 0);
       case "_system/cli/tableData:default":
         return this.page(args, ok);
+      case "_system/frontend/getSchemas:default":
+        return ok({});
       case "_system/cli/queryImport:list":
         return ok(this.imports.map(({ _id, state }) => ({ _id, state })));
       case "_system/cli/queryImport:default":

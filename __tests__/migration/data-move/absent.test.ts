@@ -27,6 +27,8 @@ const ABSENT: readonly (readonly [Id, string, Plant, RegExp, Id?])[] = [
   ["trial", "exported rows", emptyExport("source"), /has no rows/],
   ["keep-target", "exported rows", emptyExport("target"), /no rows of notes/],
   ["variables", "the copies", (w) => (w.target.setVariable = doNothing), /MODEL_KEY/],
+  ["erase", "an empty Convex", (w) => (w.nodes.eraseConvex = async () => undefined), /has not restarted empty/],
+  ["capacity", "the free space", (w) => (w.nodes.failure = "no route"), /no route/],
   ["note-trading", "the kill switch", (w) => (w.faults.tradingImpossible = "fallback"), /cannot be read/],
   ["note-trading", "agents", (w) => (w.api.agents = async () => []), /it is off/, "halt-trading"],
   ["halt-trading", "the halt", (w) => (w.api.setKillSwitch = doNothing), /it is off/],
@@ -57,6 +59,7 @@ const NOT_GATES: Partial<Record<Id, string>> = {
   functions: "without the functions the worker cannot begin the run that `writing` requires",
   announce: "the move does not depend on the alert receiver",
   "close-runs": "there may be no run to close; `writing` requires a new one",
+  backup: "trading has resumed; without evidence it reports that no base backup is confirmed",
   record: "only adds timings to the evidence that `switch` has read back",
 };
 
@@ -81,6 +84,8 @@ for (const [id, what, plant, message, gate = id] of ABSENT)
     const plan = MOVE_STEPS.map((step): DataMoveStep => ({
       ...step,
       run(context) {
+        // Only a Convex with leftovers is erased.
+        if (id === "erase") world.nodes.convexDatabaseBytes = 1e9;
         if (step.id === id) plant(world);
         return step.run(context);
       },

@@ -112,12 +112,12 @@ test("the trial export refines the estimate, and a move that was undone predicts
   await operator.reads("5 GB, after an earlier move", "move", "--dry-run");
 });
 
-test("a size that cannot be read is reported, and does not stop the move", async () => {
+test("a size that cannot be read stops the move, because the disk space cannot be checked", async () => {
   const operator = new Operator();
   operator.world.source.size = () => Promise.reject(new Error("no page"));
-  expect(await dryRun(operator)).toMatchObject({ code: 0, estimate: null, estimateError: "no page" });
+  expect(await dryRun(operator)).toMatchObject({ code: 1, estimate: null, estimateError: "no page" });
   const { code, said } = await operator.types("move");
-  expect([code, said]).toEqual([0, expect.stringContaining("could not be estimated: no page")]);
+  expect([code, said]).toEqual([1, expect.stringContaining("cannot be read (no page)")]);
 });
 
 test("a journal without estimates, as earlier releases wrote it, provides measurements for the steps that ran once", () => {

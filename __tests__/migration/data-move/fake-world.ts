@@ -17,6 +17,7 @@ import type { DatabaseWriterProcess } from "../../../scripts/systems/legacy/type
 import type { SnapshotValidationReport, TableDiff } from "../../../scripts/data/snapshot/types";
 import { Duration, Size } from "../../../contracts/units";
 import { environment as example } from "../../jobs/worked-example";
+import { StorageDouble } from "../../data/convex/storage-double";
 import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
 
 export const OLD_URL = "http://127.0.0.1:3210";
@@ -111,7 +112,7 @@ export class FakeWorld implements DataMoveClients {
   /** Variables that systemd or a shell passed to the processes, in addition to their env files. */
   readonly processVariables: Record<string, string> = {};
   /** Ids of completed imports. */
-  private readonly imports: Record<"legacy" | "nomad", string[]> = { legacy: ["i0"], nomad: [] };
+  readonly imports: Record<"legacy" | "nomad", string[]> = { legacy: ["i0"], nomad: [] };
   /** Planted defects. */
   faults: {
     hostSeesOther?: boolean;
@@ -146,6 +147,12 @@ export class FakeWorld implements DataMoveClients {
   readonly source: ConvexAdminClient;
   readonly target: ConvexAdminClient;
   readonly snapshots: DataMoveClients["snapshots"];
+  /** The nodes' disks and backups. */
+  readonly nodes = new StorageDouble(() => {
+    Object.assign(this.state.target, { rows: {}, variables: {}, functions: undefined });
+    this.imports.nomad = [];
+  });
+  readonly storage: DataMoveClients["storage"] = this.mortal("storage", this.nodes);
   readonly keys: DataMoveClients["keys"];
   readonly app: DataMoveClients["app"];
   timescale: DataMoveClients["timescale"];

@@ -29,6 +29,7 @@ import { createRemoteConvexImportLister } from "../../../scripts/migration/data-
 import { createLegacyHostClient } from "../../../scripts/systems/legacy/host";
 import { silentProgress } from "../../../scripts/command/progress";
 import { diffSnapshots } from "../../../scripts/data/snapshot/diff";
+import { StorageDouble } from "../../data/convex/storage-double";
 import { environment as example } from "../../jobs/worked-example";
 import { describeWithBun, Process, until } from "../../lab/convex/processes";
 import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
@@ -187,6 +188,13 @@ describeWithBun("a move between two doubles of Convex", () => {
           (await diffSnapshots(a, b)).filter(({ added, removed, changed }) => added + removed + changed > 0),
         freeBytes: async () => 2 ** 40,
       },
+      // The double's data is in SQLite here, so erasing it means starting it again on an empty folder.
+      storage: new StorageDouble(async () => {
+        await target.stop();
+        rmSync(join(folder, "target"), { recursive: true });
+        mkdirSync(join(folder, "target"));
+        await target.begin();
+      }),
       keys: {
         unwritable: async () => [],
         halt: async () => undefined,

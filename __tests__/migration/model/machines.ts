@@ -163,6 +163,7 @@ export class Machines {
       source: process.seen(legacy.source),
       target: process.seen(legacy.target),
       snapshots: process.seen(legacy.snapshots),
+      storage: legacy.storage,
       keys: this.broken ? { ...keys, owners: async () => ({ worker: "legacy", traffic: "legacy" }) } : keys,
       app: legacy.app,
       timescale: undefined,

@@ -17,6 +17,9 @@ import { ConvexFailure } from "../../systems/convex/api";
 import { createConvexAccess } from "../../systems/convex/access";
 import { explainConvexError } from "./error-hints";
 import { exportSnapshot } from "./export";
+import { backUpAfterImport, formatImportBackup } from "./import-backup";
+import { requireImportCapacity } from "./import-guard";
+import { connectToPlatformStorage, type PlatformStorage } from "./platform-storage";
 import { importSnapshotWithCli, importSnapshot, type ImportTargetContents } from "../../systems/convex/import";
 import { CLOSED_RUN_ERROR_SUMMARY, closeRunningIngestionRuns, type ClosedIngestionRuns } from "./runs";
 import { localDataPath, createConvexClients, type ConvexDependencies } from "./sides";
@@ -25,6 +28,8 @@ import { formatComparison, formatImportTargetContents, formatSnapshotProblems, f
 export interface ConvexCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {
   /** Opens the store of Convex's admin key. @default the environment's secret store */
   readonly keys?: (connection: Connection) => AdminKeyStore;
+  /** Opens the storage behind the platform's Convex. @default the app nodes, over SSH */
+  readonly storage?: (connection: Connection, signal: AbortSignal) => PlatformStorage;
 }
 
 interface ExportFlags {
@@ -50,7 +55,11 @@ interface ImportFlags {
 }
 
 export function convexCommands(environment: () => Environment, io: ConvexCommandDependencies = {}): Command[] {
-  const { keys = openAdminKeyStore, access: open = createConvexAccess } = io;
+  const {
+    keys = openAdminKeyStore,
+    access: open = createConvexAccess,
+    storage: openStorage = connectToPlatformStorage,
+  } = io;
   const run = createCommandActionFactory(environment, io, {
     explain: explainConvexError,
     interrupt: { result: "Interrupted. Run the same command again: it resumes where that is possible." },
@@ -144,6 +153,8 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
                 `gvfx data export --from ${to}`,
             );
         };
+        const storage = to === "nomad" ? openStorage(connection, signal) : undefined;
+        const stream = storage && (await requireImportCapacity(storage, instance, report, { yes, say }));
         const recordFolder = localDataPath(env, "imports");
         const { imported, runs } = await withClaim({ ...task, yes }, "import", async (ended) => ({
           imported: options.byCli
@@ -152,9 +163,24 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
           runs: options.leaveRuns ? undefined : await closeRunningIngestionRuns(instance),
         }));
         const against = await compareSnapshotWithConvex(connection, report, to, { ...convexOf(task), progress });
+        if (storage) say("Taking a base backup of the imported data.");
+        const backup = storage && (await backUpAfterImport(storage, stream, { signal }));
         printResult(
-          { environment: env.name, side: to, imported: true, ...(imported ? { import: imported } : {}), runs, against },
-          () => [formatComparison(against, to), ...(runs ? [formatClosedRuns(runs)] : [])].join("\n"),
+          {
+            environment: env.name,
+            side: to,
+            imported: true,
+            ...(imported ? { import: imported } : {}),
+            runs,
+            against,
+            backup,
+          },
+          () =>
+            [
+              formatComparison(against, to),
+              ...(runs ? [formatClosedRuns(runs)] : []),
+              ...(backup ? formatImportBackup(backup) : []),
+            ].join("\n"),
         );
         return against.problems.length > 0 || (runs?.withoutId.length ?? 0) > 0 ? EXIT_CODE.failed : EXIT_CODE.ok;
       }),
@@ -247,4 +273,6 @@ legacy.commands.convexAdminKey over SSH. The lab needs no credentials.`;
 const IMPORT_NOTES = `
 A snapshot has no functions, schema, environment variables or scheduled functions: see gvfx data move.
 Ids and creation times are preserved. Ingestion runs that the snapshot marks as running would block their feeds, so they
-are closed with the summary "closed by data import". After an interruption, run the same command to resume.`;
+are closed with the summary "closed by data import". After an interruption, run the same command to resume.
+With --to nomad, it checks both app nodes' disk space over SSH first (--yes continues if they cannot be inspected), and
+takes a base backup afterwards.`;

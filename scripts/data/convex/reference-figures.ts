@@ -2,6 +2,7 @@
  * The rates and expansion factors from which the trading halt and an import's disk use are estimated. Calibrate them
  * with `npm run bench:move`.
  */
+import { MIN_CONVEX_MEMORY, convexSettings } from "../../../contracts/convex-settings";
 import type { ConvexDataSize } from "./size";
 
 /** A cost that is linear in each dimension of the data. An omitted dimension costs nothing. */
@@ -44,8 +45,25 @@ export const FIXED_HALT_SECONDS = 30;
 
 /** Bytes that Convex counts against its write throttle: each document and index entry, with its ids and timestamp. */
 export const THROTTLED_BYTES: LinearCost = { perDocumentByte: 1, perDocument: 40, perIndexEntry: 110 };
-/** The write throttle of the platform's Convex (`MAX_BYTES_WRITTEN_PER_SECOND`). */
-export const THROTTLE_BYTES_PER_SECOND = 4 * 2 ** 20;
+/** The write throttle of the platform's Convex, as its job sets it whatever its memory limit. */
+export const THROTTLE_BYTES_PER_SECOND = Number(convexSettings(MIN_CONVEX_MEMORY).MAX_BYTES_WRITTEN_PER_SECOND);
 
 /** Assumed for a measurement from an earlier release, which recorded only bytes. */
 export const TYPICAL_DOCUMENT = { bytes: 330, indexEntries: 3 } as const;
+
+/**
+ * Bytes that an import writes. Fitted to a model of Convex's Postgres schema, in which candles took 5.8 times their
+ * exported size on disk, and 7.8 times in WAL. The snapshot's compression is an assumption.
+ */
+export const IMPORT_BYTES = {
+  database: { perDocumentByte: 1.3, perDocument: 300, perIndexEntry: 400 },
+  wal: { perDocumentByte: 1.5, perDocument: 400, perIndexEntry: 560 },
+  snapshot: { perDocumentByte: 0.3, perFileByte: 1 },
+} as const satisfies Record<string, LinearCost>;
+
+/** Assumed bytes that the copy of the app's Postgres writes per byte of its tables, including their indexes. */
+export const POSTGRES_COPY_BYTES = { database: 2, wal: 2 } as const;
+/** Assumed size of Postgres's files and WAL in the restic repository, as a fraction of their size on disk. */
+export const BACKUP_COMPRESSION = 0.6;
+/** Assumed lower bound on the rate at which a base backup is copied, verified and stored. */
+export const BASE_BACKUP_BYTES_PER_SECOND = 10e6;

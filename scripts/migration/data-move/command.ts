@@ -15,7 +15,7 @@ import { formatJson } from "../../command/json";
 import { EXIT_CODE } from "../../command/exit-codes";
 import { explainConvexError } from "../../data/convex/error-hints";
 import type { Connection } from "../../systems/connection";
-import type { MoveMeasurement } from "./estimate";
+import { dryRun } from "./dry-run";
 import {
   JournalFile,
   acquireDataMoveFileLock,
@@ -29,16 +29,9 @@ import { readMeasurements } from "./measurements";
 import { createDataMoveClients, type DataMoveClientsOptions } from "./move-world";
 import { performMove, undoMove, type MoveRunOptions } from "./procedure";
 import { replayJournal } from "./state";
-import { MOVE_STEPS } from "./plan";
 import { moveSettings } from "./settings";
 import { createMoveRefusalError, type MoveSettings } from "./step";
 import { HALTED_BY_HAND_FLAG } from "./steps/freeze";
-import {
-  describeSettingsComparison,
-  describeHaltEstimate,
-  describeSkippedTimescaleObject,
-  runPreflight,
-} from "./steps/preflight";
 import { moveStatus, formatHaltDurations, formatStatus } from "./status";
 import type { DataMoveClients } from "./world";
 
@@ -180,7 +173,10 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
               `--dry-run and --resume are mutually exclusive. To check the move: ${settings.commands.move} status`,
             ]);
           const measurements = readMeasurements(storedMoves);
-          if (flags.dryRun) return dryRun(task, await open(flags), flags, measurements);
+          if (flags.dryRun) {
+            const clients = await open(flags);
+            return dryRun(task, clients, toMoveOptions(flags, clients), measurements);
+          }
           if (flags.resume && !unfinished) await releaseEndedMoveClaims(storedMoves, (await open(flags)).keys);
           if (flags.resume !== (unfinished !== undefined))
             throw createMoveRefusalError([
@@ -248,49 +244,6 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       ]);
   };
 
-  const dryRun = async (
-    { env, printResult }: CommandContext,
-    opened: DataMoveClients,
-    flags: MoveFlags,
-    measurements: readonly MoveMeasurement[],
-  ): Promise<number> => {
-    const settings = moveSettings(env);
-    const findings = await runPreflight({
-      world: opened,
-      settings,
-      options: toMoveOptions(flags, opened),
-      measurements,
-    });
-    const { problems, facts, estimate = null, estimateError, settingDifferences, settingsError } = findings;
-    const steps = MOVE_STEPS.map(({ id, title, phase }) => ({ step: id, title, phase }));
-    const leftBehind = facts?.leftBehind;
-    printResult(
-      {
-        environment: env.name,
-        problems,
-        steps,
-        estimate,
-        estimateError,
-        settingDifferences,
-        settingsError,
-        ...(leftBehind && { leftBehind }),
-      },
-      () =>
-        [
-          ...MOVE_STEPS.map(
-            ({ title, phase }, index) => `  ${`${index + 1}`.padStart(2)} ${phase.padEnd(7)}  ${title}`,
-          ),
-          "",
-          ...describeHaltEstimate(findings, settings),
-          "",
-          ...(leftBehind ?? []).map(describeSkippedTimescaleObject),
-          ...describeSettingsComparison(findings),
-          problems.length === 0 ? "No problems found. Nothing was changed." : createMoveRefusalError(problems).message,
-        ].join("\n"),
-    );
-    return problems.length === 0 ? EXIT_CODE.ok : EXIT_CODE.failed;
-  };
-
   const uniqueMoveId = (folder: string, now: Date): string => {
     const id = createMoveId(now);
     return listMoveIds(folder).includes(id) ? `${id}-${randomUUID().slice(0, 4)}` : id;
@@ -337,7 +290,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
     .addHelpText(
       "after",
       "\nSafe to interrupt and rerun. " +
-        "The app's functions stay deployed, unused, in the platform's Convex.\n" +
+        "The platform's Convex is erased and gets its previous data back; the app's functions stay deployed.\n" +
         "Exit status: 0 when the move is undone, 1 when the undo is refused, 2 when a step fails, 130 when interrupted.",
     )
     .action(
@@ -396,7 +349,7 @@ use --resume. Until the processes restart, \`gvfx data move undo\` reverts the m
 
 Reads CONSUL_HTTP_TOKEN and NOMAD_TOKEN (the cutover operator's) with CONSUL_CACERT and NOMAD_CACERT; with Vault also
 VAULT_TOKEN and VAULT_CACERT; ALERT_TOKEN (to announce the freeze; else from the secret store), LEGACY_CONVEX_ADMIN_KEY
-(if no command prints it) and GVFX_APP_SOURCE.
+(if no command prints it) and GVFX_APP_SOURCE. Needs SSH to the legacy host and both app nodes.
 The lab (GVFX_ENV=lab) needs none: its credentials are in its Terraform state.
 
 Exit status: 0 on success, 1 when the move is refused or a check fails, 2 on an error, 130 when interrupted.`;

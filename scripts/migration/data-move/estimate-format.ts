@@ -1,10 +1,8 @@
 /** Formats the estimate of a data move's trading halt for the terminal. */
 import { formatElapsed, formatTable } from "../../command/format";
+import { formatBytes } from "../../data/convex/size";
 import type { TradingHaltEstimate, StepEstimate } from "./estimate";
 import type { MoveSettings } from "./step";
-
-const formatBytes = (bytes: number): string =>
-  bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(1)} GB`;
 
 export function formatEstimateSummary({ seconds, size: { convexBytes, postgresBytes } }: TradingHaltEstimate): string {
   const postgres = postgresBytes > 0 ? ` and ${formatBytes(postgresBytes)} in Postgres` : "";

@@ -2,6 +2,7 @@
  * The results that each step of a data move stores in the journal, for later steps, the undo and the evidence record.
  * They must not contain secrets.
  */
+import type { ImportBackupResult } from "../../data/convex/import-backup";
 import type { WriteMarker } from "../../data/convex/write-marker";
 import type { StoredFilesSummary, SnapshotTableSummary } from "../../data/snapshot/types";
 import type { KillSwitchSetting } from "../../systems/app/trading";
@@ -29,7 +30,14 @@ export interface DataMoveStepResults {
     readonly timescale: boolean;
     /** Timescale's continuous aggregates and policies, which are not moved. */
     readonly leftBehind?: readonly string[];
-    /** The estimated trading halt. Omitted if the data's size could not be read. */
+    /** Set if the platform's Convex may be erased to free the space of replaced data. */
+    readonly erasure?: {
+      /** Whether earlier imports have left data in it. */
+      readonly beforeImport: boolean;
+      /** Names of its environment variables, all of which have the same value in legacy's Convex. */
+      readonly variables: readonly string[];
+    };
+    /** The estimated trading halt. Journals of earlier releases may lack it. */
     readonly estimate?: TradingHaltEstimate;
   };
   /** Duration of a trial export of legacy's Convex, and the halt estimate derived from it. */
@@ -43,8 +51,11 @@ export interface DataMoveStepResults {
     readonly rows: number;
     readonly counts: Readonly<Record<string, number>>;
   };
+  readonly erase: { readonly erased: boolean };
   readonly functions: { readonly app: string };
   readonly variables: { readonly set: readonly string[] };
+  /** `stream` is the id of the backup's WAL stream before the import. */
+  readonly capacity: { readonly stream?: string };
   readonly announce: { readonly told: boolean };
   readonly "note-trading": {
     readonly agents: readonly string[];
@@ -73,6 +84,7 @@ export interface DataMoveStepResults {
   readonly writing: { readonly run: string | null };
   readonly "resume-trading": Record<string, never>;
   readonly record: Record<string, never>;
+  readonly backup: ImportBackupResult;
 }
 
 export interface ExportStepResult {

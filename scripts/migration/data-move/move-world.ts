@@ -1,9 +1,10 @@
 /** Connects the data move's `DataMoveClients` interface to an environment's real machines. */
-import { mkdir, statfs } from "node:fs/promises";
+import { mkdir, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../../contracts/kv";
 import { apiAddresses } from "../../data/backfill/backfill-access";
+import { connectToPlatformStorage } from "../../data/convex/platform-storage";
 import { localDataPath, createConvexClients, type ConvexClients } from "../../data/convex/sides";
 import type { ProgressReporter } from "../../command/progress";
 import { omitCredentialVariables } from "../../systems/credentials";
@@ -70,6 +71,7 @@ export async function createDataMoveClients(
     });
   const [legacySide, platformSide] = await Promise.all([open("legacy"), open("nomad")]);
   const consul = connection.consul();
+  const storage = connectToPlatformStorage(connection, signal);
   return {
     host,
     api: createLegacyApiClient(
@@ -94,6 +96,14 @@ export async function createDataMoveClients(
         await mkdir(localDataPath(env), { recursive: true, mode: 0o700 });
         const { bavail, bsize } = await statfs(localDataPath(env));
         return bavail * bsize;
+      },
+    },
+    storage: {
+      ...storage,
+      async eraseConvex() {
+        // An erased Convex knows none of the uploads that were recorded for resuming.
+        await rm(localDataPath(env, "imports"), { recursive: true, force: true });
+        return storage.eraseConvex();
       },
     },
     keys: {

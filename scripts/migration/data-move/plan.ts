@@ -1,6 +1,7 @@
 /** The steps of a data move, in execution order. */
 import type { DataMoveStepResults } from "./facts";
 import type { DataMoveStep } from "./step";
+import { checkCapacityStep, takeBaseBackupStep } from "./steps/capacity";
 import {
   closeIngestionRunsStep,
   compareCopiedDataStep,
@@ -9,6 +10,7 @@ import {
   copyTimescaleStep,
   validateImportedDataStep,
 } from "./steps/data";
+import { eraseTargetStep } from "./steps/erase";
 import {
   haltTradingStep,
   recordKillSwitchStep,
@@ -37,8 +39,10 @@ export const MOVE_STEPS: readonly DataMoveStep<keyof DataMoveStepResults>[] = [
   preflightStep,
   trialExportStep,
   backUpTargetDatabasesStep,
+  eraseTargetStep,
   deployFunctionsStep,
   copyConvexEnvVariablesStep,
+  checkCapacityStep,
   announceTradingHaltStep,
   // These steps halt trading.
   recordKillSwitchStep,
@@ -60,4 +64,5 @@ export const MOVE_STEPS: readonly DataMoveStep<keyof DataMoveStepResults>[] = [
   verifyWritesStep,
   resumeTradingStep,
   finalizeEvidenceRecordStep,
+  takeBaseBackupStep,
 ];

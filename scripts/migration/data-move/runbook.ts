@@ -4,7 +4,7 @@ import { MOVE_STEPS } from "./plan";
 import type { MoveSettings, MovePhase } from "./step";
 
 const PHASE_DESCRIPTIONS: Readonly<Record<MovePhase, string>> = {
-  prepare: "Legacy keeps trading. An undo removes the copied variables.",
+  prepare: "Legacy keeps trading. An undo removes the copied variables, and restores erased data.",
   freeze: "Trading is halted, and nothing is written once the worker and API have stopped. An undo loses nothing.",
   thaw: "Legacy writes to the platform's Convex. An undo needs `--give-up-new-writes`, and keeps those writes only in a file.",
 };
@@ -48,7 +48,7 @@ export function renderDataMoveRunbook({ commands }: MoveSettings): string {
     "",
     "## Verification",
     "",
-    `\`${commands.move} status\` reports \`finished\`, and how long trading was halted. Continue with the [cutover](cutover.md).`,
+    `\`${commands.move} status\` reports \`finished\`, how long trading was halted, the WAL chain's state and the base backup. Continue with the [cutover](cutover.md).`,
     ...GENERATED_PAGE_FOOTER,
   ].join("\n");
 }

@@ -1,5 +1,6 @@
 /** Summarizes a data move's status, and formats it for the terminal. */
 import { formatElapsed } from "../../command/format";
+import { formatImportBackup, type ImportBackupResult } from "../../data/convex/import-backup";
 import type { TradingHaltEstimate } from "./estimate";
 import type { JournalEntry } from "./journal";
 import { latestHaltEstimate } from "./measurements";
@@ -30,6 +31,8 @@ export interface MoveStatus {
   readonly stoppedSeconds: number | undefined;
   /** The duration of the trading halt, as estimated before the halt began. */
   readonly estimate: TradingHaltEstimate | undefined;
+  /** The state of the backups after the import, once the move has checked it. */
+  readonly backup: ImportBackupResult | undefined;
   readonly next: readonly string[];
 }
 
@@ -90,6 +93,7 @@ export function moveStatus(
     haltedSeconds: secondsBetween(from.halted, until.halted ?? open),
     stoppedSeconds: secondsBetween(from.stopped, until.stopped ?? open),
     estimate: latestHaltEstimate(Object.fromEntries(done)),
+    backup: done.get("backup") as ImportBackupResult | undefined,
     next: nextCommands(journalState, commands),
   };
 }
@@ -121,6 +125,9 @@ export function formatStatus(status: MoveStatus): string {
           `  ${STEP_MARKS[state]}  ${title}${took === undefined ? "" : `, ${formatElapsed(took * 1_000)}`}`,
       ),
     ...formatHaltDurations(status),
+    ...(status.backup && status.state === "finished" ? formatImportBackup(status.backup) : []).map(
+      (line) => `  ${line}`,
+    ),
     ...(status.failure
       ? [
           `  stopped at "${MOVE_STEPS.find(({ id }) => id === status.failure?.step)?.title ?? status.failure.step}": ${status.failure.message}`,

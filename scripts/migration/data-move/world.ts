@@ -3,6 +3,7 @@
  * implement them in memory.
  */
 import type { TradingHalt } from "../../../runtime/guardian/halt-record";
+import type { PlatformStorage } from "../../data/convex/platform-storage";
 import type { ConvexDataSize } from "../../data/convex/size";
 import type { WriteMarker } from "../../data/convex/write-marker";
 import type { HeldClaim } from "../../procedure/claims";
@@ -160,6 +161,7 @@ export interface DataMoveClients {
   readonly source: ConvexAdminClient;
   readonly target: ConvexAdminClient;
   readonly snapshots: SnapshotOperations;
+  readonly storage: PlatformStorage;
   readonly keys: MoveConsulKeys;
   readonly app: ConvexFunctionsSourceCode;
   /** Undefined unless the environment sets `dataMove.timescale`. */

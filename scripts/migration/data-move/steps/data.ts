@@ -4,6 +4,7 @@ import { settleAll } from "../../../command/settle";
 import type { SnapshotTableSummary, TableDiff } from "../../../data/snapshot/types";
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import type { ConvexAdminClient, TimescaleMover } from "../world";
+import { undoImport } from "./erase";
 import { requireNoWritesSinceFreeze } from "./freeze";
 import {
   requireUnchangedSincePreflight,
@@ -61,10 +62,8 @@ export const importStep: DataMoveStep<"import"> = {
     await context.world.target.importFrom(context.fact("export").file);
     return {};
   },
-  async undo({ world, optionalFact: maybe, isTargetLeftInPlace: left }) {
-    const kept = maybe("keep-target");
-    if (!kept || left()) return;
-    await world.target.importFrom(kept.file);
+  async undo(context) {
+    if (context.optionalFact("keep-target") && !context.isTargetLeftInPlace()) await undoImport(context);
   },
 };
 

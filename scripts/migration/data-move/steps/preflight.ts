@@ -2,27 +2,29 @@
  * The data move's preflight: checks every precondition before anything is changed, and reports all problems together.
  */
 import {
-  CONVEX_URL_VARIABLE,
-  TRADING_STORE_VARIABLE,
-  TIMESCALE_URL_VARIABLE,
-  TIMESCALE_STORE_FLAGS,
-  readEffectiveEnvValues,
-} from "../../../systems/legacy/variables";
+  describeUnreadableCapacity,
+  findCapacityProblems,
+  formatCapacity,
+  planImportCapacity,
+  type ImportCapacity,
+} from "../../../data/convex/capacity";
+import { CONVEX_URL_VARIABLE, TRADING_STORE_VARIABLE, TIMESCALE_URL_VARIABLE } from "../../../systems/legacy/variables";
 import { compareSettings, type SettingDifference } from "../../../systems/legacy/settings/compare";
 import { formatDifferences } from "../../../systems/legacy/settings/report";
 import { readLegacySettings } from "../../legacy-settings";
-import { hasAssignment } from "../env-file";
-import { estimateTradingHalt, type DataSize, type TradingHaltEstimate } from "../estimate";
+import { estimateTradingHalt, type TradingHaltEstimate } from "../estimate";
 import { formatEstimate } from "../estimate-format";
-import type { EnvFile, DataMoveStepResults } from "../facts";
+import type { DataMoveStepResults } from "../facts";
 import { createMoveRefusalError, type MoveSettings, type DataMoveStep, type DataMoveStepContext } from "../step";
+import { measureDataSize } from "./capacity";
+import { NOT_ERASED_NOTICE, planErasure } from "./erase";
 import { APP_CAN_TRADE_PROBLEM, describeUnreadableKillSwitch } from "./freeze";
+import { envFileProblems, inspectEnvFiles, timescaleFlagProblems, timescaleProblems } from "./preflight-env";
 import {
   requireHostReachesTargetConvex,
   isLegacyConvexUrl,
   findNomadWriterProblems,
   findEnabledTimescaleFlags,
-  type EnabledTimescaleFlag,
 } from "./safety-checks";
 import type { DataMoveClients } from "../world";
 import { TradingStoreUnavailable } from "../../../systems/app/trading";
@@ -46,6 +48,7 @@ export const preflightStep: DataMoveStep<"preflight"> = {
     if (problems.length > 0 || !facts) throw createMoveRefusalError(problems);
     for (const what of facts.leftBehind ?? []) context.say(describeSkippedTimescaleObject(what));
     for (const line of describeHaltEstimate(findings, context.settings)) context.say(line);
+    for (const line of describeCapacity(findings)) context.say(line);
     return facts;
   },
 };
@@ -56,6 +59,13 @@ export const describeSkippedTimescaleObject = (what: string): string =>
 interface PreflightFindings extends HaltFindings, SettingFindings {
   readonly facts: DataMoveStepResults["preflight"] | undefined;
   readonly problems: readonly string[];
+  /** Unset if the data's size or the nodes' disks could not be read. */
+  readonly capacity?: ImportCapacity;
+}
+
+export function describeCapacity({ capacity, facts }: PreflightFindings): string[] {
+  if (!capacity) return [];
+  return [...formatCapacity(capacity), ...(facts && !facts.erasure ? [NOT_ERASED_NOTICE] : [])];
 }
 
 /**
@@ -79,7 +89,7 @@ export function describeSettingsComparison({ settingDifferences = [], settingsEr
  */
 interface HaltFindings {
   readonly estimate?: TradingHaltEstimate;
-  /** Why the data's size could not be read. This does not block the move, which does not need the size. */
+  /** Why the data's size could not be read. */
   readonly estimateError?: string;
 }
 
@@ -108,7 +118,7 @@ export async function runPreflight({
       return undefined;
     }
   };
-  const [host, files, , source, target, owners, evidence, free] = await Promise.all([
+  const [host, files, , source, target, owners, evidence, free, usage] = await Promise.all([
     tryCheck("the legacy host", () => world.host.inspect()),
     tryCheck("the legacy host's env files", () => inspectEnvFiles(world, settings)),
     tryCheck("legacy's API", async () => {
@@ -126,6 +136,7 @@ export async function runPreflight({
     tryCheck("Consul's keys", () => world.keys.owners()),
     tryCheck("Consul's evidence", () => world.keys.evidence()),
     tryCheck("local disk space", () => world.snapshots.freeBytes()),
+    world.storage.usage().catch((error: Error) => void problems.push(describeUnreadableCapacity(error))),
     tryCheck("the Consul token's permissions", async () => {
       const keys = await world.keys.unwritable();
       if (keys.length > 0)
@@ -210,14 +221,22 @@ export async function runPreflight({
           (error: Error) => ({ estimateError: error.message }),
         )
       : {};
+  // If other problems block the move, they are the likely cause.
+  if (halt.estimateError !== undefined && problems.length === 0)
+    problems.push(
+      `the size of legacy's data cannot be read (${halt.estimateError}), so the import might fill a disk. Fix: resolve that, and retry`,
+    );
+  const erasure = source && target && evidence && usage && planErasure(source, target, evidence.verdict, usage);
+  const capacity = halt.estimate && usage && planImportCapacity(halt.estimate.size, usage, erasure?.beforeImport);
+  if (capacity) problems.push(...findCapacityProblems(capacity));
   const comparison: SettingFindings = files
     ? await readLegacySettings(world.host, settings.envFiles).then(
         (legacy) => ({ settingDifferences: compareSettings(legacy, settings.platform) }),
         (error: Error) => ({ settingsError: error.message }),
       )
     : {};
-  const allInspected = host && files && source && target && evidence;
-  if (!allInspected) return { facts: undefined, problems, ...halt, ...comparison };
+  const allInspected = host && files && source && target && evidence && usage;
+  if (!allInspected) return { facts: undefined, problems, capacity, ...halt, ...comparison };
   const database = timescale.length > 0 && problems.length === 0 ? world.timescale : undefined;
   const leftBehind = database && (await tryCheck("the objects of Timescale", () => database.leftBehind()));
   const running = DATABASE_WRITER_PROCESSES.filter((writer) => host.writers[writer].running !== undefined);
@@ -235,62 +254,24 @@ export async function runPreflight({
       evidence: { verdict: evidence.verdict ?? null, record: evidence.record ?? null },
       timescale: timescale.length > 0,
       ...(leftBehind?.length ? { leftBehind } : {}),
+      ...(erasure && { erasure }),
       ...(halt.estimate && { estimate: halt.estimate }),
     },
     problems,
+    capacity,
     ...halt,
     ...comparison,
   };
 }
 
-async function measureDataSize(
-  { source, timescale }: DataMoveClients,
-  counts: ReadonlyMap<string, number>,
-  movesPostgres: boolean,
-): Promise<DataSize> {
-  const convex = { ...(await source.size(counts)), concurrentExports: (await source.markWrites()) !== undefined };
-  if (!movesPostgres) return { ...convex, postgresBytes: 0 };
-  if (!timescale) throw new Error("dataMove.timescale does not name the database of TIMESCALE_URL");
-  return { ...convex, postgresBytes: await timescale.bytes() };
-}
-
-interface EnvFileSummary {
-  /** The env files, each with the database URL variables (CONVEX_URL, TIMESCALE_URL) that it sets. */
-  readonly setting: readonly EnvFile[];
-  /**
-   * The effective values of CONVEX_URL, TIMESCALE_URL and the `TIMESCALE_*` flags, each from the first env file that
-   * sets it.
-   */
-  readonly values: Readonly<Record<string, string>>;
-}
-
-async function inspectEnvFiles(world: DataMoveClients, settings: MoveSettings): Promise<EnvFileSummary> {
-  const [values, ...files] = await Promise.all([
-    readEffectiveEnvValues(world.host, settings, [
-      CONVEX_URL_VARIABLE,
-      TIMESCALE_URL_VARIABLE,
-      ...TIMESCALE_STORE_FLAGS,
-    ]),
-    ...settings.envFiles.map(async (path) => ({ path, text: (await world.host.readFile(path))?.text ?? "" })),
-  ]);
-  return {
-    setting: files.map(({ path, text }) => ({
-      path,
-      keys: [CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE].filter((key) => hasAssignment(text, key)),
-    })),
-    values,
-  };
-}
-
-const filesThatSet = ({ setting }: EnvFileSummary, wanted: string): string[] =>
-  setting.filter(({ keys }) => keys.includes(wanted)).map(({ path }) => path);
-
-async function inspectConvex(
-  side: DataMoveClients["source"],
-): Promise<{ readonly counts: ReadonlyMap<string, number>; readonly variables: ReadonlyMap<string, string> }> {
+async function inspectConvex(side: DataMoveClients["source"]): Promise<{
+  readonly counts: ReadonlyMap<string, number>;
+  readonly variables: ReadonlyMap<string, string>;
+  readonly imports: readonly string[];
+}> {
   await side.answers();
-  const [counts, variables] = await Promise.all([side.counts(), side.environment()]);
-  return { counts, variables };
+  const [counts, variables, imports] = await Promise.all([side.counts(), side.environment(), side.imports()]);
+  return { counts, variables, imports };
 }
 
 function hostProblems({ writers }: HostStatus, settings: MoveSettings): string[] {
@@ -330,76 +311,6 @@ function hostProblems({ writers }: HostStatus, settings: MoveSettings): string[]
       "the legacy worker is not running, but legacy.commands.start would start it with the API after the move. Fix: set legacy.commands.startApi to a command that starts only the API",
     );
   return problems;
-}
-
-function envFileProblems(files: EnvFileSummary, settings: MoveSettings): string[] {
-  const { values } = files;
-  const setting = filesThatSet(files, CONVEX_URL_VARIABLE);
-  if (setting.length === 0)
-    return [
-      `none of ${settings.envFiles.join(", ")} in the legacy checkout sets ${CONVEX_URL_VARIABLE}, ` +
-        "so the move cannot change it. Fix: add the file that sets it to dataMove.envFiles",
-    ];
-  const url = values[CONVEX_URL_VARIABLE];
-  if (url === settings.convexUrl)
-    return [
-      `${setting.join(" and ")} on the legacy host already point${setting.length > 1 ? "" : "s"} at ${url}: ` +
-        `the data has moved, or a move was interrupted and its journal is not on this machine; nothing was changed`,
-    ];
-  return url !== undefined && !isLegacyConvexUrl(url, settings)
-    ? [
-        `${setting[0]} on the legacy host sets ${CONVEX_URL_VARIABLE}=${url}, but the environment has ${settings.sourceUrl} (legacy.convexUrl). Fix: correct the one that is wrong`,
-      ]
-    : [];
-}
-
-/**
- * Reports `TIMESCALE_*` flags that differ between legacy and the platform. They select Convex or Postgres, so after the
- * move the platform's app would read from the wrong database.
- */
-function timescaleFlagProblems(
-  legacy: readonly EnabledTimescaleFlag[],
-  { switchesOn: platform }: MoveSettings,
-): string[] {
-  return TIMESCALE_STORE_FLAGS.filter((key) => platform.includes(key) !== legacy.some((on) => on.key === key)).map(
-    (key) =>
-      platform.includes(key)
-        ? `${key} is off at the legacy host and on here: the platform's app would look in Postgres for what the move brings to Convex. ` +
-          `Fix: set ${key} to "false" in tuning.api and tuning.worker of the environment, and deploy app; ` +
-          `or switch it on at the legacy host first`
-        : `${key} is on at the legacy host and off here: the platform's app would not look in Postgres, where the move brings that data. ` +
-          `Fix: remove ${key} from tuning.api and tuning.worker of the environment, and deploy app`,
-  );
-}
-
-async function timescaleProblems(
-  on: readonly EnabledTimescaleFlag[],
-  files: EnvFileSummary,
-  { timescale }: DataMoveClients,
-  tryCheck: <T>(what: string, check: () => Promise<T>) => Promise<T | undefined>,
-  replace: boolean,
-): Promise<readonly string[]> {
-  const named = on
-    .map(({ key, onlyOf }) =>
-      onlyOf.length === 0
-        ? key
-        : `${key} (only in the environment of the running ${onlyOf.join(" and ")}: set by a unit, a shell, or an env file when it started)`,
-    )
-    .join(" and ");
-  if (!timescale)
-    return [
-      `${named} ${on.length > 1 ? "are" : "is"} on at the legacy host: part of its data is in the Postgres of ${TIMESCALE_URL_VARIABLE}, ` +
-        `which a move of Convex alone would leave behind. ` +
-        `Fix: set dataMove.timescale, so that database is moved and verified too, ` +
-        `or switch them off in ${filesThatSet(files, CONVEX_URL_VARIABLE)[0] ?? "the env file"}, or in the unit, and restart the legacy processes, ` +
-        `if that data is not needed`,
-    ];
-  if (filesThatSet(files, TIMESCALE_URL_VARIABLE).length === 0)
-    return [
-      `${named} ${on.length > 1 ? "are" : "is"} on at the legacy host, and none of its env files sets ${TIMESCALE_URL_VARIABLE}, ` +
-        `so the move cannot change it. Fix: add the file that sets it to dataMove.envFiles, or move the assignment from the unit to an env file`,
-    ];
-  return (await tryCheck("the database of TIMESCALE_URL", () => timescale.check(replace))) ?? [];
 }
 
 const totalRows = (counts: ReadonlyMap<string, number>): number => [...counts.values()].reduce((sum, n) => sum + n, 0);

@@ -4,6 +4,7 @@ import { estimateTradingHalt, refineDataSize } from "../estimate";
 import { formatEstimateSummary } from "../estimate-format";
 import { createMoveRefusalError, type DataMoveStep } from "../step";
 import { truncateProblems, requireExportedRows } from "./data";
+import { deployFunctions } from "./erase";
 
 /**
  * Rehearses the export, which runs twice during the freeze, so that problems such as an outdated Convex backend appear
@@ -80,12 +81,9 @@ export const deployFunctionsStep: DataMoveStep<"functions"> = {
   id: "functions",
   title: "Deploy the app's functions and schema",
   phase: "prepare",
-  async run({ world, file }) {
-    const folder = file("app");
-    await world.app.place(folder);
-    await world.target.deploy(folder);
-    await rm(folder, { recursive: true, force: true });
-    return { app: world.app.name };
+  async run(context) {
+    await deployFunctions(context);
+    return { app: context.world.app.name };
   },
 };
 

@@ -278,7 +278,7 @@ async function findEvidenceChanges({ world, fact }: DataMoveStepContext): Promis
 
 /**
  * Verifies that the preflight's findings still hold, because a resumed move may be hours old. Called before legacy is
- * stopped, and before the platform's Convex is replaced.
+ * stopped, and before the platform's Convex is erased or replaced.
  * @throws UserError listing everything that has changed
  */
 export async function requireUnchangedSincePreflight(context: DataMoveStepContext): Promise<void> {
@@ -293,8 +293,10 @@ export async function requireUnchangedSincePreflight(context: DataMoveStepContex
   // Check that the platform's Convex still has the row counts of its backup. Skip this when the import is retried,
   // because the first attempt has changed those counts itself.
   if (attempts("import") <= 1) {
-    const { counts } = fact("keep-target");
     const now = await world.target.counts();
+    // An interrupted attempt to erase it may also have emptied it.
+    const isErased = context.optionalFact("erase")?.erased ?? (attempts("erase") > 1 && now.size === 0);
+    const counts: Readonly<Record<string, number>> = isErased ? {} : fact("keep-target").counts;
     const changed = [...new Set([...Object.keys(counts), ...now.keys()])]
       .filter((table) => !table.startsWith("_") && (counts[table] ?? 0) !== (now.get(table) ?? 0))
       .sort();

@@ -1,0 +1,77 @@
+/** The disk space that an import needs, and the backup that follows it. */
+import { findCapacityProblems, planImportCapacity } from "../../../scripts/data/convex/capacity";
+import { backUpAfterImport } from "../../../scripts/data/convex/import-backup";
+import { StorageDouble } from "./storage-double";
+
+const GB = 1e9;
+const candles = (gigabytes: number) => ({
+  convexBytes: gigabytes * GB,
+  fileBytes: 0,
+  documents: gigabytes * 3e6,
+  indexEntries: gigabytes * 9e6,
+});
+const needs = (...args: Parameters<typeof planImportCapacity>): number[] =>
+  planImportCapacity(...args).fileSystems.map(({ neededBytes }) => neededBytes);
+
+test("volumes that each fit alone do not fit on one file system", async () => {
+  const usage = await new StorageDouble().usage();
+  const place = (fileSystem: (path: string) => string, freeBytes: number) => ({
+    ...usage,
+    disks: Object.fromEntries(
+      Object.entries(usage.disks).map(([name, disk]) => [
+        name,
+        { ...disk, fileSystem: fileSystem(disk.path), freeBytes },
+      ]),
+    ) as typeof usage.disks,
+  });
+  const largest = Math.max(
+    ...needs(
+      candles(5),
+      place((path) => path, 0),
+    ),
+  );
+  const problems = (fileSystem: (path: string) => string) =>
+    findCapacityProblems(planImportCapacity(candles(5), place(fileSystem, largest)));
+  expect(problems((path) => path)).toEqual([]);
+  expect(problems(() => "sda1")).toEqual([expect.stringContaining("/srv/backup and /nomad/alloc")]);
+});
+
+test("the app's Postgres and existing data count, and space that erasing frees is credited", async () => {
+  const usage = await new StorageDouble().usage();
+  const [data, backup] = needs(candles(1), usage);
+  const [dataWithCopy, backupWithCopy] = needs({ ...candles(1), postgresBytes: GB }, usage);
+  expect(Math.min(dataWithCopy - data, backupWithCopy - backup)).toBeGreaterThan(GB);
+  const rehearsed = await Object.assign(new StorageDouble(), { convexDatabaseBytes: 5 * GB }).usage();
+  expect(needs(candles(1), rehearsed)[1]).toBeGreaterThan(backup + 5 * GB);
+  expect(needs(candles(1), rehearsed, true)[0]).toBeCloseTo(data - 5 * GB, -1);
+});
+
+test("a risk to the WAL chain is announced for 5 GB, and not for 0.1 GB", async () => {
+  const usage = await new StorageDouble().usage();
+  expect([5, 0.1].map((size) => planImportCapacity(candles(size), usage).mayBreakWalChain)).toEqual([true, false]);
+});
+
+describe("after an import", () => {
+  function backUp(storage: StorageDouble) {
+    let now = 0;
+    return backUpAfterImport(storage, "s1", { clock: { now: () => now, wait: async (ms) => void (now += ms) } });
+  }
+
+  test.each([
+    ["intact", {}],
+    ["broken", { stream: "s2" }],
+    ["broken", { stream: undefined }],
+    ["unknown", { recoveryPoint: "2026-02-01T12:59:00Z" }],
+  ])("the WAL chain is %s with %j", async (walChain, change) => {
+    const storage = new StorageDouble();
+    storage.backup = { ...storage.backup, ...change };
+    expect(await backUp(storage)).toEqual({ walChain, baseBackup: storage.backup.now });
+  });
+
+  test.each(["fails", "hangs", "forbidden"] as const)(
+    "an older base backup is not reported if the run %s",
+    async (run) => {
+      expect(await backUp(Object.assign(new StorageDouble(), { run }))).toMatchObject({ baseBackup: null });
+    },
+  );
+});

@@ -1,0 +1,92 @@
+/** Checks whether the data node and the backup node have the disk space for an import. Performs no I/O. */
+import { BACKUP_DISK_RESERVE } from "../../../contracts/volumes";
+import type { Disk, StorageUsage } from "./platform-storage";
+import { BACKUP_COMPRESSION, IMPORT_BYTES, POSTGRES_COPY_BYTES, computeCost } from "./reference-figures";
+import { formatBytes, type ConvexDataSize } from "./size";
+
+/** WAL that Postgres keeps between checkpoints, in addition to what the slot retains: its default `max_wal_size`. */
+const CHECKPOINT_WAL_BYTES = 2 ** 30;
+/** Snapshots in MinIO: the upload, the verifying export, and the export of the previous data or of an undo. None is backed up. */
+const STORED_SNAPSHOTS = 3;
+
+export interface ImportSize extends ConvexDataSize {
+  /** Size of the app's Postgres tables that are copied too. @default 0 */
+  readonly postgresBytes?: number;
+}
+
+export interface FileSystemDemand {
+  readonly node: string;
+  readonly paths: readonly string[];
+  readonly freeBytes: number;
+  /** Includes the reserve for Nomad and Consul. */
+  readonly neededBytes: number;
+}
+
+export interface ImportCapacity {
+  readonly fileSystems: readonly FileSystemDemand[];
+  /** WAL that the import is expected to write. */
+  readonly walBytes: number;
+  /** Whether that exceeds what Postgres retains for the backup's stream, so that the WAL chain can break. */
+  readonly mayBreakWalChain: boolean;
+}
+
+/** @param erasesConvex whether Convex's database is emptied first, which frees its space */
+export function planImportCapacity(size: ImportSize, usage: StorageUsage, erasesConvex = false): ImportCapacity {
+  const { disks, maxSlotWalBytes } = usage;
+  const written = (what: "database" | "wal"): number =>
+    computeCost(IMPORT_BYTES[what], size) + POSTGRES_COPY_BYTES[what] * (size.postgresBytes ?? 0);
+  const wal = written("wal");
+  const growth = written("database") - (erasesConvex ? usage.convexDatabaseBytes : 0);
+  const postgresAfter = usage.postgresBytes + growth;
+  const { fileBytes } = size;
+  // The stream is trimmed only once the base backup is stored, so the backup node holds both at once.
+  const stream = wal + fileBytes;
+  const repository = BACKUP_COMPRESSION * (wal + postgresAfter) + fileBytes;
+  const fileSystems = sumByFileSystem([
+    [disks.postgres, growth + Math.min(wal, maxSlotWalBytes + CHECKPOINT_WAL_BYTES)],
+    [disks.objectstore, fileBytes + STORED_SNAPSHOTS * computeCost(IMPORT_BYTES.snapshot, size)],
+    [disks.backup, stream + repository],
+    [disks.allocations, postgresAfter + usage.objectBytes + fileBytes],
+  ]);
+  return { fileSystems, walBytes: Math.round(wal), mayBreakWalChain: wal > maxSlotWalBytes };
+}
+
+function sumByFileSystem(demands: readonly (readonly [Disk, number])[]): FileSystemDemand[] {
+  const sums = new Map<string, FileSystemDemand>();
+  for (const [{ node, fileSystem, path, freeBytes }, bytes] of demands) {
+    const key = `${node} ${fileSystem}`;
+    const sum = sums.get(key) ?? { node, paths: [], freeBytes, neededBytes: BACKUP_DISK_RESERVE.bytes };
+    sums.set(key, {
+      node,
+      paths: [...sum.paths, path],
+      freeBytes: Math.min(sum.freeBytes, freeBytes),
+      neededBytes: sum.neededBytes + Math.max(0, Math.round(bytes)),
+    });
+  }
+  return [...sums.values()];
+}
+
+const formatDemand = ({ node, paths, freeBytes, neededBytes }: FileSystemDemand): string =>
+  `${node} needs ${formatBytes(neededBytes)} for ${paths.join(" and ")}, and has ${formatBytes(freeBytes)} free`;
+
+export const findCapacityProblems = ({ fileSystems }: ImportCapacity): string[] =>
+  fileSystems
+    .filter(({ freeBytes, neededBytes }) => freeBytes < neededBytes)
+    .map(
+      (demand) =>
+        `${formatDemand(demand)}: the import or its backup would fill that disk. Fix: free disk space there, or enlarge the disk`,
+    );
+
+export const describeUnreadableCapacity = (error: Error): string =>
+  `the nodes' free disk space cannot be read (${error.message}), so the import might fill a disk. Fix: check SSH to both app nodes, and that Postgres runs`;
+
+export function formatCapacity({ fileSystems, walBytes, mayBreakWalChain }: ImportCapacity): string[] {
+  const walWarning = [
+    `The import writes about ${formatBytes(walBytes)} of WAL, more than dataPlane.backup.maxSlotWal retains.`,
+    "  If the backup's stream falls that far behind, the WAL chain breaks and you are paged. A base backup follows either way.",
+  ];
+  return [
+    ...fileSystems.map((demand) => `Disk space: ${formatDemand(demand)}`),
+    ...(mayBreakWalChain ? walWarning : []),
+  ];
+}

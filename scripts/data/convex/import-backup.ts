@@ -1,0 +1,87 @@
+/** Takes a base backup after an import, and checks whether the import broke the WAL chain. */
+import { Duration } from "../../../contracts/units";
+import { errorMessage } from "../../command/format";
+import { pollUntil, type PollOptions } from "../../command/poll";
+import type { PlatformStorage } from "./platform-storage";
+import { BASE_BACKUP_BYTES_PER_SECOND } from "./reference-figures";
+
+const POLL_INTERVAL = Duration.seconds(5);
+/** Time for a run in progress to end and the next to start, in addition to the time for copying the data. */
+const BACKUP_OVERHEAD = Duration.minutes(5);
+/** Time for the stream to receive the import's last WAL. A healthy stream is a few seconds behind. */
+const CATCH_UP_TIMEOUT = Duration.minutes(1);
+
+export interface ImportBackupResult {
+  /** "intact" means that the stream from before the import has received everything up to its end. */
+  readonly walChain: "intact" | "broken" | "unknown";
+  /** Start time of a stored base backup that began after the import. Null if none was seen. */
+  readonly baseBackup: string | null;
+  /** Why no base backup was seen. */
+  readonly reason?: string;
+}
+
+/**
+ * Requests a base backup, and waits for it if a run can be started. Throws only if interrupted, because the import has
+ * succeeded whatever happens to its backup.
+ * @param streamBefore id of the WAL stream before the import
+ */
+export async function backUpAfterImport(
+  storage: PlatformStorage,
+  streamBefore: string | undefined,
+  polling: Pick<PollOptions, "signal" | "clock">,
+): Promise<ImportBackupResult> {
+  const everyMs = POLL_INTERVAL.milliseconds;
+  let walChain: ImportBackupResult["walChain"] = "unknown";
+  try {
+    const { now: importEnd } = await storage.backupState();
+    const isAfterImport = (time = ""): boolean => Date.parse(time) >= Date.parse(importEnd);
+    let request = await storage.requestBaseBackup();
+
+    if (streamBefore !== undefined) {
+      const { stream, recoveryPoint } = await pollUntil(
+        () => storage.backupState(),
+        (state) => state.stream !== streamBefore || isAfterImport(state.recoveryPoint),
+        { ...polling, everyMs, ms: CATCH_UP_TIMEOUT.milliseconds },
+      );
+      if (stream !== streamBefore) walChain = "broken";
+      else if (isAfterImport(recoveryPoint)) walChain = "intact";
+    }
+
+    const { postgresBytes, objectBytes } = await storage.usage();
+    const copyMs = (1_000 * (postgresBytes + objectBytes)) / BASE_BACKUP_BYTES_PER_SECOND;
+    let startedRuns = Number(request === "started");
+    const { baseBackup, reason = "it has not finished yet" } = await pollUntil(
+      async (): Promise<{ readonly baseBackup?: string; readonly reason?: string }> => {
+        const { newestBase } = await storage.backupState();
+        if (isAfterImport(newestBase)) return { baseBackup: newestBase };
+        // Repeat the request, because a base backup that began during the import clears it.
+        request = await storage.requestBaseBackup();
+        if (request === "scheduled")
+          return {
+            reason: "no run could be started, which needs the operator's Nomad token; the next scheduled run takes it",
+          };
+        return request === "started" && ++startedRuns > 1 ? { reason: "a run ended without storing one" } : {};
+      },
+      (seen) => (seen.baseBackup ?? seen.reason) !== undefined,
+      { ...polling, everyMs, ms: BACKUP_OVERHEAD.milliseconds + copyMs },
+    );
+    return baseBackup === undefined ? { walChain, baseBackup: null, reason } : { walChain, baseBackup };
+  } catch (error) {
+    if (polling.signal?.aborted) throw error;
+    return { walChain, baseBackup: null, reason: errorMessage(error) };
+  }
+}
+
+const WAL_CHAIN_MESSAGES: Readonly<Record<ImportBackupResult["walChain"], string>> = {
+  intact: "The WAL chain is intact.",
+  broken: "THE WAL CHAIN BROKE during the import: no time between the break and the next base backup can be restored.",
+  unknown:
+    "Whether the WAL chain is intact is UNKNOWN: the backup's stream was not seen to pass the end of the import.",
+};
+
+export const formatImportBackup = ({ walChain, baseBackup, reason }: ImportBackupResult): string[] => [
+  WAL_CHAIN_MESSAGES[walChain],
+  baseBackup === null
+    ? `NO BASE BACKUP of the imported data is confirmed: ${reason}. Fix: check that gvfx data backups lists one; see docs/guides/backup.md#troubleshooting`
+    : `The base backup of ${baseBackup} contains the imported data.`,
+];

@@ -1,0 +1,40 @@
+/** Protects the platform's disks from `gvfx data import`. */
+import { UserError } from "../../command/errors";
+import type { ConvexInstance } from "../../systems/convex/instance";
+import type { SnapshotValidationReport } from "../snapshot/types";
+import { describeUnreadableCapacity, findCapacityProblems, formatCapacity, planImportCapacity } from "./capacity";
+import type { PlatformStorage } from "./platform-storage";
+import { computeDataSize, readIndexCounts } from "./size";
+
+export interface ImportGuardOptions {
+  /** Continue if the nodes cannot be inspected, so that an import is possible while the backup node is down. */
+  readonly yes: boolean;
+  readonly say: (line: string) => void;
+}
+
+/**
+ * Checks the nodes' disk space for a snapshot, and announces a risk to the WAL chain.
+ * @returns the id of the current WAL stream, if there is one
+ * @throws UserError if a disk would fill, or its free space cannot be read
+ */
+export async function requireImportCapacity(
+  storage: PlatformStorage,
+  instance: Pick<ConvexInstance, "imports" | "system">,
+  { tables, files }: SnapshotValidationReport,
+  { yes, say }: ImportGuardOptions,
+): Promise<string | undefined> {
+  // A running import continues whatever this command decides, and has already used part of its space.
+  if ((await instance.imports()).some(({ state }) => state === "in_progress")) return undefined;
+  const size = computeDataSize(tables, files, await readIndexCounts(instance));
+  const inspected = await Promise.all([storage.usage(), storage.backupState()]).catch((error: Error) => {
+    if (!yes) throw new UserError(`Nothing was imported: ${describeUnreadableCapacity(error)}; or add --yes`);
+    say(describeUnreadableCapacity(error));
+  });
+  if (!inspected) return undefined;
+  const [usage, { stream }] = inspected;
+  const capacity = planImportCapacity(size, usage);
+  const problems = findCapacityProblems(capacity);
+  if (problems.length > 0) throw new UserError(`Nothing was imported: ${problems.join("\n")}`);
+  for (const line of formatCapacity(capacity)) say(line);
+  return stream;
+}

@@ -1,0 +1,168 @@
+/** Reaches the storage behind the platform's Convex over SSH: the nodes' disks, its database and its backups. */
+import { z } from "zod";
+import { CONVEX_ROLE, convexDatabase } from "../../../constructs/jobs/postgres";
+import { loadShellScript } from "../../../constructs/shell-script";
+import { CURRENT_STREAM_FILE, STREAMS_FOLDER, STREAM_FILES } from "../../../contracts/backup-stream";
+import { imageReference } from "../../../contracts/images";
+import { CONVEX_BUCKETS, DEFAULT_PORTS, JOBS, type JobName } from "../../../contracts/services";
+import { quoted } from "../../../contracts/shell";
+import { hostVolume } from "../../../contracts/volumes";
+import { readImageLock } from "../../../environments/files";
+import { nodeWithoutData, type Environment } from "../../../environments/schema";
+import type { Connection } from "../../systems/connection";
+import { omitCredentialVariables } from "../../systems/credentials";
+import { imageLockPath } from "../../systems/image-lock";
+import { NomadApi } from "../../systems/nomad/api";
+import { NomadOperatorClient } from "../../systems/nomad/operator";
+import { buildPostgresContainerLookupScript, connectToPlatformDatabase } from "../../systems/platform-postgres";
+import { runScript } from "../../systems/ssh";
+import { wrapRemoteShellScript } from "../restore/shell";
+
+export interface Disk {
+  readonly node: string;
+  readonly path: string;
+  /** Folders on the same node and file system share their free space. */
+  readonly fileSystem: string;
+  readonly freeBytes: number;
+}
+
+export interface StorageUsage {
+  /** `allocations` is Nomad's folder on the backup node, which holds a base backup's temporary copy. */
+  readonly disks: Readonly<Record<"postgres" | "objectstore" | "backup" | "allocations", Disk>>;
+  /** Size of all of Postgres's databases. */
+  readonly postgresBytes: number;
+  /** The part of `postgresBytes` that is Convex's database. */
+  readonly convexDatabaseBytes: number;
+  readonly objectBytes: number;
+  /** The most WAL that Postgres retains for the backup's stream. */
+  readonly maxSlotWalBytes: number;
+}
+
+/** Times are ISO 8601. */
+export interface BackupState {
+  /** The backup node's clock. */
+  readonly now: string;
+  /** Id of the WAL stream being received. It changes when the WAL chain breaks. */
+  readonly stream?: string;
+  readonly recoveryPoint?: string;
+  /** Start of the newest stored base backup. */
+  readonly newestBase?: string;
+}
+
+export interface PlatformStorage {
+  /** @throws Error if any figure cannot be read */
+  usage(): Promise<StorageUsage>;
+  backupState(): Promise<BackupState>;
+  /**
+   * Makes the next backup run take a base backup, and starts a run unless one is "running".
+   * @returns "scheduled" if no run could be started, which needs the operator's Nomad token
+   */
+  requestBaseBackup(): Promise<"started" | "running" | "scheduled">;
+  /**
+   * Irreversibly deletes everything in Convex, including its functions and variables. Convex then restarts, empty.
+   * @returns the reason if the stored files stay in their bucket
+   */
+  eraseConvex(): Promise<string | undefined>;
+}
+
+const count = z.string().regex(/^\d+$/).transform(Number);
+const backupStateSchema = z.object({
+  now: z.iso.datetime(),
+  stream: z.string().optional(),
+  recoveryPoint: z.string().optional(),
+  newestBase: z.string().optional(),
+});
+
+/** Parses `name=value` lines, omitting empty values. */
+const parseFields = (lines: readonly string[]): Record<string, string | undefined> =>
+  Object.fromEntries(
+    lines.flatMap((line) => [/^(\w+)=(.+)$/.exec(line)?.slice(1) ?? []].filter(({ length }) => length > 0)),
+  );
+
+type AppNode = Environment["nodes"][number];
+const volumePath = ({ volumesRoot }: AppNode, job: JobName): string => `${volumesRoot}/${hostVolume(job)}`;
+
+export function connectToPlatformStorage(connection: Connection, signal?: AbortSignal): PlatformStorage {
+  const { env } = connection;
+  const dataNode = env.nodes.find(({ name }) => name === env.dataPlane.node)!;
+  const backupNode = nodeWithoutData(env);
+  const backupVolume = volumePath(backupNode, JOBS.backup);
+  const database = convexDatabase(env.dataPlane.convexInstance);
+  const run = ({ name }: AppNode, script: string): Promise<string[]> =>
+    runScript(connection.machine(name), wrapRemoteShellScript(script), {
+      variables: omitCredentialVariables(connection.variables),
+      signal,
+    });
+  const query = async (node: AppNode, name: "disk" | "used", path: string): Promise<string> =>
+    (await run(node, loadShellScript("scripts/data/convex/inspect-disks.sh", { QUERY: `${name} ${quoted(path)}` })))[0];
+  const parseCount = (text: string | undefined, what: string): number => {
+    const parsed = count.safeParse(text);
+    if (!parsed.success) throw new Error(`${what} was reported as "${text ?? ""}", which is not a number`);
+    return parsed.data;
+  };
+  const readDisk = async (node: AppNode, path: string): Promise<Disk> => {
+    const [fileSystem, freeKib] = (await query(node, "disk", path))?.split(" ") ?? [];
+    const freeBytes = 1024 * parseCount(freeKib, `the free space of ${path} on ${node.name}`);
+    return { node: node.name, path, fileSystem, freeBytes };
+  };
+  return {
+    async usage() {
+      const objectVolume = volumePath(dataNode, JOBS.objectstore);
+      const [postgres, objectstore, backup, allocations, objectKib, sizes] = await Promise.all([
+        readDisk(dataNode, volumePath(dataNode, JOBS.postgres)),
+        readDisk(dataNode, objectVolume),
+        readDisk(backupNode, backupVolume),
+        readDisk(backupNode, env.nomad.dataDir),
+        query(dataNode, "used", objectVolume),
+        connectToPlatformDatabase(connection, signal).query(
+          `SELECT sum(pg_database_size(oid)) FROM pg_database; SELECT pg_database_size('${database}');`,
+        ),
+      ]);
+      return {
+        disks: { postgres, objectstore, backup, allocations },
+        postgresBytes: parseCount(sizes[0], "the size of Postgres"),
+        convexDatabaseBytes: parseCount(sizes[1], "the size of Convex's database"),
+        objectBytes: 1024 * parseCount(objectKib, `the size of ${objectVolume}`),
+        maxSlotWalBytes: env.dataPlane.backup.maxSlotWal.bytes,
+      };
+    },
+    async backupState() {
+      const script = loadShellScript("scripts/data/convex/inspect-backup.sh", {
+        VOLUME: quoted(backupVolume),
+        STREAMS_FOLDER,
+        CURRENT_STREAM_FILE,
+        ENDED_FILE: STREAM_FILES.ended,
+        MARK_FILE: STREAM_FILES.mark,
+      });
+      return backupStateSchema.parse(parseFields(await run(backupNode, script)));
+    },
+    async requestBaseBackup() {
+      await run(backupNode, `touch ${quoted(`${backupVolume}/base-due`)}`);
+      try {
+        const nomad = connection.nomad("operator");
+        // Nomad ignores prohibit_overlap for a forced run.
+        if ((await new NomadApi(nomad).activeRuns(JOBS.backup, "the backup")).length > 0) return "running";
+        await new NomadOperatorClient(nomad).forcePeriodic(JOBS.backup);
+        return "started";
+      } catch {
+        return "scheduled";
+      }
+    },
+    async eraseConvex() {
+      const script = loadShellScript("scripts/data/convex/erase-convex.sh", {
+        NAMESPACE: quoted(env.nomad.namespace),
+        CONVEX_JOB: JOBS.convex,
+        FIND_POSTGRES: buildPostgresContainerLookupScript(volumePath(dataNode, JOBS.postgres)),
+        DATABASE: quoted(database),
+        ROLE: CONVEX_ROLE,
+        OBJECTSTORE_JOB: JOBS.objectstore,
+        OBJECTSTORE_TASK: "minio",
+        OBJECTSTORE_PORT: DEFAULT_PORTS.objectstore,
+        CLIENT_IMAGE: quoted(imageReference(env.images.minioClient, readImageLock(imageLockPath(env)).minioClient)),
+        FILES_BUCKET: CONVEX_BUCKETS.S3_STORAGE_FILES_BUCKET,
+      });
+      const { files = "no reason given" } = parseFields(await run(dataNode, script));
+      return files === "deleted" ? undefined : files;
+    },
+  };
+}

@@ -1,0 +1,67 @@
+/** `gvfx data move --dry-run`: prints the steps and the preflight's findings, and changes nothing. */
+import { EXIT_CODE } from "../../command/exit-codes";
+import type { CommandContext } from "../../systems/command-context";
+import type { MoveMeasurement } from "./estimate";
+import type { MoveOptions } from "./journal";
+import { MOVE_STEPS } from "./plan";
+import { moveSettings } from "./settings";
+import { createMoveRefusalError } from "./step";
+import {
+  describeCapacity,
+  describeSettingsComparison,
+  describeHaltEstimate,
+  describeSkippedTimescaleObject,
+  runPreflight,
+} from "./steps/preflight";
+import type { DataMoveClients } from "./world";
+
+export async function dryRun(
+  { env, printResult }: CommandContext,
+  opened: DataMoveClients,
+  options: MoveOptions,
+  measurements: readonly MoveMeasurement[],
+): Promise<number> {
+  const settings = moveSettings(env);
+  const findings = await runPreflight({
+    world: opened,
+    settings,
+    options,
+    measurements,
+  });
+  const {
+    problems,
+    facts,
+    capacity = null,
+    estimate = null,
+    estimateError,
+    settingDifferences,
+    settingsError,
+  } = findings;
+  const steps = MOVE_STEPS.map(({ id, title, phase }) => ({ step: id, title, phase }));
+  const leftBehind = facts?.leftBehind;
+  printResult(
+    {
+      environment: env.name,
+      problems,
+      steps,
+      estimate,
+      estimateError,
+      capacity,
+      settingDifferences,
+      settingsError,
+      ...(leftBehind && { leftBehind }),
+    },
+    () =>
+      [
+        ...MOVE_STEPS.map(({ title, phase }, index) => `  ${`${index + 1}`.padStart(2)} ${phase.padEnd(7)}  ${title}`),
+        "",
+        ...describeHaltEstimate(findings, settings),
+        ...describeCapacity(findings),
+        "",
+        ...(leftBehind ?? []).map(describeSkippedTimescaleObject),
+        ...describeSettingsComparison(findings),
+        problems.length === 0 ? "No problems found. Nothing was changed." : createMoveRefusalError(problems).message,
+      ].join("\n"),
+  );
+  return problems.length === 0 ? EXIT_CODE.ok : EXIT_CODE.failed;
+}

@@ -1,0 +1,46 @@
+/** The steps that protect the platform's disks and backups from the import. */
+import { findCapacityProblems, planImportCapacity } from "../../../data/convex/capacity";
+import { backUpAfterImport } from "../../../data/convex/import-backup";
+import { refineDataSize, type DataSize } from "../estimate";
+import { createMoveRefusalError, type DataMoveStep } from "../step";
+import type { DataMoveClients } from "../world";
+
+export async function measureDataSize(
+  { source, timescale }: DataMoveClients,
+  counts: ReadonlyMap<string, number>,
+  movesPostgres: boolean,
+): Promise<DataSize> {
+  const convex = { ...(await source.size(counts)), concurrentExports: (await source.markWrites()) !== undefined };
+  if (!movesPostgres) return { ...convex, postgresBytes: 0 };
+  if (!timescale) throw new Error("dataMove.timescale does not name the database of TIMESCALE_URL");
+  return { ...convex, postgresBytes: await timescale.bytes() };
+}
+
+/** Repeats the preflight's check just before the halt, with the trial export's exact size. */
+export const checkCapacityStep: DataMoveStep<"capacity"> = {
+  id: "capacity",
+  title: "Check the nodes' disk space",
+  phase: "prepare",
+  readOnly: true,
+  async run({ world, attempts, fact, optionalFact: maybe }) {
+    // An earlier release, which lacked this step, may already have halted trading.
+    if (attempts("halt-trading") > 0) return {};
+    const exact = maybe("trial")?.estimate?.size;
+    const size = exact
+      ? refineDataSize(exact)
+      : await measureDataSize(world, await world.source.counts(), fact("preflight").timescale);
+    const [usage, { stream }] = await Promise.all([world.storage.usage(), world.storage.backupState()]);
+    const problems = findCapacityProblems(planImportCapacity(size, usage));
+    if (problems.length > 0) throw createMoveRefusalError(problems);
+    return { stream };
+  },
+};
+
+/** Runs after trading has resumed. Without it, a restore would replay the whole import until the next daily backup. */
+export const takeBaseBackupStep: DataMoveStep<"backup"> = {
+  id: "backup",
+  title: "Request a base backup, and wait for it",
+  phase: "thaw",
+  run: ({ world: { storage, clock }, optionalFact: maybe, signal }) =>
+    backUpAfterImport(storage, maybe("capacity")?.stream, { clock, signal }),
+};

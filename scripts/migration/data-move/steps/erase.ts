@@ -1,0 +1,169 @@
+/**
+ * Returns the disk space of a rehearsal or an undone import. Convex never deletes the index rows of replaced tables, so
+ * the platform's Convex is erased while nothing uses it, and rebuilt from the move's backup and from legacy.
+ */
+import { rm } from "node:fs/promises";
+import { isDeepStrictEqual } from "node:util";
+import { Duration, Size } from "../../../../contracts/units";
+import { errorMessage } from "../../../command/format";
+import { pollUntil } from "../../../command/poll";
+import type { StorageUsage } from "../../../data/convex/platform-storage";
+import type { DataMoveStepResults } from "../facts";
+import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
+import {
+  findEnvFilesWithWrongConvexUrl,
+  findNomadWriterProblems,
+  findWritersWithWrongConvexUrl,
+  requireUnchangedSincePreflight,
+} from "./safety-checks";
+
+/** A database above this size is worth erasing even without a completed import: a failed one leaves its rows too. */
+const BLOATED_DATABASE = Size.mebibytes(64);
+/** Nomad restarts Convex after ten seconds, or up to five minutes later if it has restarted it often. */
+const RESTART_TIMEOUT = Duration.minutes(6);
+const POLL_INTERVAL = Duration.seconds(2);
+
+type Variables = ReadonlyMap<string, string>;
+
+/** Decides whether the move may erase the platform's Convex, and whether it does so before its import. */
+export function planErasure(
+  source: { readonly variables: Variables },
+  target: { readonly variables: Variables; readonly imports: readonly string[] },
+  verdict: string | undefined,
+  { convexDatabaseBytes }: StorageUsage,
+): DataMoveStepResults["preflight"]["erasure"] {
+  // Variables are secrets, and have no backup: only those that can be copied from legacy again may be erased.
+  if (verdict === "pass" || [...target.variables].some(([name, value]) => source.variables.get(name) !== value))
+    return undefined;
+  return {
+    beforeImport: target.imports.length > 0 || convexDatabaseBytes > BLOATED_DATABASE.bytes,
+    variables: [...target.variables.keys()],
+  };
+}
+
+export const NOT_ERASED_NOTICE =
+  "The platform's Convex has variables that legacy's lacks, or was moved to before, so it is not erased: replaced data keeps its disk space.";
+
+export const eraseTargetStep: DataMoveStep<"erase"> = {
+  id: "erase",
+  title: "Erase what earlier imports left in the platform's Convex",
+  phase: "prepare",
+  undoAfterRestart: true,
+  async run(context) {
+    if (!context.fact("preflight").erasure?.beforeImport) return { erased: false };
+    await requireUnchangedSincePreflight(context);
+    const erased = await eraseTarget(context);
+    if (erased) await restoreVariables(context);
+    return { erased };
+  },
+  async undo(context) {
+    const { world, fact, attempts, isTargetLeftInPlace: left } = context;
+    if (!fact("preflight").erasure?.beforeImport || attempts("import") > 0 || left()) return;
+    // The step may have been refused because another client wrote to Convex, so never replace existing rows here.
+    if ((await world.target.counts()).size > 0) return;
+    await deployFunctions(context);
+    await restoreVariables(context);
+    await world.target.importFrom(fact("keep-target").file);
+  },
+};
+
+/** Returns the platform's Convex to its backup, and frees the space of the move's import where that is safe. */
+export async function undoImport(context: DataMoveStepContext): Promise<void> {
+  const { world, fact, optionalFact: maybe } = context;
+  const kept = fact("keep-target");
+  const counts = Object.fromEntries(await world.target.counts());
+  // After an unfinished import, any rows but the backup's may be another client's, so their old revisions must stay.
+  const hasOnlyKnownRows =
+    maybe("import") || [{}, kept.counts].some((known) => isDeepStrictEqual(counts, { ...known }));
+  if (fact("preflight").erasure && hasOnlyKnownRows) {
+    if ((await canEraseAndRebuild(context)) && (await eraseTarget(context))) await deployFunctions(context);
+    // Also if nothing was erased now, because an interrupted attempt may have done so.
+    await restoreVariables(context);
+  }
+  await world.target.importFrom(kept.file);
+}
+
+/** Returns whether the nodes and the app's functions are available. An undo must be able to finish without them. */
+async function canEraseAndRebuild({ world, say, signal }: DataMoveStepContext): Promise<boolean> {
+  try {
+    await world.storage.usage();
+    await world.app.check();
+    return true;
+  } catch (error) {
+    signal.throwIfAborted();
+    say(
+      `the platform's Convex is not erased, so the import keeps its disk space until the next move: ${errorMessage(error)}`,
+    );
+    return false;
+  }
+}
+
+export async function deployFunctions({ world, file }: DataMoveStepContext): Promise<void> {
+  const folder = file("app");
+  await world.app.place(folder);
+  await world.target.deploy(folder);
+  await rm(folder, { recursive: true, force: true });
+}
+
+async function restoreVariables({ world, fact }: DataMoveStepContext): Promise<void> {
+  const names = fact("preflight").erasure?.variables ?? [];
+  if (names.length === 0) return;
+  const [source, target] = await Promise.all([world.source.environment(), world.target.environment()]);
+  for (const [name, value] of source)
+    if (names.includes(name) && !target.has(name)) await world.target.setVariable(name, value);
+}
+
+/**
+ * Erases the platform's Convex, and waits until it has restarted empty.
+ * @returns false if it was left alone, because it has a variable that could not be restored
+ * @throws UserError if it may be in use, or its backup is unusable
+ */
+async function eraseTarget(context: DataMoveStepContext): Promise<boolean> {
+  const { world, fact, say, signal } = context;
+  const [source, target] = await Promise.all([world.source.environment(), world.target.environment()]);
+  const restorable = fact("preflight").erasure?.variables ?? [];
+  if ([...target].some(([name, value]) => !restorable.includes(name) || source.get(name) !== value)) {
+    say(NOT_ERASED_NOTICE);
+    return false;
+  }
+  await requireUnusedAndBackedUp(context);
+  const filesProblem = await world.storage.eraseConvex();
+  if (filesProblem !== undefined) say(`the replaced stored files keep their space in MinIO: ${filesProblem}`);
+  const findProblem = (): Promise<string | undefined> =>
+    Promise.all([world.target.imports(), world.target.counts()]).then(
+      ([imports, counts]) => (imports.length + counts.size > 0 ? "it still has data" : undefined),
+      (error: Error) => error.message,
+    );
+  const problem = await pollUntil(findProblem, (found) => found === undefined, {
+    ms: RESTART_TIMEOUT.milliseconds,
+    everyMs: POLL_INTERVAL.milliseconds,
+    clock: world.clock,
+    signal,
+  });
+  if (problem !== undefined)
+    throw new Error(
+      `the platform's Convex has not restarted empty within ${RESTART_TIMEOUT} (${problem}). Fix: check gvfx logs convex, and repeat the command`,
+    );
+  return true;
+}
+
+async function requireUnusedAndBackedUp(context: DataMoveStepContext): Promise<void> {
+  const { world, settings, fact } = context;
+  const backup = fact("keep-target").file;
+  const { problems: defects } = await world.snapshots.validate(backup, { filesRequired: false });
+  const [owners, { verdict }, files, writers, sourceImports, targetImports] = await Promise.all([
+    world.keys.owners(),
+    world.keys.evidence(),
+    findEnvFilesWithWrongConvexUrl(context),
+    findWritersWithWrongConvexUrl(context),
+    world.source.imports(),
+    world.target.imports(),
+  ]);
+  const problems = [...findNomadWriterProblems(owners, settings), ...files, ...writers];
+  if (verdict === "pass") problems.push("Consul records a completed data move, so the platform's Convex may be in use");
+  if (targetImports.some((id) => sourceImports.includes(id)))
+    problems.push(`${world.source.address} is the platform's Convex, not legacy's. Fix: correct legacy.convexUrl`);
+  if (defects.length > 0)
+    problems.push(`${backup}, the only backup of the platform's Convex, is invalid: ${defects[0].what}`);
+  if (problems.length > 0) throw createMoveRefusalError(problems, "The platform's Convex was not erased.");
+}
