@@ -1,8 +1,9 @@
 /**
  * `npm run bench:move -- 477MiB` measures how long the data move halts trading. It needs a lab in which legacy owns the
  * worker (`npm run lab -- --owner legacy`), and replaces that lab's data. It undoes any previous move, fills legacy's
- * Convex with a data set of the given size, runs `gvfx data move` as the runbook describes, and prints the estimated
- * and the measured halt. An optional second size adds that much data to legacy's Postgres.
+ * Convex with market data of the given size, and runs `gvfx data move` as the runbook describes. It prints the estimated
+ * and the measured halt, and the figures that calibrate scripts/data/convex/reference-figures.ts. An optional second
+ * size adds that much data to legacy's Postgres, whose copy then counts towards the WAL.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { cpus, loadavg, tmpdir, totalmem } from "node:os";
@@ -10,8 +11,11 @@ import { join } from "node:path";
 import { Size } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
 import { errorMessage, formatColumns } from "../../command/format";
+import { formatImportBackup } from "../../data/convex/import-backup";
+import { APP_TABLES } from "../../data/dataset/app-tables";
 import { writeDataset } from "../../data/dataset/write";
-import type { TradingHaltEstimate } from "./estimate";
+import { formatImportCosts, readDataNodeUsage } from "./bench-usage";
+import { estimateTradingHalt, type TradingHaltEstimate } from "./estimate";
 import type { MoveStatus } from "./status";
 import { run } from "../../systems/run";
 
@@ -42,6 +46,7 @@ async function fillConvex(size: Size): Promise<string> {
   try {
     const { path, bytes, documents, files } = await writeDataset(join(folder, "set.zip"), {
       seed: 1,
+      tables: APP_TABLES,
       bytes: size.bytes,
       fileShare: STORED_FILE_FRACTION,
     });
@@ -75,22 +80,25 @@ async function fillPostgres(size: Size): Promise<string> {
 
 /**
  * Prints a table of the measured and estimated seconds per step.
- * @param planned the dry run's estimate
+ * @param planned the dry run's estimate, which uses the rates of earlier moves if there are any
+ * @param reference the estimate from the reference rates alone
  */
 function printHaltTimings(
   { steps, haltedSeconds, stoppedSeconds, estimate }: MoveStatus,
-  planned: TradingHaltEstimate | null,
+  planned: TradingHaltEstimate,
+  reference: TradingHaltEstimate,
 ): void {
-  const estimates = [planned, estimate];
+  const estimates = [planned, reference, estimate];
   const cells = (...seconds: readonly (number | undefined)[]): string[] => seconds.map((it) => it?.toFixed(0) ?? "");
   const rows = [
-    ["seconds", "measured", "dry run", "after the trial"],
+    ["seconds", "measured", "dry run", "reference rates", "after the trial"],
     ...steps.map(({ step, seconds }) => [
       step,
       ...cells(seconds, ...estimates.map((of) => of?.steps.find((it) => it.step === step)?.seconds)),
     ]),
-    ["worker and API stopped", ...cells(stoppedSeconds, undefined, undefined)],
+    ["worker and API stopped", ...cells(stoppedSeconds, ...estimates.map(() => undefined))],
     ["trading halted", ...cells(haltedSeconds, ...estimates.map((of) => of?.seconds))],
+    ["error in %", ...cells(undefined, ...estimates.map((of) => of && 100 * (of.seconds / haltedSeconds! - 1)))],
   ];
   console.log(formatColumns(rows, (column) => column > 0).join("\n"));
 }
@@ -102,12 +110,19 @@ async function main([convex = "477MiB", postgres = "0MiB"]: readonly string[]): 
   console.log(`Convex: ${await fillConvex(sizes.convex)}`);
   const move = ["move", "--replace-everything", "--json"];
   const { estimate } = JSON.parse(await runGvfxData([...move, "--dry-run"])) as {
-    estimate: TradingHaltEstimate | null;
+    estimate: TradingHaltEstimate;
   };
+  const env = loadEnvironment("lab");
+  const before = await readDataNodeUsage(env);
   const status = JSON.parse(await runGvfxData(move)) as MoveStatus;
   const load = loadavg().map((average) => average.toFixed(1));
   console.log(`${cpus().length} cores, ${(totalmem() / 2 ** 30).toFixed(0)} GiB; load average ${load.join(", ")}`);
-  printHaltTimings(status, estimate);
+  printHaltTimings(status, estimate, estimateTradingHalt(estimate.size, env.dataMove.quietFor, []));
+  const { size } = status.estimate!;
+  const importSeconds = status.steps.find(({ step }) => step === "import")!.seconds!;
+  console.log(`The verifying exports ran ${size.concurrentExports ? "at the same time" : "one after the other"}`);
+  console.log(formatImportBackup(status.backup!).join("\n"));
+  console.log(formatImportCosts(size, importSeconds, before, await readDataNodeUsage(env)).join("\n"));
 }
 
 main(process.argv.slice(2)).catch((error: unknown) => {

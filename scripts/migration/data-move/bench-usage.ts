@@ -1,0 +1,60 @@
+/** Measures what a data move costs the lab's data node: Postgres's disk space and WAL, and Convex's memory. */
+import { convexDatabase } from "../../../constructs/jobs/postgres";
+import { containerName } from "../../../constructs/lab/names";
+import type { Environment } from "../../../environments/schema";
+import { formatColumns } from "../../command/format";
+import { IMPORT_BYTES, computeCost } from "../../data/convex/reference-figures";
+import { formatBytes, type ConvexDataSize } from "../../data/convex/size";
+import { run } from "../../systems/run";
+
+export interface DataNodeUsage {
+  readonly databaseBytes: number;
+  /** Total WAL that Postgres has written. */
+  readonly walBytes: number;
+  /** Peak resident memory of Convex's processes since its last start. */
+  readonly convexPeakBytes: number;
+}
+
+export async function readDataNodeUsage({ dataPlane }: Environment): Promise<DataNodeUsage> {
+  const sql = `SELECT pg_database_size('${convexDatabase(dataPlane.convexInstance)}'), pg_current_wal_lsn() - '0/0'`;
+  // Nomad names a container after its task and its allocation's id.
+  const script = `set -eu
+container() { docker ps --format '{{.Names}}' | grep -E "^$1-[0-9a-f-]{36}$"; }
+docker exec "$(container postgres)" psql -U postgres -XAtq -F ' ' -c "${sql}"
+for pid in $(docker top "$(container convex)" -o pid | tail -n +2); do cat "/proc/$pid/status"; done |
+  awk '$1 == "VmHWM:" { kib += $2 } END { print kib }'`;
+  const { output } = await run("docker", ["exec", containerName(dataPlane.node), "sh", "-c", script]);
+  const [databaseBytes, walBytes, peakKib] = output.trim().split(/\s+/).map(Number);
+  if (!(databaseBytes > 0 && walBytes > 0 && peakKib > 0)) throw new Error(`the data node reported: ${output}`);
+  return { databaseBytes, walBytes, convexPeakBytes: 1024 * peakKib };
+}
+
+export function formatImportCosts(
+  size: ConvexDataSize,
+  importSeconds: number,
+  before: DataNodeUsage,
+  after: DataNodeUsage,
+): string[] {
+  const { convexBytes, fileBytes, documents, indexEntries } = size;
+  const perSecond = (amount: number): number => Math.round(amount / importSeconds);
+  const row = (what: string, bytes: number): string[] => [
+    what,
+    formatBytes(bytes),
+    (bytes / convexBytes).toFixed(2),
+    (bytes / (convexBytes - fileBytes)).toFixed(2),
+  ];
+  const rows = [
+    ["", "total", "per exported byte", "per byte of documents"],
+    row("Convex's database grew", after.databaseBytes - before.databaseBytes),
+    row("  predicted", computeCost(IMPORT_BYTES.database, size)),
+    row("WAL written", after.walBytes - before.walBytes),
+    row("  predicted", computeCost(IMPORT_BYTES.wal, size)),
+  ];
+  return [
+    `Exported: ${convexBytes} bytes, ${fileBytes} of them files; ${documents} documents; ${indexEntries} index entries`,
+    `Import rate: ${formatBytes(perSecond(convexBytes))}/s, ${perSecond(documents)} documents/s, ${perSecond(indexEntries)} index entries/s`,
+    ...formatColumns(rows, (column) => column > 0),
+    `Convex's database: ${formatBytes(before.databaseBytes)} before, ${formatBytes(after.databaseBytes)} after`,
+    `Convex's peak memory: ${formatBytes(before.convexPeakBytes)} before, ${formatBytes(after.convexPeakBytes)} after`,
+  ];
+}
