@@ -90,7 +90,7 @@ export const legacyHostSchema = z.strictObject({
     startApi: command("systemctl --user start gvfx-api").optional(),
     /** Stops the API. If omitted, the process in its PID file is verified and sent SIGTERM. */
     stopApi: command("systemctl --user stop gvfx-api").optional(),
-    /** Prints an admin key for legacy's Convex as its last line. Without it, set `LEGACY_CONVEX_ADMIN_KEY`. */
+    /** Prints an admin key for legacy's Convex as its last line. If it fails, the key of `npx convex dev` is used. */
     convexAdminKey: command("docker compose exec -T convex-backend ./generate_admin_key.sh").optional(),
   }),
   /** URL of legacy's Convex. */

@@ -12,6 +12,9 @@ import { problem } from "../../command/problem";
 import { environment as production } from "../../jobs/worked-example";
 
 const lab = loadEnvironment("lab");
+const noMachine = () => {
+  throw new Error("this test has no legacy host");
+};
 const TOKEN = "token of the operator";
 const secret = createHash("sha256").update("the instance's secret").digest();
 const instance = production.dataPlane.convexInstance;
@@ -55,7 +58,7 @@ test("without a variable or a command, the error names both options", async () =
     ...production,
     legacy: { ...production.legacy, commands: { ...production.legacy.commands, convexAdminKey: undefined } },
   };
-  const access = createConvexAccess(connect(env, {}), "legacy");
+  const access = createConvexAccess({ ...connect(env, {}), machine: noMachine }, "legacy");
   await expect(access.adminKey()).rejects.toThrow(/LEGACY_CONVEX_ADMIN_KEY .*legacy\.commands\.convexAdminKey/);
 });
 

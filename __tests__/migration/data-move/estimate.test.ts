@@ -1,6 +1,7 @@
 /** The estimate of the trading halt, against the halt of a move in memory whose operations take time. */
 import { Duration } from "../../../contracts/units";
 import { THROTTLE_BYTES_PER_SECOND } from "../../../scripts/data/convex/reference-figures";
+import type { ConvexAdminAccess } from "../../../scripts/systems/convex/access";
 import { estimateDataSize } from "../../../scripts/data/convex/size";
 import {
   estimateTradingHalt,
@@ -167,6 +168,7 @@ test("a large Postgres beside a small Convex counts, and its copy gets the downt
 test("the size of a Convex is one page per table times its count, plus its files, with the indexes of its schema", async () => {
   let read = 0;
   const instance = {
+    access: {} as ConvexAdminAccess,
     async *documents(table: string) {
       while (table === "trades") {
         read++;

@@ -1,6 +1,7 @@
 /**
  * The legacy host, both Convexes and Consul in memory. Every call can be the one at which the operator's machine dies.
  */
+import type { SqliteExportPlan } from "../../../scripts/data/convex/sqlite-export";
 import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import { createHash } from "node:crypto";
 import { TIMESCALE_URL_VARIABLE, TIMESCALE_STORE_FLAGS } from "../../../scripts/systems/legacy/variables";
@@ -137,6 +138,8 @@ export class FakeWorld implements DataMoveClients {
   free = 2 ** 40;
   reachable = true;
   hasChangeLog = false;
+  /** Set to put legacy's Convex on SQLite. */
+  sqlite: SqliteExportPlan | undefined;
   /** The number of the call at which the operator's machine dies, and whether that call takes effect first. */
   killAt: { call: number; after: boolean } | undefined;
   /** While true, no call or write has any effect, so the code's error handling leaves no trace. */
@@ -385,6 +388,7 @@ export class FakeWorld implements DataMoveClients {
         documents: 4,
         indexEntries: 12,
       }),
+      sqliteExport: async () => (side === "legacy" ? this.sqlite : undefined),
       markWrites: async () => (this.hasChangeLog ? { cursor: JSON.stringify(rowsOf()), files: "" } : undefined),
       writtenSince: async ({ cursor }) =>
         this.hasChangeLog ? diff(JSON.parse(cursor) as Rows, rowsOf()).map(({ table }) => table) : undefined,

@@ -23,6 +23,7 @@ import { connectToPlatformStorage, type PlatformStorage } from "./platform-stora
 import { importSnapshotWithCli, importSnapshot, type ImportTargetContents } from "../../systems/convex/import";
 import { CLOSED_RUN_ERROR_SUMMARY, closeRunningIngestionRuns, type ClosedIngestionRuns } from "./runs";
 import { localDataPath, createConvexClients, type ConvexDependencies } from "./sides";
+import { acceptLowMemoryOption, requireSafeToRead } from "./sqlite-export";
 import { formatComparison, formatImportTargetContents, formatSnapshotProblems, formatSnapshotSummary } from "./text";
 
 export interface ConvexCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {
@@ -36,6 +37,7 @@ interface ExportFlags {
   readonly from: CutoverSide;
   readonly out?: string;
   readonly withoutFiles: boolean;
+  readonly acceptLowMemory: boolean;
 }
 
 interface AdminKeyFlags {
@@ -76,16 +78,18 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
       "output file; must not exist (default: .gvfx/<environment>/data/snapshots/<side>-<time>.zip)",
     )
     .option("--without-files", "omit stored files; the snapshot is then incomplete", false)
+    .addOption(acceptLowMemoryOption())
     .option("--json", "print the result as JSON", false)
     .addHelpText(
       "after",
-      `${CREDENTIALS_HELP}\n\nExit status: 0 valid snapshot, 1 invalid snapshot, 2 export failed, 130 interrupted.`,
+      `${CREDENTIALS_HELP}\n\nExit status: 0 valid snapshot, 1 invalid snapshot or refused, 2 export failed, 130 interrupted.`,
     )
     .action(
-      run(async (task, { from, out, withoutFiles }: ExportFlags) => {
+      run(async (task, { from, out, withoutFiles, acceptLowMemory }: ExportFlags) => {
         const { env, connection, progress, signal, now, printResult } = task;
         const { instance, cli } = await createConvexClients(connection, from, convexOf(task));
         await instance.version();
+        await requireSafeToRead(instance, { acceptLowMemory, say: task.say });
         const time = now()
           .toISOString()
           .replace(/[-:]|\.\d+/g, "");
@@ -267,8 +271,8 @@ function formatClosedRuns({ closed, withoutId }: ClosedIngestionRuns): string {
 
 const CREDENTIALS_HELP = `
 The platform's admin key comes from the secret store, with NOMAD_TOKEN (the cutover operator's to read, the operator's
-to store) or, with Vault, VAULT_TOKEN and VAULT_CACERT. Legacy's is LEGACY_CONVEX_ADMIN_KEY, or the output of
-legacy.commands.convexAdminKey over SSH. The lab needs no credentials.`;
+to store) or, with Vault, VAULT_TOKEN and VAULT_CACERT. Legacy's is LEGACY_CONVEX_ADMIN_KEY, or over SSH the output of
+legacy.commands.convexAdminKey or the key of \`npx convex dev\`. The lab needs no credentials.`;
 
 const IMPORT_NOTES = `
 A snapshot has no functions, schema, environment variables or scheduled functions: see gvfx data move.

@@ -48,9 +48,6 @@ export const THROTTLED_BYTES: LinearCost = { perDocumentByte: 1, perDocument: 40
 /** The write throttle of the platform's Convex, as its job sets it whatever its memory limit. */
 export const THROTTLE_BYTES_PER_SECOND = Number(convexSettings(MIN_CONVEX_MEMORY).MAX_BYTES_WRITTEN_PER_SECOND);
 
-/** Assumed for a measurement from an earlier release, which recorded only bytes. */
-export const TYPICAL_DOCUMENT = { bytes: 330, indexEntries: 3 } as const;
-
 /**
  * Bytes that an import writes. Fitted to a model of Convex's Postgres schema, in which candles took 5.8 times their
  * exported size on disk, and 7.8 times in WAL. The snapshot's compression is an assumption.
@@ -67,3 +64,6 @@ export const POSTGRES_COPY_BYTES = { database: 2, wal: 2 } as const;
 export const BACKUP_COMPRESSION = 0.6;
 /** Assumed lower bound on the rate at which a base backup is copied, verified and stored. */
 export const BASE_BACKUP_BYTES_PER_SECOND = 10e6;
+
+/** Time and memory for a Convex on SQLite to load one candle. Larger documents take more. */
+export const SQLITE_ROW_LOAD = { seconds: 12e-6, bytes: 3_000 } as const;

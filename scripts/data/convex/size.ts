@@ -4,8 +4,12 @@ import type { ConvexInstance } from "../../systems/convex/instance";
 import type { ConvexDocument } from "../../systems/convex/values";
 import type { StoredFilesSummary, SnapshotTableSummary } from "../snapshot/types";
 
-/** Documents sampled per table: one page, which is cheap for the backend. */
+/** Documents sampled per table: one page, which is cheap for a backend on Postgres. */
 const SAMPLE_SIZE = 100;
+/** The largest table that is sampled on a backend that may be on SQLite, which loads a whole table to serve one page. */
+const MAX_SAMPLED_SQLITE_ROWS = 10_000;
+/** A candle of the app. Assumed where only a count or only a size in bytes is known. */
+export const TYPICAL_DOCUMENT = { bytes: 330, indexEntries: 3 } as const;
 /** Convex indexes every table by id and by creation time. */
 const BUILT_IN_INDEXES = 2;
 
@@ -52,16 +56,21 @@ export function computeDataSize(
 }
 
 /**
- * Estimates the size of a running Convex without exporting it. Table sizes are extrapolated from the newest documents;
- * file sizes are exact.
+ * Estimates the size of a running Convex without exporting it. Table sizes are extrapolated from the newest documents
+ * where reading them is safe; file sizes are exact.
  * @param counts document count by table
  */
 export async function estimateDataSize(
-  instance: Pick<ConvexInstance, "documents" | "files" | "system">,
+  instance: Pick<ConvexInstance, "access" | "documents" | "files" | "system">,
   counts: ReadonlyMap<string, number>,
 ): Promise<ConvexDataSize> {
   const tables: Omit<SnapshotTableSummary, "digest">[] = [];
+  const { store } = (await instance.access.inspectBackend?.()) ?? { store: "server" };
   for (const [name, documents] of counts) {
+    if (store !== "server" && documents > MAX_SAMPLED_SQLITE_ROWS) {
+      tables.push({ name, documents, bytes: TYPICAL_DOCUMENT.bytes * documents });
+      continue;
+    }
     let [sampled, bytes] = [0, 0];
     for await (const document of instance.documents(name, "desc", SAMPLE_SIZE)) {
       bytes += serializedSize(document);

@@ -15,6 +15,7 @@ import { formatJson } from "../../command/json";
 import { EXIT_CODE } from "../../command/exit-codes";
 import { explainConvexError } from "../../data/convex/error-hints";
 import type { Connection } from "../../systems/connection";
+import { acceptLowMemoryOption } from "../../data/convex/sqlite-export";
 import { dryRun } from "./dry-run";
 import {
   JournalFile,
@@ -54,6 +55,7 @@ interface MoveFlags {
   readonly replaceEverything: boolean;
   readonly appCannotTrade: boolean;
   readonly acceptMixedNumbers: boolean;
+  readonly acceptLowMemory: boolean;
   readonly appSource?: string;
 }
 
@@ -153,6 +155,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       "confirm that the app writes both int64 and fractional values to one field; otherwise such an export is refused as corrupted by a JSON tool",
       false,
     )
+    .addOption(acceptLowMemoryOption())
     .option(
       "--app-source <folder>",
       "app checkout to deploy the Convex functions from; must contain the pinned commit (default: GVFX_APP_SOURCE, else the environment's repository)",
@@ -234,6 +237,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
       ...(flags.replaceEverything && !begun.replaceEverything ? ["--replace-everything"] : []),
       ...(flags.appCannotTrade && !begun.appCannotTrade ? ["--app-cannot-trade"] : []),
       ...(flags.acceptMixedNumbers && !begun.acceptMixedNumbers ? ["--accept-mixed-numbers"] : []),
+      ...(flags.acceptLowMemory && !begun.acceptLowMemory ? ["--accept-low-memory"] : []),
     ];
     if (added.length > 0)
       throw createMoveRefusalError([
@@ -326,12 +330,13 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
 }
 
 const toMoveOptions = (
-  { replaceEverything, appCannotTrade, acceptMixedNumbers }: MoveFlags,
+  { replaceEverything, appCannotTrade, acceptMixedNumbers, acceptLowMemory }: MoveFlags,
   { app }: DataMoveClients,
 ): MoveOptions => ({
   replaceEverything,
   appCannotTrade,
   acceptMixedNumbers,
+  ...(acceptLowMemory && { acceptLowMemory }),
   app: app.name,
 });
 

@@ -34,6 +34,7 @@ export async function dryRun(
     capacity = null,
     estimate = null,
     estimateError,
+    sqlite,
     settingDifferences,
     settingsError,
   } = findings;
@@ -46,6 +47,7 @@ export async function dryRun(
       steps,
       estimate,
       estimateError,
+      sqlite,
       capacity,
       settingDifferences,
       settingsError,

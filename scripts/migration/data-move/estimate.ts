@@ -7,12 +7,12 @@ import {
   FIXED_HALT_SECONDS,
   POSTGRES_SECONDS_PER_BYTE,
   REFERENCE_SECONDS,
+  SQLITE_ROW_LOAD,
   THROTTLED_BYTES,
   THROTTLE_BYTES_PER_SECOND,
-  TYPICAL_DOCUMENT,
   computeCost,
 } from "../../data/convex/reference-figures";
-import { computeDataSize, type ConvexDataSize } from "../../data/convex/size";
+import { TYPICAL_DOCUMENT, computeDataSize, type ConvexDataSize } from "../../data/convex/size";
 import type { StoredFilesSummary, SnapshotTableSummary } from "../../data/snapshot/types";
 
 /** The data that a move copies. */
@@ -21,6 +21,8 @@ export interface DataSize extends ConvexDataSize {
   readonly postgresBytes: number;
   /** Whether legacy's Convex has a change log, so that the two verifying exports run at the same time. */
   readonly concurrentExports: boolean;
+  /** Set if legacy's Convex is on SQLite: the rows that each of its exports loads more than once. */
+  readonly reloadedRows?: number;
 }
 
 /** The steps whose duration depends on the size of the data. */
@@ -80,7 +82,8 @@ export function refineDataSize(
   const convex = snapshot
     ? computeDataSize(snapshot.tables, snapshot.files, () => indexesPerDocument)
     : { convexBytes, fileBytes, documents, indexEntries };
-  return { ...convex, postgresBytes, concurrentExports };
+  const { reloadedRows } = estimated;
+  return { ...convex, postgresBytes, concurrentExports, ...(reloadedRows !== undefined && { reloadedRows }) };
 }
 
 /**
@@ -109,8 +112,11 @@ function estimateStep(step: SizeDependentStep, size: DataSize, measurements: rea
   return { step, basis: "reference", seconds: reference(size) };
 }
 
-const referenceExportSeconds = (size: DataSize): number => computeCost(REFERENCE_SECONDS.export, size);
+/** Returns the reference duration of one export of legacy's Convex. */
+const referenceExportSeconds = (size: DataSize): number =>
+  computeCost(REFERENCE_SECONDS.export, size) + (size.reloadedRows ?? 0) * SQLITE_ROW_LOAD.seconds;
 
+/** @param exportSeconds duration of one export of legacy's Convex */
 function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds: number): number {
   const seconds = (operation: keyof typeof REFERENCE_SECONDS): number =>
     computeCost(REFERENCE_SECONDS[operation], size);
@@ -126,7 +132,9 @@ function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds
       return seconds("validateImport");
     case "compare":
       // The two backends export in parallel, but both diffs share this process's thread.
-      return exportSeconds + (size.concurrentExports ? 2 : 1) * diff;
+      if (size.concurrentExports) return exportSeconds + 2 * diff;
+      // The platform's export is as quick as legacy's, unless that reloads rows from SQLite.
+      return (size.reloadedRows ? seconds("export") : exportSeconds) + diff;
     case "timescale":
       return POSTGRES_SECONDS_PER_BYTE.copy * size.postgresBytes;
     case "evidence":

@@ -19,6 +19,8 @@ export interface MoveOptions {
    * @default false
    */
   readonly acceptMixedNumbers?: boolean;
+  /** Whether a Convex on SQLite may be exported although its host seems to lack the memory. @default false */
+  readonly acceptLowMemory?: boolean;
   /** The `ConvexFunctionsSourceCode.name` of the deployed Convex functions. A resumed move must deploy the same source. */
   readonly app: string;
 }

@@ -5,6 +5,7 @@
 import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import type { PlatformStorage } from "../../data/convex/platform-storage";
 import type { ConvexDataSize } from "../../data/convex/size";
+import type { SqliteExportPlan } from "../../data/convex/sqlite-export";
 import type { WriteMarker } from "../../data/convex/write-marker";
 import type { HeldClaim } from "../../procedure/claims";
 import type { CutoverSide } from "../../systems/sides";
@@ -28,6 +29,8 @@ export interface ConvexAdminClient {
    * @param counts the result of `counts()`
    */
   size(counts: ReadonlyMap<string, number>): Promise<ConvexDataSize>;
+  /** Predicts the cost of an export. Returns undefined unless the backend is on SQLite. */
+  sqliteExport(): Promise<SqliteExportPlan | undefined>;
   /** Marks the current state for `writtenSince`. Returns undefined if the backend's change log cannot be read. */
   markWrites(): Promise<WriteMarker | undefined>;
   /** Returns the tables written since the marker, or undefined if the backend's change log cannot be read. */

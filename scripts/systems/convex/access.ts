@@ -1,9 +1,12 @@
 /** Provides the address and admin key of the legacy or the platform's Convex, for use from the operator's machine. */
 import { ProblemError } from "../../../contracts/problem";
 import { JOBS } from "../../../contracts/services";
-import { omitCredentialVariables } from "../credentials";
 import type { Connection } from "../connection";
 import { createCommandHints } from "../connect";
+import { omitCredentialVariables } from "../credentials";
+import { connectToLegacyCheckout } from "../legacy/connect";
+import { inspectLegacyConvexBackend, type LegacyConvexBackend } from "../legacy/convex-backend";
+import { readConvexDevAdminKey } from "../legacy/convex-dev-key";
 import { LOGIN_ENVIRONMENT_SCRIPT, wrapToRunInCheckout, wrapInLoginEnvironment } from "../legacy/shell";
 import { LEGACY_MACHINE_NAME } from "../machines";
 import { runScript } from "../ssh";
@@ -28,6 +31,8 @@ export interface ConvexAdminAccess {
    * key.
    */
   instanceName(): Promise<string>;
+  /** Finds out how legacy's backend stores its data. Unset for the platform's, which is on Postgres. */
+  readonly inspectBackend?: () => Promise<LegacyConvexBackend>;
   /** How to find the backend's log, for messages. @default "its log" */
   readonly log?: string;
 }
@@ -44,6 +49,10 @@ export function createConvexAccess(connection: Connection, side: CutoverSide): C
     side,
     address: convexAddress(connection, side),
     adminKey: cached,
+    ...(side === "legacy" && {
+      inspectBackend: () =>
+        inspectLegacyConvexBackend(connectToLegacyCheckout(connection), connection.env.legacy.convexUrl),
+    }),
     log:
       side === "nomad"
         ? `its log (${createCommandHints(connection.env).log(JOBS.convex)})`
@@ -85,8 +94,8 @@ function memoize(load: () => Promise<string>): () => Promise<string> {
   };
 }
 
-async function readLegacyKey({ env, variables, machine }: Connection): Promise<string> {
-  const given = variables[LEGACY_ADMIN_KEY_VARIABLE]?.trim();
+async function readLegacyKey(connection: Connection): Promise<string> {
+  const given = connection.variables[LEGACY_ADMIN_KEY_VARIABLE]?.trim();
   if (given) {
     if (parseAdminKeyInstanceName(given) === undefined)
       throw new ProblemError(
@@ -96,6 +105,20 @@ async function readLegacyKey({ env, variables, machine }: Connection): Promise<s
       );
     return given;
   }
+  try {
+    return await runLegacyKeyCommand(connection);
+  } catch (error) {
+    // The default command assumes Compose. If the host has no development deployment either, its error is the useful one.
+    const key = await findConvexDevKey(connection).catch(() => undefined);
+    if (key === undefined || parseAdminKeyInstanceName(key) === undefined) throw error;
+    return key;
+  }
+}
+
+const findConvexDevKey = async (connection: Connection): Promise<string | undefined> =>
+  readConvexDevAdminKey(connectToLegacyCheckout(connection), connection.env.legacy.convexUrl);
+
+async function runLegacyKeyCommand({ env, variables, machine }: Connection): Promise<string> {
   const { checkout, commands } = env.legacy;
   const { convexAdminKey } = commands;
   if (!convexAdminKey)

@@ -8,6 +8,11 @@ import {
   planImportCapacity,
   type ImportCapacity,
 } from "../../../data/convex/capacity";
+import {
+  describeSqliteExport,
+  findSqliteExportProblems,
+  type SqliteExportPlan,
+} from "../../../data/convex/sqlite-export";
 import { CONVEX_URL_VARIABLE, TRADING_STORE_VARIABLE, TIMESCALE_URL_VARIABLE } from "../../../systems/legacy/variables";
 import { compareSettings, type SettingDifference } from "../../../systems/legacy/settings/compare";
 import { formatDifferences } from "../../../systems/legacy/settings/report";
@@ -89,12 +94,17 @@ export function describeSettingsComparison({ settingDifferences = [], settingsEr
  */
 interface HaltFindings {
   readonly estimate?: TradingHaltEstimate;
+  /** Set if legacy's Convex is on SQLite. */
+  readonly sqlite?: SqliteExportPlan;
   /** Why the data's size could not be read. */
   readonly estimateError?: string;
 }
 
-export function describeHaltEstimate({ estimate, estimateError }: HaltFindings, settings: MoveSettings): string[] {
-  if (estimate) return formatEstimate(estimate, settings);
+export function describeHaltEstimate(
+  { estimate, sqlite, estimateError }: HaltFindings,
+  settings: MoveSettings,
+): string[] {
+  if (estimate) return [...formatEstimate(estimate, settings), ...(sqlite ? [describeSqliteExport(sqlite)] : [])];
   return [`The trading halt could not be estimated: ${estimateError ?? "legacy's data could not be inspected"}`];
 }
 
@@ -214,10 +224,19 @@ export async function runPreflight({
           `an export that fills the disk would fail during the freeze. Fix: free disk space, or lower dataMove.room if the data is known to be smaller`,
       );
   }
+  const sqlite = source && host && (await tryCheck("the store of legacy's Convex", () => world.source.sqliteExport()));
+  if (sqlite) problems.push(...findSqliteExportProblems(sqlite, options.acceptLowMemory === true));
   const halt: HaltFindings =
     source && host && files
       ? await measureDataSize(world, source.counts, timescale.length > 0).then(
-          (size) => ({ estimate: estimateTradingHalt(size, settings.quietFor, measurements) }),
+          (size) => ({
+            sqlite,
+            estimate: estimateTradingHalt(
+              { ...size, ...(sqlite && { reloadedRows: sqlite.reloadedRows }) },
+              settings.quietFor,
+              measurements,
+            ),
+          }),
           (error: Error) => ({ estimateError: error.message }),
         )
       : {};

@@ -10,6 +10,7 @@ import { importSnapshot } from "../../../systems/convex/import";
 import { closeRunningIngestionRuns, INGESTION_RUNS_TABLE } from "../../../data/convex/runs";
 import type { ConvexClients } from "../../../data/convex/sides";
 import { estimateDataSize } from "../../../data/convex/size";
+import { planSqliteExport } from "../../../data/convex/sqlite-export";
 import { createWriteMarker, findTablesWrittenSince } from "../../../data/convex/write-marker";
 import type { ConvexAdminClient } from "../world";
 import type { SnapshotValidator } from "./snapshot-validator";
@@ -48,6 +49,7 @@ export function createConvexAdminClient(
     },
     counts: async () => new Map([...(await instance.counts())].filter(([, rows]) => rows > 0)),
     size: (counts) => estimateDataSize(instance, counts),
+    sqliteExport: () => planSqliteExport(instance),
     markWrites: () => createWriteMarker(instance, signal).catch(ignoreUnlessInterrupted),
     writtenSince: (marker) => findTablesWrittenSince(instance, marker, signal).catch(ignoreUnlessInterrupted),
     imports: async () =>

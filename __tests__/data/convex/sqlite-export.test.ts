@@ -1,0 +1,86 @@
+import { estimateDataSize } from "../../../scripts/data/convex/size";
+import { planSqliteExport, requireSafeToRead } from "../../../scripts/data/convex/sqlite-export";
+import { estimateTradingHalt, refineDataSize } from "../../../scripts/migration/data-move/estimate";
+import { Duration } from "../../../contracts/units";
+import type { ConvexAdminAccess } from "../../../scripts/systems/convex/access";
+import type { LegacyConvexBackend } from "../../../scripts/systems/legacy/convex-backend";
+import { problems } from "../../migration/data-move/drive";
+
+const sqlite = (changes = {}): LegacyConvexBackend => ({
+  store: "sqlite",
+  exportPageSize: 1_000,
+  availableBytes: 64e9,
+  ...changes,
+});
+
+/** A double of a Convex that records which tables are read. */
+function convex(backend: LegacyConvexBackend | Error, rows: Record<string, number>) {
+  const read: string[] = [];
+  const inspectBackend = () => (backend instanceof Error ? Promise.reject(backend) : Promise.resolve(backend));
+  return {
+    read,
+    access: { inspectBackend } as ConvexAdminAccess,
+    counts: async () => new Map(Object.entries(rows)),
+    system: async () => ({}),
+    async *files() {},
+    async *documents(table: string) {
+      read.push(table);
+      yield { a: "b" };
+    },
+  };
+}
+
+test.each<[LegacyConvexBackend, string[]]>([
+  [sqlite(), ["runs"]],
+  [{ store: "unknown" }, ["runs"]],
+  [{ store: "server" }, ["candles", "runs"]],
+])("sizing the data of %j reads only %j", async (backend, tables) => {
+  const instance = convex(backend, { candles: 3_000_000, runs: 10_000 });
+  const size = await estimateDataSize(instance, await instance.counts());
+  expect(instance.read).toEqual(tables);
+  expect(size.documents).toBe(3_010_000);
+  expect(size.convexBytes).toBeGreaterThan(3e7);
+});
+
+test.each([0, 999, 1_000, 1_001, 12_345])("a table of %i rows is reloaded from each later page on", async (rows) => {
+  let reloaded = 0;
+  for (let left = rows - 1_000; left > 0; left -= 1_000) reloaded += left;
+  expect((await planSqliteExport(convex(sqlite(), { a: rows, b: rows })))!.reloadedRows).toBe(2 * reloaded);
+});
+
+test("a quadratic export is refused, and the page size that it names is accepted", async () => {
+  const rows = { runs: 5, candles: 1_000_000 };
+  const error = await requireSafeToRead(convex(sqlite(), rows), { acceptLowMemory: true }).catch((it) => it);
+  const exportPageSize = Number(/Fix: restart it with EXPORT_WORKER_PAGE_SIZE=(\d+)/.exec(error.message)![1]);
+  await expect(requireSafeToRead(convex(sqlite({ exportPageSize }), rows), {})).resolves.toBeUndefined();
+});
+
+test.each([1e9, undefined])("with %s bytes available, an export needs --accept-low-memory", async (availableBytes) => {
+  const instance = convex(sqlite({ availableBytes, exportPageSize: 1e7 }), { runs: 5, candles: 3_000_000 });
+  await expect(requireSafeToRead(instance, {})).rejects.toThrow(/3000000 rows of candles .*--accept-low-memory/);
+  await expect(requireSafeToRead(instance, { acceptLowMemory: true })).resolves.toBeUndefined();
+  expect(instance.read).toEqual([]);
+});
+
+test("a backend on a database server is not limited, and one that cannot be inspected gets a warning", async () => {
+  const say = jest.fn();
+  await requireSafeToRead(convex({ store: "server" }, { candles: 1e9 }), { say });
+  expect(say).not.toHaveBeenCalled();
+  await requireSafeToRead(convex(new Error("no route"), { candles: 1e9 }), { say });
+  expect(say).toHaveBeenCalledWith(expect.stringMatching(/^Warning: .*no route/));
+});
+
+test("the move's preflight reports both risks", async () => {
+  const plan = await planSqliteExport(convex(sqlite({ availableBytes: 1e9 }), { candles: 3_000_000 }));
+  expect(await problems((world) => void (world.sqlite = plan))).toEqual([
+    expect.stringContaining("--accept-low-memory"),
+    expect.stringContaining("EXPORT_WORKER_PAGE_SIZE=6000000"),
+  ]);
+});
+
+test("reloaded rows lengthen legacy's exports in the estimate, and not the platform's", () => {
+  const steps = (reloadedRows?: number) =>
+    estimateTradingHalt(refineDataSize({ convexBytes: 1e8, reloadedRows }), Duration.seconds(1), []).steps;
+  const longer = steps(1e7).filter(({ seconds }, index) => seconds > steps()[index].seconds);
+  expect(longer.map(({ step }) => step)).toEqual(["export", "evidence"]);
+});
