@@ -6,6 +6,7 @@ import { SnapshotImporter, type ImportMode } from "../../../lab/doubles/convex/t
 import { SnapshotZipReader } from "../../../lab/doubles/convex/transfer/snapshot";
 import { ZipWriter } from "../../../lab/doubles/convex/transfer/zip-writer";
 import type { StoredDocument } from "../../../lab/doubles/convex/values/document";
+import { idOf } from "./ids";
 import { MemoryFacts } from "./memory-facts";
 
 /** Tables in memory, as an import sees them. */
@@ -69,7 +70,8 @@ function setUp({ faults = "", schema = [] as string[] } = {}) {
   return { tables, objects, exits, told, run, importer };
 }
 
-const line = (id: string, members = "") => `{"_creationTime":1.5,"_id":"${id}"${members}}\n`;
+const [K1, K2, K3] = ["1", "2", "3"].map((name) => idOf(name, 540));
+const line = (name: string, members = "") => `{"_creationTime":1.5,"_id":"${idOf(name)}"${members}}\n`;
 const sha256 = (text: string) => createHash("sha256").update(text).digest("base64");
 const file = (id: string, text: string) =>
   `{"_id":"${id}","_creationTime":1.5,"sha256":"${sha256(text)}","size":${text.length},"contentType":null,"internalId":"u-${id}"}\n`;
@@ -107,32 +109,34 @@ test("a line that is not a document is refused with its row number, and nothing 
   await expect(
     run({ "a/documents.jsonl": `${line("2")}\n${line("3")}`, "a/generated_schema.jsonl": '"uniform"\n' }),
   ).rejects.toThrow("Row 2 of a/documents.jsonl wasn't a valid Convex value");
-  expect(tables.content.get("a")!.map(({ id }) => id)).toEqual(["1"]);
+  expect(tables.content.get("a")!.map(({ id }) => id)).toEqual([idOf("1")]);
 });
 
 test("files keep the name in their URL; metadata without a file is dropped silently, and a file without metadata is imported", async () => {
   const { tables, objects, told, run } = setUp();
   expect(
     await run({
-      "_storage/documents.jsonl": file("k1", "one") + file("k2", "two"),
-      "_storage/k1.txt": "one",
-      "_storage/k3": "three",
+      "_storage/documents.jsonl": file(K1, "one") + file(K2, "two"),
+      [`_storage/${K1}.txt`]: "one",
+      [`_storage/${K3}`]: "three",
     }),
   ).toBe(0);
   const stored = tables.content.get("_storage")!.map(({ text }) => JSON.parse(text) as Record<string, string>);
   expect(stored).toMatchObject([
-    { _id: "k1", internalId: "u-k1", sha256: sha256("one"), size: 3, contentType: null },
-    { _id: "k3", sha256: sha256("three"), size: 5 },
+    { _id: K1, internalId: `u-${K1}`, sha256: sha256("one"), size: 3, contentType: null },
+    { _id: K3, sha256: sha256("three"), size: 5 },
   ]);
   expect(stored.map(({ storageKey }) => objects.get(storageKey))).toEqual(["one", "three"]);
   expect(told).toEqual(['Imported "_storage" (2 files)']);
 });
 
 test.each([
-  ["sha256", file("k1", "one").replace(sha256("one"), sha256("two")), "SHA-256"],
-  ["size", file("k1", "one").replace('"size":3', '"size":4'), "3 bytes, and the snapshot says 4"],
+  ["sha256", file(K1, "one").replace(sha256("one"), sha256("two")), "SHA-256"],
+  ["size", file(K1, "one").replace('"size":3', '"size":4'), "3 bytes, and the snapshot says 4"],
 ])("a file whose %s differs is refused", async (_what, metadata, message) => {
-  await expect(setUp().run({ "_storage/documents.jsonl": metadata, "_storage/k1": "one" })).rejects.toThrow(message);
+  await expect(setUp().run({ "_storage/documents.jsonl": metadata, [`_storage/${K1}`]: "one" })).rejects.toThrow(
+    message,
+  );
 });
 
 test("replace-all empties the tables of the deployed schema that the snapshot lacks, and removes others", async () => {

@@ -3,30 +3,31 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { splitLines, readCentralDirectory, readEntry } from "../../../lab/doubles/convex/transfer/zip-reader";
 import { ZipWriter } from "../../../lab/doubles/convex/transfer/zip-writer";
+import { idOf } from "./ids";
 import { describeWithBun, Process, PROJECT } from "./processes";
 
 // Each test starts the backend and runs the CLI several times, at two seconds each on an idle machine.
 jest.setTimeout(180_000);
 
-const id = (i: number) => `k${String(i).padStart(31, "0")}`;
-const rows = (count: number, members: (i: number) => string) =>
+const FILE_ID = idOf("model", 540);
+const rows = (tableNumber: number, count: number, members: (i: number) => string) =>
   Array.from(
     { length: count },
-    (_, i) => `{"_creationTime":${1_700_000_000_000 + i}.5,"_id":"${id(i)}",${members(i)}}`,
+    (_, i) => `{"_creationTime":${1_700_000_000_000 + i}.5,"_id":"${idOf(String(i), tableNumber)}",${members(i)}}`,
   );
 /** Every Convex value type, in export notation. */
 const KINDS =
   '"big":9007199254740993,"bytes":{"$bytes":"AP8B"},"e21":1e21,"empty":"","float":1.0,"inf":{"$float":"AAAAAAAA8H8="},"least":-9223372036854775808,"nan":{"$float":"AAAAAAAA+H8="},"nested":{"Z":true,"_a":[1,1.0,{"b":null}],"b":{}},"none":null,"text":"é😀\\u0001\\"\\\\","tiny":5e-324,"zero":-0.0';
 const CONTENT = {
   "_tables/documents.jsonl": ['{"name":"kinds","id":10001}', '{"name":"trades","id":10002}'],
-  "kinds/documents.jsonl": rows(3, () => KINDS),
+  "kinds/documents.jsonl": rows(10_001, 3, () => KINDS),
   "kinds/generated_schema.jsonl": ['"uniform"'],
-  "trades/documents.jsonl": rows(5000, (i) => `"n":${i},"price":${i}.25`),
+  "trades/documents.jsonl": rows(10_002, 5000, (i) => `"n":${i},"price":${i}.25`),
   "trades/generated_schema.jsonl": ['"uniform"'],
   "_storage/documents.jsonl": [
-    '{"_id":"f1","_creationTime":1700000000000.5,"sha256":"k3LEcO6t1ezZw8dMKzy2M/ji8vrXmSUKD3DWUra4JeQ=","size":5,"contentType":"text/plain","internalId":"0f4bd0a8-0f4c-4c3a-9d59-9a1b9b0d6f11"}',
+    `{"_id":"${FILE_ID}","_creationTime":1700000000000.5,"sha256":"k3LEcO6t1ezZw8dMKzy2M/ji8vrXmSUKD3DWUra4JeQ=","size":5,"contentType":"text/plain","internalId":"0f4bd0a8-0f4c-4c3a-9d59-9a1b9b0d6f11"}`,
   ],
-  "_storage/f1.txt": ["model"],
+  [`_storage/${FILE_ID}.txt`]: ["model"],
 };
 
 async function snapshot(path: string): Promise<string> {
@@ -177,7 +178,9 @@ describeWithBun("the Convex double as a process, with the real CLI", () => {
         found.push(...answer.page.map((document) => document._id));
         [cursor, isDone] = [answer.continueCursor, answer.isDone];
       }
-      expect(order === "asc" ? found : found.reverse()).toEqual(Array.from({ length: 5000 }, (_, i) => id(i)));
+      expect(order === "asc" ? found : found.reverse()).toEqual(
+        Array.from({ length: 5000 }, (_, i) => idOf(String(i), 10_002)),
+      );
     }
     expect(
       await backend.value("_system/cli/tableData:default", {

@@ -1,5 +1,6 @@
 /** Reads the tables and stored files of a snapshot zip, for an import. */
 import { parseImportedDocument, type StoredDocument } from "../values/document";
+import { parseTableNumber } from "../values/id";
 import { parseCanonicalText, type SnapshotNotation } from "../values/text";
 import type { ConvexObject } from "../values/value";
 import {
@@ -105,7 +106,13 @@ export async function* readSnapshotBatches(
   for await (const line of snapshot.lines(path)) {
     row++;
     try {
-      batch.push(parseImportedDocument(line, notation, tableNumber));
+      const document = parseImportedDocument(line, notation, tableNumber);
+      const numberInId = parseTableNumber(document.id);
+      if (numberInId === undefined) throw new Error(`invalid _id '${document.id}'`);
+      // A table that _tables does not list has the number of its first id.
+      tableNumber ??= numberInId;
+      if (numberInId !== tableNumber) throw new Error(`_id ${document.id} cannot be imported: it is of another table`);
+      batch.push(document);
     } catch (error) {
       throw new Error(
         `Row ${row} of ${path} wasn't a valid Convex value: ${error instanceof Error ? error.message : String(error)}`,

@@ -30,3 +30,17 @@ function formatId(tableNumber: number, unique: Iterable<number>): string {
 export function generateDocumentId(tableNumber: number): string {
   return formatId(tableNumber, randomFillSync(new Uint8Array(UNIQUE_BYTES)));
 }
+
+/** Returns the table number in an id, or undefined if the id is invalid. */
+export function parseTableNumber(id: string): number | undefined {
+  const bytes: number[] = [];
+  for (let bit = 0; bit + 8 <= id.length * 5; bit += 8) {
+    const first = Math.floor(bit / 5);
+    const digit = (offset: number): number => ALPHABET.indexOf(id[first + offset] ?? "0");
+    bytes.push((((digit(0) << 10) | (digit(1) << 5) | digit(2)) >> (7 - (bit % 5))) & 255);
+  }
+  const length = bytes.findIndex((byte) => byte < 128) + 1;
+  const number = bytes.slice(0, length).reduceRight((total, byte) => total * 128 + (byte & 127), 0);
+  const unique = bytes.slice(length, length + UNIQUE_BYTES);
+  return number > 0 && unique.length === UNIQUE_BYTES && formatId(number, unique) === id ? number : undefined;
+}

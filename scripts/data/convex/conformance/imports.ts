@@ -58,6 +58,15 @@ export const IMPORT_CHECKS: readonly ConformanceCheck[] = [
     },
   },
   {
+    what: "an import refuses an id with a wrong checksum, or of another table",
+    async run(context) {
+      const importId = (_id: string) => importMembers(context, buildTableMembers("notes", [{ _id }]));
+      const damaged = generateId(TABLE_NUMBER).replace(/.$/, (last) => (last === "0" ? "1" : "0"));
+      await requireFailure(importId(damaged), /invalid _id/);
+      await requireFailure(importId(generateId(TABLE_NUMBER + 1)), /_id \w+ cannot be imported/);
+    },
+  },
+  {
     what: "replacing all data keeps the schema's tables, and the stored files if the snapshot has no _storage",
     async run(context) {
       const { instance } = context;
