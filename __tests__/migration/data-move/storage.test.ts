@@ -104,6 +104,21 @@ test.each<[string, Plant]>([
   expect([world.calls.includes(ERASE), world.state.target.rows]).toEqual([false, rows]);
 });
 
+describe.each(["first", "rehearsed"])(
+  "another client writes to the platform's Convex before a %s move's import",
+  (kind) => {
+    test.each(["undo", "resume"])("its rows survive the refusal and the %s", async (action) => {
+      const fresh = new FakeWorld();
+      const { world, journal } = kind === "first" ? { world: fresh, journal: new MemoryJournal(fresh) } : rehearsed();
+      const plan = plantBefore("import", () => void (world.state.target.rows.orders = ["foreign"]));
+      await expect(performMove(options(world, journal, { plan }))).rejects.toThrow(/another client/);
+      if (action === "undo") await undoMove(options(world, journal), false);
+      else await expect(performMove(options(world, journal))).rejects.toThrow(/another client/);
+      expect(world.state.target.rows).toEqual({ orders: ["foreign"] });
+    });
+  },
+);
+
 test("an undo finishes without erasing if the nodes cannot be reached", async () => {
   const { world, journal } = rehearsed();
   await performMove(options(world, journal));

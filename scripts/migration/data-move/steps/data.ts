@@ -59,6 +59,7 @@ export const importStep: DataMoveStep<"import"> = {
   async run(context) {
     await requireNoWritesSinceFreeze(context);
     await requireUnchangedSincePreflight(context);
+    if (context.attempts("import") > 1) await requireKnownTargetCounts(context);
     await context.world.target.importFrom(context.fact("export").file);
     return {};
   },
@@ -66,6 +67,28 @@ export const importStep: DataMoveStep<"import"> = {
     if (context.optionalFact("keep-target") && !context.isTargetLeftInPlace()) await undoImport(context);
   },
 };
+
+/**
+ * Guards a repeated import, whose first attempt may have been refused because of another client's rows. An import is
+ * atomic, so the platform's Convex must be empty, or have the row counts of its backup or of legacy's snapshot.
+ */
+async function requireKnownTargetCounts({ world, fact, settings }: DataMoveStepContext): Promise<void> {
+  const format = (counts: Iterable<readonly [string, number]>): string =>
+    [...counts]
+      .filter(([table, rows]) => rows > 0 && !table.startsWith("_"))
+      .map(([table, rows]) => `${table}: ${rows}`)
+      .sort()
+      .join();
+  const exported = fact("export").tables.map(({ name, documents }) => [name, documents] as const);
+  const known = [[], Object.entries(fact("keep-target").counts), exported].map(format);
+  if (!known.includes(format(await world.target.counts())))
+    throw createMoveRefusalError(
+      [
+        "the platform's Convex has changed since its backup: another client writes to it, and the import would replace its rows",
+      ],
+      `Find that client, and start over: ${settings.commands.undo}; then ${settings.commands.move}`,
+    );
+}
 
 export const validateImportedDataStep: DataMoveStep<"validate"> = {
   id: "validate",

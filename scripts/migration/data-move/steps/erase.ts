@@ -3,7 +3,6 @@
  * the platform's Convex is erased while nothing uses it, and rebuilt from the move's backup and from legacy.
  */
 import { rm } from "node:fs/promises";
-import { isDeepStrictEqual } from "node:util";
 import { Duration, Size } from "../../../../contracts/units";
 import { errorMessage } from "../../../command/format";
 import { pollUntil } from "../../../command/poll";
@@ -67,20 +66,42 @@ export const eraseTargetStep: DataMoveStep<"erase"> = {
   },
 };
 
-/** Returns the platform's Convex to its backup, and frees the space of the move's import where that is safe. */
+/**
+ * Returns the platform's Convex to its backup, and frees the space of the move's import where that is safe. Leaves it
+ * unchanged if the import did not finish and another client has written to it.
+ */
 export async function undoImport(context: DataMoveStepContext): Promise<void> {
-  const { world, fact, optionalFact: maybe } = context;
+  const { world, fact, optionalFact: maybe, say, settings } = context;
   const kept = fact("keep-target");
-  const counts = Object.fromEntries(await world.target.counts());
-  // After an unfinished import, any rows but the backup's may be another client's, so their old revisions must stay.
-  const hasOnlyKnownRows =
-    maybe("import") || [{}, kept.counts].some((known) => isDeepStrictEqual(counts, { ...known }));
-  if (fact("preflight").erasure && hasOnlyKnownRows) {
+  if (!maybe("import") && (await hasRowsOfAnotherClient(context))) {
+    say(
+      `the platform's Convex has rows that another client wrote, so it is left as it is. ` +
+        `To discard them and restore its data from before the move: ${settings.commands.import("nomad", kept.file)}`,
+    );
+    return;
+  }
+  if (fact("preflight").erasure) {
     if ((await canEraseAndRebuild(context)) && (await eraseTarget(context))) await deployFunctions(context);
     // Also if nothing was erased now, because an interrupted attempt may have done so.
     await restoreVariables(context);
   }
   await world.target.importFrom(kept.file);
+}
+
+/**
+ * Returns whether the platform's Convex has rows that only it holds. An import is atomic, so without another client it
+ * has either legacy's snapshot or nothing beyond its backup. Compares contents, because counts miss an update in place.
+ */
+async function hasRowsOfAnotherClient({ world, fact, file }: DataMoveStepContext): Promise<boolean> {
+  const path = file("target-now.zip");
+  await world.target.exportTo(path);
+  try {
+    const sinceBackup = await world.snapshots.diff(fact("keep-target").file, path);
+    if (sinceBackup.every(({ added, changed }) => added + changed === 0)) return false;
+    return (await world.snapshots.diff(fact("export").file, path)).length > 0;
+  } finally {
+    await rm(path, { force: true });
+  }
 }
 
 /** Returns whether the nodes and the app's functions are available. An undo must be able to finish without them. */
