@@ -291,3 +291,8 @@ describe("in docs/", () => {
     expect(() => readDrillRecord("package.json")).toThrow(/^package\.json .* undefined, .* 1,/);
   });
 });
+
+test("Convex is listed as a double only if the lab ran the double", () => {
+  expect(page).toContain("a double of its protocol");
+  expect(renderDrillReportPage({ ...report, realConvex: true })).not.toContain("a double of its protocol");
+});

@@ -5,6 +5,7 @@ import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
 import type { Environment, Lab } from "../../environments/schema";
 import { ConsulCluster } from "../systems/consul/cluster";
+import { request } from "../systems/http";
 import { connect } from "../systems/connect";
 import { readLabAccess } from "../systems/lab/credentials";
 import { createLabFaultInjector } from "../lab/break/command";
@@ -42,6 +43,8 @@ export interface OpenedDrillLab {
   readonly close: () => Promise<void>;
   /** Version of the container engine. */
   readonly engineVersion: string;
+  /** Whether the lab runs the real Convex backend. @default false */
+  readonly realConvex?: boolean;
 }
 
 /** Time allowed for a worker's first heartbeat ticks to arrive. */
@@ -180,11 +183,15 @@ export async function openDrillLab(
     ]);
   };
 
+  let realConvex = false;
   if (!bare) {
     try {
       await prepareLab(breaker, env, consul, traffic, reader, say);
       await opened();
       await seen(reader, record, clock, jobs, wait);
+      // Ask the backend: GVFX_LAB_CONVEX need only be set for `gvfx lab up`.
+      const version = await request(`${publishedPortUrl(dataNode, env.ports.convex)}/version`, { signal });
+      realConvex = version.status === 200 && !version.text.startsWith("convex-double");
       between.end(clock.now());
     } catch (error) {
       await close().catch((left: Error) => say(left.message));
@@ -198,7 +205,7 @@ export async function openDrillLab(
     const { overlapMs, longestGapMs } = measureWorkerUptime("lease", seen);
     return { twoMs: overlapMs, noneMs: longestGapMs };
   };
-  return { scene, workers, close, engineVersion: engineVersion.trim() };
+  return { scene, workers, close, engineVersion: engineVersion.trim(), realConvex };
 }
 
 export function publishedPortUrl(machine: LabMachineDefinition, port: number): string {

@@ -234,6 +234,8 @@ export interface DrillReport {
   /** The drill's settings, with the environment values in effect at `commit`. */
   readonly settings: DrillSettings;
   readonly machine: DrillHostInfo;
+  /** Whether the lab ran the real Convex backend when the drill began. @default false */
+  readonly realConvex?: boolean;
   readonly runs: readonly DrillCaseRun[];
   readonly notRun: readonly SkippedRun[];
   /** Aborted runs that were restarted. Those not yet restarted are still in `runs`. @default none */

@@ -82,13 +82,14 @@ export async function runSingletonDrill(
 async function newReport(
   env: Environment,
   { cases, leftOut = [], repetitions }: Pick<SingletonDrillOptions, "cases" | "leftOut" | "repetitions">,
-  { engineVersion }: Pick<OpenedDrillLab, "engineVersion">,
+  { engineVersion, realConvex }: Pick<OpenedDrillLab, "engineVersion" | "realConvex">,
 ): Promise<DrillReport> {
   return {
     createdAt: new Date().toISOString(),
     commit: await currentCommit(),
     settings: { environment: env.name, cases: cases.map(({ id }) => id), repetitions, values: timingSettings(env) },
     machine: collectDrillHostInfo(engineVersion),
+    ...(realConvex && { realConvex }),
     runs: [],
     notRun: leftOut.map(({ id, title }) => ({ caseId: id, title, why: "skipped by --skip-long: it takes minutes" })),
   };

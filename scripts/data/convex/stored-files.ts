@@ -87,7 +87,7 @@ export async function checkStoredFiles(
           "lost",
           file.id,
           "its row is there, and its bytes cannot be fetched from " +
-            `${side}${internalId === undefined ? ": the backend reports no URL for it" : ` (${storedFileUrlPath(internalId)} answers 404)`}`,
+            `${side}${internalId === undefined ? ": the backend reports no URL for it" : ` (${storedFileUrlPath(internalId)} answers 404 or 500)`}`,
         );
         continue;
       }
@@ -161,7 +161,7 @@ const FIXES = {
   row: "the file was replaced since; if that is unexpected, import the snapshot again",
   surplus:
     "it was stored since, or before without --replace-everything; if that is unexpected, find out who writes there",
-  lost: "the object store lacks it: restore it from a backup (gvfx data restore), or import the snapshot again",
+  lost: "the object store is down (check gvfx status), or lacks the file: then restore it from a backup (gvfx data restore), or import the snapshot again",
   content: "the object store changed it: restore it from a backup (gvfx data restore), or import the snapshot again",
 } as const;
 

@@ -18,7 +18,7 @@ import type { InferenceDrillCluster } from "./inference";
 import { longestIngestionGap } from "./ingestion-gap";
 import type { FileStore } from "./cluster";
 import { sendAppRequest } from "../../systems/app/request";
-import { callFunction } from "../../systems/convex/functions";
+import { callFunction, parseFunctionError } from "../../systems/convex/functions";
 
 /** Response timeout. A slower response counts as a failed user request. */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
@@ -150,7 +150,7 @@ function convexFiles(address: string, signal: AbortSignal): FileStore {
       status === 200 ? (JSON.parse(text) as { status: string; value?: unknown; errorMessage?: string }) : undefined;
     if (answer?.status !== "success")
       throw new Error(
-        `${path} answered ${status}${answer?.errorMessage ? `: ${answer.errorMessage.split("\n")[0]}` : ""}`,
+        `${path} answered ${status}${answer?.errorMessage ? `: ${parseFunctionError(answer.errorMessage).split("\n")[0]}` : ""}`,
       );
     return answer.value;
   };

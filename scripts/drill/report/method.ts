@@ -46,9 +46,10 @@ rows are the lease's alone.</li>
 <dl class="names"><dt>lease</dt><dd>${WORKER_POLICY_DESCRIPTIONS.lease}</dd><dt>plain</dt><dd>${WORKER_POLICY_DESCRIPTIONS.plain}</dd></dl>`;
 }
 
-export function renderTestDoublesSection(): Html {
-  return html`<p>Nomad, Consul, the lease, Docker, Postgres and the jobs are the real ones. These are substitutes:</p>
-${renderHtmlTable("doubles", ["part", "is"], TEST_DOUBLES)}`;
+export function renderTestDoublesSection({ realConvex }: DrillReport): Html {
+  const doubles = TEST_DOUBLES.filter(([part]) => !(realConvex && part === "Convex"));
+  return html`<p>Nomad, Consul, the lease, Docker, Postgres${realConvex ? ", Convex" : ""} and the jobs are the real ones. These are substitutes:</p>
+${renderHtmlTable("doubles", ["part", "is"], doubles)}`;
 }
 
 export function renderSettingsSection({ settings, machine, commit, createdAt, earlier = [] }: DrillReport): Html {

@@ -22,7 +22,7 @@ export function renderDrillReportPage(report: DrillReport): string {
     { id: "cases", title: "Worker timelines", body: html`${legendHtml()}${renderCaseSections(report.runs)}` },
     { id: "not-run", title: "Not run", body: renderSkippedRunsSection(report) },
     { id: "method", title: "How it is measured", body: renderMethodologySection() },
-    { id: "doubles", title: "Test doubles", body: renderTestDoublesSection() },
+    { id: "doubles", title: "Test doubles", body: renderTestDoublesSection(report) },
     { id: "settings", title: "Settings", body: renderSettingsSection(report) },
   ];
   return renderHtmlDocument({
