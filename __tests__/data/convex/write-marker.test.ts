@@ -9,13 +9,16 @@ const FIRST = BigInt(Date.now() + 60_000) * 1_000_000n + 1n;
 let log: string[];
 let fileIds: string[];
 let status: number;
+let served: number;
+let echoesCursor: boolean;
 
 // Returns one change per page. Change n has the timestamp FIRST + n.
 const server = createServer((request, response) => {
   const cursor = BigInt(new URL(request.url!, "http://convex").searchParams.get("cursor")!);
   const next = cursor < FIRST ? 0 : Number(cursor - FIRST) + 1;
   const values = log.slice(next, next + 1).map((_table) => ({ _table, cursor: 1.5 }));
-  const end = FIRST + BigInt(Math.min(next, log.length - 1));
+  served += values.length;
+  const end = echoesCursor ? cursor : FIRST + BigInt(Math.min(next, log.length - 1));
   response
     .writeHead(status)
     .end(`{"values":${JSON.stringify(values)},"cursor":${end},"hasMore":${next + 1 < log.length}}`);
@@ -34,7 +37,7 @@ const instance = () => ({
 
 beforeAll(() => new Promise<void>((done) => server.listen(0, "127.0.0.1", done)));
 afterAll(() => new Promise((done) => server.close(done)));
-beforeEach(() => void ([log, fileIds, status] = [["old", "old"], ["f1"], 200]));
+beforeEach(() => void ([log, fileIds, status, served, echoesCursor] = [["old", "old"], ["f1"], 200, 0, false]));
 
 test("exactly the documents and files written after the marker are reported", async () => {
   const marker = await createWriteMarker(instance());
@@ -48,4 +51,14 @@ test("a log that cannot be read is an error, not an absence of writes", async ()
   const marker = await createWriteMarker(instance());
   status = 404;
   await expect(findTablesWrittenSince(instance(), marker)).rejects.toThrow(/404/);
+});
+
+test("creating a marker reads no change, although the backend's clock is ahead", async () => {
+  await createWriteMarker(instance());
+  expect(served).toBe(0);
+});
+
+test("a backend that does not report the end of its log yields no marker", async () => {
+  echoesCursor = true;
+  await expect(createWriteMarker(instance())).rejects.toThrow(/end of its change log/);
 });

@@ -4,8 +4,11 @@ import { readDocumentChanges } from "../../systems/convex/change-log";
 import type { ConvexInstance } from "../../systems/convex/instance";
 import { STORAGE_TABLE } from "../snapshot/members";
 
-/** How far back the search for the change log's end starts. Any start works; a recent one reads less. */
-const LOOKBACK_MS = 5_000;
+/**
+ * Convex answers a cursor in the future with the end of its log, and reads nothing. For a past one, a backend on SQLite
+ * loads every later change into memory for each page, which is unbounded if this machine's clock is behind.
+ */
+const FUTURE_OFFSET_MS = 365 * 24 * 3_600_000;
 
 /** The state of a Convex at one time. */
 export interface WriteMarker {
@@ -19,8 +22,11 @@ type MarkedInstance = Pick<ConvexInstance, "access" | "files">;
 
 /** @throws Error if the backend's change log cannot be read */
 export async function createWriteMarker(instance: MarkedInstance, signal?: AbortSignal): Promise<WriteMarker> {
-  const start = BigInt(Date.now() - LOOKBACK_MS) * 1_000_000n;
-  const { cursor } = await readDocumentChanges(instance.access, String(start), signal);
+  const future = BigInt(Date.now() + FUTURE_OFFSET_MS) * 1_000_000n;
+  const { cursor } = await readDocumentChanges(instance.access, String(future), signal);
+  // A marker in the future would hide every write.
+  if (BigInt(cursor) >= future)
+    throw new Error(`Convex of ${instance.access.side} did not report the end of its change log`);
   return { cursor, files: await hashFileIds(instance) };
 }
 
