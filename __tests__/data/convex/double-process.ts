@@ -23,7 +23,7 @@ async function freePort(): Promise<number> {
 
 export class DoubleProcess {
   readonly secret = "5a".repeat(32);
-  private readonly folder = mkdtempSync(join(tmpdir(), "gvfx-double-"));
+  readonly folder = mkdtempSync(join(tmpdir(), "gvfx-double-"));
   private process: ChildProcess | undefined;
   private port = 0;
   constructor(

@@ -6,12 +6,10 @@ import { setTimeout as wait } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
 import { silentProgress, type ProgressReporter } from "../../command/progress";
 import { CliFailure, type ConvexCli } from "../../systems/convex/cli";
-import type { ConvexInstance } from "../../systems/convex/instance";
+import { cancelExportUrlPath, type ConvexInstance } from "../../systems/convex/instance";
+import { runWatchedExport } from "./export-watch";
 
-/**
- * Maximum wait for another export. A backend runs one at a time, and an interrupted command's export continues until it
- * ends.
- */
+/** Maximum wait for another export. A backend runs one at a time, and that of a killed command continues. */
 const OTHER_EXPORT_TIMEOUT = Duration.minutes(30);
 const POLL_INTERVAL = Duration.seconds(1);
 
@@ -26,7 +24,7 @@ export interface ExportOptions {
  * Exports a snapshot, after waiting for any export in progress.
  * @param out output path, which must not exist
  * @returns the file's size in bytes
- * @throws Error if the path exists, CliFailure if the export fails
+ * @throws Error if the path exists, CliFailure if the export fails, ProblemError if Convex keeps retrying it
  */
 export async function exportSnapshot(
   instance: ConvexInstance,
@@ -47,7 +45,7 @@ export async function exportSnapshot(
     const step = progress.step(`export from ${instance.access.side} (${instance.access.address})`);
     const watch = watchFileSize(partial, (bytes) => step.advance(bytes));
     try {
-      await cli.exportSnapshot(partial, { includeFiles });
+      await runWatchedExport(instance.access, cli, partial, { includeFiles, progress });
       await watch.end();
       const { size } = await stat(partial);
       await flushToDisk(partial);
@@ -89,21 +87,23 @@ async function waitForRunningExport(
   progress: ProgressReporter,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  const busy = async (): Promise<boolean> =>
-    ["requested", "in_progress"].includes((await instance.exportState()) ?? "");
-  if (!(await busy())) return;
+  let other = await instance.latestExport();
+  if (!other?.isActive) return;
   const step = progress.step("wait for a running export: the backend runs one at a time");
   do {
     if (Date.now() >= deadline) {
       step.failed("timed out");
       throw new Error(
         `Convex of ${instance.access.side} has been running another export for longer than ${OTHER_EXPORT_TIMEOUT}, ` +
-          `and runs one at a time; see ${instance.access.log ?? "its log"}. ` +
-          `A restart of the backend ends that export, and changes no data`,
+          `and runs one at a time. It retries a failing export forever, also after a restart; see ${instance.access.log ?? "its log"}\n` +
+          `Fix: wait for that export, or cancel it if nobody needs it: curl -X POST ` +
+          `-H "Authorization: Convex $(npm run --silent gvfx -- data admin-key --side ${instance.access.side} --show)" ` +
+          `${instance.access.address}${cancelExportUrlPath(other.id)}`,
       );
     }
     await wait(POLL_INTERVAL.milliseconds, undefined, { signal });
-  } while (await busy());
+    other = await instance.latestExport();
+  } while (other?.isActive);
   step.done();
 }
 

@@ -55,9 +55,19 @@ export class CliFailure extends Error {
   }
 }
 
+export interface CliExportOptions {
+  readonly includeFiles: boolean;
+  /** Stops the CLI, but not the backend's export. */
+  readonly signal?: AbortSignal;
+  /** Called when the CLI is about to request the export. */
+  readonly onRequest?: () => void;
+  /** Called when the backend has completed the export, before its download. */
+  readonly onCreated?: () => void;
+}
+
 export interface ConvexCli {
   /** Runs `convex export`. @param path a zip file that does not exist yet */
-  exportSnapshot(path: string, options: { readonly includeFiles: boolean }): Promise<void>;
+  exportSnapshot(path: string, options: CliExportOptions): Promise<void>;
   /** Runs `convex import --replace-all -y`, which deletes tables that are not in the snapshot. */
   importSnapshot(path: string): Promise<void>;
   /** Deploys functions and schema with `convex deploy`. @param folder the app's checkout, which is not modified */
@@ -74,15 +84,15 @@ export function createConvexCli(access: ConvexAdminAccess, io: CliDependencies):
   const run = (args: readonly string[], project: TemporaryProject, input?: string) =>
     runCli(access, args, project, io, input);
   return {
-    exportSnapshot: async (path, { includeFiles }) => {
-      await withTemporaryProject(
-        io,
-        async (project) =>
-          void (await run(
-            ["export", "--path", resolve(path), ...(includeFiles ? ["--include-file-storage"] : [])],
-            project,
-          )),
-      );
+    exportSnapshot: async (path, { includeFiles, signal, onRequest, onCreated }) => {
+      const args = ["export", "--path", resolve(path), ...(includeFiles ? ["--include-file-storage"] : [])];
+      const onLine = (line: string): void => {
+        if (line.includes("Creating snapshot export")) onRequest?.();
+        if (line.includes("Created snapshot export")) onCreated?.();
+        io.onLine?.(line);
+      };
+      const stop = AbortSignal.any([io.signal, signal].filter((each) => each !== undefined));
+      await withTemporaryProject(io, (project) => runCli(access, args, project, { ...io, onLine, signal: stop }));
       await chmod(path, 0o600);
     },
     importSnapshot: (path) =>

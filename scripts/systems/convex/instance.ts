@@ -26,6 +26,16 @@ export interface ImportStatus {
   readonly written: number | undefined;
 }
 
+/** An export, as `_system/cli/exports:getLatest` reports it. */
+export interface ExportStatus {
+  readonly id: string;
+  readonly state: string;
+  /** Whether it is requested or in progress, which includes waiting for a retry. */
+  readonly isActive: boolean;
+  /** The backend's progress message. Older backends report none. */
+  readonly progress: string | undefined;
+}
+
 /** A row of `_storage`. */
 export interface StoredFile {
   readonly id: string;
@@ -39,6 +49,7 @@ export interface StoredFile {
 }
 
 export const storedFileUrlPath = (internalId: string): string => `/api/storage/${internalId}`;
+export const cancelExportUrlPath = (id: string): string => `/api/export/cancel/${id}`;
 
 export class ConvexInstance extends ConvexApi {
   /** The backend's version. @throws Unreachable */
@@ -158,10 +169,27 @@ export class ConvexInstance extends ConvexApi {
     return (await request(url, { method: "POST", body: "{}", signal: this.options.signal })).status !== 404;
   }
 
-  /** State of the newest export; undefined when there was none. */
-  async exportState(): Promise<string | undefined> {
+  /** Starts an export with stored files, without waiting for it. @throws ConvexFailure if another one is active */
+  async requestExport(): Promise<void> {
+    await this.admin("/api/export/request/zip?includeStorage=true", undefined);
+  }
+
+  /** Returns the newest export; undefined when there was none. */
+  async latestExport(): Promise<ExportStatus | undefined> {
     const found = (await this.system("_system/cli/exports:getLatest", {})) as ConvexDocument | null;
-    return found === null ? undefined : String(found.state);
+    if (found === null) return undefined;
+    const state = String(found.state);
+    return {
+      id: String(found._id),
+      state,
+      isActive: state === "requested" || state === "in_progress",
+      progress: typeof found.progress_message === "string" ? found.progress_message : undefined,
+    };
+  }
+
+  /** @throws ConvexFailure if the export has ended, or with status 404 if the backend is too old to cancel one */
+  async cancelExport(id: string): Promise<void> {
+    await this.admin(cancelExportUrlPath(id), undefined);
   }
 
   /**

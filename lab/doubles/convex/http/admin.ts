@@ -1,4 +1,4 @@
-/** Routes that require an admin key: system queries, exports and imports. */
+/** Routes that require an admin key: system queries, exports, imports and the change log. */
 import { isAdminKey } from "../admin/admin-key";
 import type { ObjectStore } from "../objects/object-store";
 import type { ConvexDoubleSettings } from "../settings";
@@ -57,7 +57,7 @@ export function createAdminRoutes(
   objects: ObjectStore,
   isAdmin: (key: string) => boolean,
 ): HttpRouteHandler {
-  const { exports, imports } = parts;
+  const { exports, imports, store } = parts;
 
   const handlers: Readonly<Record<string, (request: Request, url: URL) => Promise<Response>>> = {
     "POST /api/export/request/zip": async (_request, url) => {
@@ -65,6 +65,18 @@ export function createAdminRoutes(
         return errorResponse(400, "ExportInProgress", "There is already an export requested or in progress.");
       await exports.request(url.searchParams.get("includeStorage") === "true");
       return new Response();
+    },
+    "POST /api/export/cancel/:id": async (_request, url) =>
+      (await exports.cancel(url.pathname.split("/").at(-1)!))
+        ? new Response()
+        : errorResponse(500, "InternalServerError", "the export is unknown, or has ended"),
+    "GET /api/document_deltas": async (_request, url) => {
+      const cursor = url.searchParams.get("cursor") ?? "";
+      if (!/^\d+$/.test(cursor)) return errorResponse(400, "DocumentDeltasCursorRequired", "a cursor is required");
+      const page = store.changes.serializePage(BigInt(cursor));
+      return page === undefined
+        ? errorResponse(400, "InvalidWindowToReadDocuments", `the changes since ${cursor} are no longer retained`)
+        : new Response(page, { headers: { "content-type": "application/json" } });
     },
     "POST /api/import/start_upload": async () => jsonResponse({ uploadToken: imports.newUploadToken() }),
     "POST /api/import/upload_part": async (request, url) => {
@@ -108,7 +120,8 @@ export function createAdminRoutes(
   };
 
   return async (request, url) => {
-    const handler = handlers[`${request.method} ${url.pathname}`];
+    const route = url.pathname.replace(/^(\/api\/export\/cancel)\/\w+$/, "$1/:id");
+    const handler = handlers[`${request.method} ${route}`];
     const [, exported] = /^\/api\/export\/zip\/(\d+)$/.exec(url.pathname) ?? [];
     if (!handler && !(exported && request.method === "GET")) return handleSystemQuery(parts, request, url, isAdmin);
     const refused = rejectUnlessAdmin(request, isAdmin);

@@ -52,12 +52,13 @@ function serializeImport({ id, requested, mode, state }: ImportRecord): ConvexOb
 function serializeLatestExport(exports: ExportService): ConvexValue {
   const latest = exports.latest;
   if (!latest) return null;
-  if (latest.state !== "completed") return { state: latest.state, start_ts: BigInt(latest.start_ts) };
+  const { id, state, start_ts, progress_message, complete_ts, zip_object_key } = latest;
   return {
-    state: latest.state,
-    start_ts: BigInt(latest.start_ts),
-    complete_ts: BigInt(latest.complete_ts),
-    zip_object_key: latest.zip_object_key,
+    _id: id ?? null,
+    state,
+    start_ts: BigInt(start_ts),
+    ...(state === "in_progress" && { progress_message: progress_message ?? null }),
+    ...(state === "completed" && { complete_ts: BigInt(complete_ts!), zip_object_key: zip_object_key! }),
   };
 }
 

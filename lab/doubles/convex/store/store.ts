@@ -2,6 +2,7 @@
 import { STORAGE_TABLE } from "../schema";
 import { newDocument, patchDocument, type StoredDocument } from "../values/document";
 import { FIRST_TABLE_NUMBER, STORAGE_TABLE_NUMBER } from "../values/id";
+import { ChangeLog, type DocumentChange } from "./change-log";
 import { MutationBatcher } from "./mutation-batcher";
 import type { IndexRange, DocumentReader, DocumentWriter } from "./documents";
 import { DatabaseWriterLease } from "./lease";
@@ -20,10 +21,16 @@ export interface StagedTable {
 const STAGED_KEY_PREFIX = "staged:";
 
 export class DocumentStore {
+  readonly changes = new ChangeLog();
   private readonly locks = new TableLocks();
   private readonly batches = new MutationBatcher(
     (tables, run) => this.locks.serialized(tables, run),
-    (run) => this.write((sql) => run(this.writer(sql))),
+    async (run) => {
+      const changes: DocumentChange[] = [];
+      const result = await this.write((sql) => run(this.writer(sql, changes)));
+      this.changes.record(changes);
+      return result;
+    },
   );
   private tablesByName = new Map<string, TableMetadata>();
 
@@ -145,7 +152,8 @@ export class DocumentStore {
     };
   }
 
-  private writer(sql: SqlExecutor): DocumentWriter {
+  /** @param written receives the changes that the writer makes */
+  private writer(sql: SqlExecutor, written: DocumentChange[]): DocumentWriter {
     const relation = (name: string) => {
       const found = this.relation(sql, name);
       if (!found) throw new Error(`table ${name} was not announced by the mutation that writes it`);
@@ -157,12 +165,17 @@ export class DocumentStore {
         const target = relation(table);
         const documents = rows.map((row) => newDocument(row, this.tablesByName.get(table)!.number));
         await target.insert(documents);
+        for (const { id } of documents) written.push({ table, id, deleted: false });
         return documents;
       },
       async patch(table, changes) {
         await relation(table).replace(changes.map(({ document, fields }) => patchDocument(document, fields)));
+        for (const { document } of changes) written.push({ table, id: document.id, deleted: false });
       },
-      remove: (table, ids) => relation(table).remove(ids),
+      async remove(table, ids) {
+        await relation(table).remove(ids);
+        for (const id of ids) written.push({ table, id, deleted: true });
+      },
     };
   }
 
@@ -217,6 +230,7 @@ export class DocumentStore {
   async append(table: string, documents: readonly StoredDocument[]): Promise<void> {
     await this.ensureTables([table]);
     await this.locks.serialized([table], () => this.write(async (sql) => this.relation(sql, table)!.insert(documents)));
+    this.changes.expire();
   }
 
   /**
@@ -252,6 +266,7 @@ export class DocumentStore {
           await this.attachRelation(sql, { name, number, relation });
         }
       });
+      this.changes.expire();
       await this.load();
     });
     await this.dropStaged();

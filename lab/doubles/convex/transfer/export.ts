@@ -1,10 +1,12 @@
 /** Exports a snapshot of all tables, and optionally of stored files, to the exports bucket. */
 import { randomUUID } from "node:crypto";
+import { setTimeout as wait } from "node:timers/promises";
 import type { ObjectStore } from "../objects/object-store";
 import { STORAGE_TABLE } from "../schema";
 import { parseFileMetadata } from "../storage-files";
 import type { DocumentStore } from "../store/store";
 import { parseDocumentFields, type StoredDocument } from "../values/document";
+import { generateDocumentId } from "../values/id";
 import { toCanonicalText } from "../values/text";
 import {
   storedFilePath,
@@ -16,18 +18,19 @@ import {
 } from "./layout";
 import { ZipWriter } from "./zip-writer";
 
-/**
- * State of an export, as `_system/cli/exports:getLatest` reports it. Times are Unix nanoseconds, as decimal strings.
- */
-export type ExportState =
-  | { readonly state: "requested" | "in_progress" | "failed"; readonly start_ts: string; readonly reason?: string }
-  | {
-      readonly state: "completed";
-      readonly start_ts: string;
-      readonly complete_ts: string;
-      readonly zip_object_key: string;
-    };
+/** An export, as `_system/cli/exports:getLatest` reports it. Times are Unix nanoseconds, as decimal strings. */
+export interface ExportState {
+  readonly id: string;
+  readonly state: "requested" | "in_progress" | "completed" | "canceled";
+  readonly includeStorage: boolean;
+  readonly start_ts: string;
+  readonly progress_message?: string;
+  readonly complete_ts?: string;
+  readonly zip_object_key?: string;
+}
 
+const EXPORTS_TABLE_NUMBER = 516;
+const RETRY_DELAY_MS = 2_000;
 const EXPORT_METADATA_KEY = "export";
 /** Lines are buffered into chunks of about this many bytes. */
 const CHUNK_BYTES = 64 * 1024;
@@ -76,6 +79,7 @@ export async function writeSnapshot(
   objects: ObjectStore,
   zip: ZipWriter,
   includeStorage: boolean,
+  onTable: (name: string) => void = () => undefined,
 ): Promise<void> {
   await store.snapshot(async (tables) => {
     const userTables = tables.filter(({ table }) => !table.name.startsWith("_"));
@@ -85,6 +89,7 @@ export async function writeSnapshot(
       encodeLines(userTables.map(({ table }) => JSON.stringify({ name: table.name, id: table.number }))),
     );
     for (const { table, documents } of userTables) {
+      onTable(table.name);
       await zip.add(tableDocumentsEntryPath(table.name), encodeLines(documentTexts(documents())));
       // Declare the lossless encoding "uniform", as the real backend has since 2025. Without it, an import converts all
       // numbers to floats.
@@ -92,6 +97,7 @@ export async function writeSnapshot(
     }
     const storage = tables.find(({ table }) => table.name === STORAGE_TABLE);
     if (!includeStorage || !storage) return;
+    onTable(STORAGE_TABLE);
     await zip.add(FILE_METADATA_ENTRY_PATH, encodeLines(fileMetadataLines(storage.documents())));
     for await (const document of storage.documents()) {
       const { storageKey, contentType } = parseFileMetadata(parseDocumentFields(document));
@@ -111,12 +117,11 @@ export class ExportService {
     private readonly log: (line: string) => void,
   ) {}
 
-  /** Loads the stored export state, and marks an export that a restart interrupted as failed. */
+  /** Loads the stored export state, and starts over an export that a restart interrupted. */
   async load(): Promise<void> {
     const text = await this.store.fact(EXPORT_METADATA_KEY);
     this.state = text === undefined ? undefined : (JSON.parse(text) as ExportState);
-    if (this.inProgress)
-      await this.saveState({ state: "failed", start_ts: this.state!.start_ts, reason: "the backend was restarted" });
+    if (this.inProgress) void this.runUntilEnded(this.state!);
   }
 
   get latest(): ExportState | undefined {
@@ -134,24 +139,52 @@ export class ExportService {
 
   /** Starts an export in the background. `latest` reports its state. */
   async request(includeStorage: boolean): Promise<void> {
-    const start_ts = nowNanoseconds();
-    await this.saveState({ state: "requested", start_ts });
-    void this.run(start_ts, includeStorage).catch(async (error: unknown) => {
-      const reason = error instanceof Error ? error.message : String(error);
-      this.log(`export ${start_ts} failed: ${reason}`);
-      await this.saveState({ state: "failed", start_ts, reason }).catch(() => undefined);
-    });
+    const id = generateDocumentId(EXPORTS_TABLE_NUMBER);
+    const requested: ExportState = { id, state: "requested", includeStorage, start_ts: nowNanoseconds() };
+    try {
+      await this.saveState(requested);
+    } finally {
+      void this.runUntilEnded(requested);
+    }
   }
 
-  private async run(start_ts: string, includeStorage: boolean): Promise<void> {
+  /** Cancels an export. Returns false if it is unknown or has ended. */
+  async cancel(id: string): Promise<boolean> {
+    if (!this.isActive(id)) return false;
+    await this.saveState({ ...this.state!, state: "canceled", progress_message: undefined });
+    return true;
+  }
+
+  private isActive(id: string): boolean {
+    return this.state?.id === id && this.inProgress;
+  }
+
+  /** Retries an export until it completes or is canceled. As in the real backend, only the log shows a failure. */
+  private async runUntilEnded(requested: ExportState): Promise<void> {
+    while (this.isActive(requested.id)) {
+      try {
+        await this.run(requested);
+      } catch (error) {
+        this.log(`export ${requested.start_ts} failed: ${error instanceof Error ? error.message : String(error)}`);
+        await wait(RETRY_DELAY_MS);
+      }
+    }
+  }
+
+  private async run(requested: ExportState): Promise<void> {
+    const { id, start_ts, includeStorage } = requested;
     const started = Date.now();
-    await this.saveState({ state: "in_progress", start_ts });
+    const report = (progress_message: string): void => {
+      if (this.isActive(id)) this.state = { ...requested, state: "in_progress", progress_message };
+    };
+    report("Beginning backup");
     const zip_object_key = randomUUID();
     await this.objects.put("exports", `${start_ts}.key`, Buffer.from(zip_object_key));
     const zip = new ZipWriter(this.objects.sink("exports", zip_object_key, "application/zip"));
-    await writeSnapshot(this.store, this.objects, zip, includeStorage);
+    await writeSnapshot(this.store, this.objects, zip, includeStorage, (table) => report(`Backing up ${table}`));
     await zip.end();
-    await this.saveState({ state: "completed", start_ts, complete_ts: nowNanoseconds(), zip_object_key });
+    if (!this.isActive(id)) return;
+    await this.saveState({ ...requested, state: "completed", complete_ts: nowNanoseconds(), zip_object_key });
     this.log(`export ${start_ts} completed in ${Date.now() - started} ms`);
   }
 

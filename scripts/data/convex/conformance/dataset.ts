@@ -7,7 +7,7 @@ import type { SnapshotProblem, SnapshotValidationReport } from "../../snapshot/t
 import { validateSnapshot } from "../../snapshot/validate";
 import { compareSnapshotWithInstance } from "../comparison";
 import { exportSnapshot } from "../export";
-import { requireEqual, type ConformanceCheck, type ConformanceContext } from "./check";
+import { requireEqual, requireFailure, type ConformanceCheck, type ConformanceContext } from "./check";
 
 const MAX_LISTED_PROBLEMS = 5;
 
@@ -49,6 +49,20 @@ export const DATASET_CHECKS: readonly ConformanceCheck[] = [
   {
     what: "counts, documents and stored files are those of the snapshot",
     run: ({ instance, dataset }) => requireSameData(dataset, instance),
+  },
+  {
+    what: "an export can be canceled until it has ended, and not afterwards",
+    async run({ instance }) {
+      await instance.requestExport();
+      const { id } = (await instance.latestExport())!;
+      // The export may complete first. Either way, the response must agree with the state.
+      const expected = await instance.cancelExport(id).then(
+        () => "canceled",
+        () => "completed",
+      );
+      requireEqual("state", (await instance.latestExport())?.state, expected);
+      await requireFailure(instance.cancelExport(id), /status 500/);
+    },
   },
   {
     what: "an export passes every check of a snapshot, and is the same to the byte",

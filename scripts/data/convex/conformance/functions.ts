@@ -5,6 +5,7 @@ import { importSnapshot } from "../../../systems/convex/import";
 import type { ConvexInstance } from "../../../systems/convex/instance";
 import { request, requireJson } from "../../../systems/http";
 import { ABANDONED_RUN_STATUS, closeRunningIngestionRuns, INGESTION_RUNS_TABLE } from "../runs";
+import { createWriteMarker, findTablesWrittenSince } from "../write-marker";
 import { requireEqual, type ConformanceCheck } from "./check";
 import { exportValidSnapshot, requireSameData } from "./dataset";
 import { buildTableMembers, importMembers } from "./imports";
@@ -100,6 +101,26 @@ export const FUNCTION_CHECKS: readonly ConformanceCheck[] = [
         for await (const { _id } of instance.documents(table)) prefixes.add(String(_id).slice(0, 3));
         requireEqual(`distinct id prefixes in ${table}`, prefixes.size, 1);
       }
+    },
+  },
+  {
+    what: "the change log shows an insert, a patch in place and a delete, and nothing without a write",
+    async run({ instance, signal }) {
+      const requireWritten = async (name: string, tables: string[], work: () => Promise<Value>): Promise<Value> => {
+        const marker = await createWriteMarker(instance, signal);
+        const result = await work();
+        requireEqual(`tables written by ${name}`, await findTablesWrittenSince(instance, marker, signal), tables);
+        return result;
+      };
+      const mutate = (path: string, args: Record<string, Value>): Promise<Value> =>
+        requireWritten(path, [INGESTION_RUNS_TABLE], () => instance.call("mutation", path, args));
+      const run = { source_type: "bingx", trigger: "manual", status: "running" };
+      const { id } = (await mutate("ingestion_runs:create", run)) as { id: string };
+      await mutate("ingestion_runs:complete", { id, status: "failed", new_count: 0, updated_count: 0, error_count: 1 });
+      await mutate("e2e:reset", { token: "local-e2e" });
+      await requireWritten("a query", [], () => listRuns(instance, "id"));
+      const file = { content: "weights", contentType: "text/plain" };
+      await requireWritten("a stored file", ["_storage"], () => instance.call("action", "storage:storeTextFile", file));
     },
   },
 ];

@@ -1,0 +1,154 @@
+/**
+ * Ends an export that keeps failing. Convex retries one forever, also after a restart, and reports neither errors nor
+ * attempts: only its progress message shows that it started over or is stuck.
+ */
+import { setTimeout as wait } from "node:timers/promises";
+import { ProblemError } from "../../../contracts/problem";
+import { Duration } from "../../../contracts/units";
+import { errorMessage } from "../../command/format";
+import type { ProgressReporter } from "../../command/progress";
+import type { ConvexAdminAccess } from "../../systems/convex/access";
+import type { ConvexCli } from "../../systems/convex/cli";
+import { ConvexInstance, type ExportStatus } from "../../systems/convex/instance";
+
+const POLL_INTERVAL = Duration.seconds(1);
+/** One or two failed attempts may be restarts of the backend or of its object store. */
+const MAX_FAILED_ATTEMPTS = 3;
+/**
+ * Answered polls without progress after which an export is stuck: at least 15 minutes. Convex reports progress every five
+ * seconds, except within one stored file. Unanswered polls do not count, because an export from SQLite blocks requests.
+ */
+const MAX_IDLE_POLLS = 900;
+/**
+ * Convex refuses a request at once while another export runs. So an export is the CLI's own if this many consecutive
+ * polls show it while the CLI is still waiting.
+ */
+const OWNERSHIP_POLLS = 3;
+/** Long enough for a backend on SQLite to finish the page that blocks it. */
+const CANCEL_TIMEOUT = Duration.minutes(2);
+
+const COUNT_PATTERN = /([\d,]+) \/ [\d,]+/;
+/** Older backends report only the name of a table, however long it takes. System tables start with an underscore. */
+const UNCOUNTED_TABLE_PATTERN = /^Backing up [^_][^:]*$/;
+
+/** Infers failures from an export's progress messages, such as "Backing up trades: 1,000 / 5,000 documents". */
+export class ExportFailureDetector {
+  private readonly stagesOfAttempt = new Set<string>();
+  private last: { readonly message: string; readonly stage: string; readonly count: number } | undefined;
+  private failedAttempts = 0;
+  private idlePolls = 0;
+
+  /** Takes the message of one poll, and returns why the export should be given up, if it should. */
+  observe(message: string | undefined): string | undefined {
+    if (message === undefined) return undefined;
+    const { last } = this;
+    if (message === last?.message)
+      return !UNCOUNTED_TABLE_PATTERN.test(message) && ++this.idlePolls >= MAX_IDLE_POLLS
+        ? `has been at "${message}" for more than ${POLL_INTERVAL.times(MAX_IDLE_POLLS)}`
+        : undefined;
+    const stage = message.replace(COUNT_PATTERN, "");
+    const count = Number(COUNT_PATTERN.exec(message)?.[1].replaceAll(",", "") ?? 0);
+    // One attempt never returns to a stage, and never counts down.
+    if (stage === last?.stage ? count < last.count : this.stagesOfAttempt.has(stage)) {
+      this.failedAttempts++;
+      this.stagesOfAttempt.clear();
+    }
+    this.stagesOfAttempt.add(stage);
+    this.last = { message, stage, count };
+    this.idlePolls = 0;
+    return this.failedAttempts >= MAX_FAILED_ATTEMPTS
+      ? `has started over ${this.failedAttempts} times, most recently after "${last?.message}"`
+      : undefined;
+  }
+}
+
+export interface WatchedExportOptions {
+  readonly includeFiles: boolean;
+  readonly progress: ProgressReporter;
+  /** @default 1 s */
+  readonly pollEvery?: Duration;
+}
+
+/**
+ * Runs `convex export`. If the export keeps failing, or the CLI is interrupted, cancels it in the backend, where it would
+ * block every later export.
+ * @throws ProblemError "export-failing", or CliFailure
+ */
+export async function runWatchedExport(
+  access: ConvexAdminAccess,
+  cli: Pick<ConvexCli, "exportSnapshot">,
+  path: string,
+  { includeFiles, progress, pollEvery = POLL_INTERVAL }: WatchedExportOptions,
+): Promise<void> {
+  const [stopCli, stopWatch] = [new AbortController(), new AbortController()];
+  let ownId: string | undefined;
+  let failure: string | undefined;
+  let watching: Promise<void> | undefined;
+
+  const watch = async (): Promise<void> => {
+    const detector = new ExportFailureDetector();
+    let candidate = { id: "", polls: 0 };
+    for await (const { id, isActive, progress: message } of pollLatestExport(access, pollEvery, stopWatch.signal)) {
+      if (ownId !== undefined && (id !== ownId || !isActive)) return;
+      if (!isActive) continue;
+      candidate = { id, polls: id === candidate.id ? candidate.polls + 1 : 1 };
+      if (candidate.polls >= OWNERSHIP_POLLS) ownId = id;
+      failure = detector.observe(message);
+      if (failure !== undefined) return stopCli.abort();
+    }
+  };
+
+  try {
+    await cli.exportSnapshot(path, {
+      includeFiles,
+      signal: stopCli.signal,
+      onRequest: () => void (watching ??= watch()),
+      onCreated() {
+        stopWatch.abort();
+        ownId = undefined;
+      },
+    });
+  } catch (error) {
+    stopWatch.abort();
+    if (ownId !== undefined) await cancelExport(access, ownId, progress);
+    if (failure === undefined) throw error;
+    throw new ProblemError(
+      "export-failing",
+      { side: access.side, id: ownId },
+      `The export from Convex of ${access.side} ${failure}. Convex retries a failing export forever, so it was given up\n` +
+        `Fix: find the cause in ${access.log ?? "its log"}, such as a lost stored file or an object store that is down or full; ` +
+        `then repeat the command`,
+    );
+  } finally {
+    stopWatch.abort();
+    await watching;
+  }
+}
+
+/** Yields the newest export at each poll that Convex answers, until the signal is aborted. */
+async function* pollLatestExport(
+  access: ConvexAdminAccess,
+  interval: Duration,
+  signal: AbortSignal,
+): AsyncGenerator<ExportStatus> {
+  const instance = new ConvexInstance(access, { signal });
+  while (!signal.aborted) {
+    const latest = await instance.latestExport().catch(() => undefined);
+    if (latest && !signal.aborted) yield latest;
+    await wait(interval.milliseconds, undefined, { signal }).catch(() => undefined);
+  }
+}
+
+/** Cancels an export unless it has ended. Reports a failure as progress, so that it does not hide the original error. */
+async function cancelExport(access: ConvexAdminAccess, id: string, progress: ProgressReporter): Promise<void> {
+  // The command's own signal is already aborted after Ctrl-C.
+  const instance = new ConvexInstance(access, { signal: AbortSignal.timeout(CANCEL_TIMEOUT.milliseconds) });
+  const step = progress.step(`cancel the export at ${access.side}`);
+  try {
+    const latest = await instance.latestExport();
+    if (latest?.id === id && latest.isActive) await instance.cancelExport(id);
+    step.done();
+  } catch (error) {
+    step.failed(`export ${id} continues, and blocks other exports until it succeeds: ${errorMessage(error)}`);
+  }
+}
