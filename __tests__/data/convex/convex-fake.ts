@@ -37,6 +37,8 @@ export class ConvexFake {
   failsOn: (line: string) => boolean = () => false;
   /** Number of upcoming count requests that report that the tables are not counted yet. */
   uncountedFor = 0;
+  /** Number of upcoming import status queries that exceed the time limit of a function. */
+  timesOutFor = 0;
   /** Page size in bytes above which the response is larger than a client accepts. */
   pageLimit = Infinity;
   deployed = true;
@@ -157,6 +159,7 @@ export class ConvexFake {
       case "_system/cli/queryImport:list":
         return ok(this.imports.map(({ _id, state }) => ({ _id, state })));
       case "_system/cli/queryImport:default":
+        if (this.timesOutFor-- > 0) return failed("Function execution timed out (maximum duration: 1s)\n");
         return ok(this.look(args.importId as string));
       case "_system/cli/exports:getLatest":
         return ok(null);

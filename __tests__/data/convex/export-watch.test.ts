@@ -29,19 +29,19 @@ test.each([
 
 let polls: number;
 let canceled: string[];
-let cancelStatus: number;
+let cancelStatuses: number[];
 let onPoll: () => object | void;
 const server = createServer((request, response) => {
   if (request.url !== "/api/query") {
     canceled.push(request.url!);
-    return void response.writeHead(cancelStatus).end();
+    return void response.writeHead(cancelStatuses.shift() ?? 200).end();
   }
   const value = { _id: "own", state: "in_progress", progress_message: ATTEMPT[polls++ % ATTEMPT.length], ...onPoll() };
   response.end(JSON.stringify({ status: "success", value }));
 });
 beforeAll(() => new Promise<void>((done) => server.listen(0, "127.0.0.1", done)));
 afterAll(() => new Promise((done) => server.close(done)));
-beforeEach(() => void ([polls, canceled, cancelStatus, onPoll] = [0, [], 200, () => undefined]));
+beforeEach(() => void ([polls, canceled, cancelStatuses, onPoll] = [0, [], [], () => undefined]));
 
 /** Runs an export with a CLI that waits until it is stopped. `atPoll` may interrupt it, or replace fields of a response. */
 function run(atPoll: (interrupt: () => void, cli: CliExportOptions) => object | void = () => undefined): Promise<void> {
@@ -62,9 +62,15 @@ function run(atPoll: (interrupt: () => void, cli: CliExportOptions) => object | 
 }
 
 test.each([200, 404])("a failing export ends with its own error if canceling it answers %d", async (status) => {
-  cancelStatus = status;
+  cancelStatuses = [status];
   await expect(run()).rejects.toThrow(problem("export-failing"));
   expect(canceled).toEqual(["/api/export/cancel/own"]);
+});
+
+test("a cancellation that conflicts with a progress update is repeated", async () => {
+  cancelStatuses = [503];
+  await expect(run()).rejects.toThrow(problem("export-failing"));
+  expect(canceled).toEqual(["/api/export/cancel/own", "/api/export/cancel/own"]);
 });
 
 test("an interrupt cancels the export", async () => {

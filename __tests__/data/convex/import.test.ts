@@ -150,6 +150,13 @@ test("a backend that is too busy to respond is waited for, but not for ever", as
   await expect(runWithTimeouts(10)).rejects.toBe(timeout);
 });
 
+test("a status query that exceeds Convex's time limit is repeated, but not for ever", async () => {
+  fake.timesOutFor = 2;
+  await expect(run()).resolves.toMatchObject({ how: "imported", written: content.length });
+  fake.timesOutFor = Infinity;
+  await expect(run()).rejects.toThrow("Function execution timed out");
+});
+
 test("a confirmation still counts when its response was lost", async () => {
   fake.cutAfter = (line) => line === "POST /api/perform_import";
   await expect(run()).resolves.toMatchObject({ importId: "import1" });

@@ -17,6 +17,8 @@ const QUERY_RETRY_TIMEOUT = Duration.seconds(30);
 const RETRY_INTERVAL = Duration.seconds(1);
 /** HTTP status that Convex returns when a function fails. */
 const FUNCTION_FAILED_STATUS = 560;
+/** Convex limits a function's elapsed time to 1 s, which even a trivial query exceeds on a busy machine. */
+const FUNCTION_TIMEOUT_PATTERN = /^(Function execution|Your request) timed out/m;
 const MAX_ERROR_LENGTH = 300;
 
 export type ConvexFailureReason = "key-refused" | "no-function" | "function-failed" | "unavailable" | "refused";
@@ -143,7 +145,7 @@ export class ConvexApi {
         `Convex of ${this.access.side} has no function ${path}: the app's functions are not deployed there; deploy them (gvfx data move does), then run this again`,
       );
     throw new ConvexFailure(
-      "function-failed",
+      FUNCTION_TIMEOUT_PATTERN.test(errorMessage) ? "unavailable" : "function-failed",
       `${path} failed at Convex of ${this.access.side}: ${this.redact(parseFunctionError(errorMessage), key)}`,
     );
   }

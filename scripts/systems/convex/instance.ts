@@ -15,6 +15,8 @@ const TABLE_SUMMARIES_TIMEOUT = Duration.minutes(3);
 const PAGE_ROWS = 1_000;
 /** Timeout for each chunk of a stored file, which the backend fetches from its object store. */
 const CHUNK_TIMEOUT = Duration.minutes(1);
+/** Convex refuses a cancellation with 503 if the export's progress was updated during the same transaction. */
+const CANCEL_ATTEMPTS = 10;
 
 /** An import, as `_system/cli/queryImport` reports it. */
 export interface ImportStatus {
@@ -189,7 +191,13 @@ export class ConvexInstance extends ConvexApi {
 
   /** @throws ConvexFailure if the export has ended, or with status 404 if the backend is too old to cancel one */
   async cancelExport(id: string): Promise<void> {
-    await this.admin(cancelExportUrlPath(id), undefined);
+    for (let attempt = 1; ; attempt++)
+      try {
+        return void (await this.admin(cancelExportUrlPath(id), undefined));
+      } catch (error) {
+        if (!(error instanceof ConvexFailure && error.status === 503) || attempt === CANCEL_ATTEMPTS) throw error;
+        await this.pause();
+      }
   }
 
   /**
