@@ -29,6 +29,15 @@ const FIXED_MEMORY = Size.mebibytes(384 + 128 + 32);
  */
 const ISOLATE_MEMORY = Size.mebibytes(96 + 64);
 
+/** How long a query or mutation may wait for a slot. Twice Convex's default, because fewer slots mean a longer queue. */
+const SLOT_WAIT = Duration.seconds(10);
+
+/**
+ * How long a call that has a slot may wait for an isolate, which resets itself after the previous call has freed the
+ * slot. Convex's default under load is 200 ms, and assumes spare isolates. The slots bound this queue.
+ */
+const ISOLATE_WAIT = Duration.seconds(5);
+
 /** Each cache's share of the memory limit. Together they take an eighth. */
 const CACHE_SHARES = {
   UDF_CACHE_MAX_SIZE: 1 / 32,
@@ -59,6 +68,9 @@ export function convexSettings(memoryLimit: Size): Record<string, string> {
     STORAGE_MAX_INTERMEDIATE_PART_SIZE: PART_SIZE_PER_GIB.bytes * Math.floor(limitGib),
     ...Object.fromEntries(caches),
     ...divideIsolates(isolates),
+    APPLICATION_FUNCTION_RUNNER_SEMAPHORE_TIMEOUT: SLOT_WAIT.milliseconds,
+    ISOLATE_QUEUE_IDLE_TIMEOUT_MS: ISOLATE_WAIT.milliseconds,
+    ISOLATE_QUEUE_CONGESTED_TIMEOUT_MS: ISOLATE_WAIT.milliseconds,
     // Both default to the host's core count, which the task's memory does not grow with.
     RUNTIME_WORKER_THREADS: 4,
     V8_THREADS: 2,
@@ -67,8 +79,8 @@ export function convexSettings(memoryLimit: Size): Record<string, string> {
 }
 
 /**
- * Divides the isolates among the kinds of function. A call waits 5 s for a slot of its kind, but under load only 200 ms
- * for an isolate, so there must be no more slots than isolates.
+ * Divides the isolates among the kinds of function. There are no more slots than isolates, so that a burst of one kind
+ * cannot take the isolates of another.
  */
 function divideIsolates(isolates: number): Record<string, number> {
   const mutations = Math.floor(isolates / 3);

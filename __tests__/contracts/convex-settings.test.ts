@@ -79,6 +79,14 @@ test.each([
   expect(Math.floor(parts.reduce((sum, bytes) => sum + bytes) / 1e9)).toBe(gigabytes);
 });
 
+test("a call waits longer than by default for a slot and an isolate, because there are fewer", () => {
+  expect(settingsAt(3_072)).toMatchObject({
+    APPLICATION_FUNCTION_RUNNER_SEMAPHORE_TIMEOUT: 10_000,
+    ISOLATE_QUEUE_IDLE_TIMEOUT_MS: 5_000,
+    ISOLATE_QUEUE_CONGESTED_TIMEOUT_MS: 5_000,
+  });
+});
+
 test("the job's settings follow its hard limit, and its beacon is off", () => {
   for (const env of [withMemory("4GiB"), withMemory("384MiB", "4GiB")])
     expect(convexJob(env, UNPINNED_IMAGES).group.tasks[0].env).toMatchObject({
