@@ -118,7 +118,9 @@ describeWithContainers("the Convex double, with the real CLI, Postgres and MinIO
   });
 
   test("admin calls need this instance's key", async () => {
-    await expect(cluster.call("query", "_system/cli/tables:default", {})).rejects.toThrow("MissingAdminKey");
+    await expect(cluster.call("query", "_system/cli/tables:default", {})).rejects.toThrow(
+      "Operation query not permitted",
+    );
     await expect(cluster.call("query", "_system/cli/tables:default", {}, "tv-goldviewfx|01")).rejects.toThrow(
       "BadAdminKey",
     );

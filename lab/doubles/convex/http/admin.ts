@@ -25,11 +25,7 @@ export function createAdminKeyVerifier({
 export function rejectUnlessAdmin(request: Request, isAdmin: (key: string) => boolean): Response | undefined {
   const header = request.headers.get("authorization") ?? "";
   if (!header.startsWith("Convex "))
-    return errorResponse(
-      403,
-      "MissingAdminKey",
-      "this needs an admin key: send the header Authorization: Convex <key>",
-    );
+    return errorResponse(403, "BadDeployKey", "this needs an admin key: send the header Authorization: Convex <key>");
   return isAdmin(header.slice("Convex ".length)) ? undefined : badAdminKeyResponse();
 }
 
@@ -155,6 +151,7 @@ async function handleSystemQuery(
     !(body as { path: string }).path.startsWith("_system/")
   )
     return undefined;
+  if (!request.headers.has("authorization")) return functionErrorResponse("Operation query not permitted");
   const refused = rejectUnlessAdmin(request, isAdmin);
   if (refused) return refused;
   const call = parseFunctionCall(body);

@@ -126,7 +126,7 @@ export function createStatusRoutes(instanceName: string, version: string): HttpR
   };
 }
 
-/** Tries each route in order and returns the first response. An uncaught error is logged and returned as 503. */
+/** Tries each route in order and returns the first response. An uncaught error is logged and returned as 500. */
 export async function dispatchRequest(
   routes: readonly HttpRouteHandler[],
   request: Request,
@@ -142,6 +142,6 @@ export async function dispatchRequest(
   } catch (error) {
     const message = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
     log(`${request.method} ${url.pathname}: ${message}`);
-    return errorResponse(503, "ServiceUnavailable", message);
+    return errorResponse(500, "InternalServerError", message);
   }
 }

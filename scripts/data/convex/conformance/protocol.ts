@@ -2,15 +2,22 @@
 import { parseJson } from "../../../command/json";
 import { computeAdminKey, parseInstanceSecret } from "../../../systems/convex/admin-key";
 import { callFunction, functionUrl } from "../../../systems/convex/functions";
-import { ConvexInstance } from "../../../systems/convex/instance";
+import { cancelExportUrlPath, ConvexInstance } from "../../../systems/convex/instance";
 import { createConvexQueryClient } from "../../../systems/convex/queries";
-import { request } from "../../../systems/http";
+import { request, type HttpResponse } from "../../../systems/http";
 import { requireEqual, requireFailure, type ConformanceCheck, type ConformanceContext } from "./check";
 
 const TEST_VARIABLE_NAME = "GVFX_CONFORMANCE";
 
 function listTablesWithKey({ instance, signal }: ConformanceContext, key: string): Promise<string[]> {
   return new ConvexInstance({ ...instance.access, adminKey: async () => key }, { signal }).tables();
+}
+
+/** @throws Error unless the response has status 200, and an error message with this reason on its second line */
+function requireFunctionError({ status, text }: HttpResponse, reason: string): void {
+  const { errorMessage = text } = (parseJson(text) ?? {}) as { errorMessage?: string };
+  const lines = errorMessage.replace(/ID: \w+/, "ID: …").split("\n", 2);
+  requireEqual("status and error message", [status, ...lines], [200, "[Request ID: …] Server Error", reason]);
 }
 
 export function createDerivedKeyCheck(secret: string): ConformanceCheck {
@@ -25,19 +32,16 @@ export function createDerivedKeyCheck(secret: string): ConformanceCheck {
 
 export const PROTOCOL_CHECKS: readonly ConformanceCheck[] = [
   {
-    what: "another admin key is refused with 401, and a system query without a key with 403",
+    what: "another admin key is refused with 401; without a key, a system query fails and an admin route answers 403",
     async run(context) {
       const { instance, signal } = context;
       const other = (await instance.access.adminKey()).replace(/.$/, (last) => (last === "0" ? "1" : "0"));
       await requireFailure(listTablesWithKey(context, other), /refuses the admin key \(status 401\)/);
-      const { status } = await callFunction(
-        instance.access.address,
-        "query",
-        "_system/cli/queryImport:list",
-        {},
-        { signal },
-      );
-      requireEqual("status without a key", status, 403);
+      const { address } = instance.access;
+      const query = await callFunction(address, "query", "_system/cli/queryImport:list", {}, { signal });
+      requireFunctionError(query, "Operation query not permitted");
+      const { status } = await request(`${address}${cancelExportUrlPath("x")}`, { method: "POST", signal });
+      requireEqual("status of an admin route without a key", status, 403);
     },
   },
   {
@@ -45,12 +49,8 @@ export const PROTOCOL_CHECKS: readonly ConformanceCheck[] = [
     async run({ instance, signal }) {
       const { address } = instance.access;
       requireEqual("tables", await instance.tables(), []);
-      const { text } = await callFunction(address, "query", "e2e:ping", {}, { signal });
-      const { errorMessage = text } = (parseJson(text) ?? {}) as { errorMessage?: string };
-      requireEqual("error message", errorMessage.replace(/ID: \w+/, "ID: …").split("\n", 2), [
-        "[Request ID: …] Server Error",
-        "Could not find public function for 'e2e:ping'.",
-      ]);
+      const query = await callFunction(address, "query", "e2e:ping", {}, { signal });
+      requireFunctionError(query, "Could not find public function for 'e2e:ping'.");
       await requireFailure(instance.call("query", "e2e:ping", {}), /functions are not deployed/);
       await requireFailure(
         createConvexQueryClient(address, signal).query("e2e:ping", {}),

@@ -19,7 +19,7 @@ import { createDerivedKeyCheck, PROTOCOL_CHECKS } from "./protocol";
  * Parameters of the generated test data set. It contains every Convex value type, and is large enough that its import
  * is uploaded in several parts.
  */
-const DATASET = { seed: 20_261_223, bytes: 12 * 2 ** 20, files: 12 };
+const DATASET = { seed: 20_261_223, bytes: 13 * 2 ** 20, files: 12 };
 
 export interface ConformanceOptions {
   /** Folder for the checks' working files. */
