@@ -2,10 +2,12 @@
 import type { Environment } from "../../environments/schema";
 import { readPlan } from "./diff/plan";
 import { planFilePath, withTemporaryPlanFolder } from "./diff/planner";
+import { NomadOperatorClient } from "../systems/nomad/operator";
 import { connectAsDeployer } from "../systems/terraform/nomad";
 import type { PlatformOrLabStackId, Terraform } from "../systems/terraform/terraform";
 import type { LockedApplyRunner } from "./claim";
 import { followDeployments } from "./deployment-progress";
+import { stopReplacedSystemJobs } from "./replaced-jobs";
 
 export interface DeployOptions {
   readonly terraform: Pick<Terraform, "plan" | "show" | "applyPlan">;
@@ -72,6 +74,10 @@ async function confirmAndApply(
   await underClaim(stack, async (track) => {
     // Check for an interrupt here, because acquiring the claim can take seconds.
     if (signal?.aborted) throw new Error(`interrupted before ${stack} was applied`);
+    if (nomad) {
+      const operator = new NomadOperatorClient(nomad.endpoint);
+      await stopReplacedSystemJobs(nomad, operator, listPlannedJobs(stack, plan, ["replace"]), { say, signal });
+    }
     const following = nomad && followDeployments(nomad, jobs, Date.now(), say);
     try {
       await terraform.applyPlan(stack, file, {
@@ -88,12 +94,10 @@ async function confirmAndApply(
   return "deployed";
 }
 
-/** Lists the Nomad jobs that a plan creates, updates or replaces. */
-export function listPlannedJobs(stack: string, plan: unknown): string[] {
+/** Lists the Nomad jobs for which a plan has one of the actions. */
+export function listPlannedJobs(stack: string, plan: unknown, actions = ["create", "update", "replace"]): string[] {
   return readPlan(stack, plan).changes.flatMap(({ type, address, action }) =>
-    type === "nomad_job" && ["create", "update", "replace"].includes(action)
-      ? [address.slice("nomad_job.".length)]
-      : [],
+    type === "nomad_job" && actions.includes(action) ? [address.slice("nomad_job.".length)] : [],
   );
 }
 

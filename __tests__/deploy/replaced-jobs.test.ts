@@ -1,0 +1,14 @@
+import { stopReplacedSystemJobs } from "../../scripts/deploy/replaced-jobs";
+
+test("only a replaced system job is stopped, and the apply waits until its tasks have exited", async () => {
+  const types: Record<string, string> = { gateway: "system", api: "service" };
+  const statuses = ["running", "complete"];
+  const nomad = {
+    job: async (id: string) => (id in types ? { Type: types[id] } : undefined),
+    deregister: jest.fn(),
+    allocations: async () => [{ ClientStatus: "failed" }, { ClientStatus: statuses.shift() }],
+  };
+  await stopReplacedSystemJobs(nomad as never, nomad as never, ["api", "purged", "gateway"], { say: () => undefined });
+  expect(nomad.deregister.mock.calls).toEqual([["gateway", false]]);
+  expect(statuses).toEqual([]);
+});
