@@ -19,5 +19,7 @@ fi
 
 instance=(--instance-name "$INSTANCE_NAME" --instance-secret "$INSTANCE_SECRET")
 if [ "$1" = admin-key ]; then exec "${backend[@]}" keygen admin-key "${instance[@]}"; fi
+# The data move requires a page that holds a large table, because SQLite reloads the table for each page.
+export EXPORT_WORKER_PAGE_SIZE=${EXPORT_WORKER_PAGE_SIZE:-10000000}
 exec "${backend[@]}" --port "${DOUBLE_API_PORT:-3210}" --site-proxy-port "${DOUBLE_SITE_PORT:-3211}" "${instance[@]}" \
   --disable-beacon --local-storage /convex/data/convex_local_storage /convex/data/convex_local_backend.sqlite3

@@ -1,0 +1,105 @@
+/**
+ * `npm run bench:sqlite -- IMAGE 15MiB 30MiB` imports that many bytes of candles into a container of Convex's image on
+ * SQLite, and exports them with the default page size and with one page. It prints the figures that calibrate
+ * SQLITE_ROW_LOAD in scripts/data/convex/reference-figures.ts.
+ */
+import { randomBytes } from "node:crypto";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Size } from "../../../contracts/units";
+import { errorMessage, formatColumns } from "../../command/format";
+import { pollUntil } from "../../command/poll";
+import { exportSnapshot } from "../../data/convex/export";
+import { formatBytes } from "../../data/convex/size";
+import { APP_TABLES } from "../../data/dataset/app-tables";
+import { writeDataset } from "../../data/dataset/write";
+import { validateSnapshot } from "../../data/snapshot/validate";
+import { computeAdminKey } from "../../systems/convex/admin-key";
+import { createConvexCli } from "../../systems/convex/cli";
+import { importSnapshot } from "../../systems/convex/import";
+import { ConvexInstance } from "../../systems/convex/instance";
+import { DockerClient } from "../../systems/docker";
+import { EXPORT_PAGE_SIZE_VARIABLE } from "../../systems/legacy/convex-backend";
+
+/** Name of the container, its volume and its Convex instance. */
+const NAME = `gvfx-bench-sqlite-${process.pid}`;
+const SECRET = randomBytes(32);
+const START_TIMEOUT_MS = 300_000;
+const docker = new DockerClient();
+
+/** Runs `use` against a newly started backend, so that its peak memory is that of `use` alone. */
+async function withBackend<T>(
+  image: string,
+  pageSize: number,
+  use: (instance: ConvexInstance) => Promise<T>,
+): Promise<T> {
+  const variables = {
+    INSTANCE_NAME: NAME,
+    INSTANCE_SECRET: SECRET.toString("hex"),
+    DISABLE_BEACON: "true",
+    [EXPORT_PAGE_SIZE_VARIABLE]: pageSize,
+  };
+  try {
+    await docker.text([
+      ...["run", "--detach", "--name", NAME, "--publish", "127.0.0.1::3210", "--volume", `${NAME}:/convex/data`],
+      ...Object.entries(variables).flatMap(([name, value]) => ["--env", `${name}=${value}`]),
+      image,
+    ]);
+    const instance = new ConvexInstance({
+      side: "legacy",
+      address: `http://${(await docker.text(["port", NAME, "3210"])).trim()}`,
+      adminKey: async () => computeAdminKey(NAME, SECRET),
+      instanceName: async () => NAME,
+    });
+    await pollUntil(() => instance.version().catch(() => ""), Boolean, { ms: START_TIMEOUT_MS, everyMs: 500 });
+    await instance.counts();
+    return await use(instance);
+  } finally {
+    await docker.text(["rm", "--force", NAME]);
+  }
+}
+
+async function readPeakMemory(): Promise<string> {
+  const status = await docker.text(["exec", NAME, "cat", "/proc/1/status"]);
+  return formatBytes(1_024 * Number(/^VmHWM:\s*(\d+)/m.exec(status)![1]));
+}
+
+/** Returns one table row for each page size. */
+async function measureExports(image: string, size: Size, folder: string): Promise<string[][]> {
+  const tables = [{ ...APP_TABLES[0], share: 1 }];
+  const set = await writeDataset(join(folder, "set.zip"), { seed: 1, tables, bytes: size.bytes, fileShare: 0 });
+  const candles = set.documents[tables[0].name];
+  const report = await validateSnapshot(set.path, { filesRequired: false });
+  await withBackend(image, 1_000, (instance) => importSnapshot(instance, report, { recordFolder: folder }));
+  const rows: string[][] = [];
+  for (const pageSize of [1_000, 2 * candles])
+    await withBackend(image, pageSize, async (instance) => {
+      const [before, began] = [await readPeakMemory(), Date.now()];
+      const cli = createConvexCli(instance.access, { variables: process.env });
+      await exportSnapshot(instance, cli, join(folder, `${pageSize}.zip`));
+      const seconds = ((Date.now() - began) / 1_000).toFixed(1);
+      rows.push([formatBytes(set.bytes), `${candles}`, `${pageSize}`, seconds, before, await readPeakMemory()]);
+    });
+  return rows;
+}
+
+async function main([image, ...sizes]: readonly string[]): Promise<void> {
+  if (sizes.length === 0) throw new Error("No size was given. Fix: npm run bench:sqlite -- IMAGE 15MiB 30MiB");
+  const rows = [["exported", "candles", "page size", "seconds", "peak memory before", "after"]];
+  for (const size of sizes.map((text) => Size.parse(text))) {
+    const folder = mkdtempSync(join(tmpdir(), `${NAME}-`));
+    try {
+      rows.push(...(await measureExports(image, size, folder)));
+    } finally {
+      rmSync(folder, { recursive: true, force: true });
+      await docker.text(["volume", "rm", "--force", NAME]);
+    }
+  }
+  console.log(formatColumns(rows, () => true).join("\n"));
+}
+
+main(process.argv.slice(2)).catch((error: unknown) => {
+  console.error(errorMessage(error));
+  process.exitCode = 1;
+});
