@@ -1,4 +1,5 @@
 /** Handles interrupt signals and closed output streams. */
+import { setMaxListeners } from "node:events";
 import { closeSync } from "node:fs";
 import { isatty } from "node:tty";
 
@@ -14,6 +15,8 @@ export async function withInterruptSignal<T>(
   onInterrupt: () => void = () => undefined,
 ): Promise<T> {
   const stop = new AbortController();
+  // Every request and child process that runs at the same time listens, so many listeners are no sign of a leak.
+  setMaxListeners(0, stop.signal);
   const interrupt = (): void => {
     if (stop.signal.aborted) return;
     stop.abort();

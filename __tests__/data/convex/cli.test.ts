@@ -160,14 +160,11 @@ test.each([
   await expect(cli("").deploy(folder)).rejects.toThrow(message);
 });
 
-test("environment variable values pass only through standard input and output, unchanged", async () => {
-  const store = cli(`
-    if (process.argv[3] === "list") console.log("A\\nB");
-    if (process.argv[3] === "get") console.log(process.argv[4] === "A" ? "one" : "two\\nlines\\n");`);
-  expect(await store.environment()).toEqual({ A: "one", B: "two\nlines\n" });
+test("an environment variable's value passes only through standard input", async () => {
+  const store = cli("");
   await store.setEnvironment({ TOKEN: "hunter2" });
   expect(call()).toMatchObject({ args: ["env", "set", "--force", "TOKEN"], stdin: "hunter2\n" });
   await store.removeEnvironment("TOKEN");
   expect(call().args).toEqual(["env", "remove", "TOKEN"]);
-  expect(lines.join()).not.toContain("two");
+  expect(lines.join()).not.toContain("hunter2");
 });

@@ -72,8 +72,6 @@ export interface ConvexCli {
   importSnapshot(path: string): Promise<void>;
   /** Deploys functions and schema with `convex deploy`. @param folder the app's checkout, which is not modified */
   deploy(folder: string): Promise<void>;
-  /** Returns the deployment's environment variables with their values. */
-  environment(): Promise<Readonly<Record<string, string>>>;
   /** Sets the given variables with `convex env set --force`, leaving all others unchanged. */
   setEnvironment(values: Readonly<Record<string, string>>): Promise<void>;
   /** Runs `convex env remove`. A missing variable is not an error. */
@@ -96,26 +94,11 @@ export function createConvexCli(access: ConvexAdminAccess, io: CliDependencies):
       await chmod(path, 0o600);
     },
     importSnapshot: (path) =>
-      withTemporaryProject(
-        io,
-        async (project) => void (await run(["import", "--replace-all", "-y", resolve(path)], project)),
-      ),
+      withTemporaryProject(io, (project) => run(["import", "--replace-all", "-y", resolve(path)], project)),
     deploy: (folder) =>
       withTemporaryProject(io, async (project) => {
         await copyFunctions(folder, project);
         await run(["deploy", "--typecheck", "disable", "-y"], project);
-      }),
-    environment: () =>
-      withTemporaryProject(io, async (project) => {
-        const names = (await run(["env", "list", "--names-only"], project))
-          .split("\n")
-          .map((line) => line.trim())
-          .filter((line) => /^[A-Za-z_][A-Za-z0-9_]*$/.test(line));
-        const values: Record<string, string> = {};
-        // Get each value separately, because `env list` quotes multi-line values. Strip the newline that `env get`
-        // appends.
-        for (const name of names) values[name] = (await run(["env", "get", name], project)).replace(/\n$/, "");
-        return values;
       }),
     setEnvironment: (values) =>
       withTemporaryProject(io, async (project) => {
@@ -188,14 +171,14 @@ async function copyFunctions(source: string, { folder }: TemporaryProject): Prom
       await symlink(resolve(modules, name), join(folder, "node_modules", name));
 }
 
-/** Runs the Convex CLI and returns its standard output. */
+/** Runs the Convex CLI, and relays its standard error. Standard output may contain a secret, and is discarded. */
 async function runCli(
   access: ConvexAdminAccess,
   args: readonly string[],
   { folder }: TemporaryProject,
   { variables, signal, onLine = () => undefined, packageFolder = CONVEX_PACKAGE_FOLDER }: CliDependencies,
   input = "",
-): Promise<string> {
+): Promise<void> {
   const key = await access.adminKey();
   const kept = Object.fromEntries(
     INHERITED_VARIABLES.flatMap((name) => (variables[name] === undefined ? [] : [[name, variables[name]]])),
@@ -213,7 +196,7 @@ async function runCli(
         CONVEX_SELF_HOSTED_URL: access.address,
         CONVEX_SELF_HOSTED_ADMIN_KEY: key,
       },
-      stdio: ["pipe", "pipe", "pipe"],
+      stdio: ["pipe", "ignore", "pipe"],
     });
     let interrupted = false;
     let forced: NodeJS.Timeout | undefined;
@@ -223,7 +206,6 @@ async function runCli(
       forced = setTimeout(() => child.kill("SIGKILL"), KILL_TIMEOUT_MS);
     };
     signal?.addEventListener("abort", stop, { once: true });
-    let output = "";
     const recentLines: string[] = [];
     const relay = (line: string): void => {
       const redacted = line.replaceAll(key, "<admin key>").trim();
@@ -232,8 +214,6 @@ async function runCli(
       if (recentLines.length > MAX_RECENT_LINES) recentLines.shift();
       onLine(redacted);
     };
-    // Standard output may contain a secret, so return it to the caller without relaying it.
-    child.stdout.setEncoding("utf8").on("data", (text: string) => (output += text));
     eachLine(child.stderr, relay);
     child.stdin.on("error", () => undefined);
     child.stdin.end(input);
@@ -248,7 +228,7 @@ async function runCli(
     child.once("close", (status, killedBy) => {
       settle();
       if (interrupted) return fail(new CliFailure(`${command} was interrupted`, recentLines));
-      if (status === 0) return done(output);
+      if (status === 0) return done();
       fail(
         new CliFailure(
           `${command} at ${access.side} (${access.address}) ${killedBy ? `was killed by ${killedBy}` : `exited with status ${status}`}: ${recentLines.slice(-5).join(" | ") || "no output"}`,

@@ -148,6 +148,12 @@ export class ConvexInstance extends ConvexApi {
     }
   }
 
+  /** Returns the environment variables of the functions. The values are secrets. */
+  async environment(): Promise<ReadonlyMap<string, string>> {
+    const rows = (await this.system("_system/cli/queryEnvironmentVariables:default", {})) as ConvexDocument[];
+    return new Map(rows.map(({ name, value }) => [String(name), String(value)]));
+  }
+
   /** Lists the backend's imports, newest first if the backend sorts them. */
   async imports(): Promise<ImportStatus[]> {
     const list = (await this.system("_system/cli/queryImport:list", {})) as unknown as readonly ConvexDocument[];

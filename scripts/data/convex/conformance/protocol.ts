@@ -72,12 +72,12 @@ export const PROTOCOL_CHECKS: readonly ConformanceCheck[] = [
   },
   {
     what: "environment variables are kept, including multi-line values",
-    async run({ cli }) {
+    async run({ cli, instance }) {
       const value = "one 'two'\n$three = \"four\"";
       await cli.setEnvironment({ [TEST_VARIABLE_NAME]: value });
-      requireEqual("value", (await cli.environment())[TEST_VARIABLE_NAME], value);
+      requireEqual("value", (await instance.environment()).get(TEST_VARIABLE_NAME), value);
       await cli.removeEnvironment(TEST_VARIABLE_NAME);
-      requireEqual("value after its removal", (await cli.environment())[TEST_VARIABLE_NAME], undefined);
+      requireEqual("value after its removal", (await instance.environment()).get(TEST_VARIABLE_NAME), undefined);
     },
   },
 ];

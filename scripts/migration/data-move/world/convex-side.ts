@@ -60,7 +60,7 @@ export function createConvexAdminClient(
         return typeof started_at === "string" ? started_at : undefined;
       return undefined;
     },
-    environment: async () => new Map(Object.entries(await cli.environment())),
+    environment: () => instance.environment(),
     setVariable: (name, value) => cli.setEnvironment({ [name]: value }),
     removeVariable: (name) => cli.removeEnvironment(name),
     async exportTo(file) {
