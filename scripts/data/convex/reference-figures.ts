@@ -25,14 +25,14 @@ export function computeCost(
 const GB = 1e9;
 const secondsPerGb = (seconds: number): LinearCost => ({ perDocumentByte: seconds / GB, perFileByte: seconds / GB });
 
-/** Seconds per operation. Measured on two cores against the double of Convex, except `importDocuments`, an assumption. */
+/** Seconds per operation, fitted to the real backend on two cores (docs/reference/measured.md#the-data-move). */
 export const REFERENCE_SECONDS = {
-  export: secondsPerGb(40),
+  export: { ...secondsPerGb(40), perDocument: 110e-6 },
   validateSnapshot: secondsPerGb(25),
   validateImport: secondsPerGb(30),
   diffSnapshots: secondsPerGb(45),
   /** Writing documents and index entries, if the write throttle does not slow it. */
-  importDocuments: { perDocumentByte: 100 / GB, perDocument: 60e-6, perIndexEntry: 40e-6 },
+  importDocuments: { perDocumentByte: 100 / GB, perDocument: 110e-6, perIndexEntry: 70e-6 },
   /** Uploading the snapshot, and storing its files. Neither is throttled. */
   importFiles: { perDocumentByte: 10 / GB, perFileByte: 40 / GB },
 } as const satisfies Record<string, LinearCost>;
@@ -48,13 +48,10 @@ export const THROTTLED_BYTES: LinearCost = { perDocumentByte: 1, perDocument: 40
 /** The write throttle of the platform's Convex, as its job sets it whatever its memory limit. */
 export const THROTTLE_BYTES_PER_SECOND = Number(convexSettings(MIN_CONVEX_MEMORY).MAX_BYTES_WRITTEN_PER_SECOND);
 
-/**
- * Bytes that an import writes. Fitted to a model of Convex's Postgres schema, in which candles took 5.8 times their
- * exported size on disk, and 7.8 times in WAL. The snapshot's compression is an assumption.
- */
+/** Bytes that an import writes, fitted to the same measurements. The snapshot's compression is an assumption. */
 export const IMPORT_BYTES = {
-  database: { perDocumentByte: 1.3, perDocument: 300, perIndexEntry: 400 },
-  wal: { perDocumentByte: 1.5, perDocument: 400, perIndexEntry: 560 },
+  database: { perDocumentByte: 1.3, perDocument: 300, perIndexEntry: 510 },
+  wal: { perDocumentByte: 1.5, perDocument: 400, perIndexEntry: 750 },
   snapshot: { perDocumentByte: 0.3, perFileByte: 1 },
 } as const satisfies Record<string, LinearCost>;
 
@@ -65,5 +62,8 @@ export const BACKUP_COMPRESSION = 0.6;
 /** Assumed lower bound on the rate at which a base backup is copied, verified and stored. */
 export const BASE_BACKUP_BYTES_PER_SECOND = 10e6;
 
-/** Time and memory for a Convex on SQLite to load one candle. Larger documents take more. */
-export const SQLITE_ROW_LOAD = { seconds: 12e-6, bytes: 3_000 } as const;
+/**
+ * Time and memory for a Convex on SQLite to load one candle (`npm run bench:sqlite`). Larger documents take more.
+ * `pagedBytes` applies to a table of several pages, whose repeated loads leave freed memory with the process.
+ */
+export const SQLITE_ROW_LOAD = { seconds: 16e-6, bytes: 5_200, pagedBytes: 18_000 } as const;

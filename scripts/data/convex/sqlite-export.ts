@@ -34,18 +34,21 @@ export async function planSqliteExport(instance: InspectedInstance): Promise<Sql
     const laterPages = Math.floor(tableRows / backend.exportPageSize);
     return sum + laterPages * tableRows - (backend.exportPageSize * laterPages * (laterPages + 1)) / 2;
   }, 0);
-  return { ...backend, largestTable: { name, rows }, neededBytes: rows * SQLITE_ROW_LOAD.bytes, reloadedRows };
+  const neededBytes = rows * (rows > backend.exportPageSize ? SQLITE_ROW_LOAD.pagedBytes : SQLITE_ROW_LOAD.bytes);
+  return { ...backend, largestTable: { name, rows }, neededBytes, reloadedRows };
 }
 
 /** Returns why an export would endanger the running backend; empty if it would not. */
 export function findSqliteExportProblems(plan: SqliteExportPlan, acceptLowMemory: boolean): string[] {
   const { largestTable, neededBytes, availableBytes, reloadedRows, exportPageSize } = plan;
   const problems: string[] = [];
+  const restart = `restart it with ${EXPORT_PAGE_SIZE_VARIABLE}=${2 * largestTable.rows} in its environment`;
   if (!acceptLowMemory && neededBytes > (availableBytes ?? 0))
     problems.push(
       `legacy's Convex is on SQLite, so an export loads all ${largestTable.rows} rows of ${largestTable.name} into memory, ` +
         `about ${formatBytes(neededBytes)}, but ${describeAvailableMemory(availableBytes)}: the backend could be killed. ` +
-        `Fix: free memory or add swap on that host; restarting the backend releases what it has cached. ` +
+        `Fix: ${largestTable.rows > exportPageSize ? `${restart}, which needs a third of that, or ` : ""}` +
+        `free memory or add swap on that host. ` +
         `To take the risk, give \`data move\` or \`data export\` the option --accept-low-memory`,
     );
   const reloadMs = reloadedRows * SQLITE_ROW_LOAD.seconds * 1_000;
@@ -53,8 +56,7 @@ export function findSqliteExportProblems(plan: SqliteExportPlan, acceptLowMemory
     problems.push(
       `legacy's Convex is on SQLite and exports ${exportPageSize} rows at a time, loading the rest of the table for each page: ` +
         `every export would block it for about ${formatElapsed(reloadMs)}. ` +
-        `Fix: restart it with ${EXPORT_PAGE_SIZE_VARIABLE}=${2 * largestTable.rows} in its environment, ` +
-        `such as in front of \`npx convex dev\``,
+        `Fix: ${restart}, such as in front of \`npx convex dev\``,
     );
   return problems;
 }
