@@ -469,11 +469,9 @@ job "gvfx-backup-stream" {
             },
             "backupJob": "gvfx-backup",
             "buckets": [
-              "convex-exports",
               "convex-files",
               "convex-modules",
-              "convex-search",
-              "convex-snapshot-imports"
+              "convex-search"
             ],
             "dataJobs": [
               "gvfx-postgres",

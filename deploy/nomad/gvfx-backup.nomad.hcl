@@ -293,11 +293,9 @@ job "gvfx-backup" {
             },
             "backupNode": "server-2",
             "buckets": [
-              "convex-exports",
               "convex-files",
               "convex-modules",
-              "convex-search",
-              "convex-snapshot-imports"
+              "convex-search"
             ],
             "clusterSnapshots": {
               "consul": {
@@ -1070,11 +1068,9 @@ job "gvfx-backup" {
             },
             "backupNode": "server-2",
             "buckets": [
-              "convex-exports",
               "convex-files",
               "convex-modules",
-              "convex-search",
-              "convex-snapshot-imports"
+              "convex-search"
             ],
             "clusterSnapshots": {
               "consul": {

@@ -116,9 +116,10 @@ job "gvfx-objectstore" {
       }
 
       env {
-        GVFX_INITIALIZE = "no"
-        MINIO_BROWSER   = "off"
-        MINIO_UPDATE    = "off"
+        GVFX_INITIALIZE                = "no"
+        MINIO_API_STALE_UPLOADS_EXPIRY = "168h"
+        MINIO_BROWSER                  = "off"
+        MINIO_UPDATE                   = "off"
       }
 
       resources {
@@ -245,16 +246,21 @@ job "gvfx-objectstore" {
             [ "$tries" -lt 60 ] || { echo "buckets: MinIO at $MINIO_URL was unreachable or rejected the root credentials for 60 s" >&2; exit 1; }
             sleep 1
           done
-          for bucket in convex-exports convex-snapshot-imports convex-modules convex-files convex-search; do
-            mc --quiet mb --ignore-existing "gvfx/$bucket"
-            mc --quiet version enable "gvfx/$bucket" >/dev/null
-            mc --quiet ilm rule import "gvfx/$bucket" </local/lifecycle.json >/dev/null
-          done
+          buckets() { # RULES_FILE BUCKET...
+            rules=$1
+            shift
+            for bucket in "$@"; do
+              mc --quiet mb --ignore-existing "gvfx/$bucket"
+              mc --quiet version enable "gvfx/$bucket" >/dev/null
+              mc --quiet ilm rule import "gvfx/$bucket" <"$rules" >/dev/null
+            done
+          }
+          buckets /local/lifecycle.json convex-files convex-modules convex-search
+          buckets /local/expiry.json convex-exports convex-snapshot-imports
           mc --quiet mb --ignore-existing gvfx/gvfx-backup-marker
           user() { # POLICY KEY SECRET
             printf '%s\n%s\n' "$2" "$3" | mc --quiet admin user add gvfx >/dev/null
             mc --quiet admin policy create gvfx "$1" "/local/$1-policy.json" >/dev/null
-            # Attaching what is attached already is an error to mc.
             said=$(mc --quiet admin policy attach gvfx "$1" --user "$2" 2>&1) && return 0
             case $(mc --quiet admin policy entities gvfx --user "$2") in *"$1"*) ;; *) echo "buckets: the policy $1 cannot be attached: $said" >&2; exit 1 ;; esac
           }
@@ -407,6 +413,44 @@ job "gvfx-objectstore" {
                 },
                 "NoncurrentVersionExpiration": {
                   "NoncurrentDays": 30
+                },
+                "Expiration": {
+                  "ExpiredObjectDeleteMarker": true
+                }
+              }
+            ]
+          }
+        EOT
+      }
+
+      template {
+        destination          = "local/expiry.json"
+        env                  = false
+        perms                = "0644"
+        change_mode          = "noop"
+        error_on_missing_key = true
+
+        data = <<-EOT
+          {
+            "Rules": [
+              {
+                "ID": "gvfx-expiry",
+                "Status": "Enabled",
+                "Filter": {
+                  "Prefix": ""
+                },
+                "Expiration": {
+                  "Days": 8
+                }
+              },
+              {
+                "ID": "gvfx-retention",
+                "Status": "Enabled",
+                "Filter": {
+                  "Prefix": ""
+                },
+                "NoncurrentVersionExpiration": {
+                  "NoncurrentDays": 1
                 },
                 "Expiration": {
                   "ExpiredObjectDeleteMarker": true
