@@ -33,7 +33,13 @@ function compileSources(options) {
     );
     const unknown = /^Could not resolve "([^./].*?)"/m.exec(error.errors.map(({ text }) => text).join("\n"))?.[1];
     throw new SourceError(
-      `${lines.join("\n")}\nNothing was run: the source does not compile.\nFix: ${unknown ? `npm ci, or if ${unknown} is your own dependency: npm install ${unknown}` : "correct that line or the one before: a comma or a bracket may be missing"}; then rerun the command`,
+      `${lines.join("\n")}\nNothing was run: the source does not compile.\n` +
+        `Fix: ${
+          unknown
+            ? `npm ci, or if ${unknown} is your own dependency: npm install ${unknown}`
+            : "correct that line or the one before: a comma or a bracket may be missing"
+        }` +
+        `; then rerun the command`,
     );
   }
 }
@@ -60,7 +66,9 @@ function runModuleScript(script, file, map) {
     script.runInThisContext()(module.exports, createRequire(file), module, file, dirname(file));
   } catch (error) {
     throw new SourceError(
-      `${locateError(error, file, map)}${error?.message ?? error}\nNothing was run: the source throws at that line.\nFix: import or define what is missing, or correct that line; then rerun the command`,
+      `${locateError(error, file, map)}${error?.message ?? error}\n` +
+        `Nothing was run: the source throws at that line.\n` +
+        `Fix: import or define what is missing, or correct that line; then rerun the command`,
       { cause: error },
     );
   }

@@ -451,7 +451,8 @@ describeUnless(labMissing(), "the lab", () => {
         "witness",
         "sh",
         "-c",
-        `jq '.client = {enabled: true, node_class: "witness", options: {"fingerprint.denylist": "env_aws,env_azure,env_digitalocean,env_gce"}}' /tmp/agent.json >${config} && systemctl restart nomad`,
+        `jq '.client = {enabled: true, node_class: "witness", options: {"fingerprint.denylist": ` +
+          `"env_aws,env_azure,env_digitalocean,env_gce"}}' /tmp/agent.json >${config} && systemctl restart nomad`,
       );
       // A starting client waits a minute for Vault, which the tailnet policy blocks for the witness.
       await eventually(120, async () =>

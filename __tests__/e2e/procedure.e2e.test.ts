@@ -187,7 +187,9 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
       const runs = await runsSince(since);
       rehearsal = { seconds, longGaps: findIngestionGaps(runs, INGESTION_GAP_GOAL_MS) };
       says(
-        `rehearsal: ${seconds.toFixed(0)} s; ${runs.length} ingestion runs of ${new Set(runs.map(({ instance }) => instance)).size} workers, longest gap ${Math.max(0, ...findIngestionGaps(runs, 0).map(({ ms }) => ms))} ms`,
+        `rehearsal: ${seconds.toFixed(0)} s; ` +
+          `${runs.length} ingestion runs of ${new Set(runs.map(({ instance }) => instance)).size} workers, ` +
+          `longest gap ${Math.max(0, ...findIngestionGaps(runs, 0).map(({ ms }) => ms))} ms`,
       );
       expect(new Set(runs.map(({ instance }) => instance)).size).toBeGreaterThanOrEqual(4);
       expect({ overlaps: findIngestionOverlaps(runs), duplicateRuns: findDuplicateIngestionRuns(runs) }).toEqual({

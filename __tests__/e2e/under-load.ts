@@ -109,7 +109,10 @@ export async function underLoad(what: string, work: () => Promise<unknown>): Pro
   };
   const { failed } = measured;
   process.stderr.write(
-    `${what}: ${measured.seconds.toFixed(0)} s, ${failed.GET + failed.POST} of ${measured.sent} requests failed (${failed.GET} reads, ${failed.POST} writes), ${measured.lost} writes lost, ${measured.repeated} repeated, smallest quorum ${measured.smallestQuorum} of 3, no leader for ${measured.leaderlessMs} ms at most, ${measured.overlaps} overlaps of workers, longest gap of ingestion ${measured.longestGapMs} ms\n`,
+    `${what}: ${measured.seconds.toFixed(0)} s, ${failed.GET + failed.POST} of ${measured.sent} requests failed ` +
+      `(${failed.GET} reads, ${failed.POST} writes), ${measured.lost} writes lost, ${measured.repeated} repeated, ` +
+      `smallest quorum ${measured.smallestQuorum} of 3, no leader for ${measured.leaderlessMs} ms at most, ` +
+      `${measured.overlaps} overlaps of workers, longest gap of ingestion ${measured.longestGapMs} ms\n`,
   );
   for (const { atSeconds, method, kind, detail } of [...api.firstFailures, ...frontend.firstFailures].slice(0, 3))
     process.stderr.write(`  first failures: ${method} at ${atSeconds.toFixed(1)} s, ${kind}: ${detail}\n`);

@@ -162,7 +162,8 @@ function healthWaitViolations(job: ReadJob, block: ResourceArguments): string[] 
     const timeout = block.timeouts?.[action];
     if (!timeout || Duration.parse(timeout).nanoseconds <= longest)
       messages.push(
-        `the ${action} timeout (${timeout ?? "5m by default"}) does not exceed the job's progress and healthy deadlines: the apply would time out first. Fix: create the job with NomadJob`,
+        `the ${action} timeout (${timeout ?? "5m by default"}) does not exceed the job's progress ` +
+          `and healthy deadlines: the apply would time out first. Fix: create the job with NomadJob`,
       );
   }
   return messages.map((message) => `[waits-for-health] ${job.ID}: ${message}`);

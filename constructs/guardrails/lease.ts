@@ -106,7 +106,9 @@ function settingsViolations(job: ReadJob, task: ReadTask): (string | false)[] {
     settings.owner !== "nomad" &&
       `would run while the owner is ${JSON.stringify(settings.owner)}: legacy's worker has its own lease program. Fix: set owner to "nomad"`,
     (settings.keys?.owner !== workerOwner || settings.keys.lease !== workerLease) &&
-      `takes a lease on ${JSON.stringify(settings.keys?.lease)} under owner key ${JSON.stringify(settings.keys?.owner)}: other workers of namespace ${job.Namespace} use ${workerLease} and ${workerOwner}, and would run alongside it. Fix: use those keys`,
+      `takes a lease on ${JSON.stringify(settings.keys?.lease)} under owner key ` +
+        `${JSON.stringify(settings.keys?.owner)}: other workers of namespace ${job.Namespace} use ${workerLease} ` +
+        `and ${workerOwner}, and would run alongside it. Fix: use those keys`,
     settings.containment !== "container" &&
       `has containment ${JSON.stringify(settings.containment)}: in a container every process except init and the lease program must be killed. Fix: set containment to "container"`,
     settings.fence !== "kernel-timer" &&

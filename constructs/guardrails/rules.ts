@@ -53,7 +53,9 @@ export const JOB_RULES: readonly JobRule[] = [
           .map(
             (p) =>
               p.HostNetwork !== HOST_NETWORK &&
-              `port ${p.Label} is published on ${p.HostNetwork ? `host network "${p.HostNetwork}"` : "the node's default network"}: it could be a public address. Fix: use host network "${HOST_NETWORK}"`,
+              `port ${p.Label} is published on ` +
+                `${p.HostNetwork ? `host network "${p.HostNetwork}"` : "the node's default network"}: ` +
+                `it could be a public address. Fix: use host network "${HOST_NETWORK}"`,
           ),
       ),
       ...groups(job, (group) =>

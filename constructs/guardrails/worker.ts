@@ -169,7 +169,10 @@ export const ownVariables: JobRule = {
           .filter((path) => path === undefined || !own.includes(path))
           .map(
             (path) =>
-              `template ${template.DestPath} reads ${path === undefined ? "variables without naming their path" : `variable ${path}`}: another service's tuning could start a second scheduler, and its secrets are denied to this job. Fix: read ${own.length ? own.map((p) => `"${p}"`).join(" or ") : "none, or make the job a service of the app"}`,
+              `template ${template.DestPath} reads ` +
+              `${path === undefined ? "variables without naming their path" : `variable ${path}`}: ` +
+              `another service's tuning could start a second scheduler, and its secrets are denied to this job. ` +
+              `Fix: read ${own.length ? own.map((p) => `"${p}"`).join(" or ") : "none, or make the job a service of the app"}`,
           ),
       ),
     );

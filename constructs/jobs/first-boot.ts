@@ -13,9 +13,12 @@ import { loadShellScript } from "../shell-script";
 const VALID_PERMIT_CONDITION = `[ -s "$permit" ] && [ "$(cat "$permit")" -gt "$(date +%s)" ]`;
 
 function refusalCommands(program: string, volume: string): string {
-  return `echo "${program}: the volume at ${volume} is empty, and this is not the first boot: the disk is not mounted, or the job runs on the wrong node." >&2
-  echo "${program}: mount the disk on the data node, or restore a backup. For a first boot run gvfx deploy; with cdktf alone, set dataPlane.initializeEmptyVolumes = true for one deploy." >&2
-  exit 78`;
+  return (
+    `echo "${program}: the volume at ${volume} is empty, and this is not the first boot: the disk is not mounted, or the job runs on the wrong node." >&2
+  echo "${program}: mount the disk on the data node, or restore a backup. For a first boot run gvfx deploy; ` +
+    `with cdktf alone, set dataPlane.initializeEmptyVolumes = true for one deploy." >&2
+  exit 78`
+  );
 }
 
 /**

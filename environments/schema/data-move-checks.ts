@@ -19,7 +19,8 @@ export function validateDataMoveSettings({
     findings.push({
       path: "dataMove.app.from",
       message:
-        "is \"folder\" outside a lab: the platform's Convex would get this repository's doubles of the app's functions; name the app's repository and the commit that runs on the legacy host",
+        "is \"folder\" outside a lab: the platform's Convex would get this repository's doubles of the app's " +
+        "functions; name the app's repository and the commit that runs on the legacy host",
       example: "repository",
     });
   const needed = lease.stopGrace.plus(STOP_TIME_AFTER_GRACE);

@@ -302,7 +302,9 @@ test.each(["a", "a/b.c", "..a", "ü", "a b", "019c-7"])("%j is a valid file path
 test("decodes a key according to the listing's encoding type", () => {
   const page = (encoding: string, key: string) =>
     parseVersionListing(
-      `<ListVersionsResult>${encoding}<IsTruncated>false</IsTruncated><Version><Key>${key}</Key><LastModified>2026-01-01T00:00:00Z</LastModified><Size>1</Size><VersionId>1</VersionId><IsLatest>true</IsLatest></Version></ListVersionsResult>`,
+      `<ListVersionsResult>${encoding}<IsTruncated>false</IsTruncated><Version><Key>${key}</Key>` +
+        `<LastModified>2026-01-01T00:00:00Z</LastModified><Size>1</Size><VersionId>1</VersionId>` +
+        `<IsLatest>true</IsLatest></Version></ListVersionsResult>`,
     ).versions[0].key;
   expect(page("<EncodingType>url</EncodingType>", "a+b%2B%C3%BC/c")).toBe("a b+ü/c");
   expect(page("", "a+b%2B &amp;&#x27;&#252;")).toBe("a+b%2B &'ü");

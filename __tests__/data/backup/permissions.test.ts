@@ -99,7 +99,9 @@ describe("in MinIO", () => {
       mkdirSync(join(root, "bin"));
       writeFileSync(
         join(root, "bin/mc"),
-        `#!/bin/sh\necho "$*" >>"${root}/log"\ncase "$*" in *"policy attach"*) echo already attached >&2; exit 1 ;; *"policy entities"*) echo "\${ATTACHED:-convex backup}" ;; *rule*import*) cat >/dev/null ;; esac\n`,
+        `#!/bin/sh\necho "$*" >>"${root}/log"\ncase "$*" in *"policy attach"*) echo already attached >&2; ` +
+          `exit 1 ;; *"policy entities"*) echo "\${ATTACHED:-convex backup}" ;; ` +
+          `*rule*import*) cat >/dev/null ;; esac\n`,
       );
       chmodSync(join(root, "bin/mc"), 0o755);
       const env = {

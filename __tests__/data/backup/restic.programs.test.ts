@@ -221,7 +221,9 @@ describeUnless(resticMissing(), "the repository", () => {
     // Replace `timeout` with a script that logs the requested limit, but interrupts the hanging command after a second.
     writeFileSync(
       join(bin, "timeout"),
-      `#!/bin/sh\n[ "$1" = -s ] || exec /usr/bin/timeout "$@"\necho "$6 $3" >>"${join(folder.data, "timeouts")}"\nshift 3\nPATH=${bin}:${process.env.PATH}\n[ "$3" = ${command} ] && exec /usr/bin/timeout -s INT 1 "$@"\nexec "$@"\n`,
+      `#!/bin/sh\n[ "$1" = -s ] || exec /usr/bin/timeout "$@"\necho "$6 $3" >>"${join(folder.data, "timeouts")}"\n` +
+        `shift 3\nPATH=${bin}:${process.env.PATH}\n[ "$3" = ${command} ] && exec /usr/bin/timeout -s INT 1 "$@"\n` +
+        `exec "$@"\n`,
       { mode: 0o755 },
     );
     return { PATH: `${bin}:${process.env.PATH}` };
@@ -254,7 +256,9 @@ describeUnless(resticMissing(), "the repository", () => {
     // Make the first `restic backup` fail on a stale lock, as left by a container that no longer exists.
     writeFileSync(
       join(bin, "restic"),
-      `#!/bin/sh\nif [ "$2" = backup ] && mkdir "${bin}/once" 2>/dev/null; then echo "unable to create lock in backend: repository is already locked exclusively by PID 7 on 3f2a by root (UID 0, GID 0)" >&2; exit 1; fi\nPATH=${process.env.PATH} exec restic "$@"\n`,
+      `#!/bin/sh\nif [ "$2" = backup ] && mkdir "${bin}/once" 2>/dev/null; ` +
+        `then echo "unable to create lock in backend: repository is already locked exclusively by PID 7 on 3f2a by ` +
+        `root (UID 0, GID 0)" >&2; exit 1; fi\nPATH=${process.env.PATH} exec restic "$@"\n`,
       { mode: 0o755 },
     );
     const env = { PATH: `${bin}:${process.env.PATH}` };

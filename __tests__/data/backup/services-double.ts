@@ -167,11 +167,21 @@ export class ServicesDouble {
     const more = after + this.pageSize < entries.length;
     const encode = (key: string) => encodeURIComponent(key).replaceAll("%2F", "/").replaceAll("%20", "+");
     const last = page[page.length - 1];
-    return `<?xml version="1.0" encoding="UTF-8"?>\n<ListVersionsResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/"><EncodingType>url</EncodingType><IsTruncated>${more}</IsTruncated>${more ? `<NextKeyMarker>${encode(last.key)}</NextKeyMarker><NextVersionIdMarker>${last.id}</NextVersionIdMarker>` : ""}${page
-      .map((entry) => {
-        const kind = entry.body === undefined ? "DeleteMarker" : "Version";
-        return `<${kind}><Key>${escapeXml(encode(entry.key))}</Key><LastModified>${entry.at}</LastModified><ETag>&#34;0&#34;</ETag>${entry.body === undefined ? "" : `<Size>${Buffer.byteLength(entry.body)}</Size>`}<VersionId>${entry.id}</VersionId><IsLatest>${latest(entry)}</IsLatest></${kind}>`;
-      })
-      .join("")}</ListVersionsResult>`;
+    return (
+      `<?xml version="1.0" encoding="UTF-8"?>\n<ListVersionsResult xmlns="http://s3.amazonaws.com/doc/2006-03-01/">` +
+      `<EncodingType>url</EncodingType><IsTruncated>${more}</IsTruncated>` +
+      `${more ? `<NextKeyMarker>${encode(last.key)}</NextKeyMarker><NextVersionIdMarker>${last.id}</NextVersionIdMarker>` : ""}` +
+      `${page
+        .map((entry) => {
+          const kind = entry.body === undefined ? "DeleteMarker" : "Version";
+          return (
+            `<${kind}><Key>${escapeXml(encode(entry.key))}</Key><LastModified>${entry.at}</LastModified>` +
+            `<ETag>&#34;0&#34;</ETag>` +
+            `${entry.body === undefined ? "" : `<Size>${Buffer.byteLength(entry.body)}</Size>`}` +
+            `<VersionId>${entry.id}</VersionId><IsLatest>${latest(entry)}</IsLatest></${kind}>`
+          );
+        })
+        .join("")}</ListVersionsResult>`
+    );
   }
 }

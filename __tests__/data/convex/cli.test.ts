@@ -22,13 +22,15 @@ const access: ConvexAdminAccess = {
 };
 
 /** A double of the Convex CLI that records how it was called and follows the test's script. */
-const PROGRAM = `
+const PROGRAM =
+  `
 const { readFileSync, writeFileSync, readdirSync, lstatSync } = require("node:fs");
 const { join } = require("node:path");
 const folder = process.cwd();
 const stdin = readFileSync(0, "utf8");
 const list = (at) => readdirSync(at, { withFileTypes: true }).flatMap((e) => (e.isDirectory() ? list(join(at, e.name)) : [join(at, e.name).slice(folder.length + 1)])).sort();
-writeFileSync(join(__dirname, "..", "call.json"), JSON.stringify({ args: process.argv.slice(2), env: process.env, stdin, manifest: JSON.parse(readFileSync(join(folder, "package.json"))), files: list(folder) }));
+writeFileSync(join(__dirname, "..", "call.json"), JSON.stringify({ args: process.argv.slice(2), env: process.env, ` +
+  `stdin, manifest: JSON.parse(readFileSync(join(folder, "package.json"))), files: list(folder) }));
 eval(readFileSync(join(__dirname, "..", "script.js"), "utf8"));
 `;
 

@@ -76,7 +76,14 @@ export function makeBackup(folder: string, afterBackup?: (server: RunningServer)
   const objects = { "instance/u-1": "a model", "instance/u-2": "another model, ünïcode" };
   const rows = Object.entries(objects).map(
     ([key, content], index) =>
-      `('file${index}', ${index}, '${JSON.stringify({ internalId: key.split("/")[1], storageKey: key.split("/")[1], sha256: createHash("sha256").update(content).digest("base64"), size: Buffer.byteLength(content), contentType: null })}')`,
+      `('file${index}', ${index}, ` +
+      `'${JSON.stringify({
+        internalId: key.split("/")[1],
+        storageKey: key.split("/")[1],
+        sha256: createHash("sha256").update(content).digest("base64"),
+        size: Buffer.byteLength(content),
+        contentType: null,
+      })}')`,
   );
   postgres("initdb", ["--pgdata", server, "--username=postgres", "--auth=trust", "--no-sync"]);
   postgres("pg_ctl", [

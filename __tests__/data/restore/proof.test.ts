@@ -31,7 +31,10 @@ function backupManifest(files = FILES, algorithm = "SHA256"): string {
     ({ path, content }) =>
       `{ "Path": "${path}", "Size": ${content.length}, "Last-Modified": "2026-11-26 03:00:00 GMT", "Checksum-Algorithm": "${algorithm}", "Checksum": "${sha256(content)}" }`,
   );
-  const text = `{ "PostgreSQL-Backup-Manifest-Version": 2,\n"System-Identifier": 7712350902180618115,\n"Files": [\n${lines.join(",\n")}\n],\n"WAL-Ranges": [\n{ "Timeline": 1, "Start-LSN": "0/2000028", "End-LSN": "0/2000138" }\n],\n`;
+  const text =
+    `{ "PostgreSQL-Backup-Manifest-Version": 2,\n"System-Identifier": 7712350902180618115,\n"Files": [\n` +
+    `${lines.join(",\n")}\n],\n` +
+    `"WAL-Ranges": [\n{ "Timeline": 1, "Start-LSN": "0/2000028", "End-LSN": "0/2000138" }\n],\n`;
   return `${text}"Manifest-Checksum": "${sha256(text)}"}\n`;
 }
 

@@ -17,7 +17,9 @@ const rows = (tableNumber: number, count: number, members: (i: number) => string
   );
 /** Every Convex value type, in export notation. */
 const KINDS =
-  '"big":9007199254740993,"bytes":{"$bytes":"AP8B"},"e21":1e21,"empty":"","float":1.0,"inf":{"$float":"AAAAAAAA8H8="},"least":-9223372036854775808,"nan":{"$float":"AAAAAAAA+H8="},"nested":{"Z":true,"_a":[1,1.0,{"b":null}],"b":{}},"none":null,"text":"é😀\\u0001\\"\\\\","tiny":5e-324,"zero":-0.0';
+  '"big":9007199254740993,"bytes":{"$bytes":"AP8B"},"e21":1e21,"empty":"","float":1.0,' +
+  '"inf":{"$float":"AAAAAAAA8H8="},"least":-9223372036854775808,"nan":{"$float":"AAAAAAAA+H8="},"nested":{"Z":true,' +
+  '"_a":[1,1.0,{"b":null}],"b":{}},"none":null,"text":"é😀\\u0001\\"\\\\","tiny":5e-324,"zero":-0.0';
 const CONTENT = {
   "_tables/documents.jsonl": ['{"name":"kinds","id":10001}', '{"name":"trades","id":10002}'],
   "kinds/documents.jsonl": rows(10_001, 3, () => KINDS),
@@ -25,7 +27,8 @@ const CONTENT = {
   "trades/documents.jsonl": rows(10_002, 5000, (i) => `"n":${i},"price":${i}.25`),
   "trades/generated_schema.jsonl": ['"uniform"'],
   "_storage/documents.jsonl": [
-    `{"_id":"${FILE_ID}","_creationTime":1700000000000.5,"sha256":"k3LEcO6t1ezZw8dMKzy2M/ji8vrXmSUKD3DWUra4JeQ=","size":5,"contentType":"text/plain","internalId":"0f4bd0a8-0f4c-4c3a-9d59-9a1b9b0d6f11"}`,
+    `{"_id":"${FILE_ID}","_creationTime":1700000000000.5,"sha256":"k3LEcO6t1ezZw8dMKzy2M/ji8vrXmSUKD3DWUra4JeQ=",` +
+      `"size":5,"contentType":"text/plain","internalId":"0f4bd0a8-0f4c-4c3a-9d59-9a1b9b0d6f11"}`,
   ],
   [`_storage/${FILE_ID}.txt`]: ["model"],
 };

@@ -17,7 +17,9 @@ const hostSettings = (): string =>
     "sh",
     [
       "-c",
-      "cd /proc/sys && find kernel vm fs -type f ! -path '*/random/*' ! -name '*-nr' ! -name '*-state' ! -name ns_last_pid ! -name nr ! -path '*/quota/*' ! -path '*binfmt_misc*' | sort | xargs grep -s '' || true",
+      "cd /proc/sys && find kernel vm fs -type f ! -path '*/random/*' ! -name '*-nr' ! -name '*-state' " +
+        "! -name ns_last_pid ! -name nr ! -path '*/quota/*' ! -path '*binfmt_misc*' | sort | " +
+        "xargs grep -s '' || true",
     ],
     { encoding: "utf8" },
   );

@@ -81,14 +81,16 @@ described("with a Postgres of this machine", () => {
       "-l",
       join(folder, "log"),
       "-o",
-      `-p ${number} -c listen_addresses=127.0.0.1 -c unix_socket_directories=${join(folder, "sockets")} -c fsync=off${hasTimescale ? " -c shared_preload_libraries=timescaledb -c timescaledb.max_background_workers=0" : ""}`,
+      `-p ${number} -c listen_addresses=127.0.0.1 -c unix_socket_directories=${join(folder, "sockets")} ` +
+        `-c fsync=off${hasTimescale ? " -c shared_preload_libraries=timescaledb -c timescaledb.max_background_workers=0" : ""}`,
       "start",
     ]);
     for (const database of ["legacy", "platform"]) sql("postgres", `CREATE DATABASE ${database}`);
     sql(
       "legacy",
       `CREATE TABLE trades (id uuid PRIMARY KEY, quantity double precision, note text, at timestamptz, data jsonb, raw bytea);
-      INSERT INTO trades SELECT gen_random_uuid(), random() * 1e17, chr(64 + n % 60) || ' | ä', now(), jsonb_build_object('n', n), decode('00ff', 'hex') FROM generate_series(1, 500) n;
+      INSERT INTO trades SELECT gen_random_uuid(), random() * 1e17, chr(64 + n % 60) || ' | ä', now(), ` +
+        `jsonb_build_object('n', n), decode('00ff', 'hex') FROM generate_series(1, 500) n;
       CREATE TABLE "Odd|name" (n bigserial, x numeric); INSERT INTO "Odd|name" (x) VALUES ('NaN'), (9007199254740993), (NULL);`,
     );
   });
@@ -161,12 +163,14 @@ described("with a Postgres of this machine", () => {
         `CREATE TABLE "Candles" (id bigserial, gone int, pair text, at timestamptz, close float8, note text,
           twice float8 GENERATED ALWAYS AS (close * 2) STORED, PRIMARY KEY (pair, at)); ALTER TABLE "Candles" DROP gone`,
         `SELECT create_hypertable('"Candles"', 'at', chunk_time_interval => interval '1 day')`,
-        `INSERT INTO "Candles" (pair, at, close, note) SELECT 'p' || n % 3, timestamptz '2026-01-01' + n * interval '1 min', random(), E'ä\\n\\\\.\\n' FROM generate_series(1, 9000) n`,
+        `INSERT INTO "Candles" (pair, at, close, note) SELECT 'p' || n % 3, ` +
+          `timestamptz '2026-01-01' + n * interval '1 min', random(), E'ä\\n\\\\.\\n' FROM generate_series(1, 9000) n`,
         `ALTER TABLE "Candles" SET (timescaledb.compress, timescaledb.compress_segmentby = 'pair')`,
         `SELECT compress_chunk(c) FROM show_chunks('"Candles"', older_than => timestamptz '2026-01-05') c`,
         `CREATE TABLE fills (pair text, at timestamptz, FOREIGN KEY (pair, at) REFERENCES "Candles"); INSERT INTO fills SELECT pair, at FROM "Candles" ORDER BY at DESC LIMIT 2`,
         `CREATE MATERIALIZED VIEW hourly WITH (timescaledb.continuous) AS SELECT time_bucket('1 hour', at) AS hour, avg(close) FROM "Candles" GROUP BY 1`,
-        `CREATE VIEW latest AS SELECT max(hour) FROM hourly; CREATE VIEW days AS SELECT time_bucket('1 day', at) FROM "Candles"; CREATE VIEW pairs AS SELECT DISTINCT pair FROM "Candles"`,
+        `CREATE VIEW latest AS SELECT max(hour) FROM hourly; CREATE VIEW days AS SELECT time_bucket('1 day', at) ` +
+          `FROM "Candles"; CREATE VIEW pairs AS SELECT DISTINCT pair FROM "Candles"`,
         `SELECT add_retention_policy('"Candles"', interval '100 years')`,
       ])
         sql("hyper", statement);

@@ -137,7 +137,10 @@ function operationMeasurement(work: string, path: string): Measurement {
 
 /** Returns the seconds that a plain SHA-256 of the file takes: the lower bound for reading and hashing it. */
 function measureSha256Seconds(path: string): number {
-  const script = `const h=require("crypto").createHash("sha256");const s=process.hrtime.bigint();require("fs").createReadStream(${JSON.stringify(path)},{highWaterMark:1<<20}).on("data",d=>h.update(d)).on("end",()=>console.log(Number(process.hrtime.bigint()-s)/1e9))`;
+  const script =
+    `const h=require("crypto").createHash("sha256");const s=process.hrtime.bigint();` +
+    `require("fs").createReadStream(${JSON.stringify(path)},{highWaterMark:1<<20}).on("data",d=>h.update(d))` +
+    `.on("end",()=>console.log(Number(process.hrtime.bigint()-s)/1e9))`;
   return Number(spawnSync(process.execPath, ["-e", script], { encoding: "utf8" }).stdout);
 }
 

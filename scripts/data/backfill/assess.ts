@@ -64,7 +64,9 @@ export function assessCandleCoverage(
       : {
           series,
           verdict: "fail",
-          reason: `${interval}: ${pluralize(series.missing, "candle")} missing in ${pluralize(series.gapCount, "gap")}, the first from ${series.gaps[0].from} to ${series.gaps[0].to}`,
+          reason:
+            `${interval}: ${pluralize(series.missing, "candle")} missing in ${pluralize(series.gapCount, "gap")}, ` +
+            `the first from ${series.gaps[0].from} to ${series.gaps[0].to}`,
         };
   });
   return buildCoverageCell(pair, "candles", settings, now, judged);

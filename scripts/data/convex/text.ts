@@ -62,7 +62,8 @@ export function formatComparison(
   const found = problems.reduce((sum, { more = 0 }) => sum + 1 + more, 0);
   return [
     formatCountTable(rows),
-    `files: ${formatCount(files.inSnapshot)} in the snapshot, ${formatCount(files.inInstance)} at ${side}; ${formatCount(files.whole)} fetched and intact, ${formatCount(files.bytes)} bytes`,
+    `files: ${formatCount(files.inSnapshot)} in the snapshot, ${formatCount(files.inInstance)} at ${side}; ` +
+      `${formatCount(files.whole)} fetched and intact, ${formatCount(files.bytes)} bytes`,
     `model artefacts: ${formatCount(artifacts.whole)} whole${
       unseen.length > 0
         ? `; ${formatCount(unseen.length)} that cannot be checked from here:\n${unseen

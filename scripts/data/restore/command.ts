@@ -81,7 +81,8 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
       )
       .option(
         "--to <time|node>",
-        'the time to restore to, with its zone: "2026-11-26T03:00:00Z" (default: the newest recovery point), or the app node (default: the data node; with --rehearse, the backup node); give it twice for both',
+        'the time to restore to, with its zone: "2026-11-26T03:00:00Z" (default: the newest recovery point), ' +
+          "or the app node (default: the data node; with --rehearse, the backup node); give it twice for both",
         (value: string, earlier: readonly string[] = []) => [...earlier, value],
       )
       .option("--from <place>", "local (the node with the newest backups), a node name, or s3", "local")

@@ -46,7 +46,9 @@ const POSTGRES_SETTINGS = [
 const REMOVE_STDERR_FILE = '[ -z "${complaints:-}" ] || rm -f "$complaints"';
 
 const psqlCommand = (sql: string, database: string, container: string): string =>
-  `docker exec -i ${container} psql --username=postgres --dbname=${database} --no-psqlrc --quiet --tuples-only --no-align 2>"$complaints" <<'GVFX_END_OF_SQL' || fail "the query of Postgres failed: $(tail -n 3 "$complaints" | tr '\\n' ' ')"
+  `docker exec -i ${container} psql --username=postgres --dbname=${database} --no-psqlrc --quiet --tuples-only ` +
+  `--no-align 2>"$complaints" <<'GVFX_END_OF_SQL' || fail "the query of Postgres failed: ` +
+  `$(tail -n 3 "$complaints" | tr '\\n' ' ')"
 ${sql}GVFX_END_OF_SQL`;
 
 /**
@@ -54,12 +56,16 @@ ${sql}GVFX_END_OF_SQL`;
  * @param container the container's name, or a shell variable that holds it
  */
 function fingerprintCommands(container: string, convexDatabase: string): string {
-  return `complaints=$(mktemp)
+  return (
+    `complaints=$(mktemp)
 ${psqlCommand(SERVER_IDENTITY_SQL, "postgres", container)}
-for database in $(docker exec ${container} psql --username=postgres --dbname=postgres --no-psqlrc --quiet --tuples-only --no-align --command 'select datname from pg_database where datallowconn and not datistemplate'); do
+for database in $(docker exec ${container} psql --username=postgres --dbname=postgres --no-psqlrc --quiet ` +
+    `--tuples-only --no-align --command 'select datname from pg_database where datallowconn ` +
+    `and not datistemplate'); do
   ${psqlCommand(TABLE_FINGERPRINTS_SQL, '"$database"', container)}
   [ "$database" != ${quoted(convexDatabase)} ] || ${psqlCommand(CONVEX_FINGERPRINT_SQL, '"$database"', container)}
-done`;
+done`
+  );
 }
 
 /** Prefix of the output line that says why Postgres rejected the restored files. */

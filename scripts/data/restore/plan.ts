@@ -323,7 +323,9 @@ function planNotes(
     );
   if (silent.length > 0)
     list.push(
-      `${silent.map(({ name }) => name).join(" and ")} ${silent.length === 1 ? "is" : "are"} unreachable; if it returns with its old data it must not start the data plane: power it off, or deploy data-plane before it returns`,
+      `${silent.map(({ name }) => name).join(" and ")} ${silent.length === 1 ? "is" : "are"} unreachable; ` +
+        `if it returns with its old data it must not start the data plane: ` +
+        `power it off, or deploy data-plane before it returns`,
     );
   return list;
 }

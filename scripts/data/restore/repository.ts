@@ -60,8 +60,11 @@ export function resticDockerCommand({ image, place }: ResticRepository, entrypoi
 }
 
 /** Shell code that fails the script with an explanation of restic's error. Requires the error in $problem. */
-export const FAIL_WITH_RESTIC_ERROR_SHELL = `case $problem in
-    *"wrong password"* | *"no key found"*) fail "the stored key (ops/backup, BACKUP_KEY) does not open this repository: it was created with another key. Fix: use that key, from the history of ops/backup (docs/guides/secrets.md)" ;;
+export const FAIL_WITH_RESTIC_ERROR_SHELL =
+  `case $problem in
+    *"wrong password"* | *"no key found"*) fail "the stored key (ops/backup, BACKUP_KEY) does not open this ` +
+  `repository: it was created with another key. ` +
+  `Fix: use that key, from the history of ops/backup (docs/guides/secrets.md)" ;;
     *) fail "the repository cannot be read: $(printf %s "$problem" | tail -n 1)" ;;
   esac`;
 

@@ -179,7 +179,8 @@ export function createSshRestoreOperations({
           references
             .map(
               (reference) =>
-                `docker pull --quiet ${quoted(reference)} >/dev/null || fail ${quoted(`${reference} cannot be pulled; without a registry, bring it to the node: docker save there, docker load here`)}`,
+                `docker pull --quiet ${quoted(reference)} >/dev/null || ` +
+                `fail ${quoted(`${reference} cannot be pulled; without a registry, bring it to the node: docker save there, docker load here`)}`,
             )
             .join("\n"),
         ),

@@ -42,7 +42,10 @@ export function buildMarkVerifiedScript(
   readBack: string,
   restored: Pick<RestorePointWithSource, "point" | "from">,
 ): string {
-  return wrapRemoteShellScript(`for volume in ${QUOTED_VOLUME_NAMES}; do [ -n "$(ls -A ${quoted(`${folder}/volumes`)}/$volume 2>/dev/null)" ] || fail ${quoted(`${folder}/volumes`)}"/$volume is empty or missing: the restored data was removed, so the restore is not verified"; done
+  return wrapRemoteShellScript(
+    `for volume in ${QUOTED_VOLUME_NAMES}; do [ -n "$(ls -A ${quoted(`${folder}/volumes`)}/$volume 2>/dev/null)" ] ` +
+      `|| fail ${quoted(`${folder}/volumes`)}"/$volume is empty or missing: the restored data was removed, ` +
+      `so the restore is not verified"; done
 rm -rf ${quoted(readBack)}
 mkdir -p ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}`)}
 for part in manifest.json objects.jsonl cluster; do [ ! -e ${quoted(run)}/$part ] || mv ${quoted(run)}/$part ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}`)}/; done
@@ -54,7 +57,8 @@ done
 ${buildWriteRestoreRecordCommand(folder, restored)}
 rm -rf ${quoted(`${folder}/raw`)}
 sync
-echo proven >${quoted(`${folder}/${RESTORE_STATE_FILE}`)}`);
+echo proven >${quoted(`${folder}/${RESTORE_STATE_FILE}`)}`,
+  );
 }
 
 /** Returns a script that prints "user VOLUME WHO" for each container or process that uses a volume. */
@@ -153,6 +157,9 @@ done`);
 
 /** Returns a script that removes one restore's folder. It refuses a folder that no restore created. */
 export function buildRemoveRestoreFolderScript(folder: string): string {
-  return wrapRemoteShellScript(`[ ! -e ${quoted(folder)} ] || [ -f ${quoted(`${folder}/${RESTORE_STATE_FILE}`)} ] || fail ${quoted(`${folder} was not made by a restore; it is left alone`)}
-rm -rf ${quoted(folder)}`);
+  return wrapRemoteShellScript(
+    `[ ! -e ${quoted(folder)} ] || [ -f ${quoted(`${folder}/${RESTORE_STATE_FILE}`)} ] || ` +
+      `fail ${quoted(`${folder} was not made by a restore; it is left alone`)}
+rm -rf ${quoted(folder)}`,
+  );
 }

@@ -111,7 +111,8 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
       : []),
     ...(convex.length > 0
       ? [
-          `  Convex          ${convex.length} tables with ${documents} documents (layout of ${report.layout === "double" ? "the lab's double" : "the backend"}); ${references} rows name an object`,
+          `  Convex          ${convex.length} tables with ${documents} documents (layout of ` +
+            `${report.layout === "double" ? "the lab's double" : "the backend"}); ${references} rows name an object`,
         ]
       : []),
     ...truncateList(

@@ -83,7 +83,8 @@ export function buildScanWalScript(
 ): string {
   const dump = `pg_waldump --path /wal --timeline ${base.timeline} --start ${base.checkpointLsn} --end ${mark.lsn} --rmgr Transaction`;
   const scan = `{ ${dump}; echo "status $?"; } | awk ${quoted(FIND_COMMITS_AWK)}`;
-  return wrapRemoteShellScript(`wal=${quoted(`${folders.pgdata}/pg_wal`)}
+  return wrapRemoteShellScript(
+    `wal=${quoted(`${folders.pgdata}/pg_wal`)}
 stream=${quoted(`${folders.stream}/${STREAM_FILES.wal}`)}
 size=$(find "$wal" -maxdepth 1 -type f -printf '%s\\n' | sort -n | tail -n 1)
 for partial in "$stream"/*.partial; do
@@ -93,7 +94,10 @@ for partial in "$stream"/*.partial; do
   mv "$partial" "\${partial%.partial}"
 done
 [ ! -d "$stream" ] || find "$stream" -type f -name ${quoted("[0-9A-F]".repeat(24))} -exec mv -f -t "$wal" {} +
-docker run --rm ${DOCKER_RUN_LABEL_OPTION} --log-driver none --network none --env TZ=UTC --env TARGET=${to.toISOString().replace("Z", "000Z")} --volume "$wal":/wal:ro --entrypoint /bin/sh ${quoted(image)} -c ${quoted(`exec 2>&1; ${scan}`)}`);
+docker run --rm ${DOCKER_RUN_LABEL_OPTION} --log-driver none --network none --env TZ=UTC ` +
+      `--env TARGET=${to.toISOString().replace("Z", "000Z")} --volume "$wal":/wal:ro --entrypoint /bin/sh ` +
+      `${quoted(image)} -c ${quoted(`exec 2>&1; ${scan}`)}`,
+  );
 }
 
 /**

@@ -306,7 +306,8 @@ function imagesSection(
   const path = nodes[0].registryCredentials ?? nodes[1].registryCredentials;
   if (!path && !overrides.some((override) => override.path.join(".").startsWith("images.registry")))
     note(
-      `The nodes have no login for ${host}, so they pull anonymously. For private images, put a Docker config file at ${REGISTRY_CREDENTIALS_FILE} on both and remove images.registry.credentials.`,
+      `The nodes have no login for ${host}, so they pull anonymously. For private images, ` +
+        `put a Docker config file at ${REGISTRY_CREDENTIALS_FILE} on both and remove images.registry.credentials.`,
     );
   return {
     registry: { host, credentials: path ? { delivery: "node-file", path } : { delivery: "none" } },

@@ -361,7 +361,15 @@ export class FaultInjector {
     const { jobs, engine, machines } = this.props;
     if (action === "stop" || action === "partition" || action === "slow")
       throw new Error(
-        `${job} is a job, and a job cannot be ${{ stop: "stopped here: Nomad would start it again at once, which is what kill shows", partition: "partitioned by itself: cut off the machine it runs on", slow: "slowed by itself: slow the machine it runs on" }[action]}. Jobs can be killed, paused or restarted`,
+        `${job} is a job, and a job cannot be ` +
+          `${
+            {
+              stop: "stopped here: Nomad would start it again at once, which is what kill shows",
+              partition: "partitioned by itself: cut off the machine it runs on",
+              slow: "slowed by itself: slow the machine it runs on",
+            }[action]
+          }` +
+          `. Jobs can be killed, paused or restarted`,
       );
     if (action !== "kill" && action !== "pause" && action !== "restart")
       throw new Error(`${action} is done to a machine, and ${job} is a job: name the machine that it runs on`);

@@ -178,7 +178,9 @@ export function formatOutageTable(results: readonly OutageResult[]): string {
     "|---|---|---|---|---|",
     ...results.map(
       ({ outage, minutes, tasks, restarted, requests, secondsUntilWell }) =>
-        `| ${outage} | ${minutes.toFixed(1)} | ${restarted.length} of ${tasks} | ${requests.failed} of ${requests.sent} | ${secondsUntilWell === undefined ? "not within 180" : secondsUntilWell.toFixed(0)} |`,
+        `| ${outage} | ${minutes.toFixed(1)} | ${restarted.length} of ${tasks} | ` +
+        `${requests.failed} of ${requests.sent} | ` +
+        `${secondsUntilWell === undefined ? "not within 180" : secondsUntilWell.toFixed(0)} |`,
     ),
   ].join("\n");
 }

@@ -44,7 +44,8 @@ export function registerLabStatusCommand(
       run(async ({ env, printResult }) => {
         if (env.lab?.existing)
           throw new UserError(
-            "this lab's platform is deployed from its laptop, which alone has the state and the tokens.\nFix: check its status on that machine (docs/guides/lab.md#existing-machines)",
+            "this lab's platform is deployed from its laptop, which alone has the state and the tokens.\n" +
+              "Fix: check its status on that machine (docs/guides/lab.md#existing-machines)",
           );
         const status = await collect(env, requireLab(env));
         printResult(status, () => formatLabStatus(status));

@@ -231,7 +231,9 @@ async function runCli(
       if (status === 0) return done();
       fail(
         new CliFailure(
-          `${command} at ${access.side} (${access.address}) ${killedBy ? `was killed by ${killedBy}` : `exited with status ${status}`}: ${recentLines.slice(-5).join(" | ") || "no output"}`,
+          `${command} at ${access.side} (${access.address}) ` +
+            `${killedBy ? `was killed by ${killedBy}` : `exited with status ${status}`}: ` +
+            `${recentLines.slice(-5).join(" | ") || "no output"}`,
           recentLines,
         ),
       );

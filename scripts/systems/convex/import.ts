@@ -129,7 +129,9 @@ async function requireNoOtherImport(instance: ConvexInstance, own: string | unde
   if (other)
     throw new ConvexFailure(
       "refused",
-      `Convex of ${instance.access.side} is already running another import (import ${other.id}${other.message ? `: ${other.message}` : ""}), which this machine did not start; wait for it to finish, then run this again`,
+      `Convex of ${instance.access.side} is already running another import (import ` +
+        `${other.id}${other.message ? `: ${other.message}` : ""}), which this machine did not start; ` +
+        `wait for it to finish, then run this again`,
     );
 }
 

@@ -23,7 +23,8 @@ export class QueryFailed extends Error {
     reason: string,
   ) {
     super(
-      `Convex refused ${path}: ${reason}${/Could not find public function/.test(reason) ? " (the app's functions are not deployed there: a data import does not include them)" : ""}`,
+      `Convex refused ${path}: ` +
+        `${reason}${/Could not find public function/.test(reason) ? " (the app's functions are not deployed there: a data import does not include them)" : ""}`,
     );
     this.name = "QueryFailed";
   }

@@ -81,7 +81,9 @@ function commandProbes(command: string): Probe[] {
     },
     ...parseProgramNames(command).map((program) => ({
       test: executableTestCommand(program),
-      problem: `"${command}" needs ${program}, which the login shell on the legacy host does not find or may not execute. Fix: install it, add it to that shell's PATH, or correct legacy.commands`,
+      problem:
+        `"${command}" needs ${program}, which the login shell on the legacy host does not find or may not execute. ` +
+        `Fix: install it, add it to that shell's PATH, or correct legacy.commands`,
     })),
     ...(unit
       ? [
@@ -105,7 +107,9 @@ function runtimeProbes({ writers }: HostStatus, commands: readonly string[]): Pr
   );
   return [...new Set(runtimes)].map((runtime) => ({
     test: executableTestCommand(runtime),
-    problem: `the legacy processes run on ${runtime}, which the login shell on the legacy host does not find, so they could not be started again. Fix: add it to PATH in that shell's startup files`,
+    problem:
+      `the legacy processes run on ${runtime}, which the login shell on the legacy host does not find, ` +
+      `so they could not be started again. Fix: add it to PATH in that shell's startup files`,
   }));
 }
 

@@ -114,7 +114,11 @@ args=$(args_of "$pid") || exit 0
 case "$args" in *${quoted(program)}*) ;; *) echo "process $pid, which $file names, is \\"$args\\": nothing was stopped" >&2; exit 3 ;; esac
 # Waits until the process has exited, or its PID has been reused.
 gone() { n=0; while now=$(args_of "$pid") && [ "$now" = "$args" ]; do n=$((n + 1)); [ "$n" -le "$1" ] || return 1; sleep 0.1; done; }
-${command === undefined ? 'kill -TERM "$pid"' : `${wrapInLoginEnvironment(command)} >/dev/null || { echo "${command.replaceAll(/["`$\\]/g, "")} exited with status $?" >&2; exit 1; }`}
+${
+  command === undefined
+    ? 'kill -TERM "$pid"'
+    : `${wrapInLoginEnvironment(command)} >/dev/null || { echo "${command.replaceAll(/["`$\\]/g, "")} exited with status $?" >&2; exit 1; }`
+}
 gone ${tenths} || { kill -KILL "$pid"; gone 50 || { echo "process $pid (\\"$args\\") is still running after SIGKILL" >&2; exit 4; }; }
 # Remove the PID file, because another process may soon reuse the PID.
 if [ "$(pid_in "$file")" = "$pid" ]; then rm -f "$file"; fi`;

@@ -272,7 +272,13 @@ async function describeOpenOrders(
   const list = trades
     .map(({ id, instrument, side, status, mode }) => `\n      ${id}  ${instrument} ${side} ${status} (${mode})`)
     .join("");
-  return `${checked} order${checked === 1 ? " is" : "s are"} still open after ${waited}${errors > 0 ? `, ${errors} of which could not be queried at the exchange` : ""}: the other Convex would miss the outcome. Trading is halted; no process was stopped. Fix: settle or cancel them (POST /trades/<id>/cancel, or at the exchange) and ${next}.${list || "\n      (the API lists none of them: look in trade_executions for status submitted or partial)"}`;
+  return (
+    `${checked} order${checked === 1 ? " is" : "s are"} still open after ` +
+    `${waited}${errors > 0 ? `, ${errors} of which could not be queried at the exchange` : ""}: ` +
+    `the other Convex would miss the outcome. Trading is halted; no process was stopped. ` +
+    `Fix: settle or cancel them (POST /trades/<id>/cancel, or at the exchange) ` +
+    `and ${next}.${list || "\n      (the API lists none of them: look in trade_executions for status submitted or partial)"}`
+  );
 }
 
 export const stopLegacyWorkerAndApiStep: DataMoveStep<"stop"> = {

@@ -210,7 +210,11 @@ export async function runPreflight({
     if (targetValue === undefined) variables.push(name);
     else if (targetValue !== value)
       problems.push(
-        `Convex's environment variable ${name} differs between the platform's Convex and legacy's. Fix: set it on either side; this sets the platform's (for legacy's, use ${world.source.address} and --side legacy): CONVEX_SELF_HOSTED_URL=${world.target.address} CONVEX_SELF_HOSTED_ADMIN_KEY="$(${settings.commands.adminKey} --side nomad --show)" npx convex env set ${name}`,
+        `Convex's environment variable ${name} differs between the platform's Convex and legacy's. ` +
+          `Fix: set it on either side; this sets the platform's (for legacy's, use ${world.source.address} ` +
+          `and --side legacy): CONVEX_SELF_HOSTED_URL=${world.target.address} ` +
+          `CONVEX_SELF_HOSTED_ADMIN_KEY="$(${settings.commands.adminKey} --side nomad --show)" ` +
+          `npx convex env set ${name}`,
       );
   }
   if (owners) problems.push(...findNomadWriterProblems(owners, settings));
@@ -327,7 +331,8 @@ function hostProblems({ writers }: HostStatus, settings: MoveSettings): string[]
     );
   if (!writers.worker.running && !settings.apiStartsAlone)
     problems.push(
-      "the legacy worker is not running, but legacy.commands.start would start it with the API after the move. Fix: set legacy.commands.startApi to a command that starts only the API",
+      "the legacy worker is not running, but legacy.commands.start would start it with the API after the move. " +
+        "Fix: set legacy.commands.startApi to a command that starts only the API",
     );
   return problems;
 }

@@ -114,7 +114,8 @@ async function checkoutAppSource(
     async check() {
       await git(["-C", folder, "cat-file", "-e", `${revision}^{commit}`]).catch((error: Error) => {
         throw new Error(
-          `${folder} does not have the commit ${revision} that the environment pins (dataMove.app.revision; ${error.message}); fetch it there: git -C ${folder} fetch origin ${revision}`,
+          `${folder} does not have the commit ${revision} that the environment pins (dataMove.app.revision; ` +
+            `${error.message}); fetch it there: git -C ${folder} fetch origin ${revision}`,
         );
       });
       const changed = await git([

@@ -203,7 +203,8 @@ ${print(mode === "copy" ? "COMMIT;" : "ROLLBACK;")}
     async fingerprint(side) {
       const lines = await psql(
         side,
-        `SELECT format('SELECT %L, count(*), coalesce(sum(hashtextextended(t::text, 0)::numeric), 0) FROM %I.%I t', c.relname, n.nspname, c.relname) FROM ${tables} ORDER BY 1 \\gexec`,
+        `SELECT format('SELECT %L, count(*), coalesce(sum(hashtextextended(t::text, 0)::numeric), 0) ` +
+          `FROM %I.%I t', c.relname, n.nspname, c.relname) FROM ${tables} ORDER BY 1 \\gexec`,
       );
       return new Map(
         lines.map((line) => {
