@@ -103,9 +103,24 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
     const ask = async (method: string, of = url): Promise<string[]> => {
       const { headers } = await store.sign(of, { method, ...(method === "PUT" ? { body: "kept" } : {}) });
       const given = [...headers].flatMap(([name, value]) => ["--header", `${name}: ${value}`]);
-      const told = ["--silent", "--output", "/dev/null", "--write-out", "%{http_code} %header{x-amz-version-id}"];
+      const outputOptions = [
+        "--silent",
+        "--output",
+        "/dev/null",
+        "--write-out",
+        "%{http_code} %header{x-amz-version-id}",
+      ];
       const body = method === "PUT" ? ["--data-binary", "kept"] : [];
-      const { output } = await inMachine("server-2", "curl", "--request", method, ...told, ...given, ...body, of);
+      const { output } = await inMachine(
+        "server-2",
+        "curl",
+        "--request",
+        method,
+        ...outputOptions,
+        ...given,
+        ...body,
+        of,
+      );
       return output.trim().split(" ");
     };
     const [stored, version] = await ask("PUT");

@@ -28,7 +28,7 @@ const found = async (expr: string): Promise<readonly { readonly metric: Record<s
 interface Told {
   readonly body: { readonly kind: string; readonly severity: string; readonly summary: string };
 }
-const told = async (): Promise<readonly string[]> => {
+const fetchNotices = async (): Promise<readonly string[]> => {
   const response = await fetch(`${at("exchange", lab.exchange.alertsPort)}/lab/alerts`);
   const { alerts } = (await response.json()) as { alerts: Told[] };
   return alerts.filter(({ body }) => body.kind === "measured").map(({ body }) => `${body.severity}: ${body.summary}`);
@@ -71,16 +71,18 @@ describeUnless(labMissing() ?? (environment.metrics ? undefined : "the lab has n
   });
 
   test("a lost witness alerts once with the fix, and again when it returns", async () => {
-    const before = (await told()).length;
+    const before = (await fetchNotices()).length;
     const { summary, help } = alertRules(environment).find(({ alert }) => alert === "NodeAway")!;
     const said = summary.replace("{{ $labels.node }}", "witness");
     await gvfxLab("break", "kill", "witness");
     try {
-      await eventually(150, async () => expect((await told()).slice(before)).toEqual([`critical: ${said}. ${help}`]));
+      await eventually(150, async () =>
+        expect((await fetchNotices()).slice(before)).toEqual([`critical: ${said}. ${help}`]),
+      );
     } finally {
       await gvfxLab("heal");
     }
-    await eventually(150, async () => expect((await told()).slice(before)[1]).toBe(`info: Resolved: ${said}`));
+    await eventually(150, async () => expect((await fetchNotices()).slice(before)[1]).toBe(`info: Resolved: ${said}`));
     const { output } = await run(process.execPath, ["scripts/gvfx.mjs", "status", "--since", "10m"], { env: GVFX_LAB });
     expect(output).toMatch(/witness +alert NodeAway for \d+/);
     expect(output).not.toMatch(/Not checked/);

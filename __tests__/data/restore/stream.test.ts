@@ -21,12 +21,12 @@ const stream = (
 ) => streamBetweenNodes({ from: node("server-2"), script, to: node("server-1"), command }, { program, ...options });
 
 test("every byte arrives and is counted; the receiver's command may hold any quote", async () => {
-  let told = 0;
+  let reportedBytes = 0;
   const file = join(folder, 'it\'s a "file"');
   const total = await stream("head -c 3000000 /dev/zero; printf 'end'", `cat >'${file.replaceAll("'", `'\\''`)}'`, {
-    onBytes: (count) => (told += count),
+    onBytes: (count) => (reportedBytes += count),
   });
-  expect([total, told]).toEqual([3_000_003, 3_000_003]);
+  expect([total, reportedBytes]).toEqual([3_000_003, 3_000_003]);
   expect(readFileSync(file).subarray(-4).toString("latin1")).toBe("\0end");
 });
 

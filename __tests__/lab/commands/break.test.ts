@@ -86,9 +86,9 @@ describe("machines", () => {
 
   test("repeating a break or a heal changes nothing", async () => {
     await breaker().break("pause", ["openbao"]);
-    const told: string[] = [];
-    expect(await breaker().break("pause", ["openbao"], {}, (line) => told.push(line))).toEqual([]);
-    expect(told).toEqual([expect.stringMatching(/^openbao: paused: /)]);
+    const messages: string[] = [];
+    expect(await breaker().break("pause", ["openbao"], {}, (line) => messages.push(line))).toEqual([]);
+    expect(messages).toEqual([expect.stringMatching(/^openbao: paused: /)]);
     await breaker().heal();
     const before = engine.calls.length;
     expect(await breaker().heal()).toEqual([]);

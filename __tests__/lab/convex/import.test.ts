@@ -61,13 +61,13 @@ function setUp({ faults = "", schema = [] as string[] } = {}) {
     new ImportFaultInjector(parseImportFaults(faults), facts, (why) => exits.push(why)),
     () => schema,
   );
-  const told: string[] = [];
+  const messages: string[] = [];
   const run = async (files: Record<string, string>, mode: ImportMode = "replaceAll") =>
     importer.perform(await snapshotOf(files), mode, {
       message: () => undefined,
-      checkpoint: (text) => told.push(text),
+      checkpoint: (text) => messages.push(text),
     });
-  return { tables, objects, exits, told, run, importer };
+  return { tables, objects, exits, messages, run, importer };
 }
 
 const [K1, K2, K3] = ["1", "2", "3"].map((name) => idOf(name, 540));
@@ -113,7 +113,7 @@ test("a line that is not a document is refused with its row number, and nothing 
 });
 
 test("files keep the name in their URL; metadata without a file is dropped silently, and a file without metadata is imported", async () => {
-  const { tables, objects, told, run } = setUp();
+  const { tables, objects, messages, run } = setUp();
   expect(
     await run({
       "_storage/documents.jsonl": file(K1, "one") + file(K2, "two"),
@@ -127,7 +127,7 @@ test("files keep the name in their URL; metadata without a file is dropped silen
     { _id: K3, sha256: sha256("three"), size: 5 },
   ]);
   expect(stored.map(({ storageKey }) => objects.get(storageKey))).toEqual(["one", "three"]);
-  expect(told).toEqual(['Imported "_storage" (2 files)']);
+  expect(messages).toEqual(['Imported "_storage" (2 files)']);
 });
 
 test.each([

@@ -173,8 +173,8 @@ describe("the database of TIMESCALE_URL", () => {
 });
 
 test("legacy's switches and the platform's are equal, or nothing is moved", async () => {
-  const told = await problems(() => undefined, { switchesOn: TIMESCALE_STORE_FLAGS });
-  expect(told.map((text) => TIMESCALE_STORE_FLAGS.filter((key) => text.includes(key)))).toEqual(
+  const messages = await problems(() => undefined, { switchesOn: TIMESCALE_STORE_FLAGS });
+  expect(messages.map((text) => TIMESCALE_STORE_FLAGS.filter((key) => text.includes(key)))).toEqual(
     TIMESCALE_STORE_FLAGS.map((key) => [key]),
   );
   expect(await problems(() => undefined, { switchesOn: [TRADING_STORE_VARIABLE] }, timescaleWorld())).toEqual([]);

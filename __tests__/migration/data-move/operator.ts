@@ -88,8 +88,8 @@ export class Operator {
    * @param scene "" for a successful run; other scenes show only the last steps
    */
   async reads(scene: string, name: string, ...args: readonly string[]): Promise<Told> {
-    const told = await this.types(...name.split(" "), ...args);
-    const { out: written, said: complained, code: status } = told;
+    const result = await this.types(...name.split(" "), ...args);
+    const { out: written, said: complained, code: status } = result;
     const steps = [
       [/^2> Data move [^]*\n(?=2> \d+\/\d+ )/gm, "2> …\n"],
       [/(^2> undo: .*\n)+(?=2> undo: )/gm, "2> …\n"],
@@ -102,7 +102,7 @@ export class Operator {
       [[this.folder, "‹folder›"], ...(scene === "" ? [] : steps)],
       scene,
     );
-    return told;
+    return result;
   }
 }
 

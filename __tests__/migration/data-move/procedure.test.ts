@@ -64,9 +64,9 @@ test("a move ends with the data in the new Convex, the legacy processes on it, a
 
 test("no secret is in the journal, the output or Consul", async () => {
   const { world, journal } = await moved();
-  const told = JSON.stringify([journal.lines, world.said, world.state.evidence]);
-  expect(told).not.toContain("s3cret-of-convex");
-  expect(told).not.toContain("t0p-secret");
+  const output = JSON.stringify([journal.lines, world.said, world.state.evidence]);
+  expect(output).not.toContain("s3cret-of-convex");
+  expect(output).not.toContain("t0p-secret");
 });
 
 test("trading halts before orders are reconciled, the worker stops before the API, and the export starts once both are confirmed dead", async () => {
