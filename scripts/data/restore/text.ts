@@ -115,9 +115,8 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
             `${report.layout === "double" ? "the lab's double" : "the backend"}); ${references} rows name an object`,
         ]
       : []),
-    ...truncateList(
-      convex.map(({ name, rows, hash }) => `    ${name.padEnd(28)} ${String(rows).padStart(9)}  ${hash}`),
-    ),
+    // Not truncated: the runbook compares these hashes, and the backend's 34 system tables sort before the app's.
+    ...convex.map(({ name, rows, hash }) => `    ${name.padEnd(28)} ${String(rows).padStart(9)}  ${hash}`),
     ...objects.map(
       ({ bucket, objects: count, bytes: size, digest }) =>
         `  ${bucket.padEnd(24)} ${String(count).padStart(6)} objects, ${formatByteSize(size)}, ${digest}`,
