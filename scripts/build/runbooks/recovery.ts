@@ -51,7 +51,7 @@ export function restoreFromS3Step(env: Environment, gvfx: string): RunbookStep {
     ],
     proves: "the running database is the restored one",
     normal:
-      "the hashes equal those in the restore's report, except for Convex's lease table, which it rewrites at startup",
+      "the hashes equal those in the restore's report, except for Convex's lease and system tables, which it writes at startup",
     look: [`${gvfx} data fingerprint`],
     otherwise: [
       "If a job refuses an empty volume, the restore has not run. **Never set `initializeEmptyVolumes`:** an empty database would become the newest recovery point in S3.",

@@ -1,0 +1,17 @@
+import type { RestoreReport } from "../../../scripts/data/restore/report";
+import { formatReport } from "../../../scripts/data/restore/text";
+
+test("the report lists the app's tables after any number of Convex's system tables", () => {
+  const names = [...Array.from({ length: 60 }, (_, index) => `_system_${index}`), "ingestion_runs"];
+  const report = {
+    verdict: "proven",
+    snapshot: "0123456789abcdef",
+    convex: names.map((name) => ({ name, rows: 7, hash: "0a1b2c3d" })),
+    steps: [],
+    tables: [],
+    objects: [],
+    problems: [],
+    next: [],
+  } as unknown as RestoreReport;
+  expect(formatReport(report, [])).toMatch(/^ +ingestion_runs +7 +0a1b2c3d$/m);
+});
