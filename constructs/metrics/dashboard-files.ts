@@ -28,9 +28,12 @@ export function chartLibraryFiles(): Readonly<Record<string, string>> {
  * are served.
  */
 export function dashboardFiles(): Readonly<Record<string, string>> {
-  const library = Object.entries(chartLibraryFiles()).map(([name, path]) => [name, readFileSync(path, "utf8")]);
-  const own = Object.entries(DASHBOARD_BUNDLES).map(([name, bundle]) => [name, programText(BUNDLES[bundle].output)]);
-  return Object.fromEntries([...own, ...library]);
+  const chartFiles = Object.entries(chartLibraryFiles()).map(([name, path]) => [name, readFileSync(path, "utf8")]);
+  const bundles = Object.entries(DASHBOARD_BUNDLES).map(([name, bundle]) => [
+    name,
+    programText(BUNDLES[bundle].output),
+  ]);
+  return Object.fromEntries([...bundles, ...chartFiles]);
 }
 
 /**

@@ -10,7 +10,7 @@ export class StorageDouble implements PlatformStorage {
   /** If set, every call fails with this message. */
   failure: string | undefined;
   backup: BackupState = { now: NOW, stream: "s1", recoveryPoint: NOW, newestBase: "2026-02-01T03:00:00Z" };
-  /** What a request for a base backup does. */
+  /** The outcome of a requested base backup. */
   run: "stores" | "fails" | "hangs" | "forbidden" = "stores";
 
   constructor(private readonly erase: () => void | Promise<void> = () => undefined) {}

@@ -8,7 +8,7 @@ const numbersByName = z.record(z.string(), z.number());
 const sampleSchema = z.object({
   /** Milliseconds since 1970. */
   at: z.number(),
-  /** Where the running worker stores market data. */
+  /** The database in which the running worker stores market data. */
   marketData: z.enum(["Postgres", "Convex"]),
   databaseBytes: numbersByName,
   /** Position in the WAL, in bytes. */

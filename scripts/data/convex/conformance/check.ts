@@ -1,4 +1,4 @@
-/** What a conformance check receives, and how it reports a difference. */
+/** The context and assertions of a conformance check. */
 import { isDeepStrictEqual, inspect } from "node:util";
 import type { ConvexCli } from "../../../systems/convex/cli";
 import type { ConvexInstance } from "../../../systems/convex/instance";
