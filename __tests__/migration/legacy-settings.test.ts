@@ -21,7 +21,8 @@ import {
   type AppEnvVariables,
 } from "../../scripts/systems/legacy/settings/compare";
 import { formatDifferences } from "../../scripts/systems/legacy/settings/report";
-import { FakeWorld, KEPT_LINE } from "./data-move/fake-world";
+import { KEPT_LINE } from "./data-move/fake-state";
+import { FakeWorld } from "./data-move/fake-world";
 import { Operator } from "./data-move/operator";
 
 const BACKEND = ["tuning.api", "tuning.worker"];

@@ -1,7 +1,8 @@
 /** The two verifying exports overlap only if legacy's change log covers the time until the switch. */
 import { performMove } from "../../../scripts/migration/data-move/procedure";
 import { MemoryJournal, options } from "./drive";
-import { FakeWorld, KEPT_LINE } from "./fake-world";
+import { KEPT_LINE } from "./fake-state";
+import { FakeWorld } from "./fake-world";
 
 /** Runs a move, and calls `atStep` when a step begins. */
 function move(world: FakeWorld, atStep: (step: string) => void = () => undefined): Promise<void> {

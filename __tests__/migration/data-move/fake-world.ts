@@ -2,17 +2,11 @@
  * The legacy host, both Convexes and Consul in memory. Every call can be the one at which the operator's machine dies.
  */
 import type { SqliteExportPlan } from "../../../scripts/data/convex/sqlite-export";
-import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import { createHash } from "node:crypto";
 import { TIMESCALE_URL_VARIABLE, TIMESCALE_STORE_FLAGS } from "../../../scripts/systems/legacy/variables";
 import { hasAssignment } from "../../../scripts/migration/data-move/env-file";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
-import type {
-  Clock,
-  ConvexAdminClient,
-  DataMoveVerdictAndRecord,
-  DataMoveClients,
-} from "../../../scripts/migration/data-move/world";
+import type { Clock, ConvexAdminClient, DataMoveClients } from "../../../scripts/migration/data-move/world";
 import { TradingStoreUnavailable, type KillSwitchSetting } from "../../../scripts/systems/app/trading";
 import type { DatabaseWriterProcess } from "../../../scripts/systems/legacy/types";
 import type { SnapshotValidationReport, TableDiff } from "../../../scripts/data/snapshot/types";
@@ -20,6 +14,7 @@ import { Duration, Size } from "../../../contracts/units";
 import { environment as example } from "../../jobs/worked-example";
 import { StorageDouble } from "../../data/convex/storage-double";
 import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
+import { startState, type ConvexState, type Rows, type State } from "./fake-state";
 
 export const OLD_URL = "http://127.0.0.1:3210";
 export const NEW_URL = "http://100.64.0.11:3210";
@@ -53,56 +48,6 @@ export const SETTINGS: MoveSettings = {
 
 /** Thrown when the operator's machine dies during an operation. */
 export class Killed extends Error {}
-
-type Rows = Record<string, string[]>;
-
-export interface ConvexState {
-  rows: Rows;
-  variables: Record<string, string>;
-  functions: string | undefined;
-}
-
-export interface State {
-  running: Record<DatabaseWriterProcess, boolean>;
-  files: Record<string, string>;
-  source: ConvexState;
-  target: ConvexState;
-  killSwitch: KillSwitchSetting;
-  /** The operator's trading halt, as stored in Consul. */
-  halt?: TradingHalt;
-  openOrders: number;
-  evidence: DataMoveVerdictAndRecord;
-  /** The holder of the Consul lock. */
-  lock: string | undefined;
-  owners: { worker: string | undefined; traffic: string | undefined };
-  timescale: { source: Record<string, string[]>; target: Record<string, string[]> };
-}
-
-export const KEPT_LINE =
-  "# by hand, do not touch\nexport CONVEX_URL='http://127.0.0.1:3210'\r\nAPI_TOKEN=t0p-secret\n#CONVEX_URL=http://elsewhere\nLAST=1";
-
-export function startState(): State {
-  return {
-    running: { worker: true, api: true },
-    files: { "backend/.env": KEPT_LINE },
-    source: {
-      rows: {
-        trades: ["t1", "t2"],
-        ingestion_runs: ["2026-01-01T00:00:00.000Z done", "2026-01-01T00:01:00.000Z running"],
-        _storage: ["file1"],
-      },
-      variables: { MODEL_KEY: "s3cret-of-convex" },
-      functions: "v1",
-    },
-    target: { rows: {}, variables: {}, functions: undefined },
-    killSwitch: { enabled: false, reason: null },
-    openOrders: 1,
-    evidence: { verdict: undefined, record: undefined },
-    lock: undefined,
-    owners: { worker: "legacy", traffic: "legacy" },
-    timescale: { source: { orders: ["o1"] }, target: {} },
-  };
-}
 
 export class FakeWorld implements DataMoveClients {
   readonly calls: string[] = [];

@@ -3,7 +3,8 @@ import { performMove, undoMove } from "../../../scripts/migration/data-move/proc
 import { replayJournal, hasLegacyRestartBegun } from "../../../scripts/migration/data-move/state";
 import { MOVE_STEPS } from "../../../scripts/migration/data-move/plan";
 import { MemoryJournal, moveThroughDeath, options, revive, undoThroughDeath } from "./drive";
-import { FakeWorld, Killed, KEPT_LINE, NEW_URL } from "./fake-world";
+import { KEPT_LINE } from "./fake-state";
+import { FakeWorld, Killed, NEW_URL } from "./fake-world";
 import { Operator } from "./operator";
 
 async function moved(): Promise<{ world: FakeWorld; journal: MemoryJournal }> {

@@ -3,7 +3,8 @@ import { MOVE_STEPS } from "../../../scripts/migration/data-move/plan";
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
 import { MemoryJournal, moveThroughDeath, options, problems, revive, undoThroughDeath, type Plant } from "./drive";
-import { FakeWorld, KEPT_LINE, NEW_URL, OLD_URL } from "./fake-world";
+import { KEPT_LINE } from "./fake-state";
+import { FakeWorld, NEW_URL, OLD_URL } from "./fake-world";
 import { Operator } from "./operator";
 
 const ERASE = "storage.eraseConvex";

@@ -1,0 +1,54 @@
+/** Maps each fault to its systemd units, iptables chain and messages. */
+import { type PersistentFault } from "./ledger";
+import {
+  CLUSTER_BLOCK_IPTABLES_CHAINS,
+  MAX_PACKET_BYTES,
+  PARTITION_IPTABLES_CHAIN,
+  QUORUM_LOSS_IPTABLES_CHAIN,
+  FORCE_RELAY_IPTABLES_CHAIN,
+  MTU_BLACK_HOLE_IPTABLES_CHAIN,
+} from "./network";
+
+/**
+ * The systemd units to stop for each fault that crashes a service: first the unit to kill, then any that would restart
+ * it.
+ */
+export const UNITS_BY_CRASH_FAULT = {
+  "crash-consul": ["consul"],
+  "crash-nomad": ["nomad"],
+  "crash-engine": ["docker", "docker.socket"],
+} as const;
+export const TAILNET_FAULT_MESSAGES = {
+  "relay-only": "reaches its peers only through the relay",
+  "small-packets": `loses packets of more than ${MAX_PACKET_BYTES} bytes`,
+  "expire-key": "its tailnet key has expired",
+  untag: "its tags are removed, and with them the access that the policy grants",
+} as const;
+export const isCrashFault = (fault: string): fault is keyof typeof UNITS_BY_CRASH_FAULT =>
+  Object.hasOwn(UNITS_BY_CRASH_FAULT, fault);
+export const CHAIN_BY_FAULT = {
+  partition: PARTITION_IPTABLES_CHAIN,
+  quorum: QUORUM_LOSS_IPTABLES_CHAIN,
+  "cut-consul": CLUSTER_BLOCK_IPTABLES_CHAINS.consul,
+  "cut-nomad": CLUSTER_BLOCK_IPTABLES_CHAINS.nomad,
+  "relay-only": FORCE_RELAY_IPTABLES_CHAIN,
+  "small-packets": MTU_BLACK_HOLE_IPTABLES_CHAIN,
+} as const;
+export const HEALED_MESSAGES: Readonly<Record<PersistentFault, string>> = {
+  stop: "started",
+  kill: "started",
+  pause: "resumed",
+  partition: "back in the network",
+  quorum: "reaches the other Nomad servers again",
+  slow: "no longer slow",
+  "cut-consul": "reaches Consul again",
+  "cut-nomad": "reaches Nomad again",
+  "crash-consul": "its Consul agent is started",
+  "crash-nomad": "its Nomad agent is started",
+  "crash-engine": "its Docker daemon is started",
+  "relay-only": "reaches its peers directly again",
+  "small-packets": "large packets pass again",
+  "expire-key": "its key is valid again, and does not expire",
+  untag: "has its tags again",
+  "task-pause": "its task is resumed",
+};
