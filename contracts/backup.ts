@@ -65,6 +65,9 @@ export function clusterSnapshotPath(of: ClusterSnapshot): string {
   return `${BACKUP_PATHS.cluster}/${of}.snap`;
 }
 
+/** Shell command that prints an image's collation version, such as "glibc 2.36". musl has none: it sorts by bytes. */
+export const COLLATION_VERSION_COMMAND = "getconf GNU_LIBC_VERSION 2>/dev/null || echo musl";
+
 export const MANIFEST_VERSION = 1;
 
 const isoTime = z.iso.datetime();
@@ -115,6 +118,10 @@ export const backupManifestSchema = z.object({
     bytes: nonNegativeInteger,
     /** SHA-256 of Postgres's backup_manifest, which holds the checksum of every file. */
     manifestSha256: sha256,
+    /** Reference of the Postgres image, with its digest if pinned. Absent in backups of earlier releases. */
+    image: z.string().min(1).optional(),
+    /** Version of that image's text sort order (COLLATION_VERSION_COMMAND). Absent in backups of earlier releases. */
+    collation: z.string().min(1).optional(),
   }),
   /** Summary of the backed-up objects, keyed by bucket name. */
   objects: z.record(z.string(), bucketSchema),
@@ -187,6 +194,10 @@ export interface BackupStatus {
   readonly stream?: string;
   /** Time of the last repository integrity check that passed. */
   readonly checked?: string;
+  /** Time of the first successful run that recorded this item. The first local rehearsal is expected from then on. */
+  readonly firstSuccess?: string;
+  /** The same for the first copy to S3, and the first off-site rehearsal. */
+  readonly firstCopy?: string;
 }
 
 /**

@@ -106,6 +106,7 @@ function databaseTask(env: Environment, lock: ImageLock): TaskSpec {
     env: {
       POSTGRES_SERVER: `host=${serviceName("postgres")}.service.${env.consul.domain} port=${env.ports.postgres} user=${BACKUP_ROLE}`,
       STEP_SECONDS: String(STEP_TIMEOUT.seconds),
+      POSTGRES_IMAGE: imageReference(env.images.postgres, lock.postgres),
       AWAIT_PLAN: "yes",
     },
     templates: [
@@ -285,7 +286,7 @@ function cleanupTask(env: Environment, lock: ImageLock): TaskSpec {
 /**
  * Returns the template that writes the backup key to a file, which keeps it out of restic's environment and arguments.
  */
-function backupKeyTemplate(env: Environment): TemplateSpec {
+export function backupKeyTemplate(env: Environment): TemplateSpec {
   const { path, field } = secretFor(JOBS.backup, "BACKUP_KEY");
   const syntax = secretSyntax(env);
   return {
@@ -310,6 +311,6 @@ function previousKeysTemplate(env: Environment): TemplateSpec {
   };
 }
 
-function scriptTemplate(name: string, data: string): TemplateSpec {
+export function scriptTemplate(name: string, data: string): TemplateSpec {
   return { data, destination: `local/${name}.sh`, perms: "0755" };
 }

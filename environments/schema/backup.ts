@@ -41,6 +41,11 @@ export const backupSchema = z.strictObject({
   /** Time between repository integrity checks. Each reads part of the data. */
   checkEvery: duration("24h"),
   /**
+   * Time between restore rehearsals from S3, each of which downloads a whole backup. The local repository is rehearsed
+   * after every base backup.
+   */
+  rehearseS3Every: duration("7d"),
+  /**
    * Off-site copy in S3-compatible storage. Requires the secrets `BACKUP_S3_KEY_ID` and
    * `BACKUP_S3_SECRET_KEY`. If omitted, there is no off-site copy.
    */

@@ -204,6 +204,7 @@ export function defaultsFor(file: unknown) {
         keepWeekly: 8,
         objectRetention: "30d",
         checkEvery: "24h",
+        rehearseS3Every: "7d",
         clusterSnapshots: {
           consul: {
             permitted: false,

@@ -115,6 +115,8 @@ export function computeRunOutcome(
     warning,
     copied,
     checked: run.read("checked") === undefined ? before.checked : at,
+    firstSuccess: before.firstSuccess ?? at,
+    firstCopy: copied && (before.firstCopy ?? at),
   });
   return { items, failure: undefined, warning };
 }

@@ -3,7 +3,7 @@ import { loadShellScript } from "../../../constructs/shell-script";
 import { quoted } from "../../../contracts/shell";
 import { buildPostgresContainerLookupScript } from "../../systems/platform-postgres";
 import { DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "./shell";
-import { CONVEX_FINGERPRINT_SQL, SERVER_IDENTITY_SQL, TABLE_FINGERPRINTS_SQL } from "./fingerprint-sql";
+import { CONVEX_FINGERPRINT_SQL, SERVER_IDENTITY_SQL, TABLE_FINGERPRINTS_SQL } from "../../../contracts/fingerprint-sql";
 import type { WalReplayEnd } from "./wal-replay";
 
 /**

@@ -7,7 +7,7 @@
  * (get-convex/convex-backend, crates/postgres), and the newest revision counts unless it is a deletion. The lab's test
  * double uses one relation per table.
  */
-import { CONVEX_BUCKETS } from "../../../contracts/services";
+import { CONVEX_BUCKETS } from "./services";
 
 const { S3_STORAGE_FILES_BUCKET: FILES_BUCKET, S3_STORAGE_MODULES_BUCKET: MODULES_BUCKET } = CONVEX_BUCKETS;
 

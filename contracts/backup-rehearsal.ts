@@ -1,0 +1,37 @@
+/**
+ * Results of the automatic restore rehearsals. gvfx-backup-rehearsal writes them; `status`, the guardian and the
+ * backup's retention read them.
+ */
+
+/** The repositories that are rehearsed: the backup node's, and the off-site copy. */
+export const REHEARSED_REPOSITORIES = ["local", "s3"] as const;
+export type RehearsedRepository = (typeof REHEARSED_REPOSITORIES)[number];
+
+/** Nomad variable that holds the RehearsalStatus. */
+export const REHEARSAL_STATUS_VARIABLE = "gvfx/backup/rehearsal";
+
+/** Outcome of one repository's rehearsals. Times are ISO 8601. */
+interface RehearsalResults {
+  /** End of the latest rehearsal that passed. */
+  readonly LastSuccess: string;
+  /** Recovery point that it restored. */
+  readonly RecoveryPoint: string;
+  /** Its duration. */
+  readonly Seconds: string;
+  /** End of the latest rehearsal, if that one failed. A pass removes it. */
+  readonly LastFailure: string;
+  /** One-line cause of that failure. A pass removes it. */
+  readonly Failure: string;
+}
+
+/** Items of REHEARSAL_STATUS_VARIABLE, such as `localLastSuccess` and `s3Failure`. */
+export type RehearsalStatus = { readonly [Item in `${RehearsedRepository}${keyof RehearsalResults}`]?: string };
+
+/**
+ * Prefix of the files `verified-local` and `verified-s3` on the backup volume. Each holds the run id of the newest base
+ * backup that passed a rehearsal from that repository.
+ */
+export const VERIFIED_FILE_PREFIX = "verified-";
+
+/** Folder on the backup volume into which a rehearsal restores. It exists only during a rehearsal. */
+export const REHEARSAL_FOLDER = "rehearsal";
