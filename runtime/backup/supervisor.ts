@@ -3,20 +3,15 @@
  * and starts a base backup if the stream has none.
  */
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { sendAlert, type AlertSecrets } from "../guardian/alert-destination";
-import { sendHttpRequest, describeError, tryParseJson } from "../guardian/http";
+import { describeError, tryParseJson } from "../guardian/http";
 import type { MirrorSettings } from "./mirror-settings";
+import { NomadClient, repeatForever } from "./nomad-client";
 import type { NomadAccess } from "./run";
 import { readCurrentStream, readTrimmedFile, replaceFileAtomically } from "./stream-files";
 
-const POLL_INTERVAL_MS = 1_000;
-/** Delay before a failed supervisor action is retried. Long enough for the rate limits of the alert destinations. */
-const RETRY_DELAY_MS = 5_000;
 /** Interval between status updates. Must match STREAM_REPORT_SECONDS in contracts/backup-stream.ts. */
 export const STREAM_STATUS_INTERVAL_MS = 10_000;
-/** Timeout of a Nomad request. Shorter than STREAM_STATUS_INTERVAL_MS, so that a lost request skips only one status update. */
-const NOMAD_TIMEOUT_MS = 5_000;
 /** Age above which the recovery point counts as stalled. A healthy stream's is a few seconds old. */
 const STALL_THRESHOLD_MS = 10_000;
 /**
@@ -40,14 +35,6 @@ export interface StreamStatus {
   broken?: string;
 }
 
-/** The fields of an entry in Nomad's job list that the supervisor reads. */
-export interface NomadJobListEntry {
-  ID: string;
-  ParentID: string;
-  Status: string;
-  Stop: boolean;
-}
-
 export interface SupervisorCredentials {
   nomad: NomadAccess;
   alertSecrets: AlertSecrets;
@@ -66,6 +53,7 @@ interface SentAlerts {
 }
 
 export class StreamSupervisor {
+  readonly #nomad: NomadClient;
   #published = { at: -Infinity, phase: "" };
   #forcedRunBackoff = { notBefore: -Infinity, backoffMs: 0 };
   #sentAlerts: SentAlerts | undefined;
@@ -84,16 +72,18 @@ export class StreamSupervisor {
     private readonly access: SupervisorCredentials,
     private readonly runtime: SupervisorContext,
   ) {
+    this.#nomad = new NomadClient(access.nomad, settings.namespace);
     this.#lagStart = runtime.now();
   }
 
   /** Runs each supervisor action in its own loop, so that a Nomad outage does not delay alerts, and vice versa. */
   async run(): Promise<void> {
+    const { log } = this.runtime;
     await Promise.all([
-      this.#repeat("the status cannot be published", () => this.publishStatus()),
-      this.#repeat("the broken WAL chain cannot be alerted", () => this.alertOnChainBreak()),
-      this.#repeat("the lag cannot be alerted", () => this.alertOnLag()),
-      this.#repeat("the base backup cannot be started", () => this.ensureBaseBackup()),
+      repeatForever("the status cannot be published", () => this.publishStatus(), log),
+      repeatForever("the broken WAL chain cannot be alerted", () => this.alertOnChainBreak(), log),
+      repeatForever("the lag cannot be alerted", () => this.alertOnLag(), log),
+      repeatForever("the base backup cannot be started", () => this.ensureBaseBackup(), log),
     ]);
   }
 
@@ -128,7 +118,7 @@ export class StreamSupervisor {
     const phase = JSON.stringify([status.stream, status.until !== undefined, status.base, status.brokenAt]);
     const at = this.runtime.now();
     if (phase === this.#published.phase && Math.abs(at - this.#published.at) < STREAM_STATUS_INTERVAL_MS) return;
-    await this.#requestNomad("PUT", `var/${statusVariable}`, {
+    await this.#nomad.request("PUT", `var/${statusVariable}`, {
       body: { Namespace: namespace, Path: statusVariable, Items: status },
     });
     this.#published = { at, phase };
@@ -181,7 +171,7 @@ export class StreamSupervisor {
     const { backupJob } = this.settings;
     if (this.status().base !== undefined) this.#forcedRunBackoff = { notBefore: -Infinity, backoffMs: 0 };
     if (!this.#needsBase()) return;
-    const jobs = await this.#listJobs(backupJob);
+    const jobs = await this.#nomad.listJobs(backupJob);
     const now = this.runtime.now();
     // Check for an active run first, because Nomad ignores prohibit_overlap for a forced run.
     if (jobs.some(({ ParentID, Status }) => ParentID === backupJob && Status !== "dead"))
@@ -194,7 +184,7 @@ export class StreamSupervisor {
       // Increase the backoff before sending the request, because a run may start even if the response is lost.
       const backoffMs = Math.min(this.#forcedRunBackoff.backoffMs * 2 || FIRST_BACKOFF_MS, MAX_BACKOFF_MS);
       this.#forcedRunBackoff = { notBefore: now + backoffMs, backoffMs };
-      await this.#requestNomad("POST", `job/${backupJob}/periodic/force`);
+      await this.#nomad.request("POST", `job/${backupJob}/periodic/force`);
       this.runtime.log(`started a run of ${backupJob}: the stream has no base backup`);
     }
   }
@@ -214,7 +204,7 @@ export class StreamSupervisor {
    */
   async #isDataPlaneDown(): Promise<boolean> {
     const down = async (id: string) =>
-      !(await this.#listJobs(id)).some(({ ID, Status, Stop }) => ID === id && Status === "running" && !Stop);
+      !(await this.#nomad.listJobs(id)).some(({ ID, Status, Stop }) => ID === id && Status === "running" && !Stop);
     return (await Promise.all(this.settings.dataJobs.map((id) => down(id).catch(() => false)))).includes(true);
   }
 
@@ -246,39 +236,5 @@ export class StreamSupervisor {
       summary,
     });
     this.runtime.log(`alerted: ${summary}`);
-  }
-
-  async #listJobs(prefix: string): Promise<NomadJobListEntry[]> {
-    return JSON.parse(await this.#requestNomad("GET", "jobs", { query: { prefix } }));
-  }
-
-  async #requestNomad(
-    method: string,
-    path: string,
-    { query, body }: { query?: Record<string, string>; body?: unknown } = {},
-  ): Promise<string> {
-    const { socketPath, address, token } = this.access.nomad;
-    const url = `${socketPath ? "http://nomad" : address}/v1/${path}?${new URLSearchParams({ namespace: this.settings.namespace, ...query })}`;
-    const { status, text } = await sendHttpRequest(url, {
-      method,
-      headers: { "x-nomad-token": token },
-      body: JSON.stringify(body),
-      socketPath,
-      timeoutMs: NOMAD_TIMEOUT_MS,
-    });
-    if (status !== 200)
-      throw new Error(
-        `Nomad answered ${status} to ${method} ${path}${status === 403 ? ". Fix: deploy foundation, which grants that to the job" : ""}`,
-      );
-    return text;
-  }
-
-  async #repeat(failure: string, action: () => Promise<void>): Promise<never> {
-    for (let logged: string | undefined; ;) {
-      const problem = await action().then(() => undefined, describeError);
-      if (problem !== undefined && problem !== logged) this.runtime.log(`${failure}: ${problem}`);
-      logged = problem;
-      await sleep(problem === undefined ? POLL_INTERVAL_MS : RETRY_DELAY_MS);
-    }
   }
 }
