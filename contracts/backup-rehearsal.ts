@@ -3,6 +3,8 @@
  * backup's retention read them.
  */
 
+export const REHEARSAL_JOB = "gvfx-backup-rehearsal";
+
 /** The repositories that are rehearsed: the backup node's, and the off-site copy. */
 export const REHEARSED_REPOSITORIES = ["local", "s3"] as const;
 export type RehearsedRepository = (typeof REHEARSED_REPOSITORIES)[number];
@@ -33,5 +35,11 @@ export type RehearsalStatus = { readonly [Item in `${RehearsedRepository}${keyof
  */
 export const VERIFIED_FILE_PREFIX = "verified-";
 
-/** Folder on the backup volume into which a rehearsal restores. It exists only during a rehearsal. */
-export const REHEARSAL_FOLDER = "rehearsal";
+/**
+ * Prefix of the files `rehearsed-local` and `rehearsed-s3` on the backup volume, which schedule the next rehearsal. Each
+ * holds the latest one's start in Unix seconds, its base backup's run id, and `started`, `passed`, `failed` or `empty`.
+ */
+export const REHEARSED_FILE_PREFIX = "rehearsed-";
+
+/** File on the backup volume with which the operator requests a rehearsal of both repositories. */
+export const REHEARSAL_DUE_FILE = "rehearsal-due";

@@ -84,7 +84,7 @@ const ALERT_SECRETS: readonly Secret[] = Object.entries({
 }).map(([field, purpose]) => ({
   field,
   path: "ops/alert",
-  readers: [JOBS.guardian, JOBS.backup, JOBS.backupStream],
+  readers: [JOBS.guardian, JOBS.backup, JOBS.backupStream, JOBS.backupRehearsal],
   origin: "operator",
   required: false,
   purpose,
@@ -208,7 +208,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "BACKUP_KEY",
     path: "ops/backup",
-    readers: [JOBS.backup],
+    readers: [JOBS.backup, JOBS.backupRehearsal],
     origin: "generated",
     required: true,
     purpose: "encrypts backups; required to restore them",
@@ -216,7 +216,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "BACKUP_S3_KEY_ID",
     path: "ops/backup-access",
-    readers: [JOBS.backup],
+    readers: [JOBS.backup, JOBS.backupRehearsal],
     origin: "operator",
     required: false,
     purpose: "access key for the off-site backup (dataPlane.backup.s3)",
@@ -224,7 +224,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "BACKUP_S3_SECRET_KEY",
     path: "ops/backup-access",
-    readers: [JOBS.backup],
+    readers: [JOBS.backup, JOBS.backupRehearsal],
     origin: "operator",
     required: false,
     purpose: "secret key for the off-site backup",
@@ -232,7 +232,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "CONSUL_SNAPSHOT_TOKEN",
     path: "ops/backup-access",
-    readers: [JOBS.backup],
+    readers: [JOBS.backup, JOBS.backupRehearsal],
     origin: "operator",
     required: false,
     purpose: "token with ACL write access, for Consul snapshots (dataPlane.backup.clusterSnapshots.consul)",

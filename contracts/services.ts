@@ -2,6 +2,7 @@
  * Names and ports shared by jobs, policies, DNS and operators. They are known at synth, so they need no cross-stack
  * references.
  */
+import { REHEARSAL_JOB } from "./backup-rehearsal";
 import { port, type Port } from "./units";
 
 /**
@@ -83,6 +84,7 @@ const SERVICES = {
   guardian: { job: "gvfx-guardian", registers: ["gvfx-guardian"], metrics: ["gvfx-guardian", "/metrics"] },
   backup: { job: "gvfx-backup", registers: [] },
   backupStream: { job: "gvfx-backup-stream", registers: [], system: true },
+  backupRehearsal: { job: REHEARSAL_JOB, registers: [] },
   images: { job: "gvfx-images", registers: [] },
   binance: { job: "gvfx-binance", registers: ["gvfx-binance"], onlyWith: "binance" },
   binanceBackfill: { job: "gvfx-binance-backfill", registers: [], onlyWith: "binance" },

@@ -3,6 +3,7 @@ import type { Construct } from "constructs";
 import type { ImageLock } from "../contracts/images";
 import type { Environment } from "../environments/schema";
 import { backupJob } from "../constructs/jobs/backup";
+import { backupRehearsalJob } from "../constructs/jobs/backup-rehearsal";
 import { backupStreamJob } from "../constructs/jobs/backup-stream";
 import { convexJob } from "../constructs/jobs/convex";
 import { objectstoreJob } from "../constructs/jobs/objectstore";
@@ -41,6 +42,11 @@ export class DataPlaneStack extends PlatformStack {
       ...deploy,
       preventDestroy: false,
       dependsOn: [postgres.resource, objectstore.resource],
+    });
+    new NomadJob(this, "backup-rehearsal", {
+      job: backupRehearsalJob(environment, images),
+      ...deploy,
+      preventDestroy: false,
     });
     // Deploy gvfx-backup first, because gvfx-backup-stream forces a run of that job whenever it needs a new base
     // backup.

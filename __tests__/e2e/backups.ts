@@ -1,5 +1,11 @@
 /** Runs the backup job for the restore tests. */
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
+import {
+  REHEARSAL_DUE_FILE,
+  REHEARSAL_STATUS_VARIABLE,
+  type RehearsalStatus,
+  type RehearsedRepository,
+} from "../../contracts/backup-rehearsal";
 import { STREAM_STATUS_VARIABLE, type StreamStatus } from "../../contracts/backup-stream";
 import { JOBS } from "../../contracts/services";
 import { nodeWithoutData } from "../../environments/schema";
@@ -62,4 +68,18 @@ export async function baseBackup(): Promise<Readonly<Record<string, string>>> {
   const { name, volumesRoot } = nodeWithoutData(environment);
   await inMachine(name, "touch", `${volumesRoot}/${JOBS.backup}/base-due`);
   return backup();
+}
+
+/** Requests the automatic rehearsals, and waits for a verdict on each of the repositories. */
+export async function rehearse(repositories: readonly RehearsedRepository[], seconds = 600): Promise<RehearsalStatus> {
+  const requestedAt = new Date().toISOString();
+  const { name, volumesRoot } = nodeWithoutData(environment);
+  await inMachine(name, "touch", `${volumesRoot}/${JOBS.backup}/${REHEARSAL_DUE_FILE}`);
+  let status: RehearsalStatus = {};
+  await eventually(seconds, async () => {
+    status = await readVariable(REHEARSAL_STATUS_VARIABLE);
+    const endOf = (each: RehearsedRepository) => status[`${each}LastFailure`] ?? status[`${each}LastSuccess`] ?? "";
+    expect(repositories.filter((each) => endOf(each) < requestedAt)).toEqual([]);
+  });
+  return status;
 }

@@ -23,7 +23,7 @@ import { connectToLegacyHost } from "../../scripts/systems/legacy/connect";
 import { run } from "../../scripts/systems/run";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { describeUnless } from "../systems/terraform/terraform";
-import { awaitStream, backup, type Fingerprint } from "./backups";
+import { awaitStream, backup, rehearse, type Fingerprint } from "./backups";
 import { readFile, storeFile } from "./convex-writer";
 import { askConsul, environment, gvfxLab, gvfxLease, lab, LAB, labMissing, namespace, runsSince } from "./lab-fixture";
 import {
@@ -94,6 +94,13 @@ describeUnless(labMissing(), "total loss", () => {
     mkdirSync(FOLDER, { recursive: true, mode: 0o700 });
     await useClone("first");
     await startLabWithS3();
+  });
+
+  step("the rehearsal job restores both repositories", 12, async () => {
+    await useClone("first");
+    const status = await rehearse(["local", "s3"]);
+    expect([status.localFailure, status.s3Failure]).toEqual([undefined, undefined]);
+    log(`  local ${status.localSeconds} s, off-site ${status.s3Seconds} s`);
   });
 
   step("status asks for a kit until there is one", 3, async () => {

@@ -11,6 +11,7 @@ import { APP_SERVICE_JOB, JOBS } from "../../contracts/services";
 import { TUNED_SERVICES } from "../../contracts/variables";
 import {
   backupJobRules,
+  backupRehearsalJobRules,
   backupStreamJobRules,
   deployerRules,
   guardianJobRules,
@@ -114,6 +115,14 @@ export class NomadAccess extends Construct {
       description: `Outcome of ${JOBS.backup}, and snapshots of Nomad`,
       rulesHcl: nomadPolicyText(backupJobRules(props.namespace)),
       jobAcl: { namespace: props.namespace, jobId: JOBS.backup },
+      dependsOn: [this.namespace],
+    });
+
+    new AclPolicy(this, "status-backup-rehearsal", {
+      name: `${props.namespace}-status-backup-rehearsal`,
+      description: `Outcome of ${JOBS.backupRehearsal}`,
+      rulesHcl: nomadPolicyText(backupRehearsalJobRules(props.namespace)),
+      jobAcl: { namespace: props.namespace, jobId: JOBS.backupRehearsal },
       dependsOn: [this.namespace],
     });
 

@@ -1,6 +1,8 @@
 /** Nomad ACL rules for each role and job. Rules use exact names instead of globs wherever the name is known. */
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
+import { REHEARSAL_STATUS_VARIABLE } from "../../contracts/backup-rehearsal";
 import { STREAM_STATUS_VARIABLE } from "../../contracts/backup-stream";
+import { DISK_USAGE_VARIABLE } from "../../contracts/disk-usage";
 import {
   CUTOVER_VARIABLES,
   GUARDIAN_LEDGER,
@@ -71,7 +73,12 @@ const DEPLOY_CAPABILITIES: readonly NamespaceCapability[] = [
 ];
 
 const CATALOG_VARIABLES = [MARKET_VARIABLE, ...TUNED_SERVICES.map(tuningVariable)];
-const BACKUP_VARIABLES = [BACKUP_STATUS_VARIABLE, STREAM_STATUS_VARIABLE];
+const BACKUP_VARIABLES = [
+  BACKUP_STATUS_VARIABLE,
+  STREAM_STATUS_VARIABLE,
+  REHEARSAL_STATUS_VARIABLE,
+  DISK_USAGE_VARIABLE,
+];
 /** Glob that matches the Nomad variables of all cutover ledger entries. */
 const LEDGER_GLOB = `${CUTOVER_VARIABLES}/*`;
 
@@ -236,9 +243,14 @@ export function backupJobRules(namespace: string): NomadRules {
   };
 }
 
+/** Returns the rehearsal job's rules: write its status variable. */
+export function backupRehearsalJobRules(namespace: string): NomadRules {
+  return { namespace: { [namespace]: { variables: variableRules([REHEARSAL_STATUS_VARIABLE], ["read", "write"]) } } };
+}
+
 /**
- * Returns the Nomad ACL rules of the gvfx-backup-stream job: write its status variable, and force a run of the backup
- * job when it needs a base backup. `list-jobs` shows whether a run is in progress. Nomad grants both capabilities only
+ * Returns the Nomad ACL rules of the gvfx-backup-stream job: write its status variable, and force a base backup and
+ * its rehearsal. `list-jobs` shows whether a run is in progress. Nomad grants both capabilities only
  * for an entire namespace.
  */
 export function backupStreamJobRules(namespace: string): NomadRules {
@@ -246,7 +258,7 @@ export function backupStreamJobRules(namespace: string): NomadRules {
     namespace: {
       [namespace]: {
         capabilities: ["list-jobs", "force-periodic-job"],
-        variables: variableRules([STREAM_STATUS_VARIABLE], ["read", "write"]),
+        variables: variableRules([STREAM_STATUS_VARIABLE, DISK_USAGE_VARIABLE], ["read", "write"]),
       },
     },
   };

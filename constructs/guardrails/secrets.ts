@@ -76,6 +76,7 @@ const NOMAD_API_TASKS: ReadonlySet<string> = new Set([
   `${JOBS.backup}/collect`,
   `${JOBS.backup}/report`,
   `${JOBS.backupStream}/mirror`,
+  `${JOBS.backupRehearsal}/report`,
 ]);
 
 function taskViolations(job: string | undefined, task: ReadTask): (string | false)[] {

@@ -10,6 +10,7 @@ import { metricsJob } from "../metrics/job";
 import type { JobSpec } from "../nomad/spec";
 import { apiJob, frontendJob, rlServiceJob } from "./app";
 import { backupJob } from "./backup";
+import { backupRehearsalJob } from "./backup-rehearsal";
 import { backupStreamJob } from "./backup-stream";
 import { binanceBackfillJob, binanceJob } from "./binance";
 import { containerJob } from "./container";
@@ -32,6 +33,7 @@ export const JOB_BUILDERS: Readonly<Record<JobKey, (env: Environment, lock: Imag
   guardian: guardianJob,
   backup: backupJob,
   backupStream: backupStreamJob,
+  backupRehearsal: backupRehearsalJob,
   images: imagesJob,
   binance: binanceJob,
   binanceBackfill: binanceBackfillJob,

@@ -246,6 +246,7 @@ function renderTask(task: TaskSpec): ApiTask {
       ...(task.command ? { command: task.command } : {}),
       ...(task.args ? { args: task.args } : {}),
       ...(task.ports ? { ports: task.ports } : {}),
+      ...(task.cpuHardLimit ? { cpu_hard_limit: true } : {}),
       ...(task.init ? { init: true } : {}),
     },
     ...(task.env ? { Env: task.env } : {}),

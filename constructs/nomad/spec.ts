@@ -227,6 +227,8 @@ export interface TaskSpec {
    */
   readonly callsNomad?: boolean;
   readonly resources: { readonly cpuMhz: number; readonly memory: Size; readonly memoryMax?: Size };
+  /** Throttles the task at `resources.cpuMhz`. @default it may also use idle CPU time */
+  readonly cpuHardLimit?: true;
   readonly killSignal: "SIGTERM" | "SIGINT" | "SIGUSR1";
   readonly killTimeout: Duration;
   /**

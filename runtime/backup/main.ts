@@ -1,9 +1,10 @@
 /**
  * Entry point for the backup steps that no standard tool covers. Runs on Bun, and on Node 20 or later.
  *
- * Usage: bun backup.mjs collect|report|mirror SETTINGS.json
+ * Usage: bun backup.mjs collect|report|mirror|rehearsal SETTINGS.json
  *
  * `collect` and `report` are tasks of gvfx-backup. `mirror` is a task of gvfx-backup-stream, and runs until stopped.
+ * `rehearsal` is the last task of gvfx-backup-rehearsal.
  *
  * Secrets are read from environment variables: BACKUP_STORE_KEY_ID, BACKUP_STORE_SECRET, CONSUL_SNAPSHOT_TOKEN and
  * those in ALERT_SECRETS. Nomad provides VAULT_TOKEN and NOMAD_TOKEN.
@@ -15,10 +16,14 @@ import { join } from "node:path";
 import { ALERT_SECRETS } from "../guardian/alert-destination";
 import { describeError } from "../guardian/http";
 import { runCollectStep } from "./collect";
+import { DiskUsageRecorder, type DiskRecorderSettings } from "./disk-recorder";
 import { ObjectMirror } from "./mirror";
 import type { MirrorSettings } from "./mirror-settings";
+import { NomadClient } from "./nomad-client";
+import { reportRehearsal } from "./rehearsal-report";
+import { RehearsalTrigger } from "./rehearsal-trigger";
 import { runReportStep } from "./report";
-import { BackupRunFolder, type NomadAccess, type BackupSettings } from "./run";
+import { BackupRunFolder, type NomadAccess } from "./run";
 import type { S3Credentials } from "./s3";
 import { StreamSupervisor } from "./supervisor";
 import { VERSION } from "../version";
@@ -64,10 +69,10 @@ function readObjectstoreKey(): S3Credentials {
   return { keyId: requireEnvVariable("BACKUP_STORE_KEY_ID"), secret: requireEnvVariable("BACKUP_STORE_SECRET") };
 }
 
-/** Runs the object mirror and the stream supervisor. Returns, with exit code 1, only if they cannot start. */
+/** Runs the object mirror and the loops that monitor it. Returns, with exit code 1, only if they cannot start. */
 async function runMirrorTask(file: string, log: (message: string) => void): Promise<number> {
   try {
-    const settings: MirrorSettings = JSON.parse(readFileSync(file, "utf8"));
+    const settings: MirrorSettings & DiskRecorderSettings = JSON.parse(readFileSync(file, "utf8"));
     log(`${settings.environment}, program ${VERSION}`);
     const objects = new ObjectMirror(settings, readObjectstoreKey(), log);
     const mirrorProblem = () => objects.problem && redactSecrets(objects.problem);
@@ -76,7 +81,9 @@ async function runMirrorTask(file: string, log: (message: string) => void): Prom
       { nomad: readNomadAccess(), alertSecrets: process.env },
       { now: Date.now, log, mirrorProblem },
     );
-    await Promise.all([objects.run(), supervisor.run()]);
+    const rehearsals = new RehearsalTrigger(settings, new NomadClient(readNomadAccess(), settings.namespace), log);
+    const disks = new DiskUsageRecorder(settings, readNomadAccess(), readObjectstoreKey(), { now: Date.now, log });
+    await Promise.all([objects.run(), disks.run(), supervisor.run(), rehearsals.run()]);
   } catch (error) {
     console.error(redactSecrets(`mirror: ${describeError(error)}`));
   }
@@ -87,17 +94,18 @@ async function main(): Promise<number> {
   const [step, file = "/local/settings.json"] = process.argv.slice(2);
   const log = (message: string) => console.log(`${step}: ${redactSecrets(message)}`);
   if (step === "mirror") return runMirrorTask(file, log);
-  if (step !== "collect" && step !== "report") {
-    console.error("backup: specify a step: collect, report or mirror");
+  if (step !== "collect" && step !== "report" && step !== "rehearsal") {
+    console.error("backup: specify a step: collect, report, mirror or rehearsal");
     return 2;
   }
   const run = new BackupRunFolder(join(requireEnvVariable("NOMAD_ALLOC_DIR"), "data"));
   try {
-    const settings: BackupSettings = JSON.parse(readFileSync(file, "utf8"));
+    const settings = JSON.parse(readFileSync(file, "utf8"));
     log(`${settings.environment}, program ${VERSION}`);
     const nomad = readNomadAccess();
-    if (step === "report") {
-      await runReportStep(run, settings, { nomad, alertSecrets: process.env }, { now: Date.now, log });
+    if (step !== "collect") {
+      const report = step === "report" ? runReportStep : reportRehearsal;
+      await report(run, settings, { nomad, alertSecrets: process.env }, { now: Date.now, log });
       return 0;
     }
     await runCollectStep(

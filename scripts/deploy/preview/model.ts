@@ -83,6 +83,7 @@ const JOB_DISPLAY_ORDER = [
   "convex",
   "backup",
   "backupStream",
+  "backupRehearsal",
   "postgres",
   "objectstore",
 ];

@@ -1,0 +1,58 @@
+/** Runs the rehearsal job's three tasks as Nomad would, with real programs and a double of gosu. */
+import { execFile } from "node:child_process";
+import { chmodSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { backupRehearsalJob } from "../../../constructs/jobs/backup-rehearsal";
+import { environment, pinned } from "../../jobs/worked-example";
+import { runStep, testSettings } from "../backup/bundled-program";
+import { RunFolder } from "../backup/run-folder";
+import { POSTGRES_BIN } from "../restore/backup-fixture";
+
+export const KEY = "the key";
+const [FETCH, DATABASE] = backupRehearsalJob(environment, pinned).group.tasks;
+const GOSU_DOUBLE = '#!/bin/sh\nshift\nexec setpriv --reuid=postgres --regid=postgres --clear-groups "$@"\n';
+
+export interface RehearsalOptions {
+  readonly env?: Record<string, string>;
+  /** Omits the `database` task, as if it had been killed. */
+  readonly killed?: boolean;
+}
+
+/** @returns the rehearsed repository, if one was due */
+export async function runRehearsalJob(volume: string, url: string, { env, killed }: RehearsalOptions = {}) {
+  const run = new RunFolder();
+  const local = join(run.root, "local");
+  chmodSync(run.root, 0o755);
+  mkdirSync(local);
+  writeFileSync(join(local, "gosu"), GOSU_DOUBLE, { mode: 0o755 });
+  writeFileSync(join(local, "key"), KEY);
+  try {
+    for (const task of killed ? [FETCH] : [FETCH, DATABASE]) {
+      for (const { destination, data } of task.templates!)
+        if (destination.startsWith("local/")) writeFileSync(join(run.root, destination), data);
+      await promisify(execFile)(task.entrypoint![0], [join(run.root, task.entrypoint![1])], {
+        cwd: "/",
+        env: {
+          ...task.env,
+          PATH: `${local}:${POSTGRES_BIN}:${process.env.PATH}`,
+          NOMAD_ALLOC_DIR: join(run.root, "alloc"),
+          NOMAD_TASK_DIR: local,
+          BACKUP_MOUNT: volume,
+          LOCAL_REPOSITORY: join(volume, "restic"),
+          S3_REPOSITORY: "",
+          RESTIC_PASSWORD_FILE: join(local, "key"),
+          RESERVE_MIB: "1",
+          STEP_SECONDS: "100",
+          ...env,
+        },
+      });
+    }
+    const settings = { ...testSettings(url), volume };
+    expect(await runStep("rehearsal", run, settings)).toMatchObject({ status: 0 });
+    expect(existsSync(join(run.data, "restored"))).toBe(false);
+    return /repository=(\w+)/.exec(run.readStep("plan") ?? "")?.[1];
+  } finally {
+    run.remove();
+  }
+}

@@ -1,0 +1,207 @@
+/** Rehearses real backups with real restic and Postgres. Nomad and the alert receiver are doubles, and S3 is a folder. */
+import { createHash } from "node:crypto";
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import type { RehearsalStatus } from "../../../contracts/backup-rehearsal";
+import { describeUnless } from "../../systems/terraform/terraform";
+import { createCheapRepository } from "../backup/cheap-repository";
+import { ServicesDouble } from "../backup/services-double";
+import {
+  HAS_RESTIC,
+  makeBackup,
+  POSTGRES_BIN,
+  storeSnapshot,
+  type Backup,
+  type RunningServer,
+} from "../restore/backup-fixture";
+import { KEY, runRehearsalJob, type RehearsalOptions } from "./rehearsal-job";
+
+let folder: string;
+let backup: Backup;
+let services: ServicesDouble;
+let markTime: string;
+/** Files of a table and of its index, which no WAL after the base backup touches. */
+let table: string;
+let index: string;
+const at = (...path: string[]) => join(folder, ...path);
+const inBase = (path: string) => at("run/alloc/data", path);
+const inStream = (path: string) => at("run/backups/staged", path);
+const sha256 = (content: string | Buffer) => createHash("sha256").update(content).digest("hex");
+const status = () => services.variable?.Items as RehearsalStatus | undefined;
+const severities = () => services.alerts.map(({ severity }) => severity);
+const rehearse = (options?: RehearsalOptions) => runRehearsalJob(at("volume"), services.url, options);
+const withS3 = () => ({ env: { S3_REPOSITORY: at("volume/s3"), BACKUP_S3_KEY_ID: "id" } });
+
+function put(file: string, content: string | Buffer) {
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, content);
+}
+
+function writeStream({ sql, receiveWal }: RunningServer) {
+  [table, index] = sql("SELECT pg_relation_filepath('documents_2'), pg_relation_filepath('documents_2_pkey')").split(
+    "|",
+  );
+  const insertFile = (key: string) => sql(`INSERT INTO documents_1 VALUES ('${key}', 0, '{"storageKey":"${key}"}')`);
+  put(inStream("objects/1-a"), "new");
+  put(inStream("objects/1-a.json"), JSON.stringify({ bucket: "convex-files", key: "i/u-3", sha256: sha256("new") }));
+  insertFile("u-3");
+  sql("SELECT pg_sleep(0.01)");
+  markTime = new Date().toISOString();
+  // This row is in the WAL, but its object has not been mirrored yet.
+  insertFile("u-4");
+  const { lsn, wal } = receiveWal();
+  cpSync(wal, inStream("wal"), { recursive: true });
+  put(inStream("mark.json"), JSON.stringify({ time: markTime, lsn }));
+}
+
+function store(run = "a", repository = at("volume/restic")) {
+  if (!existsSync(repository)) createCheapRepository(repository, KEY);
+  backup.seal();
+  backup.store(repository, KEY, [`run:${run}`]);
+  storeSnapshot(repository, KEY, backup.root, ["backups/staged"], ["gvfx-stream", `base:${run}`]);
+}
+
+const originals = new Map<string, Buffer>();
+/** Changes or deletes a file of the backup until the end of the test. */
+function damage(file: string, change?: (content: Buffer) => string | Buffer) {
+  originals.set(file, readFileSync(file));
+  if (change) put(file, change(readFileSync(file)));
+  else rmSync(file);
+}
+
+/** Damages a relation as if that had happened before the backup, so that backup_manifest matches. */
+function damageRelation(path: string, change: (content: Buffer) => Buffer) {
+  const file = inBase(`postgres/${path}`);
+  damage(file, change);
+  damage(inBase("postgres/backup_manifest"), (content) => {
+    const [files] = String(content)
+      .replace(sha256(originals.get(file)!), sha256(readFileSync(file)))
+      .split('"Manifest-Checksum"');
+    return `${files}"Manifest-Checksum": "${sha256(files)}"}\n`;
+  });
+}
+
+describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not found", "a rehearsal", () => {
+  beforeAll(() => {
+    folder = mkdtempSync(join(tmpdir(), "gvfx-rehearsal-"));
+    chmodSync(folder, 0o755);
+    backup = makeBackup(folder, writeStream);
+  });
+  beforeEach(async () => {
+    services = new ServicesDouble();
+    await services.start();
+    mkdirSync(at("volume"));
+  });
+  afterEach(async () => {
+    await services.stop();
+    rmSync(at("volume"), { recursive: true });
+    for (const [file, content] of originals) put(file, content);
+    originals.clear();
+  });
+  afterAll(() => rmSync(folder, { recursive: true }));
+
+  test("passes from the local repository, and finds a damaged off-site pack until that is repaired", async () => {
+    store();
+    cpSync(at("volume/restic"), at("volume/s3"), { recursive: true });
+    const [pack] = readdirSync(at("volume/s3/data"), { recursive: true, encoding: "utf8" })
+      .map((name) => at("volume/s3/data", name))
+      .sort((a, b) => statSync(b).size - statSync(a).size);
+    const intact = readFileSync(pack);
+    chmodSync(pack, 0o600);
+    put(pack, Buffer.from(intact).fill(0, 1000, 2000));
+
+    expect([await rehearse(withS3()), await rehearse(withS3()), await rehearse(withS3())]).toEqual([
+      "local",
+      "s3",
+      undefined,
+    ]);
+    expect(status()).toMatchObject({ localRecoveryPoint: markTime, s3Failure: expect.stringMatching(/^fetch/) });
+    expect(readFileSync(at("volume/verified-local"), "utf8")).toBe("a\n");
+    expect([existsSync(at("volume/verified-s3")), status()!.s3LastSuccess]).toEqual([false, undefined]);
+
+    put(pack, intact);
+    expect(await rehearse({ env: { ...withS3().env, RETRY_SECONDS: "0" } })).toBe("s3");
+    expect([status()!.s3RecoveryPoint, status()!.s3Failure]).toEqual([markTime, undefined]);
+    expect(severities()).toEqual(["critical", "info"]);
+  }, 300_000);
+
+  test.each<[string, () => void, RegExp]>([
+    [
+      "a base backup that lacks a row's object",
+      () => damage(inBase("objects/convex-files/instance/u-1")),
+      /names convex-files\/u-1/,
+    ],
+    ["a replayed row without its object", () => damage(inStream("objects/1-a.json")), /names convex-files\/u-3/],
+    ["a corrupt object", () => damage(inStream("objects/1-a"), () => "old"), /u-3 is corrupt/],
+    [
+      "a missing WAL segment",
+      () => damage(inStream(`wal/${readdirSync(inStream("wal")).sort().at(-1)}`)),
+      /WAL is missing/,
+    ],
+    [
+      "a changed byte of a row",
+      () => damageRelation(table, (page) => page.fill("X", page.indexOf("BTC"), page.indexOf("BTC") + 1)),
+      /did not pass.*(checksum|invalid page)/,
+    ],
+    ["a zeroed index page", () => damageRelation(index, (pages) => pages.fill(0, 8192, 16384)), /documents_2_pkey/],
+  ])("fails and alerts for %s", async (_, plant, reason) => {
+    plant();
+    store("b");
+    put(at("volume/verified-local"), "a\n");
+    await rehearse();
+    expect(status()).toEqual({ localLastFailure: expect.any(String), localFailure: expect.stringMatching(reason) });
+    expect(severities()).toEqual(["critical"]);
+    expect(readFileSync(at("volume/verified-local"), "utf8")).toBe("a\n");
+  });
+
+  test("passes a base backup of an earlier release, which has no tags and no stream", async () => {
+    createCheapRepository(at("volume/restic"), KEY);
+    const { startedAt } = backup.seal();
+    backup.store(at("volume/restic"), KEY);
+    await rehearse();
+    expect(status()).toMatchObject({ localRecoveryPoint: startedAt });
+  });
+
+  test("is due for a new base backup, with age, after a clock step and on request, and needs disk space", async () => {
+    store();
+    const now = Math.floor(Date.now() / 1000);
+    const isDueAfter = async (record: string) => {
+      put(at("volume/rehearsed-local"), `${record}\n`);
+      return (await rehearse({ env: { RESERVE_MIB: "999999999" } })) !== undefined;
+    };
+    expect(await isDueAfter(`${now} a passed`)).toBe(false);
+    for (const record of [`${now} old passed`, `${now - 26 * 3600} a passed`, `${now + 9999} a passed`, "garbage"])
+      expect([record, await isDueAfter(record)]).toEqual([record, true]);
+    put(at("volume/rehearsal-due"), "");
+    expect(await isDueAfter(`${now} a passed`)).toBe(true);
+    expect(status()!.localFailure).toMatch(/free disk space/);
+    expect(severities()).toEqual(["critical"]);
+  });
+
+  test("that is killed has no verdict the first time, and fails the second time", async () => {
+    store();
+    await rehearse({ killed: true });
+    expect(status()).toBeUndefined();
+    await rehearse({ killed: true });
+    expect(status()!.localFailure).toMatch(/killed/);
+  });
+
+  test("waits for the first backup, but fails if a verified repository has vanished", async () => {
+    expect(await rehearse()).toBeUndefined();
+    put(at("volume/verified-local"), "a\n");
+    await rehearse();
+    expect(status()!.localFailure).toMatch(/cannot be read/);
+  });
+});

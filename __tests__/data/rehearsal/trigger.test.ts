@@ -1,0 +1,72 @@
+/** Tests when the stream job forces a rehearsal, against a double of Nomad. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { JOBS } from "../../../contracts/services";
+import type { NomadJobListEntry } from "../../../runtime/backup/nomad-client";
+import { RehearsalTrigger } from "../../../runtime/backup/rehearsal-trigger";
+
+let volume: string;
+let jobs: NomadJobListEntry[];
+let forced: string[];
+let trigger: RehearsalTrigger;
+const write = (path: string, text = "") => writeFileSync(join(volume, path), text);
+
+beforeEach(() => {
+  volume = mkdtempSync(join(tmpdir(), "gvfx-trigger-"));
+  mkdirSync(join(volume, "stream/1"), { recursive: true });
+  write("stream/current", "1");
+  jobs = [{ ID: JOBS.backupRehearsal, ParentID: "", Status: "running", Stop: false }];
+  forced = [];
+  trigger = new RehearsalTrigger(
+    { streamsFolder: join(volume, "stream"), backupJob: JOBS.backup },
+    {
+      listJobs: async (prefix) => jobs.filter(({ ID }) => ID.startsWith(prefix)),
+      request: async (_method, path) => String(forced.push(path)),
+    },
+    () => {},
+  );
+});
+afterEach(() => rmSync(volume, { recursive: true }));
+
+async function countForcedRuns(polls = 5) {
+  for (let poll = 0; poll < polls; poll++) await trigger.startIfDue();
+  return forced.length;
+}
+
+test("each base backup is rehearsed once", async () => {
+  expect(await countForcedRuns()).toBe(0);
+  write("stream/1/base", "a");
+  await trigger.startIfDue();
+  expect(forced).toEqual(["job/gvfx-backup-rehearsal/periodic/force"]);
+  write("rehearsed-local", "1 a started");
+  expect(await countForcedRuns()).toBe(1);
+  write("stream/1/base", "b");
+  expect(await countForcedRuns(1)).toBe(2);
+});
+
+test.each(["stream/1/base", "rehearsal-due"])("runs that ignore %s are not forced forever", async (cause) => {
+  write(cause, "a");
+  expect(await countForcedRuns()).toBe(2);
+});
+
+test("a request gets a run for each repository, although the first run removes it", async () => {
+  write("rehearsal-due");
+  await trigger.startIfDue();
+  rmSync(join(volume, "rehearsal-due"));
+  expect(await countForcedRuns()).toBe(2);
+});
+
+test.each([JOBS.backup, JOBS.backupRehearsal])("it waits for a run of %s", async (job) => {
+  write("stream/1/base", "a");
+  jobs.push({ ID: `${job}/periodic-1`, ParentID: job, Status: "running", Stop: false });
+  expect(await countForcedRuns()).toBe(0);
+  jobs[1].Status = "dead";
+  expect(await countForcedRuns(1)).toBe(1);
+});
+
+test("a stopped job is not forced", async () => {
+  write("stream/1/base", "a");
+  jobs[0].Stop = true;
+  expect(await countForcedRuns()).toBe(0);
+});

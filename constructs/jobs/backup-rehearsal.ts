@@ -1,0 +1,165 @@
+/**
+ * The periodic job that restores the newest recovery point of one repository, verifies it, and deletes it. Its tasks run
+ * one after the other: `fetch`, `database`, `report`. See docs/guides/rehearsals.md.
+ */
+import { BACKUP_MOUNT, LOCAL_REPOSITORY, RUN_FOLDER } from "../../contracts/backup";
+import { REHEARSAL_DUE_FILE, REHEARSED_FILE_PREFIX, VERIFIED_FILE_PREFIX } from "../../contracts/backup-rehearsal";
+import { STREAM_SNAPSHOT_PATHS } from "../../contracts/backup-stream";
+import { CONVEX_FINGERPRINT_SQL } from "../../contracts/fingerprint-sql";
+import { imageReference, type ImageLock } from "../../contracts/images";
+import { ALERT_FIELDS } from "../../contracts/secrets";
+import { JOBS } from "../../contracts/services";
+import { Duration, Size } from "../../contracts/units";
+import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
+import type { Environment } from "../../environments/schema";
+import type { RehearsalSettings } from "../../runtime/backup/rehearsal-report";
+import { NODE_TAILNET_ADDRESS, notOnNode, onAppNodes } from "../nomad/placement";
+import { stableJson } from "../nomad/render";
+import type { JobSpec, TaskSpec } from "../nomad/spec";
+import { loadShellScript } from "../shell-script";
+import { backupKeyTemplate, scriptTemplate } from "./backup";
+import { TABLE_PROGRAM } from "./backup-retention";
+import { PRIORITY, RESTART_BEFORE_NEXT_RUN } from "./policies";
+import { convexDatabase } from "./postgres";
+import { CHECK_PAGES_SCRIPT, CHECK_RELATIONS_SCRIPT } from "./postgres-integrity";
+import { programText } from "./program";
+import { secretAccess } from "./secret-syntax";
+import { secretEnvTemplate } from "./templates";
+
+/** Time between runs. Most runs find that no rehearsal is due. */
+const INTERVAL = Duration.hours(1);
+/** Delay before a backup that failed is rehearsed again. It limits the downloads from S3. */
+const RETRY_DELAY = Duration.hours(6);
+/** Timeout of each step. A rehearsal is throttled, so it gets several times as long as a backup's step. */
+const STEP_TIMEOUT = Duration.hours(6);
+/** Limits of each task. They are also the job's limits, because only one task runs at a time. */
+const LIMITS = { cpuMhz: 500, memory: Size.mebibytes(256), memoryMax: Size.gibibytes(1) };
+const MOUNT = { volume: "backups", destination: BACKUP_MOUNT };
+
+const SHARED_TASK_SETTINGS = {
+  user: "root",
+  killSignal: "SIGTERM",
+  // A rehearsal only changes its own copy, so it has nothing to finish.
+  killTimeout: Duration.seconds(5),
+  dnsServer: NODE_TAILNET_ADDRESS,
+  init: true,
+  resources: LIMITS,
+  cpuHardLimit: true,
+} as const satisfies Partial<TaskSpec>;
+const SCRIPT_ENV = { STEP_SECONDS: String(STEP_TIMEOUT.seconds), RESERVE_MIB: String(BACKUP_DISK_RESERVE.mib) };
+
+export function backupRehearsalJob(env: Environment, lock: ImageLock): JobSpec {
+  return {
+    id: JOBS.backupRehearsal,
+    region: env.nomad.region,
+    datacenter: env.nomad.datacenter,
+    namespace: env.nomad.namespace,
+    priority: PRIORITY.backup,
+    rationale:
+      `every ${INTERVAL}: rehearses one repository, if that is due; ` +
+      `at most ${LIMITS.cpuMhz} MHz and ${LIMITS.memoryMax}, and never on the data node: trading must not slow down`,
+    group: {
+      kind: "periodic",
+      name: "rehearsal",
+      interval: INTERVAL,
+      constraints: [...onAppNodes(env), notOnNode(env.dataPlane.node)],
+      ports: [],
+      services: [],
+      restart: RESTART_BEFORE_NEXT_RUN,
+      volume: { name: "backups", source: hostVolume(JOBS.backup) },
+      tasks: [fetchTask(env, lock), databaseTask(env, lock), reportTask(env, lock)],
+    },
+  };
+}
+
+function taskScript(task: "fetch" | "database", values?: Readonly<Record<string, string>>): string {
+  return [
+    loadShellScript("constructs/jobs/backup-prelude.sh", { TASK: task }),
+    loadShellScript("constructs/jobs/rehearsal-prelude.sh", { TASK: task }),
+    loadShellScript(`constructs/jobs/rehearsal-${task}.sh`, values),
+  ].join("");
+}
+
+function fetchTask(env: Environment, lock: ImageLock): TaskSpec {
+  const { s3, baseEvery, rehearseS3Every } = env.dataPlane.backup;
+  const script = taskScript("fetch", {
+    TABLE_PROGRAM,
+    REHEARSAL_DUE_FILE,
+    REHEARSED_FILE_PREFIX,
+    VERIFIED_FILE_PREFIX,
+    BASE_PATH: RUN_FOLDER,
+    STREAM_PATH: STREAM_SNAPSHOT_PATHS.stream,
+  });
+  return {
+    ...SHARED_TASK_SETTINGS,
+    ...secretAccess(env, JOBS.backupRehearsal),
+    name: "fetch",
+    hook: "prestart",
+    image: imageReference(env.images.restic, lock.restic),
+    entrypoint: ["/bin/sh", "/local/fetch.sh"],
+    env: {
+      ...SCRIPT_ENV,
+      BACKUP_MOUNT,
+      LOCAL_REPOSITORY,
+      RESTIC_PASSWORD_FILE: "/secrets/backup-key",
+      SNAPSHOT_HOST: env.nomad.namespace,
+      // A new base backup normally comes first, and is rehearsed at once.
+      LOCAL_SECONDS: String(baseEvery.plus(INTERVAL).seconds),
+      S3_SECONDS: String(rehearseS3Every.seconds),
+      RETRY_SECONDS: String(RETRY_DELAY.seconds),
+      // Go does not read the container's limits.
+      GOMEMLIMIT: `${LIMITS.memoryMax.mib * 0.75}MiB`,
+      GOMAXPROCS: "1",
+      ...(s3 ? { S3_REPOSITORY: s3.repository, S3_REGION: s3.region } : {}),
+    },
+    templates: [
+      backupKeyTemplate(env),
+      scriptTemplate("fetch", script),
+      secretEnvTemplate(env, JOBS.backupRehearsal, ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"]),
+    ],
+    mount: MOUNT,
+  };
+}
+
+/** Returns the task that starts Postgres on the restored files. It has no secrets, and cannot reach the repository. */
+function databaseTask(env: Environment, lock: ImageLock): TaskSpec {
+  return {
+    ...SHARED_TASK_SETTINGS,
+    name: "database",
+    image: imageReference(env.images.postgres, lock.postgres),
+    entrypoint: ["/bin/bash", "/local/database.sh"],
+    env: { ...SCRIPT_ENV, CONVEX_DATABASE: convexDatabase(env.dataPlane.convexInstance) },
+    templates: [
+      scriptTemplate("database", taskScript("database")),
+      scriptTemplate("check-relations", CHECK_RELATIONS_SCRIPT),
+      scriptTemplate("check-pages", CHECK_PAGES_SCRIPT),
+      { data: CONVEX_FINGERPRINT_SQL, destination: "local/convex.sql" },
+    ],
+  };
+}
+
+function reportTask(env: Environment, lock: ImageLock): TaskSpec {
+  const { destination, format } = env.alerts;
+  const settings: RehearsalSettings = {
+    environment: env.name,
+    namespace: env.nomad.namespace,
+    volume: BACKUP_MOUNT,
+    alerts: { destination, ...(format ? { format } : {}) },
+  };
+  return {
+    ...SHARED_TASK_SETTINGS,
+    ...secretAccess(env, JOBS.backupRehearsal),
+    name: "report",
+    hook: "poststop",
+    image: imageReference(env.images.backend, lock.backend),
+    command: "bun",
+    args: ["/local/backup.mjs", "rehearsal", "/local/settings.json"],
+    callsNomad: true,
+    templates: [
+      { data: programText("backup.mjs"), destination: "local/backup.mjs" },
+      { data: `${stableJson(settings, 2)}\n`, destination: "local/settings.json" },
+      secretEnvTemplate(env, JOBS.backupRehearsal, ALERT_FIELDS),
+    ],
+    mount: MOUNT,
+  };
+}

@@ -1,0 +1,25 @@
+# shellcheck shell=sh
+# Start of the rehearsal's fetch and database scripts, after backup-prelude.sh.
+# shellcheck disable=SC2034,SC2154 # Variables are shared with the other fragments.
+
+restored=$data/restored
+# The report task decides the outcome from the step files. Each script runs once and exits with 0, because Nomad would
+# restart a slow, failing task forever, on files that it has already changed.
+trap 'exit 0' EXIT
+mkdir "$steps/@@TASK@@-began"
+
+# bounded PROGRAM...: runs a program, and stops it after STEP_SECONDS or when free space drops below the reserve.
+bounded() {
+  timeout "$STEP_SECONDS" "$@" &
+  program=$!
+  while kill -0 "$program" 2>/dev/null; do
+    if ! room "$data" 2>"$steps/no-room"; then
+      kill "$program" 2>/dev/null
+      wait "$program"
+      cat "$steps/no-room" >&2
+      return 1
+    fi
+    sleep 0.5
+  done
+  wait "$program"
+}

@@ -1,0 +1,56 @@
+/** Starts a rehearsal as soon as a base backup is stored, or the operator requests one. */
+import { statSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { REHEARSAL_DUE_FILE, REHEARSAL_JOB, REHEARSED_FILE_PREFIX } from "../../contracts/backup-rehearsal";
+import type { MirrorSettings } from "./mirror-settings";
+import { repeatForever, type NomadClient } from "./nomad-client";
+import { readCurrentStream, readTrimmedFile } from "./stream-files";
+
+/** A run rehearses one repository, so two runs reach both. Anything further is left to the job's schedule. */
+const RUNS_PER_CAUSE = 2;
+
+export class RehearsalTrigger {
+  #base: string | undefined;
+  #requestedAt: number | undefined;
+  #runsForBase = 0;
+  #runsForRequest = 0;
+
+  constructor(
+    private readonly settings: Pick<MirrorSettings, "streamsFolder" | "backupJob">,
+    private readonly nomad: Pick<NomadClient, "listJobs" | "request">,
+    private readonly log: (message: string) => void,
+  ) {}
+
+  run(): Promise<never> {
+    return repeatForever("the rehearsal cannot be started", () => this.startIfDue(), this.log);
+  }
+
+  async startIfDue(): Promise<void> {
+    this.#updatePendingRuns();
+    if (this.#runsForBase <= 0 && this.#runsForRequest <= 0) return;
+    // The backup job's id is a prefix of the rehearsal's, so this lists the runs of both. Nomad ignores
+    // prohibit_overlap for a forced run, and a backup run may be pruning.
+    const jobs = await this.nomad.listJobs(this.settings.backupJob);
+    if (jobs.some(({ ParentID, Status }) => ParentID && Status !== "dead")) return;
+    if (!jobs.some(({ ID, Stop }) => ID === REHEARSAL_JOB && !Stop)) return;
+    this.#runsForBase -= 1;
+    this.#runsForRequest -= 1;
+    await this.nomad.request("POST", `job/${REHEARSAL_JOB}/periodic/force`);
+    this.log(`started a run of ${REHEARSAL_JOB}`);
+  }
+
+  #updatePendingRuns(): void {
+    const { streamsFolder } = this.settings;
+    const volume = dirname(streamsFolder);
+    const stream = readCurrentStream(streamsFolder);
+    const base = stream && readTrimmedFile(stream.folder, "base");
+    const rehearsedBase = readTrimmedFile(volume, `${REHEARSED_FILE_PREFIX}local`)?.split(" ")[1];
+    if (base === undefined || base === rehearsedBase) this.#runsForBase = 0;
+    else if (base !== this.#base) this.#runsForBase = RUNS_PER_CAUSE;
+    this.#base = base;
+
+    const requestedAt = statSync(join(volume, REHEARSAL_DUE_FILE), { throwIfNoEntry: false })?.mtimeMs;
+    if (requestedAt !== undefined && requestedAt !== this.#requestedAt) this.#runsForRequest = RUNS_PER_CAUSE;
+    this.#requestedAt = requestedAt;
+  }
+}
