@@ -21,7 +21,7 @@ export const removeS3 = () => engine.call(["rm", "--force", "--volumes", S3]);
 export const attachS3 = () => engine.text(["network", "connect", "--ip", LAB_S3.address, lab.network.name, S3]);
 export const detachS3 = () => engine.text(["network", "disconnect", lab.network.name, S3]);
 
-/** The operator's step. The lab's older restic would create a missing bucket, but production's does not. */
+/** The operator's step: restic does not create a missing bucket. */
 async function createBucket(): Promise<void> {
   const server = `http://${S3_KEYS.BACKUP_S3_KEY_ID}:${S3_KEYS.BACKUP_S3_SECRET_KEY}@127.0.0.1:${LAB_S3.port}`;
   await engine.text(["exec", "--env", `MC_HOST_s3=${server}`, S3, "mc", "mb", `s3/${LAB_S3.bucket}`]);

@@ -1,3 +1,3 @@
-# Prometheus from Debian's package. With access to Docker Hub, prom/prometheus works too (lab.sources in environments/lab.ts).
+# Prometheus from Debian's package. Built only if lab.sources names it, as environment files of earlier releases do.
 FROM debian:bookworm-slim
 RUN apt-get update -q && apt-get install -y -q --no-install-recommends prometheus && rm -rf /var/lib/apt/lists/*
