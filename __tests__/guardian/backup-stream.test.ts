@@ -55,6 +55,18 @@ test.each([
   expect(alerts).toEqual([[121, "critical"]]);
 });
 
+test("a report from the future counts as missing", async () => {
+  storeReport(600, 598);
+  await checkAt(0, 121);
+  expect([alerts, watch.gauges().lag_seconds]).toEqual([[[121, "critical"]], undefined]);
+});
+
+test("a recovery point in the future is not a lag of zero", async () => {
+  storeReport(0, 600);
+  await checkAt(0);
+  expect(watch.gauges()).toEqual({ max_lag_seconds: 120 });
+});
+
 test("does not page for a lag in a fresh report, which the stream's job pages for itself", async () => {
   storeReport(600, 0);
   await checkAt(605);

@@ -113,6 +113,14 @@ describe("backup monitoring", () => {
     ]);
   });
 
+  test("a recovery point in the future alerts, and has no age", async () => {
+    const monitor = createMonitor({ copies: true });
+    backup({ recoveryPoint: at(10), copied: at(10) });
+    await checkAtMinute(0, monitor);
+    expect(alerts).toMatchObject(Array(2).fill({ severity: "critical", summary: expect.stringContaining("future") }));
+    expect(monitor.gauges()).toEqual({ late_after_seconds: 2_400 });
+  });
+
   test("the gauges include only known values", async () => {
     const monitor = createMonitor();
     expect(monitor.gauges()).toEqual({ late_after_seconds: 2_400 });

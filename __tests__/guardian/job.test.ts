@@ -143,6 +143,7 @@ test("reads only the alert token and the API token; the alert token is shared on
     JOBS.guardian,
     JOBS.backup,
     JOBS.backupStream,
+    JOBS.backupRehearsal,
   ]);
   expect(SECRETS.find((secret) => secret.field === "API_TOKEN")?.readers).toEqual([
     JOBS.api,

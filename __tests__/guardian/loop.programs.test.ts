@@ -102,6 +102,14 @@ class GuardianHarness {
       },
       backup: { variable: "gvfx/backup/status", lateAfterMs: 1_000, copies: false },
       backupStream: { job: "gvfx-backup-stream", variable: "gvfx/backup/stream", maxLagMs: 120_000 },
+      storage: {
+        backupVariable: "gvfx/backup/status",
+        rehearsals: { local: 86_400_000 },
+        disks: {
+          data: { node: "server-1", reserveBytes: 6, minFreeBytes: 2 },
+          backup: { node: "server-2", reserveBytes: 2, minFreeBytes: 2 },
+        },
+      },
       systemJobs: {
         ids: ["gvfx-gateway"],
         lookIntervalMs: 50,
@@ -280,6 +288,24 @@ describe("a failed gateway", () => {
 });
 
 describe("when its dependencies fail", () => {
+  test("a full disk and a failed, overdue rehearsal cause no rollback", async () => {
+    harness = createHarness("nomad", "nomad");
+    const [longAgo, measuredAt] = [1_000, Date.now()].map((at) => new Date(at).toISOString());
+    const full = (node: string) => JSON.stringify({ node, measuredAt, totalBytes: 9, freeBytes: 1, peaks: [] });
+    harness.nomad.entries.set("gvfx/backup/disks", { data: full("server-1"), backup: full("server-2") });
+    harness.nomad.entries.set("gvfx/backup/rehearsal", { localLastSuccess: longAgo, localLastFailure: measuredAt });
+    await harness.start(process.execPath, "act");
+    await harness.waitFor("the warning", () => harness.alerts.some(({ kind }) => kind === "disk"));
+    await harness.verdict("apiErrorRatio", "pass");
+    const metrics = await harness.get("/metrics");
+    expect(metrics).toContain('gvfx_backup_rehearsal_last_success{repository="local",state="failed"} 1\n');
+    expect(metrics).toContain(
+      'gvfx_backup_disk_free_bytes{disk="data"} 1\ngvfx_backup_disk_free_bytes{disk="backup"} 1',
+    );
+    expect(metrics).toContain('gvfx_guardian_verdict{verdict="fail"} 0');
+    expect(harness.kv.writes).toEqual([]);
+  });
+
   test("an empty 200 response makes the counts inconclusive, and ledger or alert failures do not stop the evaluation", async () => {
     harness = createHarness("nomad", "nomad");
     harness.nomad.outage = true;

@@ -226,7 +226,7 @@ describe("system job monitoring", () => {
         severity: "critical",
         summary: expect.stringContaining(
           "could not be evaluated in 3 attempts (POST of the evaluation answered 403: " +
-            "the guardian's policy lacks this permission; deploy foundation). " +
+            "the job's policy lacks this permission; deploy foundation). " +
             "Fix: nomad job eval -namespace gvfx -force-reschedule gvfx-gateway",
         ),
       }),

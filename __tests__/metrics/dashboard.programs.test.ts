@@ -56,6 +56,7 @@ beforeEach(() => {
     [queries.worker]: [sample(1, { node: nodes[0] })],
     [queries.nodes]: nodes.map((node) => sample(1, { node })),
     [queries.backupLag]: [sample(2)],
+    [queries.rehearsals]: [sample(1_800_000_000, { repository: "local", state: "passed" })],
   };
 });
 
@@ -75,8 +76,16 @@ describeUnless(CHROMIUM_EXECUTABLE ? undefined : "Chromium is not installed", "i
       await page.goto(`${address}/user/`);
       await page.waitForSelector('main[aria-busy="false"]');
       const headings = await page.locator("h2").allTextContents();
-      expect(headings.slice(0, 6)).toEqual(["Trading", "Worker", "Nodes", "Backup lag", "Active alerts", "Events"]);
-      expect(await page.locator(".level").allTextContents()).toEqual(Array(4).fill("healthy"));
+      expect(headings.slice(0, 7)).toEqual([
+        "Trading",
+        "Worker",
+        "Nodes",
+        "Backup lag",
+        "Restore rehearsals",
+        "Active alerts",
+        "Events",
+      ]);
+      expect(await page.locator(".level").allTextContents()).toEqual(Array(5).fill("healthy"));
       expect(Math.abs(Math.max(...graphSpans) - HISTORY_SECONDS)).toBeLessThanOrEqual(15);
       expect(await page.locator("canvas").count()).toBe(definition.sections.flatMap(({ panels }) => panels).length);
 
@@ -84,7 +93,7 @@ describeUnless(CHROMIUM_EXECUTABLE ? undefined : "Chromium is not installed", "i
       await page.getByRole("link", { name: "1h" }).click();
       for (const place of [".card.unknown", "#alerts .critical", "#events .critical"])
         await page.waitForSelector(place);
-      expect(await page.locator(".level").allTextContents()).toEqual(Array(4).fill("unknown"));
+      expect(await page.locator(".level").allTextContents()).toEqual(Array(5).fill("unknown"));
       expect(await page.locator("canvas").count()).toBe(0);
     } finally {
       await browser.close();

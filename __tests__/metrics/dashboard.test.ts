@@ -20,6 +20,7 @@ describe("current state", () => {
       ["Worker", "unknown"],
       ["Nodes", "unknown"],
       ["Backup lag", "unknown"],
+      ["Restore rehearsals", "unknown"],
     ]);
   });
 
@@ -66,6 +67,20 @@ describe("current state", () => {
     [NaN, "unknown"],
   ])("a backup lag of %d s is %s", (lag, level) => {
     expect(buildStatusCards(state, { backupLag: [sample(lag)] })[3].level).toBe(level);
+  });
+
+  test.each([
+    ["passed", 900, "healthy", "Passed"],
+    ["pending", 0, "unknown", "Not yet: s3"],
+    ["overdue", 900, "warning", "Overdue: s3"],
+    ["failed", 0, "critical", "Failed: s3"],
+  ])("an off-site rehearsal in the state %s decides the card", (s3, at, level, value) => {
+    const rehearsals = [
+      sample(at, { repository: "s3", state: s3 }),
+      sample(60, { repository: "local", state: "passed" }),
+    ];
+    const detail = `Last success: local ${formatTime(60)}; s3 ${at ? formatTime(at) : "not yet"}`;
+    expect(buildStatusCards(state, { rehearsals })[4]).toMatchObject({ level, value, detail });
   });
 });
 

@@ -1,7 +1,7 @@
 /**
  * The continuous backup job, which runs on the app node that is not the data node. Task `wal` receives Postgres' WAL,
  * and task `mirror` copies new objects. Both write to the backup volume (contracts/backup-stream.ts), from which
- * gvfx-backup stores the files in its repository.
+ * gvfx-backup stores the files in its repository. `mirror` also records disk use (contracts/disk-usage.ts).
  *
  * It is a system job constrained to one node, because an unplaceable service job would fail every deploy while that
  * node is down.
@@ -13,7 +13,8 @@ import { ALERT_FIELDS } from "../../contracts/secrets";
 import { BACKED_UP_BUCKETS, JOBS, serviceName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
-import type { Environment } from "../../environments/schema";
+import { nodeWithoutData, type Environment } from "../../environments/schema";
+import type { DiskRecorderSettings } from "../../runtime/backup/disk-recorder";
 import type { MirrorSettings } from "../../runtime/backup/mirror-settings";
 import { NODE_TAILNET_ADDRESS, notOnNode, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
@@ -107,7 +108,7 @@ function walReceiverTask(env: Environment, lock: ImageLock): TaskSpec {
 
 function objectMirrorTask(env: Environment, lock: ImageLock): TaskSpec {
   const { destination, format } = env.alerts;
-  const settings: MirrorSettings = {
+  const settings: MirrorSettings & DiskRecorderSettings = {
     environment: env.name,
     namespace: env.nomad.namespace,
     buckets: [...BACKED_UP_BUCKETS],
@@ -119,6 +120,11 @@ function objectMirrorTask(env: Environment, lock: ImageLock): TaskSpec {
     statusVariable: STREAM_STATUS_VARIABLE,
     backupJob: JOBS.backup,
     dataJobs: [JOBS.postgres, JOBS.objectstore],
+    disks: {
+      backupFolder: BACKUP_MOUNT,
+      nodes: { data: env.dataPlane.node, backup: nodeWithoutData(env).name },
+      cycleMs: Math.max(env.dataPlane.backup.baseEvery.milliseconds, Duration.days(1).milliseconds),
+    },
     alerts: { destination, ...(format ? { format } : {}) },
   };
   return {

@@ -9,7 +9,9 @@ import type { Environment } from "../../environments/schema";
 import type { AlertSettings } from "../../runtime/guardian/alerts";
 import type { StreamMonitorSettings } from "../../runtime/guardian/backup-stream-monitor";
 import type { OutageDetectionSettings } from "../../runtime/guardian/observer";
+import type { StorageMonitorSettings } from "../../runtime/guardian/storage-monitor";
 import { outageSettings } from "./guardian-outages";
+import { storageSettings } from "./guardian-storage";
 
 interface TriggerSettings {
   readonly windowMs: number;
@@ -42,6 +44,7 @@ export interface GuardianSettings {
   /** The backup's status variable in Nomad, the age at which a backup is late, and whether S3 copies are expected. */
   readonly backup: { readonly variable: string; readonly lateAfterMs: number; readonly copies: boolean };
   readonly backupStream: StreamMonitorSettings;
+  readonly storage: StorageMonitorSettings;
   /**
    * Settings for replacing a system job's failed allocation by forcing an evaluation, as `nomad job eval` does. This
    * runs in both guardian modes, because it moves neither the worker nor traffic, and has no effect on a healthy job.
@@ -233,6 +236,7 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
       variable: STREAM_STATUS_VARIABLE,
       maxLagMs: env.dataPlane.backup.maxLag.milliseconds,
     },
+    storage: storageSettings(env),
     systemJobs: {
       ...appNodeFilter(env),
       ids: SYSTEM_JOBS,

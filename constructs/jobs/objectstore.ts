@@ -145,8 +145,8 @@ export const CONVEX_POLICY = {
 };
 
 /**
- * The S3 policy of the backup's access key: read objects and their versions, listen to MinIO's events, and write only
- * to MARKER_BUCKET.
+ * The S3 policy of the backup's access key: read objects and their versions, listen to MinIO's events, read its
+ * disk's free space, and write only to MARKER_BUCKET.
  */
 export const BACKUP_POLICY = {
   Version: "2012-10-17",
@@ -161,6 +161,7 @@ export const BACKUP_POLICY = {
     // several buckets.
     { Effect: "Allow", Action: ["s3:ListenNotification"], Resource: ["arn:aws:s3:::*"] },
     { Effect: "Allow", Action: ["s3:PutObject"], Resource: [`arn:aws:s3:::${MARKER_BUCKET}/*`] },
+    { Effect: "Allow", Action: ["admin:StorageInfo"], Resource: ["arn:aws:s3:::*"] },
   ],
 };
 

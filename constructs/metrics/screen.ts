@@ -39,7 +39,9 @@ export interface Mark {
 export interface CurrentState {
   readonly nodes: readonly string[];
   readonly maxLagSeconds: number;
-  readonly queries: Readonly<Record<"halt" | "killSwitch" | "owner" | "worker" | "nodes" | "backupLag", string>>;
+  readonly queries: Readonly<
+    Record<"halt" | "killSwitch" | "owner" | "worker" | "nodes" | "backupLag" | "rehearsals", string>
+  >;
 }
 
 /** The dashboard's definition, which its page loads as JSON. */
@@ -72,6 +74,7 @@ export function screen(env: Environment): Screen {
         worker: `max by (node) (${recentSamples('gvfx_worker_lease_phase{phase="active"}')})`,
         nodes: `min by (node) (${recentSamples('up{job="nomad"}')})`,
         backupLag: `max(${recentSamples("gvfx_backup_lag_seconds")})`,
+        rehearsals: `max by (repository, state) (${recentSamples("gvfx_backup_rehearsal_last_success")})`,
       },
     },
     marks: [
@@ -192,6 +195,12 @@ export function screen(env: Environment): Screen {
             expr: "max by (node) (nomad_client_host_disk_used_percent)",
             by: "node",
             unit: "percent",
+          },
+          {
+            title: "Free space for volumes",
+            expr: "min by (disk) (gvfx_backup_disk_free_bytes)",
+            by: "disk",
+            unit: "bytes",
           },
           { title: "Database size", expr: "max(gvfx_postgres_bytes)", unit: "bytes" },
           {

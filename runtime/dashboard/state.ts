@@ -17,9 +17,7 @@ export interface StatusCard {
 
 export type CardStatus = Omit<StatusCard, "title">;
 
-/**
- * Returns the status cards for trading, the worker, the nodes and the backup lag, from the results of `state.queries`.
- */
+/** Returns the status cards, from the results of `state.queries`. */
 export function buildStatusCards(
   state: CurrentState,
   {
@@ -29,6 +27,7 @@ export function buildStatusCards(
     worker = [],
     nodes = [],
     backupLag = [],
+    rehearsals = [],
   }: Partial<Record<keyof CurrentState["queries"], readonly PrometheusInstantSample[]>>,
 ): StatusCard[] {
   return [
@@ -36,6 +35,7 @@ export function buildStatusCards(
     { title: "Worker", ...workerStatus(owner, worker) },
     { title: "Nodes", ...nodesStatus(state.nodes, nodes) },
     { title: "Backup lag", ...backupLagStatus(state.maxLagSeconds, backupLag) },
+    { title: "Restore rehearsals", ...rehearsalStatus(rehearsals) },
   ];
 }
 
@@ -100,4 +100,23 @@ function backupLagStatus(limit: number, samples: readonly PrometheusInstantSampl
   const detail = `Current RPO. Alert threshold: ${formatDuration(limit)}`;
   if (!Number.isFinite(lag)) return { level: "unknown", value: "No data", detail };
   return { level: lag > limit ? "critical" : "healthy", value: formatDuration(lag), detail };
+}
+
+/** Returns the worst state among the repositories' rehearsals, and the last success of each. */
+function rehearsalStatus(samples: readonly PrometheusInstantSample[]): CardStatus {
+  if (samples.length === 0) return { level: "unknown", value: "No data", detail: "Run gvfx status" };
+  const successes = samples.map(
+    ({ metric, value: [, at] }) => `${metric.repository} ${Number(at) > 0 ? formatTime(Number(at)) : "not yet"}`,
+  );
+  const detail = `Last success: ${successes.sort().join("; ")}`;
+  const listRepositories = (state: string): string =>
+    samples
+      .flatMap(({ metric }) => (metric.state === state ? [metric.repository] : []))
+      .sort()
+      .join(", ");
+  const [failed, overdue, pending] = ["failed", "overdue", "pending"].map(listRepositories);
+  if (failed) return { level: "critical", value: `Failed: ${failed}`, detail };
+  if (overdue) return { level: "warning", value: `Overdue: ${overdue}`, detail };
+  if (pending) return { level: "unknown", value: `Not yet: ${pending}`, detail };
+  return { level: "healthy", value: "Passed", detail };
 }

@@ -1,6 +1,7 @@
 /**
  * Monitors the status that the backup job records. Exports the newest backup's age, and alerts when a backup is late.
  */
+import { CLOCK_FIX, isInFuture, parsePastTime } from "./clock-skew";
 import { sendHttpRequest, describeError, tryParseJson } from "./http";
 import type { NomadConnection, NomadVariable } from "./ledger";
 import type { ClockAndLogger } from "./guardian";
@@ -44,6 +45,13 @@ export function assessBackupAges(
         late: now - since > lateAfterMs,
         at: undefined,
         summary: `there is no ${name} yet: the data is only on the data node. ${advice}`,
+      };
+    if (isInFuture(at, now))
+      return {
+        what,
+        late: true,
+        at,
+        summary: `the newest ${name} is dated ${text}, in the future, so its age is unknown. Fix: ${CLOCK_FIX}`,
       };
     const minutes = Math.floor((now - at) / 60_000);
     return now - at > lateAfterMs
@@ -157,12 +165,13 @@ export class BackupMonitor {
   gauges(): Record<string, number> {
     const now = this.now();
     const time = (text: string | undefined) => Date.parse(text ?? "") / 1000;
+    const age = (text: string | undefined) => (now - parsePastTime(text, now)) / 1000;
     const all = {
-      age_seconds: now / 1000 - time(this.status?.recoveryPoint),
+      age_seconds: age(this.status?.recoveryPoint),
       last_success: time(this.status?.lastSuccess),
       last_failure: time(this.status?.lastFailure),
       last_check: time(this.status?.checked),
-      copy_age_seconds: this.settings.copies ? now / 1000 - time(this.status?.copied) : NaN,
+      copy_age_seconds: this.settings.copies ? age(this.status?.copied) : NaN,
       size_bytes: Number(this.status?.bytes ?? NaN),
       duration_seconds: Number(this.status?.seconds ?? NaN),
       late_after_seconds: this.settings.lateAfterMs / 1000,

@@ -2,6 +2,7 @@
  * Alerts when the gvfx-backup-stream job stops reporting. That job sends its own alerts for lag and for a broken WAL
  * chain, even before a guardian is deployed, but cannot alert when it is not running.
  */
+import { isInFuture, parsePastTime } from "./clock-skew";
 import { describeError } from "./http";
 import type { NomadConnection, NomadVariable } from "./ledger";
 import { NomadJobsClient } from "./nomad-jobs";
@@ -68,8 +69,8 @@ export class BackupStreamMonitor {
   private updateAlert(): void {
     const { job, namespace, maxLagMs } = this.settings;
     const now = this.runtime.now();
-    const silentMs = now - (Date.parse(this.report.reportedAt ?? "") || -Infinity);
-    if (this.isSilenceExplained()) this.silenceCountsFrom = now;
+    const silentMs = now - (parsePastTime(this.report.reportedAt, now) || -Infinity);
+    if (this.isSilenceExplained() || now < this.silenceCountsFrom) this.silenceCountsFrom = now;
     if (silentMs <= REPORT_STALE_AFTER_MS && this.alertedAt !== undefined) {
       this.alertedAt = undefined;
       this.runtime.log("info", `${job} reports again`);
@@ -80,7 +81,9 @@ export class BackupStreamMonitor {
     this.alertedAt = now;
     const silence = Number.isFinite(silentMs)
       ? `has not reported for ${Math.floor(silentMs / 60_000)} min`
-      : "has never reported";
+      : isInFuture(Date.parse(this.report.reportedAt ?? ""), now)
+        ? `may have stopped, because a wrong clock dated its last report in the future (${this.report.reportedAt})`
+        : "has never reported";
     const summary =
       `${job} ${silence}: if the data node is lost, so is everything written since the last backup run. ` +
       `See: nomad job status -namespace ${namespace} ${job}, and docs/guides/backup.md`;
@@ -94,7 +97,7 @@ export class BackupStreamMonitor {
    */
   gauges(): Record<string, number> {
     const now = this.runtime.now();
-    const [reportedAt, until] = [this.report.reportedAt, this.report.until].map((text) => Date.parse(text ?? ""));
+    const [reportedAt, until] = [this.report.reportedAt, this.report.until].map((text) => parsePastTime(text, now));
     const lagMs = (now - reportedAt <= REPORT_STALE_AFTER_MS ? reportedAt : now) - until;
     return {
       ...(this.report.base && !Number.isNaN(lagMs) ? { lag_seconds: Math.max(0, lagMs) / 1000 } : {}),

@@ -8,6 +8,7 @@ import type { NomadConnection } from "./ledger";
 import type { OutageDetectionSettings } from "./observer";
 import type { RebalanceSettings } from "./rebalancer";
 import type { SamplerSettings } from "./sampler";
+import type { StorageMonitorSettings } from "./storage-monitor";
 import type { SystemJobSettings } from "./system-jobs";
 import type { RollbackTriggerRule } from "./verdict";
 
@@ -39,6 +40,7 @@ export interface GuardianConfig {
   outages: OutageDetectionSettings;
   backup: BackupMonitorSettings;
   backupStream: StreamMonitorSettings;
+  storage: StorageMonitorSettings;
   systemJobs: SystemJobSettings;
   givenUpJobs: FailedDeploymentSettings;
   spread: RebalanceSettings;

@@ -18,6 +18,7 @@ import type { MetricsSnapshot } from "./metrics";
 import { HealthObserver } from "./observer";
 import { OutageMonitor } from "./outages";
 import { PrometheusAlertForwarder } from "./prometheus-alerts";
+import { StorageMonitor } from "./storage-monitor";
 import { SwitchTracker } from "./switch-tracker";
 import { TradingHaltEnforcer } from "./trading-halt";
 import { TriggerEvaluator } from "./trigger-evaluator";
@@ -39,6 +40,7 @@ export class Guardian {
   readonly tradingHalt: TradingHaltEnforcer;
   private readonly outages: OutageMonitor;
   private readonly backupStream: BackupStreamMonitor;
+  private readonly storage: StorageMonitor;
   private readonly rollback: AutoRollback;
   private readonly triggers: TriggerEvaluator;
   private readonly jobRepairs: JobRepairs;
@@ -46,7 +48,7 @@ export class Guardian {
   private rounds = 0;
   private readonly startedAt: number;
   private lastRoundAt = NaN;
-  private nextReadAt = -Infinity;
+  private lastReadAt = -Infinity;
   private nextSummaryAt: number;
 
   constructor(
@@ -99,6 +101,13 @@ export class Guardian {
       access.nomad,
       runtime,
       (severity, summary, facts) => this.alert("backup", severity, summary, facts),
+      silenceExplained,
+    );
+    this.storage = new StorageMonitor(
+      { ...settings.storage, namespace: settings.namespace },
+      access.nomad,
+      runtime,
+      (...alert) => this.alert(...alert),
       silenceExplained,
     );
     this.rollback = new AutoRollback(this.observer, runtime, (...alert) => this.alert(...alert), this.ledger);
@@ -203,11 +212,13 @@ export class Guardian {
   private async collectSamples(): Promise<void> {
     const fresh = await this.samples.probeServices();
     const now = this.runtime.now();
-    if (now < this.nextReadAt) return;
-    this.nextReadAt = now + this.settings.readIntervalMs;
+    // A clock that steps back must not suspend the checks.
+    if (Math.abs(now - this.lastReadAt) < this.settings.readIntervalMs) return;
+    this.lastReadAt = now;
     // Check backups in the background, so that an unresponsive Nomad does not delay the trigger evaluation.
     void this.backup.check();
     void this.backupStream.check();
+    void this.storage.check();
     await this.samples.readIngestion(fresh);
   }
 
@@ -265,7 +276,7 @@ export class Guardian {
       triggers: this.triggers.collectMetrics(),
       overall: this.verdict(),
       switches: this.switches.currentValues(),
-      backup: { ...this.backup.gauges(), ...this.backupStream.gauges() },
+      backup: { ...this.backup.gauges(), ...this.backupStream.gauges(), ...this.storage.gauges() },
       ...this.jobRepairs.collectMetrics(),
       procedures: [...new Set(this.claims.listLive().map(({ kind }) => kind))],
       outages: this.outages.listReportedFindings(),

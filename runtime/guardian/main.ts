@@ -79,7 +79,7 @@ async function main(): Promise<void> {
   const checkingHalt = setInterval(() => void guardian.tradingHalt.check(), HALT_CHECK_INTERVAL_MS);
 
   while (!stopping) {
-    const due = Date.now() + settings.probeIntervalMs;
+    const due = performance.now() + settings.probeIntervalMs;
     try {
       await guardian.runRound();
     } catch (error) {
@@ -87,7 +87,7 @@ async function main(): Promise<void> {
     }
     if (!stopping) {
       await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, Math.max(0, due - Date.now()));
+        const timer = setTimeout(resolve, Math.max(0, due - performance.now()));
         wake = () => {
           clearTimeout(timer);
           resolve();

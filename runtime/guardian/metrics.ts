@@ -16,6 +16,9 @@ const BACKUP_HELP: Readonly<Record<string, string>> = {
   late_after_seconds: "Alert threshold for the backup's age",
   lag_seconds: "Age of the continuous backup's newest recovery point; absent while the stream has no base backup",
   max_lag_seconds: "Alert threshold for the lag",
+  rehearsal_last_success: "Time at which a repository's restore rehearsal last passed; 0 if none has",
+  disk_free_bytes: "Free space on the disk of the data volumes, or of the backup volume",
+  disk_days_until_full: "Forecast for that disk; absent without growth or enough history",
 };
 
 const VERDICTS = ["pass", "fail", "inconclusive"];
@@ -26,7 +29,7 @@ export interface MetricsSnapshot {
   gauges: Readonly<Record<string, number>>;
   counters: Readonly<Record<string, number>>;
   switches: { workerOwner: string; traffic: string };
-  /** Backup gauges, keyed by metric name without prefix. */
+  /** Backup gauges, keyed by metric name without prefix, with any labels. */
   backup: Readonly<Record<string, number>>;
   /** Number of requested evaluations and of nodes without a live allocation, by system job ID. */
   systemJobs: { evaluations: Readonly<Record<string, number>>; failed: Readonly<Record<string, number>> };
@@ -145,10 +148,13 @@ export function formatMetrics(snapshot: MetricsSnapshot): string {
       family(name, "counter", name.replaceAll("_", " "), [["", value]]),
     ),
   ];
-  const backup = Object.entries(snapshot.backup).flatMap(([name, value]) => [
+  const nameOf = (series: string): string => series.split("{")[0];
+  const backup = [...new Set(Object.keys(snapshot.backup).map(nameOf))].flatMap((name) => [
     `# HELP gvfx_backup_${name} ${BACKUP_HELP[name]}`,
     `# TYPE gvfx_backup_${name} gauge`,
-    `gvfx_backup_${name} ${value}`,
+    ...Object.entries(snapshot.backup)
+      .filter(([series]) => nameOf(series) === name)
+      .map(([series, value]) => `gvfx_backup_${series} ${value}`),
   ]);
   return `${[...lines, ...backup].join("\n")}\n`;
 }

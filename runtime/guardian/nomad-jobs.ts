@@ -150,5 +150,5 @@ export class NomadJobsClient {
 }
 
 function permissionHint(status: number): string {
-  return status === 403 ? ": the guardian's policy lacks this permission; deploy foundation" : "";
+  return status === 403 ? ": the job's policy lacks this permission; deploy foundation" : "";
 }

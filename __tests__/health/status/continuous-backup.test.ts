@@ -49,6 +49,8 @@ test.each<[string, ContinuousBackupStatus, RegExp, number]>([
   ],
   ["a stale report", assess({ ...STREAM, reportedAt: ago(61), until: ago(63) }), /has not reported/, 63],
   ["a report without a valid time", assess({ ...STREAM, reportedAt: "?" }), /has not reported/, 10],
+  ["a recovery point in the future", assess({ ...STREAM, until: ago(-600) }), /in the future/, 400],
+  ["a report from the future", assess({ ...STREAM, reportedAt: ago(-600), until: ago(-598) }), /in the future/, 400],
   ["no report", assess({}), /never reported/, 400],
   ["no report, long after the deploy", assess({}, { deployed: 121 }), /never reported/, 400],
   ["no mark", assess({ ...withoutBase(121), until: undefined }), /nothing has been received/, 400],
@@ -71,6 +73,18 @@ test.each<[string, ContinuousBackupStatus]>([
   ["after a restore, with an earlier break on record", assess({ ...withoutBase(20), brokenAt: ago(90_001) })],
 ])("a new stream, %s, is no problem, and does not count as a recovery point", (_, found) => {
   expect(found).toEqual({ state: "starting", lagSeconds: 400 });
+});
+
+test("a future time is in neither the range nor the lag, but a few seconds of clock skew are tolerated", () => {
+  const { range, lagSeconds } = assess(
+    { ...STREAM, until: ago(-600) },
+    { runs: { ...RUNS, recoveryPoint: ago(-600) } },
+  );
+  expect([range, lagSeconds]).toEqual([undefined, undefined]);
+  expect(assess({ ...STREAM, reportedAt: ago(-20), until: ago(-18) })).toMatchObject({
+    state: "streaming",
+    lagSeconds: 2,
+  });
 });
 
 test("the range of an earlier stream is not joined to the current one's mark", () => {

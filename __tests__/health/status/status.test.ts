@@ -72,6 +72,12 @@ const recovery = {
       lagSeconds: 2.4,
     },
   },
+  storage: {
+    value: {
+      rehearsals: [{ repository: "local", state: "passed", overdue: false, lastSuccess: "2026-12-21T22:00:00Z" }],
+      disks: [{ disk: "backup", node: "server-2", state: "growing", daysUntilFull: 90, text: "full in 90 d" }],
+    },
+  },
   kit: { state: "current", changed: [], text: "current, created 2026-12-20 09:00 UTC" },
 } as const;
 const status = (
@@ -108,6 +114,12 @@ test.each<[string, PlatformStatus, RegExp, string]>([
     status({}, { backup: { value: [{ ...backup, since: before(Duration.hours(3)) }] } }),
     /3 h .* 30 min/,
     "npm run gvfx -- why gvfx-backup",
+  ],
+  [
+    "the backup is dated in the future",
+    status({}, { backup: { value: [{ ...backup, since: new Date(+NOW + 600_000) }] } }),
+    /newest backup.* future/,
+    expect.stringContaining("clock"),
   ],
   [
     "there never was a backup",

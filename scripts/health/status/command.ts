@@ -17,6 +17,7 @@ import { formatEventHistory } from "../history/text";
 import { readAlertHistory } from "../history/alerts";
 import { formatClaimsSection } from "./claims";
 import { collectPlatformStatus, type PlatformStatus } from "./status";
+import { formatStorageSection } from "./storage";
 import {
   formatWorkerCountAlarm,
   formatClusterSection,
@@ -49,7 +50,7 @@ export function statusCommand(environment: () => Environment, io: StatusDependen
   const { readAlerts: alsoTold = readAlertHistory } = io;
   return new Command("status")
     .description(
-      "check the platform's health (quorum, jobs, worker, trading halt, claims, feeds, backups, recovery kit, certificates) and print a fix for each problem",
+      "check the platform's health (quorum, jobs, worker, trading halt, claims, feeds, backups, disks, recovery kit, certificates) and print a fix for each problem",
     )
     .option("--watch", "refresh until Ctrl-C", false)
     .addOption(
@@ -62,7 +63,7 @@ export function statusCommand(environment: () => Environment, io: StatusDependen
       "after",
       `
 Read-only. The lab needs no credentials.
-Jobs, the recoverable range and the backup lag need NOMAD_TOKEN (the reader token is enough).
+Jobs, backups, rehearsals and disk space need NOMAD_TOKEN (the reader token is enough).
 The worker lease and claims need CONSUL_HTTP_TOKEN (the cutover operator's).
 Feed ages need a token that reads secrets: the operator's NOMAD_TOKEN or, with Vault, VAULT_TOKEN.
 Detecting a worker without the lease needs SSH to the legacy host, until legacy.retired is set.
@@ -126,6 +127,7 @@ export function formatPlatformStatus(status: PlatformStatus): string {
     ...formatJobsSection(jobs),
     ...(kills.length === 0 ? [] : ["", ...kills]),
     ...formatRecoverySection(status.continuousBackup, status.kit),
+    ...formatStorageSection(status.storage, at),
     ...formatFreshnessAndExpiry(ages, ends, at),
     ...(unasked.length === 0 ? [] : ["", "Not checked", ...unasked.map((why) => `  ${why}`)]),
     "",

@@ -4,6 +4,7 @@ import { STREAM_REPORT_SECONDS, STREAM_STATUS_VARIABLE, type StreamStatus } from
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
+import { CLOCK_FIX, isInFuture, parsePastTime } from "../../../runtime/guardian/clock-skew";
 import { formatRange } from "../../data/restore/ranges";
 import type { CommandHints } from "../../systems/connection";
 import type { NomadClient } from "../../systems/nomad/client";
@@ -59,17 +60,22 @@ export function assessContinuousBackup(
   now: Date,
 ): ContinuousBackupStatus {
   const { maxLag, lateAfter, s3 } = env.dataPlane.backup;
-  const [reportedAt, until, from] = [stream.reportedAt, stream.until, runs.recoverableFrom].map(parseTime);
+  const [reportedAt, until, stored] = [stream.reportedAt, stream.until, runs.recoveryPoint].map((text) =>
+    parsePastTime(text, +now),
+  );
+  const from = parseTime(runs.recoverableFrom);
+  const futureTime = [stream.until, stream.reportedAt].find((text) => isInFuture(parseTime(text), +now));
   const isFresh = +now - reportedAt <= STALE_AFTER.milliseconds;
   // If the backup stream's report is fresh, measure the lag as of the report's time instead of now, because the stream
   // has advanced since then.
   const markAge = (isFresh ? reportedAt : +now) - until;
-  const lags = [stream.base ? markAge : NaN, +now - parseTime(runs.recoveryPoint)].filter(Number.isFinite);
+  const lags = [stream.base ? markAge : NaN, +now - stored].filter(Number.isFinite);
   const age = +now - (stream.stream ? streamStartTime(stream.stream) : (deployedAt?.getTime() ?? NaN));
   const isNew = !stream.base && age <= maxLag.milliseconds;
 
   function findProblem(): readonly [what: string, job?: string] | undefined {
     const why = stream.problem ? ` (${stream.problem})` : "";
+    if (futureTime) return [`${JOBS.backupStream} reports ${futureTime}, in the future, so its lag is unknown`];
     if (!stream.reportedAt) return isNew ? undefined : [`${JOBS.backupStream} has never reported`];
     if (!isFresh) return [`${JOBS.backupStream} has not reported since ${stream.reportedAt}`];
     // Ignore a break in the WAL chain that precedes the current recoverable range: the report keeps the latest break
@@ -100,7 +106,7 @@ export function assessContinuousBackup(
     ...(lags.length > 0 && { lagSeconds: Math.max(0, Math.min(...lags)) / 1_000 }),
     ...(isUp(env.dataPlane.node) &&
       !isUp(nodeWithoutData(env).name) && { singleNode: { node: env.dataPlane.node, offSite: s3 !== undefined } }),
-    ...(what && { problem: { what: `continuous backup: ${what}`, help: help.job(job) } }),
+    ...(what && { problem: { what: `continuous backup: ${what}`, help: futureTime ? CLOCK_FIX : help.job(job) } }),
   };
 }
 

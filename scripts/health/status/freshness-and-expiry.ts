@@ -4,6 +4,7 @@ import { BACKUP_STATUS_VARIABLE, type BackupStatus } from "../../../contracts/ba
 import { allPairs, mayBeEmpty } from "../../../contracts/markets";
 import { JOBS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
+import { CLOCK_FIX, isInFuture } from "../../../runtime/guardian/clock-skew";
 import { gvfxInvocation } from "../../command/invocation";
 import type { MarketDataReader } from "../../data/backfill/market-data";
 import { readCertificateExpiry } from "../../systems/certificate";
@@ -11,7 +12,7 @@ import type { NomadClient } from "../../systems/nomad/client";
 import { LIVE_FEEDS, newestRowTime } from "../acceptance/smoke";
 import { MIN_CA_LIFETIME } from "../doctor/thresholds";
 import type { CommandHints } from "../../systems/connection";
-import type { DataFreshness, ExpiringItem } from "./report";
+import type { DataFreshness, ExpiringItem, StatusProblem } from "./report";
 
 /** Returns the age of the newest backup's recovery point. */
 export async function backupAge(env: Environment, nomad: NomadClient, help: CommandHints): Promise<DataFreshness> {
@@ -25,6 +26,14 @@ export async function backupAge(env: Environment, nomad: NomadClient, help: Comm
     atMost: lateAfter,
     help: help.job(JOBS.backup),
   };
+}
+
+export function findFutureTimeProblems(ages: readonly DataFreshness[], now: Date): StatusProblem[] {
+  return ages.flatMap(({ what, since }) =>
+    since && isInFuture(+since, +now)
+      ? [{ what: `${what}: dated ${since.toISOString()}, in the future, so its age is unknown`, help: CLOCK_FIX }]
+      : [],
+  );
 }
 
 /**

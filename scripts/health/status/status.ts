@@ -14,7 +14,13 @@ import type { TradingHaltState } from "../../trading/state";
 import { findClaimProblems, readClaims, type ObservedProcedureClaims } from "./claims";
 import { assessContinuousBackup, readBackupReports, type ContinuousBackupStatus } from "./continuous-backup";
 import { observePlatform, tryQuery } from "./observation";
-import { backupAge, readCertificateExpiries, nomadCertificateLabel, measureFeedAges } from "./freshness-and-expiry";
+import {
+  backupAge,
+  findFutureTimeProblems,
+  readCertificateExpiries,
+  nomadCertificateLabel,
+  measureFeedAges,
+} from "./freshness-and-expiry";
 import {
   findStalenessProblems,
   findExpiryProblems,
@@ -29,6 +35,7 @@ import {
   type QueryResult,
 } from "./report";
 import { createPlatformStatusClients } from "./sources";
+import { findStorageProblems, listUnmeasuredDisks, readStorageStatus, type StorageStatus } from "./storage";
 import { findTradingHaltProblems } from "./trading";
 
 export interface PlatformStatus extends ObservedPlatform {
@@ -39,6 +46,7 @@ export interface PlatformStatus extends ObservedPlatform {
   readonly ends: readonly ExpiringItem[];
   readonly claims: ObservedProcedureClaims["claims"];
   readonly continuousBackup: QueryResult<ContinuousBackupStatus>;
+  readonly storage: QueryResult<StorageStatus>;
   /** Status of the recovery kit. A missing or stale kit is only a warning, because the platform runs without one. */
   readonly kit: KitFreshnessStatus;
   /**
@@ -58,10 +66,11 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
   const { env } = connection;
   const help = createCommandHints(env);
   const sources = createPlatformStatusClients(connection);
-  const [platform, backup, reports, ends, claims, kit, trading] = await Promise.all([
+  const [platform, backup, reports, storage, ends, claims, kit, trading] = await Promise.all([
     observePlatform(sources),
     tryQuery(async () => [await backupAge(env, sources.nomad(), help)]),
     tryQuery(() => readBackupReports(sources.nomad())),
+    tryQuery(() => readStorageStatus(env, sources.nomad(), new Date())),
     tryQuery(() => readCertificateExpiries(env, nomadServers(connection), nomadCaCertificate(connection))),
     readClaims(connection),
     readKitStatus(connection),
@@ -73,6 +82,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
   return assembleStatus(env.name, platform, help, new Date(), {
     backup,
     continuousBackup,
+    storage,
     kit,
     trading,
     feeds,
@@ -123,6 +133,7 @@ const nomadCaCertificate = (connection: Connection): string | undefined =>
 interface StatusQueryResults extends ObservedProcedureClaims {
   readonly backup: QueryResult<readonly DataFreshness[]>;
   readonly continuousBackup: QueryResult<ContinuousBackupStatus>;
+  readonly storage: QueryResult<StorageStatus>;
   readonly kit: KitFreshnessStatus;
   readonly trading?: TradingHaltState;
   readonly feeds: QueryResult<readonly DataFreshness[]>;
@@ -135,7 +146,7 @@ export function assembleStatus(
   platform: ObservedPlatform,
   help: CommandHints,
   at: Date,
-  { backup, continuousBackup, kit, trading, feeds, ends, claims, ledgerError }: StatusQueryResults,
+  { backup, continuousBackup, storage, kit, trading, feeds, ends, claims, ledgerError }: StatusQueryResults,
 ): PlatformStatus {
   const jobs = assessJobs(platform);
   const known = <T>(of: QueryResult<readonly T[]>): readonly T[] => ("value" in of ? of.value : []);
@@ -152,6 +163,7 @@ export function assembleStatus(
     feeds,
     backup,
     continuousBackup,
+    storage,
     ends,
     claims,
   ];
@@ -161,6 +173,7 @@ export function assembleStatus(
   const unasked = [
     ...parts.flatMap((part) => ("error" in part && part.unasked ? [part.error] : [])),
     ...listUnverifiedWorkerReasons(platform),
+    ...("value" in storage ? listUnmeasuredDisks(storage.value, help) : []),
     ...unreadCertificates.map((name) => `${name} could not be read`),
     ...(nomadAnswers && ledgerError ? [ledgerError] : []),
   ];
@@ -173,6 +186,7 @@ export function assembleStatus(
     ends: known(ends),
     claims,
     continuousBackup,
+    storage,
     kit,
     ...(trading && { trading }),
     problems: [
@@ -182,9 +196,12 @@ export function assembleStatus(
       ...(nomadAnswers ? failed("the newest backup", backup, help.job("gvfx-backup")) : []),
       ...(nomadAnswers ? failed("continuous backup", continuousBackup, help.job(JOBS.backupStream)) : []),
       ...("value" in continuousBackup && continuousBackup.value.problem ? [continuousBackup.value.problem] : []),
+      ...(nomadAnswers ? failed("rehearsals and disk space", storage, help.deploy) : []),
+      ...("value" in storage ? findStorageProblems(storage.value, platform) : []),
       ...failed("the feeds", feeds, help.lease),
       ...failed("certificates", ends, help.deploy),
       ...findStalenessProblems(ages, at),
+      ...findFutureTimeProblems(known(backup), at),
       ...findExpiryProblems(known(ends), at),
     ],
     unasked: [...new Set(unasked)],

@@ -1,4 +1,5 @@
 /** Formats a platform's status for the terminal. */
+import { isInFuture } from "../../../runtime/guardian/clock-skew";
 import { formatTable, pluralize } from "../../command/format";
 import type { KitFreshnessStatus } from "../../keys/kit/status";
 import type { LeaseStatus } from "../../worker/assess";
@@ -68,7 +69,7 @@ export function formatClusterSection(
   ];
 }
 
-const formatQueryError = ({ error, unasked }: { readonly error: string; readonly unasked?: true }): string =>
+export const formatQueryError = ({ error, unasked }: { readonly error: string; readonly unasked?: true }): string =>
   unasked ? "not checked" : error;
 
 export function formatJobsSection(jobs: readonly JobStatus[]): string[] {
@@ -122,7 +123,9 @@ export function formatFreshnessAndExpiry(
     ...ages.map(({ what, since, firstDue, atMost }) => [
       what,
       since
-        ? `${formatTimeSpan(Math.max(0, now.getTime() - since.getTime()))} old`
+        ? isInFuture(+since, +now)
+          ? "dated in the future"
+          : `${formatTimeSpan(Math.max(0, now.getTime() - since.getTime()))} old`
         : firstDue && now < firstDue
           ? `none yet; the first is due within ${formatTimeSpan(firstDue.getTime() - now.getTime())}`
           : `none within ${formatTimeSpan(atMost.milliseconds)}`,

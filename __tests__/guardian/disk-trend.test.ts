@@ -1,0 +1,61 @@
+/** Tests the disk forecast on simulated histories of a 100 GiB disk with a reserve of 6 GiB. */
+import { addToPeaks, assessDiskTrends, isFullSoon, type DiskTrend } from "../../runtime/guardian/disk-trend";
+import { DAY, GIB, simulateDisk, START } from "./disk-history";
+
+const limits = { node: "a", reserveBytes: 6 * GIB, minFreeBytes: 2 * GIB };
+const assess = (data: string | undefined, days: number): DiskTrend =>
+  assessDiskTrends({ data }, { data: limits, backup: limits }, START + days * DAY)[0];
+const forecast = (days: number, used: (day: number) => number, total?: number): DiskTrend =>
+  assess(simulateDisk("a", days, used, total), days);
+/** A stream that grows all day, and a temporary copy in the last hour, when the use peaks at 30 GiB. */
+const sawtooth = (day: number): number => (day % 1 > 0.95 ? 30 : 10 * (day % 1));
+const growing = (day: number): number => 20 + Math.floor(day) + sawtooth(day);
+const QUARTER_DAYS = Array.from({ length: 100 }, (_, index) => 6 + index / 4);
+
+test("forecasts the day on which the peak reaches the reserve, at any time of day", () => {
+  expect(growing(44.99)).toBe(94);
+  for (const day of QUARTER_DAYS) expect(forecast(day, growing).daysUntilFull).toBe(45 - Math.floor(day));
+  expect([30, 31].map((day) => isFullSoon(forecast(day, growing)))).toEqual([false, true]);
+});
+
+test.each<[string, (day: number) => number]>([
+  ["the daily sawtooth", () => 0],
+  ["an import that spans two days", (day) => (day >= 3 ? 40 : day >= 2 ? 20 : 0)],
+  ["a weekly rehearsal", (day) => (Math.floor(day) % 7 === 3 ? 40 : 0)],
+])("%s is not growth", (_, extra) => {
+  const states = QUARTER_DAYS.map((days) => forecast(days, (day) => 20 + sawtooth(day) + extra(day)).state);
+  expect(new Set(states)).toEqual(new Set(["steady"]));
+});
+
+test("a cleanup does not hide growth, and a new rate is followed within six days", () => {
+  expect(forecast(20, (day) => growing(day) - (day >= 17 ? 30 : 0)).growthBytesPerDay).toBe(GIB);
+  expect(forecast(16, (day) => 3 * Math.max(0, Math.floor(day) - 9)).growthBytesPerDay).toBe(3 * GIB);
+});
+
+test("a peak inside the reserve is full without any growth, until the disk is enlarged", () => {
+  const used = (day: number): number => 65 + sawtooth(day);
+  expect(forecast(8, used)).toMatchObject({ state: "full", daysUntilFull: 0, freeBytes: 35 * GIB });
+  expect(forecast(8, used, 200).state).toBe("steady");
+});
+
+test("a new, busy disk has no forecast, unless it is full already", () => {
+  const busy = forecast(5.75, (day) => 5 + 16 * day);
+  expect([busy.state, isFullSoon(busy)]).toEqual(["not-enough-history", false]);
+  expect(forecast(0, () => 99).state).toBe("full");
+});
+
+test.each([
+  ["missing", undefined],
+  ["invalid", '{"node":"a","totalBytes":1,"freeBytes":1,"peaks":[null]}'],
+  ["stale", simulateDisk("a", 9.75, growing)],
+  ["from the future", simulateDisk("a", 10.25, growing)],
+  ["from the former data node", simulateDisk("b", 10, growing)],
+])("a measurement that is %s gives no forecast", (_, item) => {
+  expect(assess(item, 10)).toEqual({ disk: "data", node: "a", state: "unmeasured", text: expect.any(String) });
+});
+
+test("the history is bounded, and survives a clock that steps forward and back", () => {
+  const { peaks } = JSON.parse(simulateDisk("a", 40, growing));
+  expect(peaks).toHaveLength(10);
+  expect(addToPeaks(addToPeaks(peaks, 1, START + 400 * DAY, DAY), 1, START + 40 * DAY, DAY)).toEqual(peaks.slice(1));
+});

@@ -1,0 +1,19 @@
+/** Limits for restore rehearsals and disk space, which the guardian and `gvfx status` both apply. */
+import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
+import { BACKUP_DISK_RESERVE } from "../../contracts/volumes";
+import { nodeWithoutData, type Environment } from "../../environments/schema";
+import type { StorageMonitorSettings } from "../../runtime/guardian/storage-monitor";
+
+export function storageSettings(env: Environment): StorageMonitorSettings {
+  const { baseEvery, rehearseS3Every, s3, maxSlotWal } = env.dataPlane.backup;
+  const minFreeBytes = BACKUP_DISK_RESERVE.bytes;
+  return {
+    backupVariable: BACKUP_STATUS_VARIABLE,
+    rehearsals: { local: baseEvery.milliseconds, ...(s3 && { s3: rehearseS3Every.milliseconds }) },
+    disks: {
+      // Postgres retains up to maxSlotWal whenever the backup node is down.
+      data: { node: env.dataPlane.node, minFreeBytes, reserveBytes: minFreeBytes + maxSlotWal.bytes },
+      backup: { node: nodeWithoutData(env).name, minFreeBytes, reserveBytes: minFreeBytes },
+    },
+  };
+}

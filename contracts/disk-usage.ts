@@ -1,0 +1,25 @@
+/**
+ * Measured use of the disks that hold the volumes. gvfx-backup-stream records it; `status` and the guardian forecast
+ * from it.
+ */
+
+/** Nomad variable with one item per disk: its DiskUsage, as JSON. */
+export const DISK_USAGE_VARIABLE = "gvfx/backup/disks";
+
+/** The measured disks. A node's `volumesRoot` is one file system, so Postgres and the object store share `data`. */
+export const DISKS = ["data", "backup"] as const;
+export type Disk = (typeof DISKS)[number];
+
+export interface DiskSpace {
+  readonly totalBytes: number;
+  /** Space available to users other than root. */
+  readonly freeBytes: number;
+}
+
+export interface DiskUsage extends DiskSpace {
+  readonly node: string;
+  /** ISO 8601. */
+  readonly measuredAt: string;
+  /** Highest use in each backup cycle, oldest first. The last cycle is unfinished. */
+  readonly peaks: readonly (readonly [cycleStartMs: number, usedBytes: number])[];
+}

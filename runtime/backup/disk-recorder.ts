@@ -1,0 +1,103 @@
+/**
+ * Records the use of the backup disk and the data disk (contracts/disk-usage.ts). It measures the first through the
+ * mounted volume, and the second through MinIO, so both figures are those of the volumes' own file systems.
+ */
+import { statfsSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { DISK_USAGE_VARIABLE, DISKS, type Disk, type DiskSpace } from "../../contracts/disk-usage";
+import { addToPeaks, parseDiskUsage } from "../guardian/disk-trend";
+import { describeError, tryParseJson } from "../guardian/http";
+import type { NomadVariable } from "../guardian/ledger";
+import { NomadJobsClient } from "../guardian/nomad-jobs";
+import { NomadClient, repeatForever } from "./nomad-client";
+import type { BackupStepContext, NomadAccess } from "./run";
+import { S3Client, type S3Credentials } from "./s3";
+
+/** Short enough to see a temporary copy, which exists for a minute or more. Also the timeout of a request to MinIO. */
+const SAMPLE_INTERVAL_MS = 10_000;
+/** Each update is a Raft write, and a forecast in days needs few. */
+const PUBLISH_INTERVAL_MS = 300_000;
+
+export interface DiskRecorderSettings {
+  namespace: string;
+  /** Base URL of MinIO. */
+  objectstore: string;
+  disks: {
+    backupFolder: string;
+    nodes: Record<Disk, string>;
+    /** Length of a backup cycle, within which disk use rises and falls. */
+    cycleMs: number;
+  };
+}
+
+export class DiskUsageRecorder {
+  #items: Record<string, string> | undefined;
+  readonly #publishedAt: Record<Disk, number> = { data: -Infinity, backup: -Infinity };
+
+  constructor(
+    private readonly settings: DiskRecorderSettings,
+    private readonly nomad: NomadAccess,
+    private readonly key: S3Credentials,
+    private readonly runtime: BackupStepContext,
+  ) {}
+
+  run(): Promise<never> {
+    const recordAndPause = (): Promise<void> => this.record().then(() => sleep(SAMPLE_INTERVAL_MS));
+    return repeatForever("disk use cannot be recorded", recordAndPause, this.runtime.log);
+  }
+
+  /** Measures both disks, and publishes them if that is due. If one fails, it records the other and then throws. */
+  async record(): Promise<void> {
+    const { namespace, disks } = this.settings;
+    const items = (this.#items ??= await this.#readHistory());
+    const now = this.runtime.now();
+    const measured: Disk[] = [];
+    const errors: string[] = [];
+    for (const disk of DISKS) {
+      try {
+        const space = disk === "data" ? await this.#measureDataDisk() : this.#measureBackupDisk();
+        const node = disks.nodes[disk];
+        const earlier = parseDiskUsage(items[disk], node)?.peaks ?? [];
+        const peaks = addToPeaks(earlier, space.totalBytes - space.freeBytes, now, disks.cycleMs);
+        items[disk] = JSON.stringify({ node, measuredAt: new Date(now).toISOString(), ...space, peaks });
+        measured.push(disk);
+      } catch (error) {
+        errors.push(`${disk} disk: ${describeError(error)}`);
+      }
+    }
+    if (measured.some((disk) => Math.abs(now - this.#publishedAt[disk]) >= PUBLISH_INTERVAL_MS)) {
+      await new NomadClient(this.nomad, namespace).request("PUT", `var/${DISK_USAGE_VARIABLE}`, {
+        body: { Namespace: namespace, Path: DISK_USAGE_VARIABLE, Items: items },
+      });
+      for (const disk of measured) this.#publishedAt[disk] = now;
+    }
+    if (errors.length > 0) throw new Error(errors.join("; "));
+  }
+
+  async #readHistory(): Promise<Record<string, string>> {
+    const nomad = new NomadJobsClient(this.nomad, this.settings.namespace);
+    return (await nomad.get<NomadVariable>(`/v1/var/${DISK_USAGE_VARIABLE}`))?.Items ?? {};
+  }
+
+  #measureBackupDisk(): DiskSpace {
+    const { blocks, bavail, bsize } = statfsSync(this.settings.disks.backupFolder);
+    return { totalBytes: blocks * bsize, freeBytes: bavail * bsize };
+  }
+
+  async #measureDataDisk(): Promise<DiskSpace> {
+    const connection = new AbortController();
+    const timeout = setTimeout(() => connection.abort(new Error("MinIO did not respond")), SAMPLE_INTERVAL_MS);
+    try {
+      const minio = new S3Client({ endpoint: this.settings.objectstore, ...this.key }, connection.signal);
+      let text = "";
+      for await (const chunk of await minio.get("/minio/admin/v3/storageinfo")) text += chunk;
+      const drive = tryParseJson<{ Disks?: { totalspace?: number; availspace?: number }[] }>(text)?.Disks?.[0];
+      if (!drive?.totalspace) throw new Error("MinIO reports no size for its drive");
+      // MinIO omits a value of zero.
+      return { totalBytes: drive.totalspace, freeBytes: drive.availspace ?? 0 };
+    } finally {
+      clearTimeout(timeout);
+      connection.abort();
+    }
+  }
+}

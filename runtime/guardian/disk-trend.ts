@@ -1,0 +1,120 @@
+/**
+ * Forecasts when a disk is full, from its peak use in each backup cycle. Comparing peaks removes the sawtooth of the
+ * stream, temporary copies, rehearsals and pruning. Shared by the recorder, the guardian and `gvfx status`.
+ */
+import { DISKS, type Disk, type DiskUsage } from "../../contracts/disk-usage";
+import { parsePastTime } from "./clock-skew";
+import { tryParseJson } from "./http";
+
+const DAY_MS = 86_400_000;
+/** Finished cycles needed for a forecast: five changes, of which two can be an import. */
+const MIN_CYCLES = 6;
+/** Finished cycles that are kept. With more, the forecast would take longer to follow a new rate. */
+const KEPT_CYCLES = 9;
+/** Number of the largest, and of the smallest, changes that count as one-off events. An import can span two cycles. */
+const OUTLIERS = 2;
+/** Age at which a measurement is stale. The recorder publishes every five minutes. */
+const STALE_AFTER_MS = 15 * 60_000;
+
+export const DISK_ALERT_DAYS = 14;
+export const DISK_GUIDE = "docs/guides/disk-space.md";
+export const DISK_TITLES = { data: "Postgres and object store volumes", backup: "backup volume" } as const;
+
+export interface DiskLimits {
+  readonly node: string;
+  /** Space that must remain free at the peak. */
+  readonly reserveBytes: number;
+  /** Free space below which the disk is full even without a history. */
+  readonly minFreeBytes: number;
+}
+
+export interface DiskTrend {
+  readonly disk: Disk;
+  readonly node: string;
+  readonly state: "unmeasured" | "not-enough-history" | "steady" | "growing" | "full";
+  readonly freeBytes?: number;
+  readonly growthBytesPerDay?: number;
+  /** Whole days until the peak reaches the reserve. Set in the states `growing` and `full`. */
+  readonly daysUntilFull?: number;
+  readonly text: string;
+}
+
+/** Parses an item of the disk usage variable. Returns undefined if it is missing, invalid, or from another node. */
+export function parseDiskUsage(text: string | undefined, node: string): DiskUsage | undefined {
+  const usage = tryParseJson<DiskUsage>(text ?? "");
+  const isValid =
+    usage?.node === node &&
+    [usage.totalBytes, usage.freeBytes].every(Number.isFinite) &&
+    Array.isArray(usage.peaks) &&
+    usage.peaks.every((peak) => Number.isFinite(peak?.[0]) && Number.isFinite(peak[1]));
+  return isValid ? usage : undefined;
+}
+
+/** Returns the peaks with one more measurement. Drops later cycles, which a clock step has left. */
+export function addToPeaks(
+  peaks: DiskUsage["peaks"],
+  usedBytes: number,
+  now: number,
+  cycleMs: number,
+): DiskUsage["peaks"] {
+  const cycle = now - (now % cycleMs);
+  const peak = Math.max(usedBytes, peaks.find(([start]) => start === cycle)?.[1] ?? 0);
+  return [...peaks.filter(([start]) => start < cycle).slice(-KEPT_CYCLES), [cycle, peak]];
+}
+
+export function assessDiskTrends(
+  items: Readonly<Partial<Record<Disk, string>>>,
+  limits: Readonly<Record<Disk, DiskLimits>>,
+  now: number,
+): DiskTrend[] {
+  return DISKS.map((disk) => {
+    const { node } = limits[disk];
+    return { disk, node, ...forecastDisk(parseDiskUsage(items[disk], node), limits[disk], now) };
+  });
+}
+
+export const isFullSoon = ({ daysUntilFull = Infinity }: DiskTrend): boolean => daysUntilFull <= DISK_ALERT_DAYS;
+
+export const describeDiskTrend = ({ disk, node, text }: DiskTrend): string =>
+  `${DISK_TITLES[disk]} on ${node}: ${text}`;
+
+function forecastDisk(
+  usage: DiskUsage | undefined,
+  { reserveBytes, minFreeBytes }: DiskLimits,
+  now: number,
+): Omit<DiskTrend, "disk" | "node"> {
+  if (!usage) return { state: "unmeasured", text: "not measured yet" };
+  const { totalBytes, freeBytes, measuredAt, peaks } = usage;
+  if (!(now - parsePastTime(measuredAt, now) <= STALE_AFTER_MS))
+    return { state: "unmeasured", text: `no current measurement; the last is dated ${measuredAt}` };
+  const free = `${formatGibibytes(freeBytes)} free`;
+  if (freeBytes < minFreeBytes) return { state: "full", freeBytes, daysUntilFull: 0, text: `full (${free})` };
+  const finished = peaks.slice(0, -1);
+  if (finished.length < MIN_CYCLES)
+    return { state: "not-enough-history", freeBytes, text: `not enough history for a forecast (${free})` };
+
+  // The unfinished cycle may not have reached its peak, so the previous one counts too.
+  const freeAtPeak = Math.max(0, totalBytes - Math.max(...peaks.slice(-2).map(([, used]) => used)));
+  const growthBytesPerDay = estimateDailyGrowth(finished);
+  const known = { freeBytes, growthBytesPerDay };
+  const space = `${free}, ${formatGibibytes(freeAtPeak)} at the last peak, ${formatGibibytes(reserveBytes)} reserved`;
+  if (freeAtPeak <= reserveBytes)
+    return { ...known, state: "full", daysUntilFull: 0, text: `full at the last peak (${space})` };
+  if (growthBytesPerDay <= 0) return { ...known, state: "steady", text: `not growing (${space})` };
+  const daysUntilFull = Math.floor((freeAtPeak - reserveBytes) / growthBytesPerDay);
+  const when =
+    daysUntilFull > 365 ? "over a year" : `${daysUntilFull} d at ${formatGibibytes(growthBytesPerDay)} a day`;
+  return { ...known, state: "growing", daysUntilFull, text: `full in ${when} (${space})` };
+}
+
+/** Returns the trimmed mean of the changes between consecutive peaks, in bytes per day. */
+function estimateDailyGrowth(peaks: DiskUsage["peaks"]): number {
+  const rates = peaks
+    .slice(1)
+    .map(([start, used], previous) => (used - peaks[previous][1]) / ((start - peaks[previous][0]) / DAY_MS))
+    .sort((a, b) => a - b)
+    .slice(OUTLIERS, -OUTLIERS);
+  return Math.round(rates.reduce((sum, rate) => sum + rate, 0) / rates.length);
+}
+
+const formatGibibytes = (bytes: number): string => `${Number((bytes / 2 ** 30).toPrecision(3))} GiB`;

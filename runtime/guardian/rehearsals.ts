@@ -1,0 +1,58 @@
+/** Evaluates the results of the restore rehearsals. Shared by the guardian and `gvfx status`. */
+import type { BackupStatus } from "../../contracts/backup";
+import {
+  REHEARSED_REPOSITORIES,
+  type RehearsalStatus,
+  type RehearsedRepository,
+} from "../../contracts/backup-rehearsal";
+import { parsePastTime } from "./clock-skew";
+
+/** Time allowed beyond the interval: for the base backup, the hourly schedule, a throttled restore and one retry. */
+const GRACE_MS = 6 * 3_600_000;
+
+export const REHEARSAL_GUIDE = "docs/guides/rehearsals.md";
+export const REHEARSAL_TITLES = { local: "local restore rehearsal", s3: "off-site restore rehearsal" } as const;
+
+/** Milliseconds between the rehearsals of each configured repository. */
+export type RehearsalIntervals = Readonly<Partial<Record<RehearsedRepository, number>>>;
+
+export interface RehearsalAssessment {
+  readonly repository: RehearsedRepository;
+  /** `pending` means that no rehearsal has finished, and the first is not overdue. */
+  readonly state: "passed" | "pending" | "failed" | "overdue";
+  /** Whether the next success is overdue, which can also be true of a failed rehearsal. */
+  readonly overdue: boolean;
+  readonly lastSuccess?: string;
+  /** Recovery point that the last success restored. */
+  readonly recoveryPoint?: string;
+  readonly problem?: string;
+}
+
+export function assessRehearsals(
+  results: RehearsalStatus,
+  { firstSuccess, firstCopy }: BackupStatus,
+  intervals: RehearsalIntervals,
+  now: number,
+): RehearsalAssessment[] {
+  return REHEARSED_REPOSITORIES.flatMap((repository): RehearsalAssessment[] => {
+    const intervalMs = intervals[repository];
+    if (intervalMs === undefined) return [];
+    const lastSuccess = results[`${repository}LastSuccess`];
+    const lastFailure = results[`${repository}LastFailure`];
+    // Without a backup there is nothing to rehearse, and the missing backup has its own alert.
+    const since = lastSuccess ?? (repository === "local" ? firstSuccess : firstCopy);
+    const ageMs = now - parsePastTime(since, now);
+    const overdue = since !== undefined && !(ageMs <= intervalMs + GRACE_MS);
+    const common = { repository, overdue, lastSuccess, recoveryPoint: results[`${repository}RecoveryPoint`] };
+    const title = `the ${REHEARSAL_TITLES[repository]}`;
+    if (lastFailure) {
+      const cause = results[`${repository}Failure`] ?? "no cause was recorded";
+      return [{ ...common, state: "failed", problem: `${title} failed at ${lastFailure}: ${cause}` }];
+    }
+    if (!overdue) return [{ ...common, state: lastSuccess ? "passed" : "pending" }];
+    const why = Number.isNaN(ageMs)
+      ? `the recorded time ${since} is not in the past`
+      : `none has passed since ${since}`;
+    return [{ ...common, state: "overdue", problem: `${title} is overdue: ${why}, so a restore may fail` }];
+  });
+}

@@ -1,0 +1,85 @@
+/**
+ * Restore rehearsals and disk forecasts for `gvfx status`. They are not part of `platformProblems`, because deploys and
+ * recoveries wait for those to clear.
+ */
+import { storageSettings } from "../../../constructs/jobs/guardian-storage";
+import { REHEARSAL_STATUS_VARIABLE } from "../../../contracts/backup-rehearsal";
+import { DISK_USAGE_VARIABLE } from "../../../contracts/disk-usage";
+import { JOBS } from "../../../contracts/services";
+import type { Environment } from "../../../environments/schema";
+import { parsePastTime } from "../../../runtime/guardian/clock-skew";
+import {
+  assessDiskTrends,
+  describeDiskTrend,
+  DISK_GUIDE,
+  DISK_TITLES,
+  isFullSoon,
+  type DiskTrend,
+} from "../../../runtime/guardian/disk-trend";
+import {
+  assessRehearsals,
+  REHEARSAL_GUIDE,
+  REHEARSAL_TITLES,
+  type RehearsalAssessment,
+} from "../../../runtime/guardian/rehearsals";
+import { formatTable } from "../../command/format";
+import type { CommandHints } from "../../systems/connection";
+import type { NomadClient } from "../../systems/nomad/client";
+import { formatTimeSpan, type ObservedPlatform, type QueryResult, type StatusProblem } from "./report";
+import { formatQueryError } from "./text";
+
+export interface StorageStatus {
+  readonly rehearsals: readonly RehearsalAssessment[];
+  readonly disks: readonly DiskTrend[];
+}
+
+export async function readStorageStatus(
+  env: Environment,
+  nomad: Pick<NomadClient, "variable">,
+  now: Date,
+): Promise<StorageStatus> {
+  const { backupVariable, rehearsals, disks } = storageSettings(env);
+  const [runs = {}, results = {}, usage = {}] = await Promise.all(
+    [backupVariable, REHEARSAL_STATUS_VARIABLE, DISK_USAGE_VARIABLE].map((path) => nomad.variable(path)),
+  );
+  return { rehearsals: assessRehearsals(results, runs, rehearsals, +now), disks: assessDiskTrends(usage, disks, +now) };
+}
+
+export function findStorageProblems(
+  { rehearsals, disks }: StorageStatus,
+  { nomad }: Pick<ObservedPlatform, "nomad">,
+): StatusProblem[] {
+  const node = disks.find(({ disk }) => disk === "backup")?.node;
+  const isDown = "value" in nomad && !nomad.value.nodes.some(({ name, status }) => name === node && status === "ready");
+  const rehearsalFix = isDown
+    ? `rehearsals resume when ${node} is up; see docs/runbooks/node-loss.md`
+    : REHEARSAL_GUIDE;
+  return [
+    ...rehearsals.flatMap(({ problem }) => (problem ? [{ what: problem, help: rehearsalFix }] : [])),
+    ...disks.filter(isFullSoon).map((trend) => ({ what: describeDiskTrend(trend), help: DISK_GUIDE })),
+  ];
+}
+
+export function listUnmeasuredDisks({ disks }: StorageStatus, help: CommandHints): string[] {
+  return disks
+    .filter(({ state }) => state === "unmeasured")
+    .map((trend) => `${describeDiskTrend(trend)}. See: ${help.log(JOBS.backupStream)}`);
+}
+
+export function formatStorageSection(storage: QueryResult<StorageStatus>, now: Date): string[] {
+  const rows =
+    "error" in storage
+      ? [[formatQueryError(storage)]]
+      : [
+          ...storage.value.rehearsals.map((it) => [REHEARSAL_TITLES[it.repository], formatRehearsal(it, +now)]),
+          ...storage.value.disks.map(({ disk, text }) => [DISK_TITLES[disk], text]),
+        ];
+  return ["", "Rehearsals and disk space", ...formatTable(rows)];
+}
+
+function formatRehearsal({ state, lastSuccess }: RehearsalAssessment, now: number): string {
+  if (!lastSuccess) return state === "pending" ? "not yet" : `${state}; none has passed`;
+  const age = now - parsePastTime(lastSuccess, now);
+  const when = Number.isNaN(age) ? `at ${lastSuccess}` : `${formatTimeSpan(Math.max(0, age))} ago`;
+  return state === "passed" ? `passed ${when}` : `${state}; last passed ${when}`;
+}
