@@ -2,7 +2,7 @@
 # The backup job's database task, which runs in the Postgres image after backup-prelude.sh.
 # It copies the entire Postgres cluster over the replication protocol, with the WAL that makes the copy consistent,
 # and verifies every file. It aborts before free disk space drops below RESERVE_MIB.
-# shellcheck disable=SC2154 # backup-prelude.sh sets data and steps.
+# shellcheck disable=SC2154 # backup-prelude.sh sets data, steps and errors.
 
 export PGPASSWORD="$BACKUP_DB_PASSWORD"
 folder=$data/postgres
@@ -57,9 +57,20 @@ watched() {
   wait "$program"
 }
 
+# naming_corruption PROGRAM...: runs pg_basebackup. If it fails on a page's checksum, names the first such page last,
+# because pg_basebackup's own last line says neither where the damage is nor that the server has it.
+naming_corruption() {
+  "$@" && return 0
+  local status=$? page
+  page=$(sed -n 's|.*checksum verification failed in file "\./\([^"]*\)", \(block [0-9]*\).*|\2 of \1|p' "$errors")
+  [ -z "$page" ] || echo "the live database is corrupt (wrong checksum in ${page%%$'\n'*}), so no base backup is stored. \
+Fix: docs/guides/postgres.md#a-corrupt-page" >&2
+  return "$status"
+}
+
 started=$(date -u +%Y-%m-%dT%H:%M:%SZ)
 # Without tcp_user_timeout, a frozen client whose slot exceeds maxSlotWal blocks the server's checkpoints.
-run "pg_basebackup" watched timeout "$STEP_SECONDS" pg_basebackup \
+run "pg_basebackup" naming_corruption watched timeout "$STEP_SECONDS" pg_basebackup \
   --dbname="$POSTGRES_SERVER connect_timeout=10 options='-c tcp_user_timeout=60s'" --no-password \
   --pgdata="$folder" --format=plain --wal-method=stream --checkpoint=fast \
   --manifest-checksums=SHA256 --label="gvfx $NOMAD_ALLOC_ID"
@@ -87,6 +98,8 @@ label() { sed -n "s/^$1: \([^ ]*\).*/\1/p" "$folder/backup_label"; }
   echo "files=$(find "$folder" -type f | wc -l)"
   echo "bytes=$(find "$folder" -type f -printf '%s\n' | awk '{ sum += $1 } END { printf "%.0f", sum }')"
   echo "manifestSha256=$(sha256sum "$folder/backup_manifest" | cut -d ' ' -f 1)"
+  echo "image=${POSTGRES_IMAGE:-}"
+  echo "collation=$(@@COLLATION_VERSION_COMMAND@@)"
 } >"$steps/dumped.new"
 mv "$steps/dumped.new" "$steps/dumped"
 rm -f "$steps/failed"

@@ -1,4 +1,5 @@
 /** Assembles the shell scripts of the backup job's `database` and `restic` tasks. */
+import { COLLATION_VERSION_COMMAND } from "../../contracts/backup";
 import { loadShellScript } from "../shell-script";
 import { REPOSITORY_FUNCTIONS } from "./backup-repository";
 import { SNAPSHOT_FUNCTIONS } from "./backup-snapshots";
@@ -12,7 +13,7 @@ function scriptPrelude(task: string): string {
 export const DATABASE_SCRIPT: string = [
   "#!/bin/bash\n",
   scriptPrelude("database"),
-  loadShellScript("constructs/jobs/backup-database.sh"),
+  loadShellScript("constructs/jobs/backup-database.sh", { COLLATION_VERSION_COMMAND }),
 ].join("");
 
 /** Script of the `restic` task, which coordinates a backup run, stores its snapshots and maintains the repositories. */

@@ -34,6 +34,8 @@ const DUMP_METADATA_KEYS = [
   "bytes",
   "manifestSha256",
 ];
+/** Keys of `dumped` that the manifest may lack. */
+const OPTIONAL_METADATA_KEYS = ["image", "collation"];
 
 export async function runCollectStep(
   run: BackupRunFolder,
@@ -115,7 +117,8 @@ async function waitForDump(
         throw new Error(
           `the dump does not report its ${absent.join(", ")}: the task database and this program are of different versions; deploy data-plane`,
         );
-      return Object.fromEntries(DUMP_METADATA_KEYS.map((name) => [name, facts[name]]));
+      const present = [...DUMP_METADATA_KEYS, ...OPTIONAL_METADATA_KEYS].filter((name) => facts[name]);
+      return Object.fromEntries(present.map((name) => [name, facts[name]]));
     }
     if (now() > until)
       throw new Error(

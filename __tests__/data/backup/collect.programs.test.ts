@@ -42,6 +42,16 @@ const localPath = (path: string) => join(folder.data, path.slice(RUN_FOLDER.leng
 const manifest = () => parseBackupManifest(readFileSync(localPath(BACKUP_PATHS.manifest), "utf8"));
 const objectPath = (bucket: string, key: string) => join(localPath(BACKUP_PATHS.objects), bucket, key);
 
+test("records the image and its collation version, if the dump reports them", async () => {
+  const dumped = folder.readStep("dumped")!.trim();
+  folder.write("steps/dumped", `${dumped}\nimage=postgres@sha256:ab\ncollation=glibc 2.36\n`);
+  expect((await collect()).status).toBe(0);
+  expect(manifest().postgres).toMatchObject({ image: "postgres@sha256:ab", collation: "glibc 2.36" });
+  folder.write("steps/dumped", `${dumped}\nimage=\n`);
+  expect((await collect()).status).toBe(0);
+  expect(manifest().postgres).not.toHaveProperty("image");
+});
+
 test("copies current objects and those deleted since the dump began, across listing pages, and logs its progress", async () => {
   services.buckets.set("convex-files", [
     { key: "replaced", id: "1", at: BEFORE_DUMP, body: "old" },

@@ -3,7 +3,7 @@
  * server from it.
  */
 import { spawnSync } from "node:child_process";
-import { chmodSync, cpSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DATABASE_SCRIPT } from "../../../constructs/jobs/backup-scripts";
 import { BACKUP_ROLE } from "../../../constructs/jobs/postgres";
@@ -48,7 +48,8 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
     });
 
   test("a server started from the copy has every row as of the recorded recovery point", async () => {
-    const result = dump();
+    const image = `postgres@sha256:${"a".repeat(64)}`;
+    const result = dump({ POSTGRES_IMAGE: image });
     expect(result).toMatchObject({
       status: 0,
       stdout: expect.stringMatching(/database: \d+ KiB of Postgres \d+\.\d+, verified/),
@@ -72,6 +73,8 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
       files: expect.stringMatching(/^\d{3,}$/),
       bytes: expect.stringMatching(/^\d{7,}$/),
       manifestSha256: expect.stringMatching(/^[0-9a-f]{64}$/),
+      image,
+      collation: expect.stringMatching(/^(glibc \d+\.\d+|musl)$/),
     });
     expect(folder.readStep("failed")).toBeUndefined();
 
@@ -206,6 +209,25 @@ describeUnless(postgresMissing(), "the copy of Postgres", () => {
     });
     expect([existsSync(join(folder.data, "postgres")), folder.readStep("dumped")]).toEqual([false, undefined]);
     expect(dump(full(0)).stderr).toContain("not enough disk space for a copy of Postgres: only 0 MiB are free");
+  });
+
+  test("planted: a changed byte in a row fails the run and names the page, until the page is repaired", async () => {
+    const path = server.sql("SELECT pg_relation_filepath('documents')", "tv_goldviewfx");
+    const file = join(server.data, path);
+    await server.stop();
+    spawnSync("pg_checksums", ["--enable", "--no-sync", server.data], { env: { PATH: POSTGRES_PATH } });
+    const intact = readFileSync(file);
+    writeFileSync(
+      file,
+      intact.map((byte, at) => (at === 3 * 8192 - 10 ? byte ^ 1 : byte)),
+    );
+    await server.start();
+    expect([dump().status, folder.readStep("dumped")]).toEqual([1, undefined]);
+    expect(folder.readStep("failed")).toMatch(
+      new RegExp(`corrupt .* block 2 of ${path}\\).* Fix: docs/guides/postgres`),
+    );
+    writeFileSync(file, intact);
+    expect(dump().status).toBe(0);
   });
 
   test("explains an unreachable server and a step that hangs", () => {
