@@ -8,6 +8,7 @@ import { basename, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { ZipFile } from "yazl";
 import { deployCommand } from "../../scripts/deploy/command";
+import type { FirstBootClients } from "../../scripts/deploy/first/volumes";
 import { createRunWaitReasonLogger } from "../../scripts/systems/terraform/hcp-run-waits";
 import { RunFailed } from "../../scripts/systems/run";
 import type { Terraform } from "../../scripts/systems/terraform/terraform";
@@ -70,6 +71,8 @@ interface World {
   readonly applying?: (stack: string, say: (line: string) => void) => Promise<void>;
   /** Secrets that are missing from Vault. @default none */
   readonly lacked?: readonly string[];
+  /** Output lines of a script on the data node. @default none */
+  readonly dataNode?: readonly string[];
   /** The shell's environment variables. @default those of the Consul double */
   readonly variables?: Readonly<Record<string, string>>;
 }
@@ -82,6 +85,7 @@ async function deploy(
     answer,
     applying = async () => undefined,
     lacked = [],
+    dataNode = [],
     variables = withConsul(),
   }: World = {},
 ) {
@@ -112,6 +116,7 @@ async function deploy(
     terraform: () => terraform,
     synthesize: async () => ({ stacks: STACKS, held: 7 }),
     lackedSecrets: async () => lacked,
+    volumes: () => ({ onDataNode: async () => dataNode }) as unknown as FirstBootClients,
     reviewFoundation: async () => undefined,
     checkHealth: () => Promise.reject(new Error("only a first deploy checks the health")),
   });
@@ -164,6 +169,22 @@ test.each([0, 1])("holds a claim while it applies, and none after exit status %d
   expect((await deploy(["app", "--yes"], { plans: { app: NAMESPACE }, applying })).status).toBe(code);
   expect(during).toMatchObject([{ kind: "deploy" }]);
   expect(await claims().all()).toEqual([]);
+});
+
+test.each([
+  ["major", ["18", "glibc 2.36"]],
+  ["collation", ["17", "glibc 2.41"]],
+])("a Postgres image of another %s version is refused before the apply, even with --yes", async (kind, planned) => {
+  const job = (image: string) => ({
+    jobspec: JSON.stringify({ TaskGroups: [{ Name: "postgres", Tasks: [{ Name: "postgres", Config: { image } }] }] }),
+  });
+  const plan = structuredClone(ROLLOUT);
+  Object.assign(plan.resource_changes[0].change, {
+    before: job("postgres@sha256:aa"),
+    after: job("postgres@sha256:bb"),
+  });
+  const world = { plans: { "data-plane": plan }, dataNode: ["17", "glibc 2.36", ...planned] };
+  expect(await deploys(`another ${kind} version of Postgres`, ["data-plane", "--yes"], world)).toEqual([]);
 });
 
 test("a destructive change requires typing the stack's name, not y", async () => {

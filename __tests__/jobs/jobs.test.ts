@@ -155,6 +155,9 @@ describe("the data plane", () => {
     writeFileSync(join(folder, "docker-entrypoint.sh"), "#!/bin/sh\necho reached\n", { mode: 0o755 });
     // A double of a server that answers at once: without one, the script would try for a minute to set the password.
     writeFileSync(join(folder, "psql"), "#!/bin/sh\nexit 0\n", { mode: 0o755 });
+    writeFileSync(join(folder, "postgres"), "#!/bin/sh\necho 'postgres (PostgreSQL) 17.6 (Debian 17.6-1.pgdg12+1)'\n", {
+      mode: 0o755,
+    });
     writeFileSync(join(folder, "start.sh"), template("postgres", "local/start.sh"));
     const start = (pgdata: string, initialize: string) =>
       spawnSync("bash", [join(folder, "start.sh"), "postgres"], {
@@ -178,6 +181,20 @@ describe("the data plane", () => {
       mkdirSync(join(folder, "full"));
       writeFileSync(join(folder, "full", "PG_VERSION"), "17\n");
       expect(start(join(folder, "full"), "no").stdout).toBe("reached\n");
+    });
+
+    test.each([
+      ["PG_VERSION", "major", "16"],
+      ["gvfx-collation", "collation", "glibc 2.1"],
+    ])("with data whose %s is not the image's is refused", (file, kind, version) => {
+      const data = mkdtempSync(join(folder, "other-"));
+      writeFileSync(join(data, "PG_VERSION"), "17\n");
+      writeFileSync(join(data, file), `${version}\n`);
+      expect(start(data, "yes")).toMatchObject({
+        status: 78,
+        stdout: "",
+        stderr: expect.stringContaining(`the data has ${kind} version ${version},`),
+      });
     });
   });
 

@@ -10,7 +10,7 @@ if [ ! -s "$PGDATA/PG_VERSION" ] && @@PERMITTED@@; then
   staging="$PGDATA.first-boot"
   rm -rf "$staging"
   install -d -o postgres -m 0700 "$staging"
-  gosu postgres bash -c 'initdb --username=postgres --auth=trust --pwfile=<(printf "%s\n" "$POSTGRES_PASSWORD") --pgdata="$0"' "$staging"
+  gosu postgres bash -c 'initdb --username=postgres --auth=trust --data-checksums --pwfile=<(printf "%s\n" "$POSTGRES_PASSWORD") --pgdata="$0"' "$staging"
   # These two lines are the image's defaults.
   echo "host all all all scram-sha-256" >>"$staging/pg_hba.conf"
   echo "listen_addresses = '*'" >>"$staging/postgresql.conf"

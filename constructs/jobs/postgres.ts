@@ -1,5 +1,13 @@
 /** The Postgres job: a single server, pinned to the node that has its volume. */
+import { COLLATION_VERSION_COMMAND } from "../../contracts/backup";
 import { imageReference, type ImageLock } from "../../contracts/images";
+import {
+  COLLATION_FILE,
+  MAJOR_VERSION_COMMAND,
+  REINDEX_GUIDE,
+  STALE_COLLATIONS_QUERY,
+  UPGRADE_GUIDE,
+} from "../../contracts/postgres";
 import { secretFor } from "../../contracts/secrets";
 import { DEFAULT_PORTS, JOBS, serviceName, type JobName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
@@ -93,6 +101,8 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
     env: {
       PGDATA: "/var/lib/postgresql/data/pgdata",
       GVFX_INITIALIZE: env.dataPlane.initializeEmptyVolumes ? "yes" : "no",
+      // With GVFX_INITIALIZE, the image's entrypoint runs initdb.
+      POSTGRES_INITDB_ARGS: "--data-checksums",
     },
     templates: [
       secretEnvTemplate(env, JOBS.postgres, ["POSTGRES_PASSWORD"]),
@@ -166,25 +176,20 @@ host replication ${BACKUP_ROLE} all scram-sha-256
 `;
 
 /**
- * Returns Postgres' entrypoint script. It refuses an empty volume except on the first boot, because the wrong disk
- * would otherwise become an empty database. It also sets the superuser's password on every start, so that a rotation
- * takes effect. Any change to this text, including its comment, restarts Postgres at the next deploy.
+ * Returns Postgres' entrypoint script.
  * @param store name of the secret store, for messages
  */
-const startScript = (store: string): string => `#!/bin/bash
-set -euo pipefail
-${POSTGRES_VOLUME_GUARD}
-# The superuser's password is what ${store} says, also after a rotation: the image sets it at a first boot alone. In this
-# container the socket is trusted; the password goes through a variable of psql, never through an argument.
-(
-  for _ in $(seq 1 60); do psql -U postgres -d postgres -qAtc 'select 1' >/dev/null 2>&1 && break; sleep 1; done
-  psql -U postgres -d postgres -q -v ON_ERROR_STOP=1 <<'SQL' || echo "postgres: the superuser keeps its former password; the roles task waits for the one in ${store}" >&2
-\\set superuser_password \`printf %s "$POSTGRES_PASSWORD"\`
-ALTER ROLE postgres PASSWORD :'superuser_password';
-SQL
-) &
-exec docker-entrypoint.sh "$@"
-`;
+const startScript = (store: string): string =>
+  loadShellScript("constructs/jobs/postgres-start.sh", {
+    VOLUME_GUARD: POSTGRES_VOLUME_GUARD,
+    STORE: store,
+    MAJOR_VERSION_COMMAND,
+    COLLATION_VERSION_COMMAND,
+    COLLATION_FILE,
+    STALE_COLLATIONS_QUERY,
+    UPGRADE_GUIDE,
+    REINDEX_GUIDE,
+  });
 
 /**
  * SQL for an event trigger that serializes CREATE TABLE and CREATE INDEX. Each app process runs CREATE ... IF NOT

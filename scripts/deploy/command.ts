@@ -27,6 +27,8 @@ import { reviewAdoption } from "./adopt/review";
 import { needsFirstDeploy, runFirstDeploy, type PlatformHealthCheck, type FirstDeployOptions } from "./first/procedure";
 import { permitVolumeInitialization, createFirstBootClients, type FirstBootClients } from "./first/volumes";
 import { refuseDuringRestore, createLockedApplyRunner } from "./claim";
+import { openRegistryAsOperator } from "./images/command";
+import { reviewPostgresImage } from "./postgres-image";
 import { describeMissingSecrets } from "./secrets";
 import { deployStacks, type DeployStacksOptions } from "./stacks";
 import { parseStackNames } from "./stack-names";
@@ -108,6 +110,11 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
             reviewFoundation: () => reviewFoundation(connection, signal),
             ...io,
             permitFirstBoot: () => tryPermitFirstBoot(env, volumes(connection), write),
+            reviewPostgresImage: (change) =>
+              reviewPostgresImage(env, change, {
+                onDataNode: volumes(connection).onDataNode,
+                openRegistry: (host) => openRegistryAsOperator(connection, host),
+              }),
             terraform: deployer,
             ask: silent ? undefined : ask,
             underClaim: createLockedApplyRunner({ connection, logError, signal, yes, ask }),

@@ -22,6 +22,7 @@ import type { LockedApplyRunner } from "./claim";
 import { checkStackDependencies } from "./dependencies";
 import { deployStack, listPlannedJobs } from "./deploy";
 import { isFirstDeploy, stepsAfterFirstDeploy } from "./next-steps";
+import { findPostgresImageChange, type ImageChange } from "./postgres-image";
 import { assertPlanMatchesStack } from "./reviewed-plan";
 
 export interface DeployStacksOptions {
@@ -35,6 +36,8 @@ export interface DeployStacksOptions {
    * @default nothing
    */
   readonly reviewFoundation?: () => Promise<string | undefined>;
+  /** Describes a change of Postgres' image, before the confirmation. Throws to refuse. @default nothing */
+  readonly reviewPostgresImage?: (change: ImageChange) => Promise<string>;
   /** Runs after the confirmation of a plan that creates a job with a data volume. @default nothing */
   readonly permitFirstBoot?: () => Promise<void>;
   /** Prompts the operator for confirmation. @default plans are applied without confirmation */
@@ -137,6 +140,11 @@ async function planAndApply(
       );
     const review = stack === "foundation" ? await options.reviewFoundation?.() : undefined;
     if (review) write(review);
+    const imageChange = findPostgresImageChange(stack, plan);
+    if (imageChange && options.reviewPostgresImage) {
+      write(`Checking the new Postgres image, which ${env.dataPlane.node} may have to pull first`);
+      write(await options.reviewPostgresImage(imageChange));
+    }
     const dangers = listDestructiveChanges({ environment: env.name, stacks: [outcome], guardrails: { held: 0 } });
     if (ask && !(await promptForConfirmation(stack, dangers.length > 0, ask))) return false;
     if (createsStatefulJob(stack, plan)) await options.permitFirstBoot?.();

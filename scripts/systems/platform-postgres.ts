@@ -3,10 +3,21 @@ import { APP_DATABASE } from "../../constructs/jobs/postgres";
 import { JOBS } from "../../contracts/services";
 import { quoted } from "../../contracts/shell";
 import { hostVolume } from "../../contracts/volumes";
+import type { Environment } from "../../environments/schema";
 import type { Connection } from "./connection";
 import { omitCredentialVariables } from "./credentials";
 import type { SqlDatabase } from "./legacy/psql";
 import { runScript } from "./ssh";
+
+/** Returns the folder of Postgres' volume on the data node. */
+export function postgresVolumeFolder({ nodes, dataPlane }: Environment): string {
+  return `${nodes.find(({ name }) => name === dataPlane.node)!.volumesRoot}/${hostVolume(JOBS.postgres)}`;
+}
+
+/** Returns a command for the data node that prints the id of the job's server container, or nothing if none runs. */
+export function findPostgresServerCommand(env: Environment): string {
+  return `docker ps --quiet --filter volume=${quoted(postgresVolumeFolder(env))} --filter 'name=^postgres-'`;
+}
 
 /**
  * Returns shell code that sets $container to the Postgres server among the containers that mount a volume. Requires a
@@ -24,7 +35,7 @@ done
 /** The app's database on the data node. */
 export function connectToPlatformDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {
   const { env } = connection;
-  const { name, volumesRoot } = env.nodes.find((node) => node.name === env.dataPlane.node)!;
+  const name = env.dataPlane.node;
   return {
     address: `Postgres on ${name}`,
     query: (sql) =>
@@ -33,7 +44,7 @@ export function connectToPlatformDatabase(connection: Connection, signal?: Abort
         `set -eu
 export LC_ALL=C
 fail() { printf '%s\\n' "$*" >&2; exit 1; }
-${buildPostgresContainerLookupScript(`${volumesRoot}/${hostVolume(JOBS.postgres)}`)}
+${buildPostgresContainerLookupScript(postgresVolumeFolder(env))}
 docker exec -i "$container" psql -U postgres -d ${APP_DATABASE} -XAtq -v ON_ERROR_STOP=1 -v VERBOSITY=terse <<'GVFX_END_OF_SQL'
 ${sql}
 GVFX_END_OF_SQL

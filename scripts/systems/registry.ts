@@ -61,6 +61,7 @@ const manifestSchema = z.union([
   z.object({ manifests: z.array(z.object({ digest: z.string(), platform: platformSchema.optional() })) }),
   z.object({ config: z.object({ digest: z.string() }) }),
 ]);
+const imageConfigSchema = z.object({ config: z.object({ Env: z.array(z.string()).nullish() }) });
 
 /**
  * Request limit for one fetch. A mirror, a CDN or an object store is one or two redirects away, and each may require a
@@ -163,6 +164,21 @@ export class RegistryClient {
         [formatPlatform(platformSchema.parse(parseJsonBody(config, this.host))), computeManifestDigest(response)],
       ])
     );
+  }
+
+  /** Returns the environment variables that an image sets; none if the registry lacks it for the platform. */
+  async imageVariables(
+    repository: string,
+    reference: string,
+    platform: string,
+  ): Promise<Partial<Record<string, string>>> {
+    const digest = (await this.platforms(repository, reference))?.get(platform);
+    const response = digest && (await this.get(repository, `manifests/${digest}`));
+    const manifest = response && manifestSchema.parse(parseJsonBody(response, this.host));
+    const blob = manifest && "config" in manifest && (await this.get(repository, `blobs/${manifest.config.digest}`));
+    if (!blob) return {};
+    const { Env } = imageConfigSchema.parse(parseJsonBody(blob, this.host)).config;
+    return Object.fromEntries((Env ?? []).map((entry) => entry.split(/=(.*)/s, 2)));
   }
 
   /** Fetches a manifest or a blob; undefined if it does not exist. */

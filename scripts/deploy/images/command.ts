@@ -8,6 +8,7 @@ import { Command, Option } from "commander";
 import { serviceUrl } from "../../../constructs/jobs/app-environment";
 import { IMAGE_ROLES, nodePlatform, type ImageRole, type LockedImage } from "../../../contracts/images";
 import { CONTAINER_KEYS, containerOf } from "../../../contracts/services";
+import { readImageLock } from "../../../environments/files";
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
@@ -87,6 +88,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
   /** Writes the digests to the lock file, and prints them with the next step. */
   const pin = ({ env, write }: CommandContext, entries: ReadonlyMap<ImageRole, LockedImage>): void => {
     const file = imageLockPath(env);
+    const hadPostgres = readImageLock(file).postgres.digest !== null;
     const changed = updateImageLock(file, entries);
     const pinned = [...entries].map(([role, { digest, source }]) => [
       role,
@@ -99,6 +101,10 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
         ? `${file} has these digests already`
         : `${file} has changed: review and commit it, then check the plan: gvfx diff`,
     );
+    if (hadPostgres && changed.includes("postgres"))
+      write(
+        "The deploy restarts Postgres, and refuses another major or collation version: docs/runbooks/upgrade-postgres.md",
+      );
   };
 
   addSourceOptions(command.command("build"))
@@ -244,6 +250,7 @@ function parseRoleAndTag(text: string): { readonly role: ImageRole; readonly tag
   return { role: role as ImageRole, tag };
 }
 
-export function openRegistryAsOperator({ env, credentials, variables }: Connection, host: string): RegistryClient {
-  return openRegistry(env, credentials(), variables, host);
+export function openRegistryAsOperator(connection: Connection, host: string): RegistryClient {
+  const { env, credentials, variables, translateAddress } = connection;
+  return openRegistry(env, credentials(), variables, translateAddress(host));
 }

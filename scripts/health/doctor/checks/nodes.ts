@@ -1,6 +1,6 @@
 /** Assembles the node checks. Each node is probed once over SSH, and the node-*.ts modules evaluate the facts. */
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
-import { SshFailure } from "../../../systems/ssh";
+import { runScript, SshFailure } from "../../../systems/ssh";
 import { GRANT_SUDO_FIX, type DoctorCheck } from "../check";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import type { DoctorContext } from "../context";
@@ -28,6 +28,7 @@ import {
 } from "./node-network";
 import { checkNoForeignAgents } from "./node-ownership";
 import { legacyPortConflictOutcome, checkRequiredPortsFree } from "./node-ports";
+import { checkPostgresData } from "./node-postgres";
 import { registryCredentialsOutcome } from "./node-registry";
 import {
   nodeClockOutcome,
@@ -148,6 +149,13 @@ function checksForNode(env: Environment, node: ProbedNode): DoctorCheck[] {
       : []),
     ...(volumes !== undefined
       ? [check("volumes", "volumes folder", (facts) => checkVolumesFolder(node, volumes, facts))]
+      : []),
+    ...(node.holdsData
+      ? [
+          check("postgres", "Postgres data", (facts, { sshTarget, programOptions }) =>
+            checkPostgresData(env, facts, (script) => runScript(sshTarget(node), script, programOptions)),
+          ),
+        ]
       : []),
   ];
 }

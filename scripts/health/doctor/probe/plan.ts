@@ -3,6 +3,7 @@ import { ownershipSettings } from "../../../../constructs/cluster/apply/ownershi
 import { nomadPaths } from "../../../../constructs/cluster/paths";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import { hasExistingConsul, type AppNode, type Environment } from "../../../../environments/schema";
+import { postgresVolumeFolder } from "../../../systems/platform-postgres";
 import { canonicalRegistryName } from "../../../systems/registry";
 import type { SshTarget } from "../../../systems/ssh";
 
@@ -103,6 +104,11 @@ export function volumesRoot(env: Environment, node: ProbedNode): string | undefi
   return node.role === "app" ? env.nodes.find(({ name }) => name === node.name)?.volumesRoot : undefined;
 }
 
+/** Returns the file on the data node that exists once Postgres has a database. */
+export function postgresVersionFile(env: Environment): string {
+  return `${postgresVolumeFolder(env)}/pgdata/PG_VERSION`;
+}
+
 /** Returns whether Consul uses TLS, in which case the nodes need its CA certificate. */
 export function consulUsesTls(env: Environment): boolean {
   return env.consul.address.startsWith("https:");
@@ -184,6 +190,7 @@ export function buildProbePlan(env: Environment, node: ProbedNode): ProbePlan {
       ...HOST_KEY_FILES,
       ...(registryFile ? [registryFile] : []),
       ...(volumes ? [volumes] : []),
+      ...(node.holdsData ? [postgresVersionFile(env)] : []),
     ],
     certificates: [...authorities, nomadPaths(env).certificate],
     ...(consulFiles ? { gossipKeyFile: env.consul.gossipKeyFile } : {}),

@@ -1,0 +1,157 @@
+/**
+ * The data node's side of the Postgres runbooks, from their text, with the job's start script in the real image.
+ * Doubles: this machine is the data node, and Docker commands stand in for `gvfx exec` and Nomad.
+ */
+import { execFileSync, spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { postgresJob, ROLES } from "../../constructs/jobs/postgres";
+import { FIRST_BOOT_PERMIT } from "../../contracts/volumes";
+import { reviewPostgresImage } from "../../scripts/deploy/postgres-image";
+import { checkPostgresData } from "../../scripts/health/doctor/checks/node-postgres";
+import { postgresVersionFile } from "../../scripts/health/doctor/probe/plan";
+import { commandsIn, GVFX } from "../e2e/runbook";
+import { describeWithEngine, until } from "../lab/frontend/double-container";
+import { environment, pinned } from "./worked-example";
+
+const IMAGE = "postgres:17-bookworm";
+/** Set it to a local image of another version to test a real upgrade. */
+const NEW_IMAGE = process.env.GVFX_TEST_POSTGRES_IMAGE ?? IMAGE;
+const SERVER = `postgres-test-${process.pid}`;
+const GUIDE = "docs/guides/postgres.md";
+const ROWS = "SELECT count(*), md5(string_agg(pair, '' ORDER BY pair)) FROM trades";
+
+describeWithEngine("Postgres maintenance", [IMAGE], () => {
+  const [task] = postgresJob(environment, pinned).group.tasks;
+  let root: string, volume: string;
+  let env = environment;
+
+  const docker = (...args: string[]) => execFileSync("docker", args, { encoding: "utf8", stdio: "pipe" }).trim();
+  const sh = (input: string) => execFileSync("sh", ["-s"], { input, encoding: "utf8", stdio: "pipe" }).trim();
+  const onDataNode = async (script: string) => sh(script).split("\n");
+  const inServer = (script: string) => docker("exec", SERVER, "bash", "-ec", script);
+  const inVolume = (script: string) =>
+    docker("run", "--rm", "--network=none", "-v", `${volume}:/v`, "-w", "/v", "--entrypoint=sh", IMAGE, "-ec", script);
+  const sql = (text: string, database = "gvfx") =>
+    docker("exec", SERVER, "psql", "-U", "postgres", "-qAtc", text, database);
+  const awaitServer = () => until(() => inServer("pg_isready -h 127.0.0.1") !== "", "Postgres accepts connections");
+
+  async function start(image = IMAGE, GVFX_INITIALIZE = "no"): Promise<void> {
+    const variables = Object.entries({ ...task.env, GVFX_INITIALIZE, POSTGRES_PASSWORD: "secret" });
+    docker(
+      ...["run", "--detach", "--network=none", "--name", SERVER, "--entrypoint", task.entrypoint![0]],
+      ...["-v", `${volume}:${task.mount!.destination}`, "-v", `${root}/local:/local`],
+      ...variables.map(([name, value]) => `--env=${name}=${value}`),
+      ...[image, task.entrypoint![1], ...task.args!],
+    );
+    await awaitServer();
+  }
+  const stop = () => sh(`docker stop -t 60 ${SERVER} && docker rm ${SERVER}`);
+  const createRoles = () =>
+    inServer(`export PGUSER=postgres CONVEX_DATABASE=convex {CONVEX,APP,BACKUP}_DB_PASSWORD=secret\n${ROLES}`);
+
+  /** Returns the page's command that contains `words`, translated for the doubles. */
+  const command = (page: string, words: string): string =>
+    commandsIn(readFileSync(page, "utf8"))
+      .find((text) => text.includes(words))!
+      .replace(`${GVFX} exec gvfx-postgres --`, `docker exec ${SERVER}`)
+      .replace(`${GVFX} exec server-1 --`, process.getuid!() === 0 ? "" : "sudo -n")
+      .replace(/^nomad job restart .*/, `docker restart -t 60 ${SERVER}`)
+      .replace("/srv/gvfx", root);
+
+  function doctor() {
+    const file = { state: "present", mode: 0o600, owner: "postgres", isFolder: false, size: 3 } as const;
+    return checkPostgresData(env, { files: new Map([[postgresVersionFile(env), file]]) }, onDataNode);
+  }
+  const review = () =>
+    reviewPostgresImage(
+      env,
+      { from: IMAGE, to: IMAGE },
+      { onDataNode, openRegistry: () => ({ imageVariables: async () => ({}) }) },
+    );
+
+  beforeAll(() => {
+    root = mkdtempSync(join(tmpdir(), "gvfx-maintenance-"));
+    volume = join(root, "gvfx-postgres");
+    env = { ...environment, nodes: environment.nodes.map((node) => ({ ...node, volumesRoot: root })) };
+    for (const folder of [volume, join(root, "local")]) mkdirSync(folder);
+    for (const { destination, data } of task.templates!)
+      if (destination.startsWith("local/")) writeFileSync(join(root, destination), data);
+  });
+  afterAll(() => {
+    spawnSync("docker", ["rm", "--force", SERVER]);
+    inVolume("rm -rf ./*");
+    rmSync(root, { recursive: true });
+  });
+
+  test("a new database has data checksums, with initializeEmptyVolumes and with a permit", async () => {
+    await start(IMAGE, "yes");
+    expect(sql("SHOW data_checksums", "postgres")).toBe("on");
+    stop();
+    inVolume(`rm -r pgdata; echo 9999999999 >${FIRST_BOOT_PERMIT}`);
+    await start();
+    createRoles();
+    expect(sql("SHOW data_checksums")).toBe("on");
+    sql(`SET ROLE gvfx; CREATE TABLE trades (pair text PRIMARY KEY);
+      INSERT INTO trades SELECT md5(n::text) FROM generate_series(1, 5000) n UNION SELECT 'CREATE ROLE postgres;'`);
+  });
+
+  test("doctor warns without checksums; the runbook enables them, and leaves a crashed server as it was", async () => {
+    const page = "docs/runbooks/enable-checksums.md";
+    const rows = sql(ROWS);
+    stop();
+    expect(await doctor()).toMatchObject({ verdict: "inconclusive" });
+    inVolume("gosu postgres pg_checksums --disable pgdata");
+    await start();
+    expect(await doctor()).toMatchObject({ verdict: "pass", warning: true, mend: expect.stringContaining(page) });
+
+    sh(`${command(page, "enable-checksums")} && docker rm --force ${SERVER}`);
+    await start();
+    expect(sh(command(page, "SHOW"))).toBe("off");
+
+    for (const words of ["enable-checksums", "CHECKPOINT", "job restart"]) sh(command(page, words));
+    await awaitServer();
+    expect([sh(command(page, "SHOW")), sql(ROWS)]).toEqual(["on", rows]);
+    expect(existsSync(join(volume, "enable-checksums"))).toBe(false);
+    expect(await doctor()).toEqual({ verdict: "pass", detail: expect.any(String) });
+  });
+
+  test("planted: doctor fails on another collation version until the indexes are rebuilt", async () => {
+    sql("CREATE DATABASE sorted TEMPLATE template0 LOCALE_PROVIDER icu ICU_LOCALE 'en'");
+    sql("UPDATE pg_database SET datcollversion = '1.0' WHERE datname = 'sorted'");
+    expect(await doctor()).toMatchObject({ verdict: "fail", detail: expect.stringContaining("sorted") });
+    sh(command(GUIDE, "REINDEX").replaceAll("NAME", "sorted"));
+    expect(await doctor()).toMatchObject({ verdict: "pass" });
+  });
+
+  test("planted: a deploy compares the image with the versions in the data folder", async () => {
+    expect(await review()).toContain("keeps major version 17 and collation version glibc");
+    inServer('cd "$PGDATA"; grep glibc gvfx-collation; echo glibc 2.1 >gvfx-collation');
+    await expect(review()).rejects.toMatchObject({ id: "postgres-collation-changed", data: { current: "glibc 2.1" } });
+    inServer('rm "$PGDATA/gvfx-collation"');
+    expect(await review()).toContain("collation version glibc");
+  });
+
+  test("the upgrade script refuses a running server, resumes after a failure, and keeps rows and roles", async () => {
+    const line = command(GUIDE, "postgres-upgrade.sh").replace("OLD_IMAGE", IMAGE).replace("NEW_IMAGE", NEW_IMAGE);
+    const rows = sql(ROWS);
+    expect(() => sh(line)).toThrow(`in use by ${SERVER}`);
+    const table = sql("SELECT pg_relation_filepath('trades')");
+    stop();
+    expect(await review()).toContain("not running");
+
+    // Planted: the dump fails halfway.
+    inVolume(`mv pgdata/${table} table`);
+    expect(() => sh(line)).toThrow("the copy failed");
+    expect(existsSync(join(volume, "pgdata"))).toBe(false);
+    inVolume(`mv table pgdata.before-upgrade/${table}`);
+    sh(line);
+    expect(() => sh(line)).toThrow("already finished");
+
+    await start(NEW_IMAGE);
+    expect(inServer(`psql postgres://gvfx:secret@127.0.0.1/gvfx -Atc "${ROWS}"`)).toBe(rows);
+    createRoles();
+    expect(await doctor()).toEqual({ verdict: "pass", detail: expect.any(String) });
+  }, 300_000);
+});

@@ -1,0 +1,47 @@
+#!/bin/bash
+# Postgres' entrypoint, which runs as root. It refuses a volume that is empty or that this image would misread, enables
+# data checksums on request, and starts the server.
+#
+# Changing anything but a comment line restarts Postgres at the next deploy.
+set -euo pipefail
+@@VOLUME_GUARD@@
+
+# require_same WHAT FILE VERSION: exits if FILE records another version than this image's.
+require_same() {
+  [ -s "$2" ] && [ "$(cat "$2")" != "$3" ] || return 0
+  echo "postgres: the data has $1 $(cat "$2"), but this image has $3 and would misread it. Nothing was changed." >&2
+  echo "postgres: Fix: pin an image that matches the data and deploy data-plane, or follow @@UPGRADE_GUIDE@@" >&2
+  exit 78
+}
+collation=$(@@COLLATION_VERSION_COMMAND@@)
+require_same "major version" "$PGDATA/PG_VERSION" "$(@@MAJOR_VERSION_COMMAND@@)"
+require_same "collation version" "$PGDATA/@@COLLATION_FILE@@" "$collation"
+
+# pg_checksums must not run beside a server. Here, nothing can start one: Nomad runs this task only once at a time.
+# It marks the cluster last, so a failure or an interrupt leaves a working database without checksums.
+request=$(dirname "$PGDATA")/enable-checksums
+if [ -e "$request" ]; then
+  rm "$request"
+  gosu postgres pg_checksums --enable --pgdata="$PGDATA" ||
+    echo "postgres: data checksums are unchanged. Fix: docs/runbooks/enable-checksums.md" >&2
+fi
+
+# In this container the socket is trusted.
+sql() { psql -U postgres -d postgres -qAt -v ON_ERROR_STOP=1 "$@"; }
+(
+  for _ in $(seq 1 60); do sql -c 'select 1' >/dev/null 2>&1 && break; sleep 1; done
+  # The image sets the superuser's password only on a first boot, so a rotation would not take effect. The password is
+  # passed as a psql variable, never as an argument.
+  sql <<'SQL' || echo "postgres: the superuser keeps its former password; the roles task waits for the one in @@STORE@@" >&2
+\set superuser_password `printf %s "$POSTGRES_PASSWORD"`
+ALTER ROLE postgres PASSWORD :'superuser_password';
+SQL
+  # Record the collation version once Postgres confirms that the data was written with it.
+  stale=$(sql -c "@@STALE_COLLATIONS_QUERY@@")
+  if [ -n "$stale" ]; then
+    echo "postgres: the indexes of $stale were built with another collation version. Fix: @@REINDEX_GUIDE@@" >&2
+  elif [ ! -s "$PGDATA/@@COLLATION_FILE@@" ]; then
+    echo "$collation" >"$PGDATA/@@COLLATION_FILE@@"
+  fi
+) &
+exec docker-entrypoint.sh "$@"

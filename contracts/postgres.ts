@@ -1,0 +1,18 @@
+/** Facts about the Postgres server that its job, the deploy and doctor share. */
+
+/** Shell command that prints the major version of an image's server, as in the file PG_VERSION. */
+export const MAJOR_VERSION_COMMAND = String.raw`postgres --version | sed 's/^[^0-9]*\([0-9]*\).*/\1/'`;
+
+/**
+ * File in the data folder that holds the output of COLLATION_VERSION_COMMAND for the image that wrote the data.
+ * Postgres records that version too, but reveals it only once it runs, and then only warns.
+ */
+export const COLLATION_FILE = "gvfx-collation";
+
+/** SQL that lists the databases whose recorded collation version is not the image's, or returns NULL. */
+export const STALE_COLLATIONS_QUERY =
+  "SELECT string_agg(datname, ', ' ORDER BY datname) FROM pg_database " +
+  "WHERE datallowconn AND datcollversion IS DISTINCT FROM pg_database_collation_actual_version(oid)";
+
+export const UPGRADE_GUIDE = "docs/guides/postgres.md#another-major-or-collation-version";
+export const REINDEX_GUIDE = "docs/guides/postgres.md#rebuild-the-indexes";
