@@ -24,7 +24,10 @@ async function collect({ results = {}, runs = {}, disks = {}, node = "ready", s3
     [BACKUP_STATUS_VARIABLE]: runs,
     [DISK_USAGE_VARIABLE]: { ...STEADY, ...disks },
   };
-  const backup = { ...environment.dataPlane.backup, s3: s3 ? { repository: "s3:s3.example/bucket" } : undefined };
+  const backup = {
+    ...environment.dataPlane.backup,
+    s3: s3 ? { repository: "s3:s3.example/bucket", region: "us-east-1" } : undefined,
+  };
   const env = { ...environment, dataPlane: { ...environment.dataPlane, backup } };
   const id = JOBS.backupRehearsal;
   const job = { id, version: 0, type: "batch", stopped: false, periodic: true, groups: [] } as const;
