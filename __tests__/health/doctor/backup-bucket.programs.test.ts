@@ -3,12 +3,14 @@
  * shell.
  */
 import { parseS3Repository } from "../../../contracts/s3-repository";
-import { checkBucket, planBucketCheck, type S3Key } from "../../../scripts/health/doctor/checks/backup-bucket";
+import { checkBucket, planBucketCheck } from "../../../scripts/health/doctor/checks/backup-bucket";
+import type { S3Key } from "../../../scripts/health/doctor/checks/backup-bucket-probe";
 import type { Connection } from "../../../scripts/systems/connection";
 import { run } from "../../../scripts/systems/run";
 import { existing } from "../../cluster/cluster";
 import { isInstalled, MINIO_KEYS, MinioServer } from "../../data/backup/minio-server";
-import { double } from "../../guardian/doubles";
+import { followOffSiteGuide, runAsAdministrator } from "../../data/backup/off-site-guide";
+import { double, type Answer } from "../../guardian/doubles";
 import { missingProgram } from "../../keys/secrets/dev-servers";
 import { describeUnless } from "../../systems/terraform/terraform";
 
@@ -35,6 +37,34 @@ describeUnless(
       expect((await minio.write("GET", "convex-files?list-type=2")).text).not.toContain("<Key>");
     });
 
+    const keep = (guide: string) => guide;
+    const allowDeletes = (guide: string) => guide.replace(/"Deny"(, "Action": "s3:DeleteObjectVersion")/, '"Allow"$1');
+    const allowOverwrites = (guide: string) => guide.replace(/"Deny"(, "Action": "s3:PutObject")/, '"Allow"$1');
+    const omitLock = (guide: string) => guide.replace("--with-lock", "--with-versioning");
+    const omitVersioning = (guide: string) => guide.replace("--with-lock", "");
+
+    test.each([
+      ["protected", keep, "", undefined],
+      ["retained", keep, "mc retention set --default compliance 1d offsite/retained", undefined],
+      ["unversioned", omitVersioning, "", "is not versioned"],
+      ["suspended", omitLock, "mc version suspend offsite/suspended", "is not versioned"],
+      ["deletable", allowDeletes, "", "can delete versions"],
+      ["lock-only", allowDeletes, "mc retention set --default compliance 1d offsite/lock-only", "can delete versions"],
+      ["overwritable", allowOverwrites, "", "can overwrite versions"],
+      ["purgeable", omitLock, "", "can purge versions"],
+    ])("the bucket %s warns unless its history is safe, and keeps its objects", async (bucket, edit, then, cause) => {
+      const key = await followOffSiteGuide(minio, bucket, edit);
+      await runAsAdministrator(minio, `${then}\necho kept >config; mc cp config offsite/${bucket}/production/`);
+      const list = () => runAsAdministrator(minio, `mc ls --recursive offsite/${bucket}`);
+      const before = await list();
+      expect(await check(`s3:${minio.url}/${bucket}/production`, key)).toEqual({
+        verdict: "pass",
+        detail: expect.stringContaining(cause ?? "cannot delete its versions"),
+        ...(cause && { warning: true, mend: expect.stringContaining("off-site.md") }),
+      });
+      expect(await list()).toBe(before);
+    });
+
     test.each([
       ["absent", ROOT, "has no bucket absent"],
       ["convex-files", READER, "cannot write to convex-files: 403 AccessDenied"],
@@ -51,6 +81,24 @@ describeUnless(
     });
   },
 );
+
+test.each([
+  ["refuses, and ignores the purge header", [403, 403, 400, 204, 204], "pass"],
+  ["fails on the version", [503, 403, 400, 204, 204], "inconclusive"],
+  ["does not understand the request", [400, 400, 400, 204, 204], "inconclusive"],
+  ["drops a connection", [403, 403, 400, 0, 204], "inconclusive"],
+  ["refuses every signature", [403, 403, 403, 403, 403], "inconclusive"],
+])("a double of a versioned bucket that %s", async (_name, attempts, verdict) => {
+  const answers = [200, 200, 204, ...attempts].map((status, index): Answer | undefined =>
+    status ? { status, headers: { "X-Amz-Version-Id": `v+${index}/'` } } : undefined,
+  );
+  const server = await double(() => answers.shift());
+  const outcome = await check(`s3:${server.url}/backups`, WRITER).finally(() => server.close());
+  expect([outcome.verdict, "warning" in outcome]).toEqual([verdict, false]);
+  expect(server.requests[3].query.get("versionId")).toBe("v+1/'");
+  const written = new Set(server.requests.filter(({ method }) => method !== "GET").map(({ path }) => path));
+  expect([...written]).toEqual([expect.stringMatching(/^\/backups\/gvfx-doctor-[\w-]{36}$/)]);
+});
 
 test("an endpoint that does not respond fails", async () => {
   expect(await check("s3:http://127.0.0.1:1/backups", WRITER)).toMatchObject({

@@ -1,12 +1,6 @@
-/**
- * Checks that the off-site bucket exists and is writable. The backup node sends the requests, using presigned URLs so
- * that it never receives the secret key.
- */
-import { createHash, randomUUID } from "node:crypto";
-import { AwsV4Signer } from "aws4fetch";
-import { loadShellScript } from "../../../../constructs/shell-script";
+/** Checks that the off-site bucket exists, is writable, and keeps what the nodes' key deletes or overwrites. */
+import { randomUUID } from "node:crypto";
 import { parseS3Repository } from "../../../../contracts/s3-repository";
-import { quoted } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
 import { errorMessage } from "../../../command/format";
 import { gvfxInvocation } from "../../../command/invocation";
@@ -14,22 +8,15 @@ import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/ou
 import type { Connection } from "../../../systems/connection";
 import { findStoredSecret } from "../../../systems/secrets";
 import { runScript, SshFailure } from "../../../systems/ssh";
-import type { DoctorCheck, SkippedCheck } from "../check";
+import { passWithWarning, type DoctorCheck, type SkippedCheck } from "../check";
 import { listNodesToProbe } from "../probe/plan";
+import { BucketProbe, type ProbeResponse, type S3Key } from "./backup-bucket-probe";
 
 type S3Settings = NonNullable<Environment["dataPlane"]["backup"]["s3"]>;
 
-export interface S3Key {
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-}
-
 const CHECK_TITLE = "off-site bucket";
 const KEY_FIELDS = ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"] as const;
-const URL_LIFETIME_S = 120;
-const TEST_OBJECT_BODY = "gvfx doctor";
-/** The three HTTP methods that restic needs, each with its verb for messages. */
-const METHOD_VERBS = { GET: "list", PUT: "write to", DELETE: "delete from" } as const;
+const PROTECT_FIX = "Give the bucket versioning and Object Lock, and restrict the key: docs/guides/off-site.md";
 
 /** Returns the bucket check if the S3 key can be read, and otherwise the reason for skipping it. */
 export async function planBucketCheck(
@@ -65,7 +52,7 @@ export async function planBucketCheck(
 }
 
 /**
- * Lists the repository's folder, writes a small object there and deletes it.
+ * Lists the repository's folder, writes a small object there, deletes it, and tries to erase its version.
  * @param onNode runs a shell script on the backup node
  */
 export async function checkBucket(
@@ -78,53 +65,87 @@ export async function checkBucket(
   const base = `${endpoint.replace("//s3.amazonaws.com", `//s3.${region}.amazonaws.com`)}/${bucket}`;
   const folder = prefix && `${prefix}/`;
   const object = `${base}/${folder}gvfx-doctor-${randomUUID()}`;
-  const urls = {
-    GET: `${base}?list-type=2&max-keys=1&prefix=${encodeURIComponent(folder)}`,
-    PUT: object,
-    DELETE: object,
-  };
-  const requests = await Promise.all(
-    Object.entries(urls).map(async ([method, address]) => {
-      const url = new URL(address);
-      url.searchParams.set("X-Amz-Expires", `${URL_LIFETIME_S}`);
-      const signed = await new AwsV4Signer({
-        ...key,
-        url: url.href,
-        method,
-        region,
-        service: "s3",
-        signQuery: true,
-      }).sign();
-      // A bucket with Object Lock requires the checksum.
-      const md5 = createHash("md5").update(TEST_OBJECT_BODY).digest("base64");
-      const upload =
-        method === "PUT" ? ` --data-binary ${quoted(TEST_OBJECT_BODY)} --header 'Content-MD5: ${md5}'` : "";
-      return `send ${method} ${quoted(signed.url.href)}${upload}`;
-    }),
-  );
-  const lines = await onNode(`${SEND_REQUEST_FUNCTION}${requests.join(" && ")} || true\n`);
-  const responses = lines.map((line) => line.split("\t"));
-  if (responses.filter(([, status]) => /^2\d\d$/.test(status)).length === requests.length)
-    return pass(`${bucket} at ${endpoint} exists and is writable`);
+  const probe = new BucketProbe(key, region, onNode);
+  const commands = await Promise.all([
+    probe.sign("list", "GET", `${base}?list-type=2&max-keys=1&prefix=${encodeURIComponent(folder)}`),
+    probe.sign("write to", "PUT", object),
+    probe.sign("delete from", "DELETE", object),
+  ]);
+  const responseTo = await probe.run(commands.join(" && "));
+  const failed = ["list", "write to", "delete from"].find((name) => !responseTo(name).ok);
+  if (!failed) {
+    const outcome = await checkHistory(
+      probe,
+      object,
+      responseTo("write to").version,
+      responseTo("delete from").version,
+    );
+    return { ...outcome, detail: `${bucket} at ${endpoint} exists and is writable, ${outcome.detail}` };
+  }
 
-  const [method = "GET", status = "000", code = ""] = responses.findLast(([one]) => one in METHOD_VERBS) ?? [];
-  if (status === "000")
+  const { status, code } = responseTo(failed);
+  if (status === 0)
     return fail(
       `the backup node cannot reach ${endpoint}: ${code}`,
       "Correct the host in dataPlane.backup.s3.repository, or the node's egress",
     );
-  if (status === "404" || code === "InvalidBucketName")
+  if (status === 404 || code === "InvalidBucketName")
     return fail(
       `${endpoint} has no bucket ${bucket}`,
       "Create it, or correct dataPlane.backup.s3.repository: the bucket follows the host",
     );
-  const detail = `the stored key cannot ${METHOD_VERBS[method as keyof typeof METHOD_VERBS]} ${bucket}: ${`${status} ${code}`.trim()}`;
-  if (Number(status) >= 500) return inconclusive(detail, "The provider failed: run gvfx doctor again");
+  const detail = `the stored key cannot ${failed} ${bucket}: ${`${status} ${code}`.trim()}`;
+  if (status >= 500) return inconclusive(detail, "The provider failed: run gvfx doctor again");
   return fail(
     detail,
     `Check dataPlane.backup.s3.region, and that ${KEY_FIELDS.join(" and ")} may list, write and delete there`,
   );
 }
 
-/** Defines the shell function `send`, which prints a request's method, status, and S3 error code or curl error. */
-const SEND_REQUEST_FUNCTION = loadShellScript("scripts/health/doctor/checks/backup-bucket.sh");
+/**
+ * Tries to erase the history of doctor's own deleted object. It reads no bucket setting: the key may lack that
+ * permission, and no setting shows what the key may do.
+ * @param version id of the object's only version
+ * @param marker id of its delete marker
+ */
+async function checkHistory(
+  probe: BucketProbe,
+  object: string,
+  version: string,
+  marker: string,
+): Promise<CheckOutcome> {
+  const warn = (cause: string): CheckOutcome =>
+    passWithWarning(`but ${cause}, so a compromised node can erase the off-site backups`, PROTECT_FIX);
+  if (!version || !marker) return warn("it is not versioned");
+
+  const versionUrl = (id: string): string => `${object}?versionId=${encodeURIComponent(id)}`;
+  const [deleteVersion, deleteMarker, overwrite, purge, deleteAgain] = await Promise.all([
+    probe.sign("version", "DELETE", versionUrl(version)),
+    // Object Lock's retention protects a new version, but no delete marker. The marker therefore shows whether the key
+    // can delete the repository's older files, whose retention has ended.
+    probe.sign("marker", "DELETE", versionUrl(marker)),
+    // MinIO allows these two without the permission to delete versions.
+    probe.sign("overwrite", "PUT", versionUrl(version)),
+    probe.sign("purge", "DELETE", object, { "x-minio-force-delete": "true" }),
+    // Removes what the attempts brought back, and shows that they were not refused for an expired signature.
+    probe.sign("again", "DELETE", object),
+  ]);
+  const responseTo = await probe.run(
+    `if ${deleteVersion}; then ${deleteMarker}; else ${deleteMarker}; ${overwrite}; ${purge}; ${deleteAgain}; fi`,
+  );
+  const attempts = ["version", "marker", "overwrite", "purge"].map(responseTo);
+  const [deleted, unmarked, overwritten, purged] = attempts;
+  if (deleted.ok || unmarked.ok) return warn("the stored key can delete versions");
+  // A provider that ignores MinIO's extensions responds with the id of a new version or delete marker.
+  if (overwritten.ok && overwritten.version === version) return warn("the stored key can overwrite versions");
+  if (purged.ok && !purged.version) return warn("the stored key can purge versions");
+
+  const isDecided = ({ ok, status }: ProbeResponse): boolean => ok || status === 400 || status === 403;
+  const again = responseTo("again");
+  const unclear = !again.ok ? again : unmarked.status !== 403 ? unmarked : attempts.find((one) => !isDecided(one));
+  if (!unclear) return pass("and the stored key cannot delete its versions");
+  return inconclusive(
+    `but whether the stored key can delete versions is unknown: ${unclear.status || "no response"} ${unclear.code}`.trim(),
+    "Run gvfx doctor again. If it persists, compare the key's policy with docs/guides/off-site.md",
+  );
+}

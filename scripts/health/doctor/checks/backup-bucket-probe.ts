@@ -1,0 +1,55 @@
+/** Sends S3 requests from the backup node, as presigned URLs so that it never receives the secret key. */
+import { createHash } from "node:crypto";
+import { AwsV4Signer } from "aws4fetch";
+import { loadShellScript } from "../../../../constructs/shell-script";
+import { quoted } from "../../../../contracts/shell";
+
+export interface S3Key {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+}
+
+export interface ProbeResponse {
+  readonly ok: boolean;
+  /** HTTP status, or 0 without a response. */
+  readonly status: number;
+  /** S3's error code, or curl's error. */
+  readonly code: string;
+  /** Id of the object version or delete marker. Empty if there is none. */
+  readonly version: string;
+}
+
+const URL_LIFETIME_S = 120;
+const TEST_OBJECT_BODY = "gvfx doctor";
+const SEND_FUNCTION = loadShellScript("scripts/health/doctor/checks/backup-bucket.sh");
+
+export class BucketProbe {
+  /** @param onNode runs a shell script on the backup node */
+  constructor(
+    private readonly key: S3Key,
+    private readonly region: string,
+    private readonly onNode: (script: string) => Promise<readonly string[]>,
+  ) {}
+
+  /** Returns a shell command that sends one request, and fails unless the status is 2xx. */
+  async sign(name: string, method: string, address: string, headers: Record<string, string> = {}): Promise<string> {
+    const { key, region } = this;
+    const url = new URL(address);
+    url.searchParams.set("X-Amz-Expires", `${URL_LIFETIME_S}`);
+    const signer = new AwsV4Signer({ ...key, url: url.href, method, headers, region, service: "s3", signQuery: true });
+    const options = Object.entries(headers).flatMap((header) => ["--header", header.join(": ")]);
+    // A bucket with Object Lock requires the checksum.
+    const md5 = createHash("md5").update(TEST_OBJECT_BODY).digest("base64");
+    if (method === "PUT") options.push("--data-binary", TEST_OBJECT_BODY, "--header", `Content-MD5: ${md5}`);
+    return `send ${[name, (await signer.sign()).url.href, "--request", method, ...options].map(quoted).join(" ")}`;
+  }
+
+  /** Runs a script of signed commands. Returns a function that finds a response by the name of its request. */
+  async run(script: string): Promise<(name: string) => ProbeResponse> {
+    const rows = (await this.onNode(`${SEND_FUNCTION}{ ${script}; } || true\n`)).map((line) => line.split("\t"));
+    return (name) => {
+      const [, status = "", code = "", version = ""] = rows.find(([first]) => first === name) ?? [];
+      return { ok: /^2\d\d$/.test(status), status: Number(status), code, version };
+    };
+  }
+}
