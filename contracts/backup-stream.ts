@@ -63,6 +63,11 @@ export const streamMarkSchema = z.object({
   time,
   /** The Postgres server's WAL position shortly after `time`. The received WAL reaches at least this position. */
   lsn,
+  /**
+   * `<lsn>@<time>` of the first mark after the data node's clock last stepped back, if it has. A mark's time follows
+   * the clock, so WAL and objects from before that mark may carry later times.
+   */
+  step: z.templateLiteral([lsn, "@", time]).optional(),
 });
 export type StreamMark = z.infer<typeof streamMarkSchema>;
 
@@ -106,6 +111,11 @@ export const TAG_PREFIXES = {
   base: "base:",
   /** Tag prefix for a stream snapshot's newest recovery point. */
   until: "until:",
+  /**
+   * Tag prefix for the mark's `step`, if it has one, on both base backups and stream snapshots. Within a stream, the
+   * snapshot whose step has the higher LSN is the newer one, whatever their times.
+   */
+  step: "step:",
 } as const;
 
 /** Nomad variable that gvfx-backup-stream writes every STREAM_REPORT_SECONDS. */

@@ -11,7 +11,7 @@ umask 077
 export PGPASSWORD=$BACKUP_DB_PASSWORD LC_ALL=C TZ=UTC
 
 # Polling interval. The recovery point (mark.json) trails the object mirror's objects-until by at most two intervals.
-readonly TICK_SECONDS=0.5
+readonly TICK_SECONDS=0.5 TICKS_PER_SECOND=2
 readonly TICKS_PER_SEGMENT_CHECK=120
 # Free space required above RESERVE_MIB, for data that arrives between two disk checks. Receiving resumes only at twice
 # this margin, to avoid flapping.
@@ -150,13 +150,14 @@ load_stream() {
     break_stream "stream.json is missing or damaged on the backup node"
   system=${BASH_REMATCH[1]} timeline=${BASH_REMATCH[2]}
   parse_lsn "${BASH_REMATCH[3]}"
-  mark_time='' mark_position=$bytes
+  mark_time='' mark_step='' mark_position=$bytes
   read_line "$folder/mark.json"
   if [[ $line =~ \"time\":\"([^\"]+)\",\"lsn\":\"([0-9A-F]+/[0-9A-F]+)\" ]]; then
     mark_time=${BASH_REMATCH[1]}
     parse_lsn "${BASH_REMATCH[2]}"
     mark_position=$bytes
   fi
+  if [[ $line =~ ,\"step\":\"[^\"]+\" ]]; then mark_step=${BASH_REMATCH[0]}; fi
 }
 
 check_timeline() {
@@ -254,9 +255,9 @@ check_receiver() {
 }
 
 # Advances the recovery point in a loop: reads objects-until, then the server's LSN, and writes both to mark.json once
-# the replication slot has reached that LSN.
+# the replication slot has reached that LSN. Its timeout counts ticks, because the clock may step.
 advance_marks() {
-  local ticks=0 next_time='' next_lsn='' next_position=0 last_position=0 progress_at=$SECONDS
+  local ticks=0 next_time='' next_lsn='' next_position=0 last_position=0 progress_at=0
   while :; do
     if [[ -z $next_lsn ]]; then
       read_line "$folder/objects-until"
@@ -271,15 +272,19 @@ advance_marks() {
     check_receiver
     if ((slot_position >= next_position)); then
       has_segment $(((next_position - 1) / segment_size)) || fail "WAL segment $segment has disappeared from the backup node"
-      if [[ $next_time =~ ^[0-9T:.-]+Z$ && $next_time > $mark_time ]]; then
-        replace_file "$folder/mark.json" "{\"time\":\"$next_time\",\"lsn\":\"$next_lsn\"}"
+      if [[ $next_time =~ ^[0-9T:.-]+Z$ && $next_time != "$mark_time" ]]; then
+        if [[ $next_time < $mark_time ]]; then
+          log "the data node's clock stepped back from $mark_time to $next_time"
+          mark_step=",\"step\":\"$next_lsn@$next_time\""
+        fi
+        replace_file "$folder/mark.json" "{\"time\":\"$next_time\",\"lsn\":\"$next_lsn\"$mark_step}"
         mark_time=$next_time mark_position=$next_position
       fi
       if [[ -e $STREAMS_FOLDER/problem ]]; then rm -f "$STREAMS_FOLDER/problem" && log "receiving stream $id again"; fi
-      next_lsn='' progress_at=$SECONDS
+      next_lsn='' progress_at=$ticks
     elif ((slot_position != last_position)); then
-      progress_at=$SECONDS
-    elif ((SECONDS - progress_at > 2 * TIMEOUT_SECONDS)); then
+      progress_at=$ticks
+    elif ((ticks - progress_at > 2 * TIMEOUT_SECONDS * TICKS_PER_SECOND)); then
       fail "pg_receivewal has stored nothing for $((2 * TIMEOUT_SECONDS)) s"
     fi
     last_position=$slot_position

@@ -35,12 +35,14 @@ export class MirrorFolder {
   /**
    * Returns the time after which objects may be missing from the folder. Both `now` and the result are epoch
    * milliseconds on the data node's clock.
+   * @param elapsedMs monotonic time for which the mirror is known to have made no progress
    */
-  missingSince(now: number): number {
-    const until = readTrimmedFile(this.folder, "objects-until");
+  missingSince(now: number, elapsedMs = 0): number {
+    const until = Date.parse(readTrimmedFile(this.folder, "objects-until") ?? "");
     // If `objects-until` is missing or invalid, use the stream's start time. The base backup holds all older objects.
-    const since = Date.parse(until ?? "") || now - (Date.now() - statSync(join(this.folder, "stream.json")).mtimeMs);
-    return Math.min(since, now);
+    const fileAge = Date.now() - statSync(join(this.folder, until ? "objects-until" : "stream.json")).mtimeMs;
+    // If the clock has stepped back, missing objects carry times before `until`. So also count back from now.
+    return Math.min(until || now, now - Math.max(fileAge, elapsedMs));
   }
 
   /** Downloads the object versions that the folder does not contain yet. */

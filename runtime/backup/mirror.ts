@@ -31,6 +31,8 @@ export class ObjectMirror {
    * backoff.
    */
   #listings = 0;
+  /** Monotonic time at which the last completed batch began, or else this mirror. */
+  #completeAt = performance.now();
 
   constructor(
     private readonly settings: MirrorSettings,
@@ -90,7 +92,7 @@ export class ObjectMirror {
       const started = performance.now();
       const { until, versions, complete } = await nextBatch();
       if (first || !complete) {
-        const since = folder.missingSince(until) - LISTING_MARGIN_MS;
+        const since = folder.missingSince(until, performance.now() - this.#completeAt) - LISTING_MARGIN_MS;
         this.log(
           `stream ${id}: listing versions since ${new Date(since).toISOString()} after ${first ? "connecting" : "a burst of events"}`,
         );
@@ -99,6 +101,7 @@ export class ObjectMirror {
       }
       if (versions.length > 0) await folder.downloadMissing(s3, toAsyncGenerator(versions));
       await folder.markCompleteUntil(until);
+      this.#completeAt = started;
       if (this.problem !== undefined) this.log(`stream ${id}: objects are mirrored again`);
       this.problem = undefined;
       this.#listings = 0;

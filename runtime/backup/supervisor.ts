@@ -88,7 +88,7 @@ export class StreamSupervisor {
   }
 
   status(): StreamStatus {
-    const { streamsFolder } = this.settings;
+    const { streamsFolder, maxLagMs } = this.settings;
     const now = this.runtime.now();
     const [, brokenAt, broken] = /^(\S+)\s*(.*)/.exec(readTrimmedFile(streamsFolder, "broken") ?? "") ?? [];
     const common = { reportedAt: new Date(now).toISOString(), brokenAt, broken };
@@ -101,6 +101,8 @@ export class StreamSupervisor {
     const stalled = (at: string | undefined) => !(now - Date.parse(at ?? "") <= STALL_THRESHOLD_MS);
     let problem =
       receiverProblem ?? (ended === undefined ? this.runtime.mirrorProblem() : `the stream has ended: ${ended}`);
+    if (Date.parse(until ?? "") - now > maxLagMs)
+      problem ??= "the recovery point is in the future. Fix: synchronize the clocks of the app nodes";
     if (stalled(until))
       problem ??= stalled(readTrimmedFile(stream.folder, "objects-until"))
         ? "objects are still being downloaded: see the log of the task mirror"
@@ -139,15 +141,19 @@ export class StreamSupervisor {
     await this.#recordSentAlert({ brokenAt: status.brokenAt });
   }
 
-  /** Sends one critical alert when the backup lag exceeds `maxLagMs`, and an info alert when the stream catches up. */
+  /**
+   * Sends one critical alert when the backup lag exceeds `maxLagMs`, and an info alert when the stream catches up. A
+   * recovery point in the future does not count as progress.
+   */
   async alertOnLag(): Promise<void> {
     const { maxLagMs } = this.settings;
     const status = this.status();
     const now = this.runtime.now();
     const mark = status.until === undefined ? -Infinity : Date.parse(status.until);
-    this.#lagStart = Math.max(this.#lagStart, mark);
+    const inFuture = mark - now > maxLagMs;
+    this.#lagStart = Math.min(now, Math.max(this.#lagStart, inFuture ? -Infinity : mark));
     if (this.#readSentAlerts().late) {
-      if (now - mark > Math.min(STALL_THRESHOLD_MS, maxLagMs)) return;
+      if (inFuture || now - mark > Math.min(STALL_THRESHOLD_MS, maxLagMs)) return;
       await this.#alert("info", "continuous backup has caught up", status);
       return this.#recordSentAlert({ late: false });
     }
@@ -157,12 +163,9 @@ export class StreamSupervisor {
     const age =
       status.until === undefined
         ? "continuous backup has no recovery point"
-        : `the newest recovery point is ${Math.round((now - mark) / 1000)} s old`;
-    await this.#alert(
-      "critical",
-      `${age}: if the data node is lost, so is everything written since. ${status.problem ?? "See docs/guides/backup.md"}`,
-      status,
-    );
+        : `the newest recovery point is ${Math.round(Math.abs(now - mark) / 1000)} s ${inFuture ? "in the future" : "old"}`;
+    const risk = inFuture ? "the lag is unknown" : "if the data node is lost, so is everything written since";
+    await this.#alert("critical", `${age}: ${risk}. ${status.problem ?? "See docs/guides/backup.md"}`, status);
     await this.#recordSentAlert({ late: true });
   }
 
@@ -173,6 +176,9 @@ export class StreamSupervisor {
     if (!this.#needsBase()) return;
     const jobs = await this.#nomad.listJobs(backupJob);
     const now = this.runtime.now();
+    // A clock that steps back must not lengthen the backoff.
+    const backoff = this.#forcedRunBackoff;
+    backoff.notBefore = Math.min(backoff.notBefore, now + backoff.backoffMs);
     // Check for an active run first, because Nomad ignores prohibit_overlap for a forced run.
     if (jobs.some(({ ParentID, Status }) => ParentID === backupJob && Status !== "dead"))
       this.#forcedRunBackoff.notBefore = now + this.#forcedRunBackoff.backoffMs;

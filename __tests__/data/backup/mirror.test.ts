@@ -106,8 +106,12 @@ describe("objects may be missing", () => {
     expect((EPOCH - folder.missingSince(EPOCH)) / 3_600_000).toBeCloseTo(1, 1);
   });
 
-  test("since objects-until, or since now if the data node's clock was set back", async () => {
+  test("since objects-until, or for as long as the mirror was stalled if a clock was set back", async () => {
     await folder.markCompleteUntil(EPOCH);
-    expect([folder.missingSince(EPOCH + 5), folder.missingSince(EPOCH - 5)]).toEqual([EPOCH, EPOCH - 5]);
+    expect(folder.missingSince(EPOCH + 600_000)).toBe(EPOCH);
+    expect(folder.missingSince(EPOCH - 300_000, 300_000)).toBe(EPOCH - 600_000);
+    const written = new Date(Date.now() - 3_600_000);
+    utimesSync(join(path, STREAM_FILES.objectsUntil), written, written);
+    expect((EPOCH - folder.missingSince(EPOCH)) / 3_600_000).toBeCloseTo(1, 1);
   });
 });

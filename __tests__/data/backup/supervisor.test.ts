@@ -152,6 +152,23 @@ describe("a broken chain", () => {
 describe("the lag", () => {
   const tick = () => supervisor.alertOnLag();
 
+  test.each([
+    ["a mark that stays in the future", () => {}, /in the future/],
+    ["a stall", writeMark, /task mirror/],
+  ])("after the clock stepped ten minutes forward and back, %s pages", async (_, afterStep, problem) => {
+    seconds = 600;
+    writeMark();
+    await tick();
+    seconds = 0;
+    afterStep();
+    await tickUntil(200, 20, tick);
+    expect(supervisor.status().problem).toMatch(problem);
+    expect(world.alerts).toEqual(["critical"]);
+    writeMark();
+    await tick();
+    expect(world.alerts).toEqual(["critical", "info"]);
+  });
+
   test.each([undefined, "nomad"] as const)("pages once above maxLag, and once on recovery (down: %s)", async (down) => {
     world.down = down;
     writeMark();

@@ -90,6 +90,18 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     expect(receiver.mark()).toEqual(mark);
   });
 
+  test("the mark follows a clock that steps ten minutes forward and back, and keeps a record of the step", async () => {
+    const future = new Date(Date.now() + 600_000).toISOString();
+    receiver.writeObjectsUntil(future);
+    await receiver.waitUntil("a mark in the future", () => receiver.mark()?.time === future);
+    expect(receiver.mark()!.step).toBeUndefined();
+    const { time, lsn, step } = await receiver.waitForNextMark();
+    expect(step).toBe(`${lsn}@${time}`);
+    await receiver.stop();
+    await receiver.start();
+    expect((await receiver.waitForNextMark()).step).toBe(step);
+  });
+
   test("resumes after its own restart, and after trimmed segments", () =>
     expectContinues(async () => {
       await receiver.stop();
