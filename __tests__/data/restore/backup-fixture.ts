@@ -58,12 +58,23 @@ export interface RunningServer {
   receiveWal(): { readonly lsn: string; readonly wal: string };
 }
 
+export interface BackupOptions {
+  /** Whether the cluster has data checksums, unlike those of earlier releases. @default true */
+  readonly checksums?: boolean;
+  /** Changes the server or its data folder before the base backup, which does not verify page checksums. */
+  readonly beforeBackup?: (sql: RunningServer["sql"], pgdata: string) => void;
+}
+
 /**
  * Creates a backup of a real Postgres server.
  * @param folder must be accessible to the user postgres
  * @param afterBackup changes the server after its base backup
  */
-export function makeBackup(folder: string, afterBackup?: (server: RunningServer) => void): Backup {
+export function makeBackup(
+  folder: string,
+  afterBackup?: (server: RunningServer) => void,
+  { checksums = true, beforeBackup }: BackupOptions = {},
+): Backup {
   const server = join(folder, "server");
   const run = join(folder, "run", "alloc", "data");
   mkdirSync(run, { recursive: true });
@@ -85,7 +96,14 @@ export function makeBackup(folder: string, afterBackup?: (server: RunningServer)
         contentType: null,
       })}')`,
   );
-  postgres("initdb", ["--pgdata", server, "--username=postgres", "--auth=trust", "--no-sync"]);
+  postgres("initdb", [
+    "--pgdata",
+    server,
+    "--username=postgres",
+    "--auth=trust",
+    "--no-sync",
+    ...(checksums ? ["--data-checksums"] : []),
+  ]);
   postgres("pg_ctl", [
     "--pgdata",
     server,
@@ -104,12 +122,14 @@ export function makeBackup(folder: string, afterBackup?: (server: RunningServer)
     for (const database of ["gvfx", "tv_goldviewfx"]) postgres("createdb", [...to, database]);
     sql(`${SCHEMA}INSERT INTO documents_1 VALUES ${rows.join(", ")};`);
     sql("SELECT pg_create_physical_replication_slot('stream', true)");
+    beforeBackup?.(sql, server);
     postgres("pg_basebackup", [
       ...to,
       "--pgdata",
       join(folder, "copy"),
       "--wal-method=stream",
       "--checkpoint=fast",
+      "--no-verify-checksums",
       "--manifest-checksums=SHA256",
       "--no-sync",
     ]);

@@ -1,14 +1,16 @@
 /** A restore plan, and a double of its operations. */
 import type { InventoryLine } from "../../../contracts/backup";
-import type { DatabaseFingerprint } from "../../../scripts/data/restore/fingerprint";
-import type { RestoreOperations } from "../../../scripts/data/restore/operations";
+import type { DatabaseVerificationResult, RestoreOperations } from "../../../scripts/data/restore/operations";
 import { planRestore } from "../../../scripts/data/restore/plan";
 import type { RestoreMode, RestorePlan } from "../../../scripts/data/restore/types";
 import { facts, manifest, request } from "./facts";
 
 const SHA = "ab".repeat(32);
 export const INVENTORY: InventoryLine[] = [{ bucket: "convex-files", key: "instance/u-1", size: 5, sha256: SHA }];
-export const FINGERPRINT: DatabaseFingerprint = {
+export const FINGERPRINT: DatabaseVerificationResult = {
+  corruption: [],
+  unreadable: [],
+  checksums: true,
   version: "17.6",
   systemIdentifier: "7712350902180618115",
   databases: ["gvfx", "postgres", "tv_goldviewfx"],

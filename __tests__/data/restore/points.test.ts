@@ -1,4 +1,4 @@
-import { chooseRestorePoint, type RestorePointSelector } from "../../../scripts/data/restore/points";
+import { chooseRestorePoint, requireLastMark, type RestorePointSelector } from "../../../scripts/data/restore/points";
 import { recoverableRanges, type BackupCatalog } from "../../../scripts/data/restore/ranges";
 import type { RestorePoint } from "../../../scripts/data/restore/types";
 import { problem } from "../../command/problem";
@@ -123,4 +123,59 @@ test("an unknown backup is refused with a list of the existing ones", () => {
     problem("ambiguous-backup", { found: ["aa11aa11", "aa12aa12"] }),
   );
   expect(() => choose({}, listing([]))).toThrow(problem("no-backups", { namespace: "gvfx" }));
+});
+
+test("of the sources that end at a stalled mark, the newest is chosen, because it has the most WAL", () => {
+  const stored = [
+    base("a", "s1", 0),
+    streamSnapshot("1", "s1", "a", 9),
+    { ...streamSnapshot("2", "s1", "a", 9), time: minute(20) },
+  ];
+  expect(describePoint(choose({}, listing(stored)))).toBe("a+2@9");
+  expect(describePoint(choose({}, listing(stored, live("s1", "a", 9))))).toBe("a+live@9");
+});
+
+test("unmarked WAL is replayed only after a stream's last mark", () => {
+  const check = (selector: RestorePointSelector) => () => requireLastMark(CATALOG, choose(selector), selector);
+  for (const selector of [{}, { to: minute(275) }, { at: minute(180) }, { snapshot: "4444" }])
+    expect(check(selector)).not.toThrow();
+  for (const selector of [{ to: minute(270) }, { at: minute(274) }, { snapshot: "cccc" }])
+    expect(check(selector)).toThrow(problem("not-last-mark"));
+});
+
+describe("after the clock stepped back from minute 61 to 51", () => {
+  const stepped = (stored: object): object => ({
+    ...stored,
+    tags: [...(stored as { tags: string[] }).tags, `step:0/5000000@${minute(51).toISOString()}`],
+  });
+  const before = [base("a", "s1", 0), streamSnapshot("1", "s1", "a", 61)];
+
+  test.each<[string, object[], RestorePointSelector, string]>([
+    ["a snapshot with a later time is not the newest", [stepped(streamSnapshot("2", "s1", "a", 53))], {}, "a+2@53"],
+    [
+      "nor is it used for a time after the step",
+      [stepped(streamSnapshot("2", "s1", "a", 70))],
+      { to: minute(55) },
+      "a+2@55",
+    ],
+    [
+      "a base backup with a later time is continued",
+      [base("b", "s1", 60), stepped(streamSnapshot("2", "s1", "b", 53))],
+      {},
+      "b+2@53",
+    ],
+    [
+      "unless the stream was trimmed for a newer one",
+      [base("b", "s1", 60), stepped(base("c", "s1", 55)), stepped(streamSnapshot("2", "s1", "c", 70))],
+      {},
+      "c+2@70",
+    ],
+  ])("%s", (_, after, selector, expected) => {
+    expect(describePoint(choose(selector, listing([...before, ...after])))).toBe(expected);
+  });
+
+  test("a stream that is being received is newer than any backup in the future", () => {
+    const catalog = listing([...before, snapshot("b", 61)], live("s1", "a", 53));
+    expect(describePoint(choose({}, { ...catalog, at: minute(53) }))).toBe("a+live@53");
+  });
 });

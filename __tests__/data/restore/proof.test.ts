@@ -8,11 +8,8 @@ import {
   findPostgresFileProblems,
   type FolderFileHashes,
 } from "../../../scripts/data/restore/files";
-import {
-  findDanglingReferences,
-  parseFingerprint,
-  type ObjectStoreReference,
-} from "../../../scripts/data/restore/fingerprint";
+import { findDanglingReferences, type ObjectStoreReference } from "../../../runtime/backup/object-references";
+import { parseFingerprint } from "../../../scripts/data/restore/fingerprint";
 import { parseManifests } from "../../../scripts/data/restore/points-listing";
 import { parseNodeFacts } from "../../../scripts/data/restore/node-facts";
 import { formatDockerEnvFile, wrapRemoteShellScript } from "../../../scripts/data/restore/shell";

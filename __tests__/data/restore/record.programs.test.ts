@@ -1,5 +1,5 @@
 /** A verified folder is put in place using only its own record, because the node with the repository is lost. */
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { findRestoreRecord, parseRestoreRecord } from "../../../scripts/data/restore/record";
 import type { RestorePointWithSource } from "../../../scripts/data/restore/types";
 import { manifest, POINT } from "./facts";
@@ -30,6 +30,20 @@ test("verified data is put in place without the repository, its key or MinIO's k
     existsSync(nodes.at("gvfx-restore-01234567")),
   ]).toEqual([true, true, false]);
   expect(nodes.calls.slice(-3)).toEqual(["start gvfx-postgres", "start gvfx-objectstore", "start gvfx-convex"]);
+});
+
+const RELEASED_RECORD = { id: POINT.id, time: "2026-11-26T03:00:10.000Z", from: { kind: "local", node: "server-2" } };
+const TO = "2026-11-26T04:00:00.000Z";
+const RELEASED_REPLAY = { stream: "s1", base: "run", source: { kind: "live", node: "server-2" }, until: TO, to: TO };
+
+test.each([
+  ["10bdb83 and 6530c7e", "", RELEASED_RECORD, []],
+  ["4f862bd", "-20261126T040000000Z", { ...RELEASED_RECORD, replay: RELEASED_REPLAY }, ["--to", TO]],
+])("a folder with the record format of %s is put in place", async (_release, suffix, record, time) => {
+  nodes.put("gvfx-restore-01234567/backup/point.json", JSON.stringify(record));
+  renameSync(nodes.at("gvfx-restore-01234567"), nodes.at(`gvfx-restore-01234567${suffix}`));
+  expect(await nodes.gvfx("restore", ...IN_PLACE, ...time)).toMatchObject({ code: 0, complained: "" });
+  expect(existsSync(nodes.at("gvfx-postgres/new"))).toBe(true);
 });
 
 test("an interrupted swap also resumes without the repository", async () => {

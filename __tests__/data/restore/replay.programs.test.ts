@@ -1,47 +1,31 @@
 /**
  * Point-in-time restores with a real Postgres, pg_receivewal and restic. Docker, MinIO's client, ssh and Nomad are
- * doubles.
+ * doubles. The backup has the format of release 4f862bd: no data checksums, image or collation version.
  */
-import { Command } from "commander";
 import { execFileSync } from "node:child_process";
-import { createHash } from "node:crypto";
-import {
-  chmodSync,
-  cpSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { BackupManifest } from "../../../contracts/backup";
 import type { StreamMark } from "../../../contracts/backup-stream";
-import { UNPINNED_IMAGES } from "../../../contracts/images";
-import { port } from "../../../contracts/units";
-import { silentProgress } from "../../../scripts/command/progress";
-import { restoreCommands } from "../../../scripts/data/restore/command";
 import { buildArchiveLiveStreamScript } from "../../../scripts/data/restore/fetch";
-import type { RestoreReport } from "../../../scripts/data/restore/report";
-import type { RestoreClients } from "../../../scripts/data/restore/restore-access";
 import { parseReplayEnd, buildScanWalScript, type WalReplayEnd } from "../../../scripts/data/restore/wal-replay";
-import { parsed } from "../../command/parsed";
-import { HALTED } from "../../trading/observed";
-import { environment } from "../../jobs/worked-example";
-import { HAS_RESTIC, makeBackup, POSTGRES_BIN, storeSnapshot, type RunningServer } from "./backup-fixture";
-
-const missing = !POSTGRES_BIN ? " (skipped: no Postgres server here)" : !HAS_RESTIC ? " (skipped: no restic here)" : "";
-const KEY = "the-key-of-the-backups";
-const STREAM = "s1";
-const BASE_RUN = "run";
+import { makeBackup, POSTGRES_BIN, type RunningServer } from "./backup-fixture";
+import {
+  at,
+  live,
+  missing,
+  put,
+  restore,
+  sh,
+  storeBase,
+  storeStream,
+  STREAM,
+  upload,
+  useNodes,
+} from "./stream-fixture";
 
 jest.setTimeout(300_000);
 
-let folder: string;
 let manifest: BackupManifest;
 let base: string;
 let mark: StreamMark;
@@ -50,35 +34,6 @@ let afterBase: Date;
 let beforeDrop: Date;
 /** A page boundary inside a record that no commit follows. */
 let insideRecord: string;
-const at = (...path: string[]): string => join(folder, ...path);
-const live = (...path: string[]): string => at("server-2/gvfx-backup/stream", STREAM, ...path);
-const variables = (): Record<string, string | undefined> => ({
-  PATH: `${at("programs")}:${process.env.PATH}`,
-  DOCKER_DOUBLE: at("engine"),
-  POSTGRES_BIN,
-});
-const sh = (text: string): string[] =>
-  execFileSync("sh", ["-s"], { input: text, env: variables(), encoding: "utf8", stdio: "pipe" }).trim().split("\n");
-
-function put(path: string, content: string): void {
-  mkdirSync(join(path, ".."), { recursive: true });
-  writeFileSync(path, content);
-}
-
-/** Mirrors an object, and inserts the row that names it. */
-function upload({ sql }: RunningServer, name: string): void {
-  const content = `content of ${name}`;
-  const sha256 = createHash("sha256").update(content).digest("hex");
-  const modified = new Date();
-  const file = live("objects", `${modified.getTime()}-${sha256.slice(0, 16)}`);
-  const size = content.length;
-  put(file, content);
-  put(
-    `${file}.json`,
-    JSON.stringify({ bucket: "convex-files", key: `instance/${name}`, versionId: "v", modified, size, sha256 }),
-  );
-  sql(`INSERT INTO documents_1 VALUES ('${name}', 0, '${JSON.stringify({ storageKey: name, sha256, size })}')`);
-}
 
 function writeHistory(server: RunningServer): void {
   const { sql } = server;
@@ -98,35 +53,6 @@ function writeHistory(server: RunningServer): void {
   const { lsn, wal } = server.receiveWal();
   mark = { time, lsn };
   cpSync(wal, live("wal"), { recursive: true });
-}
-
-async function restore(...args: string[]): Promise<{ code: unknown; report: RestoreReport; errors: string }> {
-  const env = { ...environment, nodes: environment.nodes.map((node) => ({ ...node, volumesRoot: at(node.name) })) };
-  const access: RestoreClients = {
-    images: UNPINNED_IMAGES,
-    references: ["restic"],
-    machine: (name) => ({ name, user: "root", host: "127.0.0.1", port: port(22), hostKey: "ssh-ed25519 AAAA" }),
-    repository: async () => ({ image: "restic", key: KEY, place: { kind: "local", volumesRoot: at("server-2") } }),
-    objectstore: async () => ({ rootUser: "root", rootPassword: "password" }),
-    jobs: () => ({ facts: async () => [], stop: async () => {}, start: async () => {}, stopBackups: async () => [] }),
-    haltTrading: async () => HALTED,
-    sshVariables: variables(),
-  };
-  const [output, errors]: string[][] = [[], []];
-  const program = new Command();
-  for (const command of restoreCommands(() => env, {
-    variables: {},
-    access: () => access,
-    progress: silentProgress,
-    reports: at("reports"),
-    write: (text) => void output.push(text),
-    logError: (text) => void errors.push(text),
-  }))
-    program.addCommand(command);
-  await parsed(program, ["restore", "--json", ...args], (text) => void errors.push(text));
-  const code = process.exitCode;
-  process.exitCode = undefined;
-  return { code, report: JSON.parse(output.join("") || "{}") as RestoreReport, errors: errors.join("\n") };
 }
 
 /**
@@ -149,33 +75,16 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
 }
 
 (missing ? describe.skip : describe)(`a point-in-time restore${missing}`, () => {
+  useNodes();
   beforeAll(() => {
-    folder = mkdtempSync(join(tmpdir(), "gvfx-replay-"));
-    chmodSync(folder, 0o755);
-    for (const each of ["server-1", "engine", "programs"]) mkdirSync(at(each));
-    for (const double of ["docker.mjs", "mc.sh", "ssh.sh"])
-      symlinkSync(join(__dirname, "doubles", double), at("programs", double.split(".")[0]));
-    const backup = makeBackup(folder, writeHistory);
+    const backup = makeBackup(at(), writeHistory, { checksums: false });
     manifest = backup.seal();
-    const { systemIdentifier } = manifest.postgres;
-    put(
-      live("stream.json"),
-      JSON.stringify({ version: 1, id: STREAM, systemIdentifier, timeline: 1, startLsn: "0/1000000" }),
-    );
-    put(live("mark.json"), JSON.stringify(mark));
-    put(live("base"), `${BASE_RUN}\n`);
-    put(live("../current"), `${STREAM}\n`);
-    const repository = at("server-2/gvfx-backup/restic");
-    base = backup.store(repository, KEY, [`run:${BASE_RUN}`, `stream:${STREAM}`, `from:${afterBase.toISOString()}`]);
-    cpSync(live(), at("staging/backups/staged"), { recursive: true });
-    put(at("staging/alloc/data/cluster/nomad.snap"), "a newer snapshot of Nomad");
-    const tags = ["gvfx-stream", `base:${BASE_RUN}`, `stream:${STREAM}`, `until:${mark.time}`];
-    storeSnapshot(repository, KEY, at("staging"), ["backups/staged", "alloc/data/cluster"], tags);
+    base = storeBase(backup, manifest, afterBase);
+    storeStream(mark);
     // The database is idle from here on: only the live mark's time advances.
     mark = { ...mark, time: new Date().toISOString() };
     put(live("mark.json"), JSON.stringify(mark));
   });
-  afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
   test("a dropped table and database come back, and go in place only for the time that was verified", async () => {
     const time = beforeDrop.toISOString();
@@ -218,6 +127,10 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
       code: 0,
       errors: "",
       report: { verdict: "proven", recoveryPoint: mark.time, replay: { source: "live" }, references: 4 },
+    });
+    expect(report).toMatchObject({
+      checked: ["tables", "indexes"],
+      warnings: [expect.stringContaining("PG_VERSION"), expect.stringContaining("no data checksums")],
     });
     expect(report.tables.map(({ name }) => name)).not.toContain("tv_goldviewfx.public.orders");
   });

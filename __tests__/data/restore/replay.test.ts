@@ -75,7 +75,7 @@ describe("mirrored objects", () => {
           { ...old, key: "i/a" },
           { ...old, key: "i/b" },
         ],
-        chosen,
+        chosen.versions,
       ),
     ).toMatchObject([
       { key: "i/a", sha256: "b".repeat(64) },
@@ -83,12 +83,16 @@ describe("mirrored objects", () => {
     ]);
   });
 
-  test("an object that is missing, changed, undescribed or outside its bucket fails the verification", () => {
+  test("an object that is missing, changed, undescribed or outside its bucket is a problem", () => {
     const { lines, files } = version(0, "a");
-    expect(() => choose({ lines, files: [files[0]] })).toThrow(/convex-files\/i\/a is missing/);
-    expect(() => choose({ lines, files: [files[0], { ...files[1], hash: "f" }] })).toThrow(/SHA-256 f,/);
-    expect(() => choose({ lines: [], files })).toThrow(/damaged/);
-    expect(() => choose(version(0, "a", "../a"))).toThrow(/damaged/);
+    expect(choose({ lines, files: [files[0]] }).problems).toEqual([
+      expect.stringMatching(/convex-files\/i\/a is missing/),
+    ]);
+    expect(choose({ lines, files: [files[0], { ...files[1], hash: "f" }] }).problems).toEqual([
+      expect.stringMatching(/SHA-256 f,/),
+    ]);
+    expect(choose({ lines: [], files }).problems).toEqual([expect.stringMatching(/damaged/)]);
+    expect(choose(version(0, "a", "../a")).problems).toEqual([expect.stringMatching(/damaged/)]);
   });
 });
 

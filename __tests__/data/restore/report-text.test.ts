@@ -11,6 +11,8 @@ test("the report lists the app's tables after any number of Convex's system tabl
     tables: [],
     objects: [],
     problems: [],
+    checked: [],
+    warnings: [],
     next: [],
   } as unknown as RestoreReport;
   expect(formatReport(report, [])).toMatch(/^ +ingestion_runs +7 +0a1b2c3d$/m);

@@ -64,6 +64,8 @@ export function twoNodes(onStop: (job: string) => unknown = () => undefined, pin
     ["ssh", "ssh.sh"],
   ])
     symlinkSync(join(__dirname, "doubles", double), join(folder, "programs", name));
+  // A double of the image's server, which is only asked for its version.
+  writeFileSync(join(folder, "programs/postgres"), "#!/bin/sh\necho 'postgres (PostgreSQL) 17.6'\n", { mode: 0o755 });
   const env = {
     ...environment,
     nodes: environment.nodes.map((node) => ({ ...node, volumesRoot: join(folder, node.name) })),

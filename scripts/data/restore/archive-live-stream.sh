@@ -9,9 +9,11 @@ cp @@IDENTITY_FILE@@ @@MARK_FILE@@ "$work"
 {
   find @@WAL_FOLDER@@ -type f -name '*.partial'
   find @@WAL_FOLDER@@ -type f ! -name '*.partial'
-  # An object version's file name starts with its modification time in epoch milliseconds.
-  [ ! -d @@OBJECTS_FOLDER@@ ] || find @@OBJECTS_FOLDER@@ -type f -name '*.json' |
-    awk -F '[/-]' '$2 + 0 <= @@TARGET_MS@@ { print; sub(/\.json$/, ""); print }'
+  [ ! -d @@OBJECTS_FOLDER@@ ] || find @@OBJECTS_FOLDER@@ -type f -name '*.json' | while read -r description; do
+    echo "$description"
+    # The verification reports missing content.
+    [ ! -e "${description%.json}" ] || echo "${description%.json}"
+  done
 } >"$work/files"
 
 # tar exits with 1 if the open segment grew while it was read, which is harmless.

@@ -11,6 +11,7 @@ import { createCommandActionFactory, type CommandContext } from "../../systems/c
 import type { CommandIo } from "../../command/io";
 import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../../systems/connection";
+import { DAMAGE_KINDS } from "./damage";
 import { discardRestoreFolders, startJobsAfterRestore, undoInPlaceRestore } from "./follow-up-actions";
 import { printLiveFingerprint } from "./fingerprint-action";
 import { printBackupList } from "./list-action";
@@ -106,6 +107,14 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
           "snapshot",
         ]),
       )
+      .addOption(
+        new Option(
+          "--accept-damage <kinds>",
+          `restore what exists despite this damage, and list it: ${DAMAGE_KINDS.join(",")}`,
+        )
+          .argParser((value: string, earlier: readonly string[] = []) => [...earlier, value])
+          .conflicts(["rehearse", "undo", "start", "discardOld"]),
+      )
       .option("--confirm <environment>", "environment name; required by --in-place, --undo and --discard-old")
       .option("--plan", "show the plan and change nothing", false)
       .addOption(
@@ -140,7 +149,8 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
       .option("--json", "print the report as JSON", false)
       .addHelpText(
         "after",
-        `${RESTORE_HELP}${CREDENTIALS_HELP}\nExit status: 0 verified, 1 not verified or refused, 2 no such recovery point or another error, 130 interrupted.`,
+        `${RESTORE_HELP}${CREDENTIALS_HELP}\nExit status: 0 verified or damage accepted, 1 not verified or refused,\n` +
+          `2 no such recovery point or another error, 130 interrupted.`,
       )
       .action(
         act((given, flags: RestoreFlags) => {

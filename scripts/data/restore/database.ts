@@ -1,9 +1,20 @@
-/** Verifies a restored database: Postgres must recover and start on the restored files, and read every row. */
+/** Verifies a restored database: Postgres must recover on the restored files, read every row, and find no corruption. */
+import {
+  CHECK_PAGES_SCRIPT,
+  CHECK_RELATIONS_SCRIPT,
+  NO_CHECKSUMS_NOTE,
+} from "../../../constructs/jobs/postgres-integrity";
 import { loadShellScript } from "../../../constructs/shell-script";
 import { quoted } from "../../../contracts/shell";
 import { buildPostgresContainerLookupScript } from "../../systems/platform-postgres";
+import { parseFingerprint } from "./fingerprint";
+import { VerificationFailed, type DatabaseVerificationResult } from "./operations";
 import { DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "./shell";
-import { CONVEX_FINGERPRINT_SQL, SERVER_IDENTITY_SQL, TABLE_FINGERPRINTS_SQL } from "../../../contracts/fingerprint-sql";
+import {
+  CONVEX_FINGERPRINT_SQL,
+  SERVER_IDENTITY_SQL,
+  TABLE_FINGERPRINTS_SQL,
+} from "../../../contracts/fingerprint-sql";
 import type { WalReplayEnd } from "./wal-replay";
 
 /**
@@ -45,31 +56,32 @@ const POSTGRES_SETTINGS = [
 
 const REMOVE_STDERR_FILE = '[ -z "${complaints:-}" ] || rm -f "$complaints"';
 
-const psqlCommand = (sql: string, database: string, container: string): string =>
+const psqlCommand = (sql: string, database: string, container: string, onError = "fail"): string =>
   `docker exec -i ${container} psql --username=postgres --dbname=${database} --no-psqlrc --quiet --tuples-only ` +
-  `--no-align 2>"$complaints" <<'GVFX_END_OF_SQL' || fail "the query of Postgres failed: ` +
-  `$(tail -n 3 "$complaints" | tr '\\n' ' ')"
+  `--no-align 2>"$complaints" <<'GVFX_END_OF_SQL' || ${onError} "the query of Postgres failed: ` +
+  `$(head -n 2 "$complaints" | tr '\\n' ' ')"
 ${sql}GVFX_END_OF_SQL`;
 
 /**
  * Returns shell code that runs the fingerprint queries in every database of a running server.
  * @param container the container's name, or a shell variable that holds it
+ * @param onError shell function that receives the message of a failed query of the tables
  */
-function fingerprintCommands(container: string, convexDatabase: string): string {
+function fingerprintCommands(container: string, convexDatabase: string, onError?: string): string {
   return (
     `complaints=$(mktemp)
 ${psqlCommand(SERVER_IDENTITY_SQL, "postgres", container)}
 for database in $(docker exec ${container} psql --username=postgres --dbname=postgres --no-psqlrc --quiet ` +
     `--tuples-only --no-align --command 'select datname from pg_database where datallowconn ` +
     `and not datistemplate'); do
-  ${psqlCommand(TABLE_FINGERPRINTS_SQL, '"$database"', container)}
-  [ "$database" != ${quoted(convexDatabase)} ] || ${psqlCommand(CONVEX_FINGERPRINT_SQL, '"$database"', container)}
+  ${psqlCommand(TABLE_FINGERPRINTS_SQL, '"$database"', container, onError)}
+  [ "$database" != ${quoted(convexDatabase)} ] || ${psqlCommand(CONVEX_FINGERPRINT_SQL, '"$database"', container, onError)}
 done`
   );
 }
 
 /** Prefix of the output line that says why Postgres rejected the restored files. */
-export const POSTGRES_START_FAILURE_PREFIX = "refused ";
+const POSTGRES_START_FAILURE_PREFIX = "refused ";
 
 /**
  * Returns a script that starts Postgres on a restored volume without a network, prints its fingerprint, and stops it
@@ -99,11 +111,27 @@ export function buildVerifyDatabaseScript(
       IMAGE: quoted(image),
       SETTINGS: settings,
       START_TIMEOUT_SECONDS,
-      PRINT_FINGERPRINT: fingerprintCommands('"$container"', convexDatabase),
+      PRINT_FINGERPRINT: fingerprintCommands('"$container"', convexDatabase, "unreadable"),
+      CHECK_RELATIONS: quoted(CHECK_RELATIONS_SCRIPT),
+      CHECK_PAGES: quoted(CHECK_PAGES_SCRIPT),
     }),
     {},
     `${REMOVE_STDERR_FILE}; [ -z "\${container:-}" ] || docker rm --force "$container"; [ -z "\${hba:-}" ] || rm -rf "$hba"`,
   );
+}
+
+/**
+ * Parses the output of buildVerifyDatabaseScript.
+ * @throws VerificationFailed if Postgres rejected the files
+ */
+export function parseDatabaseVerification(lines: readonly string[]): DatabaseVerificationResult {
+  const prefixes = [POSTGRES_START_FAILURE_PREFIX, "corrupt ", "unreadable ", "note "];
+  const [refused, corruption, unreadable, notes] = prefixes.map((prefix) =>
+    lines.filter((line) => line.startsWith(prefix)).map((line) => line.slice(prefix.length).trim()),
+  );
+  if (refused.length > 0) throw new VerificationFailed([...refused, ...corruption]);
+  const fingerprint = parseFingerprint(lines.filter((line) => !prefixes.some((prefix) => line.startsWith(prefix))));
+  return { ...fingerprint, corruption, unreadable, checksums: !notes.includes(NO_CHECKSUMS_NOTE) };
 }
 
 /** Returns a script that prints the fingerprint of the live Postgres on a volume, for comparison with a restore. */

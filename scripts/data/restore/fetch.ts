@@ -24,11 +24,11 @@ export function fetchedStreamFolder(folder: string): string {
 
 /**
  * Returns shell code that creates a restore's folder. It first removes unfinished restores of the same base backup,
- * whatever their target time.
+ * whatever their target time and accepted damage.
  */
 export function buildPrepareFolderCommands(folder: string): string {
   return `folder=${quoted(folder)}
-for old in ${quoted(folder.replace(/-\d{8}T\d+Z$/, ""))}*; do
+for old in ${quoted(folder.replace(/(-[0-9a-f]{8})-[^/]*$/, "$1"))}*; do
   [ "$(cat "$old/${RESTORE_STATE_FILE}" 2>/dev/null)" != unfinished ] || rm -rf "$old"
 done
 [ ! -e "$folder" ] || fail "$folder already exists and was not left by an interrupted restore. Fix: inspect it and move it away"
@@ -87,8 +87,7 @@ container=`,
 
 /**
  * Returns a script that archives, as tar, the folder in which a node is receiving a backup stream (WAL and object
- * versions). It omits objects newer than the target time. It only reads that folder, so it works on a full or read-only
- * disk.
+ * versions). It only reads that folder, so it works on a full or read-only disk.
  *
  * The WAL receiver keeps writing meanwhile, so the order matters. The file with the stream's latest position is copied
  * first, so the WAL copied afterwards reaches that position. The open WAL segment is listed before the complete ones,
@@ -99,7 +98,7 @@ container=`,
  */
 export function buildArchiveLiveStreamScript(
   volumesRoot: string,
-  { stream, base, to }: BackupStreamReplay,
+  { stream, base }: BackupStreamReplay,
   into?: string,
 ): string {
   const { identity, mark, wal, objects } = STREAM_FILES;
@@ -115,7 +114,6 @@ export function buildArchiveLiveStreamScript(
       MARK_FILE: mark,
       WAL_FOLDER: wal,
       OBJECTS_FOLDER: objects,
-      TARGET_MS: to.getTime(),
       PIPE_TO_UNPACK: into === undefined ? "" : `| (${buildUntarCommand(into)})`,
     }),
     {},

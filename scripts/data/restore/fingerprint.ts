@@ -1,7 +1,8 @@
-/** Parses the output of the fingerprint SQL, and compares it with the backup's manifest and objects. */
+/** Parses the output of the fingerprint SQL, and compares it with the backup's manifest. */
 import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
-import type { BackupManifest, InventoryLine } from "../../../contracts/backup";
+import type { BackupManifest } from "../../../contracts/backup";
+import { parseObjectReference, type ObjectStoreReference } from "../../../runtime/backup/object-references";
 
 export interface TableFingerprint {
   /** "database.schema.table", or the name of a table of Convex. */
@@ -9,18 +10,6 @@ export interface TableFingerprint {
   readonly rows: number;
   /** Order-independent hash of all rows, as 32 hex digits. */
   readonly hash: string;
-}
-
-/** A Convex row's reference to an object in the object store. */
-export interface ObjectStoreReference {
-  readonly table: string;
-  readonly id: string;
-  readonly bucket: string;
-  /** The object's key, without the Convex instance's prefix. */
-  readonly key: string;
-  /** Expected hash of the object, or undefined if the row records none. */
-  readonly sha256: string | undefined;
-  readonly size: number | undefined;
 }
 
 export interface DatabaseFingerprint {
@@ -81,60 +70,8 @@ export function parseFingerprint(lines: readonly string[]): DatabaseFingerprint 
     tables: of("table").map(({ database, table, rows, hash }) => ({ name: `${database}.${table}`, rows, hash })),
     layout: of("layout")[0]?.layout,
     convex: of("convex").map(({ table, rows, hash }) => ({ name: table, rows, hash })),
-    references: of("reference").map(({ table, id, bucket, key, sha256, size }) => ({
-      table,
-      id,
-      bucket,
-      key: key ?? "",
-      sha256: sha256 ? normalizeHash(sha256) : undefined,
-      size: size ? parseInt64(size) : undefined,
-    })),
+    references: of("reference").map(parseObjectReference),
   };
-}
-
-/**
- * Normalizes a SHA-256 to hex. The Convex backend stores base64; the lab's double stores hex or base64, as imported.
- */
-function normalizeHash(hash: string): string {
-  return /^[0-9a-f]{64}$/.test(hash) ? hash : Buffer.from(hash, "base64").toString("hex");
-}
-
-/**
- * Parses an int64 given as digits (with a decimal point if imported as a float), or as eight little-endian bytes in
- * base64.
- */
-function parseInt64(size: string): number {
-  return /^\d+(\.0+)?$/.test(size) ? Number(size) : Number(Buffer.from(size, "base64").readBigInt64LE());
-}
-
-/** Lists the references whose object is missing, or has a different size or hash. */
-export function findDanglingReferences(
-  references: readonly ObjectStoreReference[],
-  inventory: readonly InventoryLine[],
-): string[] {
-  const byLastPart = new Map<string, InventoryLine[]>();
-  const lastPart = (key: string): string => key.slice(key.lastIndexOf("/") + 1);
-  for (const line of inventory)
-    byLastPart.set(`${line.bucket}/${lastPart(line.key)}`, [
-      ...(byLastPart.get(`${line.bucket}/${lastPart(line.key)}`) ?? []),
-      line,
-    ]);
-  return references.flatMap(({ table, id, bucket, key, sha256, size }) => {
-    const row = `row ${id} of ${table}`;
-    if (key === "") return [`${row} names no object`];
-    const candidates = (byLastPart.get(`${bucket}/${lastPart(key)}`) ?? []).filter(
-      (line) => line.key === key || line.key.endsWith(`/${key}`),
-    );
-    if (candidates.length === 0) return [`${row} names ${bucket}/${key}, which is not among the objects`];
-    const fits = candidates.find(
-      (line) => (size === undefined || line.size === size) && (sha256 === undefined || line.sha256 === sha256),
-    );
-    return fits
-      ? []
-      : [
-          `${row} says ${size ?? "?"} bytes and SHA-256 ${sha256 ?? "?"} of ${bucket}/${key}, which has ${candidates[0].size} and ${candidates[0].sha256}`,
-        ];
-  });
 }
 
 /**

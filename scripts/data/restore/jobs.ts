@@ -117,6 +117,12 @@ export function pinnedNode(job: RegisteredJob): string | undefined {
   );
 }
 
+function postgresImage(job: RegisteredJob): string | undefined {
+  const server = z.object({ Name: z.literal("postgres"), Config: z.object({ image: z.string() }) });
+  const tasks = job.TaskGroups.flatMap((group) => group.Tasks);
+  return tasks.flatMap((task) => server.safeParse(task).data?.Config.image ?? [])[0];
+}
+
 export class NomadDataJobControl implements DataJobControl {
   private readonly api: NomadApi;
   private readonly operator: NomadOperatorClient;
@@ -135,7 +141,8 @@ export class NomadDataJobControl implements DataJobControl {
     return Promise.all(
       [...DATA_PLANE_JOBS, ...APP_JOBS].map(async (id): Promise<JobFacts> => {
         const job = await this.operator.job(id);
-        return { id, state: !job ? "absent" : job.Stop ? "stopped" : "running", node: job && pinnedNode(job) };
+        const image = job && id === JOBS.postgres ? postgresImage(job) : undefined;
+        return { id, state: !job ? "absent" : job.Stop ? "stopped" : "running", node: job && pinnedNode(job), image };
       }),
     );
   }

@@ -4,6 +4,7 @@ import type { RestoreCommandContext } from "./command";
 import { findNewestRestorePoint } from "./points";
 import { findBackups, readManifests } from "./points-source";
 import { formatRange, recoverableRanges } from "./ranges";
+import { FUTURE_POINT_WARNING } from "./report";
 import { formatBackupAge, formatRestorePoints } from "./text";
 import { recoveryTargetTime } from "./types";
 
@@ -29,6 +30,8 @@ export async function printBackupList(
   const dumpedAt = newest && !newest.replay ? manifests.get(newest.id)?.postgres.startedAt : undefined;
   const recoveryPoint = dumpedAt ? new Date(dumpedAt) : newest ? recoveryTargetTime(newest) : null;
   const lagSeconds = recoveryPoint && Math.max(0, +backups.at - +recoveryPoint) / 1_000;
+  if (recoveryPoint && +recoveryPoint - +backups.at > env.dataPlane.backup.maxLag.milliseconds)
+    context.logError(`Warning: ${FUTURE_POINT_WARNING}`);
   if (json)
     write(
       JSON.stringify(

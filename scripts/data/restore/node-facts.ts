@@ -18,7 +18,7 @@ import {
 /** Programs that the restore scripts need on a node, in addition to the basic POSIX utilities. */
 const REQUIRED_PROGRAMS = ["docker", "tar", "sha256sum", "find", "df", "awk", "base64", "findmnt"] as const;
 
-/** File that marks a folder as created by a restore, and holds its state: "unfinished" or "proven". */
+/** File that marks a folder as created by a restore, and holds its state: "unfinished", "proven" or "damaged". */
 export const RESTORE_STATE_FILE = "gvfx-restore";
 /** Infix in the name of a volume's pre-restore data: `<volume>.before-restore-<timestamp>`. */
 export const BEFORE_RESTORE_INFIX = ".before-restore-";
@@ -118,10 +118,10 @@ export function parseNodeFacts(name: string, volumesRoot: string, lines: readonl
     // Ignore folders without a state file: no restore created them.
     restored: values("restored").flatMap((line): RestoredFolder[] => {
       const [state, path] = line.split(" ");
-      if (state !== "unfinished" && state !== "proven") return [];
+      if (state !== "unfinished" && state !== "proven" && state !== "damaged") return [];
       const short = path.slice(path.lastIndexOf(RESTORE_FOLDER_PREFIX) + RESTORE_FOLDER_PREFIX.length);
       const record =
-        state === "proven"
+        state !== "unfinished"
           ? parseRestoreRecord(
               short,
               values("record")

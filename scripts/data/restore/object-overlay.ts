@@ -5,7 +5,6 @@ import type { BackupManifest, InventoryLine } from "../../../contracts/backup";
 import { mirroredObjectSchema, type MirroredObject } from "../../../contracts/backup-stream";
 import { quoted } from "../../../contracts/shell";
 import type { FolderFileHashes } from "./files";
-import { VerificationFailed } from "./operations";
 import { wrapRemoteShellScript } from "./shell";
 
 export interface ObjectVersion extends MirroredObject {
@@ -21,12 +20,16 @@ find . -type f -name '*.json' -exec awk '{ print FILENAME ":" $0 }' {} +`);
 }
 
 /**
- * Selects the newest version of each object at or before `to`.
+ * Selects the newest version of each object at or before `to`, or of any time without `to`.
  * @param lines output of buildListObjectVersionsScript
  * @param found the hashed files in the same folder
- * @throws VerificationFailed if a version is missing or damaged
+ * @returns the versions that exist, with their actual size and hash, and which are missing or damaged
  */
-export function selectObjectVersions(lines: readonly string[], found: FolderFileHashes, to: Date): ObjectVersion[] {
+export function selectObjectVersions(
+  lines: readonly string[],
+  found: FolderFileHashes,
+  to?: Date,
+): { readonly versions: ObjectVersion[]; readonly problems: string[] } {
   const texts = new Map<string, string>();
   for (const line of lines) {
     const [, name, text] = /^\.\/(.+?)\.json:(.*)$/s.exec(line) ?? [];
@@ -37,21 +40,23 @@ export function selectObjectVersions(lines: readonly string[], found: FolderFile
   const newest = new Map<string, ObjectVersion>();
   for (const path of files.keys()) {
     const [, name, modified] = /^((\d+)-.+)\.json$/.exec(path) ?? [];
-    if (name === undefined || Number(modified) > to.getTime()) continue;
+    if (name === undefined || (to && Number(modified) > to.getTime())) continue;
     const version = parseVersion(name, texts.get(name) ?? "");
     if (!version) problems.push(`the stream's objects/${path} is damaged`);
     else if (!isOlderThan(version, newest.get(objectPath(version)))) newest.set(objectPath(version), version);
   }
-  for (const [path, { name, size, sha256 }] of newest) {
+  const versions: ObjectVersion[] = [];
+  for (const [path, version] of newest) {
+    const { name, size, sha256 } = version;
     const file = files.get(name);
+    if (file) versions.push({ ...version, size: file.size, sha256: file.hash });
     if (!file) problems.push(`the stream's copy of ${path} is missing`);
     else if (file.size !== size || file.hash !== sha256)
       problems.push(
         `the stream's copy of ${path} has ${file.size} bytes and SHA-256 ${file.hash}, not ${size} and ${sha256}`,
       );
   }
-  if (problems.length > 0) throw new VerificationFailed(problems);
-  return [...newest.values()];
+  return { versions, problems };
 }
 
 /** Returns a script that moves each object version from the stream's folder to its bucket and key. */
@@ -78,6 +83,15 @@ export function applyVersionsToInventory(
     contentType,
   }));
   return [...new Map([...base, ...lines].map((line) => [objectPath(line), line])).values()];
+}
+
+/** Returns the inventory's objects that exist, with their actual size and hash. */
+export function selectExistingObjects(inventory: readonly InventoryLine[], found: FolderFileHashes): InventoryLine[] {
+  const files = new Map(found.files.map((file) => [file.path, file]));
+  return inventory.flatMap((line) => {
+    const file = files.get(objectPath(line));
+    return file ? [{ ...line, size: file.size, sha256: file.hash }] : [];
+  });
 }
 
 /** Computes each bucket's counts and digest from an inventory, in the manifest's format. */

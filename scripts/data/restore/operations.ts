@@ -3,14 +3,21 @@
  * steps.
  */
 import type { BackupManifest, InventoryLine } from "../../../contracts/backup";
+import type { Damage, DamageKind } from "./damage";
 import type { DatabaseFingerprint } from "./fingerprint";
 import type { RestoreStep } from "./types";
-import type { WalReplayEnd } from "./wal-replay";
+import type { UnmarkedWal, WalReplayEnd } from "./wal-replay";
 
 /** Thrown when a verification step finds that the backup is damaged or incomplete. */
 export class VerificationFailed extends Error {
-  /** @param problems every mismatch found. The error message quotes the first */
-  constructor(readonly problems: readonly string[]) {
+  /**
+   * @param problems every mismatch found. The error message quotes the first
+   * @param kind set if `--accept-damage` can accept the problems
+   */
+  constructor(
+    readonly problems: readonly string[],
+    readonly kind?: DamageKind,
+  ) {
     super(
       `${problems.length} ${problems.length === 1 ? "item does" : "items do"} not match the backup; the first: ${problems[0]}`,
     );
@@ -23,6 +30,8 @@ export interface RestoredFilesVerificationResult {
   readonly manifest: BackupManifest;
   readonly inventory: readonly InventoryLine[];
   readonly problems: readonly string[];
+  /** Objects that are missing or changed. */
+  readonly objectProblems?: readonly string[];
 }
 
 /** Result of verifying the stream of WAL and objects that follows a base backup. */
@@ -31,6 +40,19 @@ export interface BackupStreamVerificationResult extends WalReplayEnd {
   readonly inventory: readonly InventoryLine[];
   /** Number of objects that come from the stream instead of the base backup. */
   readonly mirrored: number;
+  /** Objects that are missing or changed. */
+  readonly objectProblems?: readonly string[];
+  /** Commits beyond the mark. They are replayed only if `unmarked-wal` is accepted. */
+  readonly unmarked?: UnmarkedWal;
+}
+
+export interface DatabaseVerificationResult extends DatabaseFingerprint {
+  /** Findings of pg_amcheck and pg_checksums. */
+  readonly corruption: readonly string[];
+  /** Errors of the queries that could not read the tables. If there are any, the fingerprint is incomplete. */
+  readonly unreadable: readonly string[];
+  /** Whether the cluster has data checksums. */
+  readonly checksums: boolean;
 }
 
 export interface RestoreOperations {
@@ -48,13 +70,13 @@ export interface RestoreOperations {
    */
   checkStream(base: RestoredFilesVerificationResult): Promise<BackupStreamVerificationResult>;
   /**
-   * Starts Postgres on the restored files, replays the WAL and reads every row.
+   * Starts Postgres on the restored files, replays the WAL, reads every row, and checks pages and indexes.
    * @throws VerificationFailed if Postgres rejects the files
    */
-  verifyDatabase(end?: WalReplayEnd): Promise<DatabaseFingerprint>;
+  verifyDatabase(end?: WalReplayEnd): Promise<DatabaseVerificationResult>;
   /** Loads the objects into a new object store and reads them back. @returns their differences from the inventory */
   loadObjects(proof: Pick<RestoredFilesVerificationResult, "inventory">): Promise<readonly string[]>;
-  markVerified(): Promise<void>;
+  markVerified(damage: readonly Damage[]): Promise<void>;
   /**
    * Stops running backups, because one that spans a restore would mix rows and objects of different states.
    * @returns their ids

@@ -41,7 +41,7 @@ export function planRestore(facts: RestoreFacts, request: RestoreRequest): Resto
   const folder = restoreFolder(target.volumesRoot, request.point);
   const proven =
     request.mode === "in-place"
-      ? target.restored.find(({ path, state }) => path === folder && state === "proven")
+      ? target.restored.find(({ path, state }) => path === folder && state === finishedState(request))
       : undefined;
   const ready = proven !== undefined;
   const jobs = jobsToStop(facts, target.name);
@@ -72,6 +72,9 @@ export function planRestore(facts: RestoreFacts, request: RestoreRequest): Resto
   };
 }
 
+/** Returns the state in which a request leaves its folder. A folder in another state is never reused. */
+const finishedState = ({ point }: RestoreRequest): "proven" | "damaged" => (point.accept ? "damaged" : "proven");
+
 function fetchAndVerifySteps({ from, point }: RestoreRequest, target: NodeFacts): RestoreStep[] {
   const way = from.kind === "s3" ? "s3" : from.node === target.name ? "same-node" : "stream";
   return [
@@ -84,7 +87,7 @@ function fetchAndVerifySteps({ from, point }: RestoreRequest, target: NodeFacts)
     { kind: "prove-database" },
     { kind: "load-objects" },
     { kind: "prove-references" },
-    { kind: "mark-proven" },
+    { kind: point.accept ? "mark-damaged" : "mark-proven" },
   ];
 }
 
@@ -259,11 +262,11 @@ function alreadyRestoredProblems(
   target: NodeFacts,
   folder: string,
 ): RestoreProblem[] {
-  const kept = target.restored.find(({ path, state }) => path === folder && state === "proven");
+  const kept = target.restored.find(({ path, state }) => path === folder && state === finishedState(request));
   return kept
     ? [
         {
-          what: `${folder} on ${target.name} already holds this restore point, verified`,
+          what: `${folder} on ${target.name} already holds this restore point, ${request.point.accept ? "with accepted damage" : "verified"}`,
           fix:
             `put it in place (${inPlaceRestoreCommandLine(gvfx, environment, request)}), ` +
             "or remove it with every other result of --beside " +
@@ -287,7 +290,8 @@ function planNotes(
   const list: string[] = [];
   if (ready)
     list.push(
-      `${folder} holds this restore point, already verified, and is put in place unchanged${describeRecord(target.restored.find(({ path }) => path === folder)?.record)}`,
+      `${folder} holds this restore point, ${request.point.accept ? "with accepted damage" : "already verified"}, ` +
+        `and is put in place unchanged${describeRecord(target.restored.find(({ path }) => path === folder)?.record)}`,
     );
   if (mode === "beside")
     list.push(

@@ -12,6 +12,7 @@ import { ProblemError } from "../../../contracts/problem";
 import { JOBS } from "../../../contracts/services";
 import { quoted } from "../../../contracts/shell";
 import { hostVolume } from "../../../contracts/volumes";
+import { parseClockStep } from "./clock-step";
 import { repositoryFolder } from "./node-facts";
 import type { BaseBackup, BackupCatalog, BackupStreamSource } from "./ranges";
 import {
@@ -132,11 +133,15 @@ export function parseBackupListing(lines: readonly string[], node: string, names
     lines.filter((line) => line.startsWith(`${word} `)).map((line) => line.slice(word.length + 1));
   const bases: BaseBackup[] = [];
   const streams = values("live").flatMap((line) => parseLiveStream(line, node));
-  for (const { id, time, hostname, tags, original, summary } of parseSnapshots(values("snapshots")[0] ?? "")) {
+  const snapshots = parseSnapshots(values("snapshots")[0] ?? "").sort(
+    (a, b) => Date.parse(b.time) - Date.parse(a.time),
+  );
+  for (const { id, time, hostname, tags, original, summary } of snapshots) {
     if (hostname !== namespace || !tags) continue;
     const tag = (prefix: string): string => tags.find((each) => each.startsWith(prefix))?.slice(prefix.length) ?? "";
     const { stream, run, base, from, until } = TAG_PREFIXES;
-    const link = { stream: tag(stream), run: tag(run), from: new Date(tag(from)) };
+    const step = parseClockStep(tag(TAG_PREFIXES.step));
+    const link = { stream: tag(stream), run: tag(run), from: new Date(tag(from)), step };
     const end = new Date(tag(until));
     if (tags.includes(SNAPSHOT_TAG))
       bases.push({
@@ -151,11 +156,12 @@ export function parseBackupListing(lines: readonly string[], node: string, names
         base: tag(base),
         source: { kind: "snapshot", id },
         until: end,
+        step,
         bytes: summary?.total_bytes_processed,
       });
   }
   return {
-    bases: bases.sort((a, b) => +b.time - +a.time),
+    bases,
     streams,
     at: new Date(Number.parseFloat(values("now")[0]) * 1_000),
     cached: parseManifests(lines),
@@ -181,8 +187,9 @@ function parseSnapshots(printed: string): NonNullable<z.infer<typeof snapshotsSc
 function parseLiveStream(line: string, node: string): BackupStreamSource[] {
   const [stream, base, kibibytes, mark] = line.split(" ");
   try {
-    const until = new Date(streamMarkSchema.parse(JSON.parse(mark)).time);
-    return [{ stream, base, source: { kind: "live", node }, until, bytes: Number(kibibytes) * 1_024 }];
+    const { time, step } = streamMarkSchema.parse(JSON.parse(mark));
+    const position = { until: new Date(time), step: parseClockStep(step) };
+    return [{ stream, base, source: { kind: "live", node }, ...position, bytes: Number(kibibytes) * 1_024 }];
   } catch {
     return [];
   }

@@ -4,7 +4,7 @@ import { Duration } from "../../../contracts/units";
 import { errorMessage } from "../../command/format";
 import { runScript, SshFailure } from "../../systems/ssh";
 import type { RestoreCommandContext } from "./command";
-import { findNewestRestorePoint } from "./points";
+import { findNewestRestorePoint, MAX_CURRENT_LAG } from "./points";
 import {
   buildListBackupsScript,
   buildPrintManifestsScript,
@@ -23,11 +23,6 @@ import {
 
 /** How long to wait for the other nodes to connect once one node has listed its backups. SSH's own timeout is 5 s. */
 const CONNECT_GRACE = Duration.ms(1_500);
-/**
- * Maximum age at which a node's newest recovery point counts as current. A live backup stream advances every second, so
- * such a node is still receiving backups, and no other node has newer ones.
- */
-const MAX_CURRENT_LAG = Duration.seconds(10);
 
 export type BackupSearchContext = Pick<RestoreCommandContext, "env" | "access" | "signal" | "logError">;
 
@@ -89,7 +84,10 @@ export async function findBackups(
         `${isConnectionFailure(failure) ? `${failure.node} does not answer: ` : ""}${errorMessage(failure.error)}`,
     ),
   ];
-  const [newest] = found.sort((a, b) => newestRecoveryTime(b) - newestRecoveryTime(a));
+  const [newest] = found.sort(
+    (a, b) =>
+      Number(hasCurrentBackups(b)) - Number(hasCurrentBackups(a)) || newestRecoveryTime(b) - newestRecoveryTime(a),
+  );
   if (!newest)
     throw new Error(
       `${from === "local" ? "no node that answers has a" : `${from} has no`} backup repository${unread.length > 0 ? ` (${unread.join("; ")})` : ""}; ` +
@@ -106,7 +104,7 @@ function newestRecoveryTime(listing: BackupListing): number {
 }
 
 const hasCurrentBackups = (listing: BackupListing): boolean =>
-  +listing.at - newestRecoveryTime(listing) < MAX_CURRENT_LAG.milliseconds;
+  Math.abs(+listing.at - newestRecoveryTime(listing)) < MAX_CURRENT_LAG.milliseconds;
 
 /** Lists the backups on all nodes in parallel, and disconnects from nodes whose response is no longer needed. */
 async function listBackupsOnNodes(

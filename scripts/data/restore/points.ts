@@ -1,5 +1,7 @@
 /** Pure functions that select the requested recovery point. */
 import { ProblemError } from "../../../contracts/problem";
+import { Duration } from "../../../contracts/units";
+import { compareClockSteps, type ClockStep } from "./clock-step";
 import {
   formatRange,
   listReplaySpans,
@@ -9,6 +11,12 @@ import {
   type WalReplaySpan,
 } from "./ranges";
 import { recoveryTargetTime, shortSnapshotId, type RestorePoint } from "./types";
+
+/**
+ * Maximum age at which a node's newest recovery point counts as current. A live backup stream advances every second, so
+ * such a node is still receiving backups, and no other node has newer ones.
+ */
+export const MAX_CURRENT_LAG = Duration.seconds(10);
 
 export interface RestorePointSelector {
   /** Selects the newest recovery point at or before this time. */
@@ -27,16 +35,18 @@ const replayPoint = ({ base, state }: WalReplaySpan, to: Date): RestorePoint => 
 
 /**
  * Returns the best combination of base backup and stream source for recovering to `time`. Prefers, in order: the newest
- * stream, the least WAL to replay, a snapshot over the live folder (which a backup run may trim), and the least data to
- * fetch.
+ * stream, what was stored after a clock step, the least WAL to replay, a snapshot over the live folder (which a backup
+ * run may trim), and the least data to fetch. Of the sources that end at `time`, the newest has the most WAL beyond it.
  */
 function findSpan(spans: readonly WalReplaySpan[], time: Date): WalReplaySpan | undefined {
-  const isLive = ({ state }: WalReplaySpan): number => Number(state.source.kind === "live");
+  const isLive = ({ state, until }: WalReplaySpan): number => Number(state.source.kind === "live" && until > time);
   return spans
     .filter(({ from, until }) => from <= time && time <= until)
     .sort(
       (a, b) =>
         Number(b.stream > a.stream) - Number(b.stream < a.stream) ||
+        compareClockSteps(b.state.step, a.state.step) ||
+        compareClockSteps(b.base.link?.step, a.base.link?.step) ||
         +b.from - +a.from ||
         isLive(a) - isLive(b) ||
         +a.until - +b.until,
@@ -49,13 +59,25 @@ function findSpan(spans: readonly WalReplaySpan[], time: Date): WalReplaySpan | 
  * @default no limit
  */
 export function findNewestRestorePoint(catalog: BackupCatalog, at?: Date): RestorePoint | undefined {
-  const spans = listReplaySpans(catalog);
+  const all = listReplaySpans(catalog);
+  const current = all.filter(
+    ({ state, until }) =>
+      state.source.kind === "live" && Math.abs(Number(catalog.at) - +until) < MAX_CURRENT_LAG.milliseconds,
+  );
+  // What a stream stored before its clock stepped back is not the newest, even if its time is.
+  const isSuperseded = (part?: { readonly stream: string; readonly step?: ClockStep }): boolean =>
+    !at && all.some(({ stream, state }) => stream === part?.stream && compareClockSteps(state.step, part.step) > 0);
+  // Nor is anything newer than a stream that is being received.
+  const receiving = !at && current.length > 0;
+  const spans = receiving ? current : all.filter(({ state }) => !isSuperseded(state));
   const limit = at?.getTime() ?? Infinity;
   const reach = Math.max(...spans.filter(({ from }) => +from <= limit).map(({ until }) => Math.min(+until, limit)));
   // Compare a base backup by its earliest recoverable time (`link.from`), if known. Its snapshot's time is when it was
   // stored, which is later than its data.
-  const single = catalog.bases.find(({ time, link }) => +time <= limit && +(link?.from ?? time) > reach);
-  if (single) return baseOnlyPoint(single);
+  const single = catalog.bases.find(
+    ({ time, link }) => +time <= limit && +(link?.from ?? time) > reach && !isSuperseded(link),
+  );
+  if (single && !receiving) return baseOnlyPoint(single);
   const span = findSpan(spans, new Date(reach));
   return span && replayPoint(span, new Date(reach));
 }
@@ -113,6 +135,27 @@ export function chooseRestorePoint(
   if (base && !to) return baseOnlyPoint(base);
   const own = spans.filter((span) => span.base === base || stored(span).includes(found[0]));
   return requireReplayPoint(to ?? own[0].until, own, catalog, list, snapshot);
+}
+
+/**
+ * Checks that a point is the last mark of its stream, after which `unmarked-wal` continues.
+ * @throws ProblemError otherwise, because the replay would pass the time that the operator chose
+ */
+export function requireLastMark(
+  catalog: BackupCatalog,
+  { replay }: RestorePoint,
+  { at, to }: RestorePointSelector,
+): void {
+  const streams = catalog.streams.filter(({ stream }) => stream === replay?.stream);
+  const bases = catalog.bases.filter(({ link }) => link?.stream === replay?.stream);
+  const last = findNewestRestorePoint({ bases, streams });
+  if (replay && (!(at ?? to) || (last && +recoveryTargetTime(last) === +replay.to))) return;
+  throw new ProblemError(
+    "not-last-mark",
+    {},
+    `unmarked-wal replays all WAL after a stream's last mark, but this point ${replay ? "is before that mark" : "has no stream"}. Nothing was changed.\n` +
+      "Fix: leave out unmarked-wal, or the options that choose a point; for an earlier stream, give --at a time just after its range",
+  );
 }
 
 function requireReplayPoint(

@@ -1,5 +1,6 @@
 /** Executes a restore plan as a procedure. No running job is touched until the restored data is verified. */
 import type { Duration } from "../../../contracts/units";
+import { findDanglingReferences } from "../../../runtime/backup/object-references";
 import { CommandInterrupted } from "../../command/errors";
 import type { ProgressReporter } from "../../command/progress";
 import type { ProcedureEndState, ProcedureLockOptions } from "../../procedure/lock-lifetime";
@@ -7,9 +8,11 @@ import { createProgressBarReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { ProcedureStepSequence } from "../../procedure/step";
 import { describeRestoreFailure, STEPS_BEFORE_VOLUME_SWAP, listStepsBeforeTrading } from "./advice";
-import { findDanglingReferences, findRestoredServerProblems, type DatabaseFingerprint } from "./fingerprint";
+import { formatAcceptOption, type Damage, type DamageKind } from "./damage";
+import { findRestoredServerProblems } from "./fingerprint";
 import {
   VerificationFailed,
+  type DatabaseVerificationResult,
   type RestoredFilesVerificationResult,
   type RestoreOperations,
   type BackupStreamVerificationResult,
@@ -39,9 +42,11 @@ export interface RestoreResult {
   readonly steps: readonly StepRecord[];
   readonly files: RestoredFilesVerificationResult | undefined;
   readonly stream?: BackupStreamVerificationResult;
-  readonly fingerprint: DatabaseFingerprint | undefined;
+  readonly fingerprint: DatabaseVerificationResult | undefined;
   /** Every mismatch that the verification found. */
   readonly problems: readonly string[];
+  /** The damage that was found and accepted. */
+  readonly damage: readonly Damage[];
   /** Message of the error that ended the restore, if any. */
   readonly error: string | undefined;
   /** Advice for the operator: the resulting state, and the commands to run next. */
@@ -74,7 +79,7 @@ export async function runRestore(
 ): Promise<RestoreResult> {
   const { progress, signal, gvfx } = options;
   const { request, environment } = plan;
-  const found: VerificationResults = { files: undefined, fingerprint: undefined, problems: [] };
+  const found: VerificationResults = { files: undefined, fingerprint: undefined, problems: [], damage: [] };
   // The step records are used only in the report. An interrupted restore is resumed from the marker files on the node
   // instead.
   const records: StepRecord[] = [];
@@ -130,6 +135,12 @@ export async function runRestore(
     // If neither this run nor an earlier one renamed a volume, restart the stopped jobs on the old data.
     if (STEPS_BEFORE_VOLUME_SWAP.includes(step) && !plan.begun)
       restarted = await restartJobs(plan, operations, progress);
+    const override =
+      notProven && error.kind
+        ? [
+            `to get back what exists despite this, restore with ${formatAcceptOption([error.kind], request.point.accept)}`,
+          ]
+        : [];
     failure = {
       outcome: notProven
         ? "not-proven"
@@ -142,13 +153,13 @@ export async function runRestore(
             "nothing was renamed; the stopped jobs are running again on the unchanged data",
             `to try again: ${inPlaceRestoreCommandLine(gvfx, environment, request)}`,
           ]
-        : describeRestoreFailure(plan, step, reached("stop-jobs"), gvfx),
+        : [...override, ...describeRestoreFailure(plan, step, reached("stop-jobs"), gvfx)],
     };
   }
 }
 
 function defineSteps(
-  { steps }: RestorePlan,
+  { steps, request }: RestorePlan,
   operations: RestoreOperations,
   found: VerificationResults,
   options: RestoreRunOptions,
@@ -161,19 +172,21 @@ function defineSteps(
     total: step.kind === "fetch" ? options.bytes : undefined,
     uninterruptible: UNINTERRUPTIBLE_STEPS.includes(step.kind),
     downtime: stop && index >= steps.indexOf(stop) ? downtime : undefined,
-    run: ({ advance }) => performStep(step, operations, found, options, advance),
+    run: ({ advance }) => performStep(step, request.point.accept ?? [], operations, found, options, advance),
   }));
 }
 
 interface VerificationResults {
   files: RestoredFilesVerificationResult | undefined;
   stream?: BackupStreamVerificationResult;
-  fingerprint: DatabaseFingerprint | undefined;
+  fingerprint: DatabaseVerificationResult | undefined;
   problems: string[];
+  damage: Damage[];
 }
 
 async function performStep(
   step: RestoreStep,
+  accepted: readonly DamageKind[],
   operations: RestoreOperations,
   found: VerificationResults,
   { convexDatabase }: RestoreRunOptions,
@@ -186,6 +199,11 @@ async function performStep(
   const proven = (problems: readonly string[], note: string): string => {
     if (problems.length > 0) throw new VerificationFailed(problems);
     return note;
+  };
+  /** Records damage of a kind that the operator accepts, and throws VerificationFailed for any other. */
+  const tolerate = (kind: DamageKind, problems: readonly string[] = []): void => {
+    if (problems.length > 0 && !accepted.includes(kind)) throw new VerificationFailed(problems, kind);
+    for (const what of problems) found.damage.push({ kind, what });
   };
   const objects = found.stream ?? found.files;
   switch (step.kind) {
@@ -201,17 +219,30 @@ async function performStep(
           : `on ${step.node}`;
     case "check-files": {
       found.files = await operations.checkFiles();
-      const { manifest, inventory, problems } = found.files;
-      return proven(problems, `${manifest.postgres.files} files of Postgres, ${inventory.length} objects`);
+      const { manifest, inventory, problems, objectProblems = [] } = found.files;
+      if (problems.length > 0) throw new VerificationFailed([...problems, ...objectProblems]);
+      tolerate("missing-objects", objectProblems);
+      return `${manifest.postgres.files} files of Postgres, ${inventory.length} objects`;
     }
     case "check-stream": {
       found.stream = await operations.checkStream(found.files!);
-      const { lastCommit, mirrored } = found.stream;
+      const { lastCommit, mirrored, objectProblems, unmarked } = found.stream;
+      tolerate("missing-objects", objectProblems);
+      if (unmarked && accepted.includes("unmarked-wal"))
+        tolerate("unmarked-wal", [
+          `${unmarked.commits} commits after the recovery point were replayed, up to ${unmarked.lastCommit.time}; ` +
+            `the readable WAL ends there (${unmarked.end})`,
+        ]);
       return `${lastCommit ? `last commit ${lastCommit.time}` : "no commit"}, ${mirrored} objects since the base backup`;
     }
     case "prove-database": {
       found.fingerprint = await operations.verifyDatabase(found.stream);
-      const { version, tables, convex } = found.fingerprint;
+      const { version, tables, convex, corruption, unreadable } = found.fingerprint;
+      // Without checksums, a failed query may be the only sign of corruption. It may also have another cause.
+      if (unreadable.length > 0 && corruption.length === 0 && !accepted.includes("corrupt-pages"))
+        throw new Error(`${unreadable[0]}; if the data is corrupt: ${formatAcceptOption(["corrupt-pages"], accepted)}`);
+      tolerate("corrupt-pages", [...corruption, ...unreadable]);
+      if (unreadable.length > 0) return `Postgres ${version}, not all tables are readable`;
       return proven(
         findRestoredServerProblems(found.fingerprint, found.files!.manifest, convexDatabase),
         `Postgres ${version}, ${tables.length} tables, ${convex.length} of Convex with ${sum(convex.map(({ rows }) => rows))} documents`,
@@ -220,14 +251,15 @@ async function performStep(
     case "load-objects":
       return proven(await operations.loadObjects(objects!), `${objects!.inventory.length} objects`);
     case "prove-references": {
-      const { references } = found.fingerprint!;
-      return proven(
-        findDanglingReferences(references, objects!.inventory),
-        `${references.length} rows name an object, and each is there`,
-      );
+      const { references, layout } = found.fingerprint!;
+      if (layout === undefined) return "not checked: Convex's tables are unreadable";
+      const dangling = findDanglingReferences(references, objects!.inventory);
+      tolerate("missing-objects", dangling);
+      return `${references.length} rows name an object, and ${dangling.length === 0 ? "each is there" : `${dangling.length} of them lack it`}`;
     }
     case "mark-proven":
-      await operations.markVerified();
+    case "mark-damaged":
+      await operations.markVerified(found.damage);
       return "";
     case "stop-backups":
       return (await operations.stopBackups()).join(", ") || "none running";
@@ -257,10 +289,11 @@ const STEP_TITLES: Readonly<Record<RestoreStep["kind"], string>> = {
   fetch: "restore the files to a staging folder",
   "check-files": "check every file by its hash",
   "check-stream": "check the WAL and the objects since the base backup",
-  "prove-database": "start Postgres on them, read every row",
+  "prove-database": "start Postgres on them, check every row, page and index",
   "load-objects": "load the objects, read them back",
   "prove-references": "look up every file that a row names",
   "mark-proven": "mark the restore as verified",
+  "mark-damaged": "record the accepted damage",
   "stop-backups": "stop any running backup",
   "stop-jobs": "stop the app and the data plane",
   "prove-idle": "check that no volume is in use",

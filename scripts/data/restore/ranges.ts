@@ -1,4 +1,5 @@
 /** Pure functions that compute the time ranges recoverable from a repository and the live streams. */
+import { compareClockSteps, type ClockStep } from "./clock-step";
 import type { BackupStreamReplay, RestorePoint } from "./types";
 
 export interface BaseBackup extends RestorePoint {
@@ -8,19 +9,22 @@ export interface BaseBackup extends RestorePoint {
    * The stream that continues this backup; `from` is the earliest time recoverable with it. Absent if the backup
    * restores only one point in time.
    */
-  readonly link?: { readonly stream: string; readonly run: string; readonly from: Date };
+  readonly link?: { readonly stream: string; readonly run: string; readonly from: Date; readonly step?: ClockStep };
 }
 
 /**
  * A source of streamed WAL and objects: a restic snapshot, or the live folder on a node. It holds every change from the
  * base backup with run id `base` up to `until`.
  */
-export type BackupStreamSource = Omit<BackupStreamReplay, "to">;
+export type BackupStreamSource = Omit<BackupStreamReplay, "to"> & { readonly step?: ClockStep };
 
 export interface BackupCatalog {
   /** Base backups, newest first. */
   readonly bases: readonly BaseBackup[];
+  /** Live folders, then snapshots, newest first. */
   readonly streams: readonly BackupStreamSource[];
+  /** The node's time of the listing. */
+  readonly at?: Date;
 }
 
 /** Every time from `from` to `until`, both included, can be restored. */
@@ -44,19 +48,18 @@ export interface WalReplaySpan extends RecoverableRange {
 export function listReplaySpans({ bases, streams }: BackupCatalog): WalReplaySpan[] {
   const linked = bases.flatMap((base) => (base.link ? [{ base, ...base.link }] : []));
   return streams.flatMap((state) => {
-    const { stream, until } = state;
+    const { stream, until, step } = state;
     const ofStream = linked.filter((link) => link.stream === stream);
     const own = ofStream.find(({ run }) => run === state.base);
     const cluster = state.source.kind === "live" && newestSnapshot(streams, stream);
-    return ofStream
-      .filter(({ from }) => own && own.from <= from && from <= until)
-      .map(({ base, from }) => ({
-        stream,
-        from,
-        until,
-        base,
-        state: { ...state, ...(cluster && { cluster }) },
-      }));
+    return ofStream.flatMap((link) => {
+      if (!own || (compareClockSteps(link.step, own.step) || +link.from - +own.from) < 0) return [];
+      const order = compareClockSteps(link.step, step);
+      // A base backup from before a clock step precedes every time after it, whatever the clock showed then.
+      const from = step && order < 0 && step.time < link.from ? step.time : link.from;
+      if (order > 0 || from > until) return [];
+      return [{ stream, from, until, base: link.base, state: { ...state, ...(cluster && { cluster }) } }];
+    });
   });
 }
 
@@ -67,7 +70,7 @@ export function listReplaySpans({ bases, streams }: BackupCatalog): WalReplaySpa
 function newestSnapshot(streams: readonly BackupStreamSource[], of: string): string | undefined {
   return streams
     .filter(({ stream }) => stream === of)
-    .sort((a, b) => +b.until - +a.until)
+    .sort((a, b) => compareClockSteps(b.step, a.step) || +b.until - +a.until)
     .flatMap(({ source }) => (source.kind === "snapshot" ? [source.id] : []))[0];
 }
 

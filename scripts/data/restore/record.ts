@@ -5,6 +5,7 @@
 import { quoted } from "../../../contracts/shell";
 import { z } from "zod";
 import { parseBackupManifest } from "../../../contracts/backup";
+import { DAMAGE_KINDS, type DamageKind } from "./damage";
 import {
   isUnreachableNode,
   restoreFolderSuffix,
@@ -41,6 +42,11 @@ const pointSchema = z.object({
       to: isoDateSchema,
     })
     .optional(),
+  accept: z.array(z.enum(DAMAGE_KINDS)).readonly().optional(),
+  damage: z
+    .array(z.object({ kind: z.enum(DAMAGE_KINDS), what: z.string() }))
+    .readonly()
+    .optional(),
   from: z.discriminatedUnion("kind", [
     z.object({ kind: z.literal("local"), node: z.string().min(1) }),
     z.object({ kind: z.literal("s3") }),
@@ -50,9 +56,9 @@ const pointSchema = z.object({
 /** Returns shell code that records which backup a restore's folder holds. */
 export function buildWriteRestoreRecordCommand(
   folder: string,
-  { point, from }: Pick<RestorePointWithSource, "point" | "from">,
+  { point: { id, time, replay, accept }, from, damage }: Omit<RestorePointWithSource, "manifest">,
 ): string {
-  const content: z.output<typeof pointSchema> = { id: point.id, time: point.time, replay: point.replay, from };
+  const content: z.output<typeof pointSchema> = { id, time, replay, accept, damage, from };
   return `printf '%s\\n' ${quoted(JSON.stringify(content))} >${quoted(`${folder}/${RESTORE_RECORD_FOLDER}/${POINT_FILE}`)}`;
 }
 
@@ -75,9 +81,9 @@ export const PRINT_RESTORE_RECORD_SHELL =
 export function parseRestoreRecord(name: string, printed: string | undefined): RestorePointWithSource | undefined {
   const [point, manifest] = (printed ?? "").split(" ").map((part) => Buffer.from(part, "base64").toString("utf8"));
   try {
-    const { from, ...recorded } = pointSchema.parse(JSON.parse(point));
+    const { from, damage, ...recorded } = pointSchema.parse(JSON.parse(point));
     return restoreFolderSuffix(recorded) === name
-      ? { point: recorded, from, manifest: parseBackupManifest(manifest) }
+      ? { point: recorded, from, damage, manifest: parseBackupManifest(manifest) }
       : undefined;
   } catch {
     return undefined;
@@ -103,8 +109,14 @@ export function findRestoreRecord(
   records: readonly RestorePointWithSource[],
   snapshot: string | undefined,
   time?: Date,
+  accept?: readonly DamageKind[],
 ): RestorePointWithSource | undefined {
   return snapshot === undefined || snapshot.length < SHORT_ID_DIGITS
     ? undefined
-    : records.find(({ point }) => point.id.startsWith(snapshot) && point.replay?.to.getTime() === time?.getTime());
+    : records.find(
+        ({ point }) =>
+          point.id.startsWith(snapshot) &&
+          point.replay?.to.getTime() === time?.getTime() &&
+          point.accept?.join() === accept?.join(),
+      );
 }

@@ -1,6 +1,7 @@
 /** Builds a restore's report: the counts and hashes of the restored data, and the timings. */
 import type { BackupManifest } from "../../../contracts/backup";
 import type { Environment } from "../../../environments/schema";
+import { formatAcceptOption, type Damage, type DamageKind } from "./damage";
 import type { TableFingerprint } from "./fingerprint";
 import { summarizeBuckets } from "./object-overlay";
 import type { RestoreResult, StepRecord } from "./procedure";
@@ -10,11 +11,14 @@ import type { WalCommit } from "./wal-replay";
 /** Allowance for scheduling and image pulls between a backup's due time and its start. */
 const START_DELAY_ALLOWANCE_SECONDS = 60;
 
+export const FUTURE_POINT_WARNING =
+  "the recovery point is in the future, so its age is unknown. Fix: synchronize the clocks of the nodes and this machine";
+
 export interface RestoreReport {
   readonly version: 1;
   readonly environment: string;
   readonly mode: RestoreMode;
-  readonly verdict: "proven" | "not proven" | "broke off";
+  readonly verdict: "proven" | "damage accepted" | "not proven" | "broke off";
   readonly snapshot: string;
   readonly from: string;
   readonly target: string;
@@ -59,6 +63,11 @@ export interface RestoreReport {
   /** Number of rows that reference an object. Each reference was checked. */
   readonly references: number;
   readonly problems: readonly string[];
+  /** What this run checked for corruption. */
+  readonly checked: readonly ("tables" | "indexes" | "page checksums")[];
+  /** With `--accept-damage`: the accepted kinds, and every affected item. */
+  readonly damage?: { readonly accepted: readonly DamageKind[]; readonly affected: readonly Damage[] };
+  readonly warnings: readonly string[];
   readonly error: string | undefined;
   readonly next: readonly string[];
 }
@@ -69,19 +78,25 @@ export function buildRestoreReport(
   execution: RestoreResult,
   startedAt: Date,
   finishedAt: Date,
+  planned: { readonly warnings?: readonly string[]; readonly damage?: readonly Damage[] } = {},
 ): RestoreReport {
   const { request } = plan;
   const manifest = execution.files?.manifest;
-  const { replay } = request.point;
+  const { replay, accept } = request.point;
+  const { fingerprint } = execution;
   const recoveryPoint = replay?.to.toISOString() ?? manifest?.postgres.startedAt;
   const age = recoveryPoint === undefined ? undefined : (startedAt.getTime() - Date.parse(recoveryPoint)) / 1_000;
+  const inFuture = age !== undefined && -age > env.dataPlane.backup.maxLag.seconds;
+  // A rehearsal also proves the RPO, which it cannot measure from a point in the future.
+  const success = accept ? "damage accepted" : inFuture && request.mode === "rehearse" ? "not proven" : "proven";
   const buckets = manifest?.objects ?? {};
+  const inventory = (execution.stream ?? (accept && execution.files))?.inventory;
   const steps = execution.steps.filter(({ step }) => step !== "remove");
   return {
     version: 1,
     environment: env.name,
     mode: request.mode,
-    verdict: execution.outcome === "done" ? "proven" : execution.outcome === "not-proven" ? "not proven" : "broke off",
+    verdict: execution.outcome === "done" ? success : execution.outcome === "not-proven" ? "not proven" : "broke off",
     snapshot: request.point.id,
     from: request.from.kind === "s3" ? "s3" : request.from.node,
     target: request.target,
@@ -98,16 +113,16 @@ export function buildRestoreReport(
     recoverySeconds: Math.round(steps.reduce((total, { seconds }) => total + seconds, 0) * 10) / 10,
     steps: execution.steps,
     postgres: manifest &&
-      execution.fingerprint && {
-        version: execution.fingerprint.version,
-        systemIdentifier: execution.fingerprint.systemIdentifier,
+      fingerprint && {
+        version: fingerprint.version,
+        systemIdentifier: fingerprint.systemIdentifier,
         files: manifest.postgres.files,
         bytes: manifest.postgres.bytes,
       },
-    layout: execution.fingerprint?.layout,
-    convex: execution.fingerprint?.convex ?? [],
-    tables: execution.fingerprint?.tables ?? [],
-    objects: Object.entries(execution.stream ? summarizeBuckets(execution.stream.inventory, buckets) : buckets).map(
+    layout: fingerprint?.layout,
+    convex: fingerprint?.convex ?? [],
+    tables: fingerprint?.tables ?? [],
+    objects: Object.entries(inventory ? summarizeBuckets(inventory, buckets) : buckets).map(
       ([bucket, { objects, bytes, digest }]) => ({
         bucket,
         objects,
@@ -115,11 +130,41 @@ export function buildRestoreReport(
         digest,
       }),
     ),
-    references: execution.fingerprint?.references.length ?? 0,
+    references: fingerprint?.references.length ?? 0,
     problems: execution.problems,
+    checked: fingerprint ? ["tables", "indexes", ...(fingerprint.checksums ? ["page checksums" as const] : [])] : [],
+    damage: accept && { accepted: accept, affected: planned.damage ?? execution.damage },
+    warnings: [
+      ...(planned.warnings ?? []),
+      ...(inFuture ? [FUTURE_POINT_WARNING] : []),
+      ...listVerificationWarnings(execution, accept),
+    ],
     error: execution.error,
     next: execution.next,
   };
+}
+
+function listVerificationWarnings(
+  { fingerprint, stream }: RestoreResult,
+  accepted: readonly DamageKind[] = [],
+): string[] {
+  const warnings: string[] = [];
+  if (fingerprint?.checksums === false)
+    warnings.push(
+      "the database has no data checksums, so a changed byte in a row goes unnoticed. Fix: docs/guides/postgres.md",
+    );
+  if (fingerprint?.unreadable.length)
+    warnings.push("not all tables are readable, so the counts, hashes and object references are incomplete");
+  if (stream?.clockStepped)
+    warnings.push(
+      "the data node's clock stepped back; everything written before the step is restored, whatever its time",
+    );
+  if (stream?.unmarked && !accepted.includes("unmarked-wal"))
+    warnings.push(
+      `the WAL holds ${stream.unmarked.commits} newer commits, up to ${stream.unmarked.lastCommit.time}, whose objects ` +
+        `may be missing; to restore them too: ${formatAcceptOption(["unmarked-wal", "missing-objects"], accepted)}`,
+    );
+  return warnings;
 }
 
 /**

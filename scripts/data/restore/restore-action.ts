@@ -8,12 +8,15 @@ import { EXIT_CODE } from "../../command/exit-codes";
 import { takeClaimOrConfirmSkip } from "../../procedure/open-claims";
 import { createRestoreRun } from "./owner-mutex";
 import type { RestoreCommandContext } from "./command";
+import { END_OF_TIME } from "./clock-step";
+import { parseDamageKinds, type Damage, type DamageKind } from "./damage";
+import { matchPostgresImage, type PostgresImageMatch } from "./postgres-image";
 import { RESTORE_CLAIM_ID, runRestore } from "./procedure";
 import { maxRestoreDowntime, type DataJobControl } from "./jobs";
 import { inspectJobs, inspectNodes } from "./inspection";
 import { parseTimeOrAge, parseRecoveryTime, type TargetNodeAndTime } from "./time-options";
 import { planRestore } from "./plan";
-import { chooseRestorePoint, type RestorePointSelector } from "./points";
+import { chooseRestorePoint, requireLastMark, type RestorePointSelector } from "./points";
 import { findBackups, readManifests } from "./points-source";
 import { findRestoreRecord, listVerifiedRestoreRecords } from "./record";
 import { isRecoveryPointTooOld, buildRestoreReport, type RestoreReport } from "./report";
@@ -39,6 +42,7 @@ export interface RestoreOptions extends TargetNodeAndTime {
   readonly beside?: boolean;
   readonly inPlace?: boolean;
   readonly rehearse?: boolean;
+  readonly acceptDamage?: readonly string[];
   readonly confirm?: string;
   readonly plan: boolean;
   readonly undo?: boolean;
@@ -58,10 +62,11 @@ export async function runRestoreCommand(context: RestoreCommandContext, options:
     else logError(formatProblems(prepared.problems));
     return 1;
   }
-  const { plan, bytes } = prepared;
+  const { plan, bytes, image, warnings } = prepared;
   if (!json) write(formatPlan(plan, startedAt));
   if (options.plan) {
-    if (json) write(JSON.stringify({ environment: env.name, plan }, null, 2));
+    if (json) write(JSON.stringify({ environment: env.name, plan, warnings }, null, 2));
+    else for (const warning of warnings) write(`  Warning: ${warning}`);
     return 0;
   }
   if (plan.request.mode === "in-place" && options.confirm !== env.name) {
@@ -81,6 +86,7 @@ export async function runRestoreCommand(context: RestoreCommandContext, options:
   const operations = createSshRestoreOperations({
     env,
     images: access.images,
+    postgresImage: image,
     plan,
     run,
     machine: (node) => access.machine(node),
@@ -104,16 +110,21 @@ export async function runRestoreCommand(context: RestoreCommandContext, options:
     gvfx,
     downtime: (stopped) => maxRestoreDowntime(env, stopped),
   });
-  const report = buildRestoreReport(env, plan, execution, startedAt, now());
+  const report = buildRestoreReport(env, plan, execution, startedAt, now(), prepared);
   const files = writeReport(context.reports, report, startedAt);
   write(json ? JSON.stringify(report, null, 2) : formatReport(report, files));
   if (execution.outcome === "interrupted") return EXIT_CODE.interrupted;
   if (execution.outcome === "failed") return 2;
-  return execution.outcome === "done" && !isRecoveryPointTooOld(report) ? 0 : 1;
+  return report.verdict !== "not proven" && !isRecoveryPointTooOld(report) ? 0 : 1;
 }
 
 type PreparedRestore =
-  | { readonly plan: RestorePlan; readonly bytes: number }
+  | (PostgresImageMatch & {
+      readonly plan: RestorePlan;
+      readonly bytes: number;
+      /** The recorded damage of a folder that the plan reuses. */
+      readonly damage?: readonly Damage[];
+    })
   | { readonly problems: readonly { readonly what: string; readonly fix: string }[] };
 
 async function inspectAndPlan(
@@ -124,6 +135,7 @@ async function inspectAndPlan(
   const { env, access, signal, progress, gvfx } = context;
   const mode: RestoreMode = options.inPlace ? "in-place" : options.rehearse ? "rehearse" : "beside";
   const selector = parseSelector(options, now, gvfx);
+  const accept = options.acceptDamage && parseDamageKinds(options.acceptDamage);
   const inspecting = progress.step("inspect the nodes and the backups");
   const [nodes, jobs] = await Promise.all([
     inspectNodes(env, access, signal),
@@ -132,16 +144,18 @@ async function inspectAndPlan(
   const destination = options.to ?? env.dataPlane.node;
   const proven = mode === "in-place" ? listVerifiedRestoreRecords(nodes, destination) : [];
   const { point, from, manifest } =
-    findRestoreRecord(proven, selector.snapshot, selector.to) ??
-    (await choosePointFromRepository(context, nodes, selector, options.from, destination).catch((error: unknown) => {
-      if (signal.aborted || proven.length === 0 || isUnrecoverableTimeError(error)) throw error;
-      throw new Error(
-        `${error instanceof Error ? error.message : String(error)}; ` +
-          `the verified restore on ${destination} needs no repository: ` +
-          `${proven.map((record) => inPlaceRestoreCommandLine(gvfx, env.name, { ...record, target: destination })).join(", or ")}`,
-        { cause: error },
-      );
-    }));
+    findRestoreRecord(proven, selector.snapshot, selector.to, accept) ??
+    (await choosePointFromRepository(context, nodes, selector, options.from, destination, accept).catch(
+      (error: unknown) => {
+        if (signal.aborted || proven.length === 0 || isUnrecoverableTimeError(error)) throw error;
+        throw new Error(
+          `${error instanceof Error ? error.message : String(error)}; ` +
+            `the verified restore on ${destination} needs no repository: ` +
+            `${proven.map((record) => inPlaceRestoreCommandLine(gvfx, env.name, { ...record, target: destination })).join(", or ")}`,
+          { cause: error },
+        );
+      },
+    ));
   const target = chooseTargetNode(env, options, mode, from);
   inspecting.done(`backup ${point.id.slice(0, 8)} of ${point.time.toISOString()}`);
   const objectBytes = Object.values(manifest.objects).reduce((sum, bucket) => sum + bucket.bytes, 0);
@@ -162,7 +176,15 @@ async function inspectAndPlan(
     from,
     ...(options.takeOver === undefined ? {} : { takeOver: options.takeOver }),
   });
-  return "problems" in planned ? planned : { plan: planned.plan, bytes };
+  if ("problems" in planned) return planned;
+  const { plan } = planned;
+  const executes = !options.plan && (mode !== "in-place" || options.confirm === env.name);
+  const match = await matchPostgresImage(context, plan, manifest, jobs, executes);
+  if ("problems" in match) return match;
+  if (!accept || plan.steps.some(({ kind }) => kind === "fetch")) return { ...match, plan, bytes };
+  const unknown = accept.map((kind) => ({ kind, what: `unknown: the record in ${plan.folder} is unreadable` }));
+  const damage = findRestoreRecord(proven, point.id, point.replay?.to, accept)?.damage ?? unknown;
+  return { ...match, plan, bytes, damage };
 }
 
 function chooseTargetNode(
@@ -185,7 +207,8 @@ function parseSelector({ at, toTime, snapshot }: RestoreOptions, now: Date, gvfx
     );
   return {
     at: at === undefined ? undefined : parseTimeOrAge(at, now),
-    to: toTime === undefined ? undefined : parseRecoveryTime(toTime, now),
+    // Suggested commands name a snapshot and its recovery point, which a wrong clock may have put in the future.
+    to: toTime === undefined ? undefined : parseRecoveryTime(toTime, snapshot === undefined ? now : END_OF_TIME),
     snapshot,
   };
 }
@@ -203,16 +226,18 @@ async function choosePointFromRepository(
   selector: RestorePointSelector,
   place: string,
   destination: string,
+  accept: readonly DamageKind[] | undefined,
 ): Promise<RestorePointWithSource> {
   const { env, gvfx } = context;
   const backups = await findBackups(context, place, { nodes, destination });
   const point = chooseRestorePoint(backups, selector, `${gvfx} data backups`, env.nomad.namespace);
+  if (accept?.includes("unmarked-wal")) requireLastMark(backups, point, selector);
   const manifest = (await readManifests(context, backups, [point])).get(point.id);
   if (!manifest)
     throw new Error(
       `backup ${point.id.slice(0, 8)} has no readable manifest: it was not made by this platform's job, or is damaged; choose another: ${gvfx} data backups`,
     );
-  return { point, from: backups.source, manifest };
+  return { point: { ...point, accept }, from: backups.source, manifest };
 }
 
 /** Writes the report as JSON and as text, and returns both paths. */

@@ -3,6 +3,7 @@
  * command line.
  */
 import { loadShellScript } from "../../../constructs/shell-script";
+import { quoted } from "../../../contracts/shell";
 
 /** Contents of secret files, by name. "key" is written to $secrets/key on the node. */
 export type SecretFiles = Readonly<Record<string, string>>;
@@ -58,6 +59,12 @@ export function formatDockerEnvFile(values: Readonly<Record<string, string>>): s
       return `${name}=${value}\n`;
     })
     .join("");
+}
+
+/** Returns shell code that pulls an image, or fails with advice. */
+export function buildPullImageCommand(image: string): string {
+  const advice = `${image} cannot be pulled; without a registry, bring it to the node: docker save there, docker load here`;
+  return `docker pull --quiet ${quoted(image)} >/dev/null || fail ${quoted(advice)}`;
 }
 
 /** Label of every container that a restore starts, with the run's id as the value. */

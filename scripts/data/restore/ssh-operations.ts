@@ -2,7 +2,6 @@
  * Implements a restore's operations on real nodes, with scripts sent over SSH and programs run in the platform's
  * images.
  */
-import { quoted } from "../../../contracts/shell";
 import { type ImageLock, imageReference } from "../../../contracts/images";
 import { BACKUP_PATHS, parseBackupManifest, RUN_FOLDER, type BackupManifest } from "../../../contracts/backup";
 import { STREAM_FILES, STREAM_SNAPSHOT_PATHS } from "../../../contracts/backup-stream";
@@ -12,7 +11,7 @@ import { convexDatabase } from "../../../constructs/jobs/postgres";
 import { settleAll } from "../../command/settle";
 import { runScript, type RunScriptOptions, type SshTarget } from "../../systems/ssh";
 import { streamBetweenNodes } from "../../systems/ssh-stream";
-import { buildVerifyDatabaseScript, POSTGRES_START_FAILURE_PREFIX } from "./database";
+import { buildVerifyDatabaseScript, parseDatabaseVerification } from "./database";
 import {
   buildDumpSnapshotScript,
   buildArchiveLiveStreamScript,
@@ -35,19 +34,19 @@ import {
   extractedBackupFolder,
   type FolderFileHashes,
 } from "./files";
-import { parseFingerprint } from "./fingerprint";
 import { startJobsInDependencyOrder, stopJobsInDependencyOrder, jobStopTimeout, type DataJobControl } from "./jobs";
 import {
+  selectExistingObjects,
   selectObjectVersions,
   buildListObjectVersionsScript,
   applyVersionsToInventory,
   buildApplyObjectVersionsScript,
 } from "./object-overlay";
 import { buildLoadObjectsScript } from "./objects";
-import { VerificationFailed, type RestoredFilesVerificationResult, type RestoreOperations } from "./operations";
+import { type RestoredFilesVerificationResult, type RestoreOperations } from "./operations";
 import type { ResticRepository } from "./repository";
 import { buildRunCleanupScript, prefixScriptWithLockCheck, prefixScriptWithRunId, type RestoreRun } from "./owner";
-import { wrapRemoteShellScript } from "./shell";
+import { buildPullImageCommand, wrapRemoteShellScript } from "./shell";
 import {
   buildMovePgdataScript,
   buildListVolumeUsersScript,
@@ -57,7 +56,14 @@ import {
   buildSwapVolumesScript,
 } from "./swap";
 import { RESTORED_VOLUMES, type RestorePlan } from "./types";
-import { parseBackupStreamPosition, parseReplayEnd, buildScanWalScript } from "./wal-replay";
+import {
+  parseBackupStreamPosition,
+  parseReplayEnd,
+  buildScanWalScript,
+  buildScanUnmarkedWalScript,
+  endAtCommit,
+  parseUnmarkedWal,
+} from "./wal-replay";
 
 /**
  * Maximum attempts to fetch a backup. A transfer can fail if a restic prune removes a pack file, or the WAL receiver
@@ -77,6 +83,8 @@ export interface RepositoryAndObjectStoreCredentials {
 export interface SshDependencies {
   readonly env: Environment;
   readonly images: ImageLock;
+  /** The Postgres image that matches the backup. @default the one in `images` */
+  readonly postgresImage?: string;
   readonly plan: RestorePlan;
   /** The run that holds the target node's lock. */
   readonly run: RestoreRun;
@@ -95,6 +103,7 @@ export interface SshDependencies {
 export function createSshRestoreOperations({
   env,
   images,
+  postgresImage = imageReference(env.images.postgres, images.postgres),
   plan,
   run: owned,
   machine,
@@ -110,7 +119,7 @@ export function createSshRestoreOperations({
   const run = extractedBackupFolder(folder);
   const readBack = `${folder}/read-back`;
   const [postgresVolume, objectVolume] = RESTORED_VOLUMES.map((volume) => `${folder}/volumes/${volume}`);
-  const image = (role: "postgres" | "minio" | "minioClient"): string => imageReference(env.images[role], images[role]);
+  const image = (role: "minio" | "minioClient"): string => imageReference(env.images[role], images[role]);
   const on = (text: string, options: RunScriptOptions = {}): Promise<string[]> =>
     runScript(target, prefixScriptWithLockCheck(owned, text), { variables, signal, ...options });
   /** Runs a script on the target without the abort signal, for steps that must finish once started. */
@@ -125,7 +134,7 @@ export function createSshRestoreOperations({
   const readFile = async (path: string): Promise<string> => (await on(buildReadFileScript(path))).join("\n");
   const hashFiles = async (...args: Parameters<typeof buildHashFilesScript>): Promise<FolderFileHashes> =>
     parseHashes(await on(buildHashFilesScript(...args)));
-  const { replay } = request.point;
+  const { replay, accept } = request.point;
 
   /**
    * Runs a script that prints a tar archive on another node, and extracts that archive on the restore's target node.
@@ -174,17 +183,7 @@ export function createSshRestoreOperations({
 
   return {
     async pull(references) {
-      await on(
-        wrapRemoteShellScript(
-          references
-            .map(
-              (reference) =>
-                `docker pull --quiet ${quoted(reference)} >/dev/null || ` +
-                `fail ${quoted(`${reference} cannot be pulled; without a registry, bring it to the node: docker save there, docker load here`)}`,
-            )
-            .join("\n"),
-        ),
-      );
+      await on(wrapRemoteShellScript(references.map(buildPullImageCommand).join("\n")));
     },
     async fetch(_step, onBytes) {
       for (let attempt = 1; ; attempt++) {
@@ -217,14 +216,14 @@ export function createSshRestoreOperations({
       const problems = [
         ...findPostgresFileProblems(backupManifest, postgres, manifest),
         ...findInventoryProblems(inventory, manifest.objects),
-        ...findRestoredObjectProblems(inventory.lines, objects, "objects"),
         ...clusterSnapshotProblems(manifest, cluster.files),
         ...(manifest.environment === env.name
           ? []
           : [`the backup is of "${manifest.environment}", and not of "${env.name}"`]),
       ];
       if (problems.length === 0) await on(buildMovePgdataScript(folder, run));
-      return { manifest, inventory: inventory.lines, problems };
+      const objectProblems = findRestoredObjectProblems(inventory.lines, objects, "objects");
+      return { manifest, inventory: selectExistingObjects(inventory.lines, objects), problems, objectProblems };
     },
     async checkStream({ manifest: { postgres }, inventory }) {
       const { to } = replay!;
@@ -237,25 +236,37 @@ export function createSshRestoreOperations({
         hashFiles(objects),
       ]);
       const mark = parseBackupStreamPosition({ identity, mark: markText }, replay!, postgres);
-      const versions = selectObjectVersions(descriptions, files, to);
-      const [scanned] = await settleAll([
-        on(buildScanWalScript(image("postgres"), { stream, pgdata: `${postgresVolume}/pgdata` }, postgres, mark, to)),
+      const pgdata = `${postgresVolume}/pgdata`;
+      const scanned = await on(buildScanWalScript(postgresImage, { stream, pgdata }, postgres, mark, to));
+      const end = parseReplayEnd(scanned, postgres, mark, to);
+      const replayAll = accept?.includes("unmarked-wal");
+      // After a clock step, an object's time does not tell whether a restored row names it.
+      const { versions, problems } = selectObjectVersions(
+        descriptions,
+        files,
+        replayAll || end.clockStepped ? undefined : to,
+      );
+      const [beyond] = await settleAll([
+        replayAll || Date.parse(mark.time) === to.getTime()
+          ? on(buildScanUnmarkedWalScript(postgresImage, pgdata, postgres, end))
+          : Promise.resolve([]),
         on(buildApplyObjectVersionsScript(objects, `${run}${relativeToRunFolder(BACKUP_PATHS.objects)}`, versions)),
       ]);
+      const unmarked = parseUnmarkedWal(beyond, end);
       return {
-        ...parseReplayEnd(scanned, postgres, mark, to),
+        ...end,
+        ...(replayAll && unmarked && endAtCommit(unmarked.lastCommit, postgres)),
+        unmarked,
+        objectProblems: problems,
         inventory: applyVersionsToInventory(inventory, versions),
         mirrored: versions.length,
       };
     },
     async verifyDatabase(end) {
       const lines = await on(
-        buildVerifyDatabaseScript(image("postgres"), postgresVolume, convexDatabase(env.dataPlane.convexInstance), end),
+        buildVerifyDatabaseScript(postgresImage, postgresVolume, convexDatabase(env.dataPlane.convexInstance), end),
       );
-      const refused = lines.find((line) => line.startsWith(POSTGRES_START_FAILURE_PREFIX));
-      if (refused !== undefined)
-        throw new VerificationFailed([refused.slice(POSTGRES_START_FAILURE_PREFIX.length).trim()]);
-      return parseFingerprint(lines);
+      return parseDatabaseVerification(lines);
     },
     async loadObjects({ inventory }) {
       const { objectstore } = requireSources(sources);
@@ -273,8 +284,8 @@ export function createSshRestoreOperations({
       );
       return findRestoredObjectProblems(inventory, await hashFiles(readBack), "in the object store");
     },
-    async markVerified() {
-      await on(buildMarkVerifiedScript(folder, run, readBack, request));
+    async markVerified(damage) {
+      await on(buildMarkVerifiedScript(folder, run, readBack, { ...request, damage: accept && damage }));
     },
     async stopBackups() {
       await requireLock();

@@ -5,7 +5,7 @@ root=@@VOLUMES_ROOT@@
 folder=@@RESTORE_FOLDER@@
 if [ ! -e "$folder/@@STAMP_FILE@@" ]; then
   # The swap has not begun. Check that the restore is complete before the first rename.
-  [ "$(cat "$folder/@@STATE_FILE@@" 2>/dev/null)" = proven ] || fail "$folder is not verified; nothing was renamed"
+  grep -qsxE 'proven|damaged' "$folder/@@STATE_FILE@@" || fail "$folder is not verified; nothing was renamed"
   for volume in @@VOLUMES@@; do
     [ -n "$(ls -A "$folder/volumes/$volume" 2>/dev/null)" ] ||
       fail "$folder/volumes/$volume is empty or missing, although $folder is marked as verified; nothing was renamed. Remove $folder and restore again"

@@ -40,7 +40,7 @@ export function buildMarkVerifiedScript(
   folder: string,
   run: string,
   readBack: string,
-  restored: Pick<RestorePointWithSource, "point" | "from">,
+  restored: Omit<RestorePointWithSource, "manifest">,
 ): string {
   return wrapRemoteShellScript(
     `for volume in ${QUOTED_VOLUME_NAMES}; do [ -n "$(ls -A ${quoted(`${folder}/volumes`)}/$volume 2>/dev/null)" ] ` +
@@ -57,7 +57,7 @@ done
 ${buildWriteRestoreRecordCommand(folder, restored)}
 rm -rf ${quoted(`${folder}/raw`)}
 sync
-echo proven >${quoted(`${folder}/${RESTORE_STATE_FILE}`)}`,
+echo ${restored.point.accept ? "damaged" : "proven"} >${quoted(`${folder}/${RESTORE_STATE_FILE}`)}`,
   );
 }
 

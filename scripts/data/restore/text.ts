@@ -79,6 +79,9 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
     objects,
     references,
     problems,
+    checked,
+    damage,
+    warnings,
     recoveryPoint,
     recoveryPointAgeSeconds,
     recoveryPointLimitSeconds,
@@ -88,7 +91,7 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
   } = report;
   const lastCommit = report.replay?.lastCommit;
   const documents = convex.reduce((sum, { rows }) => sum + rows, 0);
-  const verdict = { proven: "PROVEN", "not proven": "NOT PROVEN", "broke off": "FAILED" }[report.verdict];
+  const verdict = report.verdict === "broke off" ? "FAILED" : report.verdict.toUpperCase();
   return [
     `${verdict}: backup ${report.snapshot.slice(0, 8)} of "${report.environment}", from ${report.from} to ${report.target} (${report.mode})`,
     ...(recoveryPoint
@@ -109,6 +112,7 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
             `${tables.length} tables with ${tables.reduce((sum, { rows }) => sum + rows, 0)} rows`,
         ]
       : []),
+    ...(checked.length > 0 ? [`  checked         ${checked.join(", ")}`] : []),
     ...(convex.length > 0
       ? [
           `  Convex          ${convex.length} tables with ${documents} documents (layout of ` +
@@ -124,6 +128,13 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
     ...(problems.length > 0
       ? [`  ${problems.length} problems:`, ...truncateList(problems.map((problem) => `    ${problem}`))]
       : []),
+    ...(damage
+      ? [
+          `  accepted        ${damage.accepted.join(", ")}: ${damage.affected.length} found`,
+          ...truncateList(damage.affected.map(({ kind, what }) => `    ${kind}: ${what}`)),
+        ]
+      : []),
+    ...warnings.map((warning) => `  Warning: ${warning}`),
     ...(error && report.verdict === "broke off" ? [`  ${error}`] : []),
     ...next.map((line) => `  Next: ${line}`),
     ...files.map((file) => `  Report: ${file}`),

@@ -2,6 +2,7 @@
 import type { BackupManifest } from "../../../contracts/backup";
 import { JOBS } from "../../../contracts/services";
 import { hostVolume, STATEFUL_JOBS } from "../../../contracts/volumes";
+import { formatAcceptOption, type Damage, type DamageKind } from "./damage";
 
 /** One backup that can be restored. */
 export interface RestorePoint {
@@ -11,6 +12,8 @@ export interface RestorePoint {
   readonly time: Date;
   /** The stream to replay after the base backup. Absent if only the base backup is restored. */
   readonly replay?: BackupStreamReplay;
+  /** The kinds of damage that the operator accepts. Absent if the data must be intact. */
+  readonly accept?: readonly DamageKind[];
 }
 
 /** The part of a stream (WAL and object versions) that is applied to a base backup to reach a later time. */
@@ -72,17 +75,19 @@ export interface RestorePointWithSource {
   readonly point: RestorePoint;
   readonly from: BackupRepositoryLocation;
   readonly manifest: BackupManifest;
+  /** In a restored folder's record: the damage that was accepted. */
+  readonly damage?: readonly Damage[];
 }
 
 /**
  * A folder that a restore created on a node. An `unfinished` one is unusable; a `proven` one is verified and can be
- * swapped in.
+ * swapped in; a `damaged` one only by a restore that accepts the same damage.
  */
 export interface RestoredFolder {
   readonly path: string;
   /** The part of the folder's name after RESTORE_FOLDER_PREFIX. */
   readonly shortId: string;
-  readonly state: "unfinished" | "proven";
+  readonly state: "unfinished" | "proven" | "damaged";
   /**
    * Whether this folder's swap was interrupted. If so, the volumes may be inconsistent, and no job may start on them.
    */
@@ -143,6 +148,8 @@ export interface JobFacts {
   readonly state: "running" | "stopped" | "absent";
   /** The node to which the job, as currently registered in Nomad, is pinned. */
   readonly node: string | undefined;
+  /** For Postgres: the registered job's image. */
+  readonly image?: string;
 }
 
 /** The facts about nodes, jobs and backup size from which a restore is planned. */
@@ -186,7 +193,7 @@ export type RestoreStep =
   | { readonly kind: "prove-database" }
   | { readonly kind: "load-objects" }
   | { readonly kind: "prove-references" }
-  | { readonly kind: "mark-proven" }
+  | { readonly kind: "mark-proven" | "mark-damaged" }
   | { readonly kind: "stop-backups" }
   | { readonly kind: "stop-jobs"; readonly jobs: readonly string[]; readonly lostNode?: string }
   | { readonly kind: "prove-idle" }
@@ -237,7 +244,8 @@ export function inPlaceRestoreCommandLine(
   { point, target, from }: Pick<RestoreRequest, "point" | "target" | "from">,
 ): string {
   const time = point.replay ? ` --to ${point.replay.to.toISOString()}` : "";
-  return `${gvfx} data restore --in-place --snapshot ${shortSnapshotId(point)}${time} --from ${from.kind === "s3" ? "s3" : from.node} --to ${target} --confirm ${environment}`;
+  const accept = point.accept ? ` ${formatAcceptOption(point.accept)}` : "";
+  return `${gvfx} data restore --in-place --snapshot ${shortSnapshotId(point)}${time}${accept} --from ${from.kind === "s3" ? "s3" : from.node} --to ${target} --confirm ${environment}`;
 }
 
 /** Returns the command line that removes the folders that restores left on a node. */
@@ -254,13 +262,14 @@ export function discardOldDataCommandLine(
 export const RESTORE_FOLDER_PREFIX = "gvfx-restore-";
 
 /**
- * Names a restore by its base backup's short id and its target time, so that data verified for one time is never used
- * for another.
+ * Names a restore by its base backup's short id, its target time and the accepted damage, so that data verified for one
+ * request is never used for another.
  */
-export function restoreFolderSuffix(point: Pick<RestorePoint, "id" | "replay">): string {
-  return `${shortSnapshotId(point)}${point.replay ? `-${point.replay.to.toISOString().replace(/[-:.]/g, "")}` : ""}`;
+export function restoreFolderSuffix(point: Omit<RestorePoint, "time">): string {
+  const time = point.replay ? [point.replay.to.toISOString().replace(/[-:.]/g, "")] : [];
+  return [shortSnapshotId(point), ...time, ...(point.accept ?? [])].join("-");
 }
 
-export function restoreFolder(volumesRoot: string, point: Pick<RestorePoint, "id" | "replay">): string {
+export function restoreFolder(volumesRoot: string, point: Omit<RestorePoint, "time">): string {
   return `${volumesRoot}/${RESTORE_FOLDER_PREFIX}${restoreFolderSuffix(point)}`;
 }

@@ -1,5 +1,6 @@
 # shellcheck shell=sh
-# Starts Postgres on a restored volume, prints its fingerprint, and stops it. Runs on a node, inside node-script.sh.
+# Starts Postgres on a restored volume, prints its fingerprint and any corruption, and stops it.
+# Runs on a node, inside node-script.sh.
 container=gvfx-restore-postgres-$$
 hba=$(mktemp -d)
 echo @@PG_HBA_RULE@@ >"$hba/pg_hba.conf"
@@ -33,7 +34,27 @@ until docker exec "$container" psql --username=postgres --dbname=postgres --no-p
   sleep 0.3
 done
 
+# Usage: print_findings PROGRAM. Prints the output of a failed check, one finding per line.
+print_findings() {
+  [ -s "$hba/findings" ] || echo "ended without a result" >"$hba/findings"
+  awk -v program="$1" 'NR > 2000 { printf "\ncorrupt %s: further findings are omitted", program; exit }
+    /^ / || /^DETAIL|^HINT/ { $1 = $1; printf " %s", $0; next }
+    { sub("^" program ": ", ""); printf "\ncorrupt %s: %s", program, $0 } END { print "" }' "$hba/findings"
+}
+unreadable() { printf 'unreadable %s\n' "$1"; }
+
+# The fingerprint uses one core, so pg_amcheck runs at the same time.
+docker exec "$container" sh -c @@CHECK_RELATIONS@@ >"$hba/findings" 2>&1 &
+checking=$!
 @@PRINT_FINGERPRINT@@
+wait "$checking" || print_findings pg_amcheck
 
 docker kill --signal INT "$container" >/dev/null
 [ "$(docker wait "$container")" = 0 ] || refused "the restored Postgres did not stop cleanly"
+
+if docker run --rm @@RUN_LABEL@@ --log-driver none --network none --env PGDATA=@@PGDATA@@ \
+  --volume @@VOLUME@@:@@POSTGRES_MOUNT@@:ro --entrypoint /bin/sh @@IMAGE@@ -c @@CHECK_PAGES@@ >"$hba/findings" 2>&1; then
+  sed 's/^/note /' "$hba/findings"
+else
+  print_findings pg_checksums
+fi

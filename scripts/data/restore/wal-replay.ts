@@ -3,6 +3,7 @@
  * not used, for two reasons. It fails when no commit follows the target, with the same error as for missing WAL. It
  * also replays the records before the next commit, such as the removal of a dropped database's files.
  */
+import { loadShellScript } from "../../../constructs/shell-script";
 import type { BackupManifest } from "../../../contracts/backup";
 import {
   STREAM_FILES,
@@ -11,6 +12,7 @@ import {
   type StreamMark,
 } from "../../../contracts/backup-stream";
 import { quoted } from "../../../contracts/shell";
+import { END_OF_TIME, parseClockStep, parseLsn } from "./clock-step";
 import { VerificationFailed } from "./operations";
 import { DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "./shell";
 import type { BackupStreamReplay } from "./types";
@@ -30,6 +32,16 @@ export interface WalReplayEnd {
    * The last commit to replay. Undefined if nothing was committed between the base backup's start and the target time.
    */
   readonly lastCommit: WalCommit | undefined;
+  /** Whether the clock stepped back before the target, so that earlier commits and objects may carry later times. */
+  readonly clockStepped?: boolean;
+}
+
+/** The commits that follow a stream's mark. The objects that they name may not have been mirrored. */
+export interface UnmarkedWal {
+  readonly commits: number;
+  readonly lastCommit: WalCommit;
+  /** pg_waldump's reason for reading no further. */
+  readonly end: string;
 }
 
 /**
@@ -55,24 +67,30 @@ export function parseBackupStreamPosition(
   return mark;
 }
 
-/**
- * An awk program that reads pg_waldump's output. It prints the last commit up to $TARGET, then the next commit or
- * pg_waldump's exit status.
- */
-const FIND_COMMITS_AWK = `$1 == "status" { end = $0; exit }
-match($0, /desc: COMMIT(_PREPARED [0-9]+:)? [0-9-]+ [0-9:.]+/) {
-  words = split(substr($0, RSTART, RLENGTH), word, " ")
-  time = word[words - 1] "T" word[words] "Z"
-  match($0, /lsn: [0-9A-F\\/]+/)
-  commit = substr($0, RSTART + 5, RLENGTH - 5) " " time
-  if (time > ENVIRON["TARGET"]) { end = "next " commit; exit }
-  last = commit
+/** Largest difference by which concurrent commits' times are out of order in the WAL. More indicates a clock step. */
+const COMMIT_DISORDER_MS = 2_000;
+
+/** Returns shell code that runs find-commits.awk on the WAL in $wal. @param range options of pg_waldump */
+function buildFindCommitsCommand(image: string, range: string, to: Date, stepLsn = ""): string {
+  const format = (ms: number): string => new Date(ms).toISOString().replace("Z", "000Z");
+  const program = loadShellScript("scripts/data/restore/find-commits.awk");
+  const scan = `exec 2>&1; { pg_waldump --path /wal ${range} --rmgr Transaction; echo "status $?"; } | awk ${quoted(program)}`;
+  return (
+    `docker run --rm ${DOCKER_RUN_LABEL_OPTION} --log-driver none --network none --env TZ=UTC --env LC_ALL=C ` +
+    `--env TARGET=${format(+to)} --env CLEARLY_LATER=${format(+to + COMMIT_DISORDER_MS)} --env STEP_LSN=${stepLsn} ` +
+    `--volume "$wal":/wal:ro --entrypoint /bin/sh ${quoted(image)} -c ${quoted(scan)}`
+  );
 }
-END { if (last != "") print "last " last; print end }`;
+
+/** Returns the WAL position at which the clock stepped back, if it did between the base backup and the target. */
+function findStepLsn(base: PostgresBackupInfo, mark: StreamMark, to: Date): string | undefined {
+  const step = parseClockStep(mark.step);
+  return step && step.time <= to && parseLsn(step.lsn) > parseLsn(base.checkpointLsn) ? step.lsn : undefined;
+}
 
 /**
  * Returns a script that moves the stream's segments into pg_wal, and scans them from the base backup's checkpoint up to
- * the target time or the stream's end. pg_waldump checks each record's CRC and its link to the previous one.
+ * the stream's mark. pg_waldump checks each record's CRC and its link to the previous one.
  */
 export function buildScanWalScript(
   image: string,
@@ -81,8 +99,7 @@ export function buildScanWalScript(
   mark: StreamMark,
   to: Date,
 ): string {
-  const dump = `pg_waldump --path /wal --timeline ${base.timeline} --start ${base.checkpointLsn} --end ${mark.lsn} --rmgr Transaction`;
-  const scan = `{ ${dump}; echo "status $?"; } | awk ${quoted(FIND_COMMITS_AWK)}`;
+  const range = `--timeline ${base.timeline} --start ${base.checkpointLsn} --end ${mark.lsn}`;
   return wrapRemoteShellScript(
     `wal=${quoted(`${folders.pgdata}/pg_wal`)}
 stream=${quoted(`${folders.stream}/${STREAM_FILES.wal}`)}
@@ -94,9 +111,7 @@ for partial in "$stream"/*.partial; do
   mv "$partial" "\${partial%.partial}"
 done
 [ ! -d "$stream" ] || find "$stream" -type f -name ${quoted("[0-9A-F]".repeat(24))} -exec mv -f -t "$wal" {} +
-docker run --rm ${DOCKER_RUN_LABEL_OPTION} --log-driver none --network none --env TZ=UTC ` +
-      `--env TARGET=${to.toISOString().replace("Z", "000Z")} --volume "$wal":/wal:ro --entrypoint /bin/sh ` +
-      `${quoted(image)} -c ${quoted(`exec 2>&1; ${scan}`)}`,
+${buildFindCommitsCommand(image, range, to, findStepLsn(base, mark, to))}`,
   );
 }
 
@@ -111,26 +126,55 @@ export function parseReplayEnd(
   mark: StreamMark,
   to: Date,
 ): WalReplayEnd {
-  const [lastCommit, next] = ["last", "next"].map((word): WalCommit | undefined => {
-    const [, lsn, time] = lines.find((line) => line.startsWith(`${word} `))?.split(" ") ?? [];
-    return lsn === undefined ? undefined : { lsn, time };
-  });
+  const { lastCommit, next, reason } = parseCommits(lines);
   if (!next && !lines.includes("status 0")) {
-    const reason = lines.filter((line) => !/^(last|status) /.test(line)).join(" ");
     throw new VerificationFailed([
       `the WAL is missing or corrupt before ${to.toISOString()} (the stream should reach ${mark.lsn}): ${reason}` +
         (lastCommit ? `; the last readable commit is at ${lastCommit.time}` : ""),
     ]);
   }
-  const inBase = ({ lsn }: WalCommit): boolean => parseLsn(lsn) < parseLsn(base.endLsn);
-  if (next && inBase(next))
+  if (next && parseLsn(next.lsn) < parseLsn(base.endLsn))
     throw new VerificationFailed([`the base backup holds a commit of ${next.time}, after ${to.toISOString()}`]);
-  return { lsn: lastCommit && !inBase(lastCommit) ? lastCommit.lsn : undefined, lastCommit };
+  const clockStepped = lines.includes("stepped back") || findStepLsn(base, mark, to) !== undefined;
+  return { ...endAtCommit(lastCommit, base), clockStepped };
 }
 
-function parseLsn(lsn: string): bigint {
-  const [high, low] = lsn.split("/").map((part) => BigInt(`0x${part}`));
-  return (high << 32n) + low;
+/** Returns the end of a replay through the given commit. */
+export function endAtCommit(lastCommit: WalCommit | undefined, base: PostgresBackupInfo): WalReplayEnd {
+  const afterBase = lastCommit && parseLsn(lastCommit.lsn) >= parseLsn(base.endLsn);
+  return { lsn: afterBase ? lastCommit.lsn : undefined, lastCommit };
+}
+
+/** Returns a script that scans all readable WAL from a replay's end. It must run after buildScanWalScript. */
+export function buildScanUnmarkedWalScript(
+  image: string,
+  pgdata: string,
+  base: PostgresBackupInfo,
+  end: WalReplayEnd,
+): string {
+  const range = `--timeline ${base.timeline} --start ${end.lastCommit?.lsn ?? base.checkpointLsn}`;
+  return wrapRemoteShellScript(
+    `wal=${quoted(`${pgdata}/pg_wal`)}\n${buildFindCommitsCommand(image, range, END_OF_TIME)}`,
+  );
+}
+
+/** Parses the output of buildScanUnmarkedWalScript. Returns undefined if no commit follows the replay's end. */
+export function parseUnmarkedWal(lines: readonly string[], end: WalReplayEnd): UnmarkedWal | undefined {
+  const { lastCommit, count, reason } = parseCommits(lines);
+  const commits = count - (end.lastCommit ? 1 : 0);
+  return lastCommit && commits > 0 ? { commits, lastCommit, end: reason } : undefined;
+}
+
+function parseCommits(lines: readonly string[]): {
+  lastCommit?: WalCommit;
+  next?: WalCommit;
+  count: number;
+  reason: string;
+} {
+  const fields = (word: string): string[] => lines.find((line) => line.startsWith(`${word} `))?.split(" ") ?? [];
+  const [lastCommit, next] = ["last", "next"].map(fields).map(([, lsn, time]) => (lsn ? { lsn, time } : undefined));
+  const reason = lines.filter((line) => !/^(last|next|count|stepped|status) /.test(line)).join(" ");
+  return { lastCommit, next, count: Number(fields("count")[1] ?? 0), reason: reason.trim() };
 }
 
 function parseJson(text: string): unknown {

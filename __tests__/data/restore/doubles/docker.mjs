@@ -3,7 +3,7 @@
  * A double of the Docker CLI, for tests without an engine. Its "containers" are local processes whose mount paths are
  * replaced by host paths. It supports the calls of the restore scripts, and the images postgres, restic, minio and mc.
  * DOCKER_DOUBLE is its state folder. The file `calls` there records every command line, so a test can check what other
- * users of a node would see.
+ * users of a node would see. Programs in `images/<reference>` there replace this machine's in that image's scripts.
  */
 import { spawn, spawnSync } from "node:child_process";
 import {
@@ -101,7 +101,7 @@ function run() {
       spawnSync("/bin/sh", ["-c", scriptOnHost(rest[1])], {
         env: {
           ...env,
-          PATH: `${env.PATH}:${postgresBin}`,
+          PATH: `${join(state, "images", image.replace(/\W/g, "_"))}:${postgresBin}:${env.PATH}`,
           MC_DOUBLE: server?.volumes[0][0],
           MC_DOUBLE_USER: server?.env.MINIO_ROOT_USER,
         },
@@ -162,9 +162,9 @@ switch (command) {
     const rest = args.filter((arg) => arg !== "-i");
     const [name, program, ...more] = rest;
     if (!load(name)) fail(`no container ${name}`);
-    const { status } = spawnSync(join(postgresBin, program), more, {
+    const { status } = spawnSync(program, more, {
       stdio: "inherit",
-      env: { PATH: process.env.PATH, PGHOST: folder(name) },
+      env: { PATH: `${postgresBin}:${process.env.PATH}`, PGHOST: folder(name) },
     });
     process.exit(status ?? 1);
     break;

@@ -1,0 +1,82 @@
+/** Restores across a clock step. The step is simulated by rewriting the commit times in a real Postgres's WAL. */
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import type { StreamMark } from "../../../contracts/backup-stream";
+import { makeBackup } from "./backup-fixture";
+import { at, live, missing, put, restore, storeBase, upload, useNodes } from "./stream-fixture";
+
+jest.setTimeout(300_000);
+const STEP_MS = 600_000;
+
+function crc32c(bytes: Buffer): number {
+  let crc = ~0;
+  for (const byte of bytes) {
+    crc ^= byte;
+    for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? 0x82f63b78 : 0);
+  }
+  return ~crc >>> 0;
+}
+
+/** Adds STEP_MS to the commits on a segment's first page. The offsets are those of XLogRecord. @returns their number */
+function postdateCommits(path: string): number {
+  const wal = readFileSync(path);
+  let commits = 0;
+  for (let offset = 40; wal.readUInt32LE(offset) > 0; offset += Math.ceil(wal.readUInt32LE(offset) / 8) * 8) {
+    const record = wal.subarray(offset, offset + wal.readUInt32LE(offset));
+    if (record[17] !== 1 || (record[16] & 0x70) !== 0) continue;
+    record.writeBigInt64LE(record.readBigInt64LE(26) + BigInt(STEP_MS * 1_000), 26);
+    record.writeUInt32LE(crc32c(Buffer.concat([record.subarray(24), record.subarray(0, 20)])), 20);
+    commits++;
+  }
+  writeFileSync(path, wal);
+  return commits;
+}
+
+(missing ? describe.skip : describe)(`the clock steps ten minutes forward and back${missing}`, () => {
+  const marks: Record<string, StreamMark> = {};
+  useNodes();
+  beforeAll(() => {
+    const backup = makeBackup(at(), (server) => {
+      const { sql } = server;
+      const mark = (ahead = 0): StreamMark => ({
+        time: new Date(Date.now() + ahead).toISOString(),
+        lsn: sql("SELECT pg_current_wal_flush_lsn()"),
+      });
+      sql("CREATE TABLE orders AS SELECT generate_series(1, 100) AS id");
+      upload(server, "before");
+      marks.before = mark();
+      sql("SELECT pg_switch_wal(); INSERT INTO orders SELECT generate_series(1, 40)");
+      upload(server, "ahead", new Date(Date.now() + STEP_MS));
+      marks.ahead = mark(STEP_MS);
+      const back = mark();
+      marks.back = { ...back, step: `${back.lsn}@${back.time}` };
+      const segment = sql("SELECT pg_walfile_name(pg_switch_wal())");
+      sql("INSERT INTO orders SELECT generate_series(1, 500)");
+      upload(server, "after");
+      marks.unnoticed = mark();
+      marks.after = { ...marks.unnoticed, step: marks.back.step };
+      cpSync(server.receiveWal().wal, live("wal"), { recursive: true });
+      expect(postdateCommits(live("wal", segment))).toBe(2);
+    });
+    storeBase(backup, backup.seal(), new Date(marks.before.time));
+  });
+
+  test.each([
+    ["the newest point has every row", "after", undefined, 640, 5],
+    ["also if the receiver did not notice the step", "unnoticed", "unnoticed", 640, 5],
+    ["rows with future times are restored although no commit follows them", "after", "back", 140, 4],
+    ["an earlier time is unaffected", "after", "before", 100, 3],
+  ])("%s", async (_, mark, to, rows, references) => {
+    put(live("mark.json"), JSON.stringify(marks[mark]));
+    const { report } = await restore(...(to ? ["--to", marks[to].time] : ["--to", "server-2"]));
+    expect(report).toMatchObject({ verdict: "proven", references });
+    expect(report.tables).toContainEqual(expect.objectContaining({ name: "tv_goldviewfx.public.orders", rows }));
+    expect(report.warnings.some((warning) => warning.includes("stepped back"))).toBe(to !== "before");
+  });
+
+  test("a rehearsal fails on a mark in the future, and reports the newer commits", async () => {
+    put(live("mark.json"), JSON.stringify(marks.ahead));
+    const { code, report } = await restore("--rehearse");
+    expect([code, report.verdict]).toEqual([1, "not proven"]);
+    expect(report.warnings.join()).toMatch(/in the future.*2 newer commits/);
+  });
+});

@@ -1,0 +1,25 @@
+/** Runs the relation check against a real Postgres. damage.programs.test.ts plants the defects that it finds. */
+import { spawnSync } from "node:child_process";
+import { CHECK_PAGES_SCRIPT, CHECK_RELATIONS_SCRIPT } from "../../../constructs/jobs/postgres-integrity";
+import { describeUnless } from "../../systems/terraform/terraform";
+import { POSTGRES_PATH, postgresMissing, PostgresServer } from "../backup/postgres-server";
+
+describeUnless(postgresMissing(), "the integrity checks", () => {
+  test("leave the extensions as they were, and fail if they cannot check", async () => {
+    const server = await PostgresServer.create();
+    const env = { PATH: POSTGRES_PATH, PGHOST: server.root, PGPORT: String(server.port), PGDATA: server.data };
+    const run = (script: string, ...args: string[]): number | null =>
+      spawnSync("sh", ["-c", script, "sh", ...args], { env }).status;
+    try {
+      server.sql('CREATE DATABASE "two words"');
+      server.sql("CREATE EXTENSION amcheck");
+      expect(run(CHECK_RELATIONS_SCRIPT, "--heapallindexed")).toBe(0);
+      const count = (database: string): string =>
+        server.sql("SELECT count(*) FROM pg_extension WHERE extname = 'amcheck'", database);
+      expect(["postgres", "template1", "two words"].map(count)).toEqual(["1", "0", "0"]);
+    } finally {
+      await server.destroy();
+    }
+    expect([run(CHECK_RELATIONS_SCRIPT), run(CHECK_PAGES_SCRIPT)]).toEqual([2, 1]);
+  }, 120_000);
+});
