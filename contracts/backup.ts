@@ -28,6 +28,23 @@ export const BASE_TAG_PREFIXES = {
   system: "system:",
 } as const;
 
+/** Prefixes of the restic tags that the backup job sets for its own later runs. Earlier releases set none of them. */
+export const RETENTION_TAG_PREFIXES = {
+  /** A number that grows with each snapshot of a stream, even if the clock steps back. */
+  order: "order:",
+  /** Hash of a stream's files. An unchanged stream is not stored again. */
+  content: "content:",
+  /** Run id of the last base backup that had passed a rehearsal from the local repository. */
+  verifiedLocal: "verified-local:",
+  /** The same for the off-site repository. */
+  verifiedS3: "verified-s3:",
+  /** Name of the data node, on a base backup that was stored there. */
+  fallback: "fallback:",
+} as const;
+
+/** restic tag of an off-site snapshot whose data a repair has copied again. */
+export const RECOPIED_TAG = "gvfx-recopied";
+
 /** Folder shared by the tasks of a backup run, and the root of all paths inside a snapshot. */
 export const RUN_FOLDER = "/alloc/data";
 
@@ -173,7 +190,7 @@ export interface BackupStatus {
   readonly lastFailure?: string;
   /** One-line cause of the failure at `lastFailure`. */
   readonly failure?: string;
-  /** Recovery point of the newest copy in S3. Absent if the environment configures no S3 copy. */
+  /** Recovery point of the newest copy in S3, if one is configured. It does not advance while that is damaged. */
   readonly copied?: string;
   /** Id of the restic repository that the latest successful run wrote to. */
   readonly repository?: string;
@@ -192,7 +209,7 @@ export interface BackupStatus {
   readonly recoverableFrom?: string;
   /** Id of the stream that extends the range starting at `recoverableFrom`. */
   readonly stream?: string;
-  /** Time of the last repository integrity check that passed. */
+  /** Time of the last repository integrity check that passed while neither repository was known to be damaged. */
   readonly checked?: string;
   /** Time of the first successful run that recorded this item. The first local rehearsal is expected from then on. */
   readonly firstSuccess?: string;

@@ -79,6 +79,11 @@ describe("the job", () => {
     expect(settings()).toMatchObject({ reserveBytes: 2 * 2 ** 30, dataNode: "server-1" });
   });
 
+  test("restic's heap stays a quarter below the task's memory, on any number of cores", () => {
+    const { Env, Resources } = task("restic");
+    expect(Env).toMatchObject({ GOMEMLIMIT: `${Resources.MemoryMB * 0.75}MiB`, GOMAXPROCS: "2" });
+  });
+
   test("covers the whole cluster of databases and every bucket but those of exports and import uploads", () => {
     expect(task("database").Env).toMatchObject({
       POSTGRES_SERVER: "host=gvfx-postgres.service.consul port=5432 user=gvfx_backup",

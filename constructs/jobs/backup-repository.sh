@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Functions of the backup job's restic task that open, list, prune, check and copy the repositories.
+# Functions of the backup job's restic task that open, list and copy the repositories.
 # Every command works on RESTIC_REPOSITORY and stops at $deadline.
 # $steps/local and $steps/s3 are snapshot tables, in the format of backup-table.awk.
 # shellcheck disable=SC2034,SC2154 # Variables are shared with the other fragments.
@@ -8,7 +8,40 @@
 limited() {
   left=$((deadline - $(date +%s)))
   [ "$left" -gt 0 ] || { echo "no time is left in this run" >&2; return 124; }
-  timeout -s INT "$left" restic "$cache" "$@"
+  ${launch:-} timeout -s INT "$left" restic "$cache" "$@"
+}
+
+# guarded MIB ARGUMENT...: like limited, but stops restic once less than MIB is free on the volume. The size of a
+# snapshot is not known in advance.
+guarded() {
+  floor=$1
+  shift
+  (launch="exec"; limited "$@") &
+  writer=$!
+  while kill -0 "$writer" 2>/dev/null; do
+    if ! shortage=$(room_above "$floor" 2>&1); then
+      kill "$writer" 2>/dev/null
+      wait "$writer" && return 0
+      free_space >&2
+      echo "$shortage" >&2
+      return 1
+    fi
+    sleep 0.1
+  done
+  wait "$writer"
+}
+
+# room_above MIB: fails if less than MIB is free on the volume.
+room_above() (RESERVE_MIB=$1; room "$BACKUP_MOUNT")
+
+# Prints the Unix time beyond which a recorded time is in the future, and so was left by a clock step.
+horizon() { echo $(($(date +%s) + MAX_LAG_SECONDS)); }
+
+# elapsed FILE SECONDS: succeeds unless FILE starts with a Unix time within the last SECONDS.
+elapsed() {
+  since=$(cut -d ' ' -f 1 "$1" 2>/dev/null)
+  case $since in "" | *[!0-9]*) return 0 ;; esac
+  [ "$since" -gt "$(horizon)" ] || [ $(($(date +%s) - since)) -ge "$2" ]
 }
 
 # retried PROGRAM...: runs a program. If the repository is locked, removes a killed run's lock and retries once.
@@ -93,67 +126,6 @@ list() {
   awk '@@TABLE_PROGRAM@@' "$1.json" >"$1.new" && newest_first <"$1.new" >"$1"
 }
 
-# Filters a snapshot table down to the rows that the retention policy keeps.
-kept() {
-  awk -v keepLast="$KEEP_LAST" -v keepDaily="$KEEP_DAILY" -v keepWeekly="$KEEP_WEEKLY" -v keepWal="$KEEP_WAL_SECONDS" \
-    -v live="$(live_bases)" '@@RETENTION_PROGRAM@@'
-}
-
-# forget TABLE: forgets the expired snapshots, and removes their rows from TABLE.
-forget() {
-  kept <"$1" >"$1.kept" || return
-  [ -s "$1.kept" ] || return 0
-  expired=$(awk 'NR == FNR { kept[$1]; next } !($1 in kept) { print $1 }' "$1.kept" "$1")
-  # shellcheck disable=SC2086 # One argument per snapshot ID.
-  [ -z "$expired" ] || retried limited forget --quiet $expired || return
-  newest_first <"$1.kept" >"$1"
-}
-
-# Marks both repositories for pruning. Each marker stays until its prune has succeeded.
-prune_is_due() { touch "$BACKUP_MOUNT/prune-due" "$BACKUP_MOUNT/prune-due-s3"; }
-
-# Prunes the local repository. Repacking writes before it deletes, so it is limited to half of the free space.
-prune_local() { retried limited prune --max-repack-size "$(($(free_mib "$BACKUP_MOUNT") / 2))M"; }
-
-# Applies retention to the local repository and the cached manifests, and prunes if that is due.
-expire_local() {
-  forget "$steps/local" || return
-  for file in "$BACKUP_MOUNT"/manifests/*.json; do
-    [ -e "$local/snapshots/$(basename "$file" .json)" ] || rm -f "$file"
-  done
-  [ ! -e "$BACKUP_MOUNT/prune-due" ] || { prune_local && rm "$BACKUP_MOUNT/prune-due"; }
-}
-
-# Applies retention to the S3 repository, and prunes if that is due.
-expire_s3() {
-  forget "$steps/s3" || return
-  [ ! -e "$BACKUP_MOUNT/prune-due-s3" ] || { retried limited prune && rm "$BACKUP_MOUNT/prune-due-s3"; }
-}
-
-# Frees disk space by applying retention early. The first prune only deletes unused packs. Each later one repacks into
-# the space that the previous one freed.
-free_space() (
-  echo "restic: disk space is short; applying retention first"
-  rm -f "$BACKUP_MOUNT/ballast"
-  [ ! -e "$damaged" ] || exit 0
-  cache=--no-cache
-  touch "$BACKUP_MOUNT/prune-due"
-  forget "$steps/local" && retried limited prune --max-repack-size 0 || exit
-  before=-1
-  while [ "$(free_mib "$BACKUP_MOUNT")" -gt "$before" ]; do
-    before=$(free_mib "$BACKUP_MOUNT")
-    prune_local || exit
-    if room "$BACKUP_MOUNT" 2>/dev/null; then break; fi
-  done
-)
-
-# Creates the ballast file, which is deleted when the disk is full: restic must write a lock and an index before it
-# can free any space.
-keep_ballast() {
-  [ ! -e "$BACKUP_MOUNT/ballast" ] && [ "$(free_mib "$BACKUP_MOUNT")" -ge $((RESERVE_MIB + BALLAST_MIB)) ] || return 0
-  dd if=/dev/urandom of="$BACKUP_MOUNT/ballast" bs=1048576 count="$BALLAST_MIB" 2>/dev/null
-}
-
 # copy_rows FILE: copies the snapshots listed in FILE to S3. restic restarts an interrupted copy from the beginning,
 # so a copy that includes a base backup gets a full step timeout, unless a new base backup is waiting.
 copy_rows() {
@@ -176,60 +148,47 @@ copy() {
   list "$steps/s3" || return
   : >"$steps/newest"
   : >"$steps/backlog"
-  awk '!seen[$2 " " $3]++' "$steps/s3" "$steps/local" | newest_first | kept >"$steps/wanted" || return
-  awk -v steps="$steps" \
-    'FILENAME != ARGV[2] { there[$1]; next } $3 == "base" { bases++ } !($1 in there) { print >(steps (bases > 1 ? "/backlog" : "/newest")) }' \
-    "$steps/s3" "$steps/wanted"
-  copy_rows "$steps/newest" && cp "$steps/s3" "$steps/copied" && copy_rows "$steps/backlog"
+  awk '!seen[$2 " " $3]++' "$steps/s3" "$steps/local" | newest_first >"$steps/both"
+  kept "$steps/both" >"$steps/wanted" || return
+  awk -v steps="$steps" -v now="$(horizon)" 'FILENAME != ARGV[2] { there[$1]; next } $3 == "base" && $2 <= now { bases++ }
+    !($1 in there) { print >(steps (bases > 1 ? "/backlog" : "/newest")) }' "$steps/s3" "$steps/wanted"
+  copy_rows "$steps/newest" && record_copy && copy_rows "$steps/backlog" && record_copy
 }
 
-# Verifies one seventh of the local data, if a check is due. Damage is recorded in the file $damaged, and nothing is
-# removed locally or from S3 until the same part passes. An unfinished check counts neither as a pass nor as damage.
-check() {
-  last=0
-  part=1
-  read -r last part 2>/dev/null <"$BACKUP_MOUNT/checked"
-  [ ! -e "$damaged" ] || read -r part <"$damaged"
-  case $last in "" | *[!0-9]*) last=0 ;; esac
-  case $part in [1-7]) ;; *) part=1 ;; esac
-  [ -e "$damaged" ] || [ $(($(date +%s) - last)) -ge "$CHECK_SECONDS" ] || return 0
-  (cache=--no-cache; retried limited check --read-data-subset="$part/7") 2>"$errors"
-  status=$?
-  if [ "$status" = 0 ]; then
-    printf '%s %s\n' "$(date +%s)" $((part % 7 + 1)) >"$BACKUP_MOUNT/checked"
-    rm -f "$damaged"
-    : >"$steps/checked"
-    prune_is_due
-  elif [ "$status" = 124 ] || [ "$status" = 130 ] || [ "$status" = 143 ] ||
-    grep -q "already locked\|no space left" "$errors"; then
-    warn check-failed "the repository could not be checked in this run, the next one tries again"
-    [ ! -e "$damaged" ] ||
-      echo "part $part of 7 of the repository was found damaged and has not passed a check since: nothing is pruned; \
-keep the volume as it is, and see docs/guides/backup.md" >>"$steps/check-failed"
-  else
-    warn check-failed "part $part of 7 of the repository is damaged, so pruning is suspended: keep the volume as it is, and see docs/guides/backup.md"
-    printf '%s\n' "$part" >"$damaged.new" && mv "$damaged.new" "$damaged"
-  fi
-}
+# Tells the report task what S3 holds, unless it is damaged: new snapshots may reuse the damaged data.
+record_copy() { [ -e "$damaged-s3" ] || cp "$steps/s3" "$steps/copied"; }
 
-# Sets the deadline to the end of the backup interval, but at least two minutes from now.
+# new_step [COUNT]: sets the deadline to COUNT step timeouts from now (default 1).
+new_step() { deadline=$(($(date +%s) + ${1:-1} * STEP_SECONDS)); }
+
+# within_interval [DIVISOR]: sets the deadline to the end of the backup interval, or to a fraction of the time until
+# then, but at least two minutes from now.
 within_interval() {
-  deadline=$((began + RUN_SECONDS))
-  [ "$deadline" -ge $(($(date +%s) + 120)) ] || deadline=$(($(date +%s) + 120))
+  spent=$(($(date +%s) - began))
+  left=$(((RUN_SECONDS - (spent > 0 ? spent : 0)) / ${1:-1}))
+  deadline=$(($(date +%s) + (left > 120 ? left : 120)))
 }
 
-# maintain yes|no: copies to S3, checks the repository and applies retention. Failures are only warnings.
-# Pass yes at the end of a run, or no while a base backup is waiting, which skips the check and the S3 retention.
-maintain() {
+# copy_off_site yes|no: copies to S3, if that is configured. Pass no while a base backup is waiting.
+copy_off_site() {
   patient=$1
-  rm -f "$steps/copy-failed" "$steps/check-failed"
+  rm -f "$steps/copy-failed" "$steps/s3"
   within_interval
-  if [ -n "${S3_REPOSITORY:-}" ]; then in_s3 copy 2>"$errors" || warn copy-failed "no off-site copy in S3"; fi
-  within_interval
-  [ "$patient" = no ] || check
-  [ ! -e "$damaged" ] || return 0
-  expire_local 2>"$errors" || warn check-failed "old backups cannot be pruned, and the volume will fill up"
-  if [ "$patient" = yes ] && [ -n "${S3_REPOSITORY:-}" ] && [ ! -e "$steps/copy-failed" ]; then
-    in_s3 expire_s3 2>"$errors" || warn copy-failed "old backups cannot be pruned from S3"
+  [ -z "${S3_REPOSITORY:-}" ] || in_s3 copy 2>"$errors" || warn copy-failed "no off-site copy in S3"
+}
+
+# maintain yes|no: applies retention, and then checks the repositories, so that a slow check delays nothing else. Pass no
+# to skip the checks and the S3 retention. Failures are only warnings.
+maintain() {
+  rm -f "$steps/check-failed"
+  expire "$1"
+  if [ "$1" = yes ]; then
+    suspended=$(ls "$damaged" 2>/dev/null)
+    within_interval 2
+    check "" 7 "the repository"
+    [ -z "$suspended" ] || expire yes
+    within_interval
+    [ ! -e "$steps/s3" ] || in_s3 check_s3
   fi
+  report_damage
 }

@@ -1,7 +1,7 @@
 # shellcheck shell=sh
-# The backup job's main task, which runs in the restic image after backup-prelude.sh, backup-repository.sh and
-# backup-snapshots.sh. It stores the streams, writes the plan that the database and collect tasks wait for, stores a
-# base backup if one is due, and then maintains the repositories.
+# The backup job's main task, which runs in the restic image after backup-prelude.sh and the files of its functions. It
+# stores the streams, writes the plan that the database and collect tasks wait for, stores a base backup if one is due,
+# and then maintains the repositories.
 # shellcheck disable=SC2034,SC2154 # Variables are shared with the other fragments.
 
 set +e
@@ -12,9 +12,6 @@ warn() {
   cat "$errors" >&2
   printf '%s: %s\n' "$2" "$(tail -n 1 "$errors")" >>"$steps/$1"
 }
-
-# new_step [COUNT]: sets the deadline to COUNT step timeouts from now (default 1).
-new_step() { deadline=$(($(date +%s) + ${1:-1} * STEP_SECONDS)); }
 
 # in_time REASON: pauses one iteration of a polling loop, or fails with REASON once the deadline has passed.
 in_time() { [ "$(date +%s)" -lt "$deadline" ] || fail "$1"; sleep 0.2; }
@@ -34,7 +31,7 @@ export AWS_ACCESS_KEY_ID="${BACKUP_S3_KEY_ID:-}" AWS_SECRET_ACCESS_KEY="${BACKUP
 least_reserve=$RESERVE_MIB
 [ "$NODE" != "$DATA_NODE" ] || RESERVE_MIB=$DATA_NODE_RESERVE_MIB
 short=no
-if ! { room "$BACKUP_MOUNT" && room "$data"; } 2>/dev/null; then
+if [ "$(surplus_mib)" -lt 0 ] || ! room "$data" 2>/dev/null; then
   short=yes
   cache=--no-cache
   rm -f "$BACKUP_MOUNT/ballast"
@@ -80,6 +77,7 @@ cache=$with_cache
 if [ ! -e "$steps/plan" ]; then
   until [ -e "$steps/cluster" ]; do in_time "no cluster snapshots after $STEP_SECONDS s: see the log of the task collect"; done
   retire_streams
+  [ "$short" = no ] || { end_if_full "$(current_stream)"; retire_streams; }
   current=$(current_stream)
   if healthy "$current" && ! base_is_due "$current" && store_stream "$current"; then
     echo "$current" >"$steps/stream"
@@ -87,23 +85,37 @@ if [ ! -e "$steps/plan" ]; then
     plan stream "$current"
   else
     [ -z "$current" ] || store_rest "$current"
-    # Copy to S3 and apply retention now. If the data node is down or the disk is full, the base backup fails and
-    # Nomad stops this task, but both must still happen.
-    [ ! -s "$steps/local" ] || maintain no
+    # Copy to S3 and apply retention now, because Nomad stops this task if the base backup fails. If the previous one
+    # failed, this may go on for days, so the rest of the maintenance cannot wait either.
+    if [ -s "$steps/local" ]; then
+      copy_off_site no
+      if [ -e "$BACKUP_MOUNT/base-unfinished" ]; then maintain yes; else maintain no; fi
+    fi
+    touch "$BACKUP_MOUNT/base-unfinished"
     current=$(current_stream)
     healthy "$current" || current=
-    touch -d "@$(($(date +%s) - 120))" "$steps/before-base"
+    list_superseded "$current" >"$steps/superseded"
+    date +%s >"$steps/waiting"
     plan base "$current"
   fi
 fi
 
 # Wait for the base backup, store it, and link it to the stream.
 if [ ! -e "$steps/stored" ]; then
-  # Allow one step timeout each for copying Postgres, verifying the copy, and copying the objects.
-  new_step 3
+  cp "$steps/began" "$steps/refreshed"
   until [ -e "$steps/collected" ]; do
     # If another task ran out of disk space, free some before Nomad restarts that task.
-    if [ "$short" = no ] && grep -qs "MiB are free" "$steps/failed"; then short=yes; free_space; fi
+    if [ "$short" = no ] && grep -qs "MiB are free" "$steps/failed"; then short=yes; new_step; free_space; fi
+    # No other run starts meanwhile, so store and copy the stream at every interval. A failed collect task is about to
+    # replace the cluster snapshots.
+    if elapsed "$steps/refreshed" "$RUN_SECONDS" && ! grep -qs "^collect:" "$steps/failed"; then
+      date +%s >"$steps/refreshed"
+      new_step
+      [ -z "$(base_of "$(current_stream)")" ] || { store_rest "$(current_stream)" && copy_off_site no; }
+    fi
+    # Allow one step timeout each for copying Postgres, verifying the copy, and copying the objects. A restart of this
+    # task does not extend that, because Nomad restarts a slowly failing task forever.
+    deadline=$(($(cat "$steps/waiting") + 3 * STEP_SECONDS))
     in_time "the base backup was not collected in time: see the logs of the tasks database and collect"
   done
   new_step
@@ -112,10 +124,11 @@ if [ ! -e "$steps/stored" ]; then
   [ ! -e "$steps/linked" ] || adopt_base "$(planned stream)"
   [ -e "$steps/stream" ] || fact startedAt >"$steps/point"
   cp "$steps/base-summary" "$steps/stored"
-  rm -f "$BACKUP_MOUNT/base-due"
+  rm -f "$BACKUP_MOUNT/base-due" "$BACKUP_MOUNT/base-unfinished"
 fi
 rm -f "$BACKUP_MOUNT/accept-repository"
 
+copy_off_site yes
 maintain yes
 keep_ballast
 exit 0

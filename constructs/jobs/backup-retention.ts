@@ -2,7 +2,7 @@
  * The awk programs that decide which restic snapshots to keep. They use awk because not every restic image has jq. They
  * do not read the clock, so retention depends solely on the repository's contents.
  */
-import { BASE_TAG_PREFIXES, SNAPSHOT_TAG } from "../../contracts/backup";
+import { BASE_TAG_PREFIXES, RECOPIED_TAG, RETENTION_TAG_PREFIXES, SNAPSHOT_TAG } from "../../contracts/backup";
 import { STREAM_SNAPSHOT_TAG, TAG_PREFIXES } from "../../contracts/backup-stream";
 import { loadShellScript } from "../shell-script";
 
@@ -19,19 +19,31 @@ const AWK_EPOCH_FUNCTION = `function epoch(text,   year, month, days, zone, offs
 }
 `;
 
+/** The restic tags and tag prefixes of new snapshots, by their placeholders in the scripts. */
+export const TAG_PLACEHOLDERS: Readonly<Record<string, string>> = {
+  SNAPSHOT_TAG,
+  STREAM_SNAPSHOT_TAG,
+  RUN_PREFIX: TAG_PREFIXES.run,
+  STREAM_PREFIX: TAG_PREFIXES.stream,
+  FROM_PREFIX: TAG_PREFIXES.from,
+  BASE_PREFIX: TAG_PREFIXES.base,
+  UNTIL_PREFIX: TAG_PREFIXES.until,
+  STARTED_PREFIX: BASE_TAG_PREFIXES.started,
+  SYSTEM_PREFIX: BASE_TAG_PREFIXES.system,
+  STEP_PREFIX: TAG_PREFIXES.step,
+  ORDER_PREFIX: RETENTION_TAG_PREFIXES.order,
+  CONTENT_PREFIX: RETENTION_TAG_PREFIXES.content,
+  VERIFIED_LOCAL_PREFIX: RETENTION_TAG_PREFIXES.verifiedLocal,
+  VERIFIED_S3_PREFIX: RETENTION_TAG_PREFIXES.verifiedS3,
+  FALLBACK_PREFIX: RETENTION_TAG_PREFIXES.fallback,
+};
+
 /** An awk program that converts `restic snapshots --json` into a table with one row per snapshot. */
 export const TABLE_PROGRAM: string =
   AWK_EPOCH_FUNCTION +
   loadShellScript("constructs/jobs/backup-table.awk", {
-    SNAPSHOT_TAG,
-    STREAM_SNAPSHOT_TAG,
-    RUN_PREFIX: TAG_PREFIXES.run,
-    STREAM_PREFIX: TAG_PREFIXES.stream,
-    FROM_PREFIX: TAG_PREFIXES.from,
-    BASE_PREFIX: TAG_PREFIXES.base,
-    UNTIL_PREFIX: TAG_PREFIXES.until,
-    STARTED_PREFIX: BASE_TAG_PREFIXES.started,
-    SYSTEM_PREFIX: BASE_TAG_PREFIXES.system,
+    ...TAG_PLACEHOLDERS,
+    RECOPIED_TAG,
   });
 
 /** An awk program that reads the snapshot table, newest first, and prints the rows that the retention policy keeps. */

@@ -34,22 +34,30 @@ live_bases() { for file in "$streams"/*/@@BASE_FILE@@; do printf '%s ' "$(cat "$
 healthy() {
   [ -n "$1" ] && [ "$NODE" != "$DATA_NODE" ] && [ ! -e "$streams/$1/@@ENDED_FILE@@" ] || return 1
   marked=$(seconds "$(field time "$streams/$1/@@MARK_FILE@@" 2>/dev/null)") &&
-    [ $(($(date +%s) - marked)) -le "$MAX_LAG_SECONDS" ]
+    [ $(($(date +%s) - marked)) -le "$MAX_LAG_SECONDS" ] && [ "$marked" -le "$(horizon)" ]
 }
 
-# base_is_due STREAM: succeeds if a base backup was requested, or if the stream's base backup is too old or missing
-# from this repository.
+# base_column STREAM COLUMN: prints a column of the row of a stream's base backup.
+base_column() { awk -v run="$(base_of "$1")" -v n="$2" '$3 == "base" && $4 == run { print $n; exit }' "$steps/local"; }
+
+# base_is_due STREAM: succeeds if a base backup was requested, or if the stream's base backup is too old, dated in the
+# future, or missing from this repository.
 base_is_due() {
   [ ! -e "$BACKUP_MOUNT/base-due" ] || return 0
-  taken=$(seconds "$(awk -v run="$(base_of "$1")" '$3 == "base" && $4 == run { print $8; exit }' "$steps/local")") || return 0
-  [ $(($(date +%s) - taken)) -ge "$BASE_SECONDS" ]
+  taken=$(seconds "$(base_column "$1" 8)") && from=$(seconds "$(base_column "$1" 6)") || return 0
+  [ $(($(date +%s) - taken)) -ge "$BASE_SECONDS" ] || [ $((taken > from ? taken : from)) -gt "$(horizon)" ]
 }
 
-# snapshot SUMMARY-FILE ARGUMENT...: runs restic backup, saves its summary, and refreshes the snapshot table.
+# optional_tag PREFIX VALUE: prints a comma and the tag, unless VALUE is empty.
+optional_tag() { [ -z "$2" ] || echo ",$1$2"; }
+
+# snapshot SUMMARY-FILE MIB TAGS ARGUMENT...: runs restic backup while MIB is free, saves its summary, and refreshes the
+# snapshot table. Every snapshot names the verified backups, for the retention of other nodes.
 snapshot() {
-  summary=$1
-  shift
-  retried limited backup --json --quiet --host "$SNAPSHOT_HOST" "$@" >"$steps/said" || return
+  summary=$1 keep_free=$2
+  tags=$3$(optional_tag @@VERIFIED_LOCAL_PREFIX@@ "$(verified local)")$(optional_tag @@VERIFIED_S3_PREFIX@@ "$(verified s3)")
+  shift 3
+  retried guarded "$keep_free" backup --json --quiet --host "$SNAPSHOT_HOST" --tag "$tags" "$@" >"$steps/said" || return
   grep '"message_type":"summary"' "$steps/said" | tail -n 1 >"$summary.new"
   grep -q '"snapshot_id":"[0-9a-f]' "$summary.new" ||
     { echo "restic did not report a snapshot id; it needs version 0.14 or later" >&2; return 1; }
@@ -57,6 +65,7 @@ snapshot() {
 }
 
 # link_into FOLDER: hard-links the files named on stdin into FOLDER.
+# shellcheck disable=SC2016 # The inner shell expands them.
 link_into() { xargs -r sh -c 'ln "$@" "$0"' "$1"; }
 
 # stage STREAM: hard-links a stream's files into $staged, so that restic reads a fixed set while the stream changes.
@@ -74,15 +83,30 @@ stage() (
     sed 'p;s/\.json$//' "$steps/files" | link_into "$staged/@@OBJECTS_FOLDER@@"
 )
 
+# content STREAM: prints a hash that changes with a stream's files. WAL also arrives while the mark stands still.
+content() (
+  cd "$streams/$1" || exit
+  { cat @@MARK_FILE@@; ls @@WAL_FOLDER@@ @@OBJECTS_FOLDER@@; cat @@WAL_FOLDER@@/*.partial; } 2>/dev/null | sha256sum | cut -c 1-16
+)
+
+# next_order STREAM: prints the Unix time, or a higher number if one of the stream's snapshots has reached it.
+next_order() {
+  awk -v stream="$1" -v order="$(date +%s)" '$3 == "stream" && $5 == stream && $11 >= order { order = int($11) + 1 }
+    END { printf "%.0f", order }' "$steps/local"
+}
+
 # snapshot_stream STREAM: stages a stream and takes its snapshot. Hard-linking changes a file's ctime, which restic
-# must ignore in order to skip unchanged files.
+# must ignore in order to skip unchanged files. It may use half of the reserve, because a stream that has filled the
+# disk can only be deleted once it is stored.
 snapshot_stream() {
-  (RESERVE_MIB=$least_reserve; room "$BACKUP_MOUNT") && stage "$1" || return
+  hash=$(content "$1")
+  room_above $((least_reserve / 2)) && stage "$1" || return
   until=$(field time "$staged/@@MARK_FILE@@")
   seconds "$until" >/dev/null || { echo "its @@MARK_FILE@@ has no time" >&2; return 1; }
-  snapshot "$steps/stream-summary" --ignore-ctime \
-    --tag "@@STREAM_SNAPSHOT_TAG@@,@@STREAM_PREFIX@@$1,@@BASE_PREFIX@@$(base_of "$1"),@@UNTIL_PREFIX@@$until" \
-    "$staged" "$data/cluster" || return
+  tags=@@STREAM_SNAPSHOT_TAG@@,@@STREAM_PREFIX@@$1,@@BASE_PREFIX@@$(base_of "$1"),@@UNTIL_PREFIX@@$until
+  tags=$tags,@@ORDER_PREFIX@@$(next_order "$1"),@@CONTENT_PREFIX@@$hash
+  tags=$tags$(optional_tag @@STEP_PREFIX@@ "$(field step "$staged/@@MARK_FILE@@")")
+  snapshot "$steps/stream-summary" $((least_reserve / 2)) "$tags" --ignore-ctime "$staged" "$data/cluster" || return
   echo "$until" >"$steps/point"
 }
 
@@ -95,22 +119,31 @@ store_stream() {
   return "$outcome"
 }
 
-# store_rest STREAM: stores a stream, unless its latest mark is already stored, or it has no base backup and so
+# store_rest STREAM: stores a stream, unless its content is already stored, or it has no base backup and so
 # cannot be restored.
 store_rest() {
   [ -n "$(base_of "$1")" ] || return 0
-  awk -v run="$(base_of "$1")" -v until="$(field time "$streams/$1/@@MARK_FILE@@")" \
-    '$3 == "stream" && $4 == run && $7 == until { found = 1 } END { exit !found }' "$steps/local" ||
+  awk -v run="$(base_of "$1")" -v hash="x$(content "$1")" \
+    '$3 == "stream" && $4 == run && "x" $15 == hash { found = 1 } END { exit !found }' "$steps/local" ||
     store_stream "$1"
 }
 
 # finished STREAM: succeeds if a stream receives no more data. A folder that sorts after the current stream belongs to
 # a stream that is just starting.
 finished() {
-  [ "$NODE" != "$DATA_NODE" ] || return 0
-  [ "$1" != "$(current_stream)" ] || return 1
-  [ -e "$streams/$1/@@ENDED_FILE@@" ] ||
+  [ "$NODE" != "$DATA_NODE" ] && [ ! -e "$streams/$1/@@ENDED_FILE@@" ] || return 0
+  [ "$1" != "$(current_stream)" ] &&
     [ "$(printf '%s\n' "$1" "$(current_stream)" | LC_ALL=C sort | head -n 1)" = "$1" ]
+}
+
+# end_if_full STREAM: ends a stalled stream whose own files take the space that its receiver waits for. Only a base
+# backup would trim them, and there is no space for one.
+end_if_full() {
+  [ -n "$1" ] && [ -d "$streams/$1" ] && ! finished "$1" && ! healthy "$1" && [ ! -e "$damaged" ] &&
+    [ "$(surplus_mib)" -lt 0 ] && store_rest "$1" &&
+    [ $(($(surplus_mib) + $(du -sk "$streams/$1" | cut -f 1) / 1024)) -ge 0 ] || return 0
+  echo "it filled the backup disk" >"$streams/$1/@@ENDED_FILE@@"
+  echo "the stream $1 filled the backup disk and was ended. Fix: docs/guides/disk-space.md" >>"$steps/stream-warning"
 }
 
 # Stores each finished stream and deletes its folder. Nothing is deleted while the repository is damaged.
@@ -119,9 +152,12 @@ retire_streams() {
     id=$(basename "$folder")
     # shellcheck disable=SC2015 # The stream is skipped if any of the conditions fails.
     [ -d "$folder" ] && finished "$id" && store_rest "$id" && [ ! -e "$damaged" ] || continue
-    [ "$id" != "$(current_stream)" ] || rm -f "$streams/@@CURRENT_STREAM_FILE@@"
     # Delete the base file first, so that a partly deleted folder is neither stored nor restored.
-    rm -f "$folder/@@BASE_FILE@@" && rm -rf "$folder"
+    rm -f "$folder/@@BASE_FILE@@" || continue
+    [ "$NODE" != "$DATA_NODE" ] || [ "$id" != "$(current_stream)" ] || rm -f "$streams/@@CURRENT_STREAM_FILE@@"
+    # The receiver needs the rest of the current stream's folder to begin the next stream.
+    rm -rf "${folder:?}/@@WAL_FOLDER@@" "${folder:?}/@@OBJECTS_FOLDER@@"
+    [ "$id" = "$(current_stream)" ] || rm -rf "$folder"
   done
 }
 
@@ -171,16 +207,17 @@ store_base() {
   room "$BACKUP_MOUNT" 2>/dev/null || free_space
   run "not enough disk space for another backup" room "$BACKUP_MOUNT"
   tags=@@SNAPSHOT_TAG@@,@@RUN_PREFIX@@$NOMAD_ALLOC_ID,@@STARTED_PREFIX@@$(fact startedAt),@@SYSTEM_PREFIX@@$(fact systemIdentifier)
+  [ "$NODE" != "$DATA_NODE" ] || tags=$tags,@@FALLBACK_PREFIX@@$NODE
   rm -f "$steps/linked"
   if [ -z "$1" ]; then
     :
   elif from=$(link_time "$1" 2>"$errors"); then
-    tags=$tags,@@STREAM_PREFIX@@$1,@@FROM_PREFIX@@$from
+    tags=$tags,@@STREAM_PREFIX@@$1,@@FROM_PREFIX@@$from$(optional_tag @@STEP_PREFIX@@ "$(field step "$steps/mark")")
     : >"$steps/linked"
   else
     warn stream-warning "the stream $1 does not continue the base backup"
   fi
-  run "the backup cannot be stored" snapshot "$steps/base-summary" --tag "$tags" \
+  run "the backup cannot be stored" snapshot "$steps/base-summary" "$RESERVE_MIB" "$tags" \
     "$data/postgres" "$data/objects" "$data/objects.jsonl" "$data/cluster" "$data/manifest.json"
 }
 
@@ -189,6 +226,13 @@ cache_manifest() {
   cached=$BACKUP_MOUNT/manifests/$(awk -v run="$NOMAD_ALLOC_ID" '$3 == "base" && $4 == run { print $1; exit }' "$steps/local").json
   mkdir -p "$BACKUP_MOUNT/manifests" && cp "$data/manifest.json" "$cached.new" && mv "$cached.new" "$cached"
 }
+
+# list_superseded STREAM: lists the mirrored objects that a base backup will include. It runs before that backup begins,
+# because after a clock step, later objects may have earlier times.
+list_superseded() (
+  touch -d "@$(($(date +%s) - 120))" "$steps/before-base"
+  cd "$streams/$1/@@OBJECTS_FOLDER@@" 2>/dev/null && find . -type f -name '*.json' ! -newer "$steps/before-base"
+)
 
 # adopt_base STREAM: makes this run the stream's base backup, and deletes the WAL and objects that it supersedes.
 # It is safe to interrupt: until the base file is replaced, the folder still has everything since the old base backup.
@@ -206,7 +250,7 @@ adopt_base() {
   # Objects mirrored before the base backup began are included in it. An object exists only while its .json does,
   # so that file is deleted first.
   [ ! -d "$folder/@@OBJECTS_FOLDER@@" ] || (cd "$folder/@@OBJECTS_FOLDER@@" &&
-    find . -type f -name '*.json' ! -newer "$steps/before-base" | sed 'p;s/\.json$//' | xargs -r rm -f)
+    sed 'p;s/\.json$//' "$steps/superseded" | xargs -r rm -f)
   prune_is_due
   store_stream "$1" && echo "$1" >"$steps/stream"
 }

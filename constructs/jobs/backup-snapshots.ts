@@ -1,12 +1,6 @@
-import { BASE_TAG_PREFIXES, SNAPSHOT_TAG } from "../../contracts/backup";
-import {
-  CURRENT_STREAM_FILE,
-  STREAM_FILES,
-  STREAM_SNAPSHOT_TAG,
-  STREAMS_FOLDER,
-  TAG_PREFIXES,
-} from "../../contracts/backup-stream";
+import { CURRENT_STREAM_FILE, STREAM_FILES, STREAMS_FOLDER } from "../../contracts/backup-stream";
 import { loadShellScript } from "../shell-script";
+import { TAG_PLACEHOLDERS } from "./backup-retention";
 
 /**
  * Shell functions of the backup job's `restic` task that store base backups and WAL streams as restic snapshots, and
@@ -21,13 +15,5 @@ export const SNAPSHOT_FUNCTIONS: string = loadShellScript("constructs/jobs/backu
   MARK_FILE: STREAM_FILES.mark,
   BASE_FILE: STREAM_FILES.base,
   ENDED_FILE: STREAM_FILES.ended,
-  SNAPSHOT_TAG,
-  STREAM_SNAPSHOT_TAG,
-  RUN_PREFIX: TAG_PREFIXES.run,
-  STREAM_PREFIX: TAG_PREFIXES.stream,
-  FROM_PREFIX: TAG_PREFIXES.from,
-  BASE_PREFIX: TAG_PREFIXES.base,
-  UNTIL_PREFIX: TAG_PREFIXES.until,
-  STARTED_PREFIX: BASE_TAG_PREFIXES.started,
-  SYSTEM_PREFIX: BASE_TAG_PREFIXES.system,
+  ...TAG_PLACEHOLDERS,
 });

@@ -2,6 +2,7 @@
 # also reads. "-" marks an absent value. The columns are:
 #
 #   1 id  2 time (epoch)  3 base|stream  4 run id of the base  5 stream  6 from  7 until  8 started  9 system  10 pinned
+#   11 order (default: time)  12 verified locally  13 verified from S3  14 fallback node  15 content
 #
 # A snapshot is pinned if it has a tag that the backup job does not set.
 #
@@ -25,6 +26,12 @@ function tag(prefix,   i) {
     known = 1
     row = tag(kind == "base" ? "@@RUN_PREFIX@@" : "@@BASE_PREFIX@@") " " tag("@@STREAM_PREFIX@@") " " \
       tag("@@FROM_PREFIX@@") " " tag("@@UNTIL_PREFIX@@") " " tag("@@STARTED_PREFIX@@") " " tag("@@SYSTEM_PREFIX@@")
-    printf "%s %.6f %s %s %s\n", id, epoch(substr(text, 1, index(text, "\"") - 1)), kind, row, (known < total ? "pinned" : "-")
+    time = sprintf("%.6f", epoch(substr(text, 1, index(text, "\"") - 1)))
+    order = tag("@@ORDER_PREFIX@@")
+    more = (order == "-" ? time : order) " " tag("@@VERIFIED_LOCAL_PREFIX@@") " " tag("@@VERIFIED_S3_PREFIX@@") " " \
+      tag("@@FALLBACK_PREFIX@@") " " tag("@@CONTENT_PREFIX@@")
+    tag("@@STEP_PREFIX@@")
+    tag("@@RECOPIED_TAG@@")
+    print id, time, kind, row, (known < total ? "pinned" : "-"), more
   }
 }

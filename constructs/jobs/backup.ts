@@ -44,6 +44,7 @@ const BALLAST_MIB = "128";
  * requires.
  */
 const MAX_CLOCK_SKEW = Duration.minutes(2);
+const RESTIC_MEMORY = Size.mebibytes(512);
 const VAULT_CA_PATH = "local/vault-ca.pem";
 
 export function backupJob(env: Environment, lock: ImageLock): JobSpec {
@@ -245,6 +246,10 @@ function resticTask(env: Environment, lock: ImageLock): TaskSpec {
       // receiver is stopped.
       DATA_NODE_RESERVE_MIB: String(Number(RESERVE_MIB) + Math.ceil(maxSlotWal.bytes / 2 ** 20)),
       BALLAST_MIB,
+      // Go does not know the task's memory limit, and lets the heap grow to twice its live size. restic also allocates
+      // buffers for each core.
+      GOMEMLIMIT: `${RESTIC_MEMORY.mib * 0.75}MiB`,
+      GOMAXPROCS: "2",
       CHECK_SECONDS: String(checkEvery.seconds),
       STEP_SECONDS: String(STEP_TIMEOUT.seconds),
       RESERVE_MIB,
@@ -257,7 +262,7 @@ function resticTask(env: Environment, lock: ImageLock): TaskSpec {
       scriptTemplate("restic", RESTIC_SCRIPT),
       secretEnvTemplate(env, JOBS.backup, ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"]),
     ],
-    resources: { cpuMhz: 300, memory: Size.mebibytes(512), memoryMax: Size.gibibytes(1) },
+    resources: { cpuMhz: 300, memory: RESTIC_MEMORY, memoryMax: Size.gibibytes(1) },
     mount: { volume: "backups", destination: BACKUP_MOUNT },
   };
 }

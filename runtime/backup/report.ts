@@ -2,9 +2,10 @@
  * The backup job's `report` task, which ends every run, including a failed one. Records the outcome in a Nomad variable
  * for the guardian and the operator, and sends alerts.
  */
-import { sendAlert, sendHeartbeat, type AlertSecrets } from "../guardian/alert-destination";
-import { sendHttpRequest, describeError, tryParseJson, type HttpResponse } from "../guardian/http";
-import type { NomadAccess, BackupRunFolder, BackupStepContext, BackupSettings } from "./run";
+import { sendHeartbeat } from "../guardian/alert-destination";
+import { describeError, tryParseJson } from "../guardian/http";
+import { sendAlertWithRetries, StatusVariable, type BackupStatusItems, type ReportTaskCredentials } from "./publish";
+import type { BackupRunFolder, BackupStepContext, BackupSettings } from "./run";
 import {
   latestIsoTimestamp,
   newestRecoveryPoint,
@@ -12,20 +13,11 @@ import {
   findGapFreeRecoveryStart,
 } from "./snapshot-table";
 
-const NOMAD_TIMEOUT_MS = 10_000;
-const MAX_ATTEMPTS = 5;
+/** A recovery point further ahead of this node's clock was left by a clock step. */
+const MAX_CLOCK_SKEW_MS = 120_000;
 const MAX_REASON_LENGTH = 400;
 /** Placeholder for a restic repository id that an earlier release did not record in the status. */
 const UNRECORDED_REPOSITORY_ID = "-";
-
-/** Credentials for writing the backup status to Nomad and for sending alerts. */
-export interface ReportTaskCredentials {
-  nomad: NomadAccess;
-  alertSecrets: AlertSecrets;
-}
-
-/** Items of the Nomad variable that holds the backup status (BackupStatus in contracts/backup.ts). */
-export type BackupStatusItems = Record<string, string>;
 
 interface RunOutcome {
   items: BackupStatusItems;
@@ -39,36 +31,41 @@ interface ResticSummary {
   total_bytes_processed?: number;
 }
 
-interface NomadVariable {
-  Items?: BackupStatusItems;
-  ModifyIndex?: number;
-}
-
 /** Computes the new backup status from the previous status and this run's step files. */
 export function computeRunOutcome(
   run: BackupRunFolder,
-  before: BackupStatusItems,
+  previous: BackupStatusItems,
   { now, copies, dataNode, backupNode }: Pick<BackupSettings, "copies" | "dataNode" | "backupNode"> & { now: number },
 ): RunOutcome {
   const at = new Date(now).toISOString();
+  const before = withoutFutureTimes(previous, now);
+  const table = (name: string) => parseSnapshotTable(run.read(name), now + MAX_CLOCK_SKEW_MS);
+  const checked = run.read("checked") === undefined ? before.checked : at;
   const line = (name: string) => run.read(name)?.trim();
   const summary: ResticSummary | undefined = tryParseJson(run.read("stored") ?? "");
   const node = line("node") ?? backupNode;
   const repository = line("repository") ?? "";
   const expected = expectedRepositories(before, dataNode, backupNode);
   const mismatch = repositoryMismatchMessage(run, expected[node], repository);
-  const copied = copies ? (newestRecoveryPoint(parseSnapshotTable(run.read("copied"))) ?? before.copied) : undefined;
+  const copied = copies ? (newestRecoveryPoint(table("copied")) ?? before.copied) : undefined;
+  const storageWarnings = [
+    run.read("check-failed"),
+    run.read("stream-warning"),
+    copies ? run.read("copy-failed") : undefined,
+  ];
   if (!summary?.snapshot_id) {
     // A backup run whose base backup failed may still have stored a restic snapshot of the backup stream, and copied it
     // to S3.
     const failure = failureReason(run);
     const recoveryPoint = mismatch
       ? before.recoveryPoint
-      : latestIsoTimestamp([before.recoveryPoint, newestRecoveryPoint(parseSnapshotTable(run.read("local")))]);
+      : latestIsoTimestamp([before.recoveryPoint, newestRecoveryPoint(table("local"))]);
+    const warning = joinWarnings(storageWarnings) ?? before.warning;
+    // The failure has already paged, so a warning alerts only when it appears, not whenever its figures change.
     return {
-      items: omitUndefined({ ...before, recoveryPoint, copied, lastFailure: at, failure }),
+      items: omitUndefined({ ...before, recoveryPoint, copied, checked, warning, lastFailure: at, failure }),
       failure,
-      warning: undefined,
+      warning: before.warning === undefined ? warning : undefined,
     };
   }
   // If this run used an unexpected restic repository, keep the expected id in the status, so that the next run detects
@@ -84,17 +81,8 @@ export function computeRunOutcome(
       ? `the run was on the data node, because ${backupNode} is unavailable: there is no continuous backup, ` +
         `and ${copies ? "only S3 holds a backup" : "no backup is"} outside ${dataNode}`
       : undefined;
-  const warnings = [
-    fallback,
-    run.read("warnings"),
-    run.read("stream-warning"),
-    copies ? run.read("copy-failed") : undefined,
-    run.read("check-failed"),
-  ]
-    .flatMap((text) => (text ?? "").split("\n"))
-    .filter(Boolean);
-  const warning = warnings.length > 0 ? [...new Set(warnings)].join("; ").slice(0, MAX_REASON_LENGTH) : undefined;
-  const snapshots = parseSnapshotTable(run.read("local"));
+  const warning = joinWarnings([fallback, ...storageWarnings, run.read("warnings")]);
+  const snapshots = table("local");
   const stream = line("stream");
   const items = omitUndefined({
     ...before,
@@ -114,11 +102,29 @@ export function computeRunOutcome(
     recoverableFrom: stream && findGapFreeRecoveryStart(snapshots, stream),
     warning,
     copied,
-    checked: run.read("checked") === undefined ? before.checked : at,
+    checked,
     firstSuccess: before.firstSuccess ?? at,
     firstCopy: copied && (before.firstCopy ?? at),
   });
   return { items, failure: undefined, warning };
+}
+
+function joinWarnings(texts: readonly (string | undefined)[]): string | undefined {
+  const lines = texts.flatMap((text) => (text ?? "").split("\n")).filter(Boolean);
+  return [...new Set(lines)].join("; ").slice(0, MAX_REASON_LENGTH) || undefined;
+}
+
+/**
+ * Corrects a status that was written before the clock stepped back. Its events move to just before this run. Its future
+ * recovery points are removed, because they would look fresh while backups fail.
+ */
+function withoutFutureTimes(status: BackupStatusItems, now: number): BackupStatusItems {
+  const items = { ...status };
+  for (const name of ["lastSuccess", "lastFailure", "checked", "firstSuccess", "firstCopy"])
+    if (Date.parse(items[name]) >= now) items[name] = new Date(now - 1).toISOString();
+  for (const name of ["recoveryPoint", "copied", "base"])
+    if (Date.parse(items[name]) > now + MAX_CLOCK_SKEW_MS) delete items[name];
+  return items;
 }
 
 function omitUndefined(items: Record<string, string | undefined>): BackupStatusItems {
@@ -200,90 +206,4 @@ export async function runReportStep(
       : `failed: ${failure}`,
   );
   return failure === undefined;
-}
-
-/** The Nomad variable that holds the backup status. Updates use check-and-set, and are retried. */
-class StatusVariable {
-  private readonly namespace: string;
-  private readonly path: string;
-  private readonly nomad: NomadAccess;
-  private readonly pauseMs: number;
-
-  constructor(
-    { namespace, statusVariable }: BackupSettings,
-    { nomad }: ReportTaskCredentials,
-    { pauseMs = 2_000 }: BackupStepContext,
-  ) {
-    this.namespace = namespace;
-    this.path = statusVariable;
-    this.nomad = nomad;
-    this.pauseMs = pauseMs;
-  }
-
-  async update(
-    change: (items: BackupStatusItems) => RunOutcome,
-  ): Promise<{ before: BackupStatusItems; after: RunOutcome }> {
-    for (let attempt = 1; ; attempt += 1) {
-      try {
-        const read = await this.request("GET", "");
-        if (read.status !== 200 && read.status !== 404)
-          throw new Error(`Nomad answered ${read.status} to reading ${this.path}`);
-        const variable: NomadVariable | undefined = read.status === 200 ? tryParseJson(read.text) : undefined;
-        const before = variable?.Items ?? {};
-        const after = change(before);
-        const written = await this.request(
-          "PUT",
-          `&cas=${variable?.ModifyIndex ?? 0}`,
-          JSON.stringify({ Namespace: this.namespace, Path: this.path, Items: after.items }),
-        );
-        if (written.status !== 200)
-          throw new Error(
-            `Nomad answered ${written.status} to writing ${this.path}${written.status === 403 ? ": deploy foundation, which grants that to the job" : ""}`,
-          );
-        return { before, after };
-      } catch (error) {
-        if (attempt === MAX_ATTEMPTS) throw error;
-        await new Promise((resolve) => setTimeout(resolve, this.pauseMs * attempt));
-      }
-    }
-  }
-
-  private request(method: string, query: string, body?: string): Promise<HttpResponse> {
-    const { socketPath, address, token } = this.nomad;
-    return sendHttpRequest(
-      `${socketPath ? "http://nomad" : address}/v1/var/${this.path}?namespace=${encodeURIComponent(this.namespace)}${query}`,
-      { method, headers: { "x-nomad-token": token }, body, socketPath, timeoutMs: NOMAD_TIMEOUT_MS },
-    );
-  }
-}
-
-async function sendAlertWithRetries(
-  { environment, namespace, alerts }: BackupSettings,
-  { alertSecrets }: ReportTaskCredentials,
-  { now, log, pauseMs = 2_000 }: BackupStepContext,
-  severity: string,
-  summary: string,
-  items: BackupStatusItems,
-): Promise<void> {
-  const body = {
-    source: "gvfx-backup",
-    environment,
-    namespace,
-    at: new Date(now()).toISOString(),
-    kind: "backup",
-    severity,
-    summary,
-    ...items,
-  };
-  // Retry a failed delivery, because later runs do not repeat the alert.
-  for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
-    try {
-      return await sendAlert(alerts, alertSecrets, body);
-    } catch (error) {
-      log(
-        `the alert cannot be delivered${attempt < MAX_ATTEMPTS ? ", and is sent again" : ""}: ${describeError(error)}`,
-      );
-      if (attempt < MAX_ATTEMPTS) await new Promise((resolve) => setTimeout(resolve, pauseMs * attempt));
-    }
-  }
 }

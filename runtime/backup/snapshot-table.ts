@@ -19,7 +19,9 @@ interface RecoverableRange {
   until: string;
 }
 
-export function parseSnapshotTable(table = ""): SnapshotRow[] {
+/** @param horizon epoch ms. Later times were left by a clock step, and are omitted. */
+export function parseSnapshotTable(table = "", horizon = Infinity): SnapshotRow[] {
+  const past = (time: string | undefined) => (Date.parse(time ?? "") > horizon ? undefined : time);
   return table
     .split("\n")
     .filter(Boolean)
@@ -27,7 +29,7 @@ export function parseSnapshotTable(table = ""): SnapshotRow[] {
       const [, , kind, run, stream, from, until, started] = line
         .split(" ")
         .map((value) => (value === "-" ? undefined : value));
-      return { kind, run, stream, from, until, started };
+      return { kind, run, stream, from: past(from), until: past(until), started: past(started) };
     });
 }
 

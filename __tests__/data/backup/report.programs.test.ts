@@ -51,6 +51,7 @@ test("a success writes recovery point, snapshot and size to the status, and send
   expect(status()).toEqual({
     recoveryPoint: RECOVERY_POINT,
     lastSuccess: expect.stringMatching(/Z$/),
+    firstSuccess: status()!.lastSuccess,
     snapshot: "6a1f0c22",
     bytes: "12345",
     seconds: expect.stringMatching(/^\d+$/),
@@ -186,6 +187,42 @@ test("only a check that finds no damage updates the time of the last successful 
   folder.write("steps/check-failed", "the repository is damaged: pack 12 is not what it was\n");
   await report();
   expect(status()).toMatchObject({ checked, warning: expect.stringContaining("the repository is damaged") });
+});
+
+test("the times of the first success and the first copy are recorded once", async () => {
+  writeStoredRun();
+  await report({ copies: true });
+  const firstSuccess = status()!.lastSuccess;
+  expect(status()).not.toHaveProperty("firstCopy");
+  folder.write("steps/copied", baseRow("b1", RECOVERY_POINT));
+  await report({ copies: true });
+  const firstCopy = status()!.lastSuccess;
+  await report({ copies: true });
+  expect(status()).toMatchObject({ firstSuccess, firstCopy });
+});
+
+test("planted: times from before the clock stepped back hide no failure, and freeze no recovery point", async () => {
+  writeStoredRun();
+  await report();
+  const future = new Date(Date.now() + 600_000).toISOString();
+  for (const item of ["lastSuccess", "firstSuccess", "checked", "recoveryPoint", "copied"])
+    services.variable!.Items[item] = future;
+  rmSync(join(folder.steps, "stored"));
+  for (const name of ["local", "copied"])
+    folder.write(`steps/${name}`, baseRow("b0", future) + baseRow("b1", RECOVERY_POINT));
+  for (let n = 0; n < 2; n++) await report({ copies: true });
+  expect(status()).toMatchObject({ recoveryPoint: RECOVERY_POINT, copied: RECOVERY_POINT });
+  expect(Object.values(status()!)).not.toContain(future);
+  expect([status()!.lastFailure! > status()!.lastSuccess!, services.alerts.length]).toEqual([true, 1]);
+});
+
+test("a failed run reports damage too", async () => {
+  folder.write("steps/check-failed", "the off-site repository is damaged\n");
+  await report();
+  expect([status()?.warning, services.alerts.map(({ severity }) => severity)]).toEqual([
+    "the off-site repository is damaged",
+    ["critical", "warning"],
+  ]);
 });
 
 test("two concurrent reports lose no update", async () => {

@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { RESTIC_SCRIPT } from "../../../constructs/jobs/backup-scripts";
 import { writeDumpResult } from "./bundled-program";
+import { createCheapRepository } from "./cheap-repository";
 import type { RunFolder } from "./run-folder";
 
 export const resticMissing = (): string | undefined =>
@@ -41,6 +42,38 @@ export class ResticTask {
     this.writeBaseBackup("one");
   }
 
+  /** Creates both repositories in advance, with keys that open quickly. */
+  withRepositories(): this {
+    for (const path of [this.local, this.remote]) createCheapRepository(path, "the key");
+    return this;
+  }
+
+  /** Puts a test double before a program in the task's PATH. `script` runs first, then the real program. */
+  intercept(program: string, script: string): void {
+    mkdirSync(join(this.folder.root, "doubles"), { recursive: true });
+    const text = `#!/bin/sh\nPATH='${process.env.PATH}'\n${script}\nexec ${program} "$@"\n`;
+    writeFileSync(join(this.folder.root, "doubles", program), text, { mode: 0o755 });
+  }
+
+  /** Runs the task until it waits for a base backup, and stops it there, as Nomad does when `database` fails. */
+  startWithoutDatabase(env: Readonly<Record<string, string>> = {}): void {
+    this.intercept("sleep", `[ ! -e ${this.folder.steps}/plan ] || kill $PPID`);
+    this.start(env, { databaseAnswers: false });
+    this.intercept("sleep", "");
+  }
+
+  /** Returns the run ids of a repository's base backups, oldest first. */
+  bases(repository: string): string[] {
+    return this.snapshots(repository).flatMap(({ tags }) => (tags[0] === "gvfx" ? [tags[1].slice("run:".length)] : []));
+  }
+
+  /** Returns a file's content in each stream snapshot of a repository. */
+  streamed(repository: string, path: string): string[] {
+    return this.snapshots(repository)
+      .filter(({ tags }) => tags[0] === "gvfx-stream")
+      .map(({ id }) => this.restic(repository, "--no-lock", "dump", id, join(this.volume, "staged", path)).stdout);
+  }
+
   /** Writes the files of a fake base backup that starts in the given WAL segment. */
   writeBaseBackup(content: string | Buffer, segment = 2): void {
     for (const [path, text] of [
@@ -65,6 +98,7 @@ export class ResticTask {
       this.folder.write("steps/collected", "");
     }
     return this.folder.runScript("sh", RESTIC_SCRIPT, {
+      PATH: `${join(this.folder.root, "doubles")}:${process.env.PATH}`,
       NOMAD_ALLOC_ID: `run-${this.runs}`,
       BACKUP_MOUNT: this.volume,
       RESTIC_REPOSITORY: this.local,

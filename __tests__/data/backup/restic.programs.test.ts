@@ -18,10 +18,11 @@ describeUnless(resticMissing(), "the repository", () => {
   let task: ResticTask;
   beforeEach(() => {
     folder = new RunFolder();
-    task = new ResticTask(folder);
+    task = new ResticTask(folder).withRepositories();
   });
   afterEach(() => folder.remove());
 
+  const removeRepositories = () => [task.local, task.remote].forEach((path) => rmSync(path, { recursive: true }));
   const local = () => task.local;
   const remoteRepository = () => task.remote;
   const s3 = () => task.s3;
@@ -32,6 +33,7 @@ describeUnless(resticMissing(), "the repository", () => {
   const snapshots = (repository: string) => task.snapshots(repository);
 
   test("is created if missing, holds every part of a run, and is checked on the first day only", () => {
+    removeRepositories();
     expect(store()).toMatchObject({ status: 0, stdout: expect.stringContaining("creating an empty one") });
     expect(JSON.parse(folder.readStep("stored")!)).toMatchObject({
       message_type: "summary",
@@ -316,6 +318,7 @@ describeUnless(resticMissing(), "the repository", () => {
   });
 
   test("creates a matching off-site copy, and keeps it up to date", () => {
+    removeRepositories();
     expect(store(s3())).toMatchObject({ status: 0 });
     expect([folder.readStep("copied"), folder.readStep("copy-failed")]).toEqual([
       expect.stringContaining(" base run-1 "),
@@ -331,6 +334,7 @@ describeUnless(resticMissing(), "the repository", () => {
   });
 
   test("after a total loss the new repository splits files like S3, and S3 keeps the old backups", () => {
+    removeRepositories();
     expect(store(s3()).status).toBe(0);
     nextRun();
     rmSync(task.volume, { recursive: true });
@@ -342,6 +346,7 @@ describeUnless(resticMissing(), "the repository", () => {
   });
 
   test("a failed off-site copy is recorded, but does not fail the run", () => {
+    removeRepositories();
     expect(store({ ...s3(), BACKUP_S3_SECRET_KEY: "" }).status).toBe(0);
     expect([folder.readStep("copied"), folder.readStep("copy-failed")]).toEqual([
       undefined,

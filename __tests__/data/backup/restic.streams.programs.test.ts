@@ -20,7 +20,7 @@ describeUnless(resticMissing(), "a run beside a stream", () => {
   let receiver: ReceiverDouble;
   beforeEach(() => {
     folder = new RunFolder();
-    task = new ResticTask(folder);
+    task = new ResticTask(folder).withRepositories();
     writeFileSync(join(task.volume, "checked"), `${Math.floor(Date.now() / 1000)} 1\n`);
   });
   afterEach(async () => {

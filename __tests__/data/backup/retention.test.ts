@@ -135,3 +135,34 @@ test("a stream snapshot whose base is in the other repository stays for keepWal"
     keptSnapshots([streamSnapshot("old", 0), streamSnapshot("recent", 3 * DAY), baseSnapshot("b", 4 * DAY)]),
   ).toEqual(["b", "recent+"]);
 });
+
+const withTags = (snapshot: ListedSnapshot, ...tags: string[]): ListedSnapshot => ({
+  ...snapshot,
+  tags: [...snapshot.tags, ...tags],
+});
+
+test("keeps the verified base with its stream; one that was verified from S3 only there", () => {
+  const policy = { keepWal: DAY, verifiedLocal: "d1", verifiedS3: "d0" };
+  expect(keptSnapshots(dailyBackups(4), policy)).toEqual(["d3", "d3+", "d1", "d1+"]);
+  expect(keptSnapshots(dailyBackups(4), { ...policy, offSite: 1 })).toEqual(["d3", "d3+", "d1", "d1+", "d0", "d0+"]);
+});
+
+test("keeps the newest existing base that a tag names as verified, and a snapshot with that tag", () => {
+  const all = Object.entries({ a: "gone", b: "a", c: "b", d: "b", e: "gone", f: "gone" }).map(([name, verified], n) =>
+    withTags(baseSnapshot(name, n), `verified-local:${verified}`),
+  );
+  expect(keptSnapshots(all, { keepLast: 1, verifiedLocal: "gone" })).toEqual(["f", "d", "b"]);
+});
+
+test("the stream snapshot with the highest order wins, whatever its times", () => {
+  const streams = [
+    withTags(streamSnapshot("b", 900, "ahead"), "order:9"),
+    withTags(streamSnapshot("b", 400, "newest"), "order:10"),
+  ];
+  expect(keptSnapshots([baseSnapshot("b", 0), ...streams])).toEqual(["b", "newest"]);
+});
+
+test("backups dated in the future displace none", () => {
+  const all = [...dailyBackups(1), ...dailyBackups(1, 300), baseSnapshot("now", 2 * DAY)];
+  expect(keptSnapshots(all, { keepWal: DAY, now: START + 2 * DAY })).toEqual(["d300", "d300+", "now", "d0", "d0+"]);
+});
