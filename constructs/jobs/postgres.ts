@@ -77,6 +77,10 @@ export function walArguments(maxSlotWal: Size): string[] {
     // Compress full-page images, the part of the WAL that grows with the database's size instead of the write volume.
     "-c",
     "wal_compression=on",
+    // The first change to a page after a checkpoint logs the whole page, so fewer checkpoints mean less WAL to back up.
+    // max_wal_size keeps its default of 1 GiB: it bounds crash recovery, and how far a slot can exceed its limit.
+    "-c",
+    "checkpoint_timeout=30min",
   ];
 }
 

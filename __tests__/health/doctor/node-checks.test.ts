@@ -1,3 +1,4 @@
+import { forecastDisk } from "../../../contracts/disk-forecast";
 import { Duration } from "../../../contracts/units";
 import type { FileFacts } from "../../../scripts/health/doctor/probe/facts";
 import type { X509Certificate } from "node:crypto";
@@ -126,6 +127,21 @@ describe("disk space", () => {
       detail:
         "59.9 GiB free for /var/lib/nomad, /var/lib/consul, /var/lib/docker, /srv/gvfx, which need 60.0 GiB (/dev/sda1 on /)",
     });
+  });
+
+  test.each([
+    ["dataNode", dataNode],
+    ["backupNode", otherNode],
+  ] as const)("%s warns below the forecast; used space counts once it is deployed", (role, node) => {
+    const forecast = 36 + forecastDisk(5 * 2 ** 30, env.dataPlane.backup)[role].total / 2 ** 30;
+    const outcome = (free: number, marked: boolean) => {
+      const disks = [...needed.keys()].map((path) => ({ ...disk(path, free, "/"), usedBytes: 2 ** 30 }));
+      return diskSpaceOutcome(env, node, facts({ disks, marked }));
+    };
+    const passed = { verdict: "pass", detail: expect.any(String) };
+    expect([outcome(forecast + 0.1, false), outcome(forecast - 0.1, true)]).toEqual([passed, passed]);
+    const warned = { verdict: "pass", warning: true };
+    expect([outcome(forecast - 0.1, false), outcome(forecast - 1.1, true)]).toMatchObject([warned, warned]);
   });
 
   test.each([

@@ -45,6 +45,8 @@ export const MIN_VOLUME_DISK_SPACE = Size.gibibytes(20);
  * `maxSlotWal` to disk when it catches up, and a backup run stores that WAL again.
  */
 export const MIN_BACKUP_DISK_SPACE = Size.gibibytes(32);
+/** Size of the migrated data that the disk forecast assumes. Doctor runs before the data move, so it cannot measure it. */
+export const ASSUMED_DATA_SIZE = Size.gibibytes(5);
 /** Minimum fraction of free inodes. Without free inodes, writes fail as if the disk were full. */
 export const MIN_FREE_INODE_FRACTION = 0.1;
 

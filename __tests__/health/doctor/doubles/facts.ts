@@ -27,7 +27,7 @@ export function dnsHeader(code: number, answers: number): number[] {
 }
 
 export function disk(path: string, freeGiB: number, filesystem = path): DiskFacts {
-  return { path, existing: path, filesystem, freeBytes: freeGiB * GIB, freeInodes: 0.9 };
+  return { path, existing: path, filesystem, freeBytes: freeGiB * GIB, usedBytes: 0, freeInodes: 0.9 };
 }
 
 export const goodFacts: NodeFacts = {

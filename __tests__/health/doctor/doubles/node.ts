@@ -55,7 +55,7 @@ export function fakeNodeState(number: number): FakeNodeState {
       'tcp LISTEN 0 4096 127.0.0.53%lo:53 0.0.0.0:* users:(("systemd-resolve",pid=500,fd=13))',
     ],
     docker: "27.3.1",
-    freeGiB: 100,
+    freeGiB: 500,
     writes: [0.001],
     architecture: "x86_64",
     routes: {},

@@ -1,10 +1,12 @@
 /** Checks a node's disk space, inodes, synchronous write latency and volumes folder. */
+import { forecastDisk } from "../../../../contracts/disk-forecast";
 import { Size, type Duration } from "../../../../contracts/units";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import type { DiskFacts, NodeFacts } from "../probe/facts";
 import { volumesRoot, type ProbedNode } from "../probe/plan";
 import {
+  ASSUMED_DATA_SIZE,
   MIN_BACKUP_DISK_SPACE,
   MIN_CONSUL_DISK_SPACE,
   MIN_FREE_INODE_FRACTION,
@@ -14,7 +16,7 @@ import {
   MAX_SYNC_LATENCY_P99,
   MIN_VOLUME_DISK_SPACE,
 } from "../thresholds";
-import { GRANT_SUDO_FIX } from "../check";
+import { GRANT_SUDO_FIX, passWithWarning } from "../check";
 import { percentile } from "../../../command/collections";
 
 /** Returns the free space required at each path on a node. */
@@ -35,7 +37,22 @@ export function requiredFreeSpace(
   ]);
 }
 
-/** Checks free space and inodes. The requirements of paths on the same filesystem are added together. */
+/** Returns the bytes that each path of a node is forecast to need at the app's measured write rates. */
+function forecastSpace(env: Environment, node: ProbedNode, required: ReadonlyMap<string, Size>): Map<string, number> {
+  const space = new Map([...required].map(([path, { bytes }]) => [path, bytes]));
+  const volumes = volumesRoot(env, node);
+  if (!volumes) return space;
+  const { dataNode, backupNode } = forecastDisk(ASSUMED_DATA_SIZE.bytes, env.dataPlane.backup);
+  if (node.holdsData) return space.set(volumes, dataNode.total);
+  // Backup runs and rehearsals keep their copies in allocation folders.
+  const copies = backupNode.runCopy + backupNode.rehearsalCopy;
+  return space.set(volumes, backupNode.total - copies).set(env.nomad.dataDir, space.get(env.nomad.dataDir)! + copies);
+}
+
+/**
+ * Checks free space and inodes. The requirements of paths on the same filesystem are added together. A disk that is
+ * enough to start with, but smaller than the forecast, gets a warning.
+ */
 export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: NodeFacts): CheckOutcome {
   const needed = requiredFreeSpace(env, node, facts.dockerRoot);
   const filesystems = new Map<string, { readonly disk: DiskFacts; readonly paths: string[]; needed: Size }>();
@@ -76,6 +93,19 @@ export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: Node
     return inconclusive(
       `the disk of ${unseen.join(", ")} could not be measured`,
       `On ${node.name}: df -h ${unseen.join(" ")}`,
+    );
+  const forecast = forecastSpace(env, node, needed);
+  const outgrown = measured.flatMap(({ disk, paths }) => {
+    const bytes = paths.reduce((sum, path) => sum + forecast.get(path)!, 0);
+    // A deployed node already holds a part of the forecast, so its whole disk counts. `gvfx status` follows its growth.
+    const available = disk.freeBytes + (facts.marked ? disk.usedBytes : 0);
+    const has = `${formatGibibytes(available)} ${facts.marked ? "in total" : "free"}`;
+    return available < bytes ? `${has} for ${paths.join(", ")}, forecast to need ${formatGibibytes(bytes)}` : [];
+  });
+  if (outgrown.length > 0)
+    return passWithWarning(
+      outgrown.join("; "),
+      `Enlarge the disk of ${node.name}, or keep less market data and fewer backups: docs/guides/disk-space.md`,
     );
   return pass(
     measured.map(({ disk, paths }) => `${formatGibibytes(disk.freeBytes)} free for ${paths.join(", ")}`).join("; "),

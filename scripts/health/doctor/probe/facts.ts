@@ -32,6 +32,7 @@ export interface DiskFacts {
   /** Identifies the filesystem, as "<device> on <mount point>". */
   readonly filesystem: string;
   readonly freeBytes: number;
+  readonly usedBytes: number;
   /** Fraction of inodes that are free, from 0 to 1; undefined if the filesystem does not report inodes. */
   readonly freeInodes: number | undefined;
 }

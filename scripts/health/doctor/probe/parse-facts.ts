@@ -187,7 +187,7 @@ function parseCertificates(text: string): X509Certificate[] {
 
 /** Parses one line each of `df -Pk` and `df -Pi`: device, total, used, available, percentage, mount point. */
 function diskFacts(path: string, existing: string, blocks = "", inodes = ""): DiskFacts[] {
-  const [device, , , available] = blocks.split(" ");
+  const [device, , used, available] = blocks.split(" ");
   const mount = blocks.split(" ").slice(5).join(" ");
   if (!Number.isFinite(Number(available)) || !mount) return [];
   const [, totalInodes, , freeInodes] = inodes.split(" ").map(Number);
@@ -197,6 +197,7 @@ function diskFacts(path: string, existing: string, blocks = "", inodes = ""): Di
       existing,
       filesystem: `${device} on ${mount}`,
       freeBytes: Number(available) * 1024,
+      usedBytes: Number(used) * 1024,
       freeInodes: totalInodes > 0 ? freeInodes / totalInodes : undefined,
     },
   ];
