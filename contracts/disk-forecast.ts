@@ -1,0 +1,88 @@
+/** Forecasts the disk space of the data node and the backup node. docs/guides/disk-space.md explains each term. */
+import { Duration, Size } from "./units";
+import { BACKUP_DISK_RESERVE } from "./volumes";
+
+export interface WriteRates {
+  /** Growth of the database, indexes included, before any trimming. */
+  readonly growthPerDay: Size;
+  readonly walPerDay: Size;
+  /** Bytes that restic stores per byte of the database, and per byte of WAL. */
+  readonly compression: { readonly data: number; readonly wal: number };
+}
+
+/** Rates of the real app with the default pairs and market data in Postgres (docs/reference/measured.md). */
+export const REFERENCE_RATES: WriteRates = {
+  growthPerDay: Size.mebibytes(1_200),
+  walPerDay: Size.mebibytes(7_500),
+  compression: { data: 0.13, wal: 0.27 },
+};
+
+/** Days of growth that market data occupies if it is trimmed weekly to 30 days. Indexes reuse space a week late. */
+export const TRIMMED_GROWTH_DAYS = 40;
+/** WAL written per byte that a trim deletes and vacuums. */
+const TRIM_WAL_RATIO = 0.6;
+/** restic stores whole chunks of about 1.5 MiB, and some 16 tables and indexes change in two places each. */
+const CHUNK_OVERHEAD = Size.mebibytes(48);
+/** Postgres's max_wal_size. The WAL can exceed maxSlotWal by that much, because only a checkpoint enforces it. */
+const MAX_WAL_SIZE = Size.gibibytes(1);
+const DAY_SECONDS = Duration.hours(24).seconds;
+
+/** The fields of `dataPlane.backup` that determine disk use. */
+export interface RetentionSettings {
+  readonly baseEvery: Duration;
+  readonly keepWal: Duration;
+  readonly keepDaily: number;
+  readonly keepWeekly: number;
+  readonly maxSlotWal: Size;
+}
+
+/** Peak disk use in bytes, without images, logs and metrics. The off-site copy is as large as `repository`. */
+export interface DiskForecast {
+  readonly dataNode: Readonly<Record<"data" | "wal" | "reserve" | "total", number>>;
+  readonly backupNode: Readonly<
+    Record<"repository" | "stream" | "runCopy" | "rehearsalCopy" | "reserve" | "total", number>
+  >;
+}
+
+/**
+ * Returns the peak disk use once retention is full.
+ * @param dataBytes current size of Postgres and the object store
+ * @param growthDays days of growth to add. @default the level at which trimmed market data stays
+ */
+export function forecastDisk(
+  dataBytes: number,
+  settings: RetentionSettings,
+  { growthPerDay, walPerDay, compression }: WriteRates = REFERENCE_RATES,
+  growthDays: number = TRIMMED_GROWTH_DAYS,
+): DiskForecast {
+  const data = dataBytes + growthPerDay.bytes * growthDays;
+  const baseDays = settings.baseEvery.seconds / DAY_SECONDS;
+  // Retention keeps whole streams, and the newest fills up before the oldest is pruned.
+  const streams = Math.ceil(settings.keepWal.seconds / settings.baseEvery.seconds) + 1;
+  const walOf = (days: number): number =>
+    walPerDay.bytes * days + Math.ceil(days / 7) * 7 * growthPerDay.bytes * TRIM_WAL_RATIO;
+
+  // An older base backup adds the pages that changed until the next: once when written, and once when trimmed.
+  let [bases, coveredDays] = [data, 0];
+  for (const [everyDays, untilDays] of [
+    [baseDays, streams * baseDays],
+    [Math.max(baseDays, 1), Math.max(baseDays, 1) * settings.keepDaily],
+    [Math.max(baseDays, 7), Math.max(baseDays, 7) * (settings.keepWeekly - 1)],
+  ]) {
+    const count = Math.max(0, Math.ceil((untilDays - coveredDays) / everyDays));
+    bases += count * Math.min(data, 2 * growthPerDay.bytes * everyDays + CHUNK_OVERHEAD.bytes);
+    coveredDays += count * everyDays;
+  }
+
+  const repository = bases * compression.data + walOf(streams * baseDays) * compression.wal;
+  const stream = walOf(baseDays);
+  const reserve = BACKUP_DISK_RESERVE.bytes;
+  return {
+    dataNode: withTotal({ data, wal: settings.maxSlotWal.plus(MAX_WAL_SIZE).bytes, reserve }),
+    backupNode: withTotal({ repository, stream, runCopy: data, rehearsalCopy: data + stream, reserve }),
+  };
+}
+
+function withTotal<Parts extends Record<string, number>>(parts: Parts): Parts & { total: number } {
+  return { ...parts, total: Math.ceil(Object.values(parts).reduce((sum, bytes) => sum + bytes)) };
+}
