@@ -45,6 +45,8 @@ jest.setTimeout(120_000);
       0o755,
     );
     symlinkSync(join(__dirname, "doubles/docker.mjs"), at("programs/docker"));
+    // A double of the image's server, which is only asked for its version.
+    writeFileSync(at("programs/postgres"), "#!/bin/sh\necho 'postgres (PostgreSQL) 17.6'\n", { mode: 0o755 });
     put("run/alloc/data/manifest.json", JSON.stringify(manifest(), null, 2));
     const env = { PATH: process.env.PATH, RESTIC_REPOSITORY: at("repository"), RESTIC_PASSWORD: KEY, TZ: "UTC" };
     const restic = (...args: string[]) =>

@@ -221,7 +221,7 @@ describe("scripts", () => {
       }),
     ];
     const starts = scripts.map((text) => text.split("\n").filter((line) => line.includes("docker run ")));
-    expect(starts.map(({ length }) => length)).toEqual([1, 1, 1, 1, 1, 2]);
+    expect(starts.map(({ length }) => length)).toEqual([1, 1, 1, 1, 2, 2]);
     expect(starts.flat().filter((line) => !line.includes(DOCKER_RUN_LABEL_OPTION))).toEqual([]);
   });
 });

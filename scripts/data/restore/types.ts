@@ -245,7 +245,8 @@ export function inPlaceRestoreCommandLine(
 ): string {
   const time = point.replay ? ` --to ${point.replay.to.toISOString()}` : "";
   const accept = point.accept ? ` ${formatAcceptOption(point.accept)}` : "";
-  return `${gvfx} data restore --in-place --snapshot ${shortSnapshotId(point)}${time}${accept} --from ${from.kind === "s3" ? "s3" : from.node} --to ${target} --confirm ${environment}`;
+  const place = from.kind === "s3" ? "s3" : from.node;
+  return `${gvfx} data restore --in-place --snapshot ${shortSnapshotId(point)}${time}${accept} --from ${place} --to ${target} --confirm ${environment}`;
 }
 
 /** Returns the command line that removes the folders that restores left on a node. */
