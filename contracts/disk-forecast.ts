@@ -21,8 +21,8 @@ export const REFERENCE_RATES: WriteRates = {
 export const TRIMMED_GROWTH_DAYS = 40;
 /** WAL written per byte that a trim deletes and vacuums. */
 const TRIM_WAL_RATIO = 0.6;
-/** restic stores whole chunks of about 1.5 MiB, and some 16 tables and indexes change in two places each. */
-const CHUNK_OVERHEAD = Size.mebibytes(48);
+/** restic stores whole chunks of about 1.5 MiB, and some 16 tables and indexes each receive new rows in one place. */
+const CHUNK_OVERHEAD = Size.mebibytes(24);
 /** Postgres's max_wal_size. The WAL can exceed maxSlotWal by that much, because only a checkpoint enforces it. */
 const MAX_WAL_SIZE = Size.gibibytes(1);
 const DAY_SECONDS = Duration.hours(24).seconds;
