@@ -32,20 +32,20 @@ const INTERVAL = Duration.hours(1);
 const RETRY_DELAY = Duration.hours(6);
 /** Timeout of each step. A rehearsal is throttled, so it gets several times as long as a backup's step. */
 const STEP_TIMEOUT = Duration.hours(6);
-/** Limits of each task. They are also the job's limits, because only one task runs at a time. */
-const LIMITS = { cpuMhz: 500, memory: Size.mebibytes(256), memoryMax: Size.gibibytes(1) };
+const MEMORY = { memory: Size.mebibytes(256), memoryMax: Size.gibibytes(1) };
 const MOUNT = { volume: "backups", destination: BACKUP_MOUNT };
 
-const SHARED_TASK_SETTINGS = {
+/** Each task's limits are also the job's, because only one task runs at a time. */
+const sharedTaskSettings = (env: Environment): Omit<TaskSpec, "name" | "image"> => ({
   user: "root",
   killSignal: "SIGTERM",
   // A rehearsal only changes its own copy, so it has nothing to finish.
   killTimeout: Duration.seconds(5),
   dnsServer: NODE_TAILNET_ADDRESS,
   init: true,
-  resources: LIMITS,
+  resources: { cpuMhz: env.dataPlane.backup.rehearsalCpuMhz, ...MEMORY },
   cpuHardLimit: true,
-} as const satisfies Partial<TaskSpec>;
+});
 const SCRIPT_ENV = { STEP_SECONDS: String(STEP_TIMEOUT.seconds), RESERVE_MIB: String(BACKUP_DISK_RESERVE.mib) };
 
 export function backupRehearsalJob(env: Environment, lock: ImageLock): JobSpec {
@@ -57,7 +57,7 @@ export function backupRehearsalJob(env: Environment, lock: ImageLock): JobSpec {
     priority: PRIORITY.backup,
     rationale:
       `every ${INTERVAL}: rehearses one repository, if that is due; ` +
-      `at most ${LIMITS.cpuMhz} MHz and ${LIMITS.memoryMax}, and never on the data node: trading must not slow down`,
+      `a hard CPU limit, and never on the data node: trading must not slow down`,
     group: {
       kind: "periodic",
       name: "rehearsal",
@@ -72,17 +72,16 @@ export function backupRehearsalJob(env: Environment, lock: ImageLock): JobSpec {
   };
 }
 
-function taskScript(task: "fetch" | "database", values?: Readonly<Record<string, string>>): string {
+function scriptPrelude(task: string): string {
   return [
     loadShellScript("constructs/jobs/backup-prelude.sh", { TASK: task }),
     loadShellScript("constructs/jobs/rehearsal-prelude.sh", { TASK: task }),
-    loadShellScript(`constructs/jobs/rehearsal-${task}.sh`, values),
   ].join("");
 }
 
 function fetchTask(env: Environment, lock: ImageLock): TaskSpec {
   const { s3, baseEvery, rehearseS3Every } = env.dataPlane.backup;
-  const script = taskScript("fetch", {
+  const script = loadShellScript("constructs/jobs/rehearsal-fetch.sh", {
     TABLE_PROGRAM,
     REHEARSAL_DUE_FILE,
     REHEARSED_FILE_PREFIX,
@@ -91,7 +90,7 @@ function fetchTask(env: Environment, lock: ImageLock): TaskSpec {
     STREAM_PATH: STREAM_SNAPSHOT_PATHS.stream,
   });
   return {
-    ...SHARED_TASK_SETTINGS,
+    ...sharedTaskSettings(env),
     ...secretAccess(env, JOBS.backupRehearsal),
     name: "fetch",
     hook: "prestart",
@@ -108,13 +107,13 @@ function fetchTask(env: Environment, lock: ImageLock): TaskSpec {
       S3_SECONDS: String(rehearseS3Every.seconds),
       RETRY_SECONDS: String(RETRY_DELAY.seconds),
       // Go does not read the container's limits.
-      GOMEMLIMIT: `${LIMITS.memoryMax.mib * 0.75}MiB`,
+      GOMEMLIMIT: `${MEMORY.memoryMax.mib * 0.75}MiB`,
       GOMAXPROCS: "1",
       ...(s3 ? { S3_REPOSITORY: s3.repository, S3_REGION: s3.region } : {}),
     },
     templates: [
       backupKeyTemplate(env),
-      scriptTemplate("fetch", script),
+      scriptTemplate("fetch", scriptPrelude("fetch") + script),
       secretEnvTemplate(env, JOBS.backupRehearsal, ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"]),
     ],
     mount: MOUNT,
@@ -124,13 +123,13 @@ function fetchTask(env: Environment, lock: ImageLock): TaskSpec {
 /** Returns the task that starts Postgres on the restored files. It has no secrets, and cannot reach the repository. */
 function databaseTask(env: Environment, lock: ImageLock): TaskSpec {
   return {
-    ...SHARED_TASK_SETTINGS,
+    ...sharedTaskSettings(env),
     name: "database",
     image: imageReference(env.images.postgres, lock.postgres),
     entrypoint: ["/bin/bash", "/local/database.sh"],
     env: { ...SCRIPT_ENV, CONVEX_DATABASE: convexDatabase(env.dataPlane.convexInstance) },
     templates: [
-      scriptTemplate("database", taskScript("database")),
+      scriptTemplate("database", scriptPrelude("database") + loadShellScript("constructs/jobs/rehearsal-database.sh")),
       scriptTemplate("check-relations", CHECK_RELATIONS_SCRIPT),
       scriptTemplate("check-pages", CHECK_PAGES_SCRIPT),
       { data: CONVEX_FINGERPRINT_SQL, destination: "local/convex.sql" },
@@ -147,7 +146,7 @@ function reportTask(env: Environment, lock: ImageLock): TaskSpec {
     alerts: { destination, ...(format ? { format } : {}) },
   };
   return {
-    ...SHARED_TASK_SETTINGS,
+    ...sharedTaskSettings(env),
     ...secretAccess(env, JOBS.backupRehearsal),
     name: "report",
     hook: "poststop",

@@ -27,12 +27,11 @@ add_stream_wal() {
   done
 }
 
-# Prints the position of the last commit up to the mark's time; later rows may name objects that the stream lacks.
-# Fails unless the WAL is unbroken up to the mark.
+# find_last_commit LSN TIME: prints the position of the last commit up to both. Fails unless the WAL reaches LSN.
 find_last_commit() {
   bounded pg_waldump --path "$PGDATA/pg_wal" --rmgr Transaction --timeline "$(field timeline base/manifest.json)" \
-    --start "$(field checkpointLsn base/manifest.json)" --end "$(field lsn stream/mark.json)" |
-    awk -v limit="$(field time stream/mark.json | tr T ' ' | tr -d Z)" '
+    --start "$(field checkpointLsn base/manifest.json)" --end "$1" |
+    awk -v limit="$(echo "$2" | tr T ' ' | tr -d Z)" '
       match($0, /desc: COMMIT [0-9-]+ [0-9:.]+/) && substr($0, RSTART + 13, RLENGTH - 13) <= limit {
         match($0, /lsn: [0-9A-F\/]+/)
         last = substr($0, RSTART + 5, RLENGTH - 5)
@@ -78,11 +77,18 @@ run "Postgres's files differ from their manifest" bounded pg_verifybackup --quie
 target=recovery_target=immediate
 if [ -d "$restored/stream" ]; then
   run "the stream has no WAL" add_stream_wal
-  run "the WAL is missing or corrupt" find_last_commit >"$steps/last-commit"
-  commit=$(cat "$steps/last-commit")
-  if [ -n "$commit" ] && (($(position "$commit") >= $(position "$(field endLsn base/manifest.json)"))); then
-    target=recovery_target_lsn=$commit
+  end=$(position "$(field endLsn base/manifest.json)")
+  # Rows from after the mark's time may name objects that the stream lacks.
+  run "the WAL is missing or corrupt" \
+    find_last_commit "$(field lsn stream/mark.json)" "$(field time stream/mark.json)" >"$steps/commits"
+  # Commits from before the clock stepped back are included, whatever their time.
+  step=$(field step stream/mark.json)
+  if [ -n "$step" ] && (($(position "${step%@*}") > end)); then
+    run "the WAL is missing or corrupt" find_last_commit "${step%@*}" 9999-12-31 >>"$steps/commits"
   fi
+  for commit in $(<"$steps/commits"); do
+    if (($(position "$commit") >= end)); then end=$(position "$commit") target=recovery_target_lsn=$commit; fi
+  done
 fi
 run "Postgres does not start on the restored files" recover "$target"
 run "tables or indexes did not pass their check" check check-relations --heapallindexed

@@ -24,10 +24,12 @@ find_newest() {
   timeout 300 restic --no-lock --no-cache snapshots --json --host "$SNAPSHOT_HOST" >"$steps/snapshots" ||
     { [ -s "$errors" ] || echo "no answer within 300 s" >&2; return 1; }
   awk '@@TABLE_PROGRAM@@' "$steps/snapshots" | LC_ALL=C sort -k 2,2r >"$steps/table"
-  base=$(awk '$3 == "base" { print $1; exit }' "$steps/table")
+  # A backup from the future, left by a clock step, must not hide those that follow it.
+  base=$(awk -v now="$(date +%s)" '$3 == "base" { id = $1; if ($2 <= now + 1) exit } END { print id }' "$steps/table")
   [ -n "$base" ] || { echo "it holds no base backup" >&2; return 1; }
-  run=$(awk '$3 == "base" { print $4; exit }' "$steps/table")
-  stream=$(awk -v run="$run" '$3 == "stream" && $4 == run { print $1; exit }' "$steps/table")
+  run=$(awk -v base="x$base" '"x" $1 == base { print $4 }' "$steps/table")
+  stream=$(awk -v run="$run" '$3 == "stream" && $4 == run && $11 > order + 0 { order = $11; id = $1 } END { print id }' \
+    "$steps/table")
 }
 
 # is_due REPOSITORY: selects the repository, and succeeds if it needs a rehearsal.

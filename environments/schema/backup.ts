@@ -45,6 +45,8 @@ export const backupSchema = z.strictObject({
    * after every base backup.
    */
   rehearseS3Every: duration("7d"),
+  /** CPU limit of a restore rehearsal, in MHz. Nomad reserves it on the backup node while one runs. */
+  rehearsalCpuMhz: withExample(z.number().int().min(100), 500),
   /**
    * Off-site copy in S3-compatible storage. Requires the secrets `BACKUP_S3_KEY_ID` and
    * `BACKUP_S3_SECRET_KEY`. If omitted, there is no off-site copy.

@@ -205,6 +205,7 @@ export function defaultsFor(file: unknown) {
         objectRetention: "30d",
         checkEvery: "24h",
         rehearseS3Every: "7d",
+        rehearsalCpuMhz: 500,
         clusterSnapshots: {
           consul: {
             permitted: false,

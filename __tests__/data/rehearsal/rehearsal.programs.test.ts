@@ -166,6 +166,18 @@ describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not 
     expect(readFileSync(at("volume/verified-local"), "utf8")).toBe("a\n");
   });
 
+  test("replays the commits from before a clock step, although their times are after the mark's", async () => {
+    const time = "2020-01-01T00:00:00.000Z";
+    damage(inStream("mark.json"), (content) => {
+      const { lsn } = JSON.parse(String(content));
+      return JSON.stringify({ time, lsn, step: `${lsn}@${time}` });
+    });
+    store();
+    await rehearse();
+    // Only the very last commit names this object.
+    expect(status()!.localFailure).toMatch(/names convex-files\/u-4/);
+  });
+
   test("passes a base backup of an earlier release, which has no tags and no stream", async () => {
     createCheapRepository(at("volume/restic"), KEY);
     const { startedAt } = backup.seal();
