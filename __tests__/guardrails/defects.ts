@@ -470,6 +470,7 @@ export const DEFECTS: readonly (readonly [rule: string, defect: string, key: Job
   ["checked-services", "a limit on rescheduling", "worker", { [`${GROUP}.ReschedulePolicy.Unlimited`]: false }],
   ["checked-services", "no reschedule policy", "api", { [`${GROUP}.ReschedulePolicy`]: undefined }],
   ["checked-services", "no update policy", "api", { [`${GROUP}.Update`]: undefined }],
+  ["checked-services", "a service with a hard CPU limit", "worker", { [`${TASK}.Config.cpu_hard_limit`]: true }],
   ["checked-services", "no reason for the timings", "api", { "Meta.rationale": " " }],
   [
     "checked-services",

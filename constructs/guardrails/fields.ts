@@ -58,6 +58,7 @@ const DOCKER_CONFIG_FIELDS = fields({
   args: listOf("text"),
   ports: listOf("text"),
   init: "boolean",
+  cpu_hard_limit: "boolean",
 });
 
 const TASK_FIELDS = fields({

@@ -89,7 +89,7 @@ export const JOB_RULES: readonly JobRule[] = [
   },
   {
     id: "checked-services",
-    rule: "A service has a health check, a rationale for its timings, and restart, reschedule and update policies. A batch job has a rationale and a restart policy",
+    rule: "A service has a health check, a rationale for its timings, and restart, reschedule and update policies, but no hard CPU limit. A batch job has a rationale and a restart policy",
     defects: [
       "a service without health check",
       "a check that outlasts its interval",
@@ -99,6 +99,7 @@ export const JOB_RULES: readonly JobRule[] = [
       "a limit on rescheduling",
       "no reschedule policy",
       "no update policy",
+      "a service with a hard CPU limit",
       "no reason for the timings",
       "a job of no stated type without a reschedule policy",
       "a batch job without restart policy",
@@ -128,6 +129,9 @@ export const JOB_RULES: readonly JobRule[] = [
           job.ID !== JOBS.backupStream &&
           !group.Services?.length &&
           "registers no service, so nothing checks it. Fix: add one with a Probe",
+        !isBatch(job) &&
+          (group.Tasks ?? []).some((task) => task.Config?.cpu_hard_limit) &&
+          "has a hard CPU limit: throttling would delay its health checks and lease renewals. Fix: remove cpuHardLimit",
         !isBatch(job) && Object.keys(group.Update ?? {}).length === 0 && "has no update policy. Fix: add one",
         !isBatch(job) &&
           job.Type !== "system" &&

@@ -126,7 +126,7 @@ job "gvfx-backup-stream" {
           : "$${STREAMS_FOLDER:?}" "$${POSTGRES_SERVER:?}" "$${WAL_SLOT:?}" "$${STREAM_SLOT_PREFIX:?}" "$${RESERVE_MIB:?}" "$${TIMEOUT_SECONDS:?}"
           export PGPASSWORD=$BACKUP_DB_PASSWORD LC_ALL=C TZ=UTC
 
-          readonly TICK_SECONDS=0.5
+          readonly TICK_SECONDS=0.5 TICKS_PER_SECOND=2
           readonly TICKS_PER_SEGMENT_CHECK=120
           readonly MARGIN_MIB=128
           readonly CONNECTION="$POSTGRES_SERVER application_name=gvfx-backup-stream connect_timeout=5 tcp_user_timeout=$${TIMEOUT_SECONDS}000
@@ -244,13 +244,14 @@ job "gvfx-backup-stream" {
               break_stream "stream.json is missing or damaged on the backup node"
             system=$${BASH_REMATCH[1]} timeline=$${BASH_REMATCH[2]}
             parse_lsn "$${BASH_REMATCH[3]}"
-            mark_time='' mark_position=$bytes
+            mark_time='' mark_step='' mark_position=$bytes
             read_line "$folder/mark.json"
             if [[ $line =~ \"time\":\"([^\"]+)\",\"lsn\":\"([0-9A-F]+/[0-9A-F]+)\" ]]; then
               mark_time=$${BASH_REMATCH[1]}
               parse_lsn "$${BASH_REMATCH[2]}"
               mark_position=$bytes
             fi
+            if [[ $line =~ ,\"step\":\"[^\"]+\" ]]; then mark_step=$${BASH_REMATCH[0]}; fi
           }
 
           check_timeline() {
@@ -336,7 +337,7 @@ job "gvfx-backup-stream" {
           }
 
           advance_marks() {
-            local ticks=0 next_time='' next_lsn='' next_position=0 last_position=0 progress_at=$SECONDS
+            local ticks=0 next_time='' next_lsn='' next_position=0 last_position=0 progress_at=0
             while :; do
               if [[ -z $next_lsn ]]; then
                 read_line "$folder/objects-until"
@@ -351,15 +352,19 @@ job "gvfx-backup-stream" {
               check_receiver
               if ((slot_position >= next_position)); then
                 has_segment $(((next_position - 1) / segment_size)) || fail "WAL segment $segment has disappeared from the backup node"
-                if [[ $next_time =~ ^[0-9T:.-]+Z$ && $next_time > $mark_time ]]; then
-                  replace_file "$folder/mark.json" "{\"time\":\"$next_time\",\"lsn\":\"$next_lsn\"}"
+                if [[ $next_time =~ ^[0-9T:.-]+Z$ && $next_time != "$mark_time" ]]; then
+                  if [[ $next_time < $mark_time ]]; then
+                    log "the data node's clock stepped back from $mark_time to $next_time"
+                    mark_step=",\"step\":\"$next_lsn@$next_time\""
+                  fi
+                  replace_file "$folder/mark.json" "{\"time\":\"$next_time\",\"lsn\":\"$next_lsn\"$mark_step}"
                   mark_time=$next_time mark_position=$next_position
                 fi
                 if [[ -e $STREAMS_FOLDER/problem ]]; then rm -f "$STREAMS_FOLDER/problem" && log "receiving stream $id again"; fi
-                next_lsn='' progress_at=$SECONDS
+                next_lsn='' progress_at=$ticks
               elif ((slot_position != last_position)); then
-                progress_at=$SECONDS
-              elif ((SECONDS - progress_at > 2 * TIMEOUT_SECONDS)); then
+                progress_at=$ticks
+              elif ((ticks - progress_at > 2 * TIMEOUT_SECONDS * TICKS_PER_SECOND)); then
                 fail "pg_receivewal has stored nothing for $((2 * TIMEOUT_SECONDS)) s"
               fi
               last_position=$slot_position
@@ -477,6 +482,14 @@ job "gvfx-backup-stream" {
               "gvfx-postgres",
               "gvfx-objectstore"
             ],
+            "disks": {
+              "backupFolder": "/backups",
+              "cycleMs": 86400000,
+              "nodes": {
+                "backup": "server-2",
+                "data": "server-1"
+              }
+            },
             "environment": "production",
             "markerBucket": "gvfx-backup-marker",
             "maxLagMs": 120000,

@@ -80,6 +80,7 @@ job "gvfx-backup" {
 
       env {
         AWAIT_PLAN      = "yes"
+        POSTGRES_IMAGE  = "postgres@sha256:0000000000000000000000000000000000000000000000000000000000000000"
         POSTGRES_SERVER = "host=gvfx-postgres.service.consul port=5432 user=gvfx_backup"
         STEP_SECONDS    = "3600"
       }
@@ -197,8 +198,17 @@ job "gvfx-backup" {
             wait "$program"
           }
 
+          naming_corruption() {
+            "$@" && return 0
+            local status=$? page
+            page=$(sed -n 's|.*checksum verification failed in file "\./\([^"]*\)", \(block [0-9]*\).*|\2 of \1|p' "$errors")
+            [ -z "$page" ] || echo "the live database is corrupt (wrong checksum in $${page%%$'\n'*}), so no base backup is stored. \
+          Fix: docs/guides/postgres.md#a-corrupt-page" >&2
+            return "$status"
+          }
+
           started=$(date -u +%Y-%m-%dT%H:%M:%SZ)
-          run "pg_basebackup" watched timeout "$STEP_SECONDS" pg_basebackup \
+          run "pg_basebackup" naming_corruption watched timeout "$STEP_SECONDS" pg_basebackup \
             --dbname="$POSTGRES_SERVER connect_timeout=10 options='-c tcp_user_timeout=60s'" --no-password \
             --pgdata="$folder" --format=plain --wal-method=stream --checkpoint=fast \
             --manifest-checksums=SHA256 --label="gvfx $NOMAD_ALLOC_ID"
@@ -222,6 +232,8 @@ job "gvfx-backup" {
             echo "files=$(find "$folder" -type f | wc -l)"
             echo "bytes=$(find "$folder" -type f -printf '%s\n' | awk '{ sum += $1 } END { printf "%.0f", sum }')"
             echo "manifestSha256=$(sha256sum "$folder/backup_manifest" | cut -d ' ' -f 1)"
+            echo "image=$${POSTGRES_IMAGE:-}"
+            echo "collation=$(getconf GNU_LIBC_VERSION 2>/dev/null || echo musl)"
           } >"$steps/dumped.new"
           mv "$steps/dumped.new" "$steps/dumped"
           rm -f "$steps/failed"
@@ -351,6 +363,8 @@ job "gvfx-backup" {
         CHECK_SECONDS         = "86400"
         DATA_NODE             = "server-1"
         DATA_NODE_RESERVE_MIB = "6144"
+        GOMAXPROCS            = "2"
+        GOMEMLIMIT            = "384MiB"
         KEEP_DAILY            = "14"
         KEEP_LAST             = "144"
         KEEP_WAL_SECONDS      = "604800"
@@ -454,7 +468,35 @@ job "gvfx-backup" {
           limited() {
             left=$((deadline - $(date +%s)))
             [ "$left" -gt 0 ] || { echo "no time is left in this run" >&2; return 124; }
-            timeout -s INT "$left" restic "$cache" "$@"
+            $${launch:-} timeout -s INT "$left" restic "$cache" "$@"
+          }
+
+          guarded() {
+            floor=$1
+            shift
+            (launch="exec"; limited "$@") &
+            writer=$!
+            while kill -0 "$writer" 2>/dev/null; do
+              if ! shortage=$(room_above "$floor" 2>&1); then
+                kill "$writer" 2>/dev/null
+                wait "$writer" && return 0
+                free_space >&2
+                echo "$shortage" >&2
+                return 1
+              fi
+              sleep 0.1
+            done
+            wait "$writer"
+          }
+
+          room_above() (RESERVE_MIB=$1; room "$BACKUP_MOUNT")
+
+          horizon() { echo $(($(date +%s) + MAX_LAG_SECONDS)); }
+
+          elapsed() {
+            since=$(cut -d ' ' -f 1 "$1" 2>/dev/null)
+            case $since in "" | *[!0-9]*) return 0 ;; esac
+            [ "$since" -gt "$(horizon)" ] || [ $(($(date +%s) - since)) -ge "$2" ]
           }
 
           retried() {
@@ -554,106 +596,16 @@ job "gvfx-backup" {
               known = 1
               row = tag(kind == "base" ? "run:" : "base:") " " tag("stream:") " " \
                 tag("from:") " " tag("until:") " " tag("started:") " " tag("system:")
-              printf "%s %.6f %s %s %s\n", id, epoch(substr(text, 1, index(text, "\"") - 1)), kind, row, (known < total ? "pinned" : "-")
+              time = sprintf("%.6f", epoch(substr(text, 1, index(text, "\"") - 1)))
+              order = tag("order:")
+              more = (order == "-" ? time : order) " " tag("verified-local:") " " tag("verified-s3:") " " \
+                tag("fallback:") " " tag("content:")
+              tag("step:")
+              tag("gvfx-recopied")
+              print id, time, kind, row, (known < total ? "pinned" : "-"), more
             }
           }
           ' "$1.json" >"$1.new" && newest_first <"$1.new" >"$1"
-          }
-
-          kept() {
-            awk -v keepLast="$KEEP_LAST" -v keepDaily="$KEEP_DAILY" -v keepWeekly="$KEEP_WEEKLY" -v keepWal="$KEEP_WAL_SECONDS" \
-              -v live="$(live_bases)" 'function epoch(text,   year, month, days, zone, offset) {
-            year = substr(text, 1, 4) + 0
-            month = substr(text, 6, 2) + 0
-            if (month < 3) { year -= 1; month += 12 }
-            days = 365 * year + int(year / 4) - int(year / 100) + int(year / 400) + int((153 * (month - 3) + 2) / 5) + substr(text, 9, 2) - 719469
-            zone = substr(text, length(text) - 5)
-            offset = zone ~ /^[-+]/ ? (substr(zone, 1, 1) == "-" ? -1 : 1) * (substr(zone, 2, 2) * 3600 + substr(zone, 5, 2) * 60) : 0
-            match(text, /:[0-9][0-9]:[0-9.]+/)
-            return days * 86400 + substr(text, 12, 2) * 3600 + substr(text, 15, 2) * 60 + substr(text, 18, RLENGTH - 4) - offset
-          }
-          function firstIn(unit, period, cluster, limit) {
-            if (!((unit, period) in rank)) rank[unit, period] = ++periods[unit]
-            return rank[unit, period] <= limit && !taken[unit, period, cluster]++
-          }
-          { row[NR] = $0; time[NR] = $2 + 0; kind[NR] = $3; run[NR] = $4; cluster[NR] = "id" $9; pinned[NR] = $10 == "pinned" }
-          $3 == "stream" {
-            if (!($4 in newest) || epoch($7) > until[$4]) { newest[$4] = NR; until[$4] = epoch($7) }
-            if (pinned[NR]) needed[$4] = 1
-          }
-          END {
-            split(live, names, " ")
-            for (n in names) needed[names[n]] = isLive[names[n]] = 1
-            for (n = 1; n <= NR; n++) {
-              if (kind[n] != "base") continue
-              id = run[n]
-              hasBase[id] = 1
-              recent = covered < keepWal
-              linked = id != "-" && (id in newest)
-              day = int(time[n] / 86400)
-              keep = firstIn("day", day, cluster[n], keepDaily) + firstIn("week", int((day + 3) / 7), cluster[n], keepWeekly)
-              if (!linked) unlinked++
-              if (keep || pinned[n] || (id in needed) || !newer || (recent && (linked || unlinked <= keepLast))) print row[n]
-              if (linked) {
-                if (recent || (id in isLive) || pinned[n] || pinned[newest[id]]) { print row[newest[id]]; printed[newest[id]] = 1 }
-                span = until[id] - time[n]
-                if (newer && span < 3600) span = 3600
-                if (newer && span > newer - time[n]) span = newer - time[n]
-                if (span > 0) covered += span
-              }
-              newer = time[n]
-            }
-            for (n = 1; n <= NR; n++) {
-              if (kind[n] != "stream" || (n in printed)) continue
-              if (pinned[n] || (!(run[n] in hasBase) && newest[run[n]] == n && ((run[n] in isLive) || time[1] - time[n] < keepWal))) print row[n]
-            }
-          }
-          '
-          }
-
-          forget() {
-            kept <"$1" >"$1.kept" || return
-            [ -s "$1.kept" ] || return 0
-            expired=$(awk 'NR == FNR { kept[$1]; next } !($1 in kept) { print $1 }' "$1.kept" "$1")
-            [ -z "$expired" ] || retried limited forget --quiet $expired || return
-            newest_first <"$1.kept" >"$1"
-          }
-
-          prune_is_due() { touch "$BACKUP_MOUNT/prune-due" "$BACKUP_MOUNT/prune-due-s3"; }
-
-          prune_local() { retried limited prune --max-repack-size "$(($(free_mib "$BACKUP_MOUNT") / 2))M"; }
-
-          expire_local() {
-            forget "$steps/local" || return
-            for file in "$BACKUP_MOUNT"/manifests/*.json; do
-              [ -e "$local/snapshots/$(basename "$file" .json)" ] || rm -f "$file"
-            done
-            [ ! -e "$BACKUP_MOUNT/prune-due" ] || { prune_local && rm "$BACKUP_MOUNT/prune-due"; }
-          }
-
-          expire_s3() {
-            forget "$steps/s3" || return
-            [ ! -e "$BACKUP_MOUNT/prune-due-s3" ] || { retried limited prune && rm "$BACKUP_MOUNT/prune-due-s3"; }
-          }
-
-          free_space() (
-            echo "restic: disk space is short; applying retention first"
-            rm -f "$BACKUP_MOUNT/ballast"
-            [ ! -e "$damaged" ] || exit 0
-            cache=--no-cache
-            touch "$BACKUP_MOUNT/prune-due"
-            forget "$steps/local" && retried limited prune --max-repack-size 0 || exit
-            before=-1
-            while [ "$(free_mib "$BACKUP_MOUNT")" -gt "$before" ]; do
-              before=$(free_mib "$BACKUP_MOUNT")
-              prune_local || exit
-              if room "$BACKUP_MOUNT" 2>/dev/null; then break; fi
-            done
-          )
-
-          keep_ballast() {
-            [ ! -e "$BACKUP_MOUNT/ballast" ] && [ "$(free_mib "$BACKUP_MOUNT")" -ge $((RESERVE_MIB + BALLAST_MIB)) ] || return 0
-            dd if=/dev/urandom of="$BACKUP_MOUNT/ballast" bs=1048576 count="$BALLAST_MIB" 2>/dev/null
           }
 
           copy_rows() {
@@ -672,57 +624,295 @@ job "gvfx-backup" {
             list "$steps/s3" || return
             : >"$steps/newest"
             : >"$steps/backlog"
-            awk '!seen[$2 " " $3]++' "$steps/s3" "$steps/local" | newest_first | kept >"$steps/wanted" || return
-            awk -v steps="$steps" \
-              'FILENAME != ARGV[2] { there[$1]; next } $3 == "base" { bases++ } !($1 in there) { print >(steps (bases > 1 ? "/backlog" : "/newest")) }' \
-              "$steps/s3" "$steps/wanted"
-            copy_rows "$steps/newest" && cp "$steps/s3" "$steps/copied" && copy_rows "$steps/backlog"
+            awk '!seen[$2 " " $3]++' "$steps/s3" "$steps/local" | newest_first >"$steps/both"
+            kept "$steps/both" >"$steps/wanted" || return
+            awk -v steps="$steps" -v now="$(horizon)" 'FILENAME != ARGV[2] { there[$1]; next } $3 == "base" && $2 <= now { bases++ }
+              !($1 in there) { print >(steps (bases > 1 ? "/backlog" : "/newest")) }' "$steps/s3" "$steps/wanted"
+            copy_rows "$steps/newest" && record_copy && copy_rows "$steps/backlog" && record_copy
           }
 
-          check() {
-            last=0
-            part=1
-            read -r last part 2>/dev/null <"$BACKUP_MOUNT/checked"
-            [ ! -e "$damaged" ] || read -r part <"$damaged"
-            case $last in "" | *[!0-9]*) last=0 ;; esac
-            case $part in [1-7]) ;; *) part=1 ;; esac
-            [ -e "$damaged" ] || [ $(($(date +%s) - last)) -ge "$CHECK_SECONDS" ] || return 0
-            (cache=--no-cache; retried limited check --read-data-subset="$part/7") 2>"$errors"
-            status=$?
-            if [ "$status" = 0 ]; then
-              printf '%s %s\n' "$(date +%s)" $((part % 7 + 1)) >"$BACKUP_MOUNT/checked"
-              rm -f "$damaged"
-              : >"$steps/checked"
-              prune_is_due
-            elif [ "$status" = 124 ] || [ "$status" = 130 ] || [ "$status" = 143 ] ||
-              grep -q "already locked\|no space left" "$errors"; then
-              warn check-failed "the repository could not be checked in this run, the next one tries again"
-              [ ! -e "$damaged" ] ||
-                echo "part $part of 7 of the repository was found damaged and has not passed a check since: nothing is pruned; \
-          keep the volume as it is, and see docs/guides/backup.md" >>"$steps/check-failed"
-            else
-              warn check-failed "part $part of 7 of the repository is damaged, so pruning is suspended: keep the volume as it is, and see docs/guides/backup.md"
-              printf '%s\n' "$part" >"$damaged.new" && mv "$damaged.new" "$damaged"
-            fi
-          }
+          record_copy() { [ -e "$damaged-s3" ] || cp "$steps/s3" "$steps/copied"; }
+
+          new_step() { deadline=$(($(date +%s) + $${1:-1} * STEP_SECONDS)); }
 
           within_interval() {
-            deadline=$((began + RUN_SECONDS))
-            [ "$deadline" -ge $(($(date +%s) + 120)) ] || deadline=$(($(date +%s) + 120))
+            spent=$(($(date +%s) - began))
+            left=$(((RUN_SECONDS - (spent > 0 ? spent : 0)) / $${1:-1}))
+            deadline=$(($(date +%s) + (left > 120 ? left : 120)))
+          }
+
+          copy_off_site() {
+            patient=$1
+            rm -f "$steps/copy-failed" "$steps/s3"
+            within_interval
+            [ -z "$${S3_REPOSITORY:-}" ] || in_s3 copy 2>"$errors" || warn copy-failed "no off-site copy in S3"
           }
 
           maintain() {
-            patient=$1
-            rm -f "$steps/copy-failed" "$steps/check-failed"
-            within_interval
-            if [ -n "$${S3_REPOSITORY:-}" ]; then in_s3 copy 2>"$errors" || warn copy-failed "no off-site copy in S3"; fi
-            within_interval
-            [ "$patient" = no ] || check
-            [ ! -e "$damaged" ] || return 0
-            expire_local 2>"$errors" || warn check-failed "old backups cannot be pruned, and the volume will fill up"
-            if [ "$patient" = yes ] && [ -n "$${S3_REPOSITORY:-}" ] && [ ! -e "$steps/copy-failed" ]; then
-              in_s3 expire_s3 2>"$errors" || warn copy-failed "old backups cannot be pruned from S3"
+            rm -f "$steps/check-failed"
+            expire "$1"
+            if [ "$1" = yes ]; then
+              suspended=$(ls "$damaged" 2>/dev/null)
+              within_interval 2
+              check "" 7 "the repository"
+              [ -z "$suspended" ] || expire yes
+              within_interval
+              [ ! -e "$steps/s3" ] || in_s3 check_s3
             fi
+            report_damage
+          }
+
+          verified() { tr -cd '0-9A-Za-z-' 2>/dev/null <"$BACKUP_MOUNT/verified-$1"; }
+
+          retain() {
+            awk -v keepLast="$1" -v keepDaily="$2" -v keepWeekly="$3" -v keepWal="$KEEP_WAL_SECONDS" -v live="$(live_bases)" \
+              -v now="$(horizon)" -v offSite="$([ "$RESTIC_REPOSITORY" = "$local" ] || echo 1)" \
+              -v verifiedLocal="$(verified local)" -v verifiedS3="$(verified s3)" 'function epoch(text,   year, month, days, zone, offset) {
+            year = substr(text, 1, 4) + 0
+            month = substr(text, 6, 2) + 0
+            if (month < 3) { year -= 1; month += 12 }
+            days = 365 * year + int(year / 4) - int(year / 100) + int(year / 400) + int((153 * (month - 3) + 2) / 5) + substr(text, 9, 2) - 719469
+            zone = substr(text, length(text) - 5)
+            offset = zone ~ /^[-+]/ ? (substr(zone, 1, 1) == "-" ? -1 : 1) * (substr(zone, 2, 2) * 3600 + substr(zone, 5, 2) * 60) : 0
+            match(text, /:[0-9][0-9]:[0-9.]+/)
+            return days * 86400 + substr(text, 12, 2) * 3600 + substr(text, 15, 2) * 60 + substr(text, 18, RLENGTH - 4) - offset
+          }
+          function firstIn(unit, period, cluster, limit) {
+            if (!((unit, period) in rank)) rank[unit, period] = ++periods[unit]
+            return rank[unit, period] <= limit && !taken[unit, period, cluster]++
+          }
+          function future(n) { return now != "" && time[n] > now + 0 }
+          function keepVerified(own, column,   n, fields, namedBy) {
+            if (own != "-") needed[own] = whole[own] = 1
+            for (n = NR; n >= 1; n--) {
+              split(row[n], fields, " ")
+              if (fields[column] != "-" && (kind[n] == "base" || newest[run[n]] == n)) namedBy[fields[column]] = run[n]
+            }
+            for (n = 1; n <= NR; n++) {
+              if (kind[n] != "base" || future(n) || !(run[n] in namedBy)) continue
+              needed[run[n]] = whole[run[n]] = needed[namedBy[run[n]]] = whole[namedBy[run[n]]] = 1
+              return
+            }
+          }
+          { row[NR] = $0; time[NR] = $2 + 0; kind[NR] = $3; run[NR] = $4; cluster[NR] = "id" $9; pinned[NR] = $10 == "pinned" }
+          $3 == "stream" {
+            if (!($4 in newest) || $11 + 0 > order[$4]) { newest[$4] = NR; order[$4] = $11 + 0; until[$4] = epoch($7) }
+            if (pinned[NR]) needed[$4] = 1
+          }
+          END {
+            split(live, names, " ")
+            for (n in names) needed[names[n]] = whole[names[n]] = 1
+            keepVerified(verifiedLocal, 12)
+            if (offSite) keepVerified(verifiedS3, 13)
+            latest = future(1) ? now : time[1]
+            for (n = 1; n <= NR; n++) {
+              if (kind[n] != "base") continue
+              id = run[n]
+              hasBase[id] = 1
+              recent = covered < keepWal
+              linked = id != "-" && (id in newest)
+              if (future(n)) {
+                print row[n]
+                if (linked) { print row[newest[id]]; printed[newest[id]] = 1 }
+                continue
+              }
+              day = int(time[n] / 86400)
+              keep = firstIn("day", day, cluster[n], keepDaily) + firstIn("week", int((day + 3) / 7), cluster[n], keepWeekly)
+              if (!linked) unlinked++
+              if (keep || pinned[n] || (id in needed) || !newer || (recent && (linked || unlinked <= keepLast))) print row[n]
+              if (linked) {
+                if (recent || (id in whole) || pinned[n] || pinned[newest[id]]) { print row[newest[id]]; printed[newest[id]] = 1 }
+                span = (now != "" && until[id] > now + 0 ? now : until[id]) - time[n]
+                if (newer && span < 3600) span = 3600
+                if (newer && span > newer - time[n]) span = newer - time[n]
+                if (span > 0) covered += span
+              }
+              newer = time[n]
+            }
+            for (n = 1; n <= NR; n++) {
+              if (kind[n] != "stream" || (n in printed)) continue
+              if (pinned[n] || (!(run[n] in hasBase) && newest[run[n]] == n && ((run[n] in whole) || latest - time[n] < keepWal))) print row[n]
+            }
+          }
+          '
+          }
+
+          kept() {
+            if [ "$NODE" = "$DATA_NODE" ] && [ "$RESTIC_REPOSITORY" = "$local" ]; then
+              awk '$14 != "-"' "$1" | retain $((KEEP_LAST < 2 ? KEEP_LAST : 2)) $((KEEP_DAILY < 2 ? KEEP_DAILY : 2)) 0 &&
+                awk '$14 == "-"' "$1" | retain "$KEEP_LAST" "$KEEP_DAILY" "$KEEP_WEEKLY"
+            else
+              retain "$KEEP_LAST" "$KEEP_DAILY" "$KEEP_WEEKLY" <"$1"
+            fi
+          }
+
+          forget() {
+            kept "$1" >"$1.kept" || return
+            [ -s "$1.kept" ] || return 0
+            expired=$(awk 'NR == FNR { kept[$1]; next } !($1 in kept) { print $1 }' "$1.kept" "$1")
+            [ -z "$expired" ] || retried limited forget --quiet $expired || return
+            [ -z "$expired" ] || [ "$NODE" != "$DATA_NODE" ] || touch "$BACKUP_MOUNT/prune-due"
+            newest_first <"$1.kept" >"$1"
+          }
+
+          prune_is_due() { touch "$BACKUP_MOUNT/prune-due" "$BACKUP_MOUNT/prune-due-s3" && date +%s >"$BACKUP_MOUNT/prune-marked"; }
+
+          prune_local() {
+            spare=$(($(free_mib "$BACKUP_MOUNT") - RESERVE_MIB + least_reserve))
+            retried limited prune --max-repack-size "$((spare > 0 ? spare / 2 : 0))M"
+          }
+
+          expire_local() {
+            forget "$steps/local" || return
+            for file in "$BACKUP_MOUNT"/manifests/*.json; do
+              [ -e "$local/snapshots/$(basename "$file" .json)" ] || rm -f "$file"
+            done
+            [ ! -e "$BACKUP_MOUNT/prune-due" ] || { prune_local && rm "$BACKUP_MOUNT/prune-due"; }
+          }
+
+          expire_s3() {
+            forget "$steps/s3" || return
+            [ ! -e "$BACKUP_MOUNT/prune-due-s3" ] || { retried limited prune && rm "$BACKUP_MOUNT/prune-due-s3"; }
+          }
+
+          expire() {
+            [ ! -e "$damaged" ] || return 0
+            ! elapsed "$BACKUP_MOUNT/prune-marked" "$CHECK_SECONDS" || prune_is_due
+            within_interval
+            expire_local 2>"$errors" || warn check-failed "old backups cannot be pruned, and the volume will fill up"
+            [ "$1" = yes ] && [ -n "$${S3_REPOSITORY:-}" ] && [ ! -e "$steps/copy-failed" ] && [ ! -e "$damaged-s3" ] || return 0
+            within_interval
+            in_s3 expire_s3 2>"$errors" || warn copy-failed "old backups cannot be pruned from S3"
+          }
+
+          surplus_mib() {
+            if [ -n "$(current_stream)" ]; then margin=256; else margin=0; fi
+            echo $(($(free_mib "$BACKUP_MOUNT") - RESERVE_MIB - margin))
+          }
+
+          free_space() (
+            echo "restic: disk space is short; applying retention first"
+            rm -f "$BACKUP_MOUNT/ballast"
+            [ ! -e "$damaged" ] || exit 0
+            cache=--no-cache
+            touch "$BACKUP_MOUNT/prune-due"
+            forget "$steps/local" && retried limited prune --max-repack-size 0 || exit
+            before=-1
+            while [ "$(free_mib "$BACKUP_MOUNT")" -gt "$before" ]; do
+              before=$(free_mib "$BACKUP_MOUNT")
+              prune_local || exit
+              [ "$(surplus_mib)" -lt 0 ] || break
+            done
+          )
+
+          keep_ballast() {
+            [ ! -e "$BACKUP_MOUNT/ballast" ] && [ "$(surplus_mib)" -ge "$BALLAST_MIB" ] || return 0
+            dd if=/dev/urandom of="$BACKUP_MOUNT/ballast" bs=1048576 count="$BALLAST_MIB" 2>/dev/null
+          }
+
+          verify() (
+            cache=--no-cache
+            [ "$RESTIC_REPOSITORY" = "$local" ] || set -- --no-lock "$@"
+            retried limited check "$@" 2>"$errors"
+            case $? in 0) exit 0 ;; 124 | 130 | 143) exit 2 ;; 137) exit 3 ;; esac
+            [ "$(date +%s)" -lt "$deadline" ] || exit 2
+            ! grep -q "already locked\|no space left" "$errors" || exit 3
+            [ "$RESTIC_REPOSITORY" = "$local" ] || grep -q "repository contains errors" "$errors" || exit 3
+            exit 1
+          )
+
+          record() {
+            if [ "$parts" = "$usual" ]; then echo "$2$part"; else echo "$2$part $parts"; fi >"$1.new" && mv "$1.new" "$1"
+          }
+
+          next_part() {
+            part=$((part % parts + 1))
+            [ "$part" != 1 ] || [ "$parts" -le "$usual" ] || parts=$((parts / 2))
+          }
+
+          check() {
+            progress=$BACKUP_MOUNT/checked$1 usual=$2 part='' parts=''
+            read -r last part parts 2>/dev/null <"$progress"
+            [ ! -e "$damaged$1" ] || read -r part parts <"$damaged$1"
+            case $parts in 14 | 28 | 56 | 112 | 224) ;; *) parts=$usual ;; esac
+            { [ "$part" -ge 1 ] && [ "$part" -le "$parts" ]; } 2>/dev/null || part=1
+            { [ -z "$1" ] && [ -e "$damaged" ]; } || elapsed "$progress" $((CHECK_SECONDS * usual / parts)) || return 0
+            [ ! -e "$damaged$1" ] || new_step
+            verify --read-data-subset="$part/$parts"
+            verdict=$?
+            last=$(date +%s)
+            case $verdict in
+              0)
+                rm -f "$damaged$1"
+                : >"$steps/checked$1"
+                next_part
+                ;;
+              1)
+                warn check-failed "part $part of $parts of $3 is damaged, so pruning is suspended"
+                record "$damaged$1" ""
+                ;;
+              *)
+                warn check-failed "$3 could not be checked in this run, the next one tries again"
+                [ -e "$damaged$1" ] || last=0
+                if [ "$verdict,$last" != 2,0 ]; then :; elif [ "$parts" -lt 224 ]; then parts=$((parts * 2)); else next_part; fi
+                ;;
+            esac
+            record "$progress" "$last "
+          }
+
+          check_s3() {
+            if rm "$BACKUP_MOUNT/repair-s3" 2>/dev/null; then
+              if repair_s3 2>"$steps/repair-errors"; then
+                echo "restic: all data of the off-site repository passed its check"
+                rm -f "$damaged-s3"
+              else
+                cat "$steps/repair-errors" >>"$errors"
+                warn check-failed "the off-site repository was not repaired"
+              fi
+            elif [ -s "$damaged-s3" ] || [ ! -e "$damaged-s3" ]; then
+              check -s3 28 "the off-site repository"
+            fi
+          }
+
+          repair_s3() (
+            cache=--no-cache
+            new_step 3
+            retried limited repair index 2>"$errors" || exit
+            verify --read-data
+            verdict=$?
+            [ "$verdict" = 1 ] || exit "$verdict"
+            : >"$damaged-s3"
+            new_step 3
+            cd "$steps" || exit
+            packs=$(sed -n 's/^restic repair packs //p' "$errors")
+            for pack in $packs; do
+              retried limited repair packs "$pack" 2>"$errors" || exit
+              rm -f "pack-$pack"
+            done
+            copy_again 2>"$errors" && verify --read-data
+          )
+
+          copy_again() {
+            list "$steps/s3" || return
+            [ -n "$(twins s3 local)" ] || return 0
+            retried limited tag --add gvfx-recopied $(twins s3 local) && list "$steps/originals" &&
+              retried limited copy --from-repo "$local" --from-password-file "$run_key" $(twins local s3) &&
+              list "$steps/s3" || return
+            set -- $(twins s3 local | grep -vF "$(cut -d ' ' -f 1 "$steps/originals")")
+            { [ $# = 0 ] || retried limited forget --quiet "$@"; } && list "$steps/s3"
+          }
+
+          twins() { awk 'FILENAME == ARGV[1] { other[$2]; next } $2 in other { print $1 }' "$steps/$2" "$steps/$1"; }
+
+          report_damage() {
+            [ ! -e "$damaged" ] || echo "the repository was found damaged and has not passed a check since. \
+          Fix: keep the volume as it is, and see docs/guides/backup.md" >>"$steps/check-failed"
+            if [ -n "$${S3_REPOSITORY:-}" ] && [ -e "$damaged-s3" ]; then
+              echo "the off-site repository is damaged, so its backups may not restore. \
+          Fix: docs/runbooks/off-site-damaged.md" >>"$steps/check-failed"
+              rm -f "$steps/copied"
+            fi
+            [ ! -e "$steps/check-failed" ] || rm -f "$steps/checked"
           }
 
           streams=$BACKUP_MOUNT/stream
@@ -748,19 +938,24 @@ job "gvfx-backup" {
           healthy() {
             [ -n "$1" ] && [ "$NODE" != "$DATA_NODE" ] && [ ! -e "$streams/$1/ended" ] || return 1
             marked=$(seconds "$(field time "$streams/$1/mark.json" 2>/dev/null)") &&
-              [ $(($(date +%s) - marked)) -le "$MAX_LAG_SECONDS" ]
+              [ $(($(date +%s) - marked)) -le "$MAX_LAG_SECONDS" ] && [ "$marked" -le "$(horizon)" ]
           }
+
+          base_column() { awk -v run="$(base_of "$1")" -v n="$2" '$3 == "base" && $4 == run { print $n; exit }' "$steps/local"; }
 
           base_is_due() {
             [ ! -e "$BACKUP_MOUNT/base-due" ] || return 0
-            taken=$(seconds "$(awk -v run="$(base_of "$1")" '$3 == "base" && $4 == run { print $8; exit }' "$steps/local")") || return 0
-            [ $(($(date +%s) - taken)) -ge "$BASE_SECONDS" ]
+            taken=$(seconds "$(base_column "$1" 8)") && from=$(seconds "$(base_column "$1" 6)") || return 0
+            [ $(($(date +%s) - taken)) -ge "$BASE_SECONDS" ] || [ $((taken > from ? taken : from)) -gt "$(horizon)" ]
           }
 
+          optional_tag() { [ -z "$2" ] || echo ",$1$2"; }
+
           snapshot() {
-            summary=$1
-            shift
-            retried limited backup --json --quiet --host "$SNAPSHOT_HOST" "$@" >"$steps/said" || return
+            summary=$1 keep_free=$2
+            tags=$3$(optional_tag verified-local: "$(verified local)")$(optional_tag verified-s3: "$(verified s3)")
+            shift 3
+            retried guarded "$keep_free" backup --json --quiet --host "$SNAPSHOT_HOST" --tag "$tags" "$@" >"$steps/said" || return
             grep '"message_type":"summary"' "$steps/said" | tail -n 1 >"$summary.new"
             grep -q '"snapshot_id":"[0-9a-f]' "$summary.new" ||
               { echo "restic did not report a snapshot id; it needs version 0.14 or later" >&2; return 1; }
@@ -781,13 +976,25 @@ job "gvfx-backup" {
               sed 'p;s/\.json$//' "$steps/files" | link_into "$staged/objects"
           )
 
+          content() (
+            cd "$streams/$1" || exit
+            { cat mark.json; ls wal objects; cat wal/*.partial; } 2>/dev/null | sha256sum | cut -c 1-16
+          )
+
+          next_order() {
+            awk -v stream="$1" -v order="$(date +%s)" '$3 == "stream" && $5 == stream && $11 >= order { order = int($11) + 1 }
+              END { printf "%.0f", order }' "$steps/local"
+          }
+
           snapshot_stream() {
-            (RESERVE_MIB=$least_reserve; room "$BACKUP_MOUNT") && stage "$1" || return
+            hash=$(content "$1")
+            room_above $((least_reserve / 2)) && stage "$1" || return
             until=$(field time "$staged/mark.json")
             seconds "$until" >/dev/null || { echo "its mark.json has no time" >&2; return 1; }
-            snapshot "$steps/stream-summary" --ignore-ctime \
-              --tag "gvfx-stream,stream:$1,base:$(base_of "$1"),until:$until" \
-              "$staged" "$data/cluster" || return
+            tags=gvfx-stream,stream:$1,base:$(base_of "$1"),until:$until
+            tags=$tags,order:$(next_order "$1"),content:$hash
+            tags=$tags$(optional_tag step: "$(field step "$staged/mark.json")")
+            snapshot "$steps/stream-summary" $((least_reserve / 2)) "$tags" --ignore-ctime "$staged" "$data/cluster" || return
             echo "$until" >"$steps/point"
           }
 
@@ -801,24 +1008,33 @@ job "gvfx-backup" {
 
           store_rest() {
             [ -n "$(base_of "$1")" ] || return 0
-            awk -v run="$(base_of "$1")" -v until="$(field time "$streams/$1/mark.json")" \
-              '$3 == "stream" && $4 == run && $7 == until { found = 1 } END { exit !found }' "$steps/local" ||
+            awk -v run="$(base_of "$1")" -v hash="x$(content "$1")" \
+              '$3 == "stream" && $4 == run && "x" $15 == hash { found = 1 } END { exit !found }' "$steps/local" ||
               store_stream "$1"
           }
 
           finished() {
-            [ "$NODE" != "$DATA_NODE" ] || return 0
-            [ "$1" != "$(current_stream)" ] || return 1
-            [ -e "$streams/$1/ended" ] ||
+            [ "$NODE" != "$DATA_NODE" ] && [ ! -e "$streams/$1/ended" ] || return 0
+            [ "$1" != "$(current_stream)" ] &&
               [ "$(printf '%s\n' "$1" "$(current_stream)" | LC_ALL=C sort | head -n 1)" = "$1" ]
+          }
+
+          end_if_full() {
+            [ -n "$1" ] && [ -d "$streams/$1" ] && ! finished "$1" && ! healthy "$1" && [ ! -e "$damaged" ] &&
+              [ "$(surplus_mib)" -lt 0 ] && store_rest "$1" &&
+              [ $(($(surplus_mib) + $(du -sk "$streams/$1" | cut -f 1) / 1024)) -ge 0 ] || return 0
+            echo "it filled the backup disk" >"$streams/$1/ended"
+            echo "the stream $1 filled the backup disk and was ended. Fix: docs/guides/disk-space.md" >>"$steps/stream-warning"
           }
 
           retire_streams() {
             for folder in "$streams"/*/; do
               id=$(basename "$folder")
               [ -d "$folder" ] && finished "$id" && store_rest "$id" && [ ! -e "$damaged" ] || continue
-              [ "$id" != "$(current_stream)" ] || rm -f "$streams/current"
-              rm -f "$folder/base" && rm -rf "$folder"
+              rm -f "$folder/base" || continue
+              [ "$NODE" != "$DATA_NODE" ] || [ "$id" != "$(current_stream)" ] || rm -f "$streams/current"
+              rm -rf "$${folder:?}/wal" "$${folder:?}/objects"
+              [ "$id" = "$(current_stream)" ] || rm -rf "$folder"
             done
           }
 
@@ -859,16 +1075,17 @@ job "gvfx-backup" {
             room "$BACKUP_MOUNT" 2>/dev/null || free_space
             run "not enough disk space for another backup" room "$BACKUP_MOUNT"
             tags=gvfx,run:$NOMAD_ALLOC_ID,started:$(fact startedAt),system:$(fact systemIdentifier)
+            [ "$NODE" != "$DATA_NODE" ] || tags=$tags,fallback:$NODE
             rm -f "$steps/linked"
             if [ -z "$1" ]; then
               :
             elif from=$(link_time "$1" 2>"$errors"); then
-              tags=$tags,stream:$1,from:$from
+              tags=$tags,stream:$1,from:$from$(optional_tag step: "$(field step "$steps/mark")")
               : >"$steps/linked"
             else
               warn stream-warning "the stream $1 does not continue the base backup"
             fi
-            run "the backup cannot be stored" snapshot "$steps/base-summary" --tag "$tags" \
+            run "the backup cannot be stored" snapshot "$steps/base-summary" "$RESERVE_MIB" "$tags" \
               "$data/postgres" "$data/objects" "$data/objects.jsonl" "$data/cluster" "$data/manifest.json"
           }
 
@@ -876,6 +1093,11 @@ job "gvfx-backup" {
             cached=$BACKUP_MOUNT/manifests/$(awk -v run="$NOMAD_ALLOC_ID" '$3 == "base" && $4 == run { print $1; exit }' "$steps/local").json
             mkdir -p "$BACKUP_MOUNT/manifests" && cp "$data/manifest.json" "$cached.new" && mv "$cached.new" "$cached"
           }
+
+          list_superseded() (
+            touch -d "@$(($(date +%s) - 120))" "$steps/before-base"
+            cd "$streams/$1/objects" 2>/dev/null && find . -type f -name '*.json' ! -newer "$steps/before-base"
+          )
 
           adopt_base() {
             folder=$streams/$1
@@ -887,7 +1109,7 @@ job "gvfx-backup" {
             (cd "$folder/wal" && ls |
               awk -v first="$(start_segment)" '/^[0-9A-F]+$/ && length($0) == 24 && "x" $0 < "x" first' | xargs -r rm -f)
             [ ! -d "$folder/objects" ] || (cd "$folder/objects" &&
-              find . -type f -name '*.json' ! -newer "$steps/before-base" | sed 'p;s/\.json$//' | xargs -r rm -f)
+              sed 'p;s/\.json$//' "$steps/superseded" | xargs -r rm -f)
             prune_is_due
             store_stream "$1" && echo "$1" >"$steps/stream"
           }
@@ -898,8 +1120,6 @@ job "gvfx-backup" {
             cat "$errors" >&2
             printf '%s: %s\n' "$2" "$(tail -n 1 "$errors")" >>"$steps/$1"
           }
-
-          new_step() { deadline=$(($(date +%s) + $${1:-1} * STEP_SECONDS)); }
 
           in_time() { [ "$(date +%s)" -lt "$deadline" ] || fail "$1"; sleep 0.2; }
 
@@ -916,7 +1136,7 @@ job "gvfx-backup" {
           least_reserve=$RESERVE_MIB
           [ "$NODE" != "$DATA_NODE" ] || RESERVE_MIB=$DATA_NODE_RESERVE_MIB
           short=no
-          if ! { room "$BACKUP_MOUNT" && room "$data"; } 2>/dev/null; then
+          if [ "$(surplus_mib)" -lt 0 ] || ! room "$data" 2>/dev/null; then
             short=yes
             cache=--no-cache
             rm -f "$BACKUP_MOUNT/ballast"
@@ -957,6 +1177,7 @@ job "gvfx-backup" {
           if [ ! -e "$steps/plan" ]; then
             until [ -e "$steps/cluster" ]; do in_time "no cluster snapshots after $STEP_SECONDS s: see the log of the task collect"; done
             retire_streams
+            [ "$short" = no ] || { end_if_full "$(current_stream)"; retire_streams; }
             current=$(current_stream)
             if healthy "$current" && ! base_is_due "$current" && store_stream "$current"; then
               echo "$current" >"$steps/stream"
@@ -964,18 +1185,29 @@ job "gvfx-backup" {
               plan stream "$current"
             else
               [ -z "$current" ] || store_rest "$current"
-              [ ! -s "$steps/local" ] || maintain no
+              if [ -s "$steps/local" ]; then
+                copy_off_site no
+                if [ -e "$BACKUP_MOUNT/base-unfinished" ]; then maintain yes; else maintain no; fi
+              fi
+              touch "$BACKUP_MOUNT/base-unfinished"
               current=$(current_stream)
               healthy "$current" || current=
-              touch -d "@$(($(date +%s) - 120))" "$steps/before-base"
+              list_superseded "$current" >"$steps/superseded"
+              date +%s >"$steps/waiting"
               plan base "$current"
             fi
           fi
 
           if [ ! -e "$steps/stored" ]; then
-            new_step 3
+            cp "$steps/began" "$steps/refreshed"
             until [ -e "$steps/collected" ]; do
-              if [ "$short" = no ] && grep -qs "MiB are free" "$steps/failed"; then short=yes; free_space; fi
+              if [ "$short" = no ] && grep -qs "MiB are free" "$steps/failed"; then short=yes; new_step; free_space; fi
+              if elapsed "$steps/refreshed" "$RUN_SECONDS" && ! grep -qs "^collect:" "$steps/failed"; then
+                date +%s >"$steps/refreshed"
+                new_step
+                [ -z "$(base_of "$(current_stream)")" ] || { store_rest "$(current_stream)" && copy_off_site no; }
+              fi
+              deadline=$(($(cat "$steps/waiting") + 3 * STEP_SECONDS))
               in_time "the base backup was not collected in time: see the logs of the tasks database and collect"
             done
             new_step
@@ -984,10 +1216,11 @@ job "gvfx-backup" {
             [ ! -e "$steps/linked" ] || adopt_base "$(planned stream)"
             [ -e "$steps/stream" ] || fact startedAt >"$steps/point"
             cp "$steps/base-summary" "$steps/stored"
-            rm -f "$BACKUP_MOUNT/base-due"
+            rm -f "$BACKUP_MOUNT/base-due" "$BACKUP_MOUNT/base-unfinished"
           fi
           rm -f "$BACKUP_MOUNT/accept-repository"
 
+          copy_off_site yes
           maintain yes
           keep_ballast
           exit 0

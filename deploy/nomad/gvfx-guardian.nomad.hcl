@@ -179,6 +179,7 @@ job "gvfx-guardian" {
                 "gvfx-worker",
                 "gvfx-guardian",
                 "gvfx-backup",
+                "gvfx-backup-rehearsal",
                 "gvfx-images",
                 "gvfx-metrics"
               ],
@@ -271,6 +272,25 @@ job "gvfx-guardian" {
               "longestPauseMs": 3600000,
               "lookIntervalMs": 5000,
               "settledMs": 15000
+            },
+            "storage": {
+              "backupVariable": "gvfx/backup/status",
+              "disks": {
+                "backup": {
+                  "minFreeBytes": 2147483648,
+                  "node": "server-2",
+                  "reserveBytes": 2147483648
+                },
+                "data": {
+                  "minFreeBytes": 2147483648,
+                  "node": "server-1",
+                  "reserveBytes": 6442450944
+                }
+              },
+              "rehearsals": {
+                "local": 86400000,
+                "s3": 604800000
+              }
             },
             "summaryIntervalMs": 3456000,
             "systemJobs": {

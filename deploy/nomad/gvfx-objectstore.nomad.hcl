@@ -389,6 +389,15 @@ job "gvfx-objectstore" {
                 "Resource": [
                   "arn:aws:s3:::gvfx-backup-marker/*"
                 ]
+              },
+              {
+                "Effect": "Allow",
+                "Action": [
+                  "admin:StorageInfo"
+                ],
+                "Resource": [
+                  "arn:aws:s3:::*"
+                ]
               }
             ]
           }

@@ -126,12 +126,15 @@ job "gvfx-postgres" {
           "max_slot_wal_keep_size=4096MB",
           "-c",
           "wal_compression=on",
+          "-c",
+          "checkpoint_timeout=30min",
         ]
       }
 
       env {
-        GVFX_INITIALIZE = "no"
-        PGDATA          = "/var/lib/postgresql/data/pgdata"
+        GVFX_INITIALIZE      = "no"
+        PGDATA               = "/var/lib/postgresql/data/pgdata"
+        POSTGRES_INITDB_ARGS = "--data-checksums"
       }
 
       resources {
@@ -179,7 +182,7 @@ job "gvfx-postgres" {
             staging="$PGDATA.first-boot"
             rm -rf "$staging"
             install -d -o postgres -m 0700 "$staging"
-            gosu postgres bash -c 'initdb --username=postgres --auth=trust --pwfile=<(printf "%s\n" "$POSTGRES_PASSWORD") --pgdata="$0"' "$staging"
+            gosu postgres bash -c 'initdb --username=postgres --auth=trust --data-checksums --pwfile=<(printf "%s\n" "$POSTGRES_PASSWORD") --pgdata="$0"' "$staging"
             echo "host all all all scram-sha-256" >>"$staging/pg_hba.conf"
             echo "listen_addresses = '*'" >>"$staging/postgresql.conf"
             sync "$staging/pg_hba.conf" "$staging/postgresql.conf"
@@ -191,14 +194,37 @@ job "gvfx-postgres" {
             exit 78
           fi
           rm -f "$permit"
-          # The superuser's password is what Nomad Variables says, also after a rotation: the image sets it at a first boot alone. In this
-          # container the socket is trusted; the password goes through a variable of psql, never through an argument.
+
+          require_same() {
+            [ -s "$2" ] && [ "$(cat "$2")" != "$3" ] || return 0
+            echo "postgres: the data has $1 $(cat "$2"), but this image has $3 and would misread it. Nothing was changed." >&2
+            echo "postgres: Fix: pin an image that matches the data and deploy data-plane, or follow docs/guides/postgres.md#another-major-or-collation-version" >&2
+            exit 78
+          }
+          collation=$(getconf GNU_LIBC_VERSION 2>/dev/null || echo musl)
+          require_same "major version" "$PGDATA/PG_VERSION" "$(postgres --version | sed 's/^[^0-9]*\([0-9]*\).*/\1/')"
+          require_same "collation version" "$PGDATA/gvfx-collation" "$collation"
+
+          request=$(dirname "$PGDATA")/enable-checksums
+          if [ -e "$request" ]; then
+            rm "$request"
+            gosu postgres pg_checksums --enable --pgdata="$PGDATA" ||
+              echo "postgres: data checksums are unchanged. Fix: docs/runbooks/enable-checksums.md" >&2
+          fi
+
+          sql() { psql -U postgres -d postgres -qAt -v ON_ERROR_STOP=1 "$@"; }
           (
-            for _ in $(seq 1 60); do psql -U postgres -d postgres -qAtc 'select 1' >/dev/null 2>&1 && break; sleep 1; done
-            psql -U postgres -d postgres -q -v ON_ERROR_STOP=1 <<'SQL' || echo "postgres: the superuser keeps its former password; the roles task waits for the one in Nomad Variables" >&2
+            for _ in $(seq 1 60); do sql -c 'select 1' >/dev/null 2>&1 && break; sleep 1; done
+            sql <<'SQL' || echo "postgres: the superuser keeps its former password; the roles task waits for the one in Nomad Variables" >&2
           \set superuser_password `printf %s "$POSTGRES_PASSWORD"`
           ALTER ROLE postgres PASSWORD :'superuser_password';
           SQL
+            stale=$(sql -c "SELECT string_agg(datname, ', ' ORDER BY datname) FROM pg_database WHERE datallowconn AND datcollversion IS DISTINCT FROM pg_database_collation_actual_version(oid)")
+            if [ -n "$stale" ]; then
+              echo "postgres: the indexes of $stale were built with another collation version. Fix: docs/guides/postgres.md#rebuild-the-indexes" >&2
+            elif [ ! -s "$PGDATA/gvfx-collation" ]; then
+              echo "$collation" >"$PGDATA/gvfx-collation"
+            fi
           ) &
           exec docker-entrypoint.sh "$@"
         EOT
