@@ -120,6 +120,11 @@ describeUnless(promtoolMissing, "alerts", () => {
       ['gvfx_worker_lease_phase{phase="active",node="server-1"}', queries.worker, '{node="server-1"}'],
       ['up{job="nomad",node="witness"}', queries.nodes, '{node="witness"}'],
       ["gvfx_backup_lag_seconds", queries.backupLag, "{}"],
+      [
+        'gvfx_backup_rehearsal_last_success{repository="s3",state="failed"}',
+        queries.rehearsals,
+        '{repository="s3",state="failed"}',
+      ],
     ];
     expectPromtoolPasses(
       series.map(([name, expr, labels]) => ({
