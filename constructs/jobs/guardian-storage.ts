@@ -1,7 +1,7 @@
 /** Limits for restore rehearsals and disk space, which the guardian and `gvfx status` both apply. */
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { BACKUP_DISK_RESERVE } from "../../contracts/volumes";
-import { nodeWithoutData, type Environment } from "../../environments/schema";
+import type { Environment } from "../../environments/schema";
 import type { StorageMonitorSettings } from "../../runtime/guardian/storage-monitor";
 
 export function storageSettings(env: Environment): StorageMonitorSettings {
@@ -12,8 +12,8 @@ export function storageSettings(env: Environment): StorageMonitorSettings {
     rehearsals: { local: baseEvery.milliseconds, ...(s3 && { s3: rehearseS3Every.milliseconds }) },
     disks: {
       // Postgres retains up to maxSlotWal whenever the backup node is down.
-      data: { node: env.dataPlane.node, minFreeBytes, reserveBytes: minFreeBytes + maxSlotWal.bytes },
-      backup: { node: nodeWithoutData(env).name, minFreeBytes, reserveBytes: minFreeBytes },
+      data: { minFreeBytes, reserveBytes: minFreeBytes + maxSlotWal.bytes },
+      backup: { minFreeBytes, reserveBytes: minFreeBytes },
     },
   };
 }

@@ -278,12 +278,10 @@ job "gvfx-guardian" {
               "disks": {
                 "backup": {
                   "minFreeBytes": 2147483648,
-                  "node": "server-2",
                   "reserveBytes": 2147483648
                 },
                 "data": {
                   "minFreeBytes": 2147483648,
-                  "node": "server-1",
                   "reserveBytes": 6442450944
                 }
               },

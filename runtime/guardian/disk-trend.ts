@@ -21,7 +21,8 @@ export const DISK_GUIDE = "docs/guides/disk-space.md";
 export const DISK_TITLES = { data: "Postgres and object store volumes", backup: "backup volume" } as const;
 
 export interface DiskLimits {
-  readonly node: string;
+  /** The node that has the disk. The guardian omits it, because it is not redeployed when the data node changes. */
+  readonly node?: string;
   /** Space that must remain free at the peak. */
   readonly reserveBytes: number;
   /** Free space below which the disk is full even without a history. */
@@ -68,7 +69,7 @@ export function assessDiskTrends(
   now: number,
 ): DiskTrend[] {
   return DISKS.map((disk) => {
-    const { node } = limits[disk];
+    const node = limits[disk].node ?? tryParseJson<DiskUsage>(items[disk] ?? "")?.node ?? `the ${disk} node`;
     return { disk, node, ...forecastDisk(parseDiskUsage(items[disk], node), limits[disk], now) };
   });
 }

@@ -6,7 +6,7 @@ import { storageSettings } from "../../../constructs/jobs/guardian-storage";
 import { REHEARSAL_STATUS_VARIABLE } from "../../../contracts/backup-rehearsal";
 import { DISK_USAGE_VARIABLE } from "../../../contracts/disk-usage";
 import { JOBS } from "../../../contracts/services";
-import type { Environment } from "../../../environments/schema";
+import { nodeWithoutData, type Environment } from "../../../environments/schema";
 import { parsePastTime } from "../../../runtime/guardian/clock-skew";
 import {
   assessDiskTrends,
@@ -42,7 +42,14 @@ export async function readStorageStatus(
   const [runs = {}, results = {}, usage = {}] = await Promise.all(
     [backupVariable, REHEARSAL_STATUS_VARIABLE, DISK_USAGE_VARIABLE].map((path) => nomad.variable(path)),
   );
-  return { rehearsals: assessRehearsals(results, runs, rehearsals, +now), disks: assessDiskTrends(usage, disks, +now) };
+  const limits = {
+    data: { ...disks.data, node: env.dataPlane.node },
+    backup: { ...disks.backup, node: nodeWithoutData(env).name },
+  };
+  return {
+    rehearsals: assessRehearsals(results, runs, rehearsals, +now),
+    disks: assessDiskTrends(usage, limits, +now),
+  };
 }
 
 export function findStorageProblems(
