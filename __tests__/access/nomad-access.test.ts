@@ -124,6 +124,8 @@ describe("holders", () => {
       "gvfx/cutover/*": ["read"],
       "gvfx/backup/status": ["read"],
       "gvfx/backup/stream": ["read"],
+      "gvfx/backup/rehearsal": ["read"],
+      "gvfx/backup/disks": ["read"],
     });
   });
 
@@ -149,6 +151,8 @@ describe("holders", () => {
       "gvfx/guardian/incidents": ["read", "write"],
       "gvfx/backup/status": ["read"],
       "gvfx/backup/stream": ["read"],
+      "gvfx/backup/rehearsal": ["read"],
+      "gvfx/backup/disks": ["read"],
     });
     expect(only(granted, "node").fields).toEqual({ policy: "read" });
     expect(new Set(granted.map(({ type }) => type))).toEqual(new Set(["namespace", "host_volume", "node"]));
@@ -171,7 +175,14 @@ describe("holders", () => {
     });
     expect(rules(name)).toHaveLength(1);
     expect(capabilities(name)).toEqual(["list-jobs", "force-periodic-job"]);
-    expect(variables(rules(name))).toEqual({ "gvfx/backup/stream": ["read", "write"] });
+    expect(variables(rules(name))).toEqual({
+      "gvfx/backup/stream": ["read", "write"],
+      "gvfx/backup/disks": ["read", "write"],
+    });
+  });
+
+  test("the rehearsal writes only its own status", () => {
+    expect(writes(rules("gvfx-status-backup-rehearsal"))).toEqual(["write gvfx/backup/rehearsal"]);
   });
 
   test.each<[string, NomadRules, string]>([

@@ -172,9 +172,9 @@ test.each([0, 1])("holds a claim while it applies, and none after exit status %d
 });
 
 test.each([
-  ["major", ["18", "glibc 2.36"]],
-  ["collation", ["17", "glibc 2.41"]],
-])("a Postgres image of another %s version is refused before the apply, even with --yes", async (kind, planned) => {
+  ["another major version of Postgres", ["18", "glibc 2.36"]],
+  ["another collation version of Postgres", ["17", "glibc 2.41"]],
+])("%s is refused before the apply, even with --yes", async (scene, planned) => {
   const job = (image: string) => ({
     jobspec: JSON.stringify({ TaskGroups: [{ Name: "postgres", Tasks: [{ Name: "postgres", Config: { image } }] }] }),
   });
@@ -184,7 +184,7 @@ test.each([
     after: job("postgres@sha256:bb"),
   });
   const world = { plans: { "data-plane": plan }, dataNode: ["17", "glibc 2.36", ...planned] };
-  expect(await deploys(`another ${kind} version of Postgres`, ["data-plane", "--yes"], world)).toEqual([]);
+  expect(await deploys(scene, ["data-plane", "--yes"], world)).toEqual([]);
 });
 
 test("a destructive change requires typing the stack's name, not y", async () => {

@@ -39,7 +39,14 @@ test.each([
   ...first.map((file) => ["10bdb83", file.name, file] as const),
   ...second.map((file) => ["6530c7e", file.name, file] as const),
 ])("release %s: no default changes its %s", (_release, name, file) => {
-  const added = { baseEvery: "24h", keepWal: "7d", maxSlotWal: "4GiB", maxLag: "2m" };
+  const added = {
+    baseEvery: "24h",
+    keepWal: "7d",
+    maxSlotWal: "4GiB",
+    maxLag: "2m",
+    rehearseS3Every: "7d",
+    rehearsalCpuMhz: 500,
+  };
   const expected = { ...file, dataPlane: { ...file.dataPlane, backup: { ...added, ...file.dataPlane.backup } } };
   expect(withDefaults(file as EnvironmentFile)).toStrictEqual(expected);
   expect(parseEnvironment(name, file)).toEqual(environmentSchema.parse(expected));

@@ -66,7 +66,14 @@ test.each([
   const [former] = formerFiles;
   // The MinIO images changed before that.
   const images = { ...former.images, minio: example.images.minio, minioClient: example.images.minioClient };
-  const added = { baseEvery: "24h", keepWal: "7d", maxSlotWal: "4GiB", maxLag: "2m" };
+  const added = {
+    baseEvery: "24h",
+    keepWal: "7d",
+    maxSlotWal: "4GiB",
+    maxLag: "2m",
+    rehearseS3Every: "7d",
+    rehearsalCpuMhz: 500,
+  };
   const dataPlane = { ...former.dataPlane, backup: { ...added, ...former.dataPlane.backup } };
   expect(readEnvironmentFile(file)).toEqual({ ...former, images, dataPlane });
 });

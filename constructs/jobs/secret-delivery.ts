@@ -1,6 +1,7 @@
 /** Checks that each job receives every secret that the catalog declares for it. */
 import { ProblemError } from "../../contracts/problem";
 import { SECRETS, type Secret } from "../../contracts/secrets";
+import { JOBS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import type { JobSpec } from "../nomad/spec";
 import { secretSyntax, type SecretSyntax } from "./secret-syntax";
@@ -10,8 +11,8 @@ import { secretSyntax, type SecretSyntax } from "./secret-syntax";
  * @throws ProblemError that lists every undelivered secret
  */
 export function requireSecretsDelivered(env: Environment, jobs: readonly JobSpec[]): void {
-  const withheld = withheldSecrets(env);
   const undelivered = jobs.flatMap((job) => {
+    const withheld = withheldSecrets(env, job);
     const blocks = secretBlocks(job);
     return SECRETS.filter(
       ({ readers, field }) => readers.some((reader) => reader === job.id) && !withheld.includes(field),
@@ -29,9 +30,9 @@ export function requireSecretsDelivered(env: Environment, jobs: readonly JobSpec
   );
 }
 
-/** Returns the secret fields that are not delivered because the environment disables their feature. */
-function withheldSecrets({ dataPlane: { backup } }: Environment): string[] {
-  return backup.clusterSnapshots.consul.permitted ? [] : ["CONSUL_SNAPSHOT_TOKEN"];
+/** Returns the secret fields that are not delivered, although the job may read their path. */
+function withheldSecrets({ dataPlane: { backup } }: Environment, { id }: JobSpec): string[] {
+  return id === JOBS.backup && backup.clusterSnapshots.consul.permitted ? [] : ["CONSUL_SNAPSHOT_TOKEN"];
 }
 
 function secretBlocks({ group }: JobSpec): string[] {

@@ -72,7 +72,7 @@ describeUnless(resticMissing(), "a backup run", () => {
       await receiver.stop();
       receiver.write("mark.json", JSON.stringify({ time, lsn: "0/4000200", ...more }));
     }
-    const has = (name: string) => existsSync(join(receiver.folder, name));
+    const streamHas = (name: string) => existsSync(join(receiver.folder, name));
     const storedWal = () => [task.local, task.remote].map((repository) => task.streamed(repository, OPEN_SEGMENT));
 
     test.each(["ended", "stalled"])(
@@ -85,7 +85,7 @@ describeUnless(resticMissing(), "a backup run", () => {
         limitDisk(370);
         const env = { ...task.s3, RESERVE_MIB: "100" };
         task.startWithoutDatabase(env);
-        expect(["wal", "base", "ended", "../current"].map(has)).toEqual([false, false, true, true]);
+        expect(["wal", "base", "ended", "../current"].map(streamHas)).toEqual([false, false, true, true]);
         task.nextRun();
         expect(task.start(env)).toMatchObject({ status: 0 });
         expect(storedWal()).toEqual([["the last commit"], ["the last commit"]]);
@@ -97,12 +97,12 @@ describeUnless(resticMissing(), "a backup run", () => {
       receiver.write(`wal/${segmentName(3)}`, "w".repeat(330 * MIB));
       limitDisk(370);
       task.startWithoutDatabase({ RESERVE_MIB: "100" });
-      expect([OPEN_SEGMENT, "base", "ended"].map(has)).toEqual([true, true, false]);
+      expect([OPEN_SEGMENT, "base", "ended"].map(streamHas)).toEqual([true, true, false]);
       expect(folder.readStep("stream-warning")).toContain("cannot be stored");
       const [discard] = /rm stream\/[^`]+/.exec(readFileSync("docs/guides/backup.md", "utf8"))!;
       execFileSync("sh", ["-c", discard.replace("ID", receiver.id)], { cwd: task.volume });
       task.nextRun();
-      expect([task.start({ RESERVE_MIB: "100" }).status, has("wal")]).toEqual([0, false]);
+      expect([task.start({ RESERVE_MIB: "100" }).status, streamHas("wal")]).toEqual([0, false]);
     });
 
     test("stores and copies WAL beyond a mark that stands still, but no unchanged stream", async () => {

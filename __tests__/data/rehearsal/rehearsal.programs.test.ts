@@ -16,7 +16,6 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { RehearsalStatus } from "../../../contracts/backup-rehearsal";
 import { describeUnless } from "../../systems/terraform/terraform";
-import { createCheapRepository } from "../backup/cheap-repository";
 import { ServicesDouble } from "../backup/services-double";
 import {
   HAS_RESTIC,
@@ -67,7 +66,6 @@ function writeStream({ sql, receiveWal }: RunningServer) {
 }
 
 function store(run = "a", repository = at("volume/restic")) {
-  if (!existsSync(repository)) createCheapRepository(repository, KEY);
   backup.seal();
   backup.store(repository, KEY, [`run:${run}`]);
   storeSnapshot(repository, KEY, backup.root, ["backups/staged"], ["gvfx-stream", `base:${run}`]);
@@ -179,7 +177,6 @@ describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not 
   });
 
   test("passes a base backup of an earlier release, which has no tags and no stream", async () => {
-    createCheapRepository(at("volume/restic"), KEY);
     const { startedAt } = backup.seal();
     backup.store(at("volume/restic"), KEY);
     await rehearse();

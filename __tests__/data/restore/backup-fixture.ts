@@ -7,6 +7,7 @@ import { createHash } from "node:crypto";
 import { chmodSync, cpSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { BackupManifest } from "../../../contracts/backup";
+import { createCheapRepository } from "../backup/cheap-repository";
 import { manifest as plainManifest } from "./facts";
 
 /** Folder of the Postgres server binaries, or undefined if none is installed. */
@@ -184,7 +185,7 @@ export function storeSnapshot(
       env: { PATH: process.env.PATH, RESTIC_REPOSITORY: repository, RESTIC_PASSWORD: key },
       stdio: ["ignore", "pipe", "pipe"],
     });
-  if (!existsSync(join(repository, "config"))) restic("init");
+  if (!existsSync(join(repository, "config"))) createCheapRepository(repository, key);
   const printed = restic(
     "backup",
     "--json",

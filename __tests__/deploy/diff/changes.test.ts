@@ -133,7 +133,7 @@ const CHANGES: Readonly<Record<string, Change>> = {
   },
   "the data plane on the other node": {
     edit: (input) => ({ ...input, dataPlane: { ...input.dataPlane, node: "server-2" } }),
-    red: ["gvfx-backup", "gvfx-objectstore", "gvfx-postgres"],
+    red: ["gvfx-backup-rehearsal", "gvfx-backup-stream", "gvfx-objectstore", "gvfx-postgres"],
   },
   "another volume for Postgres": {
     plant: ['\\"Source\\":\\"gvfx-postgres\\"', '\\"Source\\":\\"gvfx-postgres-2\\"'],

@@ -26,7 +26,7 @@ describe("stacks", () => {
       for (const construct of stack.constructs)
         expect(construct.types.reduce((sum, { count }) => sum + count, 0)).toBe(construct.resources);
     }
-    expect(model.stacks.find((stack) => stack.id === "data-plane")).toMatchObject({ resources: 5, kept: 3 });
+    expect(model.stacks.find((stack) => stack.id === "data-plane")).toMatchObject({ resources: 6, kept: 3 });
   });
 
   test("say which value crosses, where it comes from and what uses it", () => {

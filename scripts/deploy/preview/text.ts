@@ -204,7 +204,7 @@ function secretLines({ secrets }: PlatformModel, width: number): string[] {
       index > 0 ? "" : readers.length ? readers.join(", ") : "operators only",
     ]),
   );
-  return formatWrappedTable([["path", "", "field", "origin", "read by"], ...rows], { width });
+  return formatWrappedTable([["path", "", "field", "origin", "read by"], ...rows], { width, gap: 1 });
 }
 
 function imageLines(model: PlatformModel, width: number): string[] {
