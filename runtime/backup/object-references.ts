@@ -21,7 +21,14 @@ export interface ReferenceLine extends Pick<ObjectStoreReference, "table" | "id"
 }
 
 export function parseObjectReference({ table, id, bucket, key, sha256, size }: ReferenceLine): ObjectStoreReference {
-  return { table, id, bucket, key: key ?? "", sha256: sha256 ? normalizeHash(sha256) : undefined, size: size ? parseInt64(size) : undefined };
+  return {
+    table,
+    id,
+    bucket,
+    key: key ?? "",
+    sha256: sha256 ? normalizeHash(sha256) : undefined,
+    size: size ? parseInt64(size) : undefined,
+  };
 }
 
 /**
@@ -68,4 +75,3 @@ export function findDanglingReferences(
         ];
   });
 }
-
