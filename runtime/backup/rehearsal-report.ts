@@ -93,9 +93,9 @@ async function publishVerdict(
   const subject = `the restore rehearsal from the ${repository === "s3" ? "off-site" : "local"} repository`;
   const alert = (severity: string, summary: string): Promise<void> =>
     sendAlertWithRetries(settings, access, context, severity, summary, { source: REHEARSAL_JOB, repository });
-  // A failure is alerted again only if it differs in more than its figures, such as the free disk space.
+  // A failure is alerted again only if its task or step differs. The details after those vary from run to run.
   const [current, previous] = [results.Failure, before[`${repository}Failure`]].map((text) =>
-    text?.replace(/\d+/g, ""),
+    text?.split(": ", 2).join(),
   );
   if (current === previous) return;
   if (results.Failure === undefined) await alert("info", `${subject} passes again`);

@@ -17,16 +17,19 @@ export interface RehearsalOptions {
   readonly env?: Record<string, string>;
   /** Omits the `database` task, as if it had been killed. */
   readonly killed?: boolean;
+  /** Free space that a double of df reports. */
+  readonly freeMib?: number;
 }
 
 /** @returns the rehearsed repository, if one was due */
-export async function runRehearsalJob(volume: string, url: string, { env, killed }: RehearsalOptions = {}) {
+export async function runRehearsalJob(volume: string, url: string, { env, killed, freeMib }: RehearsalOptions = {}) {
   const run = new RunFolder();
   const local = join(run.root, "local");
   chmodSync(run.root, 0o755);
   mkdirSync(local);
   writeFileSync(join(local, "gosu"), GOSU_DOUBLE, { mode: 0o755 });
   writeFileSync(join(local, "key"), KEY);
+  if (freeMib) writeFileSync(join(local, "df"), `#!/bin/sh\necho; echo disk 0 0 ${freeMib * 1024}\n`, { mode: 0o755 });
   try {
     for (const task of killed ? [FETCH] : [FETCH, DATABASE]) {
       for (const { destination, data } of task.templates!)

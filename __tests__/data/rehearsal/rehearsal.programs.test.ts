@@ -188,14 +188,14 @@ describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not 
     const now = Math.floor(Date.now() / 1000);
     const isDueAfter = async (record: string) => {
       put(at("volume/rehearsed-local"), `${record}\n`);
-      return (await rehearse({ env: { RESERVE_MIB: "999999999" } })) !== undefined;
+      return (await rehearse({ freeMib: 100 })) !== undefined;
     };
     expect(await isDueAfter(`${now} a passed`)).toBe(false);
     for (const record of [`${now} old passed`, `${now - 26 * 3600} a passed`, `${now + 9999} a passed`, "garbage"])
       expect([record, await isDueAfter(record)]).toEqual([record, true]);
     put(at("volume/rehearsal-due"), "");
     expect(await isDueAfter(`${now} a passed`)).toBe(true);
-    expect(status()!.localFailure).toMatch(/free disk space/);
+    expect(status()!.localFailure).toMatch(/a rehearsal needs \d+ MiB/);
     expect(severities()).toEqual(["critical"]);
   });
 
