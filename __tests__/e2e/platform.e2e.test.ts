@@ -42,7 +42,7 @@ import {
 
 const API_HEALTH = "http://gvfx-api.service.consul:8787/health";
 const LONG_RUNNING: readonly JobName[] = jobsOf(environment).filter(
-  (job) => job !== JOBS.backup && job !== JOBS.images,
+  (job) => job !== JOBS.backup && job !== JOBS.backupRehearsal && job !== JOBS.images,
 );
 
 /**
