@@ -239,7 +239,7 @@ describe("system job monitoring", () => {
     await runChecksFor(MINUTE);
     expect(log).toEqual([
       "warning gvfx-gateway cannot be checked, so a failed allocation would not be replaced: " +
-        "GET of /v1/job/gvfx-gateway answered 403: the guardian's policy lacks this permission; deploy foundation",
+        "GET of /v1/job/gvfx-gateway answered 403: the job's policy lacks this permission; deploy foundation",
     ]);
     const none = {
       triggers: {},
