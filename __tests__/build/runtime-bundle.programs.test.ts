@@ -32,6 +32,7 @@ beforeEach(() => {
   for (const path of [
     BUILDER,
     COMPILER,
+    "contracts",
     "environments/compile.cjs",
     ...SOURCE_ENTRIES.map((name) => `runtime/${name}`),
   ])
