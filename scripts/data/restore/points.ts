@@ -64,7 +64,7 @@ export function findNewestRestorePoint(catalog: BackupCatalog, at?: Date): Resto
     ({ state, until }) =>
       state.source.kind === "live" && Math.abs(Number(catalog.at) - +until) < MAX_CURRENT_LAG.milliseconds,
   );
-  // What a stream stored before its clock stepped back is not the newest, even if its time is.
+  // A snapshot from before the clock stepped back is not the newest, even if it has the latest time.
   const isSuperseded = (part?: { readonly stream: string; readonly step?: ClockStep }): boolean =>
     !at && all.some(({ stream, state }) => stream === part?.stream && compareClockSteps(state.step, part.step) > 0);
   // Nor is anything newer than a stream that is being received.

@@ -63,7 +63,7 @@ export interface RestoreReport {
   /** Number of rows that reference an object. Each reference was checked. */
   readonly references: number;
   readonly problems: readonly string[];
-  /** What this run checked for corruption. */
+  /** The corruption checks that this restore ran. */
   readonly checked: readonly ("tables" | "indexes" | "page checksums")[];
   /** With `--accept-damage`: the accepted kinds, and every affected item. */
   readonly damage?: { readonly accepted: readonly DamageKind[]; readonly affected: readonly Damage[] };
