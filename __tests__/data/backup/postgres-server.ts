@@ -120,21 +120,18 @@ export class PostgresServer {
 
   /** Runs SQL as the superuser over the Unix socket, and returns the output. */
   sql(text: string, database = "postgres"): string {
-    return this.runOrThrow("psql", [
-      "-h",
-      this.root,
-      "-p",
-      String(this.port),
-      "-U",
-      "postgres",
-      "-d",
-      database,
-      "-v",
-      "ON_ERROR_STOP=1",
-      "-qAt",
-      "-c",
-      text,
-    ]);
+    return this.psql(database, "-c", text);
+  }
+
+  /** Like `sql`, for text with psql's backslash commands. */
+  script(text: string, database: string): string {
+    writeFileSync(join(this.root, "script.sql"), text, { mode: 0o644 });
+    return this.psql(database, "-f", join(this.root, "script.sql"));
+  }
+
+  private psql(database: string, ...args: string[]): string {
+    const server = ["-h", this.root, "-p", String(this.port), "-U", "postgres", "-d", database];
+    return this.runOrThrow("psql", [...server, "-v", "ON_ERROR_STOP=1", "-qAt", ...args]);
   }
 
   /** Creates the roles and databases by running the Postgres job's script. */

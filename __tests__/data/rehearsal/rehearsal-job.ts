@@ -8,8 +8,8 @@ import { environment, pinned } from "../../jobs/worked-example";
 import { runStep, testSettings } from "../backup/bundled-program";
 import { RunFolder } from "../backup/run-folder";
 import { POSTGRES_BIN } from "../restore/backup-fixture";
+import { KEY } from "../restore/stream-fixture";
 
-export const KEY = "the key";
 const [FETCH, DATABASE] = backupRehearsalJob(environment, pinned).group.tasks;
 const GOSU_DOUBLE = '#!/bin/sh\nshift\nexec setpriv --reuid=postgres --regid=postgres --clear-groups "$@"\n';
 

@@ -25,7 +25,8 @@ import {
   type Backup,
   type RunningServer,
 } from "../restore/backup-fixture";
-import { KEY, runRehearsalJob, type RehearsalOptions } from "./rehearsal-job";
+import { KEY } from "../restore/stream-fixture";
+import { runRehearsalJob, type RehearsalOptions } from "./rehearsal-job";
 
 let folder: string;
 let backup: Backup;

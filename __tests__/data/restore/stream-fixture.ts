@@ -28,7 +28,7 @@ export const missing = !POSTGRES_BIN
   : !HAS_RESTIC
     ? " (skipped: no restic here)"
     : "";
-const KEY = "the-key-of-the-backups";
+export const KEY = "the-key-of-the-backups";
 export const STREAM = "s1";
 const BASE_RUN = "run";
 

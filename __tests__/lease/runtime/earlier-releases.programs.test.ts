@@ -2,18 +2,18 @@
  * Runs the lease program of each earlier release against the current one, on a real Consul. They meet during an
  * upgrade, and on a legacy host that keeps an old copy of the program.
  */
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
 import type { LeaseSettings, LeaseTimingSettings } from "../../../runtime/worker-lease/settings";
+import { historySkipReason, RELEASES } from "../../releases";
 import { describeEachRuntime, describeOnLinux } from "../containment/programs";
 import { OWNER_KEY } from "./consul-double";
 import { CONSUL_SKIP_REASON, LEASE_RULES, RealConsul } from "./real-consul";
 import { Testbed, until, type Wrapper } from "./wrapper";
 
-const RELEASES = ["10bdb83", "6530c7e", "4f862bd"];
 const ROOT = join(__dirname, "../../..");
 
 /**
@@ -31,12 +31,6 @@ const LONG_DEADLINES: LeaseTimingSettings = {
 };
 
 const git = (...args: string[]) => execFileSync("git", args, { cwd: ROOT, encoding: "utf8" });
-
-/** Returns a suffix for the test's title if the release's commit is missing, and otherwise "". */
-function historySkipReason(release: string): string {
-  const { status } = spawnSync("git", ["cat-file", "-e", `${release}^{commit}`], { cwd: ROOT });
-  return status === 0 ? "" : " (skipped: git history lacks this commit; in a shallow clone, run git fetch --unshallow)";
-}
 
 /** Returns the text of a release's lease program: its committed bundle, or else a bundle of its sources. */
 function releasedProgram(release: string): string {
