@@ -96,8 +96,9 @@ export const labWithoutTailnet: EnvironmentInput = {
     postgresExporter: `${REGISTRY}/postgres-exporter`,
     ...byContainer((_, key) => `${REGISTRY}/${String(key).toLowerCase()}`),
   },
-  // A short deployment deadline is enough: the lab's images are already on the nodes, and start in seconds.
-  rollout: { healthyDeadline: "90s" },
+  // Shorter than production's, because the images are already on the nodes. The first deploy starts every job beside the
+  // first backup and its rehearsal, which takes about 30 s on two fast cores, and over 90 s on slow ones.
+  rollout: { healthyDeadline: "3m" },
   // memoryMax leaves room to run the real app (GVFX_APP_SOURCE) in place of its test doubles.
   resources: {
     api: { cpuMhz: 200, memory: "192MiB", memoryMax: "1GiB" },

@@ -11,10 +11,10 @@ import { WORKER_GROUP } from "./worker-jobs";
 import { UnexpectedResponse } from "../systems/http";
 
 /**
- * Time allowed for Nomad to auto-revert a crashing job version. The deployment fails at its deadline, 90 s in a lab;
- * the rest is margin for the work before and after that deadline.
+ * Time allowed for Nomad to auto-revert a crashing job version. The deployment fails at its deadline, 3 minutes in a
+ * lab; the rest is margin for the work before and after that deadline.
  */
-const REVERT_TIMEOUT = Duration.seconds(150);
+const REVERT_TIMEOUT = Duration.minutes(4);
 /** Poll interval. A Nomad evaluation takes tens of milliseconds. */
 const POLL_INTERVAL = Duration.ms(100);
 /** Number of polls to wait for a job to stop: ten seconds, for a Nomad leader under load. */
