@@ -55,7 +55,7 @@ began=$(cat "$steps/began")
 # Use a copy of the key, because Nomad may render a rotated key into the original file during the run.
 run_key=$RESTIC_PASSWORD_FILE.$$
 trap 'rm -f "$run_key" "$run_key.former"' EXIT
-run "the backup key cannot be read" cp "$RESTIC_PASSWORD_FILE" "$run_key"
+run "the backup key cannot be read" copy_live "$RESTIC_PASSWORD_FILE" "$run_key"
 export RESTIC_PASSWORD_FILE="$run_key"
 
 # Open the repository, creating it if it is missing. The report task compares its ID with the previous run's.

@@ -64,6 +64,9 @@ snapshot() {
   mv "$summary.new" "$summary" && cat "$summary" && list "$steps/local"
 }
 
+# copy_live FILE COPY: copies a file that another process may replace meanwhile, which GNU cp would refuse.
+copy_live() { cat <"$1" >"$2"; }
+
 # link_into FOLDER: hard-links the files named on stdin into FOLDER.
 # shellcheck disable=SC2016 # The inner shell expands them.
 link_into() { xargs -r sh -c 'ln "$@" "$0"' "$1"; }
@@ -72,7 +75,7 @@ link_into() { xargs -r sh -c 'ln "$@" "$0"' "$1"; }
 # The mark is copied first, so the staged files cover at least the position that it names.
 stage() (
   rm -rf "$staged" && mkdir -p "$staged/@@WAL_FOLDER@@" "$staged/@@OBJECTS_FOLDER@@" &&
-    cd "$streams/$1" && cp @@MARK_FILE@@ @@IDENTITY_FILE@@ "$staged" || exit
+    cd "$streams/$1" && copy_live @@MARK_FILE@@ "$staged/@@MARK_FILE@@" && cp @@IDENTITY_FILE@@ "$staged" || exit
   # Copy the open WAL segment, because it changes in place. If it was just renamed, it is linked as a complete one.
   for partial in @@WAL_FOLDER@@/*.partial; do cp "$partial" "$staged/@@WAL_FOLDER@@" 2>/dev/null || [ ! -e "$partial" ] || exit; done
   find @@WAL_FOLDER@@ -type f -name '[0-9A-F]*' ! -name '*.partial' ! -name '*.tmp' >"$steps/files" &&
@@ -177,7 +180,7 @@ link_time() {
   seen=
   patience=$(($(date +%s) + MAX_LAG_SECONDS))
   while healthy "$1" && [ "$(date +%s)" -le "$patience" ]; do
-    cp "$streams/$1/@@MARK_FILE@@" "$steps/mark" || return
+    copy_live "$streams/$1/@@MARK_FILE@@" "$steps/mark" || return
     time=$(field time "$steps/mark")
     if [ "$time" != "$seen" ] && reaches "$(field lsn "$steps/mark")" "$(fact endLsn)"; then seen=$time; marks=$((marks + 1)); fi
     if [ "$marks" -gt 3 ]; then

@@ -962,11 +962,13 @@ job "gvfx-backup" {
             mv "$summary.new" "$summary" && cat "$summary" && list "$steps/local"
           }
 
+          copy_live() { cat <"$1" >"$2"; }
+
           link_into() { xargs -r sh -c 'ln "$@" "$0"' "$1"; }
 
           stage() (
             rm -rf "$staged" && mkdir -p "$staged/wal" "$staged/objects" &&
-              cd "$streams/$1" && cp mark.json stream.json "$staged" || exit
+              cd "$streams/$1" && copy_live mark.json "$staged/mark.json" && cp stream.json "$staged" || exit
             for partial in wal/*.partial; do cp "$partial" "$staged/wal" 2>/dev/null || [ ! -e "$partial" ] || exit; done
             find wal -type f -name '[0-9A-F]*' ! -name '*.partial' ! -name '*.tmp' >"$steps/files" &&
               link_into "$staged/wal" <"$steps/files" || exit
@@ -1049,7 +1051,7 @@ job "gvfx-backup" {
             seen=
             patience=$(($(date +%s) + MAX_LAG_SECONDS))
             while healthy "$1" && [ "$(date +%s)" -le "$patience" ]; do
-              cp "$streams/$1/mark.json" "$steps/mark" || return
+              copy_live "$streams/$1/mark.json" "$steps/mark" || return
               time=$(field time "$steps/mark")
               if [ "$time" != "$seen" ] && reaches "$(field lsn "$steps/mark")" "$(fact endLsn)"; then seen=$time; marks=$((marks + 1)); fi
               if [ "$marks" -gt 3 ]; then
@@ -1157,7 +1159,7 @@ job "gvfx-backup" {
           began=$(cat "$steps/began")
           run_key=$RESTIC_PASSWORD_FILE.$$
           trap 'rm -f "$run_key" "$run_key.former"' EXIT
-          run "the backup key cannot be read" cp "$RESTIC_PASSWORD_FILE" "$run_key"
+          run "the backup key cannot be read" copy_live "$RESTIC_PASSWORD_FILE" "$run_key"
           export RESTIC_PASSWORD_FILE="$run_key"
 
           new_step

@@ -12,6 +12,11 @@ import type { RunFolder } from "./run-folder";
 export const resticMissing = (): string | undefined =>
   spawnSync("restic", ["version"], { stdio: "ignore" }).status === 0 ? undefined : "restic not found";
 
+/** Start of a double of GNU cp that always loses the race with the writers of the mark and the key. */
+export const CP_LOSING_RACES = `case " $* " in *mark.json\\ * | */key\\ *)
+  echo "cp: skipping file, as it was replaced while being copied" >&2; exit 1 ;;
+esac`;
+
 export interface Snapshot {
   readonly id: string;
   readonly tags: string[];

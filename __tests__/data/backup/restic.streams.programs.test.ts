@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from "node:path";
 import { describeUnless } from "../../systems/terraform/terraform";
 import { ReceiverDouble } from "./receiver-double";
-import { resticMissing, ResticTask, segmentName, type Snapshot } from "./restic-task";
+import { CP_LOSING_RACES, resticMissing, ResticTask, segmentName, type Snapshot } from "./restic-task";
 import { RunFolder } from "./run-folder";
 
 jest.setTimeout(300_000);
@@ -48,6 +48,12 @@ describeUnless(resticMissing(), "a run beside a stream", () => {
     writeFileSync(join(bin, "restic"), script, { mode: 0o755 });
     return { PATH: `${bin}:${process.env.PATH}` };
   }
+
+  test("links and stores a stream although its mark and the key are replaced while they are read", () => {
+    receiver = new ReceiverDouble(task.volume);
+    task.intercept("cp", CP_LOSING_RACES);
+    expect([run(), base(), folder.readStep("stream")]).toEqual(["base", "run-1", `${receiver.id}\n`]);
+  });
 
   test("takes a base, then stores only what changed, then a new base without a gap; S3 catches up", () => {
     receiver = new ReceiverDouble(task.volume);

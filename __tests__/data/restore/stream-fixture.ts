@@ -1,6 +1,6 @@
 /**
- * Two nodes as local folders, with a real base backup and stream on server-2. Docker, MinIO's client, ssh and Nomad are
- * doubles.
+ * Two nodes as local folders, with a real base backup and stream on server-2. Docker, MinIO's client, ssh, cp and Nomad
+ * are doubles.
  */
 import { Command } from "commander";
 import { execFileSync } from "node:child_process";
@@ -21,6 +21,7 @@ import { parsed } from "../../command/parsed";
 import { HALTED } from "../../trading/observed";
 import { environment } from "../../jobs/worked-example";
 import { createCheapRepository } from "../backup/cheap-repository";
+import { CP_LOSING_RACES } from "../backup/restic-task";
 import { HAS_RESTIC, POSTGRES_BIN, storeSnapshot, type Backup, type RunningServer } from "./backup-fixture";
 
 export const missing = !POSTGRES_BIN
@@ -107,6 +108,7 @@ export function useNodes(): void {
     for (const each of ["server-1", "engine", "programs"]) mkdirSync(at(each));
     for (const double of ["docker.mjs", "mc.sh", "ssh.sh"])
       symlinkSync(join(__dirname, "doubles", double), at("programs", double.split(".")[0]));
+    writeFileSync(at("programs/cp"), `#!/bin/sh\n${CP_LOSING_RACES}\nexec /bin/cp "$@"\n`, { mode: 0o755 });
   });
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 }

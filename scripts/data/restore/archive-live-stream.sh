@@ -5,7 +5,9 @@ check_base() { [ "$(cat @@BASE_FILE@@ 2>/dev/null)" = @@BASE_ID@@ ] || fail @@RE
 check_base
 # shellcheck disable=SC2164 # node-script.sh sets -e
 cd @@LIVE_FOLDER@@
-cp @@IDENTITY_FILE@@ @@MARK_FILE@@ "$work"
+cp @@IDENTITY_FILE@@ "$work"
+# The receiver replaces the mark every second, and GNU cp refuses a file that is replaced while it opens it.
+cat @@MARK_FILE@@ >"$work"/@@MARK_FILE@@
 {
   find @@WAL_FOLDER@@ -type f -name '*.partial'
   find @@WAL_FOLDER@@ -type f ! -name '*.partial'
