@@ -55,6 +55,19 @@ test("warnings are kept apart from progress, and end where the next section star
   expect(said).toEqual(["Apply complete! Resources: 1 added, 0 changed, 0 destroyed."]);
 });
 
+test.each([0, 9, 500])("a script's error keeps its cause and its fix around %i quoted lines", (count) => {
+  const summary = new OutputSummary("foundation apply", {});
+  const numbered = (text: string, length: number) => Array.from({ length }, (_, n) => `${text} ${n}`);
+  const [cause, fix] = ["server-2: ERROR: the switch failed", "Fix: deploy again"];
+  for (const text of [...numbered("wrote file", 100), cause, ...numbered("ERROR: quoted", count), fix])
+    summary.read(`terraform_data.node (remote-exec): ${text}`);
+  summary.close();
+  const lines = summary.describeFailure("Error: remote-exec provisioner error\n");
+  expect(lines).toEqual(expect.arrayContaining([cause, fix].map((text) => `terraform_data.node: ${text}`)));
+  expect(lines).not.toContain("terraform_data.node: wrote file 0");
+  expect(lines.length).toBeLessThan(50);
+});
+
 test("a pipe gets a sample of a step's progress", () => {
   const lines: string[] = [];
   const display = createLogReporter((line) => void lines.push(line)).start({ title: "images", run: async () => 0 });

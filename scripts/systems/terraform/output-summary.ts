@@ -12,13 +12,15 @@ export interface SummaryOutput {
 /** Short enough to show that a run is alive, and long enough that a ten-minute wait fits on one screen. */
 export const PROGRESS_INTERVAL_MS = 15_000;
 const NAMED_RESOURCES = 3;
-const KEPT_PROVISIONER_LINES = 10;
-/** Bounds an error that quotes a provisioner's whole output. */
+const LAST_PROVISIONER_LINES = 10;
+/** Bounds an error that quotes a log, or a provisioner's whole output. */
 const MAX_ERROR_LINES = 40;
 
 const CHANGE_STARTED = /^(\S.*?): (?:Creating|Modifying|Destroying)\.\.\./;
 const CHANGE_COMPLETED = /^(\S.*?): (?:Creation|Modifications|Destruction) complete/;
 const PROVISIONER_OUTPUT = /^(\S.*?) \((?:local|remote)-exec\): (.*)/;
+/** The first line of a node script's error, which names the cause. */
+const SCRIPT_ERROR = /\bERROR: /;
 /** Results, the wait for the state lock, and the URL of a run in HCP Terraform. */
 const MILESTONE = /^(?:(?:Apply|Destroy) complete!|Acquiring state lock|https:\/\/\S+\/runs\/run-\S+$)/;
 /** Without colour, nothing marks the end of a warning, so it ends at the first line of any other section. */
@@ -28,7 +30,7 @@ const SECTION_START =
 const IRRELEVANT_WARNING = "Warning: Incomplete lock file information";
 
 export class OutputSummary {
-  /** The resources being changed, each with the last lines of its provisioner. */
+  /** The resources being changed, each with the output of its provisioner. */
   private readonly pending = new Map<string, string[]>();
   private completed = 0;
   private warning: string[] = [];
@@ -78,13 +80,10 @@ export class OutputSummary {
     const errors = transcript.split(/^(?=Error: )/m).filter((part) => part.startsWith("Error: "));
     if (errors.length === 0) return [];
     return [
-      ...[...this.pending].flatMap(([address, lines]) => lines.map((line) => `${address}: ${line}`)),
-      ...errors.flatMap((error) => {
-        const lines = error.split("\n").filter((line) => line.trim() !== "");
-        const omitted = lines.length - MAX_ERROR_LINES;
-        if (omitted > 0) lines.splice(MAX_ERROR_LINES / 2, omitted, `(${pluralize(omitted, "line")} omitted)`);
-        return lines;
-      }),
+      ...[...this.pending].flatMap(([address, lines]) =>
+        selectFailureLines(lines).map((line) => `${address}: ${line}`),
+      ),
+      ...errors.flatMap((error) => omitMiddleLines(error.split("\n").filter((line) => line.trim() !== ""))),
     ];
   }
 
@@ -103,7 +102,9 @@ export class OutputSummary {
     if (/\bwarning:/i.test(text)) this.notify(`${address}: ${text}`);
     // The first line of a local provisioner quotes its whole script.
     if (text.startsWith("Executing: ")) return;
-    this.pending.set(address, [...(this.pending.get(address) ?? []), text].slice(-KEPT_PROVISIONER_LINES));
+    const lines = this.pending.get(address) ?? [];
+    lines.push(text);
+    this.pending.set(address, lines);
   }
 
   private flushWarning(): void {
@@ -126,4 +127,16 @@ export class OutputSummary {
     ];
     this.output.say?.(`${this.title}: ${parts.join("; ")}`);
   }
+}
+
+/** Returns a provisioner's last lines, extended back to the start of its error message. */
+function selectFailureLines(lines: readonly string[]): readonly string[] {
+  const start = lines.findIndex((line, at) => SCRIPT_ERROR.test(line) || at >= lines.length - LAST_PROVISIONER_LINES);
+  return omitMiddleLines(lines.slice(start));
+}
+
+/** Shortens a long error. Its cause is at the start, and its fix at the end. */
+function omitMiddleLines(lines: readonly string[]): readonly string[] {
+  const omitted = lines.length - MAX_ERROR_LINES;
+  return omitted > 0 ? lines.toSpliced(MAX_ERROR_LINES / 2, omitted, `(${pluralize(omitted, "line")} omitted)`) : lines;
 }
