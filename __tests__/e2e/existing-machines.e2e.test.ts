@@ -2,7 +2,6 @@
  * From three machines that run Consul and Nomad to a migrated system: `npm run test:existing`.
  * Every gvfx command is typed on the lab's laptop, in a fresh clone, with the environment file that `init` wrote.
  */
-import { readFileSync } from "node:fs";
 import { WATCHDOG_UNIT } from "../../constructs/cluster/adopt/switch";
 import { ADOPTION_STATE } from "../../constructs/cluster/paths";
 import { CLIENT } from "../../constructs/lab/members";
@@ -16,6 +15,7 @@ import { EXISTING_CONSUL_KEY, EXISTING_JOB_HOST_PATH } from "../../scripts/lab/e
 import { readLabAccess } from "../../scripts/systems/lab/credentials";
 import type { CutoverSide } from "../../scripts/systems/sides";
 import { hostKeyFingerprint } from "../../scripts/systems/ssh";
+import { FIRST_DEPLOY_HEADING, readReadmeCommands } from "../build/docs/readme-commands";
 import { describeUnless } from "../systems/terraform/terraform";
 import { environment, eventually, gvfxLab, inMachine, lab, labMissing } from "./lab-fixture";
 import { APP_CHECKOUT, onLaptop, prepareLaptop, type } from "./laptop";
@@ -34,15 +34,6 @@ const shell = async (machine: string, script: string) => (await inMachine(machin
 const awaitHealthy = () => eventually(RECOVER_WITHIN_S, async () => void (await onLaptop(`${GVFX} status`)));
 const readCutoverState = async () =>
   JSON.parse((await onLaptop(`${GVFX} cutover status --json`, { accept: [0, 1] })).output).state;
-
-/** The shell lines of README's first deploy. */
-function readReadmeCommands(): string[] {
-  const [, block] = /^## Your own platform\n[\s\S]*?```sh\n([\s\S]*?)```/m.exec(readFileSync("README.md", "utf8"))!;
-  return block
-    .trim()
-    .split("\n")
-    .map((line) => line.replace(/\s+#.*$/, ""));
-}
 
 /** The answers to init's questions, and the settings of the doubles: small, and quick enough for a test. */
 function initFlags(): string {
@@ -125,7 +116,7 @@ const askFormerCluster = (command: string) =>
   shell("server-2", `NOMAD_ADDR=http://${environment.nodes[1].tailnetAddress}:4646 nomad ${command}`);
 
 describeUnless(labMissing(), "existing machines", () => {
-  const commands = readReadmeCommands();
+  const commands = readReadmeCommands(FIRST_DEPLOY_HEADING);
   const deploy = `${commands[2]} --yes --dotenv /home/operator/secrets.env`;
   let theirs: string[];
   let began: number;
@@ -141,9 +132,6 @@ describeUnless(labMissing(), "existing machines", () => {
   });
 
   step("init writes the environment file", 3, async () => {
-    expect(commands).toEqual(
-      ["init", "doctor", "deploy", "status", "trading halt"].map((name) => `npm run gvfx -- ${name}`),
-    );
     began = Date.now();
     await type(`${commands[0]} ${initFlags()}`);
   });

@@ -1,0 +1,15 @@
+/** Reads the README's commands, for the tests that check and run them. */
+import { readFileSync } from "node:fs";
+
+export const FIRST_DEPLOY_HEADING = "## Your own platform";
+
+/** Returns the lines of the first shell block after `marker`, without their comments. */
+export function readReadmeCommands(marker: string): string[] {
+  const [, after = ""] = readFileSync("README.md", "utf8").split(marker);
+  const block = /```sh\r?\n([^]*?)```/.exec(after)?.[1];
+  if (block === undefined) throw new Error(`README.md has no shell block after "${marker}"`);
+  return block
+    .trim()
+    .split(/\r?\n/)
+    .map((line) => line.replace(/\s+#.*$/, ""));
+}
