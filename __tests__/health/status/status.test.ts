@@ -1,4 +1,5 @@
 /** `gvfx status`: conclusions from the observations. The real connections are tested in the lab (__tests__/e2e). */
+import { kvPaths } from "../../../contracts/kv";
 import { Duration } from "../../../contracts/units";
 import { parseEnvironment } from "../../../environments/parse";
 import { colocated } from "../../environments/colocated";
@@ -12,6 +13,7 @@ import { assembleStatus, type PlatformStatus } from "../../../scripts/health/sta
 import { leaseCommandHints } from "../../../scripts/worker/lease-access";
 import { assessLease } from "../../../scripts/worker/assess";
 import type { LeaseObservation } from "../../../scripts/worker/read-lease";
+import { readReleaseStatus } from "../../../scripts/health/status/release";
 import { readClaims } from "../../../scripts/health/status/claims";
 import { claimsIn, KEY, MemoryKv } from "../../procedure/memory-kv";
 import { Operator } from "../../worker/operator";
@@ -354,6 +356,7 @@ describe("the command", () => {
     ],
     ["a certificate was not read", 3, status({}, { ends: { value: [] } })],
     ["the cutover's ledger was not read", 3, status({}, { ledgerError: "403" })],
+    ["the running commit was not read", 3, status({}, { appImagesError: "500" })],
   ])("%s: exit status %d", async (_, code, found) => {
     expect(await run(found)).toMatchObject({ status: code, written: expect.not.stringContaining("Healthy.") });
   });
@@ -374,6 +377,30 @@ describe("the command", () => {
       expect(code).toBe(1);
       expect(JSON.parse(written)).toMatchObject({ claims: { value: [{ kind: "restore", state: "half-done" }] } });
       expectTranscript("status", [], await run(await read()), [], "a half-done restore");
+    } finally {
+      await operator.stop();
+    }
+  });
+
+  test("reads the release history from a Consul double: an unreadable one is never healthy", async () => {
+    const operator = await new Operator().start();
+    const read = async () => {
+      const { appImagesError, ...observed } = await readReleaseStatus({
+        ...connect(operator.env, operator.variables, () => "ca"),
+        nomad: () => {
+          throw new Error("this test has no Nomad");
+        },
+      });
+      expect(appImagesError).toBe("the running commit: this test has no Nomad");
+      return run(status({}, observed));
+    };
+    try {
+      expect((await read()).status).toBe(0);
+      operator.consul.set(kvPaths(operator.env.nomad.namespace).releases, "{");
+      expect(await read()).toEqual({
+        status: 3,
+        written: expect.stringMatching(/Not checked\n {2}unfinished releases: Consul's key .*\n {4}.*\n {4}Fix: /),
+      });
     } finally {
       await operator.stop();
     }

@@ -131,7 +131,9 @@ export function formatPlatformStatus(status: PlatformStatus): string {
     ...formatRecoverySection(status.continuousBackup, status.kit),
     ...formatStorageSection(status.storage, at),
     ...formatFreshnessAndExpiry(ages, ends, at),
-    ...(unasked.length === 0 ? [] : ["", "Not checked", ...unasked.map((why) => `  ${why}`)]),
+    ...(unasked.length === 0
+      ? []
+      : ["", "Not checked", ...unasked.map((why) => `  ${why.replaceAll("\n", "\n    ")}`)]),
     "",
     ...(problems.length === 0 && unasked.length > 0
       ? ["Inconclusive: no problem was found, but not everything could be checked."]

@@ -34,8 +34,16 @@ export interface ReleaseStatus {
   readonly pending?: StatusProblem;
 }
 
-/** Returns undefined if the app is not deployed or Nomad cannot be read. Other parts of the status report both. */
-export async function readReleaseStatus(connection: Connection): Promise<ReleaseStatus | undefined> {
+export interface ObservedRelease {
+  /** Absent if the app is not deployed, or its jobs could not be read. */
+  readonly release?: ReleaseStatus;
+  /** Why the images of the app's jobs could not be read from Nomad. */
+  readonly appImagesError?: string;
+  /** Why the release history, the only record of an unfinished release, could not be read from Consul. */
+  readonly releaseHistoryError?: string;
+}
+
+export async function readReleaseStatus(connection: Connection): Promise<ObservedRelease> {
   const { env } = connection;
   const [jobs, history] = await Promise.all([
     tryQuery(async () => {
@@ -44,13 +52,13 @@ export async function readReleaseStatus(connection: Connection): Promise<Release
     }),
     tryQuery(async () => openReleaseHistory(connection).read()),
   ]);
-  if (!("value" in jobs && jobs.value)) return undefined;
-  return assessRelease(
-    jobs.value,
-    imageLock(env),
-    "value" in history ? history.value : undefined,
-    gvfxInvocation(env.name),
-  );
+  const recorded = "value" in history ? history.value : undefined;
+  const deployed = "value" in jobs ? jobs.value : undefined;
+  return {
+    release: deployed && assessRelease(deployed, imageLock(env), recorded, gvfxInvocation(env.name)),
+    ...("error" in jobs && { appImagesError: `the running commit: ${jobs.error}` }),
+    ...("error" in history && { releaseHistoryError: `unfinished releases: ${history.error}` }),
+  };
 }
 
 /** Finds each running digest's commit in the history, or else in the lock file. */

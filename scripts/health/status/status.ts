@@ -34,7 +34,7 @@ import {
   type StatusProblem,
   type QueryResult,
 } from "./report";
-import { findReleaseProblems, readReleaseStatus, type ReleaseStatus } from "./release";
+import { findReleaseProblems, readReleaseStatus, type ObservedRelease, type ReleaseStatus } from "./release";
 import { createPlatformStatusClients } from "./sources";
 import { findStorageProblems, listUnmeasuredDisks, readStorageStatus, type StorageStatus } from "./storage";
 import { findTradingHaltProblems } from "./trading";
@@ -89,7 +89,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
     storage,
     kit,
     trading,
-    release,
+    ...release,
     feeds,
     ends,
     ...claims,
@@ -135,13 +135,12 @@ function nomadServers({ env, urls }: Connection): { readonly node: string; reado
 const nomadCaCertificate = (connection: Connection): string | undefined =>
   authorityOf(connection.env) ?? openClientIfCredentialsSet(() => connection.nomad("reader"))?.transport?.ca;
 
-interface StatusQueryResults extends ObservedProcedureClaims {
+interface StatusQueryResults extends ObservedProcedureClaims, ObservedRelease {
   readonly backup: QueryResult<readonly DataFreshness[]>;
   readonly continuousBackup: QueryResult<ContinuousBackupStatus>;
   readonly storage: QueryResult<StorageStatus>;
   readonly kit: KitFreshnessStatus;
   readonly trading?: TradingHaltState;
-  readonly release?: ReleaseStatus;
   readonly feeds: QueryResult<readonly DataFreshness[]>;
   readonly ends: QueryResult<readonly ExpiringItem[]>;
 }
@@ -152,8 +151,10 @@ export function assembleStatus(
   platform: ObservedPlatform,
   help: CommandHints,
   at: Date,
-  { backup, continuousBackup, storage, kit, trading, release, feeds, ends, claims, ledgerError }: StatusQueryResults,
+  results: StatusQueryResults,
 ): PlatformStatus {
+  const { backup, continuousBackup, storage, kit, trading, release, feeds, ends, claims } = results;
+  const { ledgerError, appImagesError, releaseHistoryError } = results;
   const jobs = assessJobs(platform);
   const known = <T>(of: QueryResult<readonly T[]>): readonly T[] => ("value" in of ? of.value : []);
   const ages = [...known(backup), ...known(feeds)];
@@ -182,6 +183,9 @@ export function assembleStatus(
     ...("value" in storage ? listUnmeasuredDisks(storage.value, help) : []),
     ...unreadCertificates.map((name) => `${name} could not be read`),
     ...(nomadAnswers && ledgerError ? [ledgerError] : []),
+    ...(nomadAnswers && appImagesError ? [appImagesError] : []),
+    // The claims are in the same Consul folder, so their error already covers an outage or a missing token.
+    ...("value" in claims && releaseHistoryError ? [releaseHistoryError] : []),
   ];
   return {
     ...platform,
