@@ -92,6 +92,9 @@ export const GVFX_LAB = {
   CI: "true",
 };
 
+/** Ends a test whose data move hangs. A move and its final base backup take over ten minutes on a slow host. */
+export const DATA_MOVE_TIMEOUT_MS = 900_000;
+
 /**
  * Runs `gvfx data ...` for the lab.
  * @param name another variant of the lab's environment

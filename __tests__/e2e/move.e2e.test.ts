@@ -23,6 +23,7 @@ import {
   gvfxData,
   gvfxLease,
   inMachine,
+  DATA_MOVE_TIMEOUT_MS,
   dataTestsMissing,
   namespace,
   query,
@@ -150,32 +151,36 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     expect(refused.said).toMatch(/--replace-everything/);
   }, 120_000);
 
-  test("a move killed midway reports its status and resumes, and legacy then writes into the platform's Convex", async () => {
-    await gvfxData(["move", "--dry-run", "--replace-everything"]);
-    // The step's title: the preflight's estimate names the import too.
-    await killedAt(/^\d+\/\d+ Import /m, "move", "--replace-everything");
-    expect((await gvfxData(["move", "status"], [0, 1])).status).toBe(1);
-    // A second move is refused while the first has not ended.
-    expect((await gvfxData(["move", "--replace-everything"], [1])).said).toMatch(/--resume/);
-    const { said } = await gvfxData(["move", "--resume"]);
-    process.stderr.write(`${said}\n`);
-    expect(await consulKey(`${evidence}/data-move`)).toBe("pass");
-    expect((await json<MoveStatus>(["move", "status"])).backup).toEqual({
-      walChain: "intact",
-      baseBackup: expect.any(String),
-    });
-    expect(JSON.parse(await consulKey(`${evidence}/data-move.record`))).toMatchObject({ environment: "lab" });
-    const lines = (text: string) => text.split("\n").filter((line) => !/^(CONVEX|TIMESCALE)_URL=/.test(line));
-    expect(lines(await legacyEnv())).toEqual(lines(envBefore));
-    expect(await legacyEnv()).not.toBe(envBefore);
-    // Legacy's ingested data is in the platform's Postgres, and ingestion continues there.
-    const trades = async () => Number((await askApp("SELECT count(*) FROM bingx_trades"))[0]);
-    const moved = await trades();
-    expect(moved).toBeGreaterThan(0);
-    await eventually(A_RUN, async () => expect(await trades()).toBeGreaterThan(moved));
-    const before = await newestRun();
-    await eventually(A_RUN, async () => expect((await newestRun()) > before).toBe(true));
-  }, 600_000);
+  test(
+    "a move killed midway reports its status and resumes, and legacy then writes into the platform's Convex",
+    async () => {
+      await gvfxData(["move", "--dry-run", "--replace-everything"]);
+      // The step's title: the preflight's estimate names the import too.
+      await killedAt(/^\d+\/\d+ Import /m, "move", "--replace-everything");
+      expect((await gvfxData(["move", "status"], [0, 1])).status).toBe(1);
+      // A second move is refused while the first has not ended.
+      expect((await gvfxData(["move", "--replace-everything"], [1])).said).toMatch(/--resume/);
+      const { said } = await gvfxData(["move", "--resume"]);
+      process.stderr.write(`${said}\n`);
+      expect(await consulKey(`${evidence}/data-move`)).toBe("pass");
+      expect((await json<MoveStatus>(["move", "status"])).backup).toEqual({
+        walChain: "intact",
+        baseBackup: expect.any(String),
+      });
+      expect(JSON.parse(await consulKey(`${evidence}/data-move.record`))).toMatchObject({ environment: "lab" });
+      const lines = (text: string) => text.split("\n").filter((line) => !/^(CONVEX|TIMESCALE)_URL=/.test(line));
+      expect(lines(await legacyEnv())).toEqual(lines(envBefore));
+      expect(await legacyEnv()).not.toBe(envBefore);
+      // Legacy's ingested data is in the platform's Postgres, and ingestion continues there.
+      const trades = async () => Number((await askApp("SELECT count(*) FROM bingx_trades"))[0]);
+      const moved = await trades();
+      expect(moved).toBeGreaterThan(0);
+      await eventually(A_RUN, async () => expect(await trades()).toBeGreaterThan(moved));
+      const before = await newestRun();
+      await eventually(A_RUN, async () => expect((await newestRun()) > before).toBe(true));
+    },
+    DATA_MOVE_TIMEOUT_MS,
+  );
 
   test("the moved data matches byte for byte, and moves back the same way", async () => {
     const there = join(folder, "there.zip");

@@ -13,6 +13,7 @@ import { describeUnless } from "../systems/terraform/terraform";
 import {
   apiToken,
   askConsul,
+  DATA_MOVE_TIMEOUT_MS,
   dataTestsMissing,
   environment,
   eventually,
@@ -151,19 +152,23 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     await eventually(90, async () => expect((await lease()).well).toBe(true));
   }, 300_000);
 
-  test("in each step of a data move, conflicting commands are refused, and one worker runs", async () => {
-    const { status, said, intrusions } = await withOthers("data move --replace-everything", [
-      "lease give nomad --legacy-worker-stopped",
-      "data backfill --pairs BTC-USDT",
-      "secrets restart gvfx-worker",
-      "drill failover",
-      "data close-runs --on legacy",
-    ]);
-    expect([status, said.slice(-2_000)]).toEqual([0, expect.stringContaining("finished")]);
-    expect(didSomething(intrusions, "lease give")).toEqual([]);
-    expect(refused(intrusions).length).toBeGreaterThan(12);
-    expect(await lease()).toMatchObject({ exit: 0, owner: "legacy", verdict: "unleased" });
-  }, 600_000);
+  test(
+    "in each step of a data move, conflicting commands are refused, and one worker runs",
+    async () => {
+      const { status, said, intrusions } = await withOthers("data move --replace-everything", [
+        "lease give nomad --legacy-worker-stopped",
+        "data backfill --pairs BTC-USDT",
+        "secrets restart gvfx-worker",
+        "drill failover",
+        "data close-runs --on legacy",
+      ]);
+      expect([status, said.slice(-2_000)]).toEqual([0, expect.stringContaining("finished")]);
+      expect(didSomething(intrusions, "lease give")).toEqual([]);
+      expect(refused(intrusions).length).toBeGreaterThan(12);
+      expect(await lease()).toMatchObject({ exit: 0, owner: "legacy", verdict: "unleased" });
+    },
+    DATA_MOVE_TIMEOUT_MS,
+  );
 
   test("a second move is refused, and is not recorded as a move", async () => {
     expect((await gvfx("data move --replace-everything")).status).toBe(1);

@@ -20,6 +20,7 @@ import { loadMissing } from "./carried-rate";
 import {
   onLegacy,
   askConsul,
+  DATA_MOVE_TIMEOUT_MS,
   dataTestsMissing,
   environment,
   eventually,
@@ -38,6 +39,8 @@ const REHEARSAL_GOAL_S = 600;
 const INGESTION_GAP_GOAL_MS = 5_000;
 /** Timeout for either direction, including the lab's watch period and the checks that a resumed step repeats. */
 const A_WAY_MS = 600_000;
+/** Timeout for the backfill and the wait for coverage that precede the first cutover. */
+const BACKFILL_TIMEOUT_MS = 360_000;
 const LAST_STEP_PASSED = /^(\d+)\/\1 [^]*^ +pass: /m;
 
 const { commands } = environment.legacy;
@@ -150,7 +153,7 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
     // Earlier test files may have left a gap in the feeds. Waits until it has left the window.
     await gvfxData(["backfill", "--gold", "--fresh"], [0, 1]);
     await gvfxData(["coverage", "--gold", "--wait", "4m"]);
-  }, 600_000);
+  }, DATA_MOVE_TIMEOUT_MS + BACKFILL_TIMEOUT_MS);
   afterAll(async () => {
     // Restores the lab's normal state, whatever a failure left behind.
     await startLegacy();
