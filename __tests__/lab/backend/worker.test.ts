@@ -123,6 +123,26 @@ test("a killed worker's runs block the next worker until they are ended; it then
   expect(new Set(trades).size).toBe(Math.max(...trades) - Math.min(...trades) + 1);
 });
 
+test("a worker fetches the candles that a blocked worker skipped before it streamed newer ones", async () => {
+  const store = new MemoryStore();
+  const clock = clockAt();
+  const candles = () => store.table("bingx_candles").filter(({ pair }) => pair === "BTC-USDT");
+  const minutes = () => new Set(candles().map(({ open_time }) => String(open_time).slice(11, 16)));
+  await new Worker(store, "killed", clock).run(10);
+
+  clock.now += 5 * 60_000;
+  const blocked = new Worker(store, "blocked", clock);
+  blocked.ingestion.bufferRows("candles", [
+    { pair: "BTC-USDT", interval: "1m", open_time: "2026-01-01T00:05:00.000Z" },
+  ]);
+  await blocked.run(10);
+  expect([minutes().has("00:01"), minutes().has("00:05")]).toEqual([false, true]);
+
+  for (const run of store.table("ingestion_runs")) run.status = "failed";
+  await new Worker(store, "next", clock).run(10);
+  expect(["00:01", "00:02", "00:03", "00:04"].filter((minute) => !minutes().has(minute))).toEqual([]);
+});
+
 test("a second worker starts no run beside the first one's, and the lab still sees both", async () => {
   const store = new MemoryStore();
   const clock = clockAt();

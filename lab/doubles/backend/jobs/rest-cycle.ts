@@ -9,6 +9,11 @@ import type { StoredRow, BackendStore } from "../store";
 /** Number of extra candles to poll, so that REST overlaps with the stream. */
 const CANDLE_OVERLAP = 2;
 const MAX_CANDLES_PER_POLL = 500;
+/**
+ * Number of stored candles to search for a gap. A worker that a killed worker's run blocks from polling, for 30 minutes
+ * by default, streams new candles without fetching the missed ones. In the app, the gap monitor fetches those.
+ */
+const GAP_SEARCH_CANDLES = 60;
 /** Overlap between consecutive polls, so that trades which the exchange lists slightly late are not missed. */
 const TRADE_OVERLAP_MS = 2_000;
 /**
@@ -46,7 +51,7 @@ export class RestFeedPoller {
   }
 
   /**
-   * Reads the times of the newest stored trades and candles, so that polling catches up from there. Must be called
+   * Reads up to when the stored trades and candles are complete, so that polling catches up from there. Must be called
    * before the worker's first write, because new rows would hide the gap left by downtime.
    * @throws Error if the store is unreachable; the call can be retried
    */
@@ -56,13 +61,15 @@ export class RestFeedPoller {
       const trade = await store.query<string | null>("bingx_trades:latestTime", { pair });
       if (trade) known.set(pair, Date.parse(trade));
       for (const interval of this.intervals) {
-        const [candle] = await store.query<StoredRow[]>("bingx_candles:listByRange", {
+        const candles = await store.query<StoredRow[]>("bingx_candles:listByRange", {
           pair,
           interval,
           order: "desc",
-          limit: 1,
+          limit: GAP_SEARCH_CANDLES,
         });
-        if (candle) known.set(`${pair}:${interval}`, Date.parse(String(candle.open_time)));
+        const times = candles.map(({ open_time }) => Date.parse(String(open_time))).reverse();
+        const completeUntil = times.find((time) => !times.includes(time + intervalToMs(interval)));
+        if (completeUntil !== undefined) known.set(`${pair}:${interval}`, completeUntil);
       }
     }
     for (const [key, ms] of known) this.caughtUp.set(key, ms);
