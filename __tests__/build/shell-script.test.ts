@@ -1,7 +1,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
-import { loadShellScript } from "../../constructs/shell-script";
+import { loadShellScript, stripShellComments } from "../../constructs/shell-script";
 import { SOURCE_ROOT } from "../../environments/source-root";
 
 function load(source: string, values?: Record<string, string | number>): string {
@@ -33,10 +33,20 @@ test("refuses a missing and an unused value", () => {
   expect(() => load("# @@A@@\n", { A: 1 })).toThrow("has no placeholder for A");
 });
 
-test("the script files are exactly those that a module loads", () => {
-  const files = ["constructs", "scripts"].flatMap((folder) =>
+const filesIn = (...folders: string[]) =>
+  folders.flatMap((folder) =>
     readdirSync(join(SOURCE_ROOT, folder), { recursive: true, encoding: "utf8" }).map((file) => `${folder}/${file}`),
   );
+
+test("no script uses `wait -n`, which can miss a child's exit and block forever", () => {
+  const scripts = filesIn("constructs", "runtime", "scripts").filter((file) => file.endsWith(".sh"));
+  const code = (file: string) => stripShellComments(readFileSync(join(SOURCE_ROOT, file), "utf8"));
+  expect(scripts).toContain("constructs/gateway/gateway.sh");
+  expect(scripts.filter((file) => /(?<![\w-])wait +-[a-z]*n/.test(code(file)))).toEqual([]);
+});
+
+test("the script files are exactly those that a module loads", () => {
+  const files = filesIn("constructs", "scripts");
   const loaded = files
     .filter((file) => file.endsWith(".ts"))
     .flatMap((file) => [...readFileSync(join(SOURCE_ROOT, file), "utf8").matchAll(/loadShellScript\(\s*"(.+?)"/g)])

@@ -23,6 +23,8 @@ export interface GatewayOptions {
   readonly sections?: "closed" | "open";
   /** Gives the script a wrong admin socket path, so that it gives up after two attempts. @default false */
   readonly adminUnreachable?: boolean;
+  /** The script's pause between two reads of the map file. @default the job's */
+  readonly pollSeconds?: number;
   /** Text replacements in the configuration. Each must match. */
   readonly changes?: readonly (readonly [string, string])[];
 }
@@ -44,6 +46,7 @@ export class LiveGateway {
     traffic = "nomad",
     sections = "open",
     adminUnreachable = false,
+    pollSeconds,
     changes = [],
   }: GatewayOptions): Promise<LiveGateway> {
     const folder = mkdtempSync(join(tmpdir(), "gvfx-gateway-"));
@@ -70,7 +73,7 @@ export class LiveGateway {
       config = config.replaceAll(from, to);
     }
     writeFileSync(join(folder, "haproxy.cfg"), config);
-    writeFileSync(join(folder, "gateway.sh"), script(folder, admin, adminUnreachable));
+    writeFileSync(join(folder, "gateway.sh"), withPollInterval(script(folder, admin, adminUnreachable), pollSeconds));
     writeFileSync(join(folder, "switches.map"), `traffic ${traffic}\nsections ${sections}\ntrading open\n`);
     const child = spawn("bash", [join(folder, "gateway.sh")], { stdio: ["ignore", "pipe", "pipe"] });
     const ended = new Promise<number | null>((resolve) => child.on("exit", (code) => resolve(code)));
@@ -111,9 +114,6 @@ export class LiveGateway {
   async stop(): Promise<void> {
     this.child.kill("SIGTERM");
     await this.ended;
-    // The script's last `sleep` still holds the pipes open.
-    this.child.stdout?.destroy();
-    this.child.stderr?.destroy();
     rmSync(this.folder, { recursive: true });
   }
 }
@@ -124,6 +124,13 @@ function script(folder: string, admin: number, adminUnreachable: boolean): strin
     `127.0.0.1/${adminUnreachable ? 1 : admin}`,
   );
   return adminUnreachable ? here.replaceAll(`-ge ${LOOKS_BEFORE_RESTART}`, "-ge 2") : here;
+}
+
+function withPollInterval(source: string, seconds?: number): string {
+  if (seconds === undefined) return source;
+  const pause = /\bsleep [\d.]+/;
+  if (!pause.test(source)) throw new Error("the script has no sleep to change");
+  return source.replace(pause, `sleep ${seconds}`);
 }
 
 export async function text(url: string): Promise<string> {

@@ -1,4 +1,5 @@
 import { request } from "node:http";
+import { setTimeout as pause } from "node:timers/promises";
 import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
 import { BACKFILL_PATH } from "../../contracts/http";
 import { switchesTemplate, SWITCH_SKEW } from "../../constructs/gateway/switches";
@@ -151,6 +152,27 @@ describeWithHaproxy("the gateway as it runs", () => {
     expect(gateway.log).toMatch(/traffic is now nomad[\s\S]*traffic is now legacy[\s\S]*traffic is now nomad/);
   });
 
+  test("a switch and a halt still apply after the script was suspended at arbitrary points, as on a busy node", async () => {
+    const gateway = await LiveGateway.start({ dnsPort: dns.port, legacyPort: legacy.port, pollSeconds: 0 });
+    try {
+      await gateway.serves();
+      for (let round = 0; round < 4_000; round++) {
+        // Timers are too coarse to spread the signals over one iteration of the script's loop.
+        const suspendAt = performance.now() + (round % 100) / 100;
+        while (performance.now() < suspendAt);
+        gateway.signal("SIGSTOP");
+        await pause(3);
+        gateway.signal("SIGCONT");
+      }
+      gateway.writeSwitches("legacy", "closed", "halted");
+      await until(() => gateway.log.includes("trading is now halted"), "the script applies the switches");
+      expect(await text(`${gateway.api}/answer`)).toBe(`from ${legacy.port}`);
+      expect((await fetch(`${gateway.api}/agent/enable`, { method: "POST" })).status).toBe(423);
+    } finally {
+      await gateway.stop();
+    }
+  }, 180_000);
+
   test("a read can select its side before the traffic switch; planted: a write cannot, nor can a read select an unknown side", async () => {
     const gateway = gateways.switched;
     gateway.writeSwitches("legacy", "closed");
@@ -192,10 +214,10 @@ describeWithHaproxy("the gateway as it runs", () => {
 
   test("SIGUSR1 drains: no new call is accepted, the one in flight finishes, and then the process exits", async () => {
     const gateway = gateways.drained;
-    const inFlight = fetch(`${gateway.api}/wait/600`, { method: "POST", headers: { connection: "close" } }).then((r) =>
+    const inFlight = fetch(`${gateway.api}/wait/1500`, { method: "POST", headers: { connection: "close" } }).then((r) =>
       r.text(),
     );
-    await until(() => nomad.connections.size > 0 && nomad.received.includes("POST /wait/600"), "the call arrived");
+    await until(() => nomad.connections.size > 0 && nomad.received.includes("POST /wait/1500"), "the call arrived");
     gateway.signal("SIGUSR1");
     await until(async () => (await text(`${gateway.api}/answer`)) === "", "no new call is taken");
     await expect(Promise.race([gateway.ended, Promise.resolve("still draining")])).resolves.toBe("still draining");

@@ -4,7 +4,7 @@
 # It uses the admin socket instead of a reload: a reload failed 3 to 16 requests in each measured run, the socket none.
 #
 # SIGUSR1 drains: HAProxy stops accepting connections, and the script exits when HAProxy does.
-# SIGTERM and SIGINT stop it immediately. The script exits with HAProxy's status.
+# SIGTERM and SIGINT stop it without draining. The script exits with HAProxy's status.
 set -uo pipefail
 child=""
 stopping=""
@@ -77,7 +77,7 @@ while kill -0 "$child" 2>/dev/null; do
       stop KILL
     fi
   fi
-  sleep 0.2 &
-  wait -n
+  # Sleep in the foreground. On a busy node, `wait -n` can miss a background sleep's exit and block until HAProxy's.
+  sleep 0.2
 done
 wait "$child"

@@ -519,8 +519,7 @@ job "gvfx-gateway" {
                 stop KILL
               fi
             fi
-            sleep 0.2 &
-            wait -n
+            sleep 0.2
           done
           wait "$child"
         EOT
