@@ -53,8 +53,8 @@ export const NOMAD_SERVER_SERVICE = "nomad";
 export const NOMAD_CLIENT_SERVICE = "nomad-client";
 
 /**
- * Returns the DNS name of Nomad's HTTP API. It resolves to every healthy server, so it survives the loss of one. The
- * servers' certificates include this name.
+ * Returns the DNS name of Nomad's HTTP API. It resolves to every recently healthy server, so it survives the loss of
+ * one, and a leader election. The servers' certificates include this name.
  * @param domain Consul's DNS domain
  */
 export function nomadApiName(domain: string): string {

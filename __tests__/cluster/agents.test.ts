@@ -95,6 +95,8 @@ test("Nomad on the data node", () => {
       address: "127.0.0.1:8500",
       auto_advertise: true,
       checks_use_advertise: true,
+      server_failures_before_warning: 1,
+      server_failures_before_critical: 7,
       server_auto_join: false,
       client_auto_join: false,
       service_auth_method: "nomad-workloads",

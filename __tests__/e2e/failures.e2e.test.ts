@@ -1,10 +1,13 @@
 /** Stopped, hung and partitioned machines: what keeps running, what moves, and how long that takes. */
+import { NOMAD_SERVER_SERVICE, nomadApiName } from "../../contracts/identity";
 import { JOBS } from "../../contracts/services";
 import { request } from "../../scripts/systems/http";
 import type { LeaseStatus } from "../../scripts/worker/assess";
 import { describeUnless } from "../systems/terraform/terraform";
 import {
   allocations,
+  askConsul,
+  environment,
   eventually,
   gvfxLab,
   gvfxLease,
@@ -95,6 +98,30 @@ describeUnless(labMissing(), "failures", () => {
     });
     expect(await running(JOBS.worker)).toHaveLength(1);
     expect(await running(JOBS.api)).toHaveLength(2);
+  }, 300_000);
+
+  test("Nomad has no leader: Consul reports its servers unhealthy, and still resolves the host of the signing keys", async () => {
+    const servers = [...environment.nodes, environment.witness];
+    const leader = await nomadJson<string>("/v1/status/leader");
+    const followers = servers.filter(({ tailnetAddress }) => !leader.startsWith(`${tailnetAddress}:`));
+    const signalFollowers = (signal: string) =>
+      Promise.all(
+        followers.map(({ name }) => inMachine(name, "systemctl", "kill", "--kill-who=main", "-s", signal, "nomad")),
+      );
+    await expectOneWorkerDuring(async () => {
+      try {
+        await signalFollowers("STOP");
+        await eventually(40, async () => {
+          const healthy = await askConsul(`/v1/health/service/${NOMAD_SERVER_SERVICE}?tag=http&passing`);
+          expect(JSON.parse(healthy.text)).toEqual([]);
+        });
+        const { output } = await inMachine("consul-1", "getent", "ahosts", nomadApiName(environment.consul.domain));
+        for (const { tailnetAddress } of servers) expect(output).toContain(tailnetAddress);
+      } finally {
+        await signalFollowers("CONT");
+      }
+      await well();
+    });
   }, 300_000);
 
   test("a node container survives a restart of its container: SSH, engine, agents and jobs are back", async () => {

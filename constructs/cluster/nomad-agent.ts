@@ -35,6 +35,12 @@ const IDENTITY_TTL = Duration.hours(1);
  * deploy.
  */
 const RETRY_JOIN_INTERVAL = Duration.seconds(5);
+/**
+ * Failed health checks, ten seconds apart, after which Consul's DNS drops a Nomad server. Every server fails its check
+ * while there is no leader, and a new leader places allocations before the next check passes. Their logins fail if
+ * Consul or Vault then needs the signing keys and cannot resolve `nomadApiName`.
+ */
+const SERVER_FAILURES_BEFORE_CRITICAL = 7;
 
 /**
  * Returns the Nomad agent's configuration without its secrets (see `nomadAgentSecrets`). Nomad's JSON parser expects a
@@ -235,6 +241,9 @@ function consulBlock({ nomad }: Environment): Block {
     // Point Consul's health checks at Nomad's advertised address. HTTP also listens on loopback, which JWKS clients on
     // other machines cannot reach.
     checks_use_advertise: true,
+    // A server with a warning stays in DNS, but the node rollout does not count it as healthy.
+    server_failures_before_warning: 1,
+    server_failures_before_critical: SERVER_FAILURES_BEFORE_CRITICAL,
     // The servers are listed explicitly. Discovery by service name could join another Nomad cluster that uses the same
     // Consul.
     server_auto_join: false,
