@@ -109,6 +109,36 @@ test("a halt and its resume send one alert each, through a restart, and the kill
 });
 
 test.each([
+  [4, []],
+  [40, ["critical", "info"]],
+])("a kill switch that is on just before a halt and for %i s after the resume sends %j", async (seconds, expected) => {
+  const halt = { since: "2026-01-01T00:00:04.000Z", reason: "bad fills" };
+  down.add("kill-switch");
+  await advance(4);
+  kv.set(KEYS.tradingHalt, formatHaltRecord({ state: "halted", ...halt }));
+  await advance(40);
+  kv.set(KEYS.tradingHalt, formatHaltRecord({ state: "resumed", ...halt, resumedAt: new Date(now).toISOString() }));
+  await advance(seconds);
+  down.clear();
+  await advance(20);
+  expect(alerts.filter(({ kind }) => kind === "kill-switch").map(({ severity }) => severity)).toEqual(expected);
+});
+
+test.each([
+  [4, []],
+  [40, ["critical"]],
+])(
+  "a kill switch that is on for %i s before planned downtime and just after it sends %j",
+  async (seconds, expected) => {
+    down.add("kill-switch");
+    await advance(seconds);
+    await advance(40, renew(downtime(40)));
+    await advance(4);
+    expect(severities()).toEqual(expected);
+  },
+);
+
+test.each([
   ["worker", "", "worker"],
   ["exchange", "", "data"],
   ["data-sources/status", "", "data"],

@@ -48,9 +48,11 @@ export class IncidentTracker {
         since: (active.includes(finding) ? this.recent.get(finding.id)?.since : undefined) ?? now,
         seenAt: now,
       });
-    if (complete)
-      for (const [id, { seenAt }] of this.recent)
-        if (now - seenAt >= this.settings.resolveAfterMs) this.recent.delete(id);
+    for (const [id, { seenAt }] of this.recent) {
+      // Only a paged finding needs proof of recovery. Any other must expire, or it would page at once when it recurs.
+      const mayExpire = complete || !this.open?.paged.includes(id);
+      if (mayExpire && now - seenAt >= this.settings.resolveAfterMs) this.recent.delete(id);
+    }
     // Forget recovered findings, so that they page again if they recur.
     if (this.open) this.open.paged = this.open.paged.filter((id) => this.recent.has(id));
     const isDue = ({ id, confirmed }: OutageFinding) =>
