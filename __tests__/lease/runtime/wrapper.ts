@@ -98,7 +98,9 @@ export class Testbed {
   runs(): WorkerRun[] {
     const file = join(this.path, "ticks");
     const runs = new Map<string, WorkerRun>();
-    for (const line of existsSync(file) ? readFileSync(file, "utf8").trimEnd().split("\n") : []) {
+    // A worker creates the file before it writes to it, and may be in the middle of a line.
+    const completeLines = existsSync(file) ? readFileSync(file, "utf8").split("\n").slice(0, -1) : [];
+    for (const line of completeLines) {
       const [name, run, seconds] = line.split(" ");
       const at = Number(seconds) * 1000;
       runs.set(run, { name, run, first: runs.get(run)?.first ?? at, last: at });
