@@ -1,4 +1,4 @@
-/** Tests how the lab runs Terraform, using a double that prints its process group. */
+/** Tests how the lab runs Terraform, with doubles of Terraform and the docker CLI. */
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,7 +15,9 @@ beforeAll(() => {
   mkdirSync(join(stack, ".terraform"), { recursive: true });
   writeFileSync(join(stack, "cdk.tf.json"), '{"terraform":{}}');
   const program = join(folder, "terraform");
-  writeFileSync(program, `#!/bin/sh\necho "$1 $$ $(ps -o pgid= -p $$) $*" >> ${said}\n`);
+  writeFileSync(program, `#!/bin/sh\necho "$1 $$ $(ps -o pgid= -p $$) $* $DOCKER_HOST" >> ${said}\n`);
+  const context = { Name: "colima", Endpoints: { docker: { Host: "unix:///colima.sock" } }, Storage: { TLSPath: "" } };
+  writeFileSync(join(folder, "docker"), `#!/bin/sh\necho '${JSON.stringify([context])}'\n`, { mode: 0o755 });
   chmodSync(program, 0o755);
   process.env.PATH = `${folder}:${path}`;
   process.chdir(folder);
@@ -39,4 +41,9 @@ test("every apply has its own process group, which the terminal's signals do not
     [true, false],
     [true, true],
   ]);
+});
+
+test("the lab stack is applied to the engine of the current Docker context", async () => {
+  await new Terraform(loadEnvironment("lab")).apply("lab");
+  expect(readFileSync(said, "utf8")).toMatch(/^apply .* unix:\/\/\/colima\.sock$/m);
 });

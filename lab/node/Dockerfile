@@ -21,4 +21,4 @@ RUN systemctl enable machine.service \
  && systemctl mask systemd-sysctl.service proc-sys-fs-binfmt_misc.automount apt-daily.timer apt-daily-upgrade.timer
 ENV container=docker
 STOPSIGNAL SIGRTMIN+3
-ENTRYPOINT ["/sbin/init"]
+ENTRYPOINT ["/usr/local/sbin/boot.sh"]

@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { waitUntil } from "../../wait";
 
-/** Base images of the node image. Debian also runs inside the node's own engine. */
-const IMAGES = ["debian:bookworm-slim", "hashicorp/nomad:2.0.5", "hashicorp/consul:1.21.4"];
+/** The image that runs in the node's own engine, and the base images of the node image. */
+const IMAGES = ["oven/bun:1-debian", "debian:bookworm-slim", "hashicorp/nomad:2.0.5", "hashicorp/consul:1.21.4"];
 export const INNER_IMAGE = IMAGES[0];
 const NODE_IMAGE = "gvfx-lab/node:lab";
 /** The node container's privileges, as in constructs/lab/nodes.ts. */
@@ -17,8 +17,8 @@ const RIGHTS = [
   ...["--security-opt", "seccomp=unconfined", "--security-opt", "apparmor=unconfined", "--cgroupns", "private"],
   ...["--tmpfs", "/run", "--tmpfs", "/run/lock", "--tmpfs", "/tmp:exec"],
 ];
-/** Docker-in-Docker starts slowly under load. */
-const READY_WITHIN_MS = 90_000;
+/** Docker-in-Docker starts slowly under load, and more so in an emulated machine. */
+const READY_WITHIN_MS = 240_000;
 
 function missing(): string | undefined {
   if (spawnSync("docker", ["info"]).status !== 0) return "no Docker engine answers";
@@ -42,14 +42,19 @@ function docker(args: readonly string[], input?: string | Buffer): string {
   }).trim();
 }
 
+const readEntrypoint = () => docker(["image", "inspect", "--format", "{{index .Config.Entrypoint 0}}", NODE_IMAGE]);
+
 export class NodeContainer {
   private readonly prefix = `gvfx-test-node-${process.pid}`;
   private readonly folder = mkdtempSync(join(tmpdir(), "gvfx-node-"));
   private readonly subnet = `100.126.${process.pid % 256}`;
   readonly address = `${this.subnet}.11`;
 
-  /** Builds the image, and starts the node and the device. */
-  start(): void {
+  /**
+   * Builds the image, and starts the node and the device.
+   * @param before shell commands that run in the node's container before the image's entrypoint
+   */
+  start(before?: string): void {
     execFileSync("node", [join(__dirname, "../../../scripts/lab/images.mjs"), "node"], { stdio: "pipe" });
     docker(["network", "create", "--subnet", `${this.subnet}.0/24`, this.prefix]);
     docker([
@@ -82,7 +87,7 @@ export class NodeContainer {
       ...RIGHTS,
       "--volume",
       `${this.prefix}:/var/lib/docker`,
-      NODE_IMAGE,
+      ...(before ? ["--entrypoint", "sh", NODE_IMAGE, "-ec", `${before}; exec ${readEntrypoint()}`] : [NODE_IMAGE]),
     ]);
     this.place("/etc/ssh/ssh_host_ecdsa_key", this.device("cat ~/host") + "\n", 0o600);
     docker(["start", this.prefix]);

@@ -1,8 +1,13 @@
 import { execFileSync } from "node:child_process";
 import { clusterNodes, type ClusterNode } from "../../../constructs/cluster/node";
+import { nomadAgentConfig, volumeFolder } from "../../../constructs/cluster/nomad-agent";
 import { consulPaths, nomadPaths } from "../../../constructs/cluster/paths";
 import { consulUnit, nomadUnit } from "../../../constructs/cluster/units";
+import { leasedCommand, leaseTemplates } from "../../../constructs/jobs/worker-lease";
+import { kvPaths } from "../../../contracts/kv";
+import { hostVolume, VOLUME_JOBS } from "../../../contracts/volumes";
 import { loadEnvironment } from "../../../environments/load";
+import { findOomKills } from "../../../runtime/guardian/oom-kills";
 import { describeWithEngine, INNER_IMAGE, NodeContainer } from "./node-container";
 
 // The image may have to be built, including its packages.
@@ -27,8 +32,8 @@ const hostSettings = (): string =>
 const env = loadEnvironment("lab");
 
 /**
- * Configures agents for a single-node cluster, without foundation's security settings: the test is about the node they
- * run on.
+ * Configures agents for a single-node cluster. Nomad has foundation's configuration without TLS, ACLs and workload
+ * identities: the test is about the node that it runs on.
  */
 function agents(address: string) {
   const node: ClusterNode = {
@@ -55,27 +60,21 @@ function agents(address: string) {
         skip_leave_on_interrupt: true,
       }),
       [nomad.config]: JSON.stringify({
-        data_dir: env.nomad.dataDir,
-        bind_addr: address,
-        addresses: { http: both },
-        advertise: { http: address, rpc: address, serf: address },
-        server: { enabled: true, bootstrap_expect: 1 },
-        client: {
-          enabled: true,
-          network_interface: "eth0",
-          host_network: [{ tailnet: { cidr: "100.64.0.0/10" } }],
-          options: {
-            "driver.allowlist": "docker",
-            "fingerprint.denylist": "env_aws,env_azure,env_digitalocean,env_gce",
-          },
-        },
+        ...nomadAgentConfig(env, node, [node]),
+        ...{ acl: undefined, tls: undefined, vault: undefined, consul: undefined },
       }),
       [consul.secrets]: "{}",
       [consul.gossip]: "{}",
       [nomad.secrets]: "{}",
       "/srv/web.json": JSON.stringify({ Job: job() }),
     },
-    folders: [env.consul.configDir, env.nomad.configDir, env.consul.dataDir, env.nomad.dataDir],
+    folders: [
+      env.consul.configDir,
+      env.nomad.configDir,
+      env.consul.dataDir,
+      env.nomad.dataDir,
+      ...VOLUME_JOBS.map((job) => volumeFolder(env.nodes[0].volumesRoot, hostVolume(job))),
+    ],
   };
 }
 
@@ -216,6 +215,67 @@ describeWithEngine("a node of the lab", () => {
       await node.until("Nomad's client is ready", () => node.sh("nomad node status").out.includes("ready"));
       expect(node.sh("nomad job run -json /srv/web.json")).toMatchObject({ code: 0 });
       expect(serves()).toBe(true);
+    });
+
+    /** Submits a job with one task, which is neither restarted nor rescheduled. */
+    const submit = (ID: string, [command, ...args]: readonly string[], task: object) => {
+      const Tasks = [
+        { Name: ID, Driver: "docker", Config: { image: INNER_IMAGE, command, args, init: true }, ...task },
+      ];
+      const group = { Name: ID, Tasks, RestartPolicy: { Attempts: 0 }, ReschedulePolicy: { Attempts: 0 } };
+      node.place("/srv/job.json", JSON.stringify({ Job: { ID, Type: "batch", TaskGroups: [group] } }));
+      expect(node.sh("nomad job run -detach -json /srv/job.json")).toMatchObject({ code: 0 });
+    };
+    const allocationOf = (id: string) => JSON.parse(node.sh(`curl -s 127.0.0.1:4646/v1/job/${id}/allocations`).out)[0];
+
+    test("a task is killed above its memory limit, and not below it", async () => {
+      const allocate = (mib: number) => ["dd", "if=/dev/zero", "of=/dev/null", `bs=${mib}M`, "count=1"];
+      submit("below", allocate(16), { Resources: { CPU: 50, MemoryMB: 64 } });
+      submit("above", allocate(256), { Resources: { CPU: 50, MemoryMB: 64 } });
+      const statuses = () => ["below", "above"].map((id) => allocationOf(id)?.ClientStatus);
+      await node.until("both have ended", () => statuses().every((status) => /complete|failed/.test(status)));
+      expect(statuses()).toEqual(["complete", "failed"]);
+      expect(findOomKills(allocationOf("above"))).toMatchObject([{ task: "above" }]);
+    });
+
+    test("the lease contains the worker on a handover, and when the lease program is frozen or killed", async () => {
+      const { workerOwner, workerLease } = kvPaths(env.nomad.namespace);
+      const kv = (key: string, options = "") => node.sh(`curl -s ${options} 127.0.0.1:8500/v1/kv/${key}`).out;
+      const isHeld = () => kv(workerLease).includes('"Session"');
+      const worker = 'Bun.spawn(["setsid", "--fork", "sleep", "86400"]); setInterval(() => {}, 1_000);';
+      const count = (command: string) => Number(node.sh(`pgrep -cfx '([^ ]*/)?${command}'`).out);
+      const countProcesses = () => ({ worker: count("bun /local/worker.js"), detached: count("sleep 86400") });
+      const startWorker = async () => {
+        kv(workerOwner, "-X PUT -d nomad");
+        await node.until("the worker runs", () => isHeld() && countProcesses().detached === 1);
+        expect(countProcesses()).toEqual({ worker: 1, detached: 1 });
+      };
+      const alone = { ...env, lease: { ...env.lease, fallback: { enabled: false, reason: "one agent" } as const } };
+      submit("worker", leasedCommand(["bun", "/local/worker.js"]), {
+        User: "1000",
+        Env: { CONSUL_HTTP_TOKEN: "unused" },
+        Resources: { CPU: 200, MemoryMB: 256 },
+        Templates: [...leaseTemplates(alone), { data: worker, destination: "local/worker.js" }].map(
+          ({ data, destination }) => ({
+            EmbeddedTmpl: data,
+            DestPath: destination,
+          }),
+        ),
+      });
+
+      await startWorker();
+      kv(workerOwner, "-X PUT -d legacy");
+      await node.until("the lease is released", () => !isHeld());
+      expect(countProcesses()).toEqual({ worker: 0, detached: 0 });
+
+      await startWorker();
+      expect(node.sh("pkill -STOP -f '^bun /local/worker-lease'").code).toBe(0);
+      await node.until("the lease has expired", () => !isHeld());
+      // The fence covers only the worker's own process (docs/design/worker.md).
+      expect(countProcesses().worker).toBe(0);
+      expect(node.sh("pkill -KILL -f '^bun /local/worker-lease'").code).toBe(0);
+      await node.until("the task has ended", () => allocationOf("worker").ClientStatus === "failed");
+      expect(countProcesses()).toEqual({ worker: 0, detached: 0 });
     });
 
     test("a restart of Nomad leaves its containers alone", () => {

@@ -2,6 +2,7 @@
 import { mkdirSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Environment } from "../../../environments/schema";
+import { readDockerContextVariables } from "../docker-context";
 import { replaceFile } from "../replace-file";
 import { readHeadscaleApiKey, readLabAccess, readStackOutputs } from "./credentials";
 
@@ -13,7 +14,11 @@ const PLUGIN_CACHE = ".gvfx/terraform-plugins";
  * cluster.
  */
 export function labTerraformVariables(env: Environment, stack: string): Record<string, string | undefined> {
-  return { ...terraformVariables(), ...providerCredentials(env, stack) };
+  return {
+    ...terraformVariables(),
+    ...(stack === "lab" && readDockerContextVariables()),
+    ...providerCredentials(env, stack),
+  };
 }
 
 function terraformVariables(): Record<string, string | undefined> {

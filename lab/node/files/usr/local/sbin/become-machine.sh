@@ -5,7 +5,7 @@
 # only in Docker's CLI, not in its API, so Terraform cannot set it.
 awk '$2 ~ "^/proc/" { print $2 }' /proc/self/mounts | sort -r | while read -r masked; do umount --lazy "$masked"; done
 mount -o remount,rw /sys
-# Make the cgroup mounts writable. They contain only this container's cgroups.
+# Make the mounts of cgroup v1 writable. They contain only this container's cgroups. boot.sh handles cgroup v2.
 awk '$2 ~ "^/sys/fs/cgroup(/|$)" { print $2 }' /proc/self/mounts | while read -r mounted; do mount -o remount,rw,bind "$mounted"; done
 # With cgroup v1, all jobs together would get the CPU weight of one Nomad or Docker thread, and starve when those are
 # busy.

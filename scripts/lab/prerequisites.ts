@@ -1,0 +1,57 @@
+/** Checks that this machine can run the lab, before anything is built. */
+import { containerName } from "../../constructs/lab/names";
+import type { Environment, Lab } from "../../environments/schema";
+import { DockerClient } from "../systems/docker";
+import { readStackOutputs } from "../systems/lab/credentials";
+import { run } from "../systems/run";
+import { terraformBinary } from "../systems/terraform/binary";
+import { requireSupportedEngine } from "./docker-engine";
+
+/** Checks for Docker, Terraform and ssh, and for a conflicting lab. @throws Error that lists every problem found */
+export async function checkLabPrerequisites(env: Environment, lab: Lab): Promise<void> {
+  const findRunError = async (program: string, ...args: string[]): Promise<string | undefined> =>
+    run(program, args).then(
+      () => undefined,
+      (error: Error) => error.message,
+    );
+  const engine = new DockerClient();
+  const [docker, terraform, ssh] = await Promise.all([
+    requireSupportedEngine().then(
+      () => undefined,
+      (error: Error) => error.message,
+    ),
+    findRunError(terraformBinary(), "version"),
+    findRunError("ssh", "-V"),
+  ]);
+  const foreign =
+    docker || readStackOutputs(env, "lab")
+      ? []
+      : await engine.lines(["ps", "--all", "--filter", `name=^${containerName("")}`, "--format", "{{.Names}}"]);
+  const other = docker ? undefined : await findConflictingSubnet(engine, lab);
+  const missing = [
+    ...(other
+      ? [
+          `a lab exists on another network (${other}, not ${lab.network.subnet}), created without a tailnet or by another version; remove it first: npm run gvfx -- lab down`,
+        ]
+      : []),
+    ...(docker ? [`Docker: ${docker}`] : []),
+    ...(terraform ? [`Terraform 1.11 or newer, which deploys the stacks: ${terraform}`] : []),
+    ...(ssh ? [`the OpenSSH client, for access to the nodes: ${ssh}`] : []),
+    ...(foreign.length > 0
+      ? [
+          `a lab exists, but this folder has no state of it (${foreign.join(", ")}). ` +
+            `It belongs to another checkout, or was interrupted in its first minute. ` +
+            `Use it from its own checkout, or remove it: npm run gvfx -- lab down`,
+        ]
+      : []),
+  ];
+  if (missing.length > 0)
+    throw new Error(`the lab cannot start, nothing was changed:\n${missing.map((line) => `  ${line}`).join("\n")}`);
+}
+
+/** Returns the subnet of an existing lab network if it differs from the environment's. */
+async function findConflictingSubnet(engine: DockerClient, { network }: Lab): Promise<string | undefined> {
+  const subnet = "{{(index .IPAM.Config 0).Subnet}}";
+  const { status, output } = await engine.call(["network", "inspect", "--format", subnet, network.name]);
+  return status === 0 && output.trim() !== network.subnet ? output.trim() : undefined;
+}
