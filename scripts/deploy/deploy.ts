@@ -2,6 +2,7 @@
 import type { Environment } from "../../environments/schema";
 import { readPlan } from "./diff/plan";
 import { planFilePath, withTemporaryPlanFolder } from "./diff/planner";
+import { connect } from "../systems/connect";
 import { NomadOperatorClient } from "../systems/nomad/operator";
 import { connectAsDeployer } from "../systems/terraform/nomad";
 import type { PlatformOrLabStackId, Terraform } from "../systems/terraform/terraform";
@@ -24,6 +25,8 @@ export interface DeployOptions {
   readonly say: (line: string) => void;
   /** Receives Terraform's warnings and the log's path, for a display on which progress is transient. @default `say` */
   readonly notify?: (line: string) => void;
+  /** Receives the reason why a job is stuck, which must be shown immediately. @default `say` */
+  readonly warn?: (text: string) => void;
   /**
    * On abort, Terraform finishes its running operations and starts no new ones.
    * @default only a terminal interrupt stops it
@@ -63,12 +66,15 @@ async function confirmAndApply(
     underClaim = (_, apply) => apply(() => undefined),
     say,
     notify,
+    warn = say,
     signal,
   }: DeployOptions,
 ): Promise<DeployOutcome> {
   if (!(await confirm(plan))) return "declined";
   const jobs = listPlannedJobs(stack, plan);
   const nomad = jobs.length > 0 ? connectAsDeployer(env, stack) : undefined;
+  if (jobs.length > 0 && !nomad && env.backend.kind === "hcp")
+    warn("Failing tasks are not shown during this deploy: that needs NOMAD_TOKEN and Nomad's CA file on this machine.");
   await underClaim(stack, async (track) => {
     // Check for an interrupt here, because acquiring the claim can take seconds.
     if (signal?.aborted) throw new Error(`interrupted before ${stack} was applied`);
@@ -76,7 +82,7 @@ async function confirmAndApply(
       const operator = new NomadOperatorClient(nomad.endpoint);
       await stopReplacedSystemJobs(nomad, operator, listPlannedJobs(stack, plan, ["replace"]), { say, signal });
     }
-    const following = nomad && followDeployments(nomad, jobs, Date.now(), say);
+    const following = nomad && followDeployments(nomad, connect(env), jobs, { say, warn });
     try {
       await terraform.applyPlan(stack, file, { signal, onLine: track, say, notify });
     } finally {

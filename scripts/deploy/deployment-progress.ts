@@ -1,12 +1,24 @@
-/** Prints the progress of Nomad deployments while Terraform waits for them to finish. */
+/** Prints the progress and the problems of Nomad deployments while Terraform waits for them to finish. */
+import { setTimeout as pause } from "node:timers/promises";
+import type { Connection } from "../systems/connection";
 import type { NomadApi } from "../systems/nomad/api";
 import type { NomadDeploymentResponse } from "../systems/nomad/schemas";
+import { findJobProblems } from "./why/job-problems";
 
 /**
  * Interval between deployment status requests: long enough to keep the load on the three Nomad servers low, and short
  * enough for the operator to see progress.
  */
 const POLL_INTERVAL_MS = 2_000;
+/** Interval between checks for failing tasks and placements, whose responses are larger. */
+const PROBLEM_INTERVAL_MS = 5_000;
+
+export interface DeploymentOutput {
+  /** Receives progress, which a display may replace or drop. */
+  readonly say: (line: string) => void;
+  /** Receives each problem once. It must be shown immediately. */
+  readonly warn: (text: string) => void;
+}
 
 export interface DeploymentWatcher {
   /** Stops polling. */
@@ -14,27 +26,43 @@ export interface DeploymentWatcher {
 }
 
 /**
- * Polls each job's latest deployment, and prints its progress when it changes. Read errors are ignored, because
- * Terraform reports the final result.
- * @param began start of this deploy, in Unix milliseconds. Older deployments are ignored.
+ * Polls each job, and prints the changes of its deployment and the problems of its tasks. Ignores what happened before
+ * the call. Read errors are ignored, because Terraform reports the final result.
  */
 export function followDeployments(
   nomad: NomadApi,
+  connection: Connection,
   jobs: readonly string[],
-  began: number,
-  say: (line: string) => void,
-  every = POLL_INTERVAL_MS,
+  { say, warn }: DeploymentOutput,
 ): DeploymentWatcher {
-  const last = new Map<string, string>();
-  const poll = async (job: string): Promise<void> => {
+  const began = Date.now();
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  const progress = new Map<string, string>();
+  const reported = new Set<string>();
+
+  const reportProgress = async (job: string): Promise<void> => {
     const deployment = await nomad.latestDeployment(job);
-    if (!deployment || (deployment.CreateTime ?? Infinity) / 1e6 < began) return;
+    if (signal.aborted || !deployment || (deployment.CreateTime ?? Infinity) / 1e6 < began) return;
     const words = formatProgress(deployment);
-    if (last.get(job) !== words) say(`${job}: ${words}`);
-    last.set(job, words);
+    if (progress.get(job) !== words) say(`${job}: ${words}`);
+    progress.set(job, words);
   };
-  const timer = setInterval(() => void Promise.allSettled(jobs.map(poll)), every);
-  return { stop: () => clearInterval(timer) };
+  const reportProblems = async (job: string): Promise<void> => {
+    for (const { id, describe } of await findJobProblems(nomad, connection, job, began)) {
+      if (!reported.has(id)) warn(await describe());
+      reported.add(id);
+    }
+  };
+  // Each poll waits for the previous one, so that requests to a slow server do not pile up.
+  const poll = async (everyMs: number, report: () => Promise<void>): Promise<void> => {
+    while (await pause(everyMs, true, { signal }).catch(() => false)) await report().catch(() => undefined);
+  };
+  for (const job of jobs) {
+    void poll(POLL_INTERVAL_MS, () => reportProgress(job));
+    void poll(PROBLEM_INTERVAL_MS, () => reportProblems(job));
+  }
+  return { stop: () => stopping.abort() };
 }
 
 /** Formats a deployment's progress, such as "1 of 2 healthy (Deployment is running)". */

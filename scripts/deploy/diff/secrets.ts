@@ -4,7 +4,7 @@
  */
 import { SECRET_KEYS, SECRET_PATTERNS } from "../../../constructs/guardrails/secrets";
 
-const REDACTED = "(secret)";
+export const REDACTED = "(secret)";
 /**
  * Pattern for field names that indicate a secret in any program, such as PGPASSWORD, VaultTokenMetadata or a registry's
  * "password".

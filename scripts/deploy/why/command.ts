@@ -1,4 +1,4 @@
-/** `gvfx why`: summarizes why a job's deployment failed, in one screen. */
+/** `gvfx why`: summarizes why a job or its deployment fails, in one screen. */
 import { Command } from "commander";
 import { jobsOf } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
@@ -11,18 +11,20 @@ import { NomadClient } from "../../systems/nomad/client";
 import { findDeadAllocations, formatDeadAllocation } from "../../systems/nomad/dead-allocations";
 import { formatFailedDeployment, findFailedDeployment } from "../../systems/nomad/failed-deployments";
 import { formatRecentOomKills } from "../../systems/nomad/oom-kills";
+import { findJobProblems } from "./job-problems";
 
 export function explainFailedDeploymentCommand(environment: () => Environment, io: CommandIo = {}): Command {
   const run = createCommandActionFactory(environment, io);
   return declareExitCodes(new Command("why"), { onError: EXIT_CODE.failed })
     .description(
-      "show why a job's latest deployment failed (version, allocations, events, health checks), which system jobs are down on a node, and which tasks ran out of memory",
+      "show why jobs fail: crash loops, failed pulls and placements, failed deployments, system jobs that are down on a node, and tasks that ran out of memory",
     )
     .argument("[job...]", "jobs to check (default: all)")
     .addHelpText(
       "after",
       "\nReads NOMAD_TOKEN, and NOMAD_CACERT (PEM file) if the environment has no CA file; the lab needs neither.\n" +
-        "Exit status: 0 when no job's latest deployment failed and no system job is down, 1 otherwise.",
+        "A crashed task's output needs the operator's token and access to the secrets, which are removed from it.\n" +
+        "Exit status: 0 when no task is failing or unplaced, no job's latest deployment failed and no system job is down, 1 otherwise.",
     )
     .action(
       run(async ({ env, connection, write }, jobs: readonly string[]) => {
@@ -42,9 +44,13 @@ export function explainFailedDeploymentCommand(environment: () => Environment, i
         for (const death of dead) write(formatDeadAllocation(death, env.nomad.namespace));
         // Compare only the id's first segment, to include the runs of a periodic job (<job>/periodic-<time>).
         const ofAsked = allocations.filter(({ jobId }) => asked.includes(jobId.split("/")[0]));
+        const runs = ofAsked.filter(({ status }) => ["pending", "running"].includes(status)).map(({ jobId }) => jobId);
+        const found = [...new Set([...asked, ...runs])].map((job) => findJobProblems(nomad, connection, job));
+        const problems = (await Promise.all(found)).flat();
+        for (const problem of problems) write(await problem.describe());
         for (const line of formatRecentOomKills(ofAsked, new Date())) write(line);
-        if (failures.length + dead.length > 0) return EXIT_CODE.failed;
-        write("no job's latest deployment failed, and no system job is down");
+        if (failures.length + dead.length + problems.length > 0) return EXIT_CODE.failed;
+        write("no task is failing, no job's latest deployment failed, and no system job is down");
         return EXIT_CODE.ok;
       }),
     );

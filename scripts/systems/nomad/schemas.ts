@@ -7,6 +7,8 @@ const eventSchema = z.object({
   DisplayMessage: z.string().optional(),
   Details: z.record(z.string(), z.string()).nullish(),
 });
+export type TaskEvent = z.output<typeof eventSchema>;
+
 const taskStateSchema = z.object({
   State: z.string(),
   Failed: z.boolean(),
@@ -30,6 +32,7 @@ export const allocationsSchema = z.array(
     CreateIndex: z.number(),
     CreateTime: z.number(),
     ModifyTime: z.number(),
+    NextAllocation: z.string().optional(),
     DeploymentStatus: z.object({ Healthy: z.boolean().nullish() }).nullish(),
     TaskStates: z.record(z.string(), taskStateSchema).nullish(),
   }),
@@ -67,7 +70,7 @@ export type NomadDeploymentResponse = z.output<typeof deploymentSchema>;
 
 export const variableSchema = z.object({ Items: z.record(z.string(), z.string()) });
 
-export function formatTaskEvent({ Type, DisplayMessage }: z.output<typeof eventSchema>): string {
+export function formatTaskEvent({ Type, DisplayMessage }: TaskEvent): string {
   // Join the lines of a multi-error message, which would otherwise break a table.
   return [Type, DisplayMessage?.replace(/\s*\n\s*/g, " ").trim()].filter(Boolean).join(": ");
 }
