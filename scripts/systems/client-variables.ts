@@ -68,8 +68,17 @@ export function readCaFromVariables(
   );
 }
 
-/** Concatenates all PEM certificate files in a folder, recursively. */
+/**
+ * Returns the variables that give Nomad's CA file to its CLI without breaking Terraform. The Nomad provider rejects
+ * NOMAD_CACERT beside a stack's `ca_pem`, and treats an empty value as unset. NOMAD_CAPATH accepts a file too.
+ */
+export function nomadCaVariables(file: string): Record<string, string> {
+  return { NOMAD_CACERT: "", NOMAD_CAPATH: file };
+}
+
+/** Concatenates all PEM certificate files in a folder, recursively. As in the CLIs, the path may also name one file. */
 function readCaFolder(folder: string, readFile: ReadFile): string {
+  if (statSync(folder).isFile()) return readFile(folder);
   const certificates = readdirSync(folder, { recursive: true, encoding: "utf8" })
     .map((name) => join(folder, name))
     .filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile())

@@ -12,8 +12,9 @@ import { formatLabEndpoints } from "./lab/endpoints";
 import { createLabCommandHints } from "./lab/hints";
 import { labTerraformVariables } from "./lab/variables";
 import { connectAsOperator } from "./operator/connection";
-import { formatOperatorEndpoints, formatOperatorShellExports } from "./operator/endpoints";
+import { formatOperatorEndpoints } from "./operator/endpoints";
 import { createOperatorCommandHints } from "./operator/hints";
+import { formatOperatorShellExports } from "./operator/shell-exports";
 import { operatorTerraformVariables } from "./operator/variables";
 
 /**
@@ -52,9 +53,9 @@ export function terraformCredentialVariables(env: Environment, stack: string): P
 }
 
 /** Lists the environment's UIs and APIs with their credentials. */
-export function formatEndpoints(env: Environment, options: OpenCommandOptions): string {
+export function formatEndpoints(env: Environment, options: OpenCommandOptions, variables: ProcessEnvVariables): string {
   if (env.lab) return formatLabEndpoints(env, env.lab, options);
-  return options.env ? formatOperatorShellExports(env) : formatOperatorEndpoints(env);
+  return options.env ? formatOperatorShellExports(env, variables) : formatOperatorEndpoints(env);
 }
 
 /** @throws Error when the environment has no lab section */

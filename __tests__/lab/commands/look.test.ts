@@ -274,7 +274,8 @@ describe("open", () => {
       expect.arrayContaining([
         "export NOMAD_ADDR='https://127.0.0.1:14646'",
         "export NOMAD_NAMESPACE='gvfx'",
-        "export NOMAD_CACERT='/nomad.pem'",
+        "export NOMAD_CACERT=''",
+        "export NOMAD_CAPATH='/nomad.pem'",
         "export CONSUL_HTTP_ADDR='https://127.0.0.1:18501'",
         "export VAULT_TOKEN='it'\\''s-a-secret'",
         "export BAO_CACERT='/lab.pem'",

@@ -14,7 +14,7 @@ export const RECOVERY_KIT_NOTE =
 export function firstDeployCredentialsInstruction(gvfx: string): string {
   return (
     "Export the credentials of a [first deploy](../../README.md#prerequisites), with Consul's management token. Then set the addresses: " +
-    inlineCode(`eval "$(${withNpmSilentFlag(gvfx)} open --env)"; unset NOMAD_TOKEN NOMAD_CACERT`) +
+    inlineCode(`eval "$(${withNpmSilentFlag(gvfx)} open --env)"; unset NOMAD_TOKEN NOMAD_CACERT NOMAD_CAPATH`) +
     ". With HCP Terraform, export foundation's `management-token` as `NOMAD_TOKEN`."
   );
 }

@@ -11,6 +11,12 @@ export function openCommand(environment: () => Environment, io: CommandIo = {}):
   return new Command("open")
     .description("print the URLs of the frontend, the APIs and the cluster UIs, and where to find each token")
     .option("--tokens", "also print the tokens (lab only)", false)
-    .option("--env", "print shell exports for nomad, consul and vault instead; in a lab they include the tokens", false)
-    .action(run(({ env, write }, options: OpenCommandOptions) => write(formatEndpoints(env, options))));
+    .option(
+      "--env",
+      "print shell exports for cdktf, nomad, consul and vault instead; in a lab they include the tokens",
+      false,
+    )
+    .action(
+      run(({ env, variables, write }, options: OpenCommandOptions) => write(formatEndpoints(env, options, variables))),
+    );
 }

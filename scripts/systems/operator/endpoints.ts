@@ -1,6 +1,4 @@
 /** Formats the URLs of an environment's UIs and APIs for an operator. */
-import { existsSync } from "node:fs";
-import { resolve } from "node:path";
 import { serviceName } from "../../../contracts/services";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
@@ -29,21 +27,4 @@ export function formatOperatorEndpoints(env: Environment): string {
     ["Consul", `${consul.address}/ui  token: your own`],
     ...(vault ? [["Vault", `${vault.operatorAddress ?? vault.address}/ui  token: your own`]] : []),
   ]).join("\n");
-}
-
-/**
- * Returns shell exports for the Nomad, Consul and Vault CLIs. Omits tokens, which would override the least privileged
- * token that each command selects.
- */
-export function formatOperatorShellExports({ nomad, consul, vault }: Environment): string {
-  return [
-    ["NOMAD_ADDR", nomad.address],
-    ["NOMAD_NAMESPACE", nomad.namespace],
-    ...(existsSync(nomad.authorityFile) ? [["NOMAD_CACERT", resolve(nomad.authorityFile)]] : []),
-    ["CONSUL_HTTP_ADDR", consul.address],
-    ...(vault ? [["VAULT_ADDR", vault.operatorAddress ?? vault.address]] : []),
-    ...(vault?.namespace ? [["VAULT_NAMESPACE", vault.namespace]] : []),
-  ]
-    .map(([name, value]) => `export ${name}='${value}'`)
-    .join("\n");
 }

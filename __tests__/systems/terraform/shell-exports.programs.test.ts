@@ -1,0 +1,51 @@
+/** The shell that `gvfx open --env` prepares, with the real Terraform reading a double of foundation's state. */
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { readText } from "../../../contracts/text-file";
+import { readCaFromVariables } from "../../../scripts/systems/client-variables";
+import { connect } from "../../../scripts/systems/connect";
+import { formatOperatorShellExports, unsetDefaultNomadToken } from "../../../scripts/systems/operator/shell-exports";
+import { somebodys } from "../../environments/somebody";
+import { environment } from "../../jobs/worked-example";
+import { missingProgram } from "../../keys/secrets/dev-servers";
+import { describeUnless } from "./terraform";
+
+describeUnless(missingProgram("terraform"), "the prepared shell", () => {
+  const folder = mkdtempSync(join(tmpdir(), "gvfx o'clock-"));
+  const authorityFile = join(folder, "ca.pem");
+  const env = {
+    ...environment,
+    nomad: { ...environment.nomad, authorityFile },
+    backend: { kind: "local", folder } as const,
+  };
+  const output = (value: string) => ({ value, type: "string", sensitive: true });
+  const outputs = { "reader-token": output("of-reader"), "operator-token": output("of-operator") };
+  writeFileSync(authorityFile, somebodys("-----BEGIN"));
+  writeFileSync(join(folder, "foundation.tfstate"), JSON.stringify({ version: 4, serial: 1, lineage: "a", outputs }));
+  afterAll(() => rmSync(folder, { recursive: true }));
+
+  function prepare(variables: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+    const script = `${formatOperatorShellExports(env, variables)}\nnode -p 'JSON.stringify(process.env)'`;
+    expect(script).not.toContain("of-reader");
+    const inherited = { PATH: process.env.PATH, CHECKPOINT_DISABLE: "1", ...variables };
+    return JSON.parse(execFileSync("sh", ["-ec", script], { env: inherited, encoding: "utf8" }));
+  }
+
+  test("has the reader token and the CA, and no NOMAD_CACERT for the provider to reject", () => {
+    const shell = prepare({ NOMAD_CACERT: "earlier.pem" });
+    expect(shell).toMatchObject({ NOMAD_TOKEN: "of-reader", NOMAD_CACERT: "" });
+    expect(readCaFromVariables("NOMAD", shell, readText)).toBe(readText(authorityFile));
+  });
+
+  test("gvfx still selects each command's token, unless the operator exported one before or afterwards", () => {
+    const shells = [prepare({}), prepare({ NOMAD_TOKEN: "before" }), { ...prepare({}), NOMAD_TOKEN: "afterwards" }];
+    shells.forEach(unsetDefaultNomadToken);
+    expect(shells.map((shell) => connect(env, shell).nomad("operator").token)).toEqual([
+      "of-operator",
+      "before",
+      "afterwards",
+    ]);
+  });
+});
