@@ -43,8 +43,8 @@ export function connectToPlatformDatabase(connection: Connection, signal?: Abort
         connection.machine(name),
         `set -eu
 export LC_ALL=C
-fail() { printf '%s\\n' "$*" >&2; exit 1; }
-${buildPostgresContainerLookupScript(postgresVolumeFolder(env))}
+container=$(${findPostgresServerCommand(env)})
+[ -n "$container" ] || { echo ${quoted(`Postgres is not running on ${name}`)} >&2; exit 1; }
 docker exec -i "$container" psql -U postgres -d ${APP_DATABASE} -XAtq -v ON_ERROR_STOP=1 -v VERBOSITY=terse <<'GVFX_END_OF_SQL'
 ${sql}
 GVFX_END_OF_SQL

@@ -1,5 +1,8 @@
 /** Tests reading market data from Postgres, using canned psql output. */
 import { createPostgresMarketDataReader } from "../../../scripts/data/backfill/postgres-market-data";
+import { measureFeedAges } from "../../../scripts/health/status/freshness-and-expiry";
+import { createCommandHints } from "../../../scripts/systems/connect";
+import { environment } from "../../jobs/worked-example";
 
 const runs = { lockRuns: async () => [] };
 
@@ -41,4 +44,26 @@ test("returns no rows before the app has written anything", async () => {
   const market = createPostgresMarketDataReader({ address: "here", query: ask }, ["BTC-USDT"], runs);
   expect(await market.openTimes("BTC-USDT", "1m", 0)).toEqual([]);
   expect(await market.edges("BTC-USDT", "1m")).toEqual({ oldest: undefined, newest: undefined });
+});
+
+describe("the feeds' ages in status", () => {
+  const measure = async (query: (sql: string) => Promise<string[]>) => {
+    const market = createPostgresMarketDataReader({ address: "here", query }, [], { lockRuns: async () => [] });
+    const env = { ...environment, markets: { ...environment.markets, bingxOverride: ["BTC-USDT"] } };
+    return (await measureFeedAges(env, market, createCommandHints(env))).map(({ since }) => since?.getTime());
+  };
+
+  test("take one query, because each needs an SSH connection", async () => {
+    let queries = 0;
+    expect(await measure(async () => (queries++, ["1|2||4|5|6"]))).toEqual([1, 2, undefined, 4, 5, 6]);
+    expect(queries).toBe(1);
+  });
+
+  test("are still read for the other feeds if one table is missing", async () => {
+    const ages = await measure(async (sql) => {
+      if (sql.includes("bingx_candles")) throw new Error('relation "bingx_candles" does not exist');
+      return [sql.includes("clock_timestamp") ? "9" : "BTC-USDT|7"];
+    });
+    expect(ages).toEqual([undefined, 7, 7, 7, 7, 7]);
+  });
 });

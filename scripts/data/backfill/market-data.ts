@@ -25,6 +25,12 @@ export interface CandleTimeRange {
   readonly newest: number | undefined;
 }
 
+/** The rows of a feed that are at most `maxAgeMs` old, by the database's clock. */
+export interface FeedWindow {
+  readonly feed: Feed;
+  readonly maxAgeMs: number;
+}
+
 export interface MarketDataReader {
   /** Location of the data store, for messages. */
   readonly address: string;
@@ -35,6 +41,15 @@ export interface MarketDataReader {
   edges(pair: string, interval: string): Promise<CandleTimeRange>;
   /** Returns the timestamps of a feed's rows since `from`, in ascending order. */
   times(feed: Exclude<Feed, "candles">, pair: string, from: number): Promise<readonly number[]>;
+  /**
+   * Returns the time of each window's newest row in one query, for a store whose queries are expensive. Returns
+   * undefined if the feeds must be read separately.
+   */
+  newestTimes?(
+    pair: string,
+    interval: string,
+    windows: readonly FeedWindow[],
+  ): Promise<(number | undefined)[] | undefined>;
   /** Returns the recent runs that took the app's ingest lock, newest first. */
   lockRuns(): Promise<readonly IngestionRun[]>;
 }
@@ -51,5 +66,6 @@ export function withPairAliasesResolved(data: MarketDataReader, pairs: readonly 
     openTimes: (pair, interval, from) => data.openTimes(resolve(pair), interval, from),
     edges: (pair, interval) => data.edges(resolve(pair), interval),
     times: (feed, pair, from) => data.times(feed, resolve(pair), from),
+    newestTimes: async (pair, interval, windows) => data.newestTimes?.(resolve(pair), interval, windows),
   };
 }

@@ -10,6 +10,8 @@ type TimesByPair = ReadonlyMap<string, readonly number[]>;
 
 const sqlLiteral = (text: string): string => `'${text.replaceAll("'", "''")}'`;
 const epochMsSql = (time: string): string => `round(extract(epoch FROM ${time}) * 1000)`;
+const parseTimes = (line: string): (number | undefined)[] =>
+  line.split("|").map((ms) => (ms === "" ? undefined : Number(ms)));
 
 /**
  * Creates a market data reader backed by Postgres.
@@ -51,8 +53,17 @@ export function createPostgresMarketDataReader(
       const [line = "|"] = await queryOrEmpty(
         `SELECT ${epochMsSql(`min(${candles})`)}, ${epochMsSql(`max(${candles})`)} FROM ${FEEDS.candles} WHERE pair = ${sqlLiteral(pair)} AND interval = ${sqlLiteral(interval)}`,
       );
-      const [oldest, newest] = line.split("|").map((ms) => (ms === "" ? undefined : Number(ms)));
+      const [oldest, newest] = parseTimes(line);
       return { oldest, newest };
+    },
+    async newestTimes(pair, interval, windows) {
+      const columns = windows.map(({ feed, maxAgeMs }) => {
+        const { time } = FEED_RECORDS[feed];
+        const series = `pair = ${sqlLiteral(pair)}${feed === "candles" ? ` AND interval = ${sqlLiteral(interval)}` : ""}`;
+        return `(SELECT ${epochMsSql(`max(${time})`)} FROM ${FEEDS[feed]} WHERE ${series} AND ${time} >= now() - interval '${maxAgeMs} ms')`;
+      });
+      // One missing table fails the whole statement, which then returns no row.
+      return (await queryOrEmpty(`SELECT ${columns.join(", ")}`)).map(parseTimes).at(0);
     },
     times: async (feed, pair, from) => (await since(from, FEEDS[feed], FEED_RECORDS[feed].time)).get(pair) ?? [],
   };

@@ -336,10 +336,15 @@ export async function newestRowTime(
   feed: Feed,
   now: number,
 ): Promise<number | undefined> {
-  const from = now - maxSilence[feed].milliseconds;
-  // A candle is written while it is open but carries its opening time, so look back one more minute.
-  if (feed === "candles") return (await data.openTimes(pair, interval, from - Duration.minutes(1).milliseconds)).at(-1);
+  const from = now - maxRowAgeMs(maxSilence, feed);
+  if (feed === "candles") return (await data.openTimes(pair, interval, from)).at(-1);
   return (await data.times(feed, pair, from)).at(-1);
+}
+
+/** Returns the age up to which a row counts as fresh. */
+export function maxRowAgeMs(maxSilence: SmokeOptions["maxSilence"], feed: Feed): number {
+  // A candle is written while it is open but carries its opening time, so look back one more minute.
+  return maxSilence[feed].milliseconds + (feed === "candles" ? Duration.minutes(1).milliseconds : 0);
 }
 
 const workerLogHint = ({ commands }: SmokeOptions): string =>

@@ -9,7 +9,7 @@ import { gvfxInvocation } from "../../command/invocation";
 import type { MarketDataReader } from "../../data/backfill/market-data";
 import { readCertificateExpiry } from "../../systems/certificate";
 import type { NomadClient } from "../../systems/nomad/client";
-import { LIVE_FEEDS, newestRowTime } from "../acceptance/smoke";
+import { LIVE_FEEDS, maxRowAgeMs, newestRowTime } from "../acceptance/smoke";
 import { MIN_CA_LIFETIME } from "../doctor/thresholds";
 import type { CommandHints } from "../../systems/connection";
 import type { DataFreshness, ExpiringItem, StatusProblem } from "./report";
@@ -47,19 +47,20 @@ export async function measureFeedAges(
 ): Promise<DataFreshness[]> {
   const pairs = env.markets.bingxOverride ?? allPairs(env.markets);
   const pair = pairs.find((one) => !mayBeEmpty(one)) ?? pairs[0];
-  const now = await data.now();
-  const options = { data, maxSilence: env.coverage.maxSilence, interval: env.coverage.intervals[0] };
-  return Promise.all(
-    LIVE_FEEDS.map(async (feed) => {
-      const row = await newestRowTime(options, pair, feed, now);
-      return {
-        what: `${feed} of ${pair}`,
-        since: row === undefined ? undefined : new Date(row),
-        atMost: env.coverage.maxSilence[feed],
-        help: help.log(JOBS.worker),
-      };
-    }),
-  );
+  const { maxSilence, intervals } = env.coverage;
+  const [interval] = intervals;
+  const readSeparately = async (): Promise<(number | undefined)[]> => {
+    const now = await data.now();
+    return Promise.all(LIVE_FEEDS.map((feed) => newestRowTime({ data, maxSilence, interval }, pair, feed, now)));
+  };
+  const windows = LIVE_FEEDS.map((feed) => ({ feed, maxAgeMs: maxRowAgeMs(maxSilence, feed) }));
+  const rows = (await data.newestTimes?.(pair, interval, windows)) ?? (await readSeparately());
+  return LIVE_FEEDS.map((feed, index) => ({
+    what: `${feed} of ${pair}`,
+    since: rows[index] === undefined ? undefined : new Date(rows[index]),
+    atMost: maxSilence[feed],
+    help: help.log(JOBS.worker),
+  }));
 }
 
 /**
