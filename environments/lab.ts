@@ -82,6 +82,7 @@ export const labWithoutTailnet: EnvironmentInput = {
   images: {
     registry: { host: REGISTRY, credentials: { delivery: "none" } },
     lockFile: ".gvfx/lab/images.lock.json",
+    expectedSize: "1GiB",
     backend: `${REGISTRY}/tv-goldviewfx-backend`,
     frontend: `${REGISTRY}/tv-goldviewfx-frontend`,
     rlService: `${REGISTRY}/tv-goldviewfx-rl-service`,
@@ -152,6 +153,7 @@ export const labWithoutTailnet: EnvironmentInput = {
     node: "server-1",
     // Every lab begins with empty volumes.
     initializeEmptyVolumes: true,
+    expectedSize: "128MiB",
     convexInstance: production.dataPlane.convexInstance,
     postgres: {
       maxConnections: 60,
@@ -166,6 +168,7 @@ export const labWithoutTailnet: EnvironmentInput = {
     backup: {
       ...production.dataPlane.backup,
       s3: undefined,
+      maxSlotWal: "1GiB",
       deadManUrl: `http://${EXCHANGE}:8081/heartbeat?of=backup`,
       clusterSnapshots: {
         consul: { permitted: true },

@@ -42,6 +42,11 @@ export const imagesSchema = z.strictObject({
    * @default "images.lock.json"
    */
   lockFile: nonEmpty(".gvfx/lab/images.lock.json").optional(),
+  /**
+   * Size of all images on a node. `doctor` requires room for two versions.
+   * @default "10GiB"
+   */
+  expectedSize: size("10GiB").optional(),
   /** Image repository for the API and the worker. Repositories have no tag or digest: `lockFile` pins them. */
   backend: repository("registry.example.com/tv-goldviewfx-backend"),
   frontend: repository("registry.example.com/tv-goldviewfx-frontend"),
@@ -171,6 +176,11 @@ export const dataPlaneSchema = z.strictObject({
    * only: a first boot without `gvfx deploy`, or to start over with no data.
    */
   initializeEmptyVolumes: z.boolean(),
+  /**
+   * Size of the data after the data move, from which `doctor` derives the free disk space that it requires.
+   * @default "5GiB"
+   */
+  expectedSize: size("5GiB").optional(),
   /** Convex instance name. It also names Convex's Postgres database. */
   convexInstance: dnsLabel("tv-goldviewfx"),
   postgres: z.strictObject({

@@ -1,3 +1,4 @@
+import { loadEnvironment } from "../../../environments/load";
 import { forecastDisk } from "../../../contracts/disk-forecast";
 import { Duration } from "../../../contracts/units";
 import type { FileFacts } from "../../../scripts/health/doctor/probe/facts";
@@ -105,6 +106,13 @@ describe("disk space", () => {
     expect(
       Object.fromEntries([...requiredFreeSpace(env, otherNode, undefined)].map(([path, size]) => [path, `${size}`])),
     ).toEqual({ "/var/lib/nomad": "15GiB", "/var/lib/consul": "1GiB", "/srv/gvfx": "40GiB" });
+  });
+
+  test("the lab's requirements follow from its own data and images", () => {
+    const mib = [...requiredFreeSpace(loadEnvironment("lab"), otherNode, "/var/lib/docker").values()].map(
+      (size) => size.mib,
+    );
+    expect(mib).toEqual([2_048, 1_024, 2_048, 3_072]);
   });
 
   test.each(["/var/lib/nomad", "/var/lib/consul", "/var/lib/docker", "/srv/gvfx"])(

@@ -25,28 +25,30 @@ export const MAX_SYNC_LATENCY_P99 = Duration.ms(10);
  */
 export const MIN_SYNC_WRITE_SAMPLES = 20;
 
-/** Free space for Nomad's state, allocation logs and ephemeral disks, in addition to the node's reserved disk. */
-export const MIN_NOMAD_DISK_SPACE = Size.gibibytes(5);
+/**
+ * Least free space for Nomad's state, allocation logs and ephemeral disks, in addition to the node's reserved disk.
+ * Larger data raises it, because a backup run keeps a copy in its allocation.
+ */
+export const MIN_NOMAD_DISK_SPACE = Size.gibibytes(1);
 /** Free space for a Consul agent's services, checks and logs. */
 export const MIN_CONSUL_DISK_SPACE = Size.gibibytes(1);
-/**
- * Free space for Docker images. A canary needs two versions of each, the machine learning image alone is several GiB,
- * and images are kept for 30 days.
- */
-export const MIN_IMAGE_DISK_SPACE = Size.gibibytes(20);
-/**
- * Free space for the data volumes: Postgres with its WAL, MinIO, and a snapshot import, which temporarily doubles the
- * data. `maxSlotWal` is added to this.
- */
-export const MIN_VOLUME_DISK_SPACE = Size.gibibytes(20);
-/**
- * Free space for backups: the first base backup of the data volumes, and weeks of changes. restic compresses, and each
- * base backup adds only its changed pages. Twice `maxSlotWal` is added to this, because the WAL receiver writes up to
- * `maxSlotWal` to disk when it catches up, and a backup run stores that WAL again.
- */
-export const MIN_BACKUP_DISK_SPACE = Size.gibibytes(32);
-/** Size of the migrated data that the disk forecast assumes. Doctor runs before the data move, so it cannot measure it. */
+/** Default of `images.expectedSize`. The machine learning image alone is several GiB. */
+export const ASSUMED_IMAGES_SIZE = Size.gibibytes(10);
+/** Free space for Docker images, as a multiple of their size. A canary needs two versions of each. */
+export const IMAGE_SPACE_FACTOR = 2;
+/** Default of `dataPlane.expectedSize`. Doctor runs before the data move, so it cannot measure the data. */
 export const ASSUMED_DATA_SIZE = Size.gibibytes(5);
+/**
+ * Free space for the data volumes, as a multiple of the data's size: Postgres with its WAL, MinIO, and a snapshot
+ * import, which temporarily doubles the data. `maxSlotWal` is added to this.
+ */
+export const VOLUME_SPACE_FACTOR = 4;
+/**
+ * Free space for backups, as a multiple of the data's size: the first base backup, and weeks of changes. restic
+ * compresses, and each base backup adds only its changed pages. Twice `maxSlotWal` is added to this, because the WAL
+ * receiver writes up to `maxSlotWal` to disk when it catches up, and a backup run stores that WAL again.
+ */
+export const BACKUP_SPACE_FACTOR = 6.4;
 /** Minimum fraction of free inodes. Without free inodes, writes fail as if the disk were full. */
 export const MIN_FREE_INODE_FRACTION = 0.1;
 

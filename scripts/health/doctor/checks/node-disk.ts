@@ -1,23 +1,27 @@
 /** Checks a node's disk space, inodes, synchronous write latency and volumes folder. */
 import { forecastDisk } from "../../../../contracts/disk-forecast";
 import { Size, type Duration } from "../../../../contracts/units";
+import { BACKUP_DISK_RESERVE } from "../../../../contracts/volumes";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import type { DiskFacts, NodeFacts } from "../probe/facts";
 import { volumesRoot, type ProbedNode } from "../probe/plan";
 import {
   ASSUMED_DATA_SIZE,
-  MIN_BACKUP_DISK_SPACE,
+  ASSUMED_IMAGES_SIZE,
+  BACKUP_SPACE_FACTOR,
+  IMAGE_SPACE_FACTOR,
   MIN_CONSUL_DISK_SPACE,
   MIN_FREE_INODE_FRACTION,
-  MIN_IMAGE_DISK_SPACE,
   MIN_SYNC_WRITE_SAMPLES,
   MIN_NOMAD_DISK_SPACE,
   MAX_SYNC_LATENCY_P99,
-  MIN_VOLUME_DISK_SPACE,
+  VOLUME_SPACE_FACTOR,
 } from "../thresholds";
 import { GRANT_SUDO_FIX, passWithWarning } from "../check";
 import { percentile } from "../../../command/collections";
+
+const expectedDataSize = ({ dataPlane }: Environment): Size => dataPlane.expectedSize ?? ASSUMED_DATA_SIZE;
 
 /** Returns the free space required at each path on a node. */
 export function requiredFreeSpace(
@@ -28,11 +32,15 @@ export function requiredFreeSpace(
   const reserved = env.nodes.find(({ name }) => name === node.name)?.reserved.disk ?? Size.gibibytes(0);
   const volumes = volumesRoot(env, node);
   const { maxSlotWal } = env.dataPlane.backup;
-  const forVolumes = (node.holdsData ? MIN_VOLUME_DISK_SPACE : MIN_BACKUP_DISK_SPACE.plus(maxSlotWal)).plus(maxSlotWal);
+  const data = expectedDataSize(env).mib;
+  const forImages = Size.mebibytes((env.images.expectedSize ?? ASSUMED_IMAGES_SIZE).mib * IMAGE_SPACE_FACTOR);
+  const stored = node.holdsData ? data * VOLUME_SPACE_FACTOR : Math.ceil(data * BACKUP_SPACE_FACTOR) + maxSlotWal.mib;
+  // Backups stop below the reserve, however small the data is.
+  const forVolumes = Size.mebibytes(Math.max(stored, BACKUP_DISK_RESERVE.mib)).plus(maxSlotWal);
   return new Map([
-    [env.nomad.dataDir, MIN_NOMAD_DISK_SPACE.plus(reserved)],
+    [env.nomad.dataDir, Size.mebibytes(Math.max(data, MIN_NOMAD_DISK_SPACE.mib)).plus(reserved)],
     ...(hasExistingConsul(env, node.name) ? [] : ([[env.consul.dataDir, MIN_CONSUL_DISK_SPACE]] as const)),
-    ...(dockerRoot ? ([[dockerRoot, MIN_IMAGE_DISK_SPACE]] as const) : []),
+    ...(dockerRoot ? ([[dockerRoot, forImages]] as const) : []),
     ...(volumes ? ([[volumes, forVolumes]] as const) : []),
   ]);
 }
@@ -42,7 +50,7 @@ function forecastSpace(env: Environment, node: ProbedNode, required: ReadonlyMap
   const space = new Map([...required].map(([path, { bytes }]) => [path, bytes]));
   const volumes = volumesRoot(env, node);
   if (!volumes) return space;
-  const { dataNode, backupNode } = forecastDisk(ASSUMED_DATA_SIZE.bytes, env.dataPlane.backup);
+  const { dataNode, backupNode } = forecastDisk(expectedDataSize(env).bytes, env.dataPlane.backup);
   if (node.holdsData) return space.set(volumes, dataNode.total);
   // Backup runs and rehearsals keep their copies in allocation folders.
   const copies = backupNode.runCopy + backupNode.rehearsalCopy;
