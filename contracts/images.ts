@@ -1,5 +1,5 @@
 /** The platform's container images by role, and the digests that images.lock.json pins them to. */
-import { CONTAINER_KEYS } from "./services";
+import { byContainer, CONTAINER_KEYS } from "./services";
 
 /** Official images of the optional gvfx-metrics job. */
 export const METRICS_IMAGES = {
@@ -114,6 +114,20 @@ function lockEntryErrors(role: string, value: unknown): string[] {
 
 /** The maintained fork of MinIO. Its image contains both the server and the `mc` client. */
 export const SILO = { image: "pgsty/silo", tag: "RELEASE.2026-10-26T00-00-00Z" } as const;
+
+/** The versions of the third-party images that the platform is tested with. */
+export const TESTED_TAGS = {
+  convex: "652b828b5129e6cdbcaa3c20efa8d116d09ff3bf",
+  postgres: "17-bookworm",
+  minio: SILO.tag,
+  minioClient: SILO.tag,
+  haproxy: "lts",
+  restic: "0.18.1",
+  runtime: RUNTIME_IMAGE.tag,
+  prometheus: METRICS_IMAGES.prometheus.tag,
+  postgresExporter: METRICS_IMAGES.postgresExporter.tag,
+  ...byContainer(({ tag }) => tag),
+} satisfies Record<Exclude<ImageRole, AppImageRole>, string>;
 
 /**
  * Shell expression that expands to the object store's server executable, in either a Silo image or a mirrored MinIO

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { convexJob } from "../../constructs/jobs/convex";
 import { convexSettings, MIN_CONVEX_MEMORY } from "../../contracts/convex-settings";
 import { UNPINNED_IMAGES } from "../../contracts/images";
+import { TESTED_TAGS } from "../../contracts/images";
 import { Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { convexMemoryCheck } from "../../scripts/health/doctor/checks/convex-memory";
@@ -41,7 +42,7 @@ function withMemory(memory: string, memoryMax?: string): Environment {
 }
 
 test("every name was found in the source of the pinned image, and every value is a positive integer", () => {
-  expect(readText("../../images.lock.json")).toContain(knobs.commit);
+  expect(TESTED_TAGS.convex).toContain(knobs.commit);
   const settings = convexSettings(Size.mebibytes(2_001));
   expect([...Object.keys(settings), "DOCUMENT_RETENTION_DELAY"].sort()).toEqual(Object.keys(knobs.lineByName).sort());
   for (const value of Object.values(settings)) expect(value).toMatch(/^[1-9]\d*$/);

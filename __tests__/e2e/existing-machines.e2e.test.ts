@@ -15,7 +15,7 @@ import { EXISTING_CONSUL_KEY, EXISTING_JOB_HOST_PATH } from "../../scripts/lab/e
 import { readLabAccess } from "../../scripts/systems/lab/credentials";
 import type { CutoverSide } from "../../scripts/systems/sides";
 import { hostKeyFingerprint } from "../../scripts/systems/ssh";
-import { FIRST_DEPLOY_HEADING, readReadmeCommands } from "../build/docs/readme-commands";
+import { FIRST_DEPLOY_FILES, FIRST_DEPLOY_HEADING, readReadmeCommands } from "../build/docs/readme-commands";
 import { describeUnless } from "../systems/terraform/terraform";
 import { environment, eventually, gvfxLab, inMachine, lab, labMissing } from "./lab-fixture";
 import { APP_CHECKOUT, onLaptop, prepareLaptop, type } from "./laptop";
@@ -41,6 +41,10 @@ function initFlags(): string {
   const { app: _app, timescale: _timescale, ...moveSettings } = dataMove;
   const settings = {
     ...Object.fromEntries(IMAGE_ROLES.map((role) => [`images.${role}`, images[role]])),
+    "images.expectedSize": images.expectedSize,
+    "dataPlane.expectedSize": dataPlane.expectedSize,
+    "dataPlane.backup.maxSlotWal": dataPlane.backup.maxSlotWal,
+    ...Object.fromEntries(input.nodes.map(({ reserved }, n) => [`nodes[${n}].reserved.disk`, reserved.disk])),
     "dataPlane.postgres": dataPlane.postgres,
     // All machines share one disk, and are timed at the same moment.
     "nomad.maxSyncLatency": "500ms",
@@ -116,8 +120,8 @@ const askFormerCluster = (command: string) =>
   shell("server-2", `NOMAD_ADDR=http://${environment.nodes[1].tailnetAddress}:4646 nomad ${command}`);
 
 describeUnless(labMissing(), "existing machines", () => {
-  const commands = readReadmeCommands(FIRST_DEPLOY_HEADING);
-  const deploy = `${commands[2]} --yes --dotenv /home/operator/secrets.env`;
+  const [init, build, push, doctor, firstDeploy, status] = readReadmeCommands(FIRST_DEPLOY_HEADING);
+  const deploy = `${firstDeploy} --yes`;
   let theirs: string[];
   let began: number;
 
@@ -133,21 +137,29 @@ describeUnless(labMissing(), "existing machines", () => {
 
   step("init writes the environment file", 3, async () => {
     began = Date.now();
-    await type(`${commands[0]} ${initFlags()}`);
+    await type(`${init} ${initFlags()}`);
+  });
+
+  step("the registry has none of the app's images, until they are built and pushed", 5, async () => {
+    const listRepositories = async () => (await onLaptop(`curl -fsS ${input.images.registry.host}/v2/_catalog`)).output;
+    expect(await listRepositories()).not.toContain("tv-goldviewfx");
+    await type(build);
+    await type(push);
+    expect((await listRepositories()).match(/tv-goldviewfx/g)).toHaveLength(3);
   });
 
   step("doctor passes once its printed fixes are applied to Consul", 10, async () => {
-    await type(commands[1], { accept: [1] });
+    await type(doctor, { accept: [1] });
     expect(await applyDoctorsFixes(".consul-settings")).toBe(3);
     expect(await applyDoctorsFixes(".consul-tokens")).toBe(3);
     expect(await applyDoctorsFixes(".autopilot")).toBe(1);
-    await type(commands[1]);
+    await type(doctor);
   });
 
   step("a failed switch restores the former cluster, also on a node whose SSH session is lost", 10, async () => {
     theirs = await readTheirs();
     const secrets = "BINGX_API_KEY=lab-key\nBINGX_SECRET_KEY=lab-secret\nALERT_TOKEN=lab-token\n";
-    await onLaptop("cat >/home/operator/secrets.env", { input: secrets });
+    await onLaptop(`cat >${APP_CHECKOUT}/.env`, { input: secrets });
     await plantAtSwitch("server-2", "exit 1");
     await plantAtSwitch("server-1", 'for pid in $(pgrep -f "[.]gvfx-rollout/apply-"); do kill -KILL $pid; done');
 
@@ -178,7 +190,10 @@ describeUnless(labMissing(), "existing machines", () => {
     log(`  init, doctor and deploy took ${secondsSince(began)} s`);
     expect(output).toMatch(/reports[^]*client-1|client-1[^]*reports/);
     await awaitHealthy();
-    await type(commands[3]);
+    const commit = (await onLaptop(`git -C ${APP_CHECKOUT} rev-parse --short=7 HEAD`)).output.trim();
+    expect(await type(status)).toMatch(new RegExp(`commit +${commit}`));
+    const written = await onLaptop("git ls-files --modified --others --exclude-standard | sort");
+    expect(written.output.trim().split("\n")).toEqual(FIRST_DEPLOY_FILES);
     await ticks().expectOneWorker("legacy");
   });
 
@@ -194,9 +209,10 @@ describeUnless(labMissing(), "existing machines", () => {
   });
 
   check("cdktf diff app is empty, and a second deploy changes nothing", 6, async () => {
-    const token = "NOMAD_TOKEN=$(terraform -chdir=cdktf.out/stacks/foundation output -raw reader-token)";
-    expect(await type(`${token} npx cdktf diff app --skip-provider-lock`)).toContain("No changes.");
-    expect(await type(`${commands[2]} --yes`)).not.toContain("Apply complete");
+    const [, prepareShell, diff] = readReadmeCommands("ordinary CDKTF stacks");
+    expect(await type(`${prepareShell}; ${diff} --skip-provider-lock`)).toContain("No changes.");
+    expect(await type(`${prepareShell}; nomad job status`)).toContain("gvfx-api");
+    expect(await type(`${prepareShell}; ${GVFX} deploy --yes`)).not.toContain("Apply complete");
   });
 
   check("no secret is in a state, and the reader's token cannot read one", 2, async () => {

@@ -14,8 +14,9 @@ import { log } from "./sequence";
 const LAPTOP = containerName("operator");
 const CLONE = "/home/operator/platform";
 /** Stands in for a checkout of the app, with doubles of its Convex functions. */
-export const APP_CHECKOUT = "/home/operator/app";
+export const APP_CHECKOUT = "/home/operator/tv-goldviewfx";
 const PROFILE = "/home/operator/operator.sh";
+const COMMIT_ALL = "git init -q; git add .; git -c user.name=lab -c user.email=lab@lab.internal commit -q -m start";
 
 /** Pipes the output of a shell command on this machine into one on the laptop. */
 const send = (from: string, to: string, input?: string) =>
@@ -43,8 +44,10 @@ export async function prepareLaptop(): Promise<void> {
   );
   await send(
     "tar -c -C lab/convex-app .",
-    `${unpackIn(APP_CHECKOUT)}; cd ${APP_CHECKOUT}; git init -q; git add .; git -c user.name=lab -c user.email=lab@lab.internal commit -q --allow-empty -m stand-ins`,
+    `${unpackIn(APP_CHECKOUT)}; cd ${APP_CHECKOUT}; mkdir backend; touch bun.lock backend/package.json; echo .env >.gitignore; ${COMMIT_ALL}`,
   );
+  await installDockerfileDoubles();
+  await send("true", `cd ${CLONE}; ${COMMIT_ALL}`);
 
   const { consul, sshPrivateKey } = readLabAccess(environment);
   const profile = `export HOME=/home/operator SSH_AUTH_SOCK=/run/agent.sock CHECKPOINT_DISABLE=1 NO_COLOR=1 npm_config_update_notifier=false
@@ -55,6 +58,16 @@ cd ${CLONE}
 `;
   await send("cat", `cat >${PROFILE}`, profile);
   await send("cat", `. ${PROFILE}; [ -S "$SSH_AUTH_SOCK" ] || ssh-agent -a "$SSH_AUTH_SOCK"; ssh-add -`, sshPrivateKey);
+}
+
+/** The real Dockerfiles download packages. Their doubles label the images of the app's doubles with the commit. */
+async function installDockerfileDoubles(): Promise<void> {
+  const { backend, frontend, rlService } = environment.lab!.sources;
+  await send(`docker save ${backend} ${frontend} ${rlService}`, "docker load");
+  for (const [name, image] of Object.entries({ backend, frontend, "rl-service": rlService })) {
+    const dockerfile = `FROM ${image}\nARG REVISION\nLABEL org.opencontainers.image.revision=$REVISION\n`;
+    await send("cat", `cat >${CLONE}/images/${name}/Dockerfile`, dockerfile);
+  }
 }
 
 /** Runs a shell line in the clone, without logging it. */

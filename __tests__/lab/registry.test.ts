@@ -3,7 +3,7 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { IMAGE_ROLES, parseImageLock } from "../../contracts/images";
+import { APP_IMAGE_ROLES, IMAGE_ROLES, parseImageLock } from "../../contracts/images";
 import { loadEnvironment } from "../../environments/load";
 import { DockerClient } from "../../scripts/systems/docker";
 import { LabRegistry } from "../../scripts/lab/registry";
@@ -105,9 +105,7 @@ test("an environment without its own lock file is refused, because the committed
 
 test("a push whose connection is reset is repeated", async () => {
   writeFileSync(join(folder, "reset"), "");
-  await registry().publish(
-    () => "tag",
-    () => undefined,
-  );
-  expect(asked("push 127.0.0.1:")).toHaveLength(IMAGE_ROLES.length + 1);
+  await registry().publish(() => undefined);
+  expect(asked("push 127.0.0.1:")).toHaveLength(IMAGE_ROLES.length - APP_IMAGE_ROLES.length + 1);
+  expect(asked("push 127.0.0.1:").join()).not.toContain("tv-goldviewfx");
 }, 20_000);

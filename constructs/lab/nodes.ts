@@ -64,11 +64,11 @@ const BOOTED_CHECK = "systemctl is-system-running";
 /** Health check that requires only SSH, because the witness has not joined the tailnet yet when it boots. */
 const SSH_ACTIVE_CHECK = "systemctl is-active ssh";
 
-/** Adds a machine with systemd and tailscaled, and without a container engine. */
+/** Adds a machine with systemd and tailscaled. It runs Docker only with `docker`. */
 export type SystemMachine = (
   name: string,
   address: string,
-  props?: Pick<LabMachineProps, "files" | "published">,
+  props?: Pick<LabMachineProps, "files" | "published"> & { readonly docker?: boolean },
 ) => LabMachine;
 
 export class LabNodes extends Construct {
@@ -145,7 +145,7 @@ export class LabNodes extends Construct {
       ...node,
       healthy: SSH_ACTIVE_CHECK,
     });
-    this.addMachine = (name, address, { files: own = [], published } = {}) =>
+    this.addMachine = (name, address, { files: own = [], published, docker } = {}) =>
       new LabMachine(this, name, {
         ...network,
         ...node,
@@ -153,7 +153,8 @@ export class LabNodes extends Construct {
         address,
         image,
         published,
-        command: [...MASK_DOCKER_ARGS, "systemd.mask=ssh.service"],
+        command: [...(docker ? [] : MASK_DOCKER_ARGS), "systemd.mask=ssh.service"],
+        ...(docker && { volumes: { "/var/lib/docker": "docker" } }),
         files: [...system(name, address, published), ...own],
         healthy: "systemctl is-active tailscaled",
       });

@@ -222,7 +222,7 @@ export function operatorMachine(
   const address = lab.tailnet!.operator;
   const published = all.map(({ on }) => ({ port: on, on }));
   const operator =
-    system?.("operator", address, { published }) ??
+    system?.("operator", address, { published, docker: true }) ??
     new LabMachine(scope, "operator", {
       ...network,
       name: "operator",

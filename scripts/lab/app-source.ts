@@ -1,7 +1,7 @@
 /** Builds images from a checkout of the real app, to run in the lab instead of the test doubles. */
 import { join } from "node:path";
 import { containerName } from "../../constructs/lab/names";
-import type { ImageRole } from "../../contracts/images";
+import { TESTED_TAGS, type ImageRole } from "../../contracts/images";
 import { ProblemError } from "../../contracts/problem";
 import { readText } from "../../contracts/text-file";
 import type { Environment, Lab } from "../../environments/schema";
@@ -12,7 +12,7 @@ import { parseList } from "../command/options";
 /** Tag of images that were built from a checkout. */
 export const APP_SOURCE_TAG = "app-source";
 /** The official Convex backend image. */
-const OFFICIAL_CONVEX_IMAGE = "ghcr.io/get-convex/convex-backend:latest";
+const OFFICIAL_CONVEX_IMAGE = `ghcr.io/get-convex/convex-backend:${TESTED_TAGS.convex}`;
 const CHECKOUT_IMAGE_BY_ROLE = { backend: "backend", frontend: "frontend", rlService: "rl-service" } as const;
 
 /** A checkout of the app, and which of its images replace the test doubles. */

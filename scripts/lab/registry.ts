@@ -16,6 +16,7 @@ import { readImageLock } from "../../environments/files";
 import { Duration } from "../../contracts/units";
 import { updateImageLock } from "../systems/image-lock";
 import { pollUntil } from "../command/poll";
+import { selectImageTagToPin } from "../deploy/first/pin-images";
 import { pushWithRetries } from "../deploy/images/push";
 import { DockerClient, DockerError } from "../systems/docker";
 import { hasManifest, isRegistryUp } from "../systems/registry";
@@ -122,13 +123,13 @@ export class LabRegistry {
     );
   }
 
-  /**
-   * Pushes all images under the given tags, as an operator's CI pipeline would. Does not pin digests or pull to nodes.
-   */
-  async publish(tagOf: (role: ImageRole) => string, onLine: (line: string) => void): Promise<void> {
+  /** Pushes the third-party images under their tested tags, as a mirror would hold them. Pins and pulls nothing. */
+  async publish(onLine: (line: string) => void): Promise<void> {
     await this.waitForRegistry();
-    for (const role of this.inLabRegistry(IMAGE_ROLES))
-      await this.pushImage(role, UNPINNED_IMAGES[role], onLine, tagOf(role));
+    for (const role of this.inLabRegistry(IMAGE_ROLES)) {
+      const tag = selectImageTagToPin(role, UNPINNED_IMAGES);
+      if (tag) await this.pushImage(role, UNPINNED_IMAGES[role], onLine, tag);
+    }
   }
 
   /**

@@ -5,8 +5,7 @@
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { environmentSelector } from "../../environments/load";
 import type { Environment, Lab } from "../../environments/schema";
-import { containerName } from "../../constructs/lab/names";
-import { readLabAccess, readStackOutputs } from "../systems/lab/credentials";
+import { readLabAccess } from "../systems/lab/credentials";
 import {
   selectLocalImagesToPush,
   buildAppImages,
@@ -14,12 +13,12 @@ import {
   installLegacyStartScript,
   type AppCheckoutSettings,
 } from "./app-source";
-import { UNPINNED_IMAGES, type ImageRole } from "../../contracts/images";
-import { selectImageTagToPin } from "../deploy/first/pin-images";
+import { TESTED_TAGS } from "../../contracts/images";
+import { showNotice } from "../command/notices";
 import { seedExistingCluster } from "./existing-cluster";
+import { checkLabPrerequisites } from "./prerequisites";
 import { LabRegistry } from "./registry";
 import { buildLegacyImageWithConvex, deployConvexFunctions } from "./real-convex";
-import { DockerClient } from "../systems/docker";
 import { connect } from "../systems/connect";
 import { run } from "../systems/run";
 import { LabSecrets } from "./secrets";
@@ -29,7 +28,6 @@ import { runProcedure, type StepTiming } from "../procedure/runner";
 import type { RunnableProcedureStep, StepContext, ProcedureStepSequence } from "../procedure/step";
 import { synthesizeLab } from "./terraform";
 import { deployStack } from "../deploy/deploy";
-import { terraformBinary } from "../systems/terraform/binary";
 import { Terraform, type PlatformOrLabStackId } from "../systems/terraform/terraform";
 import { handOverWorkerOnce } from "./worker-owner";
 import { createWorkerLeaseClients, leaseCommandHints } from "../worker/lease-access";
@@ -64,9 +62,11 @@ export async function deployLab(
   restrictStateFolder(env);
   const registry = new LabRegistry(env, lab, selectLocalImagesToPush(lab, appSource));
   const terraform = new Terraform(env);
+  // The task list holds back ordinary output until it ends.
+  const warn = terminal ? showNotice : write;
   const deploy = (stack: PlatformOrLabStackId, title: string): RunnableProcedureStep => ({
     title: `${stack}: ${title}`,
-    run: ({ report }) => deployStack(env, stack, { terraform, say: report, notify: write }).then(() => undefined),
+    run: ({ report }) => deployStack(env, stack, { terraform, say: report, notify: write, warn }).then(() => undefined),
   });
 
   const realConvex = appSource?.convex;
@@ -130,13 +130,13 @@ export async function deployLab(
       : [];
   // Each stack is synthesized when the digests of its images are known.
   const synth = { title: "synth", run: () => synthesizeLab(environmentSelector(env.name)) };
-  const tagOf = (role: ImageRole): string => selectImageTagToPin(role, UNPINNED_IMAGES);
   const existing: ProcedureStepSequence = [
     deploy("lab", "network, machines with Consul and Nomad, registry"),
-    { title: "all images to the registry", run: ({ report }) => registry.publish(tagOf, report) },
+    { title: "third-party images to the registry", run: ({ report }) => registry.publish(report) },
     {
       title: "the operator's own jobs",
-      run: () => seedExistingCluster(env, readLabAccess(env).consul.token, `${env.images.haproxy}:${tagOf("haproxy")}`),
+      run: () =>
+        seedExistingCluster(env, readLabAccess(env).consul.token, `${env.images.haproxy}:${TESTED_TAGS.haproxy}`),
     },
   ];
   const dataPlane = [...functions("legacy"), deploy("data-plane", "Postgres, MinIO, Convex"), ...functions("nomad")];
@@ -195,55 +195,6 @@ function restrictStateFolder({ backend }: Environment): void {
   if (backend.kind !== "local") return;
   mkdirSync(backend.folder, { recursive: true });
   chmodSync(backend.folder, 0o700);
-}
-
-/** Checks for Docker, Terraform and ssh, and for a conflicting lab. @throws Error that lists every problem found */
-async function checkLabPrerequisites(env: Environment, lab: Lab): Promise<void> {
-  const findRunError = async (program: string, ...args: string[]): Promise<string | undefined> =>
-    run(program, args).then(
-      () => undefined,
-      (error: Error) => error.message,
-    );
-  const engine = new DockerClient();
-  const [docker, terraform, ssh] = await Promise.all([
-    engine.text(["info"]).then(
-      () => undefined,
-      (error: Error) => error.message,
-    ),
-    findRunError(terraformBinary(), "version"),
-    findRunError("ssh", "-V"),
-  ]);
-  const foreign =
-    docker || readStackOutputs(env, "lab")
-      ? []
-      : await engine.lines(["ps", "--all", "--filter", `name=^${containerName("")}`, "--format", "{{.Names}}"]);
-  const other = docker ? undefined : await findConflictingSubnet(engine, lab);
-  const missing = [
-    ...(other
-      ? [
-          `a lab exists on another network (${other}, not ${lab.network.subnet}), created without a tailnet or by another version; remove it first: npm run gvfx -- lab down`,
-        ]
-      : []),
-    ...(docker ? [`Docker: ${docker}`] : []),
-    ...(terraform ? [`Terraform 1.11 or newer, which deploys the stacks: ${terraform}`] : []),
-    ...(ssh ? [`the OpenSSH client, for access to the nodes: ${ssh}`] : []),
-    ...(foreign.length > 0
-      ? [
-          `a lab exists, but this folder has no state of it (${foreign.join(", ")}). ` +
-            `It belongs to another checkout, or was interrupted in its first minute. ` +
-            `Use it from its own checkout, or remove it: npm run gvfx -- lab down`,
-        ]
-      : []),
-  ];
-  if (missing.length > 0)
-    throw new Error(`the lab cannot start, nothing was changed:\n${missing.map((line) => `  ${line}`).join("\n")}`);
-}
-
-/** Returns the subnet of an existing lab network if it differs from the environment's. */
-async function findConflictingSubnet(engine: DockerClient, { network }: Lab): Promise<string | undefined> {
-  const subnet = "{{(index .IPAM.Config 0).Subnet}}";
-  const { status, output } = await engine.call(["network", "inspect", "--format", subnet, network.name]);
-  return status === 0 && output.trim() !== network.subnet ? output.trim() : undefined;
 }
 
 /** Formats a table of which lab components are real and which are test doubles. */

@@ -2,6 +2,8 @@
 import { readFileSync } from "node:fs";
 
 export const FIRST_DEPLOY_HEADING = "## Your own platform";
+/** The files that those commands leave to commit. */
+export const FIRST_DEPLOY_FILES = ["environments/production.ca.pem", "gvfx.production.ts", "images.lock.json"];
 
 /** Returns the lines of the first shell block after `marker`, without their comments. */
 export function readReadmeCommands(marker: string): string[] {

@@ -4,7 +4,16 @@ import { FIRST_DEPLOY_HEADING, readReadmeCommands } from "./readme-commands";
 const gvfx = (command: string) => `npm run gvfx -- ${command}`;
 
 test("the first deploy has the commands that test:existing runs, in its order", () => {
-  expect(readReadmeCommands(FIRST_DEPLOY_HEADING)).toEqual(["init", "doctor", "deploy", "status"].map(gvfx));
+  expect(readReadmeCommands(FIRST_DEPLOY_HEADING)).toEqual(
+    [
+      "init",
+      "images build --source ../tv-goldviewfx",
+      "images push --source ../tv-goldviewfx",
+      "doctor",
+      "deploy --dotenv ../tv-goldviewfx/.env",
+      "status",
+    ].map(gvfx),
+  );
 });
 
 test("the daily commands are release, roll back, halt and logs", () => {

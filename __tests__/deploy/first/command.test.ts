@@ -22,6 +22,9 @@ import { DataNodeDouble } from "./data-node";
 
 const LOCK = "images.json";
 const DIGEST = `sha256:${"a".repeat(64)}`;
+const PUSHED = { digest: DIGEST, source: "1a".repeat(20) };
+/** The lock file after `images push`. */
+const BUILT = { ...UNPINNED_IMAGES, backend: PUSHED, frontend: PUSHED, rlService: PUSHED };
 const CA = somebodys("-----BEGIN");
 const ALERT_URL = "https://alerts.gold.test/secret-topic";
 const WHOLE = ["foundation", "secrets", "data-plane", "app", "cutover", "health"];
@@ -44,6 +47,7 @@ beforeEach(async () => {
   const input = { ...colocated, alerts: { ...colocated.alerts, destination: { secret: "ALERT_URL" } } };
   const base = parseEnvironment("production", input);
   env = { ...base, images: { ...base.images, lockFile: LOCK } };
+  writeFileSync(LOCK, JSON.stringify(BUILT));
   node = new DataNodeDouble(join(folder, "volumes"));
   env = node.hosts(env);
   [stored, applied, tainted, events, failAt] = [new Map(), new Set(), [], [], undefined];
@@ -175,17 +179,24 @@ test.each(WHOLE)("after a failure in %s, the same command does the rest", async 
 test("an image that the registry lacks stops it before any change", async () => {
   const { status, complained } = await deploy(undefined, {
     openRegistry: () => ({
-      digest: async (repository) => (repository.endsWith("frontend") ? undefined : DIGEST),
+      digest: async (repository) => (repository.endsWith("haproxy") ? undefined : DIGEST),
       platforms: async () => new Map([["linux/amd64", DIGEST]]),
     }),
   });
-  expect([status, events, existsSync(LOCK)]).toEqual([1, [], false]);
-  expect(complained).toContain("frontend:latest is not in its registry");
+  expect([status, events, readImageLock(LOCK)]).toEqual([1, [], BUILT]);
+  expect(complained).toContain("haproxy:lts is not in its registry");
+});
+
+test("the app's images are never pinned from `latest`, even if the registry has that tag", async () => {
+  rmSync(LOCK);
+  const said = await deploy();
+  expect([said.status, events, existsSync(LOCK)]).toEqual([1, [], false]);
+  expectTranscript("deploy", ["--yes", "--dotenv", ".env"], said, [], "the app's images are not built");
 });
 
 test("an existing pin stays", async () => {
   const postgres = { digest: `sha256:${"b".repeat(64)}`, source: "17-bookworm" };
-  writeFileSync(LOCK, JSON.stringify({ ...UNPINNED_IMAGES, postgres }));
+  writeFileSync(LOCK, JSON.stringify({ ...BUILT, postgres }));
   await deploy();
   expect(readImageLock(LOCK)).toMatchObject({ postgres, haproxy: { digest: DIGEST, source: "lts" } });
   expect(selectImageTagToPin("convex", UNPINNED_IMAGES)).toMatch(/^[0-9a-f]{40}$/);

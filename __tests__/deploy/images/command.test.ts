@@ -39,6 +39,10 @@ class World {
       this.calls.push(args.slice(0, 3).join(" "));
       const answer = (status: number, output = "", stderr = "") => ({ status, output, stderr });
       if (args[3]?.includes(".Architecture")) return answer(0, this.platform);
+      if (args[0] === "images") {
+        const found = [...this.local.keys()].filter((name) => name.startsWith(args[3].replace("*", "")));
+        return answer(0, found.map((name) => `${name.split(":").at(-1)}\n`).join(""));
+      }
       if (args[0] === "image") {
         const image = this.local.get(args.at(-1)!);
         return image
@@ -133,6 +137,13 @@ test("builds and pushes the three images under the commit's tag, and pins the re
   expect(sent()).toBe(3);
   await pushes("there already");
   expect(sent()).toBe(3);
+});
+
+test("a dirty checkout pushes its newest build, although the tag's time has passed", async () => {
+  const tag = (second: number) => `${COMMIT}-dirty-2026030405060${second}`;
+  for (const n of [2, 1]) world.local.set(`${BACKEND}:${tag(n)}`, { digest: digestOf(n), pushedTo: new Set() });
+  await images(["push", "--source", "/app", "--allow-dirty", "--only", "backend"], { tagOf: () => tag(9) });
+  expect(lock().backend).toEqual({ digest: digestOf(2), source: tag(2) });
 });
 
 test("the build gets the environment's pairs, and builds only the requested images", async () => {

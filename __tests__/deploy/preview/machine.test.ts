@@ -4,17 +4,21 @@ import { dirname, join } from "node:path";
 import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
 import { somebodys } from "../../environments/somebody";
+import { pinned } from "../../jobs/worked-example";
 import { checkPrerequisites, type ProgramResult } from "../../../scripts/deploy/preview/prerequisites";
 
 const home = process.cwd();
 let checkout: string;
-beforeEach(() => process.chdir((checkout = mkdtempSync(join(tmpdir(), "gvfx-machine-")))));
+beforeEach(() => {
+  process.chdir((checkout = mkdtempSync(join(tmpdir(), "gvfx-machine-"))));
+  writeFileSync("images.json", JSON.stringify(pinned));
+});
 afterEach(() => {
   process.chdir(home);
   rmSync(checkout, { recursive: true });
 });
 
-const own = somebodys(production);
+const own = somebodys({ ...production, images: { ...production.images, lockFile: "images.json" } });
 const environment = parseEnvironment("production", own);
 const ALL = {
   VULTR_API_KEY: "k",
@@ -51,6 +55,12 @@ test("on a fully equipped machine nothing is missing, and the next command is de
   expect(report.checks.filter((check) => !check.present).map((check) => check.name)).toEqual([]);
   expect(report.checks.find((check) => check.name === "Docker daemon")?.detail).toBe("28.0.1");
   expect(report.next.command).toBe("npm run gvfx -- deploy");
+});
+
+test("without the app's images, the next command builds them", async () => {
+  rmSync("images.json");
+  const { next } = await checkPrerequisites(environment, ALL, programs(COMPLETE));
+  expect(next.command).toMatch(/images build --source .* images push --source/);
 });
 
 test("lists each value of the worked example to fill in first, and contacts none of its addresses", async () => {
@@ -167,7 +177,7 @@ test("no value of a credential is shown", async () => {
   expect(JSON.stringify(report)).not.toContain("not-to-be-seen");
 });
 
-test("a slow Terraform is not reported as having no version", async () => {
+test("a slow Terraform is reported as installed, with its version not checked", async () => {
   const folder = mkdtempSync(join(tmpdir(), "slow-"));
   writeFileSync(join(folder, "terraform"), "#!/bin/sh\ntrap 'exit 0' TERM\nwhile :; do /bin/sleep 0.1; done\n", {
     mode: 0o755,
@@ -176,8 +186,8 @@ test("a slow Terraform is not reported as having no version", async () => {
   rmSync(folder, { recursive: true });
   expect(checks[0]).toMatchObject({
     name: "Terraform",
-    present: false,
-    detail: expect.stringContaining("1.5 s"),
+    present: true,
+    detail: expect.stringMatching(/not checked.*1\.5 s/),
   });
 });
 

@@ -71,7 +71,7 @@ test("a repository without images is inconclusive", async () => {
   expect(await check("pull")).toMatchObject({
     verdict: "inconclusive",
     detail: expect.stringContaining("tv-goldviewfx-frontend, tv-goldviewfx-rl-service"),
-    mend: expect.stringContaining("docker push"),
+    mend: expect.stringContaining("images/README.md"),
   });
 });
 

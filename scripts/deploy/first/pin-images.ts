@@ -1,17 +1,14 @@
 /** Pins the images that have no digest yet. Existing pins are never changed. */
-import committed from "../../../images.lock.json";
 import {
   APP_IMAGE_ROLES,
   imageRolesOf,
-  METRICS_IMAGES,
   nodePlatform,
-  RUNTIME_IMAGE,
+  TESTED_TAGS,
   type ImageLock,
   type ImageRole,
   type LockedImage,
 } from "../../../contracts/images";
 import { ProblemError } from "../../../contracts/problem";
-import { CONTAINER_KEYS, containerOf } from "../../../contracts/services";
 import { imageLock } from "../../../environments/files";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
@@ -22,27 +19,24 @@ import { parseImageLocation } from "../images/reference";
 
 export type RegistryClientFactory = (host: string) => Pick<RegistryClient, "digest" | "platforms">;
 
-const TESTED_IMAGES: Partial<Record<ImageRole, { readonly tag: string }>> = {
-  ...METRICS_IMAGES,
-  runtime: RUNTIME_IMAGE,
-};
-
-/** Roles whose entry in the committed lock file may be one of production's releases, and not a tested version. */
-const RELEASED_ROLES: readonly ImageRole[] = [...APP_IMAGE_ROLES, "runtime"];
-
 /**
- * Returns the tag to resolve for an unpinned image: the lock's `source`, else the tag that the platform is tested with,
- * else "latest".
+ * Returns the tag to resolve for an unpinned image: the lock's `source`, else the tag that the platform is tested with.
+ * The app's images have no default, because `latest` names no commit.
  */
-export function selectImageTagToPin(role: ImageRole, lock: ImageLock): string {
-  const container = CONTAINER_KEYS.find((key) => key === role);
-  const source =
-    lock[role].source ??
-    (RELEASED_ROLES.includes(role) ? null : (committed as Partial<ImageLock>)[role]?.source) ??
-    TESTED_IMAGES[role]?.tag ??
-    (container ? containerOf(container).tag : "latest");
+export function selectImageTagToPin(role: ImageRole, lock: ImageLock): string | undefined {
+  const tested: Partial<Record<ImageRole, string>> = TESTED_TAGS;
   // Convex's `source` is a description whose last word is the tag (a commit hash).
-  return source.trim().split(/\s+/).at(-1)!;
+  return lock[role].source?.trim().split(/\s+/).at(-1) || tested[role];
+}
+
+/** Returns whether the operator has yet to build or name one of the app's images. */
+export function lacksAppImages(lock: ImageLock): boolean {
+  return APP_IMAGE_ROLES.some((role) => !lock[role].digest && !selectImageTagToPin(role, lock));
+}
+
+/** Returns the command line that builds, pushes and pins the app's images. @param gvfx the command that runs gvfx */
+export function formatImageBuildCommands(gvfx: string): string {
+  return `${gvfx} images build --source <checkout> && ${gvfx} images push --source <checkout>`;
 }
 
 /**
@@ -60,6 +54,7 @@ export async function pinMissingImages(env: Environment, openRegistry: RegistryC
   const resolve = async (role: ImageRole): Promise<void> => {
     const { host, repository } = parseImageLocation(env.images[role]);
     const [registry, tag] = [openRegistry(host), selectImageTagToPin(role, lock)];
+    if (tag === undefined) throw new Error("no commit of the app has been built and pinned");
     const digest = await registry.digest(repository, tag);
     if (digest === undefined) throw new Error(`${name(role)} is not in its registry`);
     requireImageForNodeArchitecture(
@@ -81,7 +76,7 @@ export async function pinMissingImages(env: Environment, openRegistry: RegistryC
       [
         "these images cannot be pinned, so their jobs could not start. Nothing was changed.",
         ...failed.map((role) => `  ${role}: ${failures.get(role)}`),
-        `Fix: for the app's images, ${gvfx} images build --source <checkout>, then ${gvfx} images push --source <checkout>`,
+        `Fix: for the app's images, ${formatImageBuildCommands(gvfx)}`,
         `For another tag: ${gvfx} images resolve <role>=<tag>`,
       ].join("\n"),
     );

@@ -28,7 +28,7 @@ import { addBuildOptions, listBuildArguments, localImageName, runImageBuild, typ
 import { requireImageForNodeArchitecture } from "./platform";
 import { pushImage, type PushOptions } from "./push";
 import { parseImageLocation } from "./reference";
-import { deriveImageTagFromCommit } from "./revision";
+import { deriveImageTagFromCommit, findBuiltImage } from "./revision";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 
 export interface ImagesCommandDependencies extends CommandIo {
@@ -89,7 +89,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
     write(
       changed.length === 0
         ? `${file} has these digests already`
-        : `${file} has changed: review and commit it, then check the plan: gvfx diff`,
+        : `${file} has changed: review and commit it, then check the plan: gvfx diff (before the first deploy: gvfx doctor)`,
     );
     if (hadPostgres && changed.includes("postgres"))
       write(
@@ -131,7 +131,8 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
         const options = push(task);
         const tag = tagOf(absolute(source!), { allowDirty, now: task.now() });
         const entries = new Map<ImageRole, LockedImage>();
-        for (const role of only) entries.set(role, await pushImage(`${task.env.images[role]}:${tag}`, options));
+        for (const role of only)
+          entries.set(role, await pushImage(await findBuiltImage(engine, task.env.images[role], tag), options));
         pin(task, entries);
       }),
     );

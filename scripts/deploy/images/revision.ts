@@ -2,6 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { ProblemError } from "../../../contracts/problem";
 import { pluralize } from "../../command/format";
+import type { DockerClient } from "../../systems/docker";
 
 /**
  * Runs git in `folder`.
@@ -46,4 +47,21 @@ export function deriveImageTagFromCommit(
         `starting with ${changes[0].trim()}: the image could not be traced to a commit; commit them, or pass --allow-dirty`,
     );
   return `${head}-dirty-${now.toISOString().replace(/\D/g, "").slice(0, 14)}`;
+}
+
+/**
+ * Returns the local reference of the image to push. The tag of a dirty checkout holds the time of its build, so this is
+ * the newest dirty build of the same commit.
+ */
+export async function findBuiltImage(
+  engine: Pick<DockerClient, "call">,
+  repository: string,
+  tag: string,
+): Promise<string> {
+  const [prefix] = /^.+-dirty-/.exec(tag) ?? [];
+  if (!prefix) return `${repository}:${tag}`;
+  // Docker's reference filter matches Docker Hub's repositories only without their host.
+  const pattern = `${repository.replace(/^(index\.)?docker\.io\//, "")}:${prefix}*`;
+  const { output } = await engine.call(["images", "--format", "{{.Tag}}", pattern]);
+  return `${repository}:${output.split("\n").sort().at(-1) || tag}`;
 }

@@ -3,6 +3,7 @@ import { DEFAULT_ENVIRONMENT } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { GVFX_BASE_COMMAND } from "../../command/invocation";
 import type { ProcessEnvVariables } from "../../command/io";
+import { formatImageBuildCommands } from "../first/pin-images";
 import type { PrerequisiteCheck } from "../preview/prerequisites";
 
 export function formatSummary(
@@ -15,6 +16,7 @@ export function formatSummary(
   const section = (title: string, lines: readonly string[]): string[] =>
     lines.length > 0 ? ["", title, ...lines.map((line) => `  ${line}`)] : [];
   const selected = (variables.GVFX_ENV || DEFAULT_ENVIRONMENT) === env.name;
+  const gvfx = `${selected ? "" : `GVFX_ENV=${env.name} `}${GVFX_BASE_COMMAND}`;
   return [
     `Wrote ${path}. Review it, and commit it.`,
     ...section("Notes:", [...notes, ...oauthNote(env, variables)]),
@@ -25,7 +27,8 @@ export function formatSummary(
       `The app's secrets${typeof env.alerts.destination === "string" ? "" : " and ALERT_URL, the webhook for alerts"}: deploy reads --dotenv, and prompts for required ones`,
     ]),
     "",
-    `Next: ${selected ? "" : `GVFX_ENV=${env.name} `}${GVFX_BASE_COMMAND} doctor`,
+    `Next: ${formatImageBuildCommands(gvfx)}`,
+    `Then: ${gvfx} doctor`,
   ].join("\n");
 }
 

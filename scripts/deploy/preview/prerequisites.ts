@@ -3,9 +3,11 @@
  * for presence.
  */
 import { execFile } from "node:child_process";
+import { imageLock } from "../../../environments/files";
 import { findPlaceholders, hasClusterPlaceholders, type PlaceholderValue } from "../../../environments/placeholders";
 import type { Environment } from "../../../environments/schema";
 import { GVFX_BASE_COMMAND, gvfxInvocation } from "../../command/invocation";
+import { formatImageBuildCommands, lacksAppImages } from "../first/pin-images";
 import { readFirstDeployProgress } from "../first/progress";
 import { terraformBinary } from "../../systems/terraform/binary";
 import { hcpTokenVariableName } from "../../systems/terraform/token";
@@ -31,8 +33,7 @@ export interface PrerequisiteReport {
 export const MIN_TERRAFORM_VERSION = [1, 11] as const;
 
 /**
- * Time after which an unresponsive program is reported as missing. Short, because the operator is waiting for the
- * preview.
+ * Time after which a program is reported without its version. Short, because the operator is waiting for the preview.
  */
 const PROGRAM_TIMEOUT_MS = 1_500;
 
@@ -40,6 +41,8 @@ export interface ProgramResult {
   readonly stdout: string;
   /** Why the program failed: it is not installed, timed out, or exited with an error. Undefined on success. */
   readonly failure: string | undefined;
+  /** Whether the program started, but did not finish in time. @default false */
+  readonly timedOut?: boolean;
 }
 
 /** Runs a program and returns its output. Tests replace it. */
@@ -70,7 +73,8 @@ export async function checkPrerequisites(
 async function terraformCheck(binary: string, run: RunProgram): Promise<PrerequisiteCheck> {
   const name = binary === "terraform" ? "Terraform" : binary;
   const need = `${MIN_TERRAFORM_VERSION.join(".")} or later is needed to diff and deploy: https://developer.hashicorp.com/terraform/install`;
-  const { stdout, failure } = await run(binary, ["version", "-json"]);
+  const { stdout, failure, timedOut } = await run(binary, ["version", "-json"]);
+  if (timedOut) return { name, present: true, detail: `version not checked: ${failure}` };
   if (failure) return { name, present: false, detail: `${failure}; ${need}` };
   const version = /"terraform_version":\s*"([^"]+)"/.exec(stdout)?.[1] ?? "";
   const [major, minor] = version.split(".").map(Number);
@@ -83,7 +87,8 @@ async function terraformCheck(binary: string, run: RunProgram): Promise<Prerequi
 
 async function dockerCheck(run: RunProgram): Promise<PrerequisiteCheck> {
   const name = "Docker daemon";
-  const { stdout, failure } = await run("docker", ["version", "--format", "{{.Server.Version}}"]);
+  const { stdout, failure, timedOut } = await run("docker", ["version", "--format", "{{.Server.Version}}"]);
+  if (timedOut) return { name, present: true, detail: `only its CLI; the daemon was not checked: ${failure}` };
   if (failure)
     return {
       name,
@@ -100,7 +105,8 @@ async function sshCheck(
   const name = "SSH agent";
   const purpose = "foundation delivers node bundles over SSH";
   if (!variables.SSH_AUTH_SOCK) return { name, present: false, detail: `${purpose}: eval $(ssh-agent) && ssh-add` };
-  const { stdout, failure } = await run("ssh-add", ["-l"]);
+  const { stdout, failure, timedOut } = await run("ssh-add", ["-l"]);
+  if (timedOut) return { name, present: true, detail: `keys not checked: ${failure}` };
   return failure
     ? { name, present: false, detail: `${purpose}, and the agent offers no key: ssh-add` }
     : { name, present: true, detail: pluralize(stdout.trim().split("\n").length, "key") };
@@ -180,6 +186,8 @@ function nextStep(
       command: `${gvfx} doctor`,
       why: "checks everything that a deploy needs, and prints the fixes; changes nothing",
     };
+  if (!env.lab && lacksAppImages(imageLock(env)))
+    return { command: formatImageBuildCommands(gvfx), why: "builds the app's commit, and pins its images" };
   return { command: `${gvfx} deploy`, why: "deploys the whole platform, and asks before each stack is applied" };
 }
 
@@ -203,6 +211,7 @@ function createProgramRunner(variables: Readonly<Record<string, string | undefin
           if (!error) return resolve({ stdout, failure: undefined });
           resolve({
             stdout,
+            timedOut: error.killed,
             failure:
               error.code === "ENOENT"
                 ? "not installed"

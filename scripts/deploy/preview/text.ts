@@ -212,7 +212,7 @@ function imageLines(model: PlatformModel, width: number): string[] {
     model.images.map(({ repository, digest: pinned, tag }) => [
       pinned ? "pinned" : "unpinned",
       repository,
-      pinned ?? `from ${tag}`,
+      pinned ?? (tag === null ? "not built yet" : `from ${tag}`),
     ]),
     { width },
   );

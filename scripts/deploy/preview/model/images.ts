@@ -17,8 +17,8 @@ export interface ImageModel {
   readonly digest: string | null;
   /** The tag or origin from which the digest was, or will be, resolved. */
   readonly source: string | null;
-  /** The tag that the first deploy resolves if there is no digest. */
-  readonly tag: string;
+  /** The tag that the first deploy resolves if there is no digest. Null if the image has yet to be built. */
+  readonly tag: string | null;
   readonly jobs: readonly string[];
 }
 
@@ -28,7 +28,7 @@ export function buildImageModels(env: Environment, lock: ImageLock, specs: reado
     repository: repositoryOfRole(env.images, role, lock[role]),
     digest: lock[role].digest,
     source: lock[role].source,
-    tag: selectImageTagToPin(role, lock),
+    tag: selectImageTagToPin(role, lock) ?? null,
     jobs: specs
       .filter((spec) => spec.group.tasks.some((task) => task.image === imageOfRole(env.images, lock, role)))
       .map((spec) => spec.id),

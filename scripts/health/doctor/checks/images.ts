@@ -11,7 +11,7 @@ import {
 import { imageLock } from "../../../../environments/files";
 import type { Environment } from "../../../../environments/schema";
 import { gvfxInvocation } from "../../../command/invocation";
-import { selectImageTagToPin } from "../../../deploy/first/pin-images";
+import { formatImageBuildCommands, selectImageTagToPin } from "../../../deploy/first/pin-images";
 import { parseImageLocation } from "../../../deploy/images/reference";
 import { UnexpectedResponse } from "../../../systems/http";
 import { canonicalRegistryName } from "../../../systems/registry";
@@ -29,17 +29,20 @@ export function imageChecks(env: Environment): DoctorCheck[] {
     const image = repositoryOfRole(env.images, role, lock[role]);
     const { host } = parseImageLocation(image);
     const service = { name: host, address: `https://${host}`, public: true, checkCommand: `docker pull ${image}` };
+    const reference = lock[role].digest ?? selectImageTagToPin(role, lock);
     return {
       id: `images.${role}`,
       target: "Images",
       title: `${role} can be pulled`,
       needs: [host, ...(needsLogin(env, host) ? [REGISTRY_CREDENTIALS_HINT] : [])],
-      run: (context) =>
-        checkService(
-          service,
-          () => checkImage(context, role, image, lock[role].digest ?? selectImageTagToPin(role, lock)),
-          context.registryAt(host) === context.registry ? "registry.answers" : undefined,
-        ),
+      run: async (context) =>
+        reference === undefined
+          ? fail("no commit of the app has been built and pinned", suggestFix(env, role, image))
+          : checkService(
+              service,
+              () => checkImage(context, role, image, reference),
+              context.registryAt(host) === context.registry ? "registry.answers" : undefined,
+            ),
     };
   });
 }
@@ -82,7 +85,7 @@ function needsLogin({ images: { registry } }: Environment, host: string): boolea
 
 function suggestFix({ name }: Environment, role: ImageRole, image: string): string {
   const images = `${gvfxInvocation(name)} images`;
-  if (BUILT_FROM_APP.includes(role)) return `${images} build --source <checkout>; ${images} push --source <checkout>`;
+  if (BUILT_FROM_APP.includes(role)) return formatImageBuildCommands(gvfxInvocation(name));
   if (role === "runtime") return `${images} resolve runtime=${RUNTIME_IMAGE.tag}`;
   if (/^((docker|quay)\.io\/)?minio\//.test(image))
     return `MinIO withdrew its images. Set images.${role} to "${SILO.image}", then: ${images} resolve ${role}=${SILO.tag}`;

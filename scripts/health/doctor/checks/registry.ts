@@ -107,10 +107,6 @@ export function checkImagePullAccess(
       `docker login ${host}; give the account pull access`,
     );
   const absent = of("no-such-repository");
-  if (absent)
-    return inconclusive(
-      `${host} has no ${absent} yet`,
-      `Build and push the images: docker push ${host}/${absent.split(", ")[0]}:<tag>`,
-    );
+  if (absent) return inconclusive(`${host} has no ${absent} yet`, "Build and push the app's images: images/README.md");
   return pass(verdicts.map((v) => v.repository).join(", "));
 }
