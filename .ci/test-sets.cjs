@@ -26,6 +26,9 @@ const SCHEDULED_PROGRAMS = [
 /** Program tests that need a checkout of the app. */
 const APP_PROGRAMS = ["lab/convex/app-functions."];
 
+/** Runs the default workflows, and so all quick tests, in a clone. */
+const FIRST_RUN = ["build/first-run."];
+
 const labSet = (...names) => ({ script: "test:e2e", only: names.map((name) => `e2e/${name}.`) });
 
 /**
@@ -36,12 +39,13 @@ module.exports = {
   /** Run by .ci/run. */
   commit: {
     quick: { script: "test" },
-    "core-programs": { script: "test:programs", except: SCHEDULED_PROGRAMS },
+    "core-programs": { script: "test:programs", except: [...SCHEDULED_PROGRAMS, ...FIRST_RUN] },
     lifecycle: { script: "test:lifecycle" },
   },
   /** Run by .github/workflows/scheduled.yml, one job each. A skipped test fails the set. */
   scheduled: {
-    programs: { script: "test:programs", except: APP_PROGRAMS },
+    programs: { script: "test:programs", except: [...APP_PROGRAMS, ...FIRST_RUN] },
+    "first-run": { script: "test:programs", only: FIRST_RUN },
     platform: labSet("access", "cloud", "data", "diff", "metrics", "platform", "teardown", "first-deploy"),
     existing: { script: "test:existing" },
     faults: labSet("egress", "failures", "singleton"),

@@ -1,4 +1,5 @@
 # The tests that do not fit into .ci/run, on the official images. A skipped test fails its job. Sets: .ci/test-sets.cjs.
+# The weekly run is opt-in: CONTRIBUTING.md states its cost.
 name: scheduled
 on:
   schedule: [{ cron: "17 2 * * 1" }]
@@ -7,12 +8,13 @@ permissions: { contents: read }
 concurrency: { group: scheduled }
 jobs:
   tests:
+    if: vars.GVFX_CI_SCHEDULE == 'on' || github.event_name == 'workflow_dispatch'
     runs-on: ${{ vars.GVFX_TEST_RUNNER || 'ubuntu-24.04' }}
     timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
-        set: [programs, platform, existing, faults, trading-halt, recovery, data, data-loss, app-nodes-lost, total-loss, earlier-release, cutover, rollout, rotation, runbooks, app-functions, app-images, release, real-convex]
+        set: [programs, first-run, platform, existing, faults, trading-halt, recovery, data, data-loss, app-nodes-lost, total-loss, earlier-release, cutover, rollout, rotation, runbooks, app-functions, app-images, release, real-convex]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         # A test runs the lease programs of earlier releases.

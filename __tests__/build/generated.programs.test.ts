@@ -2,6 +2,7 @@
 import { spawnSync } from "node:child_process";
 import {
   cpSync,
+  existsSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -16,7 +17,10 @@ import { join } from "node:path";
 import { renderCommand } from "../../scripts/build/render";
 import { parsed } from "../command/parsed";
 import { expectTranscript } from "../command/transcript";
-import { loadEnvironment } from "../../environments/load";
+import { jobsOf } from "../../contracts/services";
+import { imageLock } from "../../environments/files";
+import { loadEnvironment, production } from "../../environments/load";
+import { isShippedExample } from "../../environments/shipped";
 
 const root = join(__dirname, "..", "..");
 const committed = join(root, "deploy", "nomad");
@@ -26,7 +30,13 @@ const jobFiles = (folder: string) =>
     .filter((name) => !name.endsWith(".nomad.json"))
     .sort();
 
-test("deploy/nomad holds exactly what --hcl adds, and standard output lists the JSON files either way", async () => {
+/** An operator's job files show their last render. Their settings and pins change them, and must fail no check. */
+const isExample = () =>
+  !existsSync(join(root, "gvfx.production.ts")) &&
+  isShippedExample("production", production) &&
+  Object.values(imageLock(loadEnvironment())).every(({ digest }) => digest === null);
+
+test("the example's deploy/nomad holds exactly what --hcl adds, and standard output lists the JSON files either way", async () => {
   const out = mkdtempSync(join(tmpdir(), "gvfx-render-"));
   const render = async (...flags: string[]) => {
     const written: string[] = [];
@@ -40,9 +50,10 @@ test("deploy/nomad holds exactly what --hcl adds, and standard output lists the 
   };
   try {
     const plain = await render();
-    expectTranscript("render", ["--out", out], plain, [[out, "‹folder›"]]);
     expect(jobFiles(out)).toEqual([]);
     expect(await render("--hcl")).toEqual(plain);
+    if (!isExample()) return;
+    expectTranscript("render", ["--out", out], plain, [[out, "‹folder›"]]);
     expect(jobFiles(committed)).toEqual(jobFiles(out));
     for (const file of jobFiles(out))
       expect(readFileSync(join(committed, file), "utf8")).toBe(readFileSync(join(out, file), "utf8"));
@@ -78,7 +89,11 @@ test("a reader that closes the pipe early, as head does, does not abort the comm
   try {
     const render = `node scripts/gvfx.mjs render --out ${out} | true`;
     expect(spawnSync("sh", ["-c", render], { cwd: root, encoding: "utf8" }).stderr).toBe("");
-    expect(readdirSync(out).sort()).toEqual(jobFiles(committed).map((name) => name.replace(/hcl$/, "json")));
+    expect(readdirSync(out).sort()).toEqual(
+      jobsOf(loadEnvironment())
+        .map((job) => `${job}.nomad.json`)
+        .sort(),
+    );
   } finally {
     rmSync(out, { recursive: true });
   }

@@ -6,9 +6,10 @@ import { loadEnvironment } from "../../environments/load";
 import type { Environment } from "../../environments/schema";
 import { connect } from "../../scripts/systems/connect";
 import { MissingCredential } from "../../scripts/systems/credentials";
+import { environment as production } from "../jobs/worked-example";
 
 test("an address is reached directly, and a lab's address through its published port", () => {
-  expect(connect(loadEnvironment("production"), {}).translateAddress("100.64.0.31:8200")).toBe("100.64.0.31:8200");
+  expect(connect(production, {}).translateAddress("100.64.0.31:8200")).toBe("100.64.0.31:8200");
   const { translateAddress: reach } = connect(loadEnvironment("lab"), {});
   expect(reach("100.127.0.31:8200")).toBe("127.0.0.1:18200");
   expect(reach("vault.example.com:8200")).toBe("vault.example.com:8200");
@@ -22,7 +23,6 @@ test("a port that a lab does not publish is unreachable, because outside the lab
 
 describe("an operator's tokens", () => {
   const folder = mkdtempSync(join(tmpdir(), "state-"));
-  const production = loadEnvironment("production");
   const env: Environment = {
     ...production,
     nomad: { ...production.nomad, authorityFile: join(folder, "none.pem") },

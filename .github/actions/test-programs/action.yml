@@ -25,7 +25,7 @@ runs:
       run: |
         sudo sysctl --write kernel.apparmor_restrict_unprivileged_userns=0
         chmod o+x "$HOME"
-    # The cutover's preflight requires 40 GiB of free disk space.
+    # GitHub guarantees only 14 GB of disk space, and the tests' images come on top of the lab's own needs.
     - if: runner.environment == 'github-hosted'
       shell: bash
       run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet /usr/local/.ghcup /opt/hostedtoolcache/CodeQL

@@ -65,6 +65,7 @@ test("each job has the expected environment, secrets and write permissions", () 
   const nothing = { environment: undefined, secrets: [], more: [] };
   expect(Object.fromEntries(jobs.map(({ of, job }) => [of, may(job)]))).toEqual({
     "ci ci": nothing,
+    "ci lab": nothing,
     "ci macos": nothing,
     "scheduled tests": nothing,
     "diff touched": nothing,
@@ -86,6 +87,17 @@ test("each job has the expected environment, secrets and write permissions", () 
   });
   for (const { permissions } of Object.values(workflows))
     expect(Object.values(permissions).filter((access) => access !== "read")).toEqual([]);
+});
+
+test("without repository variables, a push runs only the quick jobs, and cancels the runs that it supersedes", () => {
+  const byDefault = jobs.filter(
+    ({ of, job }) => !of.startsWith("deploy-stack") && !/vars\.\w+ == 'on'/.test(job.if ?? ""),
+  );
+  expect(byDefault.map(({ of, job }) => [of, job["runs-on"]])).toEqual(
+    ["ci ci", "diff touched", "diff comment"].map((of) => [of, "ubuntu-24.04"]),
+  );
+  expect(ci.jobs.ci.steps!.flatMap(({ run }) => run ?? [])).toEqual(["bash .ci/checks", "npm test"]);
+  for (const workflow of [ci, diff]) expect(workflow).toMatchObject({ concurrency: { "cancel-in-progress": true } });
 });
 
 test("pull request code never runs with main's permissions, and a fork gets no environment or write permission", () => {

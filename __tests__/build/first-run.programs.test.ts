@@ -1,0 +1,69 @@
+/**
+ * Follows the README in a fresh clone, commits, and runs the steps of the workflows that GitHub starts by default.
+ * The machines, Docker, the registry and Terraform are doubles; `test:existing` runs the same commands on real ones.
+ */
+import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parse } from "yaml";
+import { run } from "../../scripts/systems/run";
+import { check, step } from "../e2e/sequence";
+import { FIRST_DEPLOY_FILES } from "./docs/readme-commands";
+
+const folder = realpathSync(mkdtempSync(join(tmpdir(), "gvfx-first-run-")));
+const [laptop, runner, summary] = ["laptop", "runner", "summary"].map((name) => join(folder, name));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+const env = {
+  ...Object.fromEntries(
+    Object.keys(process.env).flatMap((name) => (/^(GVFX|JEST)_/.test(name) ? [[name, undefined]] : [])),
+  ),
+  CI: "true",
+  GITHUB_STEP_SUMMARY: summary,
+  GITHUB_OUTPUT: join(folder, "output"),
+  REVISION: "0".repeat(40),
+};
+const shell = async (cwd: string, script: string) => (await run("bash", ["-ec", script], { cwd, env })).output.trim();
+const commit = () =>
+  shell(laptop, "git add . && git -c user.name=test -c user.email=test@gold.test commit -q -m change");
+
+async function runJob(workflow: string, job: string): Promise<void> {
+  const { steps } = parse(readFileSync(join(runner, `.github/workflows/${workflow}.yml`), "utf8")).jobs[job];
+  for (const { run: script } of steps) if (script) await shell(runner, script);
+}
+
+step("the README's commands write the files to commit", 10, async () => {
+  await shell(".", `git clone -q . ${laptop}`);
+  // In an operator's repository, start again from before their own first run.
+  await shell(
+    laptop,
+    `git rm -q --ignore-unmatch ${FIRST_DEPLOY_FILES.slice(0, 2).join(" ")} && npm ci --no-audit --no-fund`,
+  );
+  await shell(laptop, "npx tsx __tests__/build/first-run-commands.ts");
+  const written = await shell(laptop, "git ls-files --modified --others --exclude-standard | sort");
+  expect(written.split("\n")).toEqual(FIRST_DEPLOY_FILES);
+  await commit();
+});
+
+step("a release and a hand-edited setting are committed, and a runner checks them out", 10, async () => {
+  const edit = (file: string, from: RegExp, to: string) =>
+    writeFileSync(join(laptop, file), readFileSync(join(laptop, file), "utf8").replace(from, to));
+  edit("images.lock.json", /sha256:\w{8}/, "sha256:12345678");
+  edit("gvfx.production.ts", /^\} satisfies/m, "resources: {api:{memory:'1536MiB'}},  replicas: {frontend:1}\n$&");
+  await commit();
+  await shell(
+    folder,
+    `git clone -q --depth 2 file://${laptop} ${runner} && cd ${runner} && npm ci --no-audit --no-fund`,
+  );
+});
+
+check("the default CI job passes, and changes no file", 30, async () => {
+  await runJob("ci", "ci");
+  expect(await shell(runner, "git status --porcelain")).toBe("");
+});
+
+check("the offline diff passes, and shows both changes", 10, async () => {
+  await runJob("diff", "touched");
+  expect(readFileSync(summary, "utf8")).toContain("sha256:12345678");
+  expect(readFileSync(summary, "utf8")).toContain("1536");
+});
