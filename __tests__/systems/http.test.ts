@@ -1,8 +1,10 @@
 /** One HTTP request, against a server on loopback. */
 import { createServer, type Server } from "node:http";
+import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { Duration } from "../../contracts/units";
 import { request, requestHedged } from "../../scripts/systems/http";
+import { makeCertificates } from "../health/doctor/doubles/certificates";
 
 const PIECE = Buffer.alloc(2 ** 20, "a");
 const PIECES = 17;
@@ -54,4 +56,20 @@ test("a hedged read does not wait for a silent server, and fails with the first 
       responseTimeout: Duration.ms(50),
     }),
   ).rejects.toMatchObject({ name: "Unreachable", reason: "timeout" });
+});
+
+test("a connection is reused on request, and only for a GET that trusts the same CA", async () => {
+  const { ca, cert, key } = makeCertificates();
+  const secure = createTlsServer({ cert, key }, ({ socket }, response) => response.end(`${socket.remotePort}`));
+  await new Promise<void>((done) => secure.listen(0, "127.0.0.1", done));
+  const url = `https://127.0.0.1:${(secure.address() as AddressInfo).port}`;
+  const clientPort = async (options = {}) => (await request(url, { ca, reuseConnections: true, ...options })).text;
+  try {
+    const first = await clientPort();
+    expect(await clientPort()).toBe(first);
+    await expect(clientPort({ ca: undefined })).rejects.toMatchObject({ reason: "untrusted" });
+    expect([await clientPort({ method: "POST" }), await clientPort({ reuseConnections: false })]).not.toContain(first);
+  } finally {
+    secure.close();
+  }
 });

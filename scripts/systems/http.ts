@@ -20,6 +20,12 @@ const RESPONSE_TIMEOUT = Duration.seconds(15);
 const ADDRESS_ATTEMPT_TIMEOUT = Duration.seconds(2);
 /** Response size limit, far above the largest expected response (a tailnet's device list). */
 const MAX_BODY_BYTES = 16 * 2 ** 20;
+/** Keeps an idle connection for one second, far less than any server does, so that it never reuses a closed one. */
+const SHARED_AGENT = new https.Agent({
+  keepAlive: true,
+  timeout: 1_000,
+  autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT_TIMEOUT.milliseconds,
+});
 
 /** Why a request got no HTTP response. */
 export type UnreachableReason =
@@ -76,6 +82,8 @@ export interface TransportOptions {
   readonly auth?: string;
   /** Connects to this Unix socket instead of the URL's host. */
   readonly socketPath?: string;
+  /** Shares TLS connections within a burst of GET requests, which saves their handshakes. @default false */
+  readonly reuseConnections?: boolean;
   /** Aborts the request. */
   readonly signal?: AbortSignal;
   /** Time allowed to establish the connection. @default 5 s */
@@ -131,7 +139,9 @@ export function request(url: string, options: RequestOptions = {}): Promise<Http
     const tunnel = new AbortController();
     const agent = proxy
       ? new HttpsProxyAgent(proxy, { ...limits, signal: tunnel.signal })
-      : new (secure ? https : http).Agent(limits);
+      : secure && options.reuseConnections && method === "GET"
+        ? SHARED_AGENT
+        : new (secure ? https : http).Agent(limits);
     const sentAt = Date.now();
     const route = proxy ? `${host} (through the proxy ${proxy.host})` : (options.socketPath ?? host);
     let connected = false;
@@ -174,11 +184,12 @@ export function request(url: string, options: RequestOptions = {}): Promise<Http
     send.once("proxyConnect", ({ statusCode }: { readonly statusCode: number }) => {
       if (statusCode !== 200) failed(new Unreachable("refused", `${route}: the proxy answered ${statusCode}`));
     });
+    const onConnect = (): void => {
+      connected = true;
+      clearTimeout(connectTimer);
+    };
     send.once("socket", (socket) =>
-      socket.once(secure ? "secureConnect" : "connect", () => {
-        connected = true;
-        clearTimeout(connectTimer);
-      }),
+      send.reusedSocket ? onConnect() : socket.once(secure ? "secureConnect" : "connect", onConnect),
     );
     send.on("error", failed);
     send.once("response", (response) => {

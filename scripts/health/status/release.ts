@@ -1,6 +1,5 @@
 /** Reports which commit of the app runs, and whether a release was left unfinished. */
 import type { ImageLock } from "../../../contracts/images";
-import { Duration } from "../../../contracts/units";
 import { imageLock } from "../../../environments/files";
 import { formatTable } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
@@ -18,8 +17,7 @@ import { readAppJobImages, type AppJobImages } from "../../systems/nomad/app-ima
 import type { ObservedProcedureClaims } from "./claims";
 import { tryQuery } from "./observation";
 import type { StatusProblem } from "./report";
-
-const REQUEST_TIMEOUTS = { connectTimeout: Duration.seconds(2), responseTimeout: Duration.seconds(5) } as const;
+import { STATUS_TRANSPORT } from "./sources";
 
 export interface ReleaseStatus {
   /** The commits that allocations run: one, or two during a deploy. `commit` is null if no tag names it. */
@@ -48,7 +46,7 @@ export async function readReleaseStatus(connection: Connection): Promise<Observe
   const [jobs, history] = await Promise.all([
     tryQuery(async () => {
       const endpoint = connection.nomad("reader");
-      return readAppJobImages(new NomadApi({ ...endpoint, transport: { ...endpoint.transport, ...REQUEST_TIMEOUTS } }));
+      return readAppJobImages(new NomadApi({ ...endpoint, transport: { ...endpoint.transport, ...STATUS_TRANSPORT } }));
     }),
     tryQuery(async () => openReleaseHistory(connection).read()),
   ]);

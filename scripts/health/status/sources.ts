@@ -10,10 +10,14 @@ import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-
 import type { PlatformStatusClients } from "./observation";
 
 /**
- * Timeouts for the requests of `gvfx status`. They are short, because the command waits for the slowest service, and a
- * healthy one on a tailnet responds sooner.
+ * Options for the requests of `gvfx status`. The timeouts are short, because the command waits for the slowest service,
+ * and a healthy one on a tailnet responds sooner.
  */
-const REQUEST_TIMEOUTS = { connectTimeout: Duration.seconds(2), responseTimeout: Duration.seconds(5) } as const;
+export const STATUS_TRANSPORT = {
+  connectTimeout: Duration.seconds(2),
+  responseTimeout: Duration.seconds(5),
+  reuseConnections: true,
+} as const;
 
 export function createPlatformStatusClients(connection: Connection): PlatformStatusClients {
   const { env } = connection;
@@ -21,11 +25,11 @@ export function createPlatformStatusClients(connection: Connection): PlatformSta
   return {
     nomad() {
       const endpoint = connection.nomad("reader");
-      return new NomadClient({ ...endpoint, transport: { ...endpoint.transport, ...REQUEST_TIMEOUTS } });
+      return new NomadClient({ ...endpoint, transport: { ...endpoint.transport, ...STATUS_TRANSPORT } });
     },
     consul() {
       const { addresses, token, transport } = connection.consul("anybody");
-      return addresses.map((address) => new ConsulClient(address, { ...transport, ...REQUEST_TIMEOUTS }, token));
+      return addresses.map((address) => new ConsulClient(address, { ...transport, ...STATUS_TRANSPORT }, token));
     },
     // Create the Vault client without a token, because its health endpoint needs none.
     vault:
@@ -35,7 +39,7 @@ export function createPlatformStatusClients(connection: Connection): PlatformSta
         return new VaultClient(vault.operatorAddress ?? vault.address, {
           ca: vaultCa,
           ...vaultClient,
-          ...REQUEST_TIMEOUTS,
+          ...STATUS_TRANSPORT,
         });
       }),
     lease: () => createWorkerLeaseClients(connection).sources,

@@ -69,7 +69,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
   const { env } = connection;
   const help = createCommandHints(env);
   const sources = createPlatformStatusClients(connection);
-  const [platform, backup, reports, storage, ends, claims, kit, trading, release] = await Promise.all([
+  const [platform, backup, reports, storage, ends, claims, kit, trading, release, feedAges] = await Promise.all([
     observePlatform(sources),
     tryQuery(async () => [await backupAge(env, sources.nomad(), help)]),
     tryQuery(() => readBackupReports(sources.nomad())),
@@ -79,10 +79,19 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
     readKitStatus(connection),
     readTradingStateIfHalted(createTradingHaltClients(connection)),
     readReleaseStatus(connection),
+    // This is the slowest query, so it does not wait for the lease's full verdict.
+    tryQuery(async () => {
+      const { owner, lease } = await sources.lease().readKeys();
+      return owner?.value === "nomad" && lease.session ? readFeedAges(connection, help) : undefined;
+    }),
   ]);
   const continuousBackup =
     "value" in reports ? { value: assessContinuousBackup(env, reports.value, platform, help, new Date()) } : reports;
-  const feeds = await tryQuery(() => readFeedAges(connection, platform, help));
+  const feeds = !holdsLeaseOnNomad(platform)
+    ? { value: [] }
+    : "error" in feedAges
+      ? feedAges
+      : await tryQuery(async () => feedAges.value ?? readFeedAges(connection, help));
   return assembleStatus(env.name, platform, help, new Date(), {
     backup,
     continuousBackup,
@@ -96,16 +105,12 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
   });
 }
 
-/**
- * Returns the age of each market data feed, but only while Nomad's worker holds the lease. Before that, the platform's
- * Convex is expected to receive no rows.
- */
-async function readFeedAges(
-  connection: Connection,
-  { lease }: ObservedPlatform,
-  help: CommandHints,
-): Promise<DataFreshness[]> {
-  if ("error" in lease || lease.value.owner !== "nomad" || lease.value.verdict !== "held") return [];
+/** Returns whether the feeds should be fresh. Until Nomad's worker holds the lease, the platform receives no rows. */
+function holdsLeaseOnNomad({ lease }: ObservedPlatform): boolean {
+  return "value" in lease && lease.value.owner === "nomad" && lease.value.verdict === "held";
+}
+
+async function readFeedAges(connection: Connection, help: CommandHints): Promise<DataFreshness[]> {
   await requireAdminKey(connection);
   return measureFeedAges(connection.env, createBackfillConnections(connection, "nomad").data, help);
 }

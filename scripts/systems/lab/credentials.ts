@@ -1,9 +1,9 @@
 /** Reads the lab's addresses from the environment, and its credentials from the Terraform states. */
 import { execFileSync } from "node:child_process";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { containerName } from "../../../constructs/lab/names";
-import { readText } from "../../../contracts/text-file";
+import { decoded } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import { parseJson } from "../../command/json";
 
@@ -28,6 +28,9 @@ export interface LabEndpointsAndCredentials {
 
 type Outputs = Readonly<Record<string, { readonly value: unknown } | undefined>>;
 
+/** The last content of each state file. One command reads its tokens dozens of times, and a state is large. */
+const parsedStates = new Map<string, { readonly content: Buffer; readonly outputs: Outputs | undefined }>();
+
 /** Outputs of a deployed stack; undefined when it was never deployed, or was destroyed. */
 export function readStackOutputs(env: Environment, stack: string): Outputs | undefined {
   if (env.backend.kind !== "local")
@@ -36,8 +39,17 @@ export function readStackOutputs(env: Environment, stack: string): Outputs | und
     );
   const file = join(env.backend.folder, `${stack}.tfstate`);
   if (!existsSync(file)) return undefined;
+  const content = readFileSync(file);
+  const cached = parsedStates.get(file);
+  if (cached?.content.equals(content)) return cached.outputs;
+  const outputs = parseOutputs(file, decoded(content));
+  parsedStates.set(file, { content, outputs });
+  return outputs;
+}
+
+function parseOutputs(file: string, text: string): Outputs | undefined {
   // Treat an empty file as an empty state: Terraform creates one when it first locks the state.
-  const state = parseJson(readText(file).trim() || "{}");
+  const state = parseJson(text.trim() || "{}");
   if (typeof state !== "object" || state === null)
     throw new Error(
       `${file} is not a Terraform state, so its outputs cannot be read.\n` +
