@@ -142,11 +142,11 @@ export async function deployLab(
   const dataPlane = [...functions("legacy"), deploy("data-plane", "Postgres, MinIO, Convex"), ...functions("nomad")];
   const platform: ProcedureStepSequence = [
     { parallel: [machines, [firstImages]] },
+    // Transfer all images before any job is registered. On two cores, a transfer can cost Nomad its leader, and a job
+    // its healthy deadline.
+    allImages,
     synth,
-    // The real app's images are gigabytes, so transfer them first: a job that starts during the transfer can miss its
-    // healthy deadline.
-    ...(appSource ? [allImages, ...dataPlane] : [{ parallel: [dataPlane, [allImages]] }]),
-    synth,
+    ...dataPlane,
     // Deploy the app and cutover stacks in parallel: they do not depend on each other until the next step assigns the
     // worker's owner.
     {
