@@ -48,10 +48,8 @@ fail() {
 
 # Usage: require_space MIB. Ends this connection attempt unless MIB mebibytes are free in addition to RESERVE_MIB.
 require_space() {
-  local free
-  free=$(df -Pk "$STREAMS_FOLDER" | awk 'NR == 2 { printf "%d", $4 / 1024 }')
-  [[ -n $free ]] || fail "cannot read the free space of $STREAMS_FOLDER"
-  ((free >= RESERVE_MIB + $1)) ||
+  [[ $(df -Pk "$STREAMS_FOLDER") =~ \ (-?[0-9]+)\ +[0-9]+%\  ]] || fail "cannot read the free space of $STREAMS_FOLDER"
+  ((BASH_REMATCH[1] / 1024 >= RESERVE_MIB + $1)) ||
     fail "the backup disk is nearly full, so no WAL is received: $RESERVE_MIB MiB stay free for Nomad and Consul. Fix: free space on the backup node; receiving resumes at $((RESERVE_MIB + 2 * MARGIN_MIB)) MiB"
 }
 

@@ -112,6 +112,7 @@ test("Nomad on the data node", () => {
       ca_file: "/etc/nomad.d/vault-ca.pem",
     },
     telemetry: {
+      collection_interval: "15s",
       prometheus_metrics: true,
       publish_allocation_metrics: true,
       publish_node_metrics: true,

@@ -128,9 +128,9 @@ function script(folder: string, admin: number, adminUnreachable: boolean): strin
 
 function withPollInterval(source: string, seconds?: number): string {
   if (seconds === undefined) return source;
-  const pause = /\bsleep [\d.]+/;
-  if (!pause.test(source)) throw new Error("the script has no sleep to change");
-  return source.replace(pause, `sleep ${seconds}`);
+  const pause = /\bpause [\d.]+/;
+  if (!pause.test(source)) throw new Error("the script has no pause to change");
+  return source.replace(pause, `pause ${seconds}`);
 }
 
 export async function text(url: string): Promise<string> {

@@ -148,3 +148,18 @@ test.each([
 ])("planted defect: %s", (_what, change, path) => {
   expect(() => parseEnvironment("lab", { ...labInput, ...change })).toThrow(`\n  ${path}: `);
 });
+
+test("no machine mounts a host folder, which Docker Desktop would have to share", () => {
+  const mounts = (containers as { volumes?: object[]; mounts?: object[] }[]).flatMap((one) => [
+    one.volumes,
+    one.mounts,
+  ]);
+  expect(JSON.stringify(mounts)).toContain("volume_name");
+  expect(JSON.stringify(mounts)).not.toMatch(/host_path|"bind"/);
+});
+
+test("the deploy waits for the servers' health checks, and Docker does not repeat them", () => {
+  const checked = ["consul-1", "consul-2", "consul-3", "openbao", ...NODES];
+  expect(names(containers.filter((one) => "provisioner" in one && "labels" in one))).toEqual(checked);
+  expect(names(containers.filter((one) => "healthcheck" in one))).toEqual([]);
+});

@@ -41,6 +41,11 @@ const RETRY_JOIN_INTERVAL = Duration.seconds(5);
  * Consul or Vault then needs the signing keys and cannot resolve `nomadApiName`.
  */
 const SERVER_FAILURES_BEFORE_CRITICAL = 7;
+/**
+ * Interval between samples of each container's and the host's resource use, which Prometheus scrapes no more often. At
+ * Nomad's default of one second, Docker and its shims never rest. Autopilot's metrics do not depend on it.
+ */
+const METRICS_INTERVAL = Duration.seconds(15);
 
 /**
  * Returns the Nomad agent's configuration without its secrets (see `nomadAgentSecrets`). Nomad's JSON parser expects a
@@ -101,6 +106,7 @@ export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: rea
     ...(env.vault && { vault: vaultBlock(env.vault, node) }),
     // The rollout reads autopilot's failure tolerance from these metrics before it restarts a server.
     telemetry: {
+      collection_interval: `${METRICS_INTERVAL}`,
       prometheus_metrics: true,
       publish_allocation_metrics: true,
       publish_node_metrics: true,

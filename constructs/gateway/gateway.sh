@@ -61,6 +61,14 @@ apply_switches() {
   done <@@SWITCHES_MAP@@
 }
 
+# pause SECONDS: waits in the foreground. On a busy node, `wait -n` can miss a background sleep's exit.
+# Reading an empty pipe starts no process. Before bash 5.2, its timeout depends on a signal that can be lost.
+if ((BASH_VERSINFO[0] * 100 + BASH_VERSINFO[1] >= 502)) && { exec 4<> <(:); } 2>/dev/null; then
+  pause() { read -r -t "$1" -u 4; }
+else
+  pause() { sleep "$1"; }
+fi
+
 failed=0
 applied=""
 looked=""
@@ -77,7 +85,6 @@ while kill -0 "$child" 2>/dev/null; do
       stop KILL
     fi
   fi
-  # Sleep in the foreground. On a busy node, `wait -n` can miss a background sleep's exit and block until HAProxy's.
-  sleep 0.2
+  pause 0.2
 done
 wait "$child"

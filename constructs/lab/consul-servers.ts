@@ -7,7 +7,7 @@ import { Fn } from "cdktf";
 import { Construct } from "constructs";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
-import { LabMachine, type LabNetworkProps } from "./machine";
+import { LabMachine, SINGLE_THREADED_GO, type LabNetworkProps } from "./machine";
 import type { LabAuthority } from "./authority";
 import { secretUuid } from "../state/secret-uuid";
 
@@ -46,7 +46,11 @@ export class ConsulServers extends Construct {
         image: network.lab.images.consul,
         entrypoint: ["/bin/consul"],
         command: ["agent", "-config-file=/consul/config/server.json"],
-        env: { CONSUL_CACERT: CA_PATH, CONSUL_HTTP_ADDR: `https://127.0.0.1:${CLUSTER_PORTS.consulHttps}` },
+        env: {
+          ...SINGLE_THREADED_GO,
+          CONSUL_CACERT: CA_PATH,
+          CONSUL_HTTP_ADDR: `https://127.0.0.1:${CLUSTER_PORTS.consulHttps}`,
+        },
         files: [
           { path: CA_PATH, content: authority.caPem },
           { path: CERT_PATH, content: cert },

@@ -8,7 +8,7 @@ import { Construct } from "constructs";
 import { Duration } from "../../contracts/units";
 import type { Lab } from "../../environments/schema";
 import { isolatedResolver, isolationScript } from "./isolation";
-import { containerAddress, containerName } from "./names";
+import { containerAddress, containerName, HEALTH_CHECK_LABEL } from "./names";
 import type { LabTailnet } from "./tailnet";
 
 /** The only host address on which the lab publishes ports. */
@@ -18,17 +18,15 @@ const LOOPBACK = "127.0.0.1";
  * a few seconds.
  */
 const HEALTHY_TIMEOUT = Duration.minutes(2);
-/**
- * Interval between health checks. Each check starts a process, and seven per second would use a full core of a slow
- * host.
- */
-const HEALTH_CHECK_INTERVAL = Duration.seconds(10);
+
+/** Container attributes for `ignore_changes`. A lab of an earlier release keeps its Docker health checks. */
+export const KEPT_BY_ENGINE = ["healthcheck"] as const;
 
 /**
- * Container attributes for `ignore_changes`. The engine keeps a container's health check, but the provider would report
- * it as changed at every deploy.
+ * Environment for a Go program that mostly handles small packets. With several threads, each packet wakes them all in
+ * turn. Not for Nomad, whose larger requests would delay its Raft heartbeats.
  */
-export const KEPT_BY_ENGINE = ["healthcheck"] as const;
+export const SINGLE_THREADED_GO = { GOMAXPROCS: "1" } as const;
 
 /** The TUN device, which tailscaled needs to create its network interface. */
 export const TUN = { hostPath: "/dev/net/tun", containerPath: "/dev/net/tun", permissions: "rwm" };
@@ -72,7 +70,7 @@ export interface LabMachineProps extends LabNetworkProps {
    */
   readonly published?: readonly { readonly port: number; readonly on: number }[];
   /**
-   * Health check command, which exits with 0 once the machine is ready. The deploy waits for it.
+   * Health check command, which exits with 0 once the machine is ready. The deploy and `lab status` run it.
    * @default none: the deploy waits only for the container to start
    */
   readonly healthy?: string;
@@ -123,19 +121,7 @@ export class LabMachine extends Construct {
       // The container restarts with the engine or the host, unless it was stopped manually.
       restart: "unless-stopped",
       mustRun: true,
-      ...(props.healthy
-        ? {
-            healthcheck: {
-              test: ["CMD-SHELL", props.healthy],
-              interval: HEALTH_CHECK_INTERVAL.toString(),
-              timeout: "3s",
-              retries: 3,
-              startPeriod: "1m0s",
-            },
-            wait: true,
-            waitTimeout: HEALTHY_TIMEOUT.seconds,
-          }
-        : {}),
+      ...(props.healthy && healthCheckSettings(name, props.healthy)),
       lifecycle: { ignoreChanges: [...KEPT_BY_ENGINE] },
       ...props.container,
       volumes: [...volumes, ...((props.container?.volumes as ContainerConfig["volumes"] & object[]) ?? [])],
@@ -188,6 +174,19 @@ export class LabMachine extends Construct {
       mustRun: true,
     });
   }
+}
+
+/** Waits for a new machine's health check. Docker's own health check would keep starting processes in an idle lab. */
+function healthCheckSettings(name: string, check: string): Partial<ContainerConfig> {
+  const command = `deadline=$(($(date +%s) + ${HEALTHY_TIMEOUT.seconds}))
+until docker exec ${containerName(name)} timeout 10 sh -c "$CHECK" >/dev/null 2>&1; do
+  [ "$(date +%s)" -lt "$deadline" ] || { echo "ERROR: ${name} is not healthy after ${HEALTHY_TIMEOUT}. Fix: see its log: npm run gvfx -- lab logs ${name}"; exit 1; }
+  sleep 3
+done`;
+  return {
+    labels: [{ label: HEALTH_CHECK_LABEL, value: check }],
+    provisioners: [{ type: "local-exec", command, environment: { CHECK: check } }],
+  };
 }
 
 /** Returns the ports that a machine publishes on the host's loopback. */

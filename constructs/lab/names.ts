@@ -16,3 +16,6 @@ export function containerAddress({ network }: Lab, tailnetAddress: string): stri
  * which is not a tailnet member. No machine's tailnet address ends in this octet.
  */
 export const CONTROL_ADDRESS = "0.0.0.5";
+
+/** Label of a machine's container that holds its health check, as a shell command. */
+export const HEALTH_CHECK_LABEL = "gvfx.health-check";

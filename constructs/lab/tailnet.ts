@@ -8,7 +8,7 @@ import { Construct } from "constructs";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { tailnetTags, type TailnetEnvironment } from "../tailnet/policy";
 import type { LabAuthority } from "./authority";
-import { LabMachine, type LabNetworkProps } from "./machine";
+import { LabMachine, SINGLE_THREADED_GO, type LabNetworkProps } from "./machine";
 import { EXIT, labMembers, OUTSIDE } from "./members";
 import { containerAddress, containerName, CONTROL_ADDRESS } from "./names";
 import type { SystemMachine } from "./nodes";
@@ -89,6 +89,7 @@ export class LabTailnet extends Construct {
         // Send no logs to Tailscale, and request no port mappings from routers.
         TS_NO_LOGS_NO_SUPPORT: "true",
         TS_DISABLE_PORTMAPPER: "1",
+        ...SINGLE_THREADED_GO,
       },
       files: [{ path: CA_PATH, content: authority.caPem }],
       keys: { volumeName: keys, containerPath: AUTH_KEYS_DIRECTORY, readOnly: true },

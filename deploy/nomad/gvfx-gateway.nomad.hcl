@@ -504,6 +504,12 @@ job "gvfx-gateway" {
             done </local/switches.map
           }
 
+          if ((BASH_VERSINFO[0] * 100 + BASH_VERSINFO[1] >= 502)) && { exec 4<> <(:); } 2>/dev/null; then
+            pause() { read -r -t "$1" -u 4; }
+          else
+            pause() { sleep "$1"; }
+          fi
+
           failed=0
           applied=""
           looked=""
@@ -519,7 +525,7 @@ job "gvfx-gateway" {
                 stop KILL
               fi
             fi
-            sleep 0.2
+            pause 0.2
           done
           wait "$child"
         EOT

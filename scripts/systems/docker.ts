@@ -43,6 +43,7 @@ export interface ContainerState {
   readonly startedAt: string;
   /** Status of the container's Docker health check; undefined if it has none. */
   readonly health: string | undefined;
+  readonly labels?: Readonly<Record<string, string>>;
   readonly networks: readonly ContainerNetwork[];
   /** The container whose network namespace this one shares, if any. */
   readonly networkOf: string | undefined;
@@ -66,6 +67,7 @@ interface DockerInspectResult {
     readonly StartedAt: string;
     readonly Health?: { readonly Status: string };
   };
+  readonly Config?: { readonly Labels: Readonly<Record<string, string>> | null };
   readonly HostConfig: { readonly NetworkMode: string };
   readonly NetworkSettings: {
     readonly Networks: Readonly<
@@ -196,6 +198,7 @@ export class DockerClient {
       exitCode: it.State.ExitCode,
       startedAt: it.State.StartedAt,
       health: it.State.Health?.Status,
+      labels: it.Config?.Labels ?? undefined,
       networks: Object.entries(it.NetworkSettings.Networks).map(([name, net]) => ({
         name,
         address: net.IPAddress,

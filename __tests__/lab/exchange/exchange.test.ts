@@ -259,7 +259,7 @@ describe("stream", () => {
 
   test("a late timer tick sends the newest state once, and every trade", () => {
     const late = NOW - (NOW % 500) + 1_600;
-    expect(listDueMessageTimes(parseTopic("BTC-USDT@ticker")!, late - 1_600, late)).toEqual([late - (late % 100)]);
+    expect(listDueMessageTimes(parseTopic("BTC-USDT@ticker")!, late - 1_600, late)).toEqual([late - (late % 500)]);
     expect(listDueMessageTimes(parseTopic("BTC-USDT@trade")!, late - 1_600, late)).toHaveLength(3);
     expect(listDueMessageTimes(parseTopic("BTC-USDT@trade")!, late, late + 1)).toEqual([]);
   });

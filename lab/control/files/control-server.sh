@@ -1,4 +1,4 @@
-#!/bin/sh
+#!/bin/bash
 # Runs headscale for the lab's tailnet. headscale assigns addresses in join order, and reads changed ones only at
 # startup.
 # If a machine lacks its configured address, this script updates the database and restarts headscale, without
@@ -53,8 +53,14 @@ while read -r name _ owner; do
 done <"$members"
 key api headscale apikeys create --expiration 3650d
 
+seen=$(mktemp)
+queries=5
 while kill -0 "$server" 2>/dev/null; do
-  sleep 0.5
+  sleep 1
+  # Query only after a write. The log is written before its commit is visible, so query a few times.
+  [ "$seen" -nt "$database-wal" ] || { touch "$seen"; queries=5; }
+  [ "$queries" -gt 0 ] || continue
+  queries=$((queries - 1))
   [ -n "$(misplaced)" ] || continue
   # Machines start together, so wait briefly and fix all of them with one restart.
   sleep 1

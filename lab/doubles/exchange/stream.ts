@@ -12,6 +12,8 @@ import {
 
 /** Send interval of continuously changing data, short enough to reveal a gap of 100 ms. */
 const FAST_TOPIC_INTERVAL_MS = 100;
+/** Send interval of the ticker and the mark price, of which a worker stores only the newest at each flush. */
+const STATE_TOPIC_INTERVAL_MS = 500;
 /** Send interval of the current candle. A shorter one would only repeat data. */
 const CANDLE_TOPIC_INTERVAL_MS = 1_000;
 /** The exchange pings each client every five seconds. */
@@ -112,8 +114,8 @@ const PARAMETERLESS_TOPICS: Readonly<
   Record<string, { readonly everyMs: number; readonly data: PayloadBuilder } | undefined>
 > = {
   trade: { everyMs: TRADE_INTERVAL_MS, data: tradeData },
-  ticker: { everyMs: FAST_TOPIC_INTERVAL_MS, data: tickerData },
-  markPrice: { everyMs: FAST_TOPIC_INTERVAL_MS, data: markPriceData },
+  ticker: { everyMs: STATE_TOPIC_INTERVAL_MS, data: tickerData },
+  markPrice: { everyMs: STATE_TOPIC_INTERVAL_MS, data: markPriceData },
   lastPrice: { everyMs: FAST_TOPIC_INTERVAL_MS, data: lastPriceData },
   bookTicker: { everyMs: FAST_TOPIC_INTERVAL_MS, data: bookTickerData },
 };

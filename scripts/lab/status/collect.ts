@@ -1,4 +1,5 @@
 /** Collects the lab's status: machine states from Docker, and health from the platform that runs on them. */
+import { HEALTH_CHECK_LABEL } from "../../../constructs/lab/names";
 import type { Environment, Lab } from "../../../environments/schema";
 import { connect } from "../../systems/connect";
 import { createPlatformStatusClients } from "../../health/status/sources";
@@ -34,12 +35,29 @@ export async function collectStatus(
       ? observePlatform(createPlatformStatusClients(connect(env, {}, undefined, engine)))
       : stoppedLabObservation(env),
   ]);
-  const ofMachine = new Map(states.map((state) => [state.name, state]));
-  return deriveLabStatus({
-    ...platform,
-    machines: machines.map((machine) => machineStatus(machine, ofMachine.get(machine.container))),
-    broken: ledger.read(),
-  });
+  const derive = (containers: readonly ContainerState[]): LabStatus =>
+    deriveLabStatus({
+      ...platform,
+      machines: machines.map((machine) =>
+        machineStatus(
+          machine,
+          containers.find(({ name }) => name === machine.container),
+        ),
+      ),
+      broken: ledger.read(),
+    });
+  // Drills poll an unhealthy lab, and the checks' processes would slow its recovery without changing the verdict.
+  const status = derive(states);
+  return status.problems.length > 0
+    ? status
+    : derive(await Promise.all(states.map((state) => checkHealth(engine, state))));
+}
+
+async function checkHealth(engine: DockerClient, state: ContainerState): Promise<ContainerState> {
+  const check = state.labels?.[HEALTH_CHECK_LABEL];
+  if (!check) return state;
+  const { status } = await engine.call(["exec", state.name, "timeout", "10", "sh", "-c", check]);
+  return { ...state, health: status === 0 ? "healthy" : "unhealthy" };
 }
 
 function stoppedLabObservation(env: Environment): ObservedPlatform {

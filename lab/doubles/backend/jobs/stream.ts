@@ -21,10 +21,15 @@ export function subscriptionTopics(
   intervals: readonly string[],
   depthLevel: number,
 ): string[] {
+  // The worker stores one order book a second, so it subscribes to no more.
   return [...groupPairsBySymbol(pairs).keys()].flatMap((symbol) =>
-    ["trade", "ticker", "markPrice", `depth${depthLevel}`, ...intervals.map((interval) => `kline_${interval}`)].map(
-      (kind) => `${symbol}@${kind}`,
-    ),
+    [
+      "trade",
+      "ticker",
+      "markPrice",
+      `depth${depthLevel}@1000ms`,
+      ...intervals.map((interval) => `kline_${interval}`),
+    ].map((kind) => `${symbol}@${kind}`),
   );
 }
 
