@@ -9,10 +9,11 @@ import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
 import { findOverlaps } from "../../scripts/drill/analysis-intervals";
 import { movesFolder } from "../../scripts/migration/data-move/journal";
+import { run } from "../../scripts/systems/run";
 import type { CutoverSide } from "../../scripts/systems/sides";
 import { describeUnless } from "../systems/terraform/terraform";
 import { HaltScenario } from "./halt-scenario";
-import { askConsul, environment, eventually, labMissing, namespace, setJobStopped } from "./lab-fixture";
+import { askConsul, environment, eventually, GVFX_LAB, labMissing, namespace, setJobStopped } from "./lab-fixture";
 import {
   awaitHealthy,
   gvfx,
@@ -89,6 +90,12 @@ describeUnless(labMissing(), "lifecycle", () => {
     await awaitHealthy();
     await expectOneWorker("legacy");
     expect(await readSwitches()).toEqual(["legacy", "legacy", "closed"]);
+  });
+
+  check("cdktf diff app works in the shell that open --env prepares", 3, async () => {
+    const script = 'eval "$(npm run -s gvfx -- open --env)"; npx --no-install cdktf diff app --skip-provider-lock';
+    const { output } = await run("sh", ["-ec", script], { env: { ...GVFX_LAB, CHECKPOINT_DISABLE: "1" } });
+    expect(output).toContain("No changes.");
   });
 
   check("alerts test delivers an alert", 3, async () => {

@@ -2,9 +2,12 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Command } from "commander";
+import { JOB_BUILDERS } from "../../../constructs/jobs/catalog";
+import { renderJob } from "../../../constructs/nomad/render";
+import { JOBS, jobsOf } from "../../../contracts/services";
 import { renderMigrationRunbooks } from "../../../scripts/migration/runbooks";
 import { createProgram } from "../../../scripts/registry";
-import { environment as production } from "../../jobs/worked-example";
+import { environment as production, pinned } from "../../jobs/worked-example";
 import { renderIncidentRunbooks, RUNBOOKS_FOLDER } from "../../../scripts/build/runbooks/pages";
 
 const pages = [...renderMigrationRunbooks(production), ...renderIncidentRunbooks(production)];
@@ -95,8 +98,11 @@ test("after both app nodes are lost, every service job gets a new deployment, an
   const { text } = pages.find(({ file }) => file.endsWith("app-nodes-lost.md"))!;
   const purged = /`nomad job stop -purge -detach ([^`]+)`/.exec(text)![1].split(" ");
   const restored = ["gvfx-postgres", "gvfx-objectstore", "gvfx-convex", "gvfx-api", "gvfx-worker"];
-  const services = readdirSync("deploy/nomad")
-    .filter((file) => /^ {2}type += "service"$/m.test(readFileSync(join("deploy/nomad", file), "utf8")))
-    .map((file) => file.replace(".nomad.hcl", ""));
+  const services = Object.values(JOB_BUILDERS)
+    .map((build) => renderJob(build(production, pinned)))
+    .filter(
+      ({ ID, Type }) => Type === "service" && (ID === JOBS.metrics || jobsOf(production).some((job) => job === ID)),
+    )
+    .map(({ ID }) => ID);
   expect([...purged, ...restored].sort()).toEqual(services.sort());
 });

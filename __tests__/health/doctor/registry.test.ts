@@ -129,3 +129,12 @@ test("checks only the repositories on this registry", () => {
     ]),
   ).toMatchObject({ verdict: "fail", detail: expect.stringMatching(/ a$/) });
 });
+
+test("an app image that was never built fails, without a request for `latest`", async () => {
+  const env = doubledEnvironment({ registry: host(secure) });
+  expect(await runCheck(env, "images.backend", CREDENTIALS)).toMatchObject({
+    verdict: "fail",
+    mend: expect.stringContaining("images build"),
+  });
+  expect(secure.requests).toEqual([]);
+});
