@@ -23,11 +23,12 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with: { persist-credentials: false, fetch-depth: 2 }
       - uses: ./.github/actions/set-up
-        with: { terraform: "false" }
+        with: { terraform: "false", dev: "false" }
       - run: |
           git worktree add before HEAD^1
           cd before
-          npm ci --no-audit --no-fund
+          # Each started minute is billed, so share the packages unless the pull request changes them.
+          if cmp -s package-lock.json ../package-lock.json; then cp -al ../node_modules .; else npm ci --no-audit --no-fund --omit=dev; fi
       - run: bash .github/synth.sh . "The pull request"
       - run: bash .github/synth.sh before "The base branch"
       - id: touched

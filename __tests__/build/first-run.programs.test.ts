@@ -11,7 +11,7 @@ import { check, step } from "../e2e/sequence";
 import { FIRST_DEPLOY_FILES } from "./docs/readme-commands";
 
 const folder = realpathSync(mkdtempSync(join(tmpdir(), "gvfx-first-run-")));
-const [laptop, runner, summary] = ["laptop", "runner", "summary"].map((name) => join(folder, name));
+const [laptop, summary] = ["laptop", "summary"].map((name) => join(folder, name));
 afterAll(() => rmSync(folder, { recursive: true }));
 
 const env = {
@@ -27,9 +27,17 @@ const shell = async (cwd: string, script: string) => (await run("bash", ["-ec", 
 const commit = () =>
   shell(laptop, "git add . && git -c user.name=test -c user.email=test@gold.test commit -q -m change");
 
-async function runJob(workflow: string, job: string): Promise<void> {
+/** Runs a job's steps in a new shallow clone, with the packages that its set-up action installs. @returns the clone */
+async function runJob(workflow: string, job: string): Promise<string> {
+  const runner = join(folder, job);
+  await shell(folder, `git clone -q --depth 2 file://${laptop} ${runner}`);
   const { steps } = parse(readFileSync(join(runner, `.github/workflows/${workflow}.yml`), "utf8")).jobs[job];
-  for (const { run: script } of steps) if (script) await shell(runner, script);
+  for (const { run: script, uses, with: inputs } of steps) {
+    if (uses === "./.github/actions/set-up")
+      await shell(runner, `npm ci --no-audit --no-fund --${inputs.dev === "false" ? "omit" : "include"}=dev`);
+    if (script) await shell(runner, script);
+  }
+  return runner;
 }
 
 step("the README's commands write the files to commit", 10, async () => {
@@ -45,20 +53,16 @@ step("the README's commands write the files to commit", 10, async () => {
   await commit();
 });
 
-step("a release and a hand-edited setting are committed, and a runner checks them out", 10, async () => {
+step("a release and a hand-edited setting are committed", 1, async () => {
   const edit = (file: string, from: RegExp, to: string) =>
     writeFileSync(join(laptop, file), readFileSync(join(laptop, file), "utf8").replace(from, to));
   edit("images.lock.json", /sha256:\w{8}/, "sha256:12345678");
   edit("gvfx.production.ts", /^\} satisfies/m, "resources: {api:{memory:'1536MiB'}},  replicas: {frontend:1}\n$&");
   await commit();
-  await shell(
-    folder,
-    `git clone -q --depth 2 file://${laptop} ${runner} && cd ${runner} && npm ci --no-audit --no-fund`,
-  );
 });
 
 check("the default CI job passes, and changes no file", 30, async () => {
-  await runJob("ci", "ci");
+  const runner = await runJob("ci", "ci");
   expect(await shell(runner, "git status --porcelain")).toBe("");
 });
 

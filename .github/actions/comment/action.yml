@@ -7,7 +7,7 @@ runs:
   using: composite
   steps:
     - uses: ./.github/actions/set-up
-      with: { terraform: "false" }
+      with: { terraform: "false", dev: "false" }
     # Merge the artifacts into one folder.
     # Otherwise the paths would depend on their number: only multiple artifacts get subfolders.
     - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
