@@ -1,6 +1,6 @@
 /** Prints a job's logs: first those of its last failed allocation, then those of its running tasks. */
 import type { NomadClient } from "../../systems/nomad/client";
-import { runningTasks } from "./tasks";
+import { belongsToJob, runningTasks } from "./tasks";
 
 export interface JobLogOptions {
   readonly follow: boolean;
@@ -35,7 +35,7 @@ export async function printJobLogs<Node extends { readonly name: string }>(
   const running = new Set(tasks.map(({ allocation }) => allocation));
   // The last failure is usually the most relevant. Its container no longer exists, so its log comes from Nomad.
   const ended = allocations
-    .filter(({ jobId, id }) => jobId === job && !running.has(id))
+    .filter(({ jobId, id }) => belongsToJob(jobId, job) && !running.has(id))
     .sort((a, b) => b.createdAt - a.createdAt);
   const failed =
     ended.find((it) => it.status === "failed" || it.status === "lost") ?? (tasks.length === 0 ? ended[0] : undefined);

@@ -16,6 +16,9 @@ export interface RunningTask<Node extends NamedNode = NamedNode> {
   readonly container: string;
 }
 
+/** Returns whether an id is that of the job, or of one of its periodic runs. */
+export const belongsToJob = (id: string, job: string): boolean => id === job || id.startsWith(`${job}/`);
+
 /** Returns the running tasks of one job or of all jobs, sorted by job, node and task. */
 export function runningTasks<Node extends NamedNode>(
   allocations: readonly NomadAllocation[],
@@ -23,7 +26,7 @@ export function runningTasks<Node extends NamedNode>(
   job?: string,
 ): RunningTask<Node>[] {
   return allocations
-    .filter(({ jobId, status }) => status === "running" && (job === undefined || jobId === job))
+    .filter(({ jobId, status }) => status === "running" && (job === undefined || belongsToJob(jobId, job)))
     .flatMap((allocation) => {
       const node = nodes.find(({ name }) => name === allocation.node);
       return node
