@@ -3,6 +3,7 @@ import type { Environment } from "../../environments/schema";
 import { describeFailedPlan } from "./diff/failed-plan";
 import { readPlan, type PlannedChange } from "./diff/plan";
 import { planFilePath, withTemporaryPlanFolder } from "./diff/planner";
+import { isOnlyCertificateRenewal } from "../systems/terraform/certificate-renewal";
 import type { StackId, Terraform } from "../systems/terraform/terraform";
 
 export interface DependencyCheckResult {
@@ -36,6 +37,8 @@ async function checkPrerequisiteStack(
   try {
     if ((await terraform.deployed(stack)).length === 0) return { refused: [`${stack} is not deployed`], notes: [] };
     const plan = await terraform.plan(stack, file, { refresh: false });
+    if (plan !== undefined && isOnlyCertificateRenewal(plan))
+      return { refused: [], notes: ["Nomad's certificates are due for renewal. Fix: gvfx deploy foundation"] };
     const changes = plan === undefined ? [] : readPlan(stack, plan).changes;
     const first = changes.filter((change) => !isJobOrVariableUpdate(change));
     if (first.length > 0)

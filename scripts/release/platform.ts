@@ -10,6 +10,7 @@ import { checkStackDependencies } from "../deploy/dependencies";
 import type { BuildFlags } from "../deploy/images/build";
 import { describeMissingSecrets } from "../deploy/secrets";
 import { deployOneStack } from "../deploy/stacks";
+import { describeDueRenewal } from "../keys/rotation/certificates";
 import { openStoredClaims } from "../procedure/open-claims";
 import { DATA_MOVE_FUNCTIONS, openReleaseHistory, type AppImages } from "../systems/app/release-history";
 import type { CommandContext } from "../systems/command-context";
@@ -19,6 +20,7 @@ import { ConvexInstance } from "../systems/convex/instance";
 import { formatUpdatedLock, imageLockPath, updateImageLock } from "../systems/image-lock";
 import { NomadApi } from "../systems/nomad/api";
 import { readAppJobImages, type AppJobImages } from "../systems/nomad/app-images";
+import { readEarliestExpiry } from "../systems/nomad/certificates";
 import { replaceFile } from "../systems/replace-file";
 import { synthesizeCached } from "../systems/terraform/synth-cache";
 import { Terraform } from "../systems/terraform/terraform";
@@ -84,6 +86,8 @@ export function createReleaseWorld(context: CommandContext, options: PlatformRel
       return result;
     },
     async checkPlatform() {
+      const renewal = describeDueRenewal(env, await readEarliestExpiry(connection), Date.now());
+      if (renewal) write(renewal);
       await refuseUnfinishedDataWork();
       await new ConvexInstance(convex).tables();
       await synthesizeCached(env);

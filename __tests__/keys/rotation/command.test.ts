@@ -1,5 +1,6 @@
 /** `gvfx rotate` over doubles of Terraform and Nomad. */
 import { FIRST_GENERATIONS } from "../../../contracts/rotation";
+import { describeDueRenewal } from "../../../scripts/keys/rotation/certificates";
 import { rotateCommand } from "../../../scripts/keys/rotation/command";
 import { parsed } from "../../command/parsed";
 import { expectTranscript, type Said } from "../../command/transcript";
@@ -14,8 +15,10 @@ let file: FileDouble;
 let nomad: NomadDouble;
 let deployer: DeployerDouble;
 let legacyHolds: boolean;
+let expiry: Date | undefined;
 let authorityIsStale: boolean;
 beforeEach(() => {
+  expiry = undefined;
   file = new FileDouble();
   nomad = new NomadDouble();
   deployer = new DeployerDouble(file, nomad);
@@ -36,6 +39,7 @@ async function rotate(...args: readonly string[]): Promise<Said> {
     file: () => file,
     management: () => nomad,
     legacyHolds: async () => legacyHolds,
+    certificateExpiry: async () => expiry,
     isCaFileStale: async () => authorityIsStale,
   });
   await parsed(command.exitOverride().configureOutput({ writeErr: () => undefined }), args, logError);
@@ -186,6 +190,44 @@ describe("certificates and tokens", () => {
         options: { replace: ["tls_private_key.pki_server-1-key_1", "tls_private_key.pki_witness-key_1"] },
       },
     ]);
+  });
+
+  const replaced = (address: string, before: object, after = before) => ({
+    address,
+    change: { actions: ["delete", "create"], before, after },
+  });
+  const issued = { cert_request_pem: "request", ca_cert_pem: "CA", validity_period_hours: 1 };
+  const certificate = (changes = {}) => replaced("tls_locally_signed_cert.pki_a", issued, { ...issued, ...changes });
+  const delivery = (script: string) =>
+    replaced(
+      "terraform_data.nodes_turn-a",
+      { triggers_replace: { bundle: "b", script: "old" } },
+      { triggers_replace: { script } },
+    );
+
+  test.each([
+    ["a due renewal", 1, [certificate(), delivery("old")]],
+    ["a due renewal and a new apply script", 0, [certificate(), delivery("new")]],
+    ["a due renewal and a new policy", 0, [certificate(), replaced("nomad_acl_policy.a", {})]],
+    ["certificates from another CA", 0, [certificate({ ca_cert_pem: "next" }), delivery("old")]],
+    ["a bundle alone", 0, [delivery("old")]],
+  ])("certificates: with %s pending, there are %i applies", async (_, applies, changes) => {
+    deployer.planned = changes;
+    await rotate("certificates", ...CONFIRMED);
+    expect(deployer.applies).toHaveLength(applies);
+  });
+
+  test("expired certificates are replaced without a plan of anything in Nomad", async () => {
+    expiry = new Date("2020-01-01");
+    deployer.plan = () => Promise.reject(new Error("x509: certificate has expired"));
+    await scene("expired certificates", "certificates", ...CONFIRMED);
+    expect(deployer.applies).toMatchObject([{ options: { targets: ["terraform_data.nodes_turn-server-1_1"] } }]);
+  });
+
+  test("a release warns from the day on which renewal is due", () => {
+    const due = environment.nomad.certificateRenewal.milliseconds;
+    expect(describeDueRenewal(environment, new Date(due + 1), 0)).toBeUndefined();
+    expect(describeDueRenewal(environment, new Date(due), 0)).toContain("rotate certificates --confirm production");
   });
 
   test.each([

@@ -72,6 +72,11 @@ export class DeployerDouble implements TerraformDeployOperations {
   async hasChanges(): Promise<boolean> {
     return this.pending || JSON.stringify(this.synthesized) !== JSON.stringify(this.deployedRotation);
   }
+  /** The changes in foundation's plan. */
+  planned: object[] | undefined;
+  async plan(): Promise<unknown> {
+    return this.planned || (await this.hasChanges()) ? { resource_changes: this.planned } : undefined;
+  }
   async apply(stack: StackId, options: ApplyOptions = {}): Promise<void> {
     if (this.failAt === this.applies.length) {
       this.failAt = undefined;
@@ -84,7 +89,7 @@ export class DeployerDouble implements TerraformDeployOperations {
       if (!options.targets?.length) throw new Error("403: the provider has no token");
       this.secrets.add(managementToken);
     }
-    if (options.targets?.length) {
+    if (options.targets?.some((address) => address.includes(".acl_"))) {
       // The secret is generated and then submitted to Nomad. The output changes only once Nomad accepts it.
       if (!this.nomad.opened || this.nomad.refuses) throw new Error("Nomad's ACLs were turned on before");
       this.nomad.tokens.add(`secret-${managementToken}`);
@@ -107,6 +112,7 @@ export class DeployerDouble implements TerraformDeployOperations {
           `foundation/acl/secret${managementToken === 1 ? "" : `-${managementToken}`}`,
           `random_bytes.acl_secret_${managementToken}`,
         ],
+        ["foundation/nodes/turn-server-1", "terraform_data.nodes_turn-server-1_1"],
         ["foundation/acl/bootstrap", "terraform_data.acl_bootstrap_1"],
         ["foundation/access/token-deployer", "nomad_acl_token.deployer"],
         ["foundation/consul-agents/server-1-agent-token", "consul_acl_token.one"],

@@ -25,7 +25,10 @@ export function describeFailedPlan(
       return { what: type === "nomad_job" ? `job ${name}` : address, loss };
     },
   );
-  return { outcome: "failed", stack, problem: redactRecognizedSecrets(extractErrors(output)), refused };
+  const fix = /certificate\s+has\s+expired/.test(output)
+    ? "\nFix: if it is Nomad's certificate, see docs/runbooks/certificates-expired.md"
+    : "";
+  return { outcome: "failed", stack, problem: redactRecognizedSecrets(extractErrors(output)) + fix, refused };
 }
 
 /** Removes the box-drawing characters that Terraform prints around its errors. */

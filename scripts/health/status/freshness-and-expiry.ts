@@ -7,6 +7,7 @@ import type { Environment } from "../../../environments/schema";
 import { CLOCK_FIX, isInFuture } from "../../../runtime/guardian/clock-skew";
 import { gvfxInvocation } from "../../command/invocation";
 import type { MarketDataReader } from "../../data/backfill/market-data";
+import { renewalCommand } from "../../keys/rotation/certificates";
 import { readCertificateExpiry } from "../../systems/certificate";
 import type { NomadClient } from "../../systems/nomad/client";
 import { LIVE_FEEDS, maxRowAgeMs, newestRowTime } from "../acceptance/smoke";
@@ -81,7 +82,7 @@ export async function readCertificateExpiries(
   return [
     ...certificates.flatMap((end, n) =>
       end.status === "fulfilled"
-        ? [certificateExpiry(nomadCertificateLabel(servers[n].node), end.value, `${gvfx} rotate certificates`)]
+        ? [certificateExpiry(nomadCertificateLabel(servers[n].node), end.value, renewalCommand(env))]
         : [],
     ),
     ...caBundleExpiry("Nomad's CA certificate", authority ?? "", `${gvfx} rotate authority`),

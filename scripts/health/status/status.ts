@@ -1,10 +1,11 @@
 /** Collects everything that `gvfx status` reports about an environment. */
 import { ProblemError } from "../../../contracts/problem";
-import { CLUSTER_PORTS, JOBS } from "../../../contracts/services";
+import { JOBS } from "../../../contracts/services";
 import { authorityOf } from "../../../environments/files";
 import { createBackfillConnections } from "../../data/backfill/backfill-access";
 import { readKitStatus, type KitFreshnessStatus } from "../../keys/kit/status";
 import { openClientIfCredentialsSet, type Connection, type CommandHints } from "../../systems/connection";
+import { nomadServers } from "../../systems/nomad/certificates";
 import { createCommandHints } from "../../systems/connect";
 import { openAdminKeyStore } from "../../systems/convex/admin-key-store";
 import { MissingCredential } from "../../systems/credentials";
@@ -127,14 +128,6 @@ async function requireAdminKey(connection: Connection): Promise<void> {
     if (connection.env.vault || !(error instanceof ProblemError && error.id === "secret-denied")) throw error;
     throw new MissingCredential(`the feeds' ages need Convex's admin key: ${error.message}`);
   }
-}
-
-/** Returns the URL of Nomad's API on each app node. */
-function nomadServers({ env, urls }: Connection): { readonly node: string; readonly url: string }[] {
-  return env.nodes.map(({ name, tailnetAddress: address }) => {
-    const [url] = urls("its Nomad", [{ name, address, port: CLUSTER_PORTS.nomadHttp }]);
-    return { node: name, url: url.replace("http:", "https:") };
-  });
 }
 
 const nomadCaCertificate = (connection: Connection): string | undefined =>

@@ -14,11 +14,13 @@ import { Terraform, type TerraformDeployOperations } from "../../systems/terrafo
 import { assessLease } from "../../worker/assess";
 import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
 import { readLease } from "../../worker/read-lease";
+import { readEarliestExpiry } from "../../systems/nomad/certificates";
+import { planCertificateRotation } from "./certificates";
 import { isCaFileStale, syncCaFile, openKeyGenerationsFile, writeCaFile } from "./files";
 import { planManagementTokenRotation, type AclBootstrapClient } from "./management-token";
 import { createAclBootstrapClient } from "./acl-bootstrap";
 import { sharedKeyCliName, planSharedKeyRotation, type KeyGenerationsFile } from "./shared-keys";
-import { TOKEN_HOLDER_NAMES, planCertificateRotation, planTokenRotation, type TokenHolderName } from "./tokens";
+import { TOKEN_HOLDER_NAMES, planTokenRotation, type TokenHolderName } from "./tokens";
 import { approveNodeSshLogins } from "../../systems/machines";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 
@@ -42,6 +44,7 @@ export interface RotationDependencies extends CommandIo {
   readonly isCaFileStale?: (env: Environment, deployer: TerraformDeployOperations) => Promise<boolean>;
   /** Returns whether the legacy worker holds the worker lease. */
   readonly legacyHolds?: (connection: Connection) => Promise<boolean>;
+  readonly certificateExpiry?: typeof readEarliestExpiry;
 }
 
 interface RotateFlags {
@@ -58,6 +61,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
     isCaFileStale: stale = isCaFileStale,
     syncCaFile: follow = syncCaFile,
     legacyHolds = isLeaseHeldByLegacy,
+    certificateExpiry = readEarliestExpiry,
   } = io;
   const deployed = async (
     env: Environment,
@@ -111,7 +115,10 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
               : () => claimForDeploy({ ...task, yes }, ["foundation", "cutover"], () => claimToken),
             steps: [
               () => (keys.length > 0 ? planKeys() : []),
-              () => (what.includes("certificates") ? planCertificateRotation(options) : []),
+              async () =>
+                what.includes("certificates")
+                  ? planCertificateRotation({ ...options, expiry: await certificateExpiry(connection) })
+                  : [],
               // Rotate the other ACL tokens before the management token, which is needed to replace the cutover stack's
               // tokens.
               () =>
@@ -208,7 +215,7 @@ function formatRotationStatus(file: KeyGenerationsFile): string {
 }
 
 const ROTATE_HELP = `
-certificates      every node's key and certificate; a deploy also renews certificates before they expire
+certificates      every node's key and certificate, also after they have expired
 authority         Nomad's CA, in three deploys during which both the old and the new CA are trusted
 gossip-key        Nomad's gossip key, likewise; "authority gossip-key" rotates both in the same three deploys
 management-token  Nomad's ACL bootstrap token

@@ -1,4 +1,4 @@
-/** Rotates the ACL tokens and node certificates that the stacks create, by replacing their Terraform resources. */
+/** Rotates the ACL tokens that the stacks create, by replacing their Terraform resources. */
 import type { ProcedureStepSequence } from "../../procedure/step";
 import type { TerraformDeployOperations, StackId } from "../../systems/terraform/terraform";
 import { requireNoUndeployedChanges } from "./shared-keys";
@@ -131,22 +131,4 @@ export async function planTokenRotation(
         );
     },
   }));
-}
-
-/**
- * Returns the step that issues every node a new key and certificate from the same CA.
- * @throws Error if foundation has undeployed changes
- */
-export async function planCertificateRotation({
-  deployer,
-  say,
-}: Pick<TokenRotationOptions, "deployer" | "say">): Promise<ProcedureStepSequence> {
-  await deployer.synthesize();
-  await requireNoUndeployedChanges(deployer, "foundation");
-  const keys = deployer.addresses("foundation", /\/pki\/.+-key$/).filter((address) => !/\.pki_ca-key/.test(address));
-  const run = async (): Promise<void> => {
-    await deployer.apply("foundation", { replace: keys });
-    say(`${keys.length} nodes received a new key and certificate, one at a time`);
-  };
-  return [{ title: "replace the certificates", run }];
 }

@@ -48,7 +48,7 @@ type ChangeOptions = Pick<RunOptions, "onLine" | "signal"> & SummaryOutput;
 /** The Terraform operations needed by a command that deploys stacks itself. */
 export type TerraformDeployOperations = Pick<
   Terraform,
-  "synthesize" | "hasChanges" | "apply" | "addresses" | "deployed" | "outputs" | "commandIn" | "gvfx"
+  "synthesize" | "hasChanges" | "plan" | "apply" | "addresses" | "deployed" | "outputs" | "commandIn" | "gvfx"
 >;
 
 export class Terraform {
