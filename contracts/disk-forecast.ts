@@ -17,8 +17,10 @@ export const REFERENCE_RATES: WriteRates = {
   compression: { data: 0.13, wal: 0.27 },
 };
 
-/** Days of growth that market data occupies if it is trimmed weekly to 30 days. Indexes reuse space a week late. */
+/** Days of growth that market data occupies at most with a retention of 30 days. Indexes reuse space late. */
 export const TRIMMED_GROWTH_DAYS = 40;
+/** Cluster snapshots in the repository: a day's until the next prune, and 10 MB for each retained backup. */
+const CLUSTER_SNAPSHOTS_SIZE = Size.mebibytes(512);
 /** WAL written per byte that a trim deletes and vacuums. */
 const TRIM_WAL_RATIO = 0.6;
 /** restic stores whole chunks of about 1.5 MiB, and some 16 tables and indexes each receive new rows in one place. */
@@ -40,7 +42,7 @@ export interface RetentionSettings {
 export interface DiskForecast {
   readonly dataNode: Readonly<Record<"data" | "wal" | "reserve" | "total", number>>;
   readonly backupNode: Readonly<
-    Record<"repository" | "stream" | "runCopy" | "rehearsalCopy" | "reserve" | "total", number>
+    Record<"repository" | "clusterSnapshots" | "stream" | "runCopy" | "rehearsalCopy" | "reserve" | "total", number>
   >;
 }
 
@@ -79,10 +81,21 @@ export function forecastDisk(
   const reserve = BACKUP_DISK_RESERVE.bytes;
   return {
     dataNode: withTotal({ data, wal: settings.maxSlotWal.plus(MAX_WAL_SIZE).bytes, reserve }),
-    backupNode: withTotal({ repository, stream, runCopy: data, rehearsalCopy: data + stream, reserve }),
+    backupNode: withTotal({
+      repository,
+      clusterSnapshots: CLUSTER_SNAPSHOTS_SIZE.bytes,
+      stream,
+      runCopy: data,
+      rehearsalCopy: data + stream,
+      reserve,
+    }),
   };
 }
 
 function withTotal<Parts extends Record<string, number>>(parts: Parts): Parts & { total: number } {
   return { ...parts, total: Math.ceil(Object.values(parts).reduce((sum, bytes) => sum + bytes)) };
 }
+
+/** Returns the days of growth at which market data levels off. */
+export const trimmedGrowthDays = (retention: Duration = Duration.days(30)): number =>
+  TRIMMED_GROWTH_DAYS - 30 + retention.seconds / DAY_SECONDS;

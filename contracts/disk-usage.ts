@@ -22,4 +22,6 @@ export interface DiskUsage extends DiskSpace {
   readonly measuredAt: string;
   /** Highest use in each backup cycle, oldest first. The last cycle is unfinished. */
   readonly peaks: readonly (readonly [cycleStartMs: number, usedBytes: number])[];
+  /** The same for each of the last hours. Absent in the records of earlier releases. */
+  readonly hourlyPeaks?: DiskUsage["peaks"];
 }

@@ -120,7 +120,7 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "APP_DB_PASSWORD",
     path: "data/postgres-app",
-    readers: [JOBS.postgres, JOBS.binance, JOBS.binanceBackfill, JOBS.metrics],
+    readers: [JOBS.postgres, JOBS.binance, JOBS.binanceBackfill, JOBS.metrics, JOBS.trim],
     origin: "generated",
     required: true,
     purpose: "the app's Postgres role; part of TIMESCALE_URL",

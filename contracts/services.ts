@@ -31,6 +31,7 @@ export interface Container {
 interface OptionalSections {
   readonly binance?: object;
   readonly metrics?: object;
+  readonly marketDataRetention?: object | string;
 }
 
 interface ServiceRecord {
@@ -86,6 +87,7 @@ const SERVICES = {
   backupStream: { job: "gvfx-backup-stream", registers: [], system: true },
   backupRehearsal: { job: REHEARSAL_JOB, registers: [] },
   images: { job: "gvfx-images", registers: [] },
+  trim: { job: "gvfx-trim", registers: [], onlyWith: "marketDataRetention" },
   binance: { job: "gvfx-binance", registers: ["gvfx-binance"], onlyWith: "binance" },
   binanceBackfill: { job: "gvfx-binance-backfill", registers: [], onlyWith: "binance" },
   metrics: {

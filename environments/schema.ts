@@ -13,7 +13,7 @@ import { marketDataCoverageSchema } from "./schema/coverage";
 import { dataMoveSchema } from "./schema/data-move";
 import type { defaultsFor } from "./schema/defaults";
 import { egressSchema } from "./schema/egress";
-import { dnsLabel, machineName, withExample } from "./schema/fields";
+import { dnsLabel, duration, machineName, withExample } from "./schema/fields";
 import { gatewaySchema } from "./schema/gateway";
 import { labSchema } from "./schema/lab";
 import { leaseSchema } from "./schema/lease";
@@ -79,6 +79,12 @@ export const environmentSchema = z.strictObject({
    * select pairs and intervals. If omitted, BingX only.
    */
   binance: binanceSchema.optional(),
+  /**
+   * Age at which trades, order books, tickers and mark prices are **deleted permanently**. The exchange does not serve
+   * them again.
+   * @default they are kept
+   */
+  marketDataRetention: duration("30d").optional(),
   coverage: marketDataCoverageSchema,
   /** Extra environment variables for `<key>`, validated against the app's contract. */
   tuning: tuningSchema,

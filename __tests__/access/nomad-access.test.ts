@@ -147,7 +147,7 @@ describe("holders", () => {
       "alloc-lifecycle",
     ]);
     expect(variables(granted)).toEqual({
-      "gvfx/cutover/guardian/*": ["read", "write"],
+      "gvfx/cutover/guardian/*": ["read", "write", "destroy"],
       "gvfx/guardian/incidents": ["read", "write"],
       "gvfx/backup/status": ["read"],
       "gvfx/backup/stream": ["read"],
@@ -163,6 +163,7 @@ describe("holders", () => {
       "tag-job-version",
       "alloc-lifecycle",
       "write gvfx/cutover/guardian/*",
+      "destroy gvfx/cutover/guardian/*",
       "write gvfx/guardian/incidents",
     ]);
   });

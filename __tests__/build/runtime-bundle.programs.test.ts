@@ -37,7 +37,8 @@ beforeEach(() => {
     ...SOURCE_ENTRIES.map((name) => `runtime/${name}`),
   ])
     cpSync(join(SOURCE_ROOT, path), inPackage(path), { recursive: true });
-  cpSync(join(SOURCE_ROOT, "node_modules/aws4fetch"), inPackage("../aws4fetch"), { recursive: true });
+  for (const name of ["aws4fetch", "@msgpack"])
+    cpSync(join(SOURCE_ROOT, "node_modules", name), inPackage(`../${name}`), { recursive: true });
   symlinkSync(join(SOURCE_ROOT, "node_modules/esbuild"), inPackage("../esbuild"));
 });
 afterEach(() => rmSync(folder, { recursive: true }));

@@ -131,7 +131,7 @@ test.concurrent("keeps the former files, switches without ending tasks, and then
   expect(failoverTtl()).toBe("1h");
 
   node.formed();
-  expect((await node.run("turn")).restarts).toEqual(["nomad"]);
+  expect((await node.run("turn")).restarts).toEqual(["gvfx-image-gc", "nomad"]);
   expect(failoverTtl()).toBe("31s");
   expect(await survey(node)).toBeUndefined();
 });

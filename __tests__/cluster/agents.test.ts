@@ -55,7 +55,8 @@ test("Nomad on the data node", () => {
       eval_gc_threshold: "72h",
       batch_eval_gc_threshold: "72h",
       deployment_gc_threshold: "72h",
-      job_gc_threshold: "72h",
+      job_gc_threshold: "4h",
+      raft_trailing_logs: 1024,
       job_tracked_versions: 50,
     },
     autopilot: { min_quorum: 3 },
@@ -66,7 +67,8 @@ test("Nomad on the data node", () => {
       host_network: [{ tailnet: { cidr: "100.64.0.0/10" } }],
       meta: { tailnet_address: "100.64.0.11", node: "server-1" },
       reserved: { cpu: 1000, memory: 1024, disk: 10240 },
-      gc_max_allocs: 500,
+      gc_max_allocs: 1000,
+      gc_disk_usage_threshold: 90,
       max_kill_timeout: "30m",
       options: { "fingerprint.denylist": "env_aws,env_azure,env_digitalocean,env_gce", "driver.allowlist": "docker" },
       template: { consul_retry: { attempts: 0 }, vault_retry: { attempts: 0 }, nomad_retry: { attempts: 0 } },
@@ -83,7 +85,7 @@ test("Nomad on the data node", () => {
             config: [
               {
                 volumes: { enabled: false },
-                gc: { image_delay: "720h" },
+                gc: { image: false },
                 auth: { config: "/etc/nomad.d/registry.json" },
               },
             ],

@@ -23,7 +23,7 @@ describe("first start", () => {
   test.concurrent("starts both agents without waiting for servers that wait for this one", async () => {
     const node = double();
     const { status, restarts, output } = await node.run("start");
-    expect([status, restarts]).toEqual([0, ["consul", "nomad"]]);
+    expect([status, restarts]).toEqual([0, ["consul", "gvfx-image-gc", "nomad"]]);
     expect(output).toContain("server-1: started");
     expect(node.read("etc/nomad.d/agent.json")).toContain('"bootstrap_expect": 3');
     expect(node.read("etc/nomad.d/tls/agent-key.pem")).toBe("SECRET-KEY of server-1\n");
@@ -73,6 +73,48 @@ describe("a running server", () => {
     const { status, restarts } = await node.run("start", newConfig);
     expect([status, restarts]).toEqual([0, []]);
     expect(node.read("etc/nomad.d/agent.json")).toContain('"min_heartbeat_ttl": "5s"');
+  });
+
+  test.concurrent("restarts at once with an expired certificate, even if the others have new ones", async () => {
+    const node = await double().settled();
+    node.set(`expired.${node.self.address}`);
+    expect(await node.run("start", newCertificate)).toMatchObject({ status: 0, restarts: ["nomad"] });
+  });
+
+  test.concurrent("stops the rollout if a replica does not return, but not for one that was down before", async () => {
+    const node = await double().settled();
+    const instance = JSON.stringify({ Service: { Service: "gvfx-api-alloc" } });
+    node.set("instances", `[${instance},${instance}]`);
+    node.set("during-restart", `echo '[${instance}]' >"$WORLD/instances"`);
+    expect(await node.run("turn", newConfig)).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining("gvfx-api-alloc (1 of 2)"),
+    });
+    expect(await node.run("turn")).toMatchObject({ status: 0, restarts: ["nomad"] });
+  });
+
+  test.concurrent("raises tailscaled's priority without restarting it", async () => {
+    const node = await double().settled();
+    node.set("active.tailscaled");
+    expect(await node.run("turn")).toMatchObject({
+      status: 0,
+      restarts: [],
+      log: expect.arrayContaining(["renice -n -15 -g 7"]),
+    });
+    expect(node.read("etc/systemd/system/tailscaled.service.d/10-gvfx-priority.conf")).toContain("Nice=-15");
+  });
+
+  test.concurrent.each([
+    ["witness", true, "1.9.0", 1],
+    ["witness", true, "1.200.0", 0],
+    ["witness", false, "1.9.0", 0],
+    ["server-1", true, "1.9.0", 0],
+  ])("on %s (Vultr: %s), Tailscale %s gets %i upgrades", async (name, enabled, version, upgrades) => {
+    const node = await double(name).settled();
+    Object.assign(node.cluster, { env: { ...node.cluster.env, vultr: { enabled } } });
+    node.set("package", `tailscale\t${version}\n`);
+    const { status, log } = await node.run("turn");
+    expect([status, log.filter((line) => line.includes("apt-get install")).length]).toEqual([0, upgrades]);
   });
 
   test.concurrent("is left alone when nothing changed", async () => {
@@ -196,7 +238,7 @@ describe("programs", () => {
     node.write("usr/local/bin/nomad", "", 0o755);
     expect((await node.run("start")).stderr).toMatch(/\/var\/cache\/gvfx-rollout\/nomad_2\.0\.5\.zip/);
     node.write("var/cache/gvfx-rollout/nomad_2.0.5.zip", NOMAD_PROGRAM);
-    expect(await node.run("start")).toMatchObject({ status: 0, restarts: ["consul", "nomad"] });
+    expect(await node.run("start")).toMatchObject({ status: 0, restarts: ["consul", "gvfx-image-gc", "nomad"] });
   });
 });
 

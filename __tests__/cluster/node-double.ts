@@ -50,7 +50,7 @@ case $1 in
     [ ! -e "$WORLD/during-restart" ] || sh "$WORLD/during-restart"
     [ ! -e "$WORLD/broken.$2" ] || exit 1
     touch "$WORLD/active.$2"
-    [ "$2" != nomad ] || { touch "$WORLD/healthy.$SELF"; [ -e "$WORLD/peers.$SELF" ] || printf '[]' >"$WORLD/peers.$SELF"; } ;;
+    [ "$2" != nomad ] || { rm -f "$WORLD/expired.$SELF"; touch "$WORLD/healthy.$SELF"; [ -e "$WORLD/peers.$SELF" ] || printf '[]' >"$WORLD/peers.$SELF"; } ;;
   *)
     echo "$*" >>"$WORLD/log"
     [ "$*" = 'start gvfx-adoption.service' ] || exit 0
@@ -91,7 +91,8 @@ case $url in
     file=$WORLD/api$(echo "$url" | sed 's|.*:4646/v1||; s|?.*||; s|/|.|g')
     if [ -e "$file" ]; then answer "$file"; else case $* in *dump-header*) cat "$WORLD/refusal" ;; esac; exit 22; fi ;;
   *:8500/v1/agent/self) cat >/dev/null; cat "$WORLD/consul-self" ;;
-  */v1/status/peers*) [ -e "$WORLD/peers.$host" ] || exit 7; answer "$WORLD/peers.$host" ;;
+  *:8500/v1/health/service/*) cat >/dev/null; touch "$WORLD/instances"; answer "$WORLD/instances" ;;
+  */v1/status/peers*) [ ! -e "$WORLD/expired.$host" ] || exit 60; [ -e "$WORLD/peers.$host" ] || exit 7; answer "$WORLD/peers.$host" ;;
   *:8500/v1/status/leader) [ -e "$WORLD/consul" ] || exit 22; echo '"100.64.0.21:8300"' ;;
   *:8500/v1/agent/health/*) cat >>"$WORLD/asked"; [ -e "$WORLD/consul" ] || exit 22 ;;
   */v1/status/leader) [ -e "$WORLD/leader" ] || exit 22; answer "$WORLD/leader" ;;
@@ -123,6 +124,8 @@ export class NodeDouble {
     tool("curl", CURL);
     tool("ps", PS);
     tool("sync", ":");
+    for (const name of ["renice", "systemd-run"]) tool(name, `echo "${name} $*" >>"$WORLD/log"`);
+    tool("dpkg-query", 'cat "$WORLD/package"');
     tool("unshare", UNSHARE);
     tool("journalctl", "echo journal of nomad");
     this.set("consul-self", JSON.stringify({ Config: { NodeName: node } }));

@@ -46,11 +46,14 @@ test("the machine matches the environment, and is not recreated for a new auth k
     activation_email: false,
     backups: "disabled",
   });
-  expect(instance.lifecycle).toEqual({ ignore_changes: ["user_data", "reserved_ip_id"] });
-  expect(instance.os_id).toMatch(/^\$\{data\.vultr_os\.witness_os_\w+\.id\}$/);
-  expect(one(made.data, "vultr_os", "witness_os").filter).toEqual([
-    { name: "name", values: ["Debian 12 x64 (bookworm)"] },
-  ]);
+  expect(instance.lifecycle).toEqual({ ignore_changes: ["user_data", "reserved_ip_id", "os_id"] });
+});
+
+test("only an unusual image is looked up, which fails once Vultr has delisted it", () => {
+  expect([instance.os_id, made.data.vultr_os]).toEqual([2136, undefined]);
+  const other = witness((input) => void Object.assign(input.vultr, { os: "Other" }));
+  expect(one(other.resource, "vultr_instance", "witness_instance").os_id).toContain("data.vultr_os.witness_os");
+  expect(one(other.data, "vultr_os", "witness_os").filter).toEqual([{ name: "name", values: ["Other"] }]);
 });
 
 test("its secrets are expressions, each inside one JSON string", () => {

@@ -32,13 +32,18 @@ test.each(NODES)("DNS on %s reads nodes and services, and nothing more", (node) 
   ]);
 });
 
-test.each(NODES)("the Nomad agent of %s queries only its own Consul agent", (node) => {
+test.each(NODES)("the Nomad agent of %s queries only its own Consul agent, and reads the app nodes", (node) => {
   expect(labelled(policy(`${node}-nomad`), "agent", "policy")).toEqual({ [node]: "read" });
-  expect(labelled(policy(`${node}-nomad`), "node", "policy")).toEqual({ [node]: "read" });
+  expect(labelled(policy(`${node}-nomad`), "node", "policy")).toEqual({
+    [node]: "read",
+    "server-1": "read",
+    "server-2": "read",
+  });
 });
 
 test("the witness registers a server and no allocation's service", () => {
-  expect(Object.keys(labelled(policy("witness-nomad"), "service", "policy"))).toEqual(["nomad"]);
+  const rights = Object.entries(labelled(policy("witness-nomad"), "service", "policy"));
+  expect(rights.filter(([, access]) => access !== "read")).toEqual([["nomad", "write"]]);
   expect(Object.keys(labelled(policy("server-1-nomad"), "service", "policy"))).toEqual(
     expect.arrayContaining(["nomad", "nomad-client", "gvfx-api-alloc", "gvfx-worker"]),
   );

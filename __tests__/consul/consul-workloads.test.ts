@@ -93,7 +93,7 @@ describe("jobs", () => {
 
   test("a job without a role never logs in to Consul: it has no service, key or identity", () => {
     const without = JOB_KEYS.filter((key) => !KEYS.includes(key));
-    expect(without).toEqual(["backup", "backupStream", "backupRehearsal", "images", "binanceBackfill"]);
+    expect(without).toEqual(["backup", "backupStream", "backupRehearsal", "images", "trim", "binanceBackfill"]);
     for (const group of without.flatMap((key) => job(key).TaskGroups)) {
       expect(group.Services).toEqual([]);
       for (const task of group.Tasks) {

@@ -61,6 +61,8 @@ const PLANTED: readonly (readonly [string, Record<string, unknown>])[] = [
   ["the screen on the API's port", { "metrics.port": 8787 }],
   ["an RL service on no app node", { rlServiceNode: "server-9" }],
   ["Binance's data beside a data move", { binance: { backfillEvery: "5m" } }],
+  ["a trim beside a data move", { marketDataRetention: "30d" }],
+  ["a retention of six minutes, meant as months", { marketDataRetention: "6m", "legacy.retired": true }],
   ["a backfill of Binance every seven minutes", { binance: { backfillEvery: "7m" }, "legacy.retired": true }],
   ["two nodes of one name", { "nodes.1.name": "server-1" }],
   ["two nodes of one address", { "nodes.1.tailnetAddress": "100.64.0.11" }],

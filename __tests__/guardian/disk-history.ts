@@ -8,8 +8,11 @@ export const START = Date.parse("2026-01-01T00:00:00Z");
 /** Returns the item of the disk usage variable after `days`. `usedGib` takes fractional days since START. */
 export function simulateDisk(node: string, days: number, usedGib: (day: number) => number, totalGib = 100): string {
   let peaks: DiskUsage["peaks"] = [];
-  for (let hour = 0; hour <= days * 24; hour += 1)
+  let hourlyPeaks = peaks;
+  for (let hour = 0; hour <= days * 24; hour += 1) {
     peaks = addToPeaks(peaks, usedGib(hour / 24) * GIB, START + hour * HOUR, DAY);
+    hourlyPeaks = addToPeaks(hourlyPeaks, usedGib(hour / 24) * GIB, START + hour * HOUR, HOUR);
+  }
   const measuredAt = new Date(START + days * DAY).toISOString();
   return JSON.stringify({
     node,
@@ -17,5 +20,6 @@ export function simulateDisk(node: string, days: number, usedGib: (day: number) 
     totalBytes: totalGib * GIB,
     freeBytes: (totalGib - usedGib(days)) * GIB,
     peaks,
+    hourlyPeaks,
   });
 }

@@ -38,8 +38,22 @@ test("a peak inside the reserve is full without any growth, until the disk is en
   expect(forecast(8, used, 200).state).toBe("steady");
 });
 
-test("a new, busy disk has no forecast, unless it is full already", () => {
-  const busy = forecast(5.75, (day) => 5 + 16 * day);
+test.each([15, 20, 30].flatMap((rate) => [0, 10, 10.5].map((from) => [rate, from])))(
+  "a half-full disk that grows by %i GiB a day from day %d is reported from a day before it reaches the reserve",
+  (rate, from) => {
+    const full = from + 44 / rate;
+    for (let day = full - 1; day < full; day += 1 / 24)
+      expect(isFullSoon(forecast(day, (at) => 50 + rate * Math.max(0, at - from)))).toBe(true);
+  },
+);
+
+test("15 GiB that arrive once a day are reported a day before they reach the reserve", () => {
+  const used = (day: number): number => 50 + 15 * Math.max(0, Math.floor(day - 9.5));
+  expect([11, 11.5, 12.25].map((day) => isFullSoon(forecast(day, used)))).toEqual([false, true, true]);
+});
+
+test("a new, busy disk has no forecast, unless it is almost full", () => {
+  const busy = forecast(3, (day) => 5 + 16 * day);
   expect([busy.state, isFullSoon(busy)]).toEqual(["not-enough-history", false]);
   expect(forecast(0, () => 99).state).toBe("full");
 });

@@ -51,7 +51,10 @@ describe("the job", () => {
       expect(Affinities).toEqual([{ LTarget: "${node.unique.name}", Operand: "=", RTarget: node, Weight: -100 }]);
       expect(JSON.stringify(Constraints)).not.toContain(node);
       expect(Volumes).toEqual({ backups: { Name: "backups", Type: "host", Source: "gvfx-backup", ReadOnly: false } });
-      expect(group.Tasks.filter(({ VolumeMounts }) => VolumeMounts).map(({ Name }) => Name)).toEqual(["restic"]);
+      expect(group.Tasks.filter(({ VolumeMounts }) => VolumeMounts).map(({ Name }) => Name)).toEqual([
+        "restic",
+        "report",
+      ]);
     },
   );
 
@@ -60,11 +63,11 @@ describe("the job", () => {
       database: "poststart",
       collect: "poststart",
       restic: "main",
-      report: "poststop",
+      report: "prestart",
       clean: "poststop",
     });
     const copies = [BACKUP_PATHS.postgres, BACKUP_PATHS.objects, BACKUP_PATHS.inventory, BACKUP_PATHS.cluster];
-    expect(task("clean").Config.entrypoint).toEqual(["/bin/rm", "-rf", ...copies]);
+    expect(task("clean").Config.entrypoint).toEqual(["/bin/rm", "-rf", ...copies, `${RUN_FOLDER}/nomad.snap`]);
     for (const path of [...copies, BACKUP_PATHS.manifest])
       expect(RESTIC_SCRIPT).toContain(`"${path.replace(RUN_FOLDER, "$data")}"`);
   });

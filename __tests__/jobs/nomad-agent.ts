@@ -1,8 +1,8 @@
 /** A real Nomad dev agent with ACLs, on loopback. It runs raw_exec tasks, and contacts no Docker, Consul or cloud. */
-import { spawn, type ChildProcess } from "node:child_process";
+import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -20,13 +20,23 @@ export async function freePorts(count: number): Promise<number[]> {
 export const waitFor = <T>(what: string, read: () => T | Promise<T>) =>
   waitUntil(read, what, { ms: 60_000, everyMs: 100, retryErrors: true });
 
+/** A client that runs as root mounts its tasks' secrets, and leaves them mounted when it stops. */
+export function unmountTaskFolders(folder: string): void {
+  const mounts = existsSync("/proc/mounts") ? readFileSync("/proc/mounts", "utf8").split(" ") : [];
+  for (const path of mounts.filter((field) => field.startsWith(`${folder}/`))) spawnSync("umount", [path]);
+}
+
 export class NomadAgent {
   readonly folder = mkdtempSync(join(tmpdir(), "gvfx-nomad-"));
   private readonly token = randomUUID();
   address = "";
   private process: ChildProcess | undefined;
 
-  constructor(private readonly namespace: string) {}
+  /** @param persistent keeps the Raft state on disk, without which Nomad takes no snapshot */
+  constructor(
+    private readonly namespace: string,
+    private readonly persistent = false,
+  ) {}
 
   async start(): Promise<void> {
     const [http, rpc, serf, unused] = await freePorts(4);
@@ -37,6 +47,8 @@ export class NomadAgent {
       `data_dir = "${this.folder}/data"
 disable_update_check = true
 acl { enabled = true }
+advertise { http = "127.0.0.1", rpc = "127.0.0.1", serf = "127.0.0.1" }
+plugin "raw_exec" { config { enabled = true } }
 ports { http = ${http}, rpc = ${rpc}, serf = ${serf} }
 consul { address = "127.0.0.1:${unused}", auto_advertise = false, server_auto_join = false, client_auto_join = false }
 client {
@@ -48,10 +60,19 @@ client {
 }
 `,
     );
-    this.process = spawn("nomad", ["agent", "-dev", "-config", config], {
-      stdio: "ignore",
-      env: { PATH: process.env.PATH },
-    });
+    this.process = spawn(
+      "nomad",
+      [
+        "agent",
+        ...(this.persistent ? ["-server", "-client", "-bootstrap-expect=1", "-bind=127.0.0.1"] : ["-dev"]),
+        "-config",
+        config,
+      ],
+      {
+        stdio: "ignore",
+        env: { PATH: process.env.PATH },
+      },
+    );
     await waitFor("the ACL bootstrap", () => this.call("POST", "acl/bootstrap", { BootstrapSecret: this.token }));
     await this.call("POST", "namespace", { Name: this.namespace });
     await waitFor("the keyring", () => this.call("PUT", "var/ready", { Items: { ready: "yes" } }));
@@ -60,6 +81,7 @@ client {
   /** Stops the agent with an interrupt, on which a dev agent also stops its tasks. */
   async stop(): Promise<void> {
     if (this.process?.exitCode === null && this.process.kill("SIGINT")) await once(this.process, "exit");
+    unmountTaskFolders(this.folder);
     rmSync(this.folder, { recursive: true, force: true });
   }
 
@@ -69,6 +91,10 @@ client {
       headers: { "x-nomad-token": token },
       body: JSON.stringify(body),
     });
+  }
+
+  async snapshot(): Promise<Buffer> {
+    return Buffer.from(await (await this.request("GET", "operator/snapshot", this.token)).arrayBuffer());
   }
 
   /** Calls Nomad's API with the management token. */

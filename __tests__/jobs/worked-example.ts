@@ -12,6 +12,7 @@ export const everything = parseEnvironment("production", {
   ...production,
   legacy: { ...production.legacy, retired: true },
   binance: { backfillEvery: "5m" },
+  marketDataRetention: "30d",
 });
 
 /** The same jobs, with their secrets in Nomad Variables. */
@@ -19,6 +20,7 @@ export const withoutVault = parseEnvironment("production", {
   ...colocated,
   legacy: { ...colocated.legacy, retired: true },
   binance: { backfillEvery: "5m" },
+  marketDataRetention: "30d",
 });
 
 export const pinned = Object.fromEntries(

@@ -113,6 +113,22 @@ describeUnless(promtoolMissing, "alerts", () => {
     expectPromtoolPasses([run(fault, [expectedAlert]), run(well, [])]);
   });
 
+  test("feeds that are stale three times in a row are one incident", () => {
+    const series = { ...WORKER, 'gvfx_feed_age_seconds{feed="ticker"}': "600x2 1 600x2 1 1 600x2 1x30" };
+    const expr = 'count(ALERTS{alertname="FeedsSilent",alertstate="firing"})';
+    expectPromtoolPasses([
+      {
+        interval: "1m",
+        input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })),
+        promql_expr_test: [2, 3, 8, 12, 30].map((minute) => ({
+          expr,
+          eval_time: `${minute}m`,
+          exp_samples: minute < 30 ? [{ labels: "{}", value: 1 }] : [],
+        })),
+      },
+    ]);
+  });
+
   test("the dashboard's current state ignores a series that is no longer scraped", () => {
     const { queries } = screen(environment).state;
     const series = [

@@ -207,7 +207,7 @@ export function cutoverOperatorRules(
  * Returns the rules for the guardian job's workload identity.
  *
  * - Variables: it appends to its part of the ledger, reads that back after a write with an unknown outcome, and reads
- *   the backup status. `destroy` is not granted.
+ *   the backup status. `destroy` deletes its own old entries, and does not reach the cutover's.
  * - `revert-job` and `tag-job-version` restart jobs that Nomad has stopped retrying
  *   (docs/decisions/0017-failed-deployments.md).
  *   A revert needs a temporary version tag and access to the job's host volume, and cannot register new content.
@@ -224,7 +224,8 @@ export function guardianJobRules(namespace: string): NomadRules {
         capabilities: ["read-job", "evaluate-job", "revert-job", "tag-job-version", "alloc-lifecycle"],
         variables: {
           path: {
-            ...variableRules([`${GUARDIAN_LEDGER}/*`, INCIDENTS_VARIABLE], ["read", "write"]).path,
+            ...variableRules([`${GUARDIAN_LEDGER}/*`], ["read", "write", "destroy"]).path,
+            ...variableRules([INCIDENTS_VARIABLE], ["read", "write"]).path,
             ...variableRules(BACKUP_VARIABLES, ["read"]).path,
           },
         },

@@ -7,6 +7,7 @@ import type { NodeTokens } from "../consul/consul-agent-tokens";
 import { FILE_MARK } from "./apply/files";
 import { EGRESS_SERVICE, egressFiles } from "./egress";
 import { consulAgentConfig, consulAgentSecrets } from "./consul-agent";
+import { IMAGE_GC_SERVICE, imageGcFiles } from "./image-gc";
 import { nomadAgentConfig, nomadAgentSecrets, serfKeyring, type Block } from "./nomad-agent";
 import type { ClusterNode } from "./node";
 import { consulPaths, nomadPaths } from "./paths";
@@ -15,7 +16,7 @@ import { CONSUL_USER, consulUnit, nomadUnit } from "./units";
 
 export interface BundleFile {
   /** The service that is restarted when the file changes. */
-  readonly unit: "nomad" | "consul" | typeof EGRESS_SERVICE;
+  readonly unit: "nomad" | "consul" | typeof EGRESS_SERVICE | typeof IMAGE_GC_SERVICE;
   readonly path: string;
   /** File mode in octal, for example "0640". */
   readonly mode: string;
@@ -84,6 +85,9 @@ export function nodeBundle(
     { unit: "nomad", ...PUBLIC_FILE, path: nomad.certificate, content: secrets.certificate.cert },
     { unit: "nomad", ...SECRET_FILE, path: nomad.key, content: secrets.certificate.key },
     ...egressFiles(env, node, nodes).map((file) => ({ unit: EGRESS_SERVICE, ...PUBLIC_FILE, ...file }) as const),
+    ...(node.role === "app" ? imageGcFiles(env) : []).map(
+      (file) => ({ unit: IMAGE_GC_SERVICE, ...PUBLIC_FILE, ...file }) as const,
+    ),
   ];
 }
 

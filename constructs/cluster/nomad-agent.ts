@@ -19,12 +19,17 @@ import type { AppClusterNode, ClusterNode } from "./node";
 export type Block = Readonly<Record<string, unknown>>;
 
 /**
- * How long a node keeps unused Docker images (Nomad's default is three minutes). A failover must not depend on the
- * registry, which may be down too.
+ * How long an adopted client keeps unused Docker images (Nomad's default is three minutes). A failover must not depend
+ * on the registry, which may be down too.
  */
 export const IMAGE_DELAY = Duration.days(30);
 /** How long Nomad keeps finished allocations, deployments and evaluations. */
 const GC_THRESHOLD = Duration.days(3);
+/**
+ * How long Nomad keeps stopped jobs, and the finished runs of periodic ones. Each run holds three copies of its job in
+ * memory and in every snapshot.
+ */
+export const JOB_GC_THRESHOLD = Duration.hours(4);
 /**
  * Lifetime of a workload identity. Identities are exchanged for a token immediately and renewed by Nomad; one hour
  * limits the use of a leaked one.
@@ -146,12 +151,15 @@ function serverBlock({ nomad }: Environment, nodes: readonly ClusterNode[]): Blo
     // healthy node had not retried its heartbeat yet. See `detection-leader` and `failover-retry` in
     // docs/design/worker.md.
     failover_heartbeat_ttl: `${nomad.failoverHeartbeatTtl}`,
-    // Keep finished evaluations, deployments and jobs, so that a failure can be diagnosed after a night or a weekend.
+    // Keep finished evaluations and deployments, so that a failure can be diagnosed after a night or a weekend.
     // By default they are garbage-collected after an hour.
     eval_gc_threshold: `${GC_THRESHOLD}`,
     batch_eval_gc_threshold: `${GC_THRESHOLD}`,
     deployment_gc_threshold: `${GC_THRESHOLD}`,
-    job_gc_threshold: `${GC_THRESHOLD}`,
+    job_gc_threshold: `${JOB_GC_THRESHOLD}`,
+    // The Raft log is mapped into memory, and holds each run's job twice. A server that falls further behind than this
+    // receives a snapshot, which is smaller than the default 10,240 entries.
+    raft_trailing_logs: 1024,
     // Keep more job versions: during an outage, the guardian resubmits the last healthy version every minute, and each
     // submission adds a version.
     job_tracked_versions: 50,
@@ -179,9 +187,10 @@ function clientBlock(env: Environment, node: AppClusterNode): Block {
       ...(adopt ? { [APP_NODE_META.key]: APP_NODE_META.value } : { node: node.name }),
     },
     reserved: { cpu: reserved.cpuMhz, memory: reserved.memory.mib, disk: reserved.disk.mib },
-    // Above this count, a client deletes its oldest allocations with their logs, including the worker's. Each hourly
-    // backup leaves three allocations.
-    gc_max_allocs: 500,
+    // Above either limit, a client deletes all ended allocations with their logs, including the worker's. The periodic
+    // jobs leave about 80, or 400 with Binance's backfill. The disk alert comes first, at 85 %.
+    gc_max_allocs: 1000,
+    ...(!adopt && { gc_disk_usage_threshold: 90 }),
     max_kill_timeout: `${MAX_KILL_TIMEOUT}`,
     options: {
       // The nodes have no cloud metadata service. Probing for one would send requests outside the tailnet and delay
@@ -207,7 +216,8 @@ export function volumeFolder(root: string, volume: string): string {
 
 function dockerPlugin(env: Environment): Block {
   // Jobs may mount only named host volumes, not arbitrary host paths.
-  return { volumes: { enabled: false }, ...dockerSettings(env) };
+  // gvfx-image-gc removes images instead of Nomad, whose timers a restart loses and which would remove a rollback's.
+  return { volumes: { enabled: false }, ...dockerSettings(env), gc: { image: false } };
 }
 
 /** Returns the Docker plugin settings that the platform's jobs require, on adopted nodes too. */

@@ -13,6 +13,9 @@ import { assertPlain } from "./bundle";
 import { witnessMachineTags } from "../tailnet/witness-name";
 import { cloudInit, TAILSCALE_PORT } from "./cloud-init";
 
+/** Vultr's ids of the usual images. Any other is looked up in every plan, which fails once Vultr delists it. */
+const OS_IDS: Readonly<Record<string, number>> = { "Debian 12 x64 (bookworm)": 2136, "Debian 13 x64 (trixie)": 2625 };
+
 export interface WitnessProps {
   readonly env: Environment;
   /** Single-use, preauthorized key with which the machine joins the tailnet; its tags become the machine's. */
@@ -82,7 +85,9 @@ export class Witness extends Construct {
       },
     });
 
-    const os = new DataVultrOs(this, "os", { filter: [{ name: "name", values: [vultr.os] }] });
+    const osId =
+      OS_IDS[vultr.os] ??
+      Token.asNumber(new DataVultrOs(this, "os", { filter: [{ name: "name", values: [vultr.os] }] }).id);
     const userData = cloudInit({
       hostname: witness.name,
       user: witness.ssh.user,
@@ -113,7 +118,7 @@ export class Witness extends Construct {
     this.instance = new Instance(this, "instance", {
       plan: vultr.plan,
       region: vultr.region,
-      osId: Token.asNumber(os.id),
+      osId,
       hostname: witness.name,
       label: witness.name,
       tags: [...witnessMachineTags(env.name), ...(tailnetName ? [tailnetName] : [])],
@@ -129,8 +134,8 @@ export class Witness extends Construct {
       lifecycle: {
         // User data is only for the first boot; the node bundle delivers later changes. Unless ignored, the user data
         // would change with every new version, and Vultr would replace the machine. A machine from an earlier release
-        // keeps its current IP address, and its replacement gets the reserved one.
-        ignoreChanges: ["user_data", "reserved_ip_id"],
+        // keeps its current IP address, and its replacement gets the reserved one. A new image would erase its disk.
+        ignoreChanges: ["user_data", "reserved_ip_id", "os_id"],
         ...(madeWith ? { replaceTriggeredBy: [madeWith] } : {}),
       },
     });

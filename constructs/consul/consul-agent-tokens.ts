@@ -64,7 +64,7 @@ export class ConsulAgentTokens extends Construct {
             "nomad",
             props.adopted
               ? adoptedNomadAgentRules(node, props.adopted.namespace)
-              : nomadAgentRules(node, node !== props.witness),
+              : nomadAgentRules(node, node !== props.witness, props.appNodes),
           ),
         },
       ]),

@@ -117,17 +117,17 @@ export function dnsRules(): ConsulRules {
  * A client also needs write access to the platform's services. Allocations register with their own identity, but Nomad
  * deregisters them with the agent's token, and a stale registration would keep receiving traffic.
  *
- * `acl = "write"` is not needed, because Nomad derives no tokens when it uses workload identity. Nor is access to other
- * nodes, because servers join by address.
+ * `acl = "write"` is not needed, because Nomad derives no tokens when it uses workload identity. The rollout uses
+ * the token to count the platform's healthy instances on the app nodes, which DNS shows to anyone.
  */
-export function nomadAgentRules(node: string, runsAllocations: boolean): ConsulRules {
+export function nomadAgentRules(node: string, runsAllocations: boolean, appNodes: readonly string[] = []): ConsulRules {
   return {
     agent: { [node]: READ },
-    node: { [node]: READ },
-    service: grantToEach(
-      [NOMAD_SERVER_SERVICE, ...(runsAllocations ? [NOMAD_CLIENT_SERVICE, ...PLATFORM_SERVICES] : [])],
-      WRITE,
-    ),
+    node: grantToEach([node, ...appNodes], READ),
+    service: {
+      ...grantToEach([NOMAD_SERVER_SERVICE, ...(runsAllocations ? [NOMAD_CLIENT_SERVICE] : [])], WRITE),
+      ...grantToEach(PLATFORM_SERVICES, runsAllocations ? WRITE : READ),
+    },
   };
 }
 

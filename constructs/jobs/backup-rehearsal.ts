@@ -1,5 +1,5 @@
 /**
- * The periodic job that restores the newest recovery point of one repository, verifies it, and deletes it. Its tasks run
+ * The periodic job that restores the newest recovery point of one repository, verifies it, and deletes it. Its tasks work
  * one after the other: `fetch`, `database`, `report`. See docs/guides/rehearsals.md.
  */
 import { BACKUP_MOUNT, LOCAL_REPOSITORY, RUN_FOLDER } from "../../contracts/backup";
@@ -17,7 +17,7 @@ import { NODE_TAILNET_ADDRESS, notOnNode, onAppNodes } from "../nomad/placement"
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec } from "../nomad/spec";
 import { loadShellScript } from "../shell-script";
-import { backupKeyTemplate, scriptTemplate } from "./backup";
+import { backupKeyTemplate, cleanupTask, REPORT_LIFECYCLE, scriptTemplate } from "./backup";
 import { TABLE_PROGRAM } from "./backup-retention";
 import { PRIORITY, RESTART_BEFORE_NEXT_RUN } from "./policies";
 import { convexDatabase } from "./postgres";
@@ -35,7 +35,7 @@ const STEP_TIMEOUT = Duration.hours(6);
 const MEMORY = { memory: Size.mebibytes(256), memoryMax: Size.gibibytes(1) };
 const MOUNT = { volume: "backups", destination: BACKUP_MOUNT };
 
-/** Each task's limits are also the job's, because only one task runs at a time. */
+/** Each task's limits are also the job's, because only one task works at a time. */
 const sharedTaskSettings = (env: Environment): Omit<TaskSpec, "name" | "image"> => ({
   user: "root",
   killSignal: "SIGTERM",
@@ -67,7 +67,12 @@ export function backupRehearsalJob(env: Environment, lock: ImageLock): JobSpec {
       services: [],
       restart: RESTART_BEFORE_NEXT_RUN,
       volume: { name: "backups", source: hostVolume(JOBS.backup) },
-      tasks: [fetchTask(env, lock), databaseTask(env, lock), reportTask(env, lock)],
+      tasks: [
+        fetchTask(env, lock),
+        databaseTask(env, lock),
+        reportTask(env, lock),
+        cleanupTask(env, lock, ["restored"]),
+      ],
     },
   };
 }
@@ -149,7 +154,9 @@ function reportTask(env: Environment, lock: ImageLock): TaskSpec {
     ...sharedTaskSettings(env),
     ...secretAccess(env, JOBS.backupRehearsal),
     name: "report",
-    hook: "poststop",
+    ...REPORT_LIFECYCLE,
+    // Nomad reserves these beside the other tasks' resources, and hashing needs less than a restore.
+    resources: { ...MEMORY, cpuMhz: Math.ceil(env.dataPlane.backup.rehearsalCpuMhz / 2), memory: Size.mebibytes(128) },
     image: imageOfRole(env.images, lock, "runtime"),
     command: "bun",
     args: ["/local/backup.mjs", "rehearsal", "/local/settings.json"],

@@ -76,10 +76,11 @@ cache=$with_cache
 # Store the streams, and decide whether this run needs a base backup.
 if [ ! -e "$steps/plan" ]; then
   until [ -e "$steps/cluster" ]; do in_time "no cluster snapshots after $STEP_SECONDS s: see the log of the task collect"; done
+  restore_new_nomad_snapshot
   retire_streams
   [ "$short" = no ] || { end_if_full "$(current_stream)"; retire_streams; }
   current=$(current_stream)
-  if healthy "$current" && ! base_is_due "$current" && store_stream "$current"; then
+  if healthy "$current" && ! base_is_due "$current" && with_stored_nomad_snapshot store_stream "$current"; then
     echo "$current" >"$steps/stream"
     cp "$steps/stream-summary" "$steps/stored"
     plan stream "$current"
@@ -114,7 +115,7 @@ if [ ! -e "$steps/stored" ]; then
       [ -z "$(base_of "$(current_stream)")" ] || { store_rest "$(current_stream)" && copy_off_site no; }
     fi
     # Allow one step timeout each for copying Postgres, verifying the copy, and copying the objects. A restart of this
-    # task does not extend that, because Nomad restarts a slowly failing task forever.
+    # task does not extend that.
     deadline=$(($(cat "$steps/waiting") + 3 * STEP_SECONDS))
     in_time "the base backup was not collected in time: see the logs of the tasks database and collect"
   done
@@ -128,7 +129,9 @@ if [ ! -e "$steps/stored" ]; then
 fi
 rm -f "$BACKUP_MOUNT/accept-repository"
 
+touch "$steps/maintaining"
 copy_off_site yes
 maintain yes
 keep_ballast
+rm -f "$steps/maintaining"
 exit 0

@@ -122,6 +122,23 @@ store_stream() {
   return "$outcome"
 }
 
+# with_stored_nomad_snapshot PROGRAM...: runs a program that stores a stream. If the collect task found the same revision
+# of Nomad's state as in the previous run, that run's file is stored again, which takes no space.
+with_stored_nomad_snapshot() {
+  revision=$(cat "$steps/cluster")
+  read -r stored_revision stored_in 2>/dev/null <"$BACKUP_MOUNT/nomad-revision" || stored_revision=
+  if [ -n "$revision" ] && [ "$revision" = "$stored_revision" ] && mv "$data/cluster/nomad.snap" "$data/nomad.snap"; then
+    # shellcheck disable=SC2094 # The first path is inside the stored snapshot.
+    probe --no-lock dump "$stored_in" "$data/cluster/nomad.snap" >"$data/cluster/nomad.snap" || restore_new_nomad_snapshot
+  fi
+  "$@" || { restore_new_nomad_snapshot; return 1; }
+  echo "${revision:--} $(field snapshot_id "$steps/stream-summary")" >"$BACKUP_MOUNT/nomad-revision"
+  restore_new_nomad_snapshot
+}
+
+# Puts back the file that the collect task downloaded, whose checksum a base backup's manifest names.
+restore_new_nomad_snapshot() { [ ! -e "$data/nomad.snap" ] || mv -f "$data/nomad.snap" "$data/cluster/nomad.snap"; }
+
 # store_rest STREAM: stores a stream, unless its content is already stored, or it has no base backup and so
 # cannot be restored.
 store_rest() {

@@ -47,6 +47,12 @@ const MAX_CLOCK_SKEW = Duration.minutes(2);
 const RESTIC_MEMORY = Size.mebibytes(512);
 const VAULT_CA_PATH = "local/vault-ca.pem";
 
+/**
+ * Lifecycle of the task that reports a run (docs/decisions/0029-aging.md). It starts first, and reports when Nomad stops
+ * it. The kill timeout covers its retries.
+ */
+export const REPORT_LIFECYCLE = { hook: "prestart", sidecar: true, killTimeout: Duration.minutes(3) } as const;
+
 export function backupJob(env: Environment, lock: ImageLock): JobSpec {
   const { backup } = env.dataPlane;
   return {
@@ -75,7 +81,8 @@ export function backupJob(env: Environment, lock: ImageLock): JobSpec {
         collectTask(env, lock),
         resticTask(env, lock),
         reportTask(env, lock),
-        cleanupTask(env, lock),
+        // The manifest stays: it contains no app data.
+        cleanupTask(env, lock, ["postgres", "objects", "objects.jsonl", "cluster", "nomad.snap"]),
       ],
     },
   };
@@ -127,7 +134,7 @@ function collectTask(env: Environment, lock: ImageLock): TaskSpec {
     // The node's local Consul agent, which serves plain HTTP inside the tailnet.
     env: { CONSUL_HTTP_ADDR: `http://${NODE_TAILNET_ADDRESS}:${CLUSTER_PORTS.consulHttp}` },
     templates: [
-      ...backupProgramTemplates(env),
+      settingsTemplate(env),
       ...(caPem === undefined ? [] : [{ data: caPem, destination: VAULT_CA_PATH }]),
       secretEnvTemplate(env, JOBS.backup, [
         "BACKUP_STORE_KEY_ID",
@@ -146,9 +153,15 @@ function collectTask(env: Environment, lock: ImageLock): TaskSpec {
 function reportTask(env: Environment, lock: ImageLock): TaskSpec {
   return {
     ...backupProgramTask(env, lock, "report"),
-    templates: [...backupProgramTemplates(env), secretEnvTemplate(env, JOBS.backup, ALERT_FIELDS)],
+    ...REPORT_LIFECYCLE,
+    templates: [
+      // `collect` shares this copy, because Nomad stores the job's text three times for every run.
+      { data: programText("backup.mjs"), destination: "../alloc/backup.mjs" },
+      settingsTemplate(env),
+      secretEnvTemplate(env, JOBS.backup, ALERT_FIELDS),
+    ],
     resources: { cpuMhz: 50, memory: Size.mebibytes(128) },
-    hook: "poststop",
+    mount: { volume: "backups", destination: BACKUP_MOUNT },
   };
 }
 
@@ -161,13 +174,12 @@ function backupProgramTask(env: Environment, lock: ImageLock, name: "collect" | 
     user: "root",
     image: imageOfRole(env.images, lock, "runtime"),
     command: "bun",
-    args: ["/local/backup.mjs", name, "/local/settings.json"],
+    args: ["/alloc/backup.mjs", name, "/local/settings.json"],
     callsNomad: true,
   };
 }
 
-/** Returns the templates that deliver the backup program and its settings. */
-function backupProgramTemplates(env: Environment): TemplateSpec[] {
+function settingsTemplate(env: Environment): TemplateSpec {
   const { clusterSnapshots, s3, deadManUrl } = env.dataPlane.backup;
   const { destination, format } = env.alerts;
   const settings = {
@@ -192,12 +204,10 @@ function backupProgramTemplates(env: Environment): TemplateSpec[] {
     },
     copies: s3 !== undefined,
     statusVariable: BACKUP_STATUS_VARIABLE,
+    volume: BACKUP_MOUNT,
     alerts: { destination, ...(format ? { format } : {}), ...(deadManUrl === undefined ? {} : { deadManUrl }) },
   };
-  return [
-    { data: programText("backup.mjs"), destination: "local/backup.mjs" },
-    { data: `${stableJson(settings, 2)}\n`, destination: "local/settings.json" },
-  ];
+  return { data: `${stableJson(settings, 2)}\n`, destination: "local/settings.json" };
 }
 
 function normalizePermission(setting: ClusterSnapshotPermission): ClusterSnapshotPermission {
@@ -268,18 +278,13 @@ function resticTask(env: Environment, lock: ImageLock): TaskSpec {
  * Returns the task that deletes the unencrypted copies after every run, whether or not it succeeded. Nomad would keep
  * them in the finished allocation's directory for some time.
  */
-function cleanupTask(env: Environment, lock: ImageLock): TaskSpec {
+export function cleanupTask(env: Environment, lock: ImageLock, copies: readonly string[]): TaskSpec {
   const { vaultRole: _, ...common } = sharedTaskSettings(env);
   return {
     ...common,
     name: "clean",
     image: imageReference(env.images.restic, lock.restic),
-    // Do not delete the backup's manifest: it contains no app data, and the `report` task reads it concurrently.
-    entrypoint: [
-      "/bin/rm",
-      "-rf",
-      ...["postgres", "objects", "objects.jsonl", "cluster"].map((name) => `/alloc/data/${name}`),
-    ],
+    entrypoint: ["/bin/rm", "-rf", ...copies.map((name) => `/alloc/data/${name}`)],
     resources: { cpuMhz: 50, memory: Size.mebibytes(64) },
     hook: "poststop",
   };

@@ -19,6 +19,7 @@ import { guardianJob } from "./guardian";
 import { objectstoreJob } from "./objectstore";
 import { postgresJob } from "./postgres";
 import { imagesJob } from "./prepull";
+import { trimJob } from "./trim";
 import { workerJob } from "./worker";
 
 export const JOB_BUILDERS: Readonly<Record<JobKey, (env: Environment, lock: ImageLock) => JobSpec>> = {
@@ -35,6 +36,7 @@ export const JOB_BUILDERS: Readonly<Record<JobKey, (env: Environment, lock: Imag
   backupStream: backupStreamJob,
   backupRehearsal: backupRehearsalJob,
   images: imagesJob,
+  trim: trimJob,
   binance: binanceJob,
   binanceBackfill: binanceBackfillJob,
   metrics: metricsJob,

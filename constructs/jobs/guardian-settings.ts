@@ -11,7 +11,7 @@ import type { StreamMonitorSettings } from "../../runtime/guardian/backup-stream
 import type { OutageDetectionSettings } from "../../runtime/guardian/observer";
 import type { StorageMonitorSettings } from "../../runtime/guardian/storage-monitor";
 import { outageSettings } from "./guardian-outages";
-import { storageSettings } from "./guardian-storage";
+import { MONITORED_PERIODIC_JOBS, storageSettings } from "./guardian-storage";
 
 interface TriggerSettings {
   readonly windowMs: number;
@@ -87,6 +87,8 @@ export interface GuardianSettings {
   readonly probeIntervalMs: number;
   readonly readIntervalMs: number;
   readonly summaryIntervalMs: number;
+  readonly ledgerRetentionMs: number;
+  readonly periodicJobs: Readonly<Record<string, string>>;
 }
 
 /** The port, URLs, Consul keys and ledger path that the guardian uses. */
@@ -126,6 +128,8 @@ const READ_INTERVAL = { longest: Duration.seconds(15), shortest: Duration.second
  */
 const SUMMARY_INTERVAL = { longest: Duration.hours(1), shortest: Duration.minutes(1) };
 const SUMMARIES_PER_WATCH = 50;
+/** How much longer than the cutover's watch the guardian keeps its routine entries. */
+const LEDGER_MARGIN = Duration.days(7);
 
 /**
  * Polling interval for Nomad system jobs. Each poll is two small reads and runs with the guardian's health probes, so a
@@ -237,6 +241,8 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
       maxLagMs: env.dataPlane.backup.maxLag.milliseconds,
     },
     storage: storageSettings(env),
+    periodicJobs: MONITORED_PERIODIC_JOBS,
+    ledgerRetentionMs: env.cutover.watch.plus(LEDGER_MARGIN).milliseconds,
     systemJobs: {
       ...appNodeFilter(env),
       ids: SYSTEM_JOBS,

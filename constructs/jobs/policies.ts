@@ -31,11 +31,11 @@ export const RESTART_FOR_EVER: RestartPolicy = {
 
 /**
  * Restart policy for periodic jobs. It retries for a minute, in case Postgres, MinIO or the registry is restarting, and
- * then leaves the work to the next run.
+ * then leaves the work to the next run. The interval outlasts a run, or a task that fails slowly would restart forever.
  */
 export const RESTART_BEFORE_NEXT_RUN: RestartPolicy = {
   attempts: 2,
-  interval: Duration.minutes(10),
+  interval: Duration.days(1),
   delay: Duration.seconds(30),
   mode: "fail",
 };

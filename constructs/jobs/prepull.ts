@@ -5,7 +5,7 @@
  *
  * The job is periodic, although one pull after each deploy would suffice, because:
  * - Nomad garbage-collects a finished batch job after four hours, and Terraform would then plan to recreate it.
- * - Unused images are removed after Nomad's image delay or manually, and a node that was down misses a pull.
+ * - gvfx-image-gc removes the images that no container starts, and a node that was down misses a pull.
  *
  * If an image is already present, its container exits immediately.
  */
@@ -19,7 +19,7 @@ import { PRIORITY, RESTART_BEFORE_NEXT_RUN } from "./policies";
 
 /**
  * Time between pre-pull runs, which limits how long a new image exists only on the nodes that run it. More frequent
- * runs would displace other finished allocations: each run leaves one per image and node, and a node keeps 50.
+ * runs would grow Nomad's state: each leaves one allocation per image and node.
  */
 const PREPULL_INTERVAL = Duration.hours(1);
 /**

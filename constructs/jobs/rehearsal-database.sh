@@ -102,3 +102,6 @@ run "the restored Postgres did not stop" "${as_postgres[@]}" pg_ctl stop --silen
 run "pages did not pass their check" check check-pages
 : >"$steps/recovered"
 echo "database: recovered to ${target##*=}, and checked"
+# Nomad stops the report task when this one ends, so wait until it has verified the objects.
+# shellcheck disable=SC2016 # The inner shell expands it.
+run "the objects were not verified" bounded sh -c 'until [ -e "$0/outcome" ]; do sleep 0.5; done' "$steps"

@@ -51,7 +51,7 @@ is_due() {
 }
 
 # Records the selected backup for the report task.
-write_plan() { printf 'repository=%s\nrun=%s\nbegan=%s\nprevious=%s\n' "$repository" "$run" "$now" "$outcome" >"$steps/plan"; }
+write_plan() { printf 'repository=%s\nrun=%s\nbegan=%s\n' "$repository" "$run" "$now" >"$steps/plan"; }
 
 # size_mib [SNAPSHOT]: prints a snapshot's restored size.
 size_mib() {

@@ -4,9 +4,11 @@
 
 restored=$data/restored
 # The report task decides the outcome from the step files. Each script runs once and exits with 0, because Nomad would
-# restart a slow, failing task forever, on files that it has already changed.
+# restart a failed task on files that it has already changed.
 trap 'exit 0' EXIT
 mkdir "$steps/@@TASK@@-began"
+# The report task must be ready for its stop signal before the run can end.
+until [ -e "$steps/reporting" ]; do sleep 0.2; done
 
 # bounded PROGRAM...: runs a program, and stops it after STEP_SECONDS or when free space drops below the reserve.
 bounded() {

@@ -33,6 +33,8 @@ function compileRuntimeSource(root, entry) {
     stdin: { contents, resolveDir: dirname(path), sourcefile: basename(path), loader: isStyle ? "css" : "ts" },
     absWorkingDir: root,
     format: "esm",
+    // Unused code can be dropped only from a dependency's ES modules.
+    mainFields: ["module", "main"],
     charset: "utf8",
     minifyWhitespace: true,
     legalComments: "eof",

@@ -11,6 +11,8 @@ export interface AlertRule {
   readonly alert: string;
   readonly expr: string;
   readonly for: Duration;
+  /** How long the condition must be absent before the alert resolves. @default it resolves at once */
+  readonly keepFiringFor?: Duration;
   readonly severity: "warning" | "critical";
   /** The alert's text. It may use `$labels` and `$value` in Prometheus' template syntax. */
   readonly summary: string;
@@ -34,6 +36,8 @@ const DISK_ALERT_PERCENT = 85;
 const CONNECTION_ALERT_RATIO = 0.9;
 /** Minimum requests in five minutes for the error ratio alert. With fewer, a single error would distort the ratio. */
 const MIN_REQUESTS_FOR_ERROR_ALERT = 50;
+/** A condition that returns within this time is the same incident, and pages once. */
+const SAME_INCIDENT = Duration.minutes(15);
 const FAILED_ORDERS = 'gvfx_orders_count{status="failed"}';
 
 export function alertRules(env: Environment): AlertRule[] {
@@ -65,6 +69,7 @@ export function alertRules(env: Environment): AlertRule[] {
       // Fire only while a worker is active. Otherwise the actual fault is the missing worker.
       expr: `count(${silent}) and on () max(gvfx_worker_lease_phase{phase="active"}) == 1`,
       for: Duration.minutes(2),
+      keepFiringFor: SAME_INCIDENT,
       severity: "critical",
       summary: "Stale feeds while the worker is running: {{ $value }}",
       help: "gvfx data coverage",
@@ -110,6 +115,7 @@ export function alertRules(env: Environment): AlertRule[] {
       alert: "ConnectionsUsedUp",
       expr: `gvfx_postgres_connections > ${Math.floor(env.dataPlane.postgres.maxConnections * CONNECTION_ALERT_RATIO)}`,
       for: Duration.minutes(2),
+      keepFiringFor: SAME_INCIDENT,
       severity: "warning",
       summary: `{{ $value }} of Postgres' ${env.dataPlane.postgres.maxConnections} connections are in use`,
       help: "gvfx status",
@@ -120,7 +126,7 @@ export function alertRules(env: Environment): AlertRule[] {
       for: Duration.minutes(10),
       severity: "warning",
       summary: "Nomad's certificate on {{ $labels.node }} expires in {{ $value | humanizeDuration }}",
-      help: "gvfx rotate certificates",
+      help: `gvfx rotate certificates --confirm ${env.name}`,
     },
   ];
 }
@@ -131,6 +137,7 @@ export function ruleFile(env: Environment): object {
     alert,
     expr,
     for: `${rest.for}`,
+    ...(rest.keepFiringFor && { keep_firing_for: `${rest.keepFiringFor}` }),
     labels: { severity },
     annotations: { summary, help },
   }));

@@ -265,7 +265,7 @@ function renderTask(task: TaskSpec): ApiTask {
     },
     KillSignal: task.killSignal,
     KillTimeout: task.killTimeout.nanoseconds,
-    ...(task.hook ? { Lifecycle: { Hook: task.hook, Sidecar: false } } : {}),
+    ...(task.hook ? { Lifecycle: { Hook: task.hook, Sidecar: task.sidecar ?? false } } : {}),
     ...(task.mount
       ? { VolumeMounts: [{ Volume: task.mount.volume, Destination: task.mount.destination, ReadOnly: false }] }
       : {}),

@@ -233,9 +233,11 @@ export interface TaskSpec {
   readonly killTimeout: Duration;
   /**
    * Lifecycle hook: runs this task before the main task starts, after the main task starts, or after the main task
-   * exits with any status. A hook task is not a sidecar, so it runs to completion.
+   * exits with any status. A poststop task can use no secret and no API: after a failure, its identity is invalid.
    */
   readonly hook?: "prestart" | "poststart" | "poststop";
+  /** Keeps a hook task running until the others have ended. Nomad then stops it. @default it runs to completion */
+  readonly sidecar?: true;
   readonly mount?: { readonly volume: string; readonly destination: string };
   /** Docker network of the task. @default Docker's default bridge */
   readonly network?: string;

@@ -37,7 +37,7 @@ job "gvfx-backup-rehearsal" {
 
     restart {
       attempts = 2
-      interval = "10m"
+      interval = "24h"
       delay    = "30s"
       mode     = "fail"
     }
@@ -167,6 +167,7 @@ job "gvfx-backup-rehearsal" {
           restored=$data/restored
           trap 'exit 0' EXIT
           mkdir "$steps/fetch-began"
+          until [ -e "$steps/reporting" ]; do sleep 0.2; done
 
           bounded() {
             timeout "$STEP_SECONDS" "$@" &
@@ -261,7 +262,7 @@ job "gvfx-backup-rehearsal" {
             esac
           }
 
-          write_plan() { printf 'repository=%s\nrun=%s\nbegan=%s\nprevious=%s\n' "$repository" "$run" "$now" "$outcome" >"$steps/plan"; }
+          write_plan() { printf 'repository=%s\nrun=%s\nbegan=%s\n' "$repository" "$run" "$now" >"$steps/plan"; }
 
           size_mib() {
             [ -n "$1" ] || { echo 0; return; }
@@ -403,6 +404,7 @@ job "gvfx-backup-rehearsal" {
           restored=$data/restored
           trap 'exit 0' EXIT
           mkdir "$steps/database-began"
+          until [ -e "$steps/reporting" ]; do sleep 0.2; done
 
           bounded() {
             timeout "$STEP_SECONDS" "$@" &
@@ -508,6 +510,7 @@ job "gvfx-backup-rehearsal" {
           run "pages did not pass their check" check check-pages
           : >"$steps/recovered"
           echo "database: recovered to $${target##*=}, and checked"
+          run "the objects were not verified" bounded sh -c 'until [ -e "$0/outcome" ]; do sleep 0.5; done' "$steps"
         EOT
       }
 
@@ -611,11 +614,11 @@ job "gvfx-backup-rehearsal" {
       driver       = "docker"
       user         = "root"
       kill_signal  = "SIGTERM"
-      kill_timeout = "5s"
+      kill_timeout = "3m"
 
       lifecycle {
-        hook    = "poststop"
-        sidecar = false
+        hook    = "prestart"
+        sidecar = true
       }
 
       config {
@@ -628,8 +631,8 @@ job "gvfx-backup-rehearsal" {
       }
 
       resources {
-        cpu        = 500
-        memory     = 256
+        cpu        = 250
+        memory     = 128
         memory_max = 1024
       }
 
@@ -693,6 +696,34 @@ job "gvfx-backup-rehearsal" {
           {{ if (index . "DEAD_MAN_URL").Value }}DEAD_MAN_URL={{ (index . "DEAD_MAN_URL").Value | toJSON }}{{ end }}
           {{ end }}{{ end }}
         EOT
+      }
+    }
+
+    task "clean" {
+      driver       = "docker"
+      kill_signal  = "SIGTERM"
+      kill_timeout = "10s"
+
+      lifecycle {
+        hook    = "poststop"
+        sidecar = false
+      }
+
+      config {
+        dns_servers = ["$${meta.tailnet_address}"]
+        entrypoint  = ["/bin/rm", "-rf", "/alloc/data/restored"]
+        image       = "restic/restic@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        init        = true
+      }
+
+      resources {
+        cpu    = 50
+        memory = 64
+      }
+
+      logs {
+        max_files     = 5
+        max_file_size = 10
       }
     }
   }

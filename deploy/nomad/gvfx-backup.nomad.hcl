@@ -39,7 +39,7 @@ job "gvfx-backup" {
 
     restart {
       attempts = 2
-      interval = "10m"
+      interval = "24h"
       delay    = "30s"
       mode     = "fail"
     }
@@ -254,7 +254,7 @@ job "gvfx-backup" {
       }
 
       config {
-        args        = ["/local/backup.mjs", "collect", "/local/settings.json"]
+        args        = ["/alloc/backup.mjs", "collect", "/local/settings.json"]
         command     = "bun"
         dns_servers = ["$${meta.tailnet_address}"]
         image       = "oven/bun@sha256:0000000000000000000000000000000000000000000000000000000000000000"
@@ -280,15 +280,6 @@ job "gvfx-backup" {
         name = "default"
         env  = true
         file = false
-      }
-
-      template {
-        destination          = "local/backup.mjs"
-        data                 = file("runtime/backup.mjs")
-        env                  = false
-        perms                = "0644"
-        change_mode          = "noop"
-        error_on_missing_key = true
       }
 
       template {
@@ -323,7 +314,8 @@ job "gvfx-backup" {
             "objectstore": "http://gvfx-objectstore.service.consul:9000",
             "reserveBytes": 2147483648,
             "statusVariable": "gvfx/backup/status",
-            "stepMs": 3600000
+            "stepMs": 3600000,
+            "volume": "/backups"
           }
         EOT
       }
@@ -1008,6 +1000,19 @@ job "gvfx-backup" {
             return "$outcome"
           }
 
+          with_stored_nomad_snapshot() {
+            revision=$(cat "$steps/cluster")
+            read -r stored_revision stored_in 2>/dev/null <"$BACKUP_MOUNT/nomad-revision" || stored_revision=
+            if [ -n "$revision" ] && [ "$revision" = "$stored_revision" ] && mv "$data/cluster/nomad.snap" "$data/nomad.snap"; then
+              probe --no-lock dump "$stored_in" "$data/cluster/nomad.snap" >"$data/cluster/nomad.snap" || restore_new_nomad_snapshot
+            fi
+            "$@" || { restore_new_nomad_snapshot; return 1; }
+            echo "$${revision:--} $(field snapshot_id "$steps/stream-summary")" >"$BACKUP_MOUNT/nomad-revision"
+            restore_new_nomad_snapshot
+          }
+
+          restore_new_nomad_snapshot() { [ ! -e "$data/nomad.snap" ] || mv -f "$data/nomad.snap" "$data/cluster/nomad.snap"; }
+
           store_rest() {
             [ -n "$(base_of "$1")" ] || return 0
             awk -v run="$(base_of "$1")" -v hash="x$(content "$1")" \
@@ -1178,10 +1183,11 @@ job "gvfx-backup" {
 
           if [ ! -e "$steps/plan" ]; then
             until [ -e "$steps/cluster" ]; do in_time "no cluster snapshots after $STEP_SECONDS s: see the log of the task collect"; done
+            restore_new_nomad_snapshot
             retire_streams
             [ "$short" = no ] || { end_if_full "$(current_stream)"; retire_streams; }
             current=$(current_stream)
-            if healthy "$current" && ! base_is_due "$current" && store_stream "$current"; then
+            if healthy "$current" && ! base_is_due "$current" && with_stored_nomad_snapshot store_stream "$current"; then
               echo "$current" >"$steps/stream"
               cp "$steps/stream-summary" "$steps/stored"
               plan stream "$current"
@@ -1222,9 +1228,11 @@ job "gvfx-backup" {
           fi
           rm -f "$BACKUP_MOUNT/accept-repository"
 
+          touch "$steps/maintaining"
           copy_off_site yes
           maintain yes
           keep_ballast
+          rm -f "$steps/maintaining"
           exit 0
         EOT
       }
@@ -1249,15 +1257,15 @@ job "gvfx-backup" {
       driver       = "docker"
       user         = "root"
       kill_signal  = "SIGTERM"
-      kill_timeout = "10s"
+      kill_timeout = "3m"
 
       lifecycle {
-        hook    = "poststop"
-        sidecar = false
+        hook    = "prestart"
+        sidecar = true
       }
 
       config {
-        args        = ["/local/backup.mjs", "report", "/local/settings.json"]
+        args        = ["/alloc/backup.mjs", "report", "/local/settings.json"]
         command     = "bun"
         dns_servers = ["$${meta.tailnet_address}"]
         image       = "oven/bun@sha256:0000000000000000000000000000000000000000000000000000000000000000"
@@ -1267,6 +1275,12 @@ job "gvfx-backup" {
       resources {
         cpu    = 50
         memory = 128
+      }
+
+      volume_mount {
+        volume      = "backups"
+        destination = "/backups"
+        read_only   = false
       }
 
       logs {
@@ -1281,7 +1295,7 @@ job "gvfx-backup" {
       }
 
       template {
-        destination          = "local/backup.mjs"
+        destination          = "../alloc/backup.mjs"
         data                 = file("runtime/backup.mjs")
         env                  = false
         perms                = "0644"
@@ -1321,7 +1335,8 @@ job "gvfx-backup" {
             "objectstore": "http://gvfx-objectstore.service.consul:9000",
             "reserveBytes": 2147483648,
             "statusVariable": "gvfx/backup/status",
-            "stepMs": 3600000
+            "stepMs": 3600000,
+            "volume": "/backups"
           }
         EOT
       }
@@ -1366,6 +1381,7 @@ job "gvfx-backup" {
           "/alloc/data/objects",
           "/alloc/data/objects.jsonl",
           "/alloc/data/cluster",
+          "/alloc/data/nomad.snap",
         ]
       }
 

@@ -195,6 +195,7 @@ job "gvfx-guardian" {
               "workerOwner": "gvfx/worker-owner"
             },
             "ledger": "gvfx/cutover/guardian",
+            "ledgerRetentionMs": 777600000,
             "legacyHealthUrl": "http://100.64.0.31:8787/health",
             "mode": "advise",
             "namespace": "gvfx",
@@ -251,6 +252,11 @@ job "gvfx-guardian" {
               "sideHeader": "x-gvfx-side",
               "variable": "gvfx/guardian/incidents",
               "workerJob": "gvfx-worker"
+            },
+            "periodicJobs": {
+              "gvfx-backup": "critical",
+              "gvfx-backup-rehearsal": "critical",
+              "gvfx-trim": "warning"
             },
             "port": 9465,
             "probeIntervalMs": 10000,

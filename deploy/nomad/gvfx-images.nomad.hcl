@@ -29,7 +29,7 @@ job "gvfx-images" {
 
     restart {
       attempts = 2
-      interval = "10m"
+      interval = "24h"
       delay    = "30s"
       mode     = "fail"
     }
@@ -70,7 +70,7 @@ job "gvfx-images" {
 
     restart {
       attempts = 2
-      interval = "10m"
+      interval = "24h"
       delay    = "30s"
       mode     = "fail"
     }
@@ -111,7 +111,7 @@ job "gvfx-images" {
 
     restart {
       attempts = 2
-      interval = "10m"
+      interval = "24h"
       delay    = "30s"
       mode     = "fail"
     }
@@ -152,7 +152,7 @@ job "gvfx-images" {
 
     restart {
       attempts = 2
-      interval = "10m"
+      interval = "24h"
       delay    = "30s"
       mode     = "fail"
     }
@@ -193,7 +193,7 @@ job "gvfx-images" {
 
     restart {
       attempts = 2
-      interval = "10m"
+      interval = "24h"
       delay    = "30s"
       mode     = "fail"
     }
@@ -234,7 +234,7 @@ job "gvfx-images" {
 
     restart {
       attempts = 2
-      interval = "10m"
+      interval = "24h"
       delay    = "30s"
       mode     = "fail"
     }
@@ -275,7 +275,7 @@ job "gvfx-images" {
 
     restart {
       attempts = 2
-      interval = "10m"
+      interval = "24h"
       delay    = "30s"
       mode     = "fail"
     }
@@ -316,7 +316,7 @@ job "gvfx-images" {
 
     restart {
       attempts = 2
-      interval = "10m"
+      interval = "24h"
       delay    = "30s"
       mode     = "fail"
     }
@@ -357,7 +357,7 @@ job "gvfx-images" {
 
     restart {
       attempts = 2
-      interval = "10m"
+      interval = "24h"
       delay    = "30s"
       mode     = "fail"
     }
@@ -398,7 +398,7 @@ job "gvfx-images" {
 
     restart {
       attempts = 2
-      interval = "10m"
+      interval = "24h"
       delay    = "30s"
       mode     = "fail"
     }
@@ -439,7 +439,7 @@ job "gvfx-images" {
 
     restart {
       attempts = 2
-      interval = "10m"
+      interval = "24h"
       delay    = "30s"
       mode     = "fail"
     }

@@ -532,6 +532,7 @@ job "gvfx-metrics" {
                     },
                     "expr": "count(gvfx_feed_age_seconds{feed=\"candles\"} > 300 or gvfx_feed_age_seconds{feed=\"orderbook\"} > 120 or gvfx_feed_age_seconds{feed=\"trades\"} > 300 or gvfx_feed_age_seconds{feed=\"funding\"} > 30600 or gvfx_feed_age_seconds{feed=\"open_interest\"} > 300 or gvfx_feed_age_seconds{feed=\"mark_index\"} > 120 or gvfx_feed_age_seconds{feed=\"ticker\"} > 120) and on () max(gvfx_worker_lease_phase{phase=\"active\"}) == 1",
                     "for": "2m",
+                    "keep_firing_for": "15m",
                     "labels": {
                       "severity": "critical"
                     }
@@ -580,6 +581,7 @@ job "gvfx-metrics" {
                     },
                     "expr": "gvfx_postgres_connections > 90",
                     "for": "2m",
+                    "keep_firing_for": "15m",
                     "labels": {
                       "severity": "warning"
                     }
@@ -587,7 +589,7 @@ job "gvfx-metrics" {
                   {
                     "alert": "CertificateEnds",
                     "annotations": {
-                      "help": "gvfx rotate certificates",
+                      "help": "gvfx rotate certificates --confirm production",
                       "summary": "Nomad's certificate on {{ "{{" }} $labels.node }} expires in {{ "{{" }} $value | humanizeDuration }}"
                     },
                     "expr": "min by (node) (nomad_agent_tls_cert_expiration_seconds) < 2592000",

@@ -32,7 +32,7 @@ const programVersionSchema = (name: string, version: string) =>
 export const versionsSchema = z.strictObject({
   nomad: programVersionSchema("nomad", "2.0.5"),
   consul: programVersionSchema("consul", "1.21.4"),
-  /** Tailscale package version for a witness that Vultr creates. */
+  /** Tailscale package version for a witness that Vultr creates. A deploy upgrades an older one. */
   tailscale: semver("1.90.6"),
 });
 
@@ -102,7 +102,7 @@ export const vultrSchema = z.discriminatedUnion("enabled", [
     plan: withExample(z.string().regex(/^v[a-z0-9]+(-[a-z0-9]+)+$/, "must be a Vultr plan id"), "vc2-1c-2gb"),
     /** Vultr region id. */
     region: dnsLabel("fra"),
-    /** Operating system, exactly as Vultr lists it. */
+    /** Operating system, exactly as Vultr lists it. A change applies only to the next witness. */
     os: nonEmpty("Debian 12 x64 (bookworm)"),
     /** Public keys that may log in over the tailnet. */
     sshAuthorizedKeys: z

@@ -2,6 +2,7 @@
  * Validation rules that span several sections of an environment. Each rule lists the sections that it needs, so an
  * error in one section does not hide errors in the others.
  */
+import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
 import { catalogErrors } from "../../contracts/markets";
 import { BINANCE_BACKFILLS, BINANCE_POOL } from "../../contracts/binance";
 import { cronEvery } from "../../contracts/schedule";
@@ -245,6 +246,19 @@ const CHECKS: readonly CrossCheck[] = [
       }
       return findings;
     },
+  },
+  {
+    needs: ["marketDataRetention", "legacy", "tuning"],
+    check: ({ marketDataRetention: retention, legacy, tuning }) =>
+      retention === undefined
+        ? []
+        : [
+            retention.hours < 24 && `${retention} is less than a day, and would delete almost all history permanently`,
+            !legacy.retired &&
+              "is set before legacy is retired (legacy.retired): it deletes rows that a data move compares; remove it until then",
+            !inPostgres(tuning.worker, STORE_SWITCHES.marketData) &&
+              `trims only Postgres, but tuning turns ${STORE_SWITCHES.marketData} off; remove it`,
+          ].flatMap((message) => (message ? [{ path: "marketDataRetention", message }] : [])),
   },
   {
     needs: ["nodes", "rlServiceNode"],

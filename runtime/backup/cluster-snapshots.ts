@@ -8,6 +8,7 @@ import { Transform, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { describeError } from "../guardian/http";
+import { retry } from "./retry";
 
 /**
  * Idle timeout of a snapshot request. A server builds the complete snapshot before it sends the first byte, which takes
@@ -46,6 +47,7 @@ export async function takeClusterSnapshots(
   sources: readonly SnapshotEndpoint[],
   folder: string,
   log: (message: string) => void,
+  pauseMs: number = 1_000,
 ): Promise<{ cluster: Record<string, SnapshotResult>; warnings: string[] }> {
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -62,7 +64,11 @@ export async function takeClusterSnapshots(
     const file = join(folder, `${source.name}.snap`);
     try {
       if (source.configurationError) throw new Error(source.configurationError);
-      cluster[source.name] = await downloadSnapshot(source, file);
+      cluster[source.name] = await retry(() => downloadSnapshot(source, file), {
+        attempts: 3,
+        pauseMs,
+        onRetry: (error) => log(`the snapshot of ${source.title} is requested again: ${describeError(error)}`),
+      });
       log(`snapshot of ${source.title}: ${(cluster[source.name] as { bytes: number }).bytes} bytes`);
     } catch (error) {
       rmSync(file, { force: true });

@@ -4,7 +4,9 @@
  */
 import { existsSync, writeFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
+import { describeError } from "../guardian/http";
 import { takeClusterSnapshots, type SnapshotEndpoint } from "./cluster-snapshots";
+import { readNomadRevision } from "./nomad-revision";
 import { copyObjects } from "./objects";
 import type { NomadAccess, BackupRunFolder, BackupStepContext, BackupSettings } from "./run";
 import { S3Client, type S3Credentials } from "./s3";
@@ -43,9 +45,13 @@ export async function runCollectStep(
   access: CollectTaskCredentials,
   { now, log, pauseMs }: BackupStepContext,
 ): Promise<void> {
-  const taken = await takeClusterSnapshots(snapshotSources(settings, access), run.path("cluster"), log);
+  const taken = await takeClusterSnapshots(snapshotSources(settings, access), run.path("cluster"), log, pauseMs);
   run.write("warnings", joinLines(taken.warnings));
-  run.write("cluster", "");
+  const revision = await readNomadRevision(run.path("cluster/nomad.snap"), now()).catch((error: unknown) => {
+    log(`Nomad's snapshot cannot be compared with the stored one: ${describeError(error)}`);
+    return "";
+  });
+  run.write("cluster", revision);
   const plan = await waitForPlan(run);
   if (plan.backup !== "base") return;
   const dump = await waitForDump(run, settings, now);

@@ -5,7 +5,7 @@
 import { statfsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { DISK_USAGE_VARIABLE, DISKS, type Disk, type DiskSpace } from "../../contracts/disk-usage";
-import { addToPeaks, parseDiskUsage } from "../guardian/disk-trend";
+import { addToPeaks, HOUR_MS, parseDiskUsage } from "../guardian/disk-trend";
 import { describeError, tryParseJson } from "../guardian/http";
 import type { NomadVariable } from "../guardian/ledger";
 import { NomadJobsClient } from "../guardian/nomad-jobs";
@@ -57,9 +57,11 @@ export class DiskUsageRecorder {
       try {
         const space = disk === "data" ? await this.#measureDataDisk() : this.#measureBackupDisk();
         const node = disks.nodes[disk];
-        const earlier = parseDiskUsage(items[disk], node)?.peaks ?? [];
-        const peaks = addToPeaks(earlier, space.totalBytes - space.freeBytes, now, disks.cycleMs);
-        items[disk] = JSON.stringify({ node, measuredAt: new Date(now).toISOString(), ...space, peaks });
+        const earlier = parseDiskUsage(items[disk], node);
+        const used = space.totalBytes - space.freeBytes;
+        const peaks = addToPeaks(earlier?.peaks ?? [], used, now, disks.cycleMs);
+        const hourlyPeaks = addToPeaks(earlier?.hourlyPeaks ?? [], used, now, HOUR_MS);
+        items[disk] = JSON.stringify({ node, measuredAt: new Date(now).toISOString(), ...space, peaks, hourlyPeaks });
         measured.push(disk);
       } catch (error) {
         errors.push(`${disk} disk: ${describeError(error)}`);

@@ -4,7 +4,7 @@
  * Usage: bun backup.mjs collect|report|mirror|rehearsal SETTINGS.json
  *
  * `collect` and `report` are tasks of gvfx-backup. `mirror` is a task of gvfx-backup-stream, and runs until stopped.
- * `rehearsal` is the last task of gvfx-backup-rehearsal.
+ * `rehearsal` is the `report` task of gvfx-backup-rehearsal. It and `report` publish their run's outcome on SIGTERM.
  *
  * Secrets are read from environment variables: BACKUP_STORE_KEY_ID, BACKUP_STORE_SECRET, CONSUL_SNAPSHOT_TOKEN and
  * those in ALERT_SECRETS. Nomad provides VAULT_TOKEN and NOMAD_TOKEN.
@@ -20,6 +20,7 @@ import { DiskUsageRecorder, type DiskRecorderSettings } from "./disk-recorder";
 import { ObjectMirror } from "./mirror";
 import type { MirrorSettings } from "./mirror-settings";
 import { NomadClient } from "./nomad-client";
+import { OutageRetry } from "./outage-retry";
 import { reportRehearsal } from "./rehearsal-report";
 import { RehearsalTrigger } from "./rehearsal-trigger";
 import { runReportStep } from "./report";
@@ -81,13 +82,21 @@ async function runMirrorTask(file: string, log: (message: string) => void): Prom
       { nomad: readNomadAccess(), alertSecrets: process.env },
       { now: Date.now, log, mirrorProblem },
     );
-    const rehearsals = new RehearsalTrigger(settings, new NomadClient(readNomadAccess(), settings.namespace), log);
+    const nomad = new NomadClient(readNomadAccess(), settings.namespace);
+    const rehearsals = new RehearsalTrigger(settings, nomad, log);
+    const retries = new OutageRetry(settings, nomad, () => supervisor.status(), log);
     const disks = new DiskUsageRecorder(settings, readNomadAccess(), readObjectstoreKey(), { now: Date.now, log });
-    await Promise.all([objects.run(), disks.run(), supervisor.run(), rehearsals.run()]);
+    await Promise.all([objects.run(), disks.run(), supervisor.run(), rehearsals.run(), retries.run()]);
   } catch (error) {
     console.error(redactSecrets(`mirror: ${describeError(error)}`));
   }
   return 1;
+}
+
+function waitForStopSignal(): Promise<void> {
+  // A signal handler alone does not keep the process alive.
+  setInterval(() => undefined, 3_600_000);
+  return new Promise((resolve) => process.on("SIGTERM", () => resolve()));
 }
 
 async function main(): Promise<number> {
@@ -105,7 +114,9 @@ async function main(): Promise<number> {
     const nomad = readNomadAccess();
     if (step !== "collect") {
       const report = step === "report" ? runReportStep : reportRehearsal;
-      await report(run, settings, { nomad, alertSecrets: process.env }, { now: Date.now, log });
+      const ended = waitForStopSignal();
+      run.write("reporting", "");
+      await report(run, settings, { nomad, alertSecrets: process.env }, { now: Date.now, log, ended });
       return 0;
     }
     await runCollectStep(
@@ -132,4 +143,4 @@ async function main(): Promise<number> {
   }
 }
 
-process.exitCode = await main();
+process.exit(await main());

@@ -15,6 +15,7 @@ export interface NomadJobListEntry {
   ParentID: string;
   Status: string;
   Stop: boolean;
+  JobSummary?: { Summary: Record<string, { Complete: number }> | null };
 }
 
 export class NomadClient {

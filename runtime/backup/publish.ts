@@ -1,6 +1,7 @@
 /** Publishes the outcome of a backup run or a rehearsal: its status variable in Nomad, and its alerts. */
 import { sendAlert, type AlertSecrets } from "../guardian/alert-destination";
 import { sendHttpRequest, describeError, tryParseJson, type HttpResponse } from "../guardian/http";
+import { retry } from "./retry";
 import type { NomadAccess, BackupStepContext, BackupSettings } from "./run";
 
 const NOMAD_TIMEOUT_MS = 10_000;
@@ -41,8 +42,8 @@ export class StatusVariable {
   async update<Outcome extends { items: BackupStatusItems }>(
     change: (items: BackupStatusItems) => Outcome,
   ): Promise<{ before: BackupStatusItems; after: Outcome }> {
-    for (let attempt = 1; ; attempt += 1) {
-      try {
+    return retry(
+      async () => {
         const read = await this.request("GET", "");
         if (read.status !== 200 && read.status !== 404)
           throw new Error(`Nomad answered ${read.status} to reading ${this.path}`);
@@ -59,11 +60,9 @@ export class StatusVariable {
             `Nomad answered ${written.status} to writing ${this.path}${written.status === 403 ? ": deploy foundation, which grants that to the job" : ""}`,
           );
         return { before, after };
-      } catch (error) {
-        if (attempt === MAX_ATTEMPTS) throw error;
-        await new Promise((resolve) => setTimeout(resolve, this.pauseMs * attempt));
-      }
-    }
+      },
+      { attempts: MAX_ATTEMPTS, pauseMs: this.pauseMs },
+    );
   }
 
   private request(method: string, query: string, body?: string): Promise<HttpResponse> {
@@ -75,6 +74,7 @@ export class StatusVariable {
   }
 }
 
+/** Returns whether the alert was delivered. */
 export async function sendAlertWithRetries(
   { environment, namespace, alerts }: Pick<BackupSettings, "environment" | "namespace" | "alerts">,
   { alertSecrets }: ReportTaskCredentials,
@@ -82,7 +82,7 @@ export async function sendAlertWithRetries(
   severity: string,
   summary: string,
   items: BackupStatusItems,
-): Promise<void> {
+): Promise<boolean> {
   const body = {
     source: "gvfx-backup",
     environment,
@@ -93,15 +93,13 @@ export async function sendAlertWithRetries(
     summary,
     ...items,
   };
-  // Retry a failed delivery, because later runs do not repeat the alert.
-  for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
-    try {
-      return await sendAlert(alerts, alertSecrets, body);
-    } catch (error) {
-      log(
-        `the alert cannot be delivered${attempt < MAX_ATTEMPTS ? ", and is sent again" : ""}: ${describeError(error)}`,
-      );
-      if (attempt < MAX_ATTEMPTS) await new Promise((resolve) => setTimeout(resolve, pauseMs * attempt));
-    }
+  const onRetry = (error: unknown): void =>
+    log(`the alert cannot be delivered, and is sent again: ${describeError(error)}`);
+  try {
+    await retry(() => sendAlert(alerts, alertSecrets, body), { attempts: MAX_ATTEMPTS, pauseMs, onRetry });
+    return true;
+  } catch (error) {
+    log(`the alert cannot be delivered: ${describeError(error)}`);
+    return false;
   }
 }

@@ -1,6 +1,6 @@
-/** The rehearsal's last task: verifies the objects, deletes the restored copy, and publishes the outcome. */
-import { rmSync } from "node:fs";
+/** The rehearsal's `report` task: verifies the objects, and publishes the outcome. */
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import {
   REHEARSAL_JOB,
   REHEARSAL_STATUS_VARIABLE,
@@ -8,54 +8,61 @@ import {
   VERIFIED_FILE_PREFIX,
 } from "../../contracts/backup-rehearsal";
 import { describeError } from "../guardian/http";
+import { PagedFailure } from "./paged-failure";
 import { sendAlertWithRetries, StatusVariable, type ReportTaskCredentials } from "./publish";
 import { verifyRestoredObjects } from "./rehearsal-objects";
-import type { BackupRunFolder, BackupSettings, BackupStepContext } from "./run";
+import type { BackupRunFolder, BackupSettings, BackupStepContext, ReportContext } from "./run";
 import { replaceFileAtomically } from "./stream-files";
 
 const MAX_REASON_LENGTH = 400;
+const POLL_INTERVAL_MS = 500;
+/** Longer than the time between two rehearsals of a backup that fails. */
+const SAME_INCIDENT_MS = 86_400_000;
 
-export interface RehearsalSettings extends Pick<BackupSettings, "environment" | "namespace" | "alerts"> {
-  /** Mount path of the backup volume. */
-  volume: string;
-}
+export type RehearsalSettings = Pick<BackupSettings, "environment" | "namespace" | "alerts" | "volume">;
 
-type Verdict = { state: "passed"; recoveryPoint: string } | { state: "failed"; reason: string };
-/** `started` (interrupted) and `empty` say nothing about the backup. The next run repeats the rehearsal. */
-type Outcome = Verdict | { state: "started" | "empty" };
+/** `started` means that the rehearsal was killed. The next run repeats it. */
+type Verdict = { state: "passed"; recoveryPoint: string } | { state: "failed" | "started"; reason: string };
+/** An `empty` backup neither passes nor fails. */
+type Outcome = Verdict | { state: "empty" };
 
 export async function reportRehearsal(
   run: BackupRunFolder,
   settings: RehearsalSettings,
   access: ReportTaskCredentials,
-  context: BackupStepContext,
+  context: ReportContext,
 ): Promise<void> {
+  const verified = await Promise.race([verifyOnceRecovered(run, context.log), context.ended]);
+  await context.ended;
   const plan = run.readKeyValues("plan");
   if (!plan) return context.log("no rehearsal was due");
-  // Nomad restarts this task if it cannot publish. The copy is deleted by then, so the outcome is saved.
-  const saved = run.read("outcome");
-  const outcome: Outcome = saved ? JSON.parse(saved) : await decideOutcome(run, plan.previous, context.log);
-  rmSync(run.path("restored"), { recursive: true, force: true });
-  run.write("outcome", JSON.stringify(outcome));
+  const outcome = verified ?? describeEarlyEnd(run);
   context.log(`${plan.repository}: ${JSON.stringify(outcome)}`);
 
   const record = (prefix: string, line: string): Promise<void> =>
     replaceFileAtomically(join(settings.volume, prefix + plan.repository), [Buffer.from(`${line}\n`)]);
   if (outcome.state === "passed") await record(VERIFIED_FILE_PREFIX, plan.run);
-  if (outcome.state === "passed" || outcome.state === "failed")
-    await publishVerdict(outcome, plan, settings, access, context);
+  if (outcome.state !== "empty") await publishVerdict(outcome, plan, settings, access, context);
   // This comes last, so that a rehearsal whose verdict was not published is repeated.
   await record(REHEARSED_FILE_PREFIX, `${plan.began} ${plan.run} ${outcome.state}`);
 }
 
-/** @param previous the state in which the repository's previous rehearsal ended */
-async function decideOutcome(run: BackupRunFolder, previous: string, log: BackupStepContext["log"]): Promise<Outcome> {
+/** Waits until the `database` task has checked Postgres. That task then waits for the step file `outcome`. */
+async function verifyOnceRecovered(run: BackupRunFolder, log: BackupStepContext["log"]): Promise<Outcome> {
+  while (run.read("recovered") === undefined) await sleep(POLL_INTERVAL_MS);
+  const outcome = await verifyObjects(run, log);
+  run.write("outcome", JSON.stringify(outcome));
+  return outcome;
+}
+
+function describeEarlyEnd(run: BackupRunFolder): Verdict {
   const failure = run.read("failed")?.trim();
   if (failure) return { state: "failed", reason: failure };
-  if (run.read("recovered") === undefined)
-    return previous === "started"
-      ? { state: "failed", reason: "two rehearsals in a row were killed, for example at their memory limit" }
-      : { state: "started" };
+  const task = run.read("fetched") === undefined ? "fetch" : "database";
+  return { state: "started", reason: `${task}: it was killed or stopped, for example at its memory limit` };
+}
+
+async function verifyObjects(run: BackupRunFolder, log: BackupStepContext["log"]): Promise<Outcome> {
   try {
     const { isEmpty, problems, recoveryPoint } = await verifyRestoredObjects(run.path("restored"));
     if (isEmpty) return { state: "empty" };
@@ -76,28 +83,31 @@ async function publishVerdict(
 ): Promise<void> {
   const at = new Date(context.now()).toISOString();
   const results =
-    verdict.state === "failed"
+    verdict.state !== "passed"
       ? { LastFailure: at, Failure: verdict.reason.slice(0, MAX_REASON_LENGTH) }
       : {
           LastSuccess: at,
           RecoveryPoint: verdict.recoveryPoint,
           Seconds: String(Math.round(context.now() / 1000 - Number(began))),
         };
+  const subject = `the restore rehearsal from the ${repository === "s3" ? "off-site" : "local"} repository`;
+  const alert = (severity: string, summary: string): Promise<boolean> =>
+    sendAlertWithRetries(settings, access, context, severity, summary, { source: REHEARSAL_JOB, repository });
+  const paged = new PagedFailure(settings.volume, `rehearsal-${repository}`, SAME_INCIDENT_MS);
+  // A failure pages again only if its task or step differs. The details after those vary from run to run.
+  const isDelivered =
+    results.Failure === undefined ||
+    (await paged.page(results.Failure.split(": ", 2).join(), () =>
+      alert("critical", `${subject} failed: ${results.Failure}. See docs/guides/rehearsals.md`),
+    ));
+
   const variable = new StatusVariable({ ...settings, statusVariable: REHEARSAL_STATUS_VARIABLE }, access, context);
   const { before } = await variable.update((previous) => {
     const { [`${repository}Failure`]: _reason, [`${repository}LastFailure`]: _time, ...items } = previous;
     for (const [name, value] of Object.entries(results)) items[repository + name] = value;
     return { items };
   });
-
-  const subject = `the restore rehearsal from the ${repository === "s3" ? "off-site" : "local"} repository`;
-  const alert = (severity: string, summary: string): Promise<void> =>
-    sendAlertWithRetries(settings, access, context, severity, summary, { source: REHEARSAL_JOB, repository });
-  // A failure is alerted again only if its task or step differs. The details after those vary from run to run.
-  const [current, previous] = [results.Failure, before[`${repository}Failure`]].map((text) =>
-    text?.split(": ", 2).join(),
-  );
-  if (current === previous) return;
-  if (results.Failure === undefined) await alert("info", `${subject} passes again`);
-  else await alert("critical", `${subject} failed: ${results.Failure}. See docs/guides/rehearsals.md`);
+  if (!isDelivered) throw new Error("the failure has not reached the operator");
+  if (results.Failure === undefined && (paged.clear() || before[`${repository}Failure`] !== undefined))
+    await alert("info", `${subject} passes again`);
 }

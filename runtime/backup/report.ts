@@ -4,8 +4,9 @@
  */
 import { sendHeartbeat } from "../guardian/alert-destination";
 import { describeError, tryParseJson } from "../guardian/http";
+import { PagedFailure } from "./paged-failure";
 import { sendAlertWithRetries, StatusVariable, type BackupStatusItems, type ReportTaskCredentials } from "./publish";
-import type { BackupRunFolder, BackupStepContext, BackupSettings } from "./run";
+import type { BackupRunFolder, BackupSettings, ReportContext } from "./run";
 import {
   latestIsoTimestamp,
   newestRecoveryPoint,
@@ -16,6 +17,8 @@ import {
 /** A recovery point further ahead of this node's clock was left by a clock step. */
 const MAX_CLOCK_SKEW_MS = 120_000;
 const MAX_REASON_LENGTH = 400;
+/** Longer than a failing base backup takes, with its restarts. */
+const SAME_INCIDENT_MS = 4 * 3_600_000;
 /** Placeholder for a restic repository id that an earlier release did not record in the status. */
 const UNRECORDED_REPOSITORY_ID = "-";
 
@@ -53,7 +56,7 @@ export function computeRunOutcome(
     run.read("stream-warning"),
     copies ? run.read("copy-failed") : undefined,
   ];
-  if (!summary?.snapshot_id) {
+  if (!summary?.snapshot_id || run.read("maintaining") !== undefined) {
     // A backup run whose base backup failed may still have stored a restic snapshot of the backup stream, and copied it
     // to S3.
     const failure = failureReason(run);
@@ -162,48 +165,59 @@ function repositoryMismatchMessage(
 function failureReason(run: BackupRunFolder): string {
   const recordedFailure = run.read("failed")?.trim();
   if (recordedFailure) return recordedFailure.slice(0, MAX_REASON_LENGTH);
-  if (run.read("plan") === undefined)
-    return "the run ended before it stored anything: see the logs of the tasks restic and collect";
-  if (run.read("dumped") === undefined) return "the dump of Postgres did not finish: see the log of the task database";
-  if (run.read("collected") === undefined) return "the objects were not copied: see the log of the task collect";
-  return "the run was not stored: see the log of the task restic";
+  const killed = (when: string, task: string): string =>
+    `the run was killed or stopped ${when}: see the log of the task ${task}`;
+  if (run.read("maintaining") !== undefined) return killed("during the off-site copy, retention or check", "restic");
+  if (run.read("plan") === undefined) return killed("before it stored anything", "restic or collect");
+  if (run.read("dumped") === undefined) return killed("while it copied Postgres", "database");
+  if (run.read("collected") === undefined) return killed("while it copied the objects", "collect");
+  return killed("while it stored the base backup", "restic");
 }
 
-/** Updates the backup status, then sends any alerts and the heartbeat. Returns whether the run succeeded. */
+/**
+ * Waits for the run's end, then pages, updates the backup status, and sends the other alerts and the heartbeat.
+ * @throws Error if the page or the status was lost, so that the guardian reports the run
+ */
 export async function runReportStep(
   run: BackupRunFolder,
   settings: BackupSettings,
   access: ReportTaskCredentials,
-  runtime: BackupStepContext,
-): Promise<boolean> {
-  const status = new StatusVariable(settings, access, runtime);
-  const { before, after } = await status.update((items) =>
-    computeRunOutcome(run, items, { ...settings, now: runtime.now() }),
-  );
-  const { failure, warning } = after;
-  const failedBefore = (before.lastFailure ?? "") > (before.lastSuccess ?? "");
-  // Alert only on the first failure and on recovery. The guardian and the dead man's switch cover the time in between.
-  if (failure !== undefined && !failedBefore)
-    await sendAlertWithRetries(settings, access, runtime, "critical", `the backup failed: ${failure}`, after.items);
-  if (failure === undefined && failedBefore)
-    await sendAlertWithRetries(settings, access, runtime, "info", "the backup works again", after.items);
-  if (warning !== undefined && warning !== before.warning)
-    await sendAlertWithRetries(
-      settings,
-      access,
-      runtime,
-      "warning",
-      `the backup is incomplete: ${warning}`,
-      after.items,
-    );
-  if (failure === undefined && after.items.recoveryPoint !== before.recoveryPoint)
+  runtime: ReportContext,
+): Promise<void> {
+  await runtime.ended;
+  const compute = (items: BackupStatusItems): RunOutcome =>
+    computeRunOutcome(run, items, { ...settings, now: runtime.now() });
+  const alert = (severity: string, summary: string, { items }: RunOutcome): Promise<boolean> =>
+    sendAlertWithRetries(settings, access, runtime, severity, summary, items);
+  const warn = (outcome: RunOutcome): Promise<boolean> =>
+    alert("warning", `the backup is incomplete: ${outcome.warning}`, outcome);
+  // Page only on the first failure. The guardian and the dead man's switch cover the time until the recovery.
+  const paged = new PagedFailure(settings.volume, "backup", SAME_INCIDENT_MS);
+  const page = (outcome: RunOutcome): Promise<boolean> =>
+    paged.page("", () => alert("critical", `the backup failed: ${outcome.failure}`, outcome));
+
+  const local = compute({});
+  let isDelivered = local.failure === undefined || (await page(local));
+  const { before, after } = await new StatusVariable(settings, access, runtime)
+    .update(compute)
+    .catch(async (error: unknown) => {
+      if (local.warning !== undefined) await warn(local);
+      throw error;
+    });
+  const { failure, warning, items } = after;
+  // Only the previous status reveals a changed repository.
+  if (failure !== undefined && local.failure === undefined) isDelivered = await page(after);
+  if (failure === undefined && (paged.clear() || (before.lastFailure ?? "") > (before.lastSuccess ?? "")))
+    await alert("info", "the backup works again", after);
+  if (warning !== undefined && warning !== before.warning) await warn(after);
+  if (failure === undefined && items.recoveryPoint !== before.recoveryPoint)
     await sendHeartbeat(settings.alerts, access.alertSecrets).catch((error) =>
       runtime.log(`the dead man's heartbeat cannot be sent: ${describeError(error)}`),
     );
   runtime.log(
     failure === undefined
-      ? `stored as ${after.items.snapshot}, recovery point ${after.items.recoveryPoint}${warning ? `; ${warning}` : ""}`
+      ? `stored as ${items.snapshot}, recovery point ${items.recoveryPoint}${warning ? `; ${warning}` : ""}`
       : `failed: ${failure}`,
   );
-  return failure === undefined;
+  if (!isDelivered) throw new Error("the failure has not reached the operator");
 }

@@ -30,6 +30,8 @@ export interface BackupSettings {
   copies: boolean;
   /** Path of the Nomad variable that holds the backup status. */
   statusVariable: string;
+  /** Mount path of the backup volume. */
+  volume: string;
   alerts: DestinationSettings;
 }
 
@@ -51,6 +53,11 @@ export interface BackupStepContext {
   now: () => number;
   log: (message: string) => void;
   pauseMs?: number;
+}
+
+export interface ReportContext extends BackupStepContext {
+  /** Resolves when Nomad stops the `report` task, which it does once the run's other tasks have ended. */
+  ended: Promise<void>;
 }
 
 /** The folder shared by the tasks of one backup run. Tasks report their results as step files in `steps/`. */

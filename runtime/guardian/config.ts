@@ -34,6 +34,10 @@ export interface GuardianConfig {
   keys: { workerOwner: string; workerLease: string; traffic: string; claims: string; tradingHalt: string };
   /** Nomad variable path prefix for the guardian's ledger entries. */
   ledger: string;
+  /** Age at which routine ledger entries are deleted. */
+  ledgerRetentionMs: number;
+  /** Severity of a failed run that has not reported itself, by periodic job. */
+  periodicJobs: Readonly<Record<string, string>>;
   /** Health check URL of the legacy API. Omitted once legacy is retired. */
   legacyHealthUrl?: string;
   alerts: AlertSettings;

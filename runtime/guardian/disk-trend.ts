@@ -6,7 +6,10 @@ import { DISKS, type Disk, type DiskUsage } from "../../contracts/disk-usage";
 import { parsePastTime } from "./clock-skew";
 import { tryParseJson } from "./http";
 
+export const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
+/** A recent rate counts only if it fills the disk within this many days. Until then, it may be an import. */
+const SUDDEN_GROWTH_DAYS = 2;
 /** Finished cycles needed for a forecast: five changes, of which two can be an import. */
 const MIN_CYCLES = 6;
 /** Finished cycles that are kept. With more, the forecast would take longer to follow a new rate. */
@@ -17,7 +20,7 @@ const OUTLIERS = 2;
 const STALE_AFTER_MS = 15 * 60_000;
 
 export const DISK_ALERT_DAYS = 14;
-export const DISK_GUIDE = "docs/guides/disk-space.md";
+export const DISK_FIX = "set or shorten marketDataRetention, or enlarge the disk (docs/guides/disk-space.md)";
 export const DISK_TITLES = { data: "Postgres and object store volumes", backup: "backup volume" } as const;
 
 export interface DiskLimits {
@@ -46,8 +49,9 @@ export function parseDiskUsage(text: string | undefined, node: string): DiskUsag
   const isValid =
     usage?.node === node &&
     [usage.totalBytes, usage.freeBytes].every(Number.isFinite) &&
-    Array.isArray(usage.peaks) &&
-    usage.peaks.every((peak) => Number.isFinite(peak?.[0]) && Number.isFinite(peak[1]));
+    [usage.peaks, usage.hourlyPeaks ?? []].every(
+      (peaks) => Array.isArray(peaks) && peaks.every((peak) => Number.isFinite(peak?.[0]) && Number.isFinite(peak[1])),
+    );
   return isValid ? usage : undefined;
 }
 
@@ -90,12 +94,18 @@ function forecastDisk(
     return { state: "unmeasured", text: `no current measurement; the last is dated ${measuredAt}` };
   const free = `${formatGibibytes(freeBytes)} free`;
   if (freeBytes < minFreeBytes) return { state: "full", freeBytes, daysUntilFull: 0, text: `full (${free})` };
+  // The unfinished cycle may not have reached its peak, so the previous one counts too.
+  const freeAtPeak = Math.max(0, totalBytes - Math.max(...peaks.slice(-2).map(([, used]) => used)));
+  const sudden = findSuddenGrowth(usage, freeBytes - reserveBytes, freeAtPeak - reserveBytes);
+  if (sudden) {
+    const rate = `${formatGibibytes(sudden.growthBytesPerDay)} a day`;
+    const text = `full within ${sudden.daysUntilFull + 1} d at the recent ${rate} (${free})`;
+    return { ...sudden, state: "growing", freeBytes, text };
+  }
   const finished = peaks.slice(0, -1);
   if (finished.length < MIN_CYCLES)
     return { state: "not-enough-history", freeBytes, text: `not enough history for a forecast (${free})` };
 
-  // The unfinished cycle may not have reached its peak, so the previous one counts too.
-  const freeAtPeak = Math.max(0, totalBytes - Math.max(...peaks.slice(-2).map(([, used]) => used)));
   const growthBytesPerDay = estimateDailyGrowth(finished);
   const known = { freeBytes, growthBytesPerDay };
   const space = `${free}, ${formatGibibytes(freeAtPeak)} at the last peak, ${formatGibibytes(reserveBytes)} reserved`;
@@ -108,11 +118,31 @@ function forecastDisk(
   return { ...known, state: "growing", daysUntilFull, text: `full in ${when} (${space})` };
 }
 
+/** Finds growth that fills the disk before the daily trend follows it: over the last hours, or in two cycles in a row. */
+function findSuddenGrowth(
+  { peaks, hourlyPeaks = [] }: DiskUsage,
+  roomNow: number,
+  roomAtPeak: number,
+): { growthBytesPerDay: number; daysUntilFull: number } | undefined {
+  const hours = hourlyPeaks.slice(0, -1);
+  const [unfinished = 0, last = 0, beforeLast = 0] = listDailyRates(peaks).reverse();
+  return [
+    [hours.length < MIN_CYCLES ? 0 : estimateDailyGrowth(hours), roomNow],
+    [Math.min(last, Math.max(unfinished, beforeLast)), roomAtPeak],
+  ]
+    .filter(([rate]) => rate > 0)
+    .map(([rate, room]) => ({ growthBytesPerDay: rate, daysUntilFull: Math.max(0, Math.floor(room / rate)) }))
+    .find(({ daysUntilFull }) => daysUntilFull < SUDDEN_GROWTH_DAYS);
+}
+
+const listDailyRates = (peaks: DiskUsage["peaks"]): number[] =>
+  peaks
+    .slice(1)
+    .map(([start, used], previous) => (used - peaks[previous][1]) / ((start - peaks[previous][0]) / DAY_MS));
+
 /** Returns the trimmed mean of the changes between consecutive peaks, in bytes per day. */
 function estimateDailyGrowth(peaks: DiskUsage["peaks"]): number {
-  const rates = peaks
-    .slice(1)
-    .map(([start, used], previous) => (used - peaks[previous][1]) / ((start - peaks[previous][0]) / DAY_MS))
+  const rates = listDailyRates(peaks)
     .sort((a, b) => a - b)
     .slice(OUTLIERS, -OUTLIERS);
   return Math.round(rates.reduce((sum, rate) => sum + rate, 0) / rates.length);

@@ -14,10 +14,13 @@ import { DuplicateWorkerGuard } from "./duplicate-workers";
 import type { IncidentNotifier } from "./incident";
 import { JobRepairs } from "./job-repairs";
 import { CutoverLedgerWriter } from "./ledger";
+import { LedgerRetention } from "./ledger-retention";
 import type { MetricsSnapshot } from "./metrics";
+import { NomadJobsClient } from "./nomad-jobs";
 import { HealthObserver } from "./observer";
 import { OutageMonitor } from "./outages";
 import { PrometheusAlertForwarder } from "./prometheus-alerts";
+import { PeriodicRunMonitor } from "./run-monitor";
 import { StorageMonitor } from "./storage-monitor";
 import { SwitchTracker } from "./switch-tracker";
 import { TradingHaltEnforcer } from "./trading-halt";
@@ -41,6 +44,8 @@ export class Guardian {
   private readonly outages: OutageMonitor;
   private readonly backupStream: BackupStreamMonitor;
   private readonly storage: StorageMonitor;
+  private readonly runs: PeriodicRunMonitor;
+  private readonly ledgerRetention: LedgerRetention;
   private readonly rollback: AutoRollback;
   private readonly triggers: TriggerEvaluator;
   private readonly jobRepairs: JobRepairs;
@@ -110,6 +115,11 @@ export class Guardian {
       (...alert) => this.alert(...alert),
       silenceExplained,
     );
+    const nomad = new NomadJobsClient(access.nomad, settings.namespace);
+    this.runs = new PeriodicRunMonitor(settings.periodicJobs, nomad, runtime, (...alert) =>
+      this.alert("failed-run", ...alert),
+    );
+    this.ledgerRetention = new LedgerRetention(settings, nomad, runtime);
     this.rollback = new AutoRollback(this.observer, runtime, (...alert) => this.alert(...alert), this.ledger);
     this.triggers = new TriggerEvaluator(
       settings,
@@ -219,6 +229,8 @@ export class Guardian {
     void this.backup.check();
     void this.backupStream.check();
     void this.storage.check();
+    void this.runs.check();
+    void this.ledgerRetention.pruneIfDue();
     await this.samples.readIngestion(fresh);
   }
 

@@ -129,15 +129,16 @@ export class NomadJobsClient {
     return body;
   }
 
-  async send(method: string, path: string, what: string, body: object): Promise<void> {
+  async send(method: string, path: string, what: string, body?: object): Promise<void> {
     const { status } = await this.request(method, path, JSON.stringify(body));
-    if (status !== 200) throw new Error(`${method} ${what} answered ${status}${permissionHint(status)}`);
+    if (status !== 200 && status !== 204)
+      throw new Error(`${method} ${what} answered ${status}${permissionHint(status)}`);
   }
 
   private request(method: string, path: string, body?: string): Promise<HttpResponse> {
     const { socketPath, address, token } = this.nomad;
     return sendHttpRequest(
-      `${socketPath ? "http://localhost" : address}${path}?namespace=${encodeURIComponent(this.namespace)}`,
+      `${socketPath ? "http://localhost" : address}${path}${path.includes("?") ? "&" : "?"}namespace=${encodeURIComponent(this.namespace)}`,
       {
         method,
         headers: { "x-nomad-token": token },

@@ -9,7 +9,7 @@ import {
   assessDiskTrends,
   describeDiskTrend,
   DISK_ALERT_DAYS,
-  DISK_GUIDE,
+  DISK_FIX,
   isFullSoon,
   type DiskLimits,
   type DiskTrend,
@@ -84,7 +84,7 @@ export class StorageMonitor {
         continue;
       }
       this.resolve("disk", unmeasured, `the ${disk} disk is measured again`);
-      if (isFullSoon(trend)) this.warn("disk", filling, `${summary}. Fix: see ${DISK_GUIDE}`);
+      if (isFullSoon(trend)) this.warn("disk", filling, `${summary}. Fix: ${DISK_FIX}`);
       else if (daysUntilFull > DISK_RESOLVE_DAYS) this.resolve("disk", filling, summary);
     }
   }

@@ -1,9 +1,10 @@
 /** Runs a step of the bundled backup program in a child process, and provides test settings and secrets for it. */
 import { spawn } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { bundleFile } from "../../../constructs/jobs/runtime-bundle.cjs";
 import type { BackupSettings } from "../../../runtime/backup/run";
+import { waitUntil } from "../../wait";
 import type { RunFolder } from "./run-folder";
 
 const ROOT = join(__dirname, "..", "..", "..");
@@ -31,20 +32,24 @@ export function testSettings(url: string, changes: Partial<BackupSettings> = {})
     dataNode: "server-1",
     backupNode: "server-2",
     copies: false,
+    volume: "",
     statusVariable: "gvfx/backup/status",
     alerts: { destination: `${url}/alerts`, deadManUrl: `${url}/heartbeat` },
     ...changes,
   };
 }
 
+/** @param otherTasks runs while a `report` task waits. That task then gets its stop signal, as from Nomad */
 export async function runStep(
   step: string,
   folder: RunFolder,
   settings: BackupSettings,
   env: Readonly<Record<string, string>> = {},
+  otherTasks?: () => Promise<void>,
 ): Promise<{ status: number | null; output: string }> {
   const file = join(folder.root, "settings.json");
-  writeFileSync(file, JSON.stringify(settings));
+  writeFileSync(file, JSON.stringify({ ...settings, volume: settings.volume || folder.root }));
+  rmSync(join(folder.steps, "reporting"), { force: true });
   const child = spawn(process.execPath, [bundleFile(ROOT, "backup"), step, file], {
     env: {
       NOMAD_ALLOC_DIR: join(folder.root, "alloc"),
@@ -58,7 +63,16 @@ export async function runStep(
   let output = "";
   for (const stream of [child.stdout, child.stderr])
     stream.setEncoding("utf8").on("data", (text: string) => (output += text));
-  return new Promise((resolve) => child.once("close", (status) => resolve({ status, output })));
+  const closed = new Promise<number | null>((resolve) => child.once("close", resolve));
+  if (step === "report" || step === "rehearsal")
+    try {
+      const isReady = () => folder.readStep("reporting") !== undefined || child.exitCode !== null;
+      await waitUntil(isReady, "the report task", { ms: 20_000, everyMs: 20 });
+      await otherTasks?.();
+    } finally {
+      child.kill("SIGTERM");
+    }
+  return { status: await closed, output };
 }
 
 /** Writes the step file `dumped`, as the `database` task does after a successful Postgres dump. */

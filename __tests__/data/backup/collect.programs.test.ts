@@ -14,6 +14,9 @@ import { writeDumpResult, runStep, SECRETS, testSettings } from "./bundled-progr
 import { RunFolder } from "./run-folder";
 import { ServicesDouble } from "./services-double";
 
+// A snapshot that fails is retried for three seconds.
+jest.setTimeout(30_000);
+
 const sha256 = (text: string) => createHash("sha256").update(text).digest("hex");
 const BEFORE_DUMP = "2026-01-01T11:00:00.000Z";
 const DURING_DUMP = "2026-01-01T12:00:05.000Z";
@@ -41,6 +44,12 @@ const collect = (changes: Partial<BackupSettings> = {}, env: Readonly<Record<str
 const localPath = (path: string) => join(folder.data, path.slice(RUN_FOLDER.length + 1));
 const manifest = () => parseBackupManifest(readFileSync(localPath(BACKUP_PATHS.manifest), "utf8"));
 const objectPath = (bucket: string, key: string) => join(localPath(BACKUP_PATHS.objects), bucket, key);
+
+test("a snapshot whose connection is reset once causes no warning", async () => {
+  services.consulResets = 1;
+  await collect();
+  expect([manifest().cluster.consul.taken, folder.readStep("warnings")]).toEqual([true, ""]);
+});
 
 test("records the image and its collation version, if the dump reports them", async () => {
   const dumped = folder.readStep("dumped")!.trim();

@@ -2,7 +2,8 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { BackupStatus } from "../../../contracts/backup";
-import type { BackupSettings } from "../../../runtime/backup/run";
+import { runReportStep } from "../../../runtime/backup/report";
+import { BackupRunFolder, type BackupSettings } from "../../../runtime/backup/run";
 import { writeDumpResult, runStep, SECRETS, testSettings } from "./bundled-program";
 import { RunFolder } from "./run-folder";
 import { ServicesDouble } from "./services-double";
@@ -12,18 +13,21 @@ jest.setTimeout(20_000);
 
 let services: ServicesDouble;
 let folder: RunFolder;
+let volume: RunFolder;
 beforeEach(async () => {
   services = new ServicesDouble();
   await services.start();
   folder = new RunFolder();
+  volume = new RunFolder();
 });
 afterEach(async () => {
   folder.remove();
+  volume.remove();
   await services.stop();
 });
 
 const report = (changes: Partial<BackupSettings> = {}) =>
-  runStep("report", folder, testSettings(services.url, changes));
+  runStep("report", folder, testSettings(services.url, { volume: volume.root, ...changes }));
 const status = () => services.variable?.Items as (BackupStatus & Record<string, string>) | undefined;
 const RECOVERY_POINT = "2026-01-01T12:00:00Z";
 
@@ -122,7 +126,6 @@ test("a failure alerts once with its reason, keeps the last success and sends no
       source: "gvfx-backup",
       severity: "critical",
       summary: "the backup failed: database: pg_basebackup: the server went away",
-      recoveryPoint: RECOVERY_POINT,
     }),
   ]);
   expect(services.heartbeats).toHaveLength(1);
@@ -138,6 +141,7 @@ test.each<[string, (folder: RunFolder) => void, RegExp]>([
   ["nothing was dumped", () => undefined, /log of the task database/],
   ["nothing was collected", (run) => writeDumpResult(run), /log of the task collect/],
   ["nothing was stored", (run) => (writeDumpResult(run), run.write("steps/collected", "x")), /log of the task restic/],
+  ["retention did not end", (run) => (writeStoredRun(), run.write("steps/maintaining", "")), /retention/],
 ])("reports a run that was killed before it recorded a reason: %s", async (_what, arrange, expected) => {
   folder.write("steps/plan", "backup=base\n");
   arrange(folder);
@@ -310,4 +314,33 @@ test("planted: an alert whose first delivery is rejected is sent again", async (
     "the alert cannot be delivered, and is sent again: the destination answered 503",
   );
   expect(services.alerts).toHaveLength(1);
+});
+
+describe("a failed run whose report meets a fault", () => {
+  const reportWithoutPauses = () =>
+    runReportStep(
+      new BackupRunFolder(folder.data),
+      testSettings(services.url, { volume: volume.root }),
+      { nomad: { address: services.url, token: SECRETS.NOMAD_TOKEN }, alertSecrets: SECRETS },
+      { now: Date.now, log: () => undefined, pauseMs: 0, ended: Promise.resolve() },
+    );
+  beforeEach(() => void folder.write("steps/failed", "database: it is corrupt\n"));
+
+  test("pages once, before any request to a Nomad that rejects its identity, and is resolved later", async () => {
+    services.isAllocationTerminal = true;
+    for (let n = 0; n < 2; n++) await expect(reportWithoutPauses()).rejects.toThrow("500");
+    expect(services.requests[0]).toBe("POST /alerts");
+    services.isAllocationTerminal = false;
+    writeStoredRun();
+    await reportWithoutPauses();
+    expect(services.alerts.map(({ severity }) => severity)).toEqual(["critical", "info"]);
+  });
+
+  test("is recorded while the alert destination is down, and the next run pages", async () => {
+    services.refusedAlerts = 5;
+    await expect(reportWithoutPauses()).rejects.toThrow("has not reached the operator");
+    expect([status()?.failure, services.alerts]).toEqual(["database: it is corrupt", []]);
+    await reportWithoutPauses();
+    expect(services.alerts).toMatchObject([{ severity: "critical" }]);
+  });
 });

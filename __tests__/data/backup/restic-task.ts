@@ -96,8 +96,8 @@ export class ResticTask {
   /**
    * Runs the `restic` task to completion. A second call without `nextRun()` simulates a restart within the same run.
    */
-  start(env: Readonly<Record<string, string>> = {}, { databaseAnswers = true } = {}) {
-    this.folder.write("steps/cluster", "");
+  start(env: Readonly<Record<string, string>> = {}, { databaseAnswers = true, nomadRevision = "" } = {}) {
+    this.folder.write("steps/cluster", nomadRevision);
     if (databaseAnswers && !existsSync(join(this.folder.steps, "dumped"))) {
       writeDumpResult(this.folder, new Date().toISOString().replace(/\.\d+/, ""));
       this.folder.write("steps/collected", "");

@@ -55,6 +55,21 @@ describeUnless(resticMissing(), "a run beside a stream", () => {
     expect([run(), base(), folder.readStep("stream")]).toEqual(["base", "run-1", `${receiver.id}\n`]);
   });
 
+  test("stores Nomad's snapshot only if its revision is new or unknown, or the stored file cannot be used", () => {
+    receiver = new ReceiverDouble(task.volume);
+    run();
+    const store = (nomadRevision: string, content: string, env = {}) => {
+      task.nextRun();
+      const file = folder.write("cluster/nomad.snap", content);
+      expect(task.start(env, { nomadRevision })).toMatchObject({ status: 0 });
+      return task.restic(task.local, "dump", JSON.parse(folder.readStep("stored")!).snapshot_id, file).stdout;
+    };
+    expect(["", "", "a", "a", "a", "b"].map((revision, n) => store(revision, `${n}`)).join("")).toBe("012225");
+    expect(store("b", "6", intercept("*dump*", "echo partial; exit 1"))).toBe("6");
+    // The run falls back to a base backup, whose manifest names the new file.
+    expect(store("b", "7", intercept("*gvfx-stream*", "exit 1"))).toBe("7");
+  });
+
   test("takes a base, then stores only what changed, then a new base without a gap; S3 catches up", () => {
     receiver = new ReceiverDouble(task.volume);
     receiver.addMirroredObject("1-old", 600);

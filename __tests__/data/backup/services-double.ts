@@ -33,6 +33,10 @@ export class ServicesDouble {
   variable: { Items: Record<string, string>; ModifyIndex: number } | undefined;
   /** Number of upcoming writes to the Nomad variable that fail with a check-and-set conflict. */
   conflicts = 0;
+  /** Whether the servers know that the allocation has ended. Nomad then rejects its identity. */
+  isAllocationTerminal = false;
+  /** Number of upcoming requests for Consul's snapshot whose connection is reset. */
+  consulResets = 0;
   /** Number of upcoming alerts to reject with status 503. */
   refusedAlerts = 0;
   readonly alerts: Record<string, string>[] = [];
@@ -71,6 +75,8 @@ export class ServicesDouble {
       return send(202, "");
     }
     if (url.pathname === "/heartbeat") return (void this.heartbeats.push(req.headers.authorization), send(200, ""));
+    if (this.isAllocationTerminal && req.headers["x-nomad-token"]) return send(500, "allocation is terminal");
+    if (url.pathname === "/v1/snapshot" && this.consulResets-- > 0) return void req.socket.destroy();
     if (url.pathname.startsWith("/v1/var/"))
       return token("x-nomad-token", "nomad-secret")
         ? this.handleVariableRequest(req.method!, url, body, send)

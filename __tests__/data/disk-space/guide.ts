@@ -1,10 +1,21 @@
-/** Reads docs/guides/disk-space.md, so that tests run its own text. */
+/** The guide's text, and the trim job's task. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { trimJob } from "../../../constructs/jobs/trim";
+import { quoted } from "../../../contracts/shell";
+import { everything, pinned } from "../../jobs/worked-example";
+
+const [task] = trimJob(everything, pinned).group.tasks;
+const { PGHOST: _host, PGPORT: _port, ...variables } = task.env!;
 
 export const GUIDE = readFileSync(join(__dirname, "../../../docs/guides/disk-space.md"), "utf8");
-/** The shell command that the guide runs in Postgres's container. */
-export const TRIM_COMMAND = /```sh\nnpm run gvfx -- exec gvfx-postgres --task postgres -- (.*?)```/s.exec(GUIDE)![1];
-export const TRIM_KEEPS_DAYS = Number(/interval '(\d+) days'/.exec(TRIM_COMMAND)![1]);
+/** The task's script and variables, for the server at PGHOST and PGPORT. */
+export const TRIM_COMMAND = [
+  ...Object.entries({ ...variables, PGUSER: "postgres", APP_DB_PASSWORD: "" }).map(
+    ([name, value]) => `export ${name}=${quoted(value)}`,
+  ),
+  task.templates![1].data,
+].join("\n");
+export const TRIM_KEEPS_DAYS = everything.marketDataRetention!.hours / 24;
 /** Creates the tables that the command trims, and procedures that fill them. */
 export const MARKET_DATA_SQL = readFileSync(join(__dirname, "market-data.sql"), "utf8");

@@ -1,4 +1,4 @@
-/** Runs the guide's trim on a real Postgres. The app's tables are doubles. */
+/** Runs the trim job's script on a real Postgres. The app's tables are doubles. */
 import { spawnSync } from "node:child_process";
 import { APP_DATABASE, WAL_SLOT } from "../../../constructs/jobs/postgres";
 import { FEED_RECORDS } from "../../../contracts/markets";
@@ -31,15 +31,16 @@ describeUnless(postgresMissing(), "trimming market data", () => {
 
   test("deletes the old rows only, keeps candles, and makes the space reusable", () => {
     ingest(29.9, 20);
+    ingest(0.05, 0);
     const recent = counts();
     ingest(50, 30.1);
     const pages = () => Number(sql(`SELECT pg_relation_size('${orderbook.table}') / 8192`));
     const before = pages();
     expect(before).toBeGreaterThan(1000);
-    expect(trim()).toMatchObject({ status: 0, stderr: "" });
+    expect(trim()).toMatchObject({ status: 0 });
     expect(counts()).toEqual(recent);
     expect(sql("SELECT count(*) FROM bingx_candles")).toBe("112");
-    ingest(19, 0);
+    ingest(19, 0.1);
     expect(pages()).toBe(before);
   });
 
@@ -54,5 +55,11 @@ describeUnless(postgresMissing(), "trimming market data", () => {
     sql(`SELECT pg_replication_slot_advance('${WAL_SLOT}', pg_current_wal_lsn())`);
     expect(trim().status).toBe(0);
     expect(counts()).toEqual(recent);
+  });
+
+  test("keeps the history of a feed that has stopped, and skips a table that the app has not created", () => {
+    sql(`UPDATE ${ticker.table} SET ${ticker.time} = ${ticker.time} - interval '1 year'; DROP TABLE ${trades.table}`);
+    const before = sql(`SELECT count(*) FROM ${ticker.table}`);
+    expect([trim().status, sql(`SELECT count(*) FROM ${ticker.table}`)]).toEqual([0, before]);
   });
 });

@@ -7,9 +7,17 @@ const job = backupRehearsalJob(environment, pinned);
 
 test("a rehearsal stays off the data node, and runs one throttled task at a time", () => {
   expect(job.group.constraints).toContainEqual(notOnNode(environment.dataPlane.node));
-  expect(job.group.tasks.map(({ hook }) => hook)).toEqual(["prestart", undefined, "poststop"]);
-  for (const task of renderJob(job).TaskGroups[0].Tasks)
-    expect(task).toMatchObject({ Config: { cpu_hard_limit: true }, Resources: { CPU: 500, MemoryMaxMB: 1024 } });
+  expect(job.group.tasks.map(({ hook }) => hook)).toEqual(["prestart", undefined, "prestart", "poststop"]);
+  expect(renderJob(job).TaskGroups[0].Tasks.slice(0, 3)).toMatchObject(
+    [500, 500, 250].map((CPU) => ({ Config: { cpu_hard_limit: true }, Resources: { CPU, MemoryMaxMB: 1024 } })),
+  );
+});
+
+test("the restored copy is deleted however the run ends", () => {
+  expect(job.group.tasks[3]).toMatchObject({
+    hook: "poststop",
+    entrypoint: ["/bin/rm", "-rf", "/alloc/data/restored"],
+  });
 });
 
 test("the task that runs restored data has neither secrets nor the backup volume", () => {

@@ -1,6 +1,6 @@
 /** Runs the rehearsal job's three tasks as Nomad would, with real programs and a double of gosu. */
 import { execFile } from "node:child_process";
-import { chmodSync, existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { backupRehearsalJob } from "../../../constructs/jobs/backup-rehearsal";
@@ -30,7 +30,7 @@ export async function runRehearsalJob(volume: string, url: string, { env, killed
   writeFileSync(join(local, "gosu"), GOSU_DOUBLE, { mode: 0o755 });
   writeFileSync(join(local, "key"), KEY);
   if (freeMib) writeFileSync(join(local, "df"), `#!/bin/sh\necho; echo disk 0 0 ${freeMib * 1024}\n`, { mode: 0o755 });
-  try {
+  const runScripts = async () => {
     for (const task of killed ? [FETCH] : [FETCH, DATABASE]) {
       for (const { destination, data } of task.templates!)
         if (destination.startsWith("local/")) writeFileSync(join(run.root, destination), data);
@@ -51,9 +51,10 @@ export async function runRehearsalJob(volume: string, url: string, { env, killed
         },
       });
     }
+  };
+  try {
     const settings = { ...testSettings(url), volume };
-    expect(await runStep("rehearsal", run, settings)).toMatchObject({ status: 0 });
-    expect(existsSync(join(run.data, "restored"))).toBe(false);
+    expect(await runStep("rehearsal", run, settings, {}, runScripts)).toMatchObject({ status: 0 });
     return /repository=(\w+)/.exec(run.readStep("plan") ?? "")?.[1];
   } finally {
     run.remove();

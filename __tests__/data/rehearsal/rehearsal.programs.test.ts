@@ -200,12 +200,12 @@ describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not 
     expect(severities()).toEqual(["critical"]);
   });
 
-  test("that is killed has no verdict the first time, and fails the second time", async () => {
+  test("that is killed pages once, and is repeated by the next run", async () => {
     store();
     await rehearse({ killed: true });
-    expect(status()).toBeUndefined();
-    await rehearse({ killed: true });
-    expect(status()!.localFailure).toMatch(/killed/);
+    expect(status()!.localFailure).toMatch(/^database: .*killed/);
+    expect(await rehearse({ killed: true })).toBe("local");
+    expect(services.alerts).toMatchObject([{ severity: "critical" }]);
   });
 
   test("waits for the first backup, but fails if a verified repository has vanished", async () => {

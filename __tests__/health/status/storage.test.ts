@@ -46,7 +46,9 @@ async function collect({ results = {}, runs = {}, disks = {}, node = "ready", s3
   };
   const none = { value: [] };
   return assembleStatus("production", platform, help, NOW, {
-    storage: { value: await readStorageStatus(env, { variable: async (path) => variables[path] }, NOW) },
+    storage: {
+      value: await readStorageStatus(env, { variable: async (path) => variables[path], lastRuns: async () => [] }, NOW),
+    },
     continuousBackup: { value: { state: "streaming" } },
     kit: { state: "current", changed: [], text: "current" },
     backup: none,
@@ -77,7 +79,7 @@ test("a filling disk and a failed rehearsal are problems for status, but not for
   expect(status.storage).toMatchObject({ value: { disks: [{ daysUntilFull: 14 }, { state: "steady" }] } });
   expect(status.problems[1]).toEqual({
     what: expect.stringMatching(/Postgres.*server-1: full in 14 d/),
-    help: "docs/guides/disk-space.md",
+    help: expect.stringMatching(/marketDataRetention.*disk-space.md/),
   });
   expect(findDeployProblems(status, help).map(({ what }) => what)).toEqual(["not checked: the lease"]);
 });

@@ -20,7 +20,7 @@ if [ "$mode" = prepare ] && [ -z "$former" ]; then
 fi
 [ "$mode" != turn ] || [ -z "$former" ] ||
   fail "runs its former Nomad agent again, so nothing was changed. Fix: to adopt the cluster again, see docs/guides/adopt.md"
-if [ "$mode" = start ] && [ -z "$former" ] && systemctl is-active --quiet nomad && formed; then
+if [ "$mode" = start ] && [ -z "$former" ] && systemctl is-active --quiet nomad && formed && ! has_invalid_certificate; then
   say "is already in its cluster; changes wait for the rolling restart"
   exit 0
 fi
@@ -53,6 +53,17 @@ if [ -z "$former" ] && out_of_date nomad "$nomad_version"; then restart_nomad=ye
 
 # Only restarting a voter can break quorum. Before the first election there are no voters.
 if [ "$restart_nomad" = yes ] && systemctl is-active --quiet nomad && serves; then await_spare; fi
+
+: >"$work/replicas"
+if [ "$restart_nomad" = yes ] || tailscale_is_old || { [ "$existing_consul" != yes ] && out_of_date consul "$consul_version"; }; then
+  [ "$mode" != turn ] || count_replicas
+fi
+prioritize_tailscaled
+if [ "$mode" = turn ] && tailscale_is_old; then
+  await_spare
+  upgrade_tailscale
+  await_whole "$stable"
+fi
 
 mkdir -p "$nomad_data"
 [ "$adopt" = no ] || mkdir -p "$adopted_config"
@@ -102,6 +113,15 @@ write_files nomad
 systemctl daemon-reload
 systemctl enable --quiet nomad
 
+if files_of gvfx-image-gc >/dev/null && out_of_date gvfx-image-gc 1; then
+  write_files gvfx-image-gc
+  systemctl daemon-reload
+  systemctl enable --quiet gvfx-image-gc
+  systemctl restart gvfx-image-gc ||
+    fail "gvfx-image-gc did not start. On this node: journalctl -u gvfx-image-gc -n 50. Then deploy foundation again"
+  remember gvfx-image-gc 1
+fi
+
 if [ "$restart_nomad" = yes ]; then
   say "restarts nomad"
   (umask 022 && systemctl restart nomad) || fail "Nomad did not start. On this node: journalctl -u nomad -n 50. Then deploy foundation again"
@@ -115,9 +135,11 @@ if [ "$mode" = start ]; then
 elif [ "$restart_nomad" = yes ]; then
   await_whole "$stable"
   await_registered
+  await_replicas
   say "restarted, in a healthy cluster of $servers"
 else
   await_whole 0
   await_registered
+  await_replicas
   say "up to date, in a healthy cluster of $servers"
 fi

@@ -41,6 +41,12 @@ serves() {
   [ "$(voters "$address")" -ne 0 ]
 }
 
+# Succeeds if the local server's certificate is rejected, as when it has expired. Its peers reject it too.
+has_invalid_certificate() {
+  get --output /dev/null "https://$address:$http_port/v1/status/peers?stale" && return 1
+  [ $? = 60 ]
+}
+
 # Prints why the cluster cannot currently tolerate the loss of a server, or nothing if it can.
 shortage() {
   leader=$(get "https://$address:$http_port/v1/status/leader" | tr -d '"')

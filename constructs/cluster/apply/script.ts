@@ -2,7 +2,7 @@
 import { posix } from "node:path";
 import { quoted } from "../../../contracts/shell";
 import { NOMAD_SERVER_SERVICE } from "../../../contracts/identity";
-import { CLUSTER_PORTS } from "../../../contracts/services";
+import { CLUSTER_PORTS, PLATFORM_SERVICES } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { hostVolume, VOLUME_JOBS } from "../../../contracts/volumes";
 import type { Environment } from "../../../environments/schema";
@@ -151,6 +151,9 @@ export function applySettings(
     consul_ca_copy: root + consul.ca,
     egress_program: root + EGRESS_PROGRAM,
     egress_unit: root + EGRESS_UNIT,
+    tailscaled_drop_in: `${root}${UNITS}/tailscaled.service.d/10-gvfx-priority.conf`,
+    tailscale_version: node.role === "witness" && env.vultr.enabled ? env.versions.tailscale : "",
+    platform_services: PLATFORM_SERVICES.join(" "),
     http_port: `${CLUSTER_PORTS.nomadHttp}`,
     rpc_port: `${CLUSTER_PORTS.nomadRpc}`,
     nomad_service: NOMAD_SERVER_SERVICE,
@@ -193,6 +196,8 @@ export const APPLY_BODY = [
   INSTALL_PROGRAMS,
   BUNDLE_FILES,
   QUORUM,
+  loadShellScript("constructs/cluster/apply/jobs.sh"),
+  loadShellScript("constructs/cluster/apply/tailscale.sh"),
   CONSUL_AGENT,
   SURVEY,
   REFUSE_UNADOPTABLE,

@@ -35,7 +35,7 @@ export const FOUNDATION_COMPONENT_ROWS: readonly ComponentRow[] = [
   },
   {
     component: "Vultr witness, with cloud-init that installs pinned Tailscale and Nomad",
-    addresses: ["vultr_instance.witness_machine_instance", "data.vultr_os.witness_machine_os"],
+    addresses: ["vultr_instance.witness_machine_instance"],
   },
   {
     component: "Reserved public address, which a recreated witness keeps",

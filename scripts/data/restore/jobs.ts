@@ -238,11 +238,11 @@ function hasEnded({ ClientStatus, DesiredStatus }: AllocationListEntry): boolean
 }
 
 /**
- * Returns whether only a backup's "report" task is left, which reads no data. With Vault, that task of a stopped run
- * waits a minute for a workload identity that Nomad no longer issues.
+ * Returns whether only a backup's "report" and "clean" tasks are left, which read no data.
+ * The first may retry its alert for minutes.
  */
 function isOnlyReporting({ TaskStates }: AllocationListEntry): boolean {
-  const others = Object.entries(TaskStates ?? {}).filter(([task]) => task !== "report");
+  const others = Object.entries(TaskStates ?? {}).filter(([task]) => task !== "report" && task !== "clean");
   return others.length > 0 && others.every(([, { State }]) => State === "dead");
 }
 

@@ -1,8 +1,8 @@
 /**
- * Restore rehearsals and disk forecasts for `gvfx status`. They are not part of `platformProblems`, because deploys and
- * recoveries wait for those to clear.
+ * Failed runs, restore rehearsals and disk forecasts for `gvfx status`. They are not part of `platformProblems`,
+ * because deploys and recoveries wait for those to clear.
  */
-import { storageSettings } from "../../../constructs/jobs/guardian-storage";
+import { MONITORED_PERIODIC_JOBS, storageSettings } from "../../../constructs/jobs/guardian-storage";
 import { REHEARSAL_STATUS_VARIABLE } from "../../../contracts/backup-rehearsal";
 import { DISK_USAGE_VARIABLE } from "../../../contracts/disk-usage";
 import { JOBS } from "../../../contracts/services";
@@ -11,7 +11,7 @@ import { parsePastTime } from "../../../runtime/guardian/clock-skew";
 import {
   assessDiskTrends,
   describeDiskTrend,
-  DISK_GUIDE,
+  DISK_FIX,
   DISK_TITLES,
   isFullSoon,
   type DiskTrend,
@@ -23,6 +23,7 @@ import {
   type RehearsalAssessment,
 } from "../../../runtime/guardian/rehearsals";
 import { formatTable } from "../../command/format";
+import { gvfxInvocation } from "../../command/invocation";
 import type { CommandHints } from "../../systems/connection";
 import type { NomadClient } from "../../systems/nomad/client";
 import { formatTimeSpan, type ObservedPlatform, type QueryResult, type StatusProblem } from "./report";
@@ -31,11 +32,13 @@ import { formatQueryError } from "./text";
 export interface StorageStatus {
   readonly rehearsals: readonly RehearsalAssessment[];
   readonly disks: readonly DiskTrend[];
+  /** Periodic jobs whose last run failed. @default none */
+  readonly failedRuns?: readonly StatusProblem[];
 }
 
 export async function readStorageStatus(
   env: Environment,
-  nomad: Pick<NomadClient, "variable">,
+  nomad: Pick<NomadClient, "variable" | "lastRuns">,
   now: Date,
 ): Promise<StorageStatus> {
   const { backupVariable, rehearsals, disks } = storageSettings(env);
@@ -46,14 +49,23 @@ export async function readStorageStatus(
     data: { ...disks.data, node: env.dataPlane.node },
     backup: { ...disks.backup, node: nodeWithoutData(env).name },
   };
+  const failures = (await nomad.lastRuns(Object.keys(MONITORED_PERIODIC_JOBS))).flatMap(
+    ({ job, problem, isReported, hasOwnError }) => (problem && !(isReported && hasOwnError) ? [{ job, problem }] : []),
+  );
+  if ((runs.lastFailure ?? "") > (runs.lastSuccess ?? ""))
+    failures.unshift({ job: JOBS.backup, problem: `the backup failed at ${runs.lastFailure}: ${runs.failure}` });
   return {
+    failedRuns: failures.map(({ job, problem }) => ({
+      what: problem,
+      help: `${gvfxInvocation(env.name)} logs ${job}`,
+    })),
     rehearsals: assessRehearsals(results, runs, rehearsals, +now),
     disks: assessDiskTrends(usage, limits, +now),
   };
 }
 
 export function findStorageProblems(
-  { rehearsals, disks }: StorageStatus,
+  { rehearsals, disks, failedRuns = [] }: StorageStatus,
   { nomad }: Pick<ObservedPlatform, "nomad">,
 ): StatusProblem[] {
   const node = disks.find(({ disk }) => disk === "backup")?.node;
@@ -62,8 +74,9 @@ export function findStorageProblems(
     ? `rehearsals resume when ${node} is up; see docs/runbooks/node-loss.md`
     : REHEARSAL_GUIDE;
   return [
+    ...failedRuns,
     ...rehearsals.flatMap(({ problem }) => (problem ? [{ what: problem, help: rehearsalFix }] : [])),
-    ...disks.filter(isFullSoon).map((trend) => ({ what: describeDiskTrend(trend), help: DISK_GUIDE })),
+    ...disks.filter(isFullSoon).map((trend) => ({ what: describeDiskTrend(trend), help: DISK_FIX })),
   ];
 }
 

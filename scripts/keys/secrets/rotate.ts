@@ -56,7 +56,13 @@ const RESTART_ORDER: readonly JobName[] = [
   JOBS.metrics,
   JOBS.worker,
 ];
-const PERIODIC_JOBS: readonly JobName[] = [JOBS.backup, JOBS.backupRehearsal, JOBS.images, JOBS.binanceBackfill];
+const PERIODIC_JOBS: readonly JobName[] = [
+  JOBS.backup,
+  JOBS.backupRehearsal,
+  JOBS.images,
+  JOBS.binanceBackfill,
+  JOBS.trim,
+];
 
 /**
  * Maps each user name or key id to its password. Names are not rotated: a new one would create a second user and leave

@@ -1,5 +1,6 @@
 /** Client for Nomad's cluster and job status. It uses stale reads, which work without a leader. */
 import { z } from "zod";
+import { findLastRuns, type EndedRun } from "../../../runtime/guardian/failed-runs";
 import { findOomKills, formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills";
 import { NomadApi, parseBody, type NomadEndpoint } from "./api";
 import { allocationsSchema, nodesSchema, variableSchema, formatTaskEvent } from "./schemas";
@@ -137,10 +138,7 @@ export class NomadClient {
 
   /** Lists the namespace's allocations that have not been garbage collected. */
   async allocations(): Promise<NomadAllocation[]> {
-    const list = allocationsSchema.parse(
-      await this.get(`/v1/allocations?stale&task_states=true`, "Nomad's allocations"),
-    );
-    return list.map((it) => {
+    return (await this.listAllocations()).map((it) => {
       const oomKills = findOomKills(it);
       const causes = new Map(
         oomKills.filter(({ restarted }) => !restarted).map((kill) => [kill.task, formatOomKill(kill)]),
@@ -164,6 +162,15 @@ export class NomadClient {
         ...(oomKills.length > 0 && { oomKills }),
       };
     });
+  }
+
+  /** Returns the newest ended run of each of these periodic jobs. */
+  async lastRuns(jobs: readonly string[]): Promise<EndedRun[]> {
+    return findLastRuns(await this.listAllocations(), jobs);
+  }
+
+  private async listAllocations(): Promise<z.infer<typeof allocationsSchema>> {
+    return allocationsSchema.parse(await this.get(`/v1/allocations?stale&task_states=true`, "Nomad's allocations"));
   }
 
   /** Restarts an allocation's tasks in place. */

@@ -1,5 +1,5 @@
 /** Checks a node's disk space, inodes, synchronous write latency and volumes folder. */
-import { forecastDisk } from "../../../../contracts/disk-forecast";
+import { forecastDisk, REFERENCE_RATES, trimmedGrowthDays } from "../../../../contracts/disk-forecast";
 import { Size, type Duration } from "../../../../contracts/units";
 import { BACKUP_DISK_RESERVE } from "../../../../contracts/volumes";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
@@ -50,7 +50,12 @@ function forecastSpace(env: Environment, node: ProbedNode, required: ReadonlyMap
   const space = new Map([...required].map(([path, { bytes }]) => [path, bytes]));
   const volumes = volumesRoot(env, node);
   if (!volumes) return space;
-  const { dataNode, backupNode } = forecastDisk(expectedDataSize(env).bytes, env.dataPlane.backup);
+  const { dataNode, backupNode } = forecastDisk(
+    expectedDataSize(env).bytes,
+    env.dataPlane.backup,
+    REFERENCE_RATES,
+    trimmedGrowthDays(env.marketDataRetention),
+  );
   if (node.holdsData) return space.set(volumes, dataNode.total);
   // Backup runs and rehearsals keep their copies in allocation folders.
   const copies = backupNode.runCopy + backupNode.rehearsalCopy;

@@ -1,0 +1,183 @@
+/**
+ * Failure reports and retention on a real Nomad, with the jobs' own ACL policies. A shell command stands in for the
+ * backup's main task, and the alert destination is a double.
+ */
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { backupJobRules, guardianJobRules, nomadPolicyText } from "../../constructs/access/nomad-rules";
+import { backupJob } from "../../constructs/jobs/backup";
+import { MONITORED_PERIODIC_JOBS, storageSettings } from "../../constructs/jobs/guardian-storage";
+import { renderJob } from "../../constructs/nomad/render";
+import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
+import { JOBS } from "../../contracts/services";
+import { GUARDIAN_LEDGER } from "../../contracts/variables";
+import { NOMAD_SNAPSHOT_MAX_AGE_MS, readNomadRevision } from "../../runtime/backup/nomad-revision";
+import type { RunAllocation } from "../../runtime/guardian/failed-runs";
+import { LedgerRetention } from "../../runtime/guardian/ledger-retention";
+import { NomadJobsClient } from "../../runtime/guardian/nomad-jobs";
+import { PeriodicRunMonitor } from "../../runtime/guardian/run-monitor";
+import { StorageMonitor } from "../../runtime/guardian/storage-monitor";
+import { readStorageStatus } from "../../scripts/health/status/storage";
+import { NomadClient } from "../../scripts/systems/nomad/client";
+import { SECRETS, testSettings } from "../data/backup/bundled-program";
+import { ServicesDouble } from "../data/backup/services-double";
+import { NomadAgent, waitFor } from "../jobs/nomad-agent";
+import { environment, pinned, withoutVault } from "../jobs/worked-example";
+import { describeUnless } from "../systems/terraform/terraform";
+
+jest.setTimeout(120_000);
+
+describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad not found", "on a real Nomad", () => {
+  const agent = new NomadAgent("gvfx", true);
+  const services = new ServicesDouble();
+  const guardian = { address: "", token: "" };
+  const nomad = new NomadJobsClient(guardian, "gvfx");
+  let now = Date.now();
+  const runtime = { now: () => now, log: () => undefined };
+  const put = (path: string, Items: object) => agent.call("PUT", `var/${path}`, { Items });
+  const createToken = () =>
+    agent.call<{ SecretID: string }>("POST", "acl/token", { Type: "client", Policies: ["guardian"] });
+
+  beforeAll(async () => {
+    await Promise.all([agent.start(), services.start()]);
+    await agent.call("POST", "acl/policy/guardian", {
+      Name: "guardian",
+      Rules: nomadPolicyText(guardianJobRules("gvfx")),
+    });
+    await agent.call("POST", "acl/policy/backup", {
+      Name: "backup",
+      Rules: nomadPolicyText(backupJobRules("gvfx")),
+      JobACL: { Namespace: "gvfx", JobID: JOBS.backup },
+    });
+    await put(`nomad/jobs/${JOBS.backup}`, { token: SECRETS.ALERT_TOKEN });
+    Object.assign(guardian, { address: agent.address, token: (await createToken()).SecretID });
+  });
+  afterAll(() => Promise.all([agent.stop(), services.stop()]));
+
+  /** Registers the backup job's `report` task beside a main task that runs `script`. */
+  function register(script: string, command = process.execPath) {
+    const { Lifecycle, KillSignal, KillTimeout, Identity, Templates } = renderJob(
+      backupJob(withoutVault, pinned),
+    ).TaskGroups[0].Tasks.find(({ Name }) => Name === "report")!;
+    const settings = testSettings(services.url, { volume: mkdtempSync(join(agent.folder, "volume")) });
+    // The path of the task's API socket is too long outside a container.
+    const variables = `NOMAD_UNIX_ADDR=\nNOMAD_ADDR=${agent.address}\nALERT_TOKEN={{ with nomadVar "nomad/jobs/${JOBS.backup}" }}{{ .token }}{{ end }}`;
+    const prelude = "until [ -e ../alloc/data/steps/reporting ]; do sleep 0.1; done; cd ../alloc/data/steps";
+    const Tasks = [
+      { Name: "restic", Driver: "raw_exec", Config: { command: "/bin/sh", args: ["-c", `${prelude}; ${script}`] } },
+      {
+        ...{ Name: "report", Driver: "raw_exec", Lifecycle, KillSignal, KillTimeout, Identity },
+        Config: { command, args: ["../alloc/backup.mjs", "report", "local/settings.json"] },
+        Templates: [
+          Templates![0],
+          { DestPath: "local/settings.json", EmbeddedTmpl: JSON.stringify(settings) },
+          { DestPath: "secrets/env", EmbeddedTmpl: variables, Envvars: true },
+        ],
+      },
+    ];
+    const group = { Name: "backup", Tasks, RestartPolicy: { Attempts: 0 }, ReschedulePolicy: { Attempts: 0 } };
+    return agent.call("POST", "jobs", {
+      Job: { ID: JOBS.backup, Type: "batch", Periodic: { Spec: "0 0 29 2 *" }, TaskGroups: [group] },
+    });
+  }
+
+  const guardianAlerts: string[] = [];
+  const monitor = new PeriodicRunMonitor(MONITORED_PERIODIC_JOBS, nomad, runtime, (severity, summary) =>
+    guardianAlerts.push(`${severity} ${summary}`),
+  );
+  let lastRunAt = 0;
+
+  async function run() {
+    // A run's id is its second.
+    await waitFor("the next second", () => Date.now() > lastRunAt + 1_000);
+    const { EvalID } = await agent.call<{ EvalID: string }>("POST", `job/${JOBS.backup}/periodic/force`);
+    lastRunAt = Date.now();
+    await waitFor("the run's end", async () =>
+      /complete|failed/.test(
+        (await agent.call<RunAllocation[]>("GET", `evaluation/${EvalID}/allocations`))[0].ClientStatus,
+      ),
+    );
+    for (let n = 0; n < 2; n++, now += 60_000) await monitor.check();
+    const client = new NomadClient({ addresses: [agent.address], namespace: "gvfx", token: guardian.token });
+    return {
+      job: services.alerts
+        .splice(0)
+        .map(({ severity, summary }) => `${severity} ${summary}`)
+        .join("\n"),
+      guardian: guardianAlerts.splice(0).join("\n"),
+      status: (await readStorageStatus(environment, client, new Date())).failedRuns!.map(({ what }) => what).join("\n"),
+    };
+  }
+  const SUCCESS = `echo '{"snapshot_id":"a"}' >stored`;
+
+  test.each([
+    ["fails", "echo corrupt >failed; exit 1", /^critical .*corrupt$/, /^$/, /corrupt$/],
+    ["is killed", "exit 137", /^critical .*killed.*$/, /^warning .*SIGKILL.*$/, /SIGKILL/],
+    ["cannot start its report", SUCCESS, /^$/, /^critical .*task report.*missing-program.*$/, /missing-program/],
+    ["succeeds again", SUCCESS, /^info .*$/, /^info .*$/, /^$/],
+  ])("a run that %s is reported once, and shown by status", async (what, script, job, byGuardian, status) => {
+    await register(script, what.includes("cannot start") ? "/missing-program" : undefined);
+    expect(await run()).toEqual({
+      job: expect.stringMatching(job),
+      guardian: expect.stringMatching(byGuardian),
+      status: expect.stringMatching(status),
+    });
+  });
+
+  test("a snapshot's revision changes with what a restore needs, and with nothing else", async () => {
+    const file = join(agent.folder, "nomad.snap");
+    const read = async (at = 0) => {
+      writeFileSync(file, await agent.snapshot());
+      return readNomadRevision(file, at);
+    };
+    await register(SUCCESS);
+    const revisions = [await read()];
+    await run();
+    await put(`${GUARDIAN_LEDGER}/9`, { kind: "summary" });
+    expect(await read()).toBe(revisions[0]);
+    for (const change of [
+      () => put("secrets/a", { a: "1" }),
+      () => put("secrets/a", { a: "2" }),
+      () => agent.call("DELETE", "var/ready"),
+      createToken,
+      () => register("true"),
+      () => agent.call("PUT", "operator/keyring/rotate"),
+    ]) {
+      await change();
+      revisions.push(await read());
+    }
+    revisions.push(await read(NOMAD_SNAPSHOT_MAX_AGE_MS));
+    expect([...new Set(revisions)]).toEqual(revisions);
+  });
+
+  test("only the guardian's old routine entries are deleted", async () => {
+    const entries = {
+      "guardian/2001": "summary",
+      "guardian/2002": "rollback",
+      "guardian/3000": "summary",
+      "2001": "summary",
+    };
+    for (const [name, kind] of Object.entries(entries)) await put(`gvfx/cutover/${name}`, { kind });
+    await new LedgerRetention({ ledger: GUARDIAN_LEDGER, ledgerRetentionMs: 1 }, nomad, runtime).pruneIfDue();
+    const paths = (await agent.call<{ Path: string }[]>("GET", "vars")).map(({ Path }) => Path);
+    expect(Object.keys(entries).filter((name) => !paths.includes(`gvfx/cutover/${name}`))).toEqual(["guardian/2001"]);
+    await expect(nomad.send("DELETE", "/v1/var/gvfx/cutover/2001", "")).rejects.toThrow("403");
+  });
+
+  test("an overdue rehearsal and unmeasured disks warn, with the guardian's clock two days ahead", async () => {
+    const subjects: object[] = [];
+    await put(BACKUP_STATUS_VARIABLE, { firstSuccess: new Date(now).toISOString() });
+    const settings = { ...storageSettings(environment), namespace: "gvfx" };
+    const storage = new StorageMonitor(
+      settings,
+      guardian,
+      runtime,
+      (...alert) => subjects.push(alert[3]),
+      () => false,
+    );
+    now += 2 * 86_400_000;
+    await storage.check();
+    expect(subjects).toMatchObject([{ repository: "local" }, { disk: "data" }, { disk: "backup" }]);
+  });
+});

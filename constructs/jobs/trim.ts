@@ -1,0 +1,69 @@
+/** The periodic job that applies `marketDataRetention`. See docs/guides/disk-space.md. */
+import { imageReference, type ImageLock } from "../../contracts/images";
+import { FEED_RECORDS } from "../../contracts/markets";
+import { JOBS, serviceName } from "../../contracts/services";
+import { Duration, Size } from "../../contracts/units";
+import type { Environment } from "../../environments/schema";
+import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
+import type { JobSpec, TaskSpec } from "../nomad/spec";
+import { loadShellScript } from "../shell-script";
+import { PRIORITY, RESTART_BEFORE_NEXT_RUN } from "./policies";
+import { APP_DATABASE, APP_ROLE, WAL_SLOT } from "./postgres";
+import { secretAccess } from "./secret-syntax";
+import { secretEnvTemplate } from "./templates";
+
+const INTERVAL = Duration.days(1);
+/** Candles and funding rates stay, because the worker would load them again. */
+const TRIMMED_FEEDS = [FEED_RECORDS.trades, FEED_RECORDS.orderbook, FEED_RECORDS.ticker, FEED_RECORDS.mark_index];
+
+export function trimJob(env: Environment, lock: ImageLock): JobSpec {
+  return {
+    id: JOBS.trim,
+    region: env.nomad.region,
+    datacenter: env.nomad.datacenter,
+    namespace: env.nomad.namespace,
+    priority: PRIORITY.backup,
+    rationale: `every ${INTERVAL}: a run reads the whole tables; kill timeout 5 s: every batch commits`,
+    group: {
+      kind: "periodic",
+      name: "trim",
+      interval: INTERVAL,
+      constraints: onAppNodes(env),
+      ports: [],
+      services: [],
+      restart: RESTART_BEFORE_NEXT_RUN,
+      tasks: [trimTask(env, lock)],
+    },
+  };
+}
+
+function trimTask(env: Environment, lock: ImageLock): TaskSpec {
+  return {
+    name: "trim",
+    image: imageReference(env.images.postgres, lock.postgres),
+    entrypoint: ["/bin/sh", "/local/trim.sh"],
+    env: {
+      PGHOST: `${serviceName("postgres")}.service.${env.consul.domain}`,
+      PGPORT: String(env.ports.postgres),
+      PGUSER: APP_ROLE,
+      PGDATABASE: APP_DATABASE,
+      PGCONNECT_TIMEOUT: "10",
+      // Otherwise, Postgres would continue to delete after the job was stopped.
+      PGOPTIONS: "-c client_connection_check_interval=1s",
+      FEEDS: TRIMMED_FEEDS.map(({ table, time }) => `${table}:${time}`).join(" "),
+      WAL_SLOT,
+      // There is no default: without the variable, the script fails.
+      ...(env.marketDataRetention && { KEEP_SECONDS: String(env.marketDataRetention.seconds) }),
+    },
+    templates: [
+      secretEnvTemplate(env, JOBS.trim, ["APP_DB_PASSWORD"]),
+      { data: loadShellScript("constructs/jobs/trim.sh"), destination: "local/trim.sh", perms: "0755" },
+    ],
+    ...secretAccess(env, JOBS.trim),
+    resources: { cpuMhz: 50, memory: Size.mebibytes(64) },
+    killSignal: "SIGTERM",
+    killTimeout: Duration.seconds(5),
+    dnsServer: NODE_TAILNET_ADDRESS,
+    init: true,
+  };
+}

@@ -1,0 +1,68 @@
+/**
+ * Identifies what a restore needs from a Nomad snapshot: secrets and other variables, jobs, ACLs, keys and nodes.
+ * restic cannot deduplicate two snapshots, so a run stores a new one only if this revision has changed.
+ */
+import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { pipeline } from "node:stream/promises";
+import { createGunzip } from "node:zlib";
+import { decodeMultiStream } from "@msgpack/msgpack";
+
+/** Age at which a snapshot is replaced anyway, for the state that the revision ignores. */
+export const NOMAD_SNAPSHOT_MAX_AGE_MS = 8 * 3_600_000;
+const TAR_BLOCK_BYTES = 512;
+/** Variables that the platform's jobs keep rewriting, and write again after a restore. */
+const STATUS_VARIABLES = /^gvfx\/(backup|guardian|cutover\/guardian)\//;
+/** Tables in which every change counts. */
+const WATCHED_TABLES = /^(acl_|root_key|namespaces$|node_pools$|scheduler_config$|host_volumes$|csi_volumes$)/;
+
+/** A snapshot that lacks one of these has a format that this code does not know. */
+const RECORD_KINDS = ["table", "variable", "job", "node"];
+
+/** @throws Error if the file is not in the expected format */
+export async function readNomadRevision(file: string, now: number): Promise<string> {
+  const lines = new Set<string>();
+  await pipeline(createReadStream(file), createGunzip(), async (archive: AsyncIterable<Buffer>) => {
+    for await (const record of decodeMultiStream(extractTarEntry(archive, "state.bin")))
+      if (record && typeof record === "object") lines.add(describeRecord(record as Record<string, unknown>));
+  });
+  const sorted = [...lines].sort();
+  const missing = RECORD_KINDS.filter((kind) => !sorted.some((line) => line.startsWith(kind)));
+  if (missing.length > 0) throw new Error(`it has no record of a ${missing.join(", ")}`);
+  const period = Math.floor(now / NOMAD_SNAPSHOT_MAX_AGE_MS);
+  return createHash("sha256")
+    .update(JSON.stringify([period, sorted]))
+    .digest("hex");
+}
+
+/** Returns a line that changes with a record, or an empty one if the record does not count. */
+function describeRecord(record: Record<string, unknown>): string {
+  const { Key, Value, Namespace, Path, ID, ParentID, ModifyIndex, JobModifyIndex } = record;
+  if (typeof Key === "string" && WATCHED_TABLES.test(Key)) return `table ${Key} ${Value}`;
+  if (typeof Path === "string" && ModifyIndex)
+    return STATUS_VARIABLES.test(Path) ? "" : `variable ${Namespace} ${Path} ${ModifyIndex}`;
+  if (ParentID === "" && JobModifyIndex) return `job ${Namespace} ${ID} ${JobModifyIndex}`;
+  return "SchedulingEligibility" in record ? `node ${ID} ${record.SchedulingEligibility}` : "";
+}
+
+/** Yields the content of one file of a tar archive, and reads the archive to its end. */
+async function* extractTarEntry(archive: AsyncIterable<Buffer>, name: string): AsyncIterable<Buffer> {
+  let unread: Buffer = Buffer.alloc(0);
+  let [entryBytesLeft, wantedBytesLeft] = [0, 0];
+  for await (const chunk of archive) {
+    unread = Buffer.concat([unread, chunk]);
+    while (unread.length >= TAR_BLOCK_BYTES) {
+      const part = unread.subarray(0, entryBytesLeft || TAR_BLOCK_BYTES);
+      unread = unread.subarray(part.length);
+      if (entryBytesLeft > 0) {
+        if (wantedBytesLeft > 0) yield part.subarray(0, wantedBytesLeft);
+        entryBytesLeft -= part.length;
+        wantedBytesLeft -= part.length;
+      } else {
+        const size = parseInt(part.toString("latin1", 124, 136), 8) || 0;
+        entryBytesLeft = Math.ceil(size / TAR_BLOCK_BYTES) * TAR_BLOCK_BYTES;
+        wantedBytesLeft = part.toString("latin1").startsWith(`${name}\0`) ? size : 0;
+      }
+    }
+  }
+}

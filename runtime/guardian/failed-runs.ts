@@ -1,0 +1,62 @@
+/**
+ * Finds the failed runs of periodic jobs in Nomad's allocations, which show a failure even if the run could not report
+ * it. Shared by the guardian and `gvfx status`.
+ */
+import { findOomKills, formatOomKill, type Allocation, type TaskEvent } from "./oom-kills";
+
+const MAX_CAUSE_LENGTH = 300;
+/** Events that follow a failure without explaining it. */
+const CONSEQUENCES = ["Not Restarting", "Killed", "Sibling Task Failed", "Main Tasks Dead"];
+
+interface RunTask {
+  Failed?: boolean;
+  Events?: readonly (TaskEvent & { DisplayMessage?: string | null })[] | null;
+}
+
+export interface RunAllocation extends Allocation {
+  ClientStatus: string;
+  CreateIndex: number;
+  TaskStates?: Record<string, RunTask> | null;
+}
+
+export interface EndedRun {
+  readonly job: string;
+  /** What failed, according to Nomad. Absent if Nomad saw no failure. */
+  readonly problem?: string;
+  /** Whether the run's own `report` task has published the outcome. */
+  readonly isReported: boolean;
+  /** Whether a task exited with its own error. Otherwise, only Nomad knows the cause. */
+  readonly hasOwnError: boolean;
+}
+
+/** Returns the newest ended run of each job that has one. A run on a lost node is left to that node's alert. */
+export function findLastRuns(allocations: readonly RunAllocation[], jobs: readonly string[]): EndedRun[] {
+  return jobs.flatMap((job) => {
+    const [newest] = allocations
+      .filter(({ JobID, ClientStatus }) => JobID.startsWith(`${job}/`) && ["complete", "failed"].includes(ClientStatus))
+      .sort((a, b) => b.CreateIndex - a.CreateIndex);
+    return newest ? [assessRun(job, newest)] : [];
+  });
+}
+
+function assessRun(job: string, allocation: RunAllocation): EndedRun {
+  const tasks = allocation.TaskStates ?? {};
+  const isReported = lastExitCode(tasks.report) === "0";
+  // Nomad does not fail a sidecar that exits with an error while it is being stopped.
+  const hasLostReport = !isReported && lastExitCode(tasks.report) !== undefined;
+  if (allocation.ClientStatus !== "failed" && !hasLostReport) return { job, isReported, hasOwnError: false };
+
+  const task = Object.keys(tasks).find((name) => tasks[name].Failed) ?? "report";
+  const kill = findOomKills(allocation).findLast((one) => one.task === task && !one.restarted);
+  const event = tasks[task]?.Events?.findLast(({ Type }) => !CONSEQUENCES.includes(Type));
+  const cause = kill ? formatOomKill(kill) : `task ${task}: ${event?.DisplayMessage ?? "Nomad reports no reason"}`;
+  return {
+    job,
+    problem: `the last run of ${job} failed on ${allocation.NodeName}: ${cause.slice(0, MAX_CAUSE_LENGTH)}`,
+    isReported,
+    hasOwnError: !kill && lastExitCode(tasks[task]) === "1",
+  };
+}
+
+const lastExitCode = (task: RunTask | undefined): string | undefined =>
+  task?.Events?.findLast(({ Type }) => Type === "Terminated")?.Details?.exit_code;

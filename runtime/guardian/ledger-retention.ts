@@ -1,0 +1,46 @@
+/**
+ * Deletes the guardian's old routine entries, which would grow Nomad's state every hour. Only the cutover's watch reads
+ * them. Outages, rollbacks and halts stay, and so do the cutover's own entries, which are in another folder.
+ */
+import type { ClockAndLogger } from "./config";
+import { describeError } from "./http";
+import type { NomadVariable } from "./ledger";
+import type { NomadJobsClient } from "./nomad-jobs";
+
+const ROUTINE_KINDS = ["summary", "verdict", "trading", "start", "stop"];
+const INTERVAL_MS = 3_600_000;
+/** Entries per pass, which bounds the response and the Raft writes. The oldest come first. */
+const BATCH_SIZE = 1_000;
+
+export class LedgerRetention {
+  /** Paths of old entries that are not routine. */
+  private readonly kept = new Set<string>();
+  private prunedAt = -Infinity;
+
+  constructor(
+    private readonly settings: { readonly ledger: string; readonly ledgerRetentionMs: number },
+    private readonly nomad: Pick<NomadJobsClient, "get" | "send">,
+    private readonly runtime: ClockAndLogger,
+  ) {}
+
+  async pruneIfDue(): Promise<void> {
+    const { now, log } = this.runtime;
+    if (Math.abs(now() - this.prunedAt) < INTERVAL_MS) return;
+    this.prunedAt = now();
+    await this.prune().catch((error: unknown) =>
+      log("warning", `the ledger cannot be pruned: ${describeError(error)}`),
+    );
+  }
+
+  private async prune(): Promise<void> {
+    const { ledger, ledgerRetentionMs } = this.settings;
+    const cutoff = new Date(this.runtime.now() - ledgerRetentionMs).toISOString().replace(/[-:.]/g, "");
+    const query = `prefix=${ledger}/&per_page=${BATCH_SIZE + this.kept.size}`;
+    for (const { Path } of (await this.nomad.get<{ Path: string }[]>(`/v1/vars?${query}`)) ?? []) {
+      if (Path >= `${ledger}/${cutoff}` || this.kept.has(Path)) continue;
+      const kind = (await this.nomad.get<NomadVariable>(`/v1/var/${Path}`))?.Items?.kind ?? "";
+      if (ROUTINE_KINDS.includes(kind)) await this.nomad.send("DELETE", `/v1/var/${Path}`, `of ${Path}`);
+      else this.kept.add(Path);
+    }
+  }
+}
