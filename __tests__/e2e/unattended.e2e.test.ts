@@ -1,0 +1,205 @@
+/** What a year brings: failed backups, full disks, old images, reboots and expired certificates. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { trimJob } from "../../constructs/jobs/trim";
+import { renderJob } from "../../constructs/nomad/render";
+import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
+import { DISK_USAGE_VARIABLE } from "../../contracts/disk-usage";
+import { JOBS } from "../../contracts/services";
+import { Duration } from "../../contracts/units";
+import { imageLock } from "../../environments/files";
+import { nodeWithoutData } from "../../environments/schema";
+import { run } from "../../scripts/systems/run";
+import { describeUnless } from "../systems/terraform/terraform";
+import { awaitStream, backup, backupStatus, rehearse, streamStatus } from "./backups";
+import { expireCertificates, setRecordedExpiry } from "./expired-certificates";
+import {
+  allocations,
+  askApp,
+  askNomad,
+  dataTestsMissing,
+  environment,
+  eventually,
+  inMachine,
+  LAB,
+  namespace,
+  nomadJson,
+  running,
+} from "./lab-fixture";
+import { awaitAlert, readAlerts } from "./received-alerts";
+import { commandsIn, GVFX, Operator, stepsIn } from "./runbook";
+import { check, log, secondsSince } from "./sequence";
+
+const dataNode = environment.dataPlane.node;
+const { name: backupNode, volumesRoot } = nodeWithoutData(environment);
+const VOLUME = `${volumesRoot}/${JOBS.backup}`;
+const operator = new Operator(LAB);
+
+const sh = async (node: string, script: string) => (await inMachine(node, "sh", "-ec", script)).output.trim();
+const unhealthyStatus = async () => (await operator.run(`${GVFX} status`, { accept: [1] })).replace(/\s+/g, " ");
+const put = async (path: string, body?: object) =>
+  expect(await askNomad(`/v1/${path}?namespace=${namespace}`, { method: "PUT", body })).toMatchObject({ status: 200 });
+
+/** Waits for an alert whose severity and summary match. */
+async function expectAlert(since: Date, seconds: number, pattern: RegExp): Promise<void> {
+  const alerts = await awaitAlert(since, seconds, ({ severity, summary }) => pattern.test(`${severity} ${summary}`));
+  const lines = alerts.map(({ severity, summary, afterSeconds }) => `${severity} ${summary} (after ${afterSeconds} s)`);
+  expect(lines).toContainEqual(expect.stringMatching(pattern));
+  log(lines.find((line) => pattern.test(line))!);
+}
+
+describeUnless(dataTestsMissing(), "an unattended platform", () => {
+  beforeAll(async () => {
+    await askApp("DROP TABLE IF EXISTS kept; CREATE TABLE kept AS SELECT generate_series(1, 1000) AS n");
+    await awaitStream();
+  });
+
+  check("a changed byte in a table pages with the file's name", 10, async () => {
+    await askApp("CREATE TABLE damaged WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 100)");
+    await askApp("CHECKPOINT");
+    const [file] = await askApp("SELECT pg_relation_filepath('damaged')");
+    const since = new Date();
+    try {
+      await sh(dataNode, `printf X | dd of=${volumesRoot}/${JOBS.postgres}/pgdata/${file} bs=1 seek=8000 conv=notrunc`);
+      await sh(backupNode, `touch ${VOLUME}/base-due`);
+      await put(`job/${JOBS.backup}/periodic/force`);
+      await expectAlert(since, 300, new RegExp(`^critical the backup failed.*${file}`));
+      expect(await unhealthyStatus()).toContain(file);
+      expect(await operator.run(`${GVFX} logs backup`)).toContain(file);
+    } finally {
+      await askApp("DROP TABLE damaged");
+      await sh(backupNode, `rm -f ${VOLUME}/base-due`);
+    }
+    await backup();
+    await expectAlert(since, 600, /^info the backup works again/);
+    expect(
+      (await readAlerts(since)).filter(({ severity, kind }) => severity === "critical" && /backup|run/.test(kind)),
+    ).toHaveLength(1);
+  });
+
+  check("a failed rehearsal pages with its cause", 12, async () => {
+    const since = new Date();
+    await sh(backupNode, `mv ${VOLUME}/restic/data ${VOLUME}/hidden; mkdir ${VOLUME}/restic/data`);
+    try {
+      await rehearse(["local"], 240);
+    } finally {
+      await sh(backupNode, `cp -al ${VOLUME}/hidden/. ${VOLUME}/restic/data; rm -r ${VOLUME}/hidden`);
+    }
+    await expectAlert(since, 0, /^critical the restore rehearsal .*cannot be restored/);
+    expect(await unhealthyStatus()).toContain("cannot be restored");
+    await rehearse(["local"]);
+    await expectAlert(since, 660, /^info .*passes again/);
+  });
+
+  check("gvfx-image-gc removes an old image from a real engine, and no other", 3, async () => {
+    expect(await sh(backupNode, "systemctl is-active gvfx-image-gc")).toBe("active");
+    // Pretend that an image that only the data node runs was used here once, a week ago.
+    const image = `${environment.images.convex}@${imageLock(environment).convex.digest}`;
+    const id = await sh(backupNode, `docker image inspect --format '{{.Id}}' ${image}`);
+    const list = async () => (await sh(backupNode, "docker image ls --quiet --no-trunc")).split("\n");
+    const before = await list();
+    await sh(
+      backupNode,
+      `cd "$(mktemp -d)"; cp -a /var/lib/gvfx-image-gc/. .; ls last | grep -q .
+      touch -d '7 days ago' first/${id.slice(7)} last/${id.slice(7)}; rm -f foreign/*; gvfx-image-gc . ${namespace} 1`,
+    );
+    expect((await list()).sort()).toEqual(before.filter((other) => other !== id).sort());
+    await sh(backupNode, `docker pull ${image}`);
+  });
+
+  check("the trim job deletes old rows with its own identity", 3, async () => {
+    const countOld = () => askApp("SELECT count(*) FROM bingx_tickers WHERE captured_at < '2001-01-01'");
+    await askApp(
+      "UPDATE bingx_tickers SET captured_at = '2000-01-01' WHERE ctid = (SELECT min(ctid) FROM bingx_tickers)",
+    );
+    expect(await countOld()).toEqual(["1"]);
+    await put("jobs", {
+      Job: renderJob(trimJob({ ...environment, marketDataRetention: Duration.days(30) }, imageLock(environment))),
+    });
+    try {
+      await put(`job/${JOBS.trim}/periodic/force`);
+      await eventually(90, async () =>
+        expect((await allocations()).filter(({ JobID }) => JobID.startsWith(JOBS.trim))).toMatchObject([
+          { ClientStatus: "complete" },
+        ]),
+      );
+      expect(await countOld()).toEqual(["0"]);
+    } finally {
+      await operator.run(`eval "$(${GVFX} open --env)"; nomad job stop -purge -detach ${JOBS.trim}`);
+    }
+  });
+
+  check("a silent stream, a late backup, a full disk and a broken WAL chain alert", 12, async () => {
+    const since = new Date();
+    const [[{ ID }], { stream }] = await Promise.all([running(JOBS.backupStream), streamStatus()]);
+    const docker = (action: string, task: string) => sh(backupNode, `docker ${action} ${task}-${ID}`);
+    const { Items: disks } = await nomadJson<{ Items: { data: string } }>(
+      `/v1/var/${DISK_USAGE_VARIABLE}?namespace=${namespace}`,
+    );
+    await Promise.all([docker("pause", "wal"), docker("pause", "mirror")]);
+    try {
+      // These two reports are forged.
+      const data = JSON.stringify({ ...JSON.parse(disks.data), freeBytes: 1 });
+      await put(`var/${DISK_USAGE_VARIABLE}`, { Items: { ...disks, data } });
+      await put(`var/${BACKUP_STATUS_VARIABLE}`, {
+        Items: { ...(await backupStatus()), recoveryPoint: "2020-01-01T00:00:00Z" },
+      });
+      await expectAlert(since, 60, /^warning .*full.*marketDataRetention/);
+      await expectAlert(since, 60, /^critical the newest backup is \d+ min old/);
+      await expectAlert(since, 200, /^critical .*not reported/);
+      await askApp("SELECT pg_drop_replication_slot('gvfx_wal')");
+    } finally {
+      await put(`var/${DISK_USAGE_VARIABLE}`, { Items: disks });
+      await docker("unpause", "mirror");
+      await expectAlert(since, 230, /^critical the newest recovery point/).finally(() => docker("unpause", "wal"));
+    }
+    await expectAlert(since, 300, /^critical the WAL chain broke/);
+    await awaitStream({ other: stream });
+  });
+
+  check("patch day: the data node recovers from a clean reboot", 12, async () => {
+    const section = (title: string) => operator.section("docs/runbooks/patch-day.md", title);
+    await operator.logIn(section("Check"));
+    await operator.awaitChecks(commandsIn(section("Check")), 120);
+    // The lab's nodes cannot upgrade packages.
+    const [halt, , , reboot, wait, resume] = stepsIn(section("Action"));
+    await operator.follow(halt);
+    await operator.follow(reboot, { on: dataNode, accept: [0, 255] });
+    // A container exits instead of rebooting.
+    await run("docker", ["wait", `gvfx-lab-${dataNode}`]);
+    const bootedAt = Date.now();
+    await run("docker", ["start", `gvfx-lab-${dataNode}`]);
+    await operator.awaitChecks(commandsIn(wait), 300);
+    log(`status is healthy ${secondsSince(bootedAt)} s after the boot began`);
+    await operator.follow(resume);
+    await operator.awaitChecks(commandsIn(section("Verification")), 120);
+    expect(await askApp("SELECT count(*) FROM kept")).toEqual(["1000"]);
+  });
+
+  check("expired certificates and a restarted leader are recovered by the runbook", 15, async () => {
+    const section = (title: string) => operator.section("docs/runbooks/certificates-expired.md", title);
+    await put("var/kept", { Items: { kept: "yes" } });
+    const end = new Date(Date.now() + 25_000);
+    const { Servers } = await nomadJson<{ Servers: { Node: string; Leader: boolean }[] }>(
+      "/v1/operator/raft/configuration",
+    );
+    await expireCertificates(end);
+    await sleep(+end - Date.now() + 1_000);
+    const leader = Servers.find(({ Leader }) => Leader)!.Node.split(".")[0];
+    await sh(leader, "systemctl restart nomad");
+    await eventually(60, async () =>
+      expect(await sh(leader, "curl -sk https://127.0.0.1:4646/v1/status/leader")).toMatch(/No cluster leader/),
+    );
+    expect(await operator.follow(section("Check"), { accept: [1] })).toContain("rotate certificates");
+
+    await operator.follow(stepsIn(section("Action"))[0]);
+    expect(await operator.awaitChecks(commandsIn(section("Verification")), 300)).toMatch(/no change/i);
+    expect(await askApp("SELECT count(*) FROM kept")).toEqual(["1000"]);
+    expect(await nomadJson(`/v1/var/kept?namespace=${namespace}`)).toMatchObject({ Items: { kept: "yes" } });
+  });
+
+  check("a due renewal blocks neither a deploy of the app nor the alert's fix", 12, async () => {
+    setRecordedExpiry(new Date(Date.now() + Duration.days(29).milliseconds));
+    expect(await operator.run(`${GVFX} deploy app`)).toContain("due for renewal");
+    expect(await operator.run(`${GVFX} rotate certificates --confirm ${environment.name}`)).toContain("one at a time");
+  });
+});
