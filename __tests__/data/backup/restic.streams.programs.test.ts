@@ -61,13 +61,14 @@ describeUnless(resticMissing(), "a run beside a stream", () => {
     const store = (nomadRevision: string, content: string, env = {}) => {
       task.nextRun();
       const file = folder.write("cluster/nomad.snap", content);
-      expect(task.start(env, { nomadRevision })).toMatchObject({ status: 0 });
+      const { status, stderr } = task.start(env, { nomadRevision });
+      expect([content, status === 0 ? "" : stderr]).toEqual([content, ""]);
       return task.restic(task.local, "dump", JSON.parse(folder.readStep("stored")!).snapshot_id, file).stdout;
     };
     expect(["", "", "a", "a", "a", "b"].map((revision, n) => store(revision, `${n}`)).join("")).toBe("012225");
     expect(store("b", "6", intercept("*dump*", "echo partial; exit 1"))).toBe("6");
     // The run falls back to a base backup, whose manifest names the new file.
-    expect(store("b", "7", intercept("*gvfx-stream*", "exit 1"))).toBe("7");
+    expect(store("b", "7", intercept("*--ignore-ctime*", "exit 1"))).toBe("7");
   });
 
   test("takes a base, then stores only what changed, then a new base without a gap; S3 catches up", () => {
