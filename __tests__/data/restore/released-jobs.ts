@@ -67,6 +67,8 @@ export class BackupJobs {
     if (this.hasStream) await this.waitForMark();
     rmSync(at("alloc"), { recursive: true, force: true });
     mkdirSync(at("alloc/data"), { recursive: true });
+    for (const { destination, data } of this.tasks.flatMap(({ templates = [] }) => templates))
+      if (destination.startsWith("../alloc/")) put(at("task", destination), data);
     const run = randomUUID();
     const tasks = this.tasks.filter(({ name }) => ["database", "collect", "restic"].includes(name));
     for (const first of [true, false])
@@ -96,7 +98,8 @@ export class BackupJobs {
   }
 
   private async run({ name, entrypoint, args = [], templates = [], env }: TaskSpec, run = ""): Promise<void> {
-    const local = (path: string): string => path.replace(/^\/?local\//, `${at("tasks", name)}/`);
+    const local = (path: string): string =>
+      path.replace(/^\/?local\//, `${at("tasks", name)}/`).replace(/^\/alloc\//, `${at("alloc")}/`);
     for (const { destination, data } of templates) if (destination.startsWith("local/")) put(local(destination), data);
     const settings = testSettings(this.servicesUrl, { environment: "production", stepMs: 100_000 });
     put(local("local/settings.json"), JSON.stringify(settings));
