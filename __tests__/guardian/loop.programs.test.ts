@@ -75,6 +75,8 @@ class GuardianHarness {
       port: 0,
       keys: KEYS,
       ledger: "gvfx/cutover/guardian",
+      ledgerRetentionMs: 86_400_000,
+      periodicJobs: { "gvfx-backup": "critical" },
       sources: {
         api: api.url,
         rlService: rl.url,

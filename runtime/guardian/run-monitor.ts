@@ -24,17 +24,23 @@ export class PeriodicRunMonitor {
     const { now, log } = this.runtime;
     if (Math.abs(now() - this.checkedAt) < CHECK_INTERVAL_MS) return;
     this.checkedAt = now();
+    await this.updateAlerts().catch((error: unknown) =>
+      log("warning", `the periodic jobs' runs cannot be read: ${describeError(error)}`),
+    );
+  }
+
+  private async updateAlerts(): Promise<void> {
     const ids = Object.keys(this.jobs);
-    const allocations = await this.nomad
-      .get<RunAllocation[]>(`/v1/allocations?filter=${encodeURIComponent(`JobID matches "^(${ids.join("|")})/"`)}`)
-      .catch((error: unknown) => log("warning", `the periodic jobs' runs cannot be read: ${describeError(error)}`));
+    const allocations = await this.nomad.get<RunAllocation[]>(
+      `/v1/allocations?filter=${encodeURIComponent(`JobID matches "^(${ids.join("|")})/"`)}`,
+    );
     for (const { job, problem, isReported, hasOwnError } of findLastRuns(allocations ?? [], ids)) {
       const severity = isReported ? "warning" : this.jobs[job];
       if (problem === undefined) {
         if (this.alerted.delete(job)) this.alert("info", `Resolved: a run of ${job} has completed`, { job });
       } else if (!(isReported && hasOwnError) && !["critical", severity].includes(this.alerted.get(job) ?? "")) {
         this.alerted.set(job, severity);
-        log("error", problem);
+        this.runtime.log("error", problem);
         this.alert(severity, `${problem}. See: gvfx logs ${job}`, { job });
       }
     }
