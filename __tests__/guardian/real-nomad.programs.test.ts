@@ -93,10 +93,10 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     await waitFor("the next second", () => Date.now() > lastRunAt + 1_000);
     const { EvalID } = await agent.call<{ EvalID: string }>("POST", `job/${JOBS.backup}/periodic/force`);
     lastRunAt = Date.now();
+    // Until the client is ready, this evaluation places nothing, and a later one does.
+    const { JobID } = await agent.call<{ JobID: string }>("GET", `evaluation/${EvalID}`);
     await waitFor("the run's end", async () =>
-      /complete|failed/.test(
-        (await agent.call<RunAllocation[]>("GET", `evaluation/${EvalID}/allocations`))[0].ClientStatus,
-      ),
+      /complete|failed/.test((await agent.call<RunAllocation[]>("GET", `job/${JobID}/allocations`))[0].ClientStatus),
     );
     for (let n = 0; n < 2; n++, now += 60_000) await monitor.check();
     const client = new NomadClient({ addresses: [agent.address], namespace: "gvfx", token: guardian.token });
