@@ -1,4 +1,4 @@
-/** What a year brings: failed backups, full disks, old images, reboots and expired certificates. */
+/** Tests failed backups, full disks, old images, reboots and expired certificates. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { trimJob } from "../../constructs/jobs/trim";
 import { renderJob } from "../../constructs/nomad/render";

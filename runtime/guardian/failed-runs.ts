@@ -21,7 +21,7 @@ export interface RunAllocation extends Allocation {
 
 export interface EndedRun {
   readonly job: string;
-  /** What failed, according to Nomad. Absent if Nomad saw no failure. */
+  /** The failed task and its cause, from Nomad's events. Absent if Nomad saw no failure. */
   readonly problem?: string;
   /** Whether the run's own `report` task has published the outcome. */
   readonly isReported: boolean;
