@@ -81,3 +81,13 @@ remember() {
   fingerprint "$1" "$2" >"$state/$1.new"
   mv -f "$state/$1.new" "$state/$1"
 }
+
+# apply_unit UNIT FAILURE: installs and restarts one of the platform's own systemd units, unless it is up to date.
+apply_unit() {
+  out_of_date "$1" 1 || return 0
+  write_files "$1"
+  systemctl daemon-reload
+  systemctl enable --quiet "$1"
+  systemctl restart "$1" || fail "$2. On this node: journalctl -u $1 -n 50. Then deploy foundation again"
+  remember "$1" 1
+}

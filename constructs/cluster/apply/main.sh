@@ -72,14 +72,7 @@ volumes | while read -r folder; do (umask 022 && mkdir -p "$folder"); done
 
 # Set up egress before Nomad starts the containers that use it.
 if files_of gvfx-egress >/dev/null; then
-  if out_of_date gvfx-egress 1; then
-    write_files gvfx-egress
-    systemctl daemon-reload
-    systemctl enable --quiet gvfx-egress
-    systemctl restart gvfx-egress ||
-      fail "egress through an exit node did not start; Nomad was not touched. On this node: journalctl -u gvfx-egress -n 50. Then deploy foundation again"
-    remember gvfx-egress 1
-  fi
+  apply_unit gvfx-egress "egress through an exit node did not start; Nomad was not touched"
 elif [ -e "$egress_program" ]; then
   systemctl disable --quiet --now gvfx-egress || true
   "$egress_program" remove || true
@@ -113,14 +106,7 @@ write_files nomad
 systemctl daemon-reload
 systemctl enable --quiet nomad
 
-if files_of gvfx-image-gc >/dev/null && out_of_date gvfx-image-gc 1; then
-  write_files gvfx-image-gc
-  systemctl daemon-reload
-  systemctl enable --quiet gvfx-image-gc
-  systemctl restart gvfx-image-gc ||
-    fail "gvfx-image-gc did not start. On this node: journalctl -u gvfx-image-gc -n 50. Then deploy foundation again"
-  remember gvfx-image-gc 1
-fi
+if files_of gvfx-image-gc >/dev/null; then apply_unit gvfx-image-gc "gvfx-image-gc did not start"; fi
 
 if [ "$restart_nomad" = yes ]; then
   say "restarts nomad"
