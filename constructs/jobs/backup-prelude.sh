@@ -10,6 +10,8 @@ mkdir -p "$steps"
 
 # fail REASON: logs the reason, records it for the report task, and exits.
 fail() {
+  # With --json, restic wraps its error message too.
+  set -- "$(printf '%s\n' "$1" | sed 's/{"message_type":"exit_error".*"message":"\(.*\)"}$/\1/')"
   echo "@@TASK@@: $1" >&2
   printf '%s\n' "@@TASK@@: $1" >"$steps/failed"
   exit 1

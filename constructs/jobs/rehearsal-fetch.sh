@@ -89,7 +89,7 @@ s3_age=$age
 read_record local
 if [ "$s3_age" -gt "$age" ]; then order="s3 local"; else order="local s3"; fi
 for repository in $order none; do
-  [ "$repository" != none ] || { echo "fetch: no rehearsal is due"; exit 0; }
+  [ "$repository" != none ] || { echo "fetch: no rehearsal is due" | tee "$steps/not-due"; exit 0; }
   if is_due "$repository"; then break; fi
 done
 

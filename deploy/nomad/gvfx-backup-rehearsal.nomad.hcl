@@ -139,6 +139,7 @@ job "gvfx-backup-rehearsal" {
           mkdir -p "$steps"
 
           fail() {
+            set -- "$(printf '%s\n' "$1" | sed 's/{"message_type":"exit_error".*"message":"\(.*\)"}$/\1/')"
             echo "fetch: $1" >&2
             printf '%s\n' "fetch: $1" >"$steps/failed"
             exit 1
@@ -295,7 +296,7 @@ job "gvfx-backup-rehearsal" {
           read_record local
           if [ "$s3_age" -gt "$age" ]; then order="s3 local"; else order="local s3"; fi
           for repository in $order none; do
-            [ "$repository" != none ] || { echo "fetch: no rehearsal is due"; exit 0; }
+            [ "$repository" != none ] || { echo "fetch: no rehearsal is due" | tee "$steps/not-due"; exit 0; }
             if is_due "$repository"; then break; fi
           done
 
@@ -376,6 +377,7 @@ job "gvfx-backup-rehearsal" {
           mkdir -p "$steps"
 
           fail() {
+            set -- "$(printf '%s\n' "$1" | sed 's/{"message_type":"exit_error".*"message":"\(.*\)"}$/\1/')"
             echo "database: $1" >&2
             printf '%s\n' "database: $1" >"$steps/failed"
             exit 1

@@ -126,6 +126,7 @@ job "gvfx-backup" {
           mkdir -p "$steps"
 
           fail() {
+            set -- "$(printf '%s\n' "$1" | sed 's/{"message_type":"exit_error".*"message":"\(.*\)"}$/\1/')"
             echo "database: $1" >&2
             printf '%s\n' "database: $1" >"$steps/failed"
             exit 1
@@ -432,6 +433,7 @@ job "gvfx-backup" {
           mkdir -p "$steps"
 
           fail() {
+            set -- "$(printf '%s\n' "$1" | sed 's/{"message_type":"exit_error".*"message":"\(.*\)"}$/\1/')"
             echo "restic: $1" >&2
             printf '%s\n' "restic: $1" >"$steps/failed"
             exit 1

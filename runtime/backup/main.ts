@@ -19,7 +19,7 @@ import { runCollectStep } from "./collect";
 import { DiskUsageRecorder, type DiskRecorderSettings } from "./disk-recorder";
 import { ObjectMirror } from "./mirror";
 import type { MirrorSettings } from "./mirror-settings";
-import { NomadClient } from "./nomad-client";
+import { NomadClient, repeatForever } from "./nomad-client";
 import { OutageRetry } from "./outage-retry";
 import { reportRehearsal } from "./rehearsal-report";
 import { RehearsalTrigger } from "./rehearsal-trigger";
@@ -86,7 +86,14 @@ async function runMirrorTask(file: string, log: (message: string) => void): Prom
     const rehearsals = new RehearsalTrigger(settings, nomad, log);
     const retries = new OutageRetry(settings, nomad, () => supervisor.status(), log);
     const disks = new DiskUsageRecorder(settings, readNomadAccess(), readObjectstoreKey(), { now: Date.now, log });
-    await Promise.all([objects.run(), disks.run(), supervisor.run(), rehearsals.run(), retries.run()]);
+    // These share a loop, so that each sees the run that the other has started.
+    const startDueRuns = (): Promise<void> => retries.retryIfDue().finally(() => rehearsals.startIfDue());
+    await Promise.all([
+      objects.run(),
+      disks.run(),
+      supervisor.run(),
+      repeatForever("a run cannot be started", startDueRuns, log),
+    ]);
   } catch (error) {
     console.error(redactSecrets(`mirror: ${describeError(error)}`));
   }

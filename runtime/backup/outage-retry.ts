@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { REHEARSAL_JOB } from "../../contracts/backup-rehearsal";
 import type { MirrorSettings } from "./mirror-settings";
-import { repeatForever, type NomadClient } from "./nomad-client";
+import type { NomadClient } from "./nomad-client";
 import { PAGED_FILE_PREFIX } from "./paged-failure";
 import type { StreamStatus } from "./supervisor";
 
@@ -19,10 +19,6 @@ export class OutageRetry {
     private readonly readStream: () => StreamStatus,
     private readonly log: (message: string) => void,
   ) {}
-
-  run(): Promise<never> {
-    return repeatForever("a failed run cannot be repeated", () => this.retryIfDue(), this.log);
-  }
 
   async retryIfDue(): Promise<void> {
     const { backupJob, streamsFolder } = this.settings;

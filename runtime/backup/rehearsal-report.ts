@@ -34,8 +34,9 @@ export async function reportRehearsal(
 ): Promise<void> {
   const verified = await Promise.race([verifyOnceRecovered(run, context.log), context.ended]);
   await context.ended;
-  const plan = run.readKeyValues("plan");
-  if (!plan) return context.log("no rehearsal was due");
+  if (run.read("not-due") !== undefined) return context.log("no rehearsal was due");
+  // A run that ended before it selected a repository counts against the local one, which always exists.
+  const plan = run.readKeyValues("plan") ?? { repository: "local", run: "-", began: "0" };
   const outcome = verified ?? describeEarlyEnd(run);
   context.log(`${plan.repository}: ${JSON.stringify(outcome)}`);
 

@@ -3,7 +3,7 @@ import { statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { REHEARSAL_DUE_FILE, REHEARSAL_JOB, REHEARSED_FILE_PREFIX } from "../../contracts/backup-rehearsal";
 import type { MirrorSettings } from "./mirror-settings";
-import { repeatForever, type NomadClient } from "./nomad-client";
+import type { NomadClient } from "./nomad-client";
 import { readCurrentStream, readTrimmedFile } from "./stream-files";
 
 /** A run rehearses one repository, so two runs reach both. Anything further is left to the job's schedule. */
@@ -20,10 +20,6 @@ export class RehearsalTrigger {
     private readonly nomad: Pick<NomadClient, "listJobs" | "request">,
     private readonly log: (message: string) => void,
   ) {}
-
-  run(): Promise<never> {
-    return repeatForever("the rehearsal cannot be started", () => this.startIfDue(), this.log);
-  }
 
   async startIfDue(): Promise<void> {
     this.#updatePendingRuns();

@@ -15,8 +15,8 @@ const GOSU_DOUBLE = '#!/bin/sh\nshift\nexec setpriv --reuid=postgres --regid=pos
 
 export interface RehearsalOptions {
   readonly env?: Record<string, string>;
-  /** Omits the `database` task, as if it had been killed. */
-  readonly killed?: boolean;
+  /** Omits this task and the later one, as if it had been killed. */
+  readonly killed?: string;
   /** Free space that a double of df reports. */
   readonly freeMib?: number;
 }
@@ -31,7 +31,8 @@ export async function runRehearsalJob(volume: string, url: string, { env, killed
   writeFileSync(join(local, "key"), KEY);
   if (freeMib) writeFileSync(join(local, "df"), `#!/bin/sh\necho; echo disk 0 0 ${freeMib * 1024}\n`, { mode: 0o755 });
   const runScripts = async () => {
-    for (const task of killed ? [FETCH] : [FETCH, DATABASE]) {
+    for (const task of [FETCH, DATABASE]) {
+      if (task.name === killed) return;
       for (const { destination, data } of task.templates!)
         if (destination.startsWith("local/")) writeFileSync(join(run.root, destination), data);
       await promisify(execFile)(task.entrypoint![0], [join(run.root, task.entrypoint![1])], {

@@ -200,18 +200,19 @@ describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not 
     expect(severities()).toEqual(["critical"]);
   });
 
-  test("that is killed pages once, and is repeated by the next run", async () => {
+  test.each(["fetch", "database"])("whose %s task is killed pages once, and is repeated", async (killed) => {
     store();
-    await rehearse({ killed: true });
-    expect(status()!.localFailure).toMatch(/^database: .*killed/);
-    expect(await rehearse({ killed: true })).toBe("local");
+    await rehearse({ killed });
+    expect(status()!.localFailure).toContain(`${killed}: it was killed`);
+    await rehearse({ killed });
     expect(services.alerts).toMatchObject([{ severity: "critical" }]);
+    expect(await rehearse({ killed: "database" })).toBe("local");
   });
 
   test("waits for the first backup, but fails if a verified repository has vanished", async () => {
     expect(await rehearse()).toBeUndefined();
     put(at("volume/verified-local"), "a\n");
     await rehearse();
-    expect(status()!.localFailure).toMatch(/cannot be read/);
+    expect(status()!.localFailure).toMatch(/cannot be read: Fatal/);
   });
 });
