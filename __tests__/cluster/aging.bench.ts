@@ -13,6 +13,7 @@ import { renderJob } from "../../constructs/nomad/render";
 import { APP_SERVICE_JOB, JOB_KEYS, JOBS, jobsOf } from "../../contracts/services";
 import { GUARDIAN_LEDGER } from "../../contracts/variables";
 import { readNomadRevision } from "../../runtime/backup/nomad-revision";
+import { STREAM_STATUS_INTERVAL_MS } from "../../runtime/backup/supervisor";
 import { ReceiverDouble } from "../data/backup/receiver-double";
 import { ResticTask } from "../data/backup/restic-task";
 import { RunFolder } from "../data/backup/run-folder";
@@ -20,7 +21,7 @@ import { pinned } from "../jobs/worked-example";
 import { AcceleratedNomad } from "./accelerated-nomad";
 import { cluster } from "./cluster";
 
-const [INTERVAL_MS, PACE_MS, RUNS_PER_DAY] = [600_000, 1_500, 144];
+const [INTERVAL_MS, PACE_MS, RUNS_PER_DAY] = [600_000, 1_200, 144];
 const [AGED_RUNS, RUNS] = [3 * RUNS_PER_DAY, 7 * RUNS_PER_DAY];
 /** Runs of each day before which a secret changes, and the app is released. */
 const [SECRET_CHANGE, RELEASE] = [60, 100];
@@ -51,7 +52,7 @@ async function runBackups(count: number, paceMs: number, afterEachRun?: (run: nu
       await nomad.call(`job/${job}/periodic/force`, {});
     // A run's id is its second.
     const next = Math.max(began + paceMs, Math.floor(Date.now() / 1000) * 1000 + 1_010);
-    await put("gvfx/backup/status");
+    await Promise.all(Array.from({ length: INTERVAL_MS / STREAM_STATUS_INTERVAL_MS }, () => put("gvfx/backup/stream")));
     await afterEachRun?.(run);
     await sleep(Math.max(0, next - Date.now()));
   }
@@ -88,7 +89,8 @@ test("after the upgrade, the snapshot and the memory shrink and level off", asyn
     if (run % RUNS_PER_DAY === SECRET_CHANGE) await put("secrets/0");
     if (run % RUNS_PER_DAY === RELEASE) await release();
     if (run % 24 === 23) samples.push(await measure(`run ${run + 1}`));
-    if (run >= RUNS - RUNS_PER_DAY)
+    // Each snapshot also truncates the Raft log. Until the last day, one an hour saves time and overstates the log.
+    if (run >= RUNS - RUNS_PER_DAY || run % 6 === 2)
       writeFileSync(snapshotFile(run % RUNS_PER_DAY), await nomad.request("operator/snapshot"));
   });
   const settled = samples.slice(samples.length / 2);
