@@ -59,7 +59,7 @@ module.exports = {
     cutover: labSet("procedure"),
     rollout: labSet("postgres", "rollout", "upgrade"),
     rotation: labSet("rotation"),
-    aging: labSet("unattended"),
+    aging: labSet("alerts", "unattended"),
     runbooks: labSet("runbooks"),
     "app-functions": { script: "test:programs", only: APP_PROGRAMS },
     "app-images": labSet("real-app", "real-app-browser", "trading-halt"),

@@ -20,6 +20,7 @@ import {
   namespace,
   running,
 } from "./lab-fixture";
+import { expectAlert } from "./received-alerts";
 import { expectOneWorkerDuring } from "./worker-ticks";
 
 const WITH_EGRESS = "lab-with-egress";
@@ -208,6 +209,7 @@ describeUnless(missing, "an exchange that knows addresses", () => {
 
   test("a node with an unlisted egress address hands the worker to the other node", async () => {
     const [{ NodeName: node }] = await running(JOBS.worker);
+    const since = new Date();
     // Imitates a manual change that an operator might make while debugging.
     await inMachine(
       node,
@@ -220,6 +222,7 @@ describeUnless(missing, "an exchange that knows addresses", () => {
         await awaitWorkerOutside(node);
         await ordersComeFrom(/198\.18\.127\.1[34]/);
       });
+      await expectAlert(since, 120, new RegExp(`^critical ${node} has a public address that is not`));
     } finally {
       await inMachine(node, "sh", "-ec", "ip rule del pref 5265; systemctl start gvfx-egress");
     }

@@ -1,6 +1,7 @@
 /** What the lab's double of the alert destination received. */
 import { setTimeout as pause } from "node:timers/promises";
 import { request } from "../../scripts/systems/http";
+import { log } from "./sequence";
 
 const DESTINATION = "http://127.0.0.1:18081";
 
@@ -37,4 +38,12 @@ export async function awaitAlert(
     if (expired || alerts.some(matches)) return alerts;
     await pause(1_000);
   }
+}
+
+/** Waits for an alert whose severity and summary match. */
+export async function expectAlert(since: Date, seconds: number, pattern: RegExp): Promise<void> {
+  const alerts = await awaitAlert(since, seconds, ({ severity, summary }) => pattern.test(`${severity} ${summary}`));
+  const lines = alerts.map(({ severity, summary, afterSeconds }) => `${severity} ${summary} (after ${afterSeconds} s)`);
+  expect(lines).toContainEqual(expect.stringMatching(pattern));
+  log(lines.find((line) => pattern.test(line))!);
 }

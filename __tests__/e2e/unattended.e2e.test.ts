@@ -25,7 +25,7 @@ import {
   nomadJson,
   running,
 } from "./lab-fixture";
-import { awaitAlert, readAlerts } from "./received-alerts";
+import { expectAlert, readAlerts } from "./received-alerts";
 import { commandsIn, GVFX, Operator, stepsIn } from "./runbook";
 import { check, log, secondsSince } from "./sequence";
 
@@ -38,14 +38,6 @@ const sh = async (node: string, script: string) => (await inMachine(node, "sh", 
 const unhealthyStatus = async () => (await operator.run(`${GVFX} status`, { accept: [1] })).replace(/\s+/g, " ");
 const put = async (path: string, body?: object) =>
   expect(await askNomad(`/v1/${path}?namespace=${namespace}`, { method: "PUT", body })).toMatchObject({ status: 200 });
-
-/** Waits for an alert whose severity and summary match. */
-async function expectAlert(since: Date, seconds: number, pattern: RegExp): Promise<void> {
-  const alerts = await awaitAlert(since, seconds, ({ severity, summary }) => pattern.test(`${severity} ${summary}`));
-  const lines = alerts.map(({ severity, summary, afterSeconds }) => `${severity} ${summary} (after ${afterSeconds} s)`);
-  expect(lines).toContainEqual(expect.stringMatching(pattern));
-  log(lines.find((line) => pattern.test(line))!);
-}
 
 describeUnless(dataTestsMissing(), "an unattended platform", () => {
   beforeAll(async () => {

@@ -5,19 +5,31 @@
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { backupJobRules, guardianJobRules, nomadPolicyText } from "../../constructs/access/nomad-rules";
+import {
+  backupJobRules,
+  backupStreamJobRules,
+  guardianJobRules,
+  nomadPolicyText,
+} from "../../constructs/access/nomad-rules";
 import { backupJob } from "../../constructs/jobs/backup";
 import { MONITORED_PERIODIC_JOBS, storageSettings } from "../../constructs/jobs/guardian-storage";
 import { renderJob } from "../../constructs/nomad/render";
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { JOBS } from "../../contracts/services";
 import { GUARDIAN_LEDGER } from "../../contracts/variables";
+import { NomadClient as BackupNomadClient } from "../../runtime/backup/nomad-client";
 import { NOMAD_SNAPSHOT_MAX_AGE_MS, readNomadRevision } from "../../runtime/backup/nomad-revision";
+import { OutageRetry } from "../../runtime/backup/outage-retry";
+import { BackupMonitor } from "../../runtime/guardian/backup-monitor";
+import { FailedDeploymentReverter } from "../../runtime/guardian/failed-deployments";
 import type { RunAllocation } from "../../runtime/guardian/failed-runs";
 import { LedgerRetention } from "../../runtime/guardian/ledger-retention";
 import { NomadJobsClient } from "../../runtime/guardian/nomad-jobs";
 import { PeriodicRunMonitor } from "../../runtime/guardian/run-monitor";
 import { StorageMonitor } from "../../runtime/guardian/storage-monitor";
+import { SystemJobRescheduler } from "../../runtime/guardian/system-jobs";
+import { createUnlistedAddressCheck } from "../../runtime/guardian/unlisted-address";
+import { EXIT_UNLISTED_ADDRESS } from "../../runtime/worker-lease/public-address";
 import { readStorageStatus } from "../../scripts/health/status/storage";
 import { NomadClient } from "../../scripts/systems/nomad/client";
 import { SECRETS, testSettings } from "../data/backup/bundled-program";
@@ -36,8 +48,8 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
   let now = Date.now();
   const runtime = { now: () => now, log: () => undefined };
   const put = (path: string, Items: object) => agent.call("PUT", `var/${path}`, { Items });
-  const createToken = () =>
-    agent.call<{ SecretID: string }>("POST", "acl/token", { Type: "client", Policies: ["guardian"] });
+  const createToken = (policy = "guardian") =>
+    agent.call<{ SecretID: string }>("POST", "acl/token", { Type: "client", Policies: [policy] });
 
   beforeAll(async () => {
     await Promise.all([agent.start(), services.start()]);
@@ -116,6 +128,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     ["is killed", "exit 137", /^critical .*killed.*$/, /^warning .*SIGKILL.*$/, /SIGKILL/],
     ["cannot start its report", SUCCESS, /^$/, /^critical .*task report.*missing-program.*$/, /missing-program/],
     ["succeeds again", SUCCESS, /^info .*$/, /^info .*$/, /^$/],
+    ["is incomplete", `echo no snapshot >warnings; ${SUCCESS}`, /^warning .*incomplete: no snapshot$/, /^$/, /^$/],
   ])("a run that %s is reported once, and shown by status", async (what, script, job, byGuardian, status) => {
     await register(script, what.includes("cannot start") ? "/missing-program" : undefined);
     expect(await run()).toEqual({
@@ -123,6 +136,91 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
       guardian: expect.stringMatching(byGuardian),
       status: expect.stringMatching(status),
     });
+  });
+
+  test("a failed run is repeated after an outage", async () => {
+    await register("exit 1");
+    await run();
+    await register(SUCCESS);
+    await waitFor("the next second", () => Date.now() > lastRunAt + 1_000);
+    await agent.call("POST", "acl/policy/stream", {
+      Name: "stream",
+      Rules: nomadPolicyText(backupStreamJobRules("gvfx")),
+    });
+    const client = new BackupNomadClient({ ...guardian, token: (await createToken("stream")).SecretID }, "gvfx");
+    const settings = { backupJob: JOBS.backup, streamsFolder: join(agent.folder, "streams") };
+    const retries = new OutageRetry(settings, client, () => ({ base: "a" }), runtime.log);
+    await waitFor("the repeated run", () => retries.retryIfDue().then(() => services.alerts.length > 0));
+    lastRunAt = Date.now();
+    expect(services.alerts.splice(0)).toMatchObject([{ severity: "info" }]);
+  });
+
+  test.each([
+    ["service", FailedDeploymentReverter, "does not retry its failed deployment"],
+    ["system", SystemJobRescheduler, "evaluated 2 times without success"],
+  ])("a %s job that Nomad does not retry pages with its cause, and resolves", async (Type, Repair, text) => {
+    const deploy = (command: string) => {
+      const Tasks = [{ Name: "a", Driver: "raw_exec", Config: { command, args: ["600"] } }];
+      const Update = { MaxParallel: 1, MinHealthyTime: 1e8, HealthyDeadline: 8e9, ProgressDeadline: 9e9 };
+      const group = {
+        Name: "a",
+        Tasks,
+        RestartPolicy: { Attempts: 0, Mode: "fail" },
+        ...(Type === "service" && { Update }),
+      };
+      return agent.call("POST", "jobs", { Job: { ID: Type, Type, TaskGroups: [group] } });
+    };
+    const alerts: string[] = [];
+    const settings = {
+      ids: [Type],
+      namespace: "gvfx",
+      lookIntervalMs: 0,
+      firstPauseMs: 1_000,
+      longestPauseMs: 1_000,
+      alertAfter: 2,
+    };
+    const repair = new Repair(
+      settings,
+      guardian,
+      { ...runtime, now: Date.now },
+      (severity, summary) => alerts.push(`${severity} ${summary}`),
+      async () => false,
+    );
+    const nextAlert = () => waitFor("an alert", () => repair.check().then(() => alerts.shift()));
+    await deploy("/missing-program");
+    try {
+      const page = await nextAlert();
+      expect(page).toMatch(/^critical .*missing-program/);
+      expect(page).toContain(text);
+      await deploy("/bin/sleep");
+      expect(await nextAlert()).toMatch(/^info .*running again/);
+    } finally {
+      await agent.call("DELETE", `job/${Type}`);
+    }
+  });
+
+  test("a worker that exits for an unlisted address pages once, and an old exit does not", async () => {
+    const Tasks = [
+      { Name: "a", Driver: "raw_exec", Config: { command: "/bin/sh", args: ["-c", `exit ${EXIT_UNLISTED_ADDRESS}`] } },
+    ];
+    await agent.call("POST", "jobs", { Job: { ID: JOBS.worker, TaskGroups: [{ Name: "a", Tasks }] } });
+    await waitFor("the exit", async () => JSON.stringify(await nomad.allocations(JOBS.worker)).includes("Terminated"));
+    await agent.call("DELETE", `job/${JOBS.worker}`);
+    const alert = jest.fn();
+    let ahead = 0;
+    const check = createUnlistedAddressCheck(JOBS.worker, nomad, { ...runtime, now: () => Date.now() + ahead }, alert);
+    for (ahead of [0, 60_000, 7_200_000]) await check();
+    expect(alert.mock.calls).toEqual([["critical", expect.stringContaining("egress.addresses"), expect.anything()]]);
+  });
+
+  test("a late off-site copy pages", async () => {
+    const alert = jest.fn();
+    await put(BACKUP_STATUS_VARIABLE, { recoveryPoint: new Date(now).toISOString(), copied: "2020-01-01T00:00:00Z" });
+    const settings = { variable: BACKUP_STATUS_VARIABLE, lateAfterMs: 60_000, copies: true, namespace: "gvfx" };
+    await new BackupMonitor(settings, guardian, runtime, alert).check();
+    expect(alert.mock.calls).toEqual([
+      ["critical", expect.stringContaining("newest off-site copy"), expect.anything()],
+    ]);
   });
 
   test("a snapshot's revision changes with what a restore needs, and with nothing else", async () => {

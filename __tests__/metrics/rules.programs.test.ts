@@ -11,10 +11,7 @@ import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
 import { describeUnless } from "../systems/terraform/terraform";
 
-const environment = parseEnvironment("production", {
-  ...production,
-  egress: { addresses: ["198.51.100.7"], askedAt: ["https://api.ipify.org"] },
-});
+const environment = parseEnvironment("production", production);
 
 interface AlertCase {
   /** Input series that must trigger the alert, in promtool's notation with one value per minute. */
@@ -55,12 +52,6 @@ const CASES: Readonly<Record<string, AlertCase>> = {
     healthy: { 'gvfx_orders_count{status="failed"}': "7x30" },
     labels: { status: "failed" },
     summary: "Failed orders in the last 10 minutes: 1",
-  },
-  AddressUnknown: {
-    fault: { 'gvfx_worker_lease_public_address_expected{node="server-2"}': "0x30" },
-    healthy: { 'gvfx_worker_lease_public_address_expected{node="server-2"}': "1x30" },
-    labels: { node: "server-2" },
-    summary: "server-2 has a public address that is not in egress.addresses: no worker can run there",
   },
   ErrorsForUsers: {
     fault: requests("0+60x30"),

@@ -88,6 +88,7 @@ export interface GuardianSettings {
   readonly readIntervalMs: number;
   readonly summaryIntervalMs: number;
   readonly ledgerRetentionMs: number;
+  readonly addressCheckingJob?: JobName;
   readonly periodicJobs: Readonly<Record<string, string>>;
 }
 
@@ -123,7 +124,7 @@ const PROBE_INTERVAL = { longest: Duration.seconds(10), shortest: Duration.secon
  */
 const READ_INTERVAL = { longest: Duration.seconds(15), shortest: Duration.seconds(1) };
 /**
- * Bounds of the interval between the guardian's summaries in the cutover ledger. Ledger entries are never deleted, so
+ * Bounds of the interval between the guardian's summaries in the cutover ledger. Each one adds to Nomad's state, so
  * the cutover's watch period gets only about 50.
  */
 const SUMMARY_INTERVAL = { longest: Duration.hours(1), shortest: Duration.minutes(1) };
@@ -241,6 +242,7 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
       maxLagMs: env.dataPlane.backup.maxLag.milliseconds,
     },
     storage: storageSettings(env),
+    ...(env.egress && { addressCheckingJob: JOBS.worker }),
     periodicJobs: MONITORED_PERIODIC_JOBS,
     ledgerRetentionMs: env.cutover.watch.plus(LEDGER_MARGIN).milliseconds,
     systemJobs: {

@@ -83,18 +83,6 @@ export function alertRules(env: Environment): AlertRule[] {
       summary: 'Failed orders in the last 10 minutes: {{ $value | printf "%.0f" }}',
       help: "gvfx logs worker",
     },
-    ...(env.egress
-      ? [
-          {
-            alert: "AddressUnknown",
-            expr: "gvfx_worker_lease_public_address_expected == 0",
-            for: Duration.seconds(15),
-            severity: "critical" as const,
-            summary: "{{ $labels.node }} has a public address that is not in egress.addresses: no worker can run there",
-            help: "gvfx lease status",
-          },
-        ]
-      : []),
     {
       alert: "ErrorsForUsers",
       expr: `${ERROR_RATIO} > ${errors} and sum(increase(haproxy_frontend_http_requests_total[5m])) > ${MIN_REQUESTS_FOR_ERROR_ALERT}`,

@@ -8,6 +8,17 @@ const MAX_REASON_LENGTH = 300;
  * outlasts the restart, because a restarted worker must first regain its lease.
  */
 const RECENT_OOM_KILL_MS = 300_000;
+/** Matches the events that follow a failure without explaining it, as "type: message". */
+const CONSEQUENCE =
+  /^(Not Restarting|Alloc Unhealthy|Killed|Killing: Sent interrupt|Waiting for shutdown delay|Sibling Task Failed|Main Tasks Dead)/;
+
+type DescribedEvent = TaskEvent & { DisplayMessage?: string | null };
+
+export interface TaskState {
+  State?: string;
+  Failed?: boolean;
+  Events?: readonly DescribedEvent[] | null;
+}
 
 /** An entry of Nomad's allocation list. */
 export interface Allocation {
@@ -20,7 +31,7 @@ export interface Allocation {
   ClientStatus: string;
   ClientDescription?: string;
   CreateIndex: number;
-  TaskStates?: Record<string, { State?: string; Events?: (TaskEvent & { DisplayMessage?: string })[] | null }> | null;
+  TaskStates?: Record<string, TaskState> | null;
 }
 
 /** Returns the newest allocation on each node. */
@@ -36,6 +47,11 @@ export function newestAllocationPerNode(allocations: readonly Allocation[]): All
 export const isLiveAllocation = ({ ClientStatus }: Allocation): boolean =>
   ["running", "pending", "unknown"].includes(ClientStatus);
 
+/** Returns the event that says why a task ended. */
+export function findCauseEvent(task: TaskState | undefined): DescribedEvent | undefined {
+  return task?.Events?.findLast(({ Type, DisplayMessage }) => !CONSEQUENCE.test(`${Type}: ${DisplayMessage}`));
+}
+
 /** Returns why an allocation failed, according to its description and task events in Nomad. */
 export function describeAllocationFailure(allocation: Allocation): string {
   const kill = findOomKills(allocation).findLast(
@@ -43,7 +59,9 @@ export function describeAllocationFailure(allocation: Allocation): string {
   );
   if (kill) return formatOomKill(kill);
   const { ClientDescription, TaskStates } = allocation;
-  const event = Object.values(TaskStates ?? {}).flatMap(({ Events }) => Events?.at(-1) ?? [])[0];
+  const tasks = Object.values(TaskStates ?? {});
+  const event =
+    findCauseEvent(tasks.find(({ Failed }) => Failed)) ?? tasks.flatMap(({ Events }) => Events?.at(-1) ?? [])[0];
   const text =
     [ClientDescription, event && [event.Type, event.DisplayMessage].filter(Boolean).join(": ")]
       .filter(Boolean)

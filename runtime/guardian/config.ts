@@ -38,6 +38,8 @@ export interface GuardianConfig {
   ledgerRetentionMs: number;
   /** Severity of a failed run that has not reported itself, by periodic job. */
   periodicJobs: Readonly<Record<string, string>>;
+  /** The job that exits on a node whose public address is not allowed. Omitted without `egress`. */
+  addressCheckingJob?: string;
   /** Health check URL of the legacy API. Omitted once legacy is retired. */
   legacyHealthUrl?: string;
   alerts: AlertSettings;

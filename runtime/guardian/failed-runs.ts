@@ -2,21 +2,15 @@
  * Finds the failed runs of periodic jobs in Nomad's allocations, which show a failure even if the run could not report
  * it. Shared by the guardian and `gvfx status`.
  */
-import { findOomKills, formatOomKill, type Allocation, type TaskEvent } from "./oom-kills";
+import { findCauseEvent, type TaskState } from "./allocations";
+import { findOomKills, formatOomKill, type Allocation } from "./oom-kills";
 
 const MAX_CAUSE_LENGTH = 300;
-/** Events that follow a failure without explaining it. */
-const CONSEQUENCES = ["Not Restarting", "Killed", "Sibling Task Failed", "Main Tasks Dead"];
-
-interface RunTask {
-  Failed?: boolean;
-  Events?: readonly (TaskEvent & { DisplayMessage?: string | null })[] | null;
-}
 
 export interface RunAllocation extends Allocation {
   ClientStatus: string;
   CreateIndex: number;
-  TaskStates?: Record<string, RunTask> | null;
+  TaskStates?: Record<string, TaskState> | null;
 }
 
 export interface EndedRun {
@@ -48,7 +42,7 @@ function assessRun(job: string, allocation: RunAllocation): EndedRun {
 
   const task = Object.keys(tasks).find((name) => tasks[name].Failed) ?? "report";
   const kill = findOomKills(allocation).findLast((one) => one.task === task && !one.restarted);
-  const event = tasks[task]?.Events?.findLast(({ Type }) => !CONSEQUENCES.includes(Type));
+  const event = findCauseEvent(tasks[task]);
   const cause = kill ? formatOomKill(kill) : `task ${task}: ${event?.DisplayMessage ?? "Nomad reports no reason"}`;
   return {
     job,
@@ -58,5 +52,5 @@ function assessRun(job: string, allocation: RunAllocation): EndedRun {
   };
 }
 
-const lastExitCode = (task: RunTask | undefined): string | undefined =>
+const lastExitCode = (task: TaskState | undefined): string | undefined =>
   task?.Events?.findLast(({ Type }) => Type === "Terminated")?.Details?.exit_code;

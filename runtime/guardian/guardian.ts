@@ -21,6 +21,7 @@ import { HealthObserver } from "./observer";
 import { OutageMonitor } from "./outages";
 import { PrometheusAlertForwarder } from "./prometheus-alerts";
 import { PeriodicRunMonitor } from "./run-monitor";
+import { createUnlistedAddressCheck } from "./unlisted-address";
 import { StorageMonitor } from "./storage-monitor";
 import { SwitchTracker } from "./switch-tracker";
 import { TradingHaltEnforcer } from "./trading-halt";
@@ -45,6 +46,7 @@ export class Guardian {
   private readonly backupStream: BackupStreamMonitor;
   private readonly storage: StorageMonitor;
   private readonly runs: PeriodicRunMonitor;
+  private readonly checkAddresses: () => Promise<void>;
   private readonly ledgerRetention: LedgerRetention;
   private readonly rollback: AutoRollback;
   private readonly triggers: TriggerEvaluator;
@@ -118,6 +120,9 @@ export class Guardian {
     const nomad = new NomadJobsClient(access.nomad, settings.namespace);
     this.runs = new PeriodicRunMonitor(settings.periodicJobs, nomad, runtime, (...alert) =>
       this.alert("failed-run", ...alert),
+    );
+    this.checkAddresses = createUnlistedAddressCheck(settings.addressCheckingJob, nomad, runtime, (...alert) =>
+      this.alert("egress", ...alert),
     );
     this.ledgerRetention = new LedgerRetention(settings, nomad, runtime);
     this.rollback = new AutoRollback(this.observer, runtime, (...alert) => this.alert(...alert), this.ledger);
@@ -230,6 +235,7 @@ export class Guardian {
     void this.backupStream.check();
     void this.storage.check();
     void this.runs.check();
+    void this.checkAddresses();
     void this.ledgerRetention.pruneIfDue();
     await this.samples.readIngestion(fresh);
   }

@@ -1,0 +1,136 @@
+/** Triggers the alerts that no other lab test does, and follows each to the double of the alert destination. */
+import { guardianJob } from "../../constructs/jobs/guardian";
+import { metricsJob } from "../../constructs/metrics/job";
+import { renderJob } from "../../constructs/nomad/render";
+import type { JobSpec } from "../../constructs/nomad/spec";
+import { kvPaths } from "../../contracts/kv";
+import { JOBS } from "../../contracts/services";
+import { Duration } from "../../contracts/units";
+import { imageLock } from "../../environments/files";
+import { describeUnless } from "../systems/terraform/terraform";
+import {
+  askApp,
+  askConsul,
+  askNomad,
+  CONVEX,
+  dataTestsMissing,
+  environment,
+  eventually,
+  gvfxLab,
+  namespace,
+  nomadJson,
+  setJobStopped,
+} from "./lab-fixture";
+import { askApi } from "./order-attempts";
+import { expectAlert } from "./received-alerts";
+import { check, step } from "./sequence";
+
+const { traffic, workerOwner } = kvPaths(namespace);
+const readJob = (id: string) => nomadJson<{ Version: number; Stable: boolean }>(`/v1/job/${id}?namespace=${namespace}`);
+const originals: object[] = [];
+
+/** Deploys a variant of a job until these tests end. */
+async function deployVariant(job: JobSpec, edit = (text: string) => text): Promise<void> {
+  const Job = await readJob(job.id);
+  originals.push({
+    Job,
+    Submission: await nomadJson(`/v1/job/${job.id}/submission?namespace=${namespace}&version=${Job.Version}`),
+  });
+  const body = { Job: JSON.parse(edit(JSON.stringify(renderJob(job)))) };
+  expect(await askNomad("/v1/jobs", { method: "POST", body })).toMatchObject({ status: 200 });
+  await eventually(180, async () => expect((await readJob(job.id)).Stable).toBe(true));
+}
+
+/** Shortens Prometheus' waits, and moves four thresholds so that a healthy lab exceeds them. */
+const loosenRules = (text: string) =>
+  text
+    .replace(/(\\"for\\": \\")\w+/g, "$11s")
+    .replace(/(disk_used_percent\)|gvfx_postgres_connections|feed_age_seconds\{[^}]*\}) > \d+/g, "$1 > 0")
+    .replace(/expiration_seconds\) < \d+/g, "$&000");
+
+async function writeRetryQueue(change: object): Promise<void> {
+  const body = JSON.stringify({ path: "data:write", args: { table: "retry_queue", ...change }, format: "json" });
+  const response = await fetch(`${CONVEX}/api/mutation`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body,
+  });
+  expect(await response.json()).toMatchObject({ status: "success" });
+}
+
+describeUnless(dataTestsMissing(), "alerts", () => {
+  const since = new Date();
+
+  afterAll(async () => {
+    for (const body of originals) await askNomad("/v1/jobs", { method: "POST", body });
+    await askApp("DROP TABLE IF EXISTS trade_executions");
+    await writeRetryQueue({ action: "delete", filters: [{ field: "job_type", op: "eq", value: "alerts" }] });
+    await eventually(180, async () => expect((await readJob(JOBS.guardian)).Stable).toBe(true));
+    for (const key of [traffic, workerOwner]) await askConsul(`/v1/kv/${key}`, { method: "PUT", body: "nomad" });
+  });
+
+  step("Prometheus' rules fire on the real exporters' metrics", 6, async () => {
+    // The app has this table in Postgres, and its double does not.
+    await askApp("CREATE TABLE trade_executions (id int, status text); GRANT SELECT ON trade_executions TO PUBLIC");
+    const { cutover } = environment;
+    const window = Duration.minutes(1);
+    const rollback = {
+      ...cutover.rollback,
+      apiErrorRatio: { ...cutover.rollback.apiErrorRatio, window },
+      rlErrorRatio: { ...cutover.rollback.rlErrorRatio, window },
+    };
+    const lock = imageLock(environment);
+    await Promise.all([
+      deployVariant(guardianJob({ ...environment, cutover: { ...cutover, rollback, guardianMode: "act" } }, lock)),
+      deployVariant(metricsJob(environment, lock), loosenRules),
+    ]);
+    await expectAlert(since, 240, /^critical \S+ on server-\d is \d+ % full/);
+    await expectAlert(since, 240, /^warning \d+ of Postgres' \d+ connections/);
+    await expectAlert(since, 240, /^warning Nomad's certificate on witness expires in 36\dd/);
+    await expectAlert(since, 240, /^critical Stale feeds/);
+  });
+
+  check("the kill switch, a failed order and failed requests page", 4, async () => {
+    const began = new Date();
+    await askApi("/agent/config", "PUT", { kill_switch: true, kill_switch_reason: "a test" });
+    await askApp("INSERT INTO trade_executions VALUES (1, 'failed'); ALTER TABLE trades RENAME TO hidden");
+    try {
+      await eventually(120, async () => {
+        await Promise.all(Array.from({ length: 10 }, () => askApi("/trades/none/cancel", "POST", {})));
+        await expectAlert(began, 0, /^critical [\d.]+% of user requests fail/);
+      });
+      await expectAlert(began, 120, /^critical Failed orders in the last 10 minutes: 1/);
+      await expectAlert(began, 120, /^critical .*kill switch is on \(a test\)/);
+    } finally {
+      await askApp("ALTER TABLE hidden RENAME TO trades");
+      await askApi("/agent/config", "PUT", { kill_switch: false });
+    }
+  });
+
+  check("failing triggers page, and roll back only once legacy responds", 8, async () => {
+    const began = new Date();
+    const jobs = [JOBS.api, JOBS.frontend, JOBS.rlService];
+    await gvfxLab("break", "pause", "legacy");
+    try {
+      const payload = { job_type: "alerts", status: "pending", created_at: "2020-01-01T00:00:00Z" };
+      for (let n = 0; n < 6; n++) await writeRetryQueue({ action: "insert", payload });
+      await expectAlert(began, 90, /^critical unresolvedConvexWriteFailures is fail/);
+      await expectAlert(began, 90, /^warning The guardian does not roll back, because legacy's API is down/);
+      for (const job of jobs) await setJobStopped(job, true);
+      for (const text of [
+        "apiErrorRatio is fail",
+        "rlErrorRatio is fail",
+        "API is down",
+        "frontend is down",
+        "RL service is down",
+      ])
+        await expectAlert(began, 210, new RegExp(`^critical .*${text}`));
+      expect((await askConsul(`/v1/kv/${traffic}?raw`)).text).toBe("nomad");
+    } finally {
+      await gvfxLab("heal");
+      for (const job of jobs) await setJobStopped(job, false);
+    }
+    await expectAlert(began, 300, /^critical .* was moved from nomad to nobody/);
+    await expectAlert(began, 300, /^critical .* was moved from nomad to legacy/);
+  });
+});

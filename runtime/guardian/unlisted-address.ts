@@ -1,0 +1,44 @@
+/**
+ * Pages when a node's public address is not on the exchange's allowlist. The worker's lease program exits within a
+ * second of finding that, before Prometheus scrapes it, so its exit code is the only evidence.
+ */
+import { EXIT_UNLISTED_ADDRESS } from "../worker-lease/public-address";
+import type { ClockAndLogger } from "./config";
+import { describeError } from "./http";
+import type { NomadJobsClient } from "./nomad-jobs";
+import type { Allocation } from "./oom-kills";
+import { createThrottledCheck } from "./throttled-check";
+
+const CHECK_INTERVAL_MS = 20_000;
+/** Nomad keeps a task's events for days, and a new guardian must not page for old ones. */
+const MAX_EVENT_AGE_MS = 300_000;
+const ALERT_REPEAT_MS = 3_600_000;
+
+/** @param job the worker's job, or undefined if the environment has no allowlist */
+export function createUnlistedAddressCheck(
+  job: string | undefined,
+  nomad: Pick<NomadJobsClient, "get">,
+  { now, log }: ClockAndLogger,
+  alert: (severity: string, summary: string, facts: object) => void,
+): () => Promise<void> {
+  const alertedAt = new Map<string, number>();
+  const check = async (id: string): Promise<void> => {
+    for (const { NodeName: node, TaskStates } of (await nomad.get<Allocation[]>(`/v1/job/${id}/allocations`)) ?? []) {
+      const isUnlisted = Object.values(TaskStates ?? {})
+        .flatMap(({ Events }) => Events ?? [])
+        .some(
+          ({ Time = 0, Details }) =>
+            Number(Details?.exit_code) === EXIT_UNLISTED_ADDRESS && now() - Time / 1e6 < MAX_EVENT_AGE_MS,
+        );
+      if (!isUnlisted || now() - (alertedAt.get(node) ?? -Infinity) < ALERT_REPEAT_MS) continue;
+      alertedAt.set(node, now());
+      const summary =
+        `${node} has a public address that is not in egress.addresses: no worker can run there, ` +
+        "and the exchange refuses the orders of its API. See: gvfx logs worker";
+      alert("critical", summary, { node });
+    }
+  };
+  return createThrottledCheck(job ? [job] : [], CHECK_INTERVAL_MS, now, (id) =>
+    check(id).catch((error: unknown) => log("warning", `the exits of ${id} cannot be read: ${describeError(error)}`)),
+  );
+}
