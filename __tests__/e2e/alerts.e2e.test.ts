@@ -60,13 +60,21 @@ async function writeRetryQueue(change: object): Promise<void> {
 
 describeUnless(dataTestsMissing(), "alerts", () => {
   const since = new Date();
+  const setKey = (key: string, body: string) => askConsul(`/v1/kv/${key}`, { method: "PUT", body });
+  let trafficBefore: string;
+
+  beforeAll(async () => {
+    trafficBefore = (await askConsul(`/v1/kv/${traffic}?raw`)).text;
+    await setKey(traffic, "nomad");
+  });
 
   afterAll(async () => {
     for (const body of originals) await askNomad("/v1/jobs", { method: "POST", body });
     await askApp("DROP TABLE IF EXISTS trade_executions");
     await writeRetryQueue({ action: "delete", filters: [{ field: "job_type", op: "eq", value: "alerts" }] });
     await eventually(180, async () => expect((await readJob(JOBS.guardian)).Stable).toBe(true));
-    for (const key of [traffic, workerOwner]) await askConsul(`/v1/kv/${key}`, { method: "PUT", body: "nomad" });
+    await setKey(traffic, trafficBefore);
+    await setKey(workerOwner, "nomad");
   });
 
   step("Prometheus' rules fire on the real exporters' metrics", 6, async () => {
@@ -107,7 +115,7 @@ describeUnless(dataTestsMissing(), "alerts", () => {
     }
   });
 
-  check("failing triggers page, and roll back only once legacy responds", 8, async () => {
+  check("failing triggers page, and roll back only once legacy responds and Consul permits it", 8, async () => {
     const began = new Date();
     const jobs = [JOBS.api, JOBS.frontend, JOBS.rlService];
     await gvfxLab("break", "pause", "legacy");
@@ -130,7 +138,17 @@ describeUnless(dataTestsMissing(), "alerts", () => {
       await gvfxLab("heal");
       for (const job of jobs) await setJobStopped(job, false);
     }
-    await expectAlert(began, 300, /^critical .* was moved from nomad to nobody/);
-    await expectAlert(began, 300, /^critical .* was moved from nomad to legacy/);
+    await expectAlert(began, 300, /^critical The guardian's rollback failed.*answered 403/);
+    // Grant the two keys, as a deploy of foundation does in this mode.
+    const policy = JSON.parse((await askConsul(`/v1/acl/policy/name/nomad-${namespace}-${JOBS.guardian}`)).text);
+    const setRules = (Rules: string) =>
+      askConsul(`/v1/acl/policy/${policy.ID}`, { method: "PUT", body: JSON.stringify({ ...policy, Rules }) });
+    await setRules(policy.Rules.replace(new RegExp(`("(?:${traffic}|${workerOwner})"[^"]*)"read"`, "g"), '$1"write"'));
+    try {
+      await expectAlert(began, 360, /^critical .* was moved from nomad to nobody/);
+      await expectAlert(began, 360, /^critical .* was moved from nomad to legacy/);
+    } finally {
+      await setRules(policy.Rules);
+    }
   });
 });

@@ -23,6 +23,8 @@ export class AutoRollback {
   private readonly settings: GuardianConfig;
   /** Why the guardian last refrained from a required rollback. */
   private withheldReason: string | undefined;
+  /** Whether the operator knows that the current rollback has failed. */
+  private isFailureAlerted = false;
   moves = 0;
 
   constructor(
@@ -62,7 +64,10 @@ export class AutoRollback {
     seen: CutoverSwitchValues | undefined,
   ): Promise<CutoverSwitchValues | undefined> {
     const begun = seen !== undefined && isRollbackUnfinished(seen.owner, seen.traffic);
-    if (!begun && (reasons.length === 0 || seen?.owner.value !== "nomad")) return (this.withheldReason = undefined);
+    if (!begun && (reasons.length === 0 || seen?.owner.value !== "nomad")) {
+      this.isFailureAlerted = false;
+      return (this.withheldReason = undefined);
+    }
     const because = reasons.join("; ") || "completing an interrupted rollback";
     const { switches } = this.observer;
     try {
@@ -79,6 +84,11 @@ export class AutoRollback {
         "error",
         `the rollback is incomplete and will be retried in the next round: ${describeError(error)}`,
       );
+      const summary =
+        `The guardian's rollback failed, and is being retried: ${describeError(error)}. ` +
+        "Status 403 means that foundation was not deployed with guardianMode act. Fix: gvfx cutover roll-back";
+      if (!this.isFailureAlerted) this.alert("rollback-failed", "critical", summary, { because });
+      this.isFailureAlerted = true;
     }
     return undefined;
   }
