@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Block } from "../../constructs/cluster/nomad-agent";
 import type { ApiJob } from "../../constructs/nomad/api";
 import { Duration } from "../../contracts/units";
@@ -19,9 +20,10 @@ export class AcceleratedNomad {
 
   constructor(private readonly speed: number) {}
 
-  async start(server: Block): Promise<void> {
+  async start(server: Block, { gc_max_allocs }: Block): Promise<void> {
     this.ports = await freePorts(5);
-    await this.restartServer(server);
+    // Nothing expires before the first restart, however slow the host is.
+    await this.restartServer(server, 1);
     await waitFor("ACLs", () => this.call("acl/bootstrap", { BootstrapSecret: this.token }));
     const options = {
       "driver.allowlist": "raw_exec,mock_driver",
@@ -31,6 +33,7 @@ export class AcceleratedNomad {
     this.launch("client", this.ports[3], {
       enabled: true,
       servers: [`127.0.0.1:${this.ports[1]}`],
+      gc_max_allocs,
       cpu_total_compute: 100_000,
       options,
     });
@@ -45,11 +48,11 @@ export class AcceleratedNomad {
         : { Driver: "raw_exec", Config: { command: "true" } };
   }
 
-  async restartServer({ server_join: _, ...server }: Block): Promise<void> {
+  async restartServer({ server_join: _, ...server }: Block, speed = this.speed): Promise<void> {
     await this.stopAgent("server");
     const scaled = Object.entries({ job_gc_interval: "5m", ...server }).map(([name, value]) => [
       name,
-      name.includes("_gc_") ? `${Duration.parse(value).milliseconds / this.speed}ms` : value,
+      name.includes("_gc_") ? `${Duration.parse(value).milliseconds / speed}ms` : value,
     ]);
     this.launch("server", this.ports[0], { ...Object.fromEntries(scaled), bootstrap_expect: 1 });
     await waitFor("a leader", () => this.call("status/leader"));
@@ -69,6 +72,22 @@ export class AcceleratedNomad {
       Job: { ID: job.ID, Meta: job.Meta, TaskGroups, ...schedule },
       Submission: { Source: JSON.stringify(job), Format: "json" },
     });
+  }
+
+  /** Runs a service that crashes once and is rescheduled. Returns the crashed allocation's log after `age`. */
+  async readCrashLogAfter(age: Duration): Promise<string> {
+    const args = ["-c", 'mkdir "$0" || exec sleep 3600; echo crashed; exit 1', join(this.folder, "crashed")];
+    const Tasks = [{ Name: "a", Driver: "raw_exec", Config: { command: "/bin/sh", args } }];
+    const group = { Name: "a", Tasks, RestartPolicy: { Attempts: 0 }, Update: { MaxParallel: 0 } };
+    await this.call("jobs", { Job: { ID: "crashing", TaskGroups: [group] } });
+    try {
+      await sleep(age.milliseconds / this.speed);
+      const allocations = await this.call<{ ID: string; ClientStatus: string }[]>("job/crashing/allocations");
+      const { ID } = allocations.find(({ ClientStatus }) => ClientStatus === "failed")!;
+      return `${await this.request(`client/fs/logs/${ID}?task=a&type=stdout&plain=true`)}`;
+    } finally {
+      await this.call("jobs", { Job: { ID: "crashing", TaskGroups: [group], Stop: true } });
+    }
   }
 
   /** Returns the server's resident bytes, which include its program and the mapped Raft log. */

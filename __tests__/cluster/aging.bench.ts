@@ -11,6 +11,7 @@ import { nomadAgentConfig, type Block } from "../../constructs/cluster/nomad-age
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { renderJob } from "../../constructs/nomad/render";
 import { APP_SERVICE_JOB, JOB_KEYS, JOBS, jobsOf } from "../../contracts/services";
+import { Duration } from "../../contracts/units";
 import { GUARDIAN_LEDGER } from "../../contracts/variables";
 import { readNomadRevision } from "../../runtime/backup/nomad-revision";
 import { STREAM_STATUS_INTERVAL_MS } from "../../runtime/backup/supervisor";
@@ -29,6 +30,7 @@ const MB = 1e6;
 
 const { env, witness, all } = cluster();
 const server = nomadAgentConfig(env, witness, all).server as Block;
+const client = all.map((node) => nomadAgentConfig(env, node, all).client as Block).find((it) => it?.enabled)!;
 const jobs = JOB_KEYS.filter((key) => jobsOf(env).includes(JOBS[key])).map((key) =>
   renderJob(JOB_BUILDERS[key](env, pinned)),
 );
@@ -69,7 +71,7 @@ test("the earlier release grows for three days", async () => {
   const earlier = join(nomad.folder, "earlier");
   const render = `git clone -q . "$0" && ln -s "$PWD/node_modules" "$0" && cd "$0" && git checkout -q 67f78c0f && npm run render`;
   execFileSync("sh", ["-c", render, earlier]);
-  await nomad.start({ ...server, job_gc_threshold: "72h", raft_trailing_logs: 10_240 });
+  await nomad.start({ ...server, job_gc_threshold: "72h", raft_trailing_logs: 10_240 }, client);
   for (const id of [JOBS.backup, JOBS.backupRehearsal, JOBS.images]) {
     const job = JSON.parse(readFileSync(join(earlier, `deploy/nomad/${id}.nomad.json`), "utf8"));
     await nomad.register(job.Job ?? job);
@@ -78,12 +80,13 @@ test("the earlier release grows for three days", async () => {
   expect((await measure("before the upgrade")).snapshot).toBeGreaterThan(50);
 });
 
-test("after the upgrade, the snapshot and the memory shrink and level off", async () => {
+test("after the upgrade, the snapshot and the memory shrink and level off, and a crash's log lasts", async () => {
   await nomad.restartServer(server);
   for (const job of jobs) await nomad.register(job);
   // Fill the version history, the secrets, and nine days of the guardian's ledger.
   for (let n = 0; n < Number(server.job_tracked_versions); n++) await release();
   for (let n = 0; n < 300; n++) await put(n < 30 ? `secrets/${n}` : `${GUARDIAN_LEDGER}/${n}`);
+  const crashLog = nomad.readCrashLogAfter(Duration.hours(70)).catch(String);
   const samples: Awaited<ReturnType<typeof measure>>[] = [];
   await runBackups(RUNS, PACE_MS, async (run) => {
     if (run % RUNS_PER_DAY === SECRET_CHANGE) await put("secrets/0");
@@ -93,6 +96,7 @@ test("after the upgrade, the snapshot and the memory shrink and level off", asyn
     if (run >= RUNS - RUNS_PER_DAY || run % 6 === 2)
       writeFileSync(snapshotFile(run % RUNS_PER_DAY), await nomad.request("operator/snapshot"));
   });
+  expect(await crashLog).toBe("crashed\n");
   const settled = samples.slice(samples.length / 2);
   // A host that cannot keep the pace keeps fewer runs than four hours have.
   expect(Math.max(...settled.map(({ kept }) => kept))).toBeGreaterThanOrEqual(24);
