@@ -7,13 +7,14 @@ export function readText(path: string): string {
 
 /** Decodes UTF-8, or the UTF-16 that Windows PowerShell's `>` writes. Strips the byte-order mark. */
 export function decoded(bytes: Uint8Array): string {
-  const [first, second] = bytes;
+  return new TextDecoder(detectEncoding(bytes)).decode(bytes);
+}
+
+export function detectEncoding([first, second]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
   // Without a byte-order mark, UTF-16 is recognized by the zero byte of its first Latin character.
-  const encoding =
-    (first === 0xff && second === 0xfe) || second === 0
-      ? "utf-16le"
-      : (first === 0xfe && second === 0xff) || first === 0
-        ? "utf-16be"
-        : "utf-8";
-  return new TextDecoder(encoding).decode(bytes);
+  return (first === 0xff && second === 0xfe) || second === 0
+    ? "utf-16le"
+    : (first === 0xfe && second === 0xff) || first === 0
+      ? "utf-16be"
+      : "utf-8";
 }

@@ -2,7 +2,7 @@
 import { ENV_CONTRACT, entriesFor } from "../../contracts/env";
 import { ProblemError } from "../../contracts/problem";
 import { decoded } from "../../contracts/text-file";
-import { parseDotenv, dotenvVariables } from "../keys/secrets/dotenv";
+import { parseDotenv, dotenvVariables } from "../systems/dotenv";
 import type { AppEnvVariables } from "../systems/legacy/settings/compare";
 import type { LegacyHost } from "../systems/legacy/types";
 
@@ -40,17 +40,10 @@ async function readEnvFiles(host: FileReader, paths: readonly string[]): Promise
   return variables;
 }
 
-/**
- * Reads one env file with both a shell and a dotenv parser. The shell's values take precedence, because the app's
- * scripts source the file. The dotenv parser supplies the remaining keys, including lines that only Bun accepts.
- */
+/** Reads one env file. The keys of the contract get the values that the data move reads, with references expanded. */
 async function readEnvFile(host: FileReader, path: string): Promise<AppEnvVariables> {
   const file = await host.readFile(path);
   if (!file) return {};
   const parsed = dotenvVariables(parseDotenv(decoded(Buffer.from(file.text, "latin1"))));
-  // NUL bytes indicate UTF-16, which a shell cannot source.
-  if (file.text.includes("\0")) return parsed;
-  const sourced = await host.envValues(path, [...new Set(ENV_CONTRACT.map(({ key }) => key))]);
-  // Trim the values, because a shell keeps the carriage returns of a CRLF file.
-  return { ...parsed, ...Object.fromEntries(Object.entries(sourced).map(([key, value]) => [key, value.trim()])) };
+  return { ...parsed, ...(await host.envValues(path, [...new Set(ENV_CONTRACT.map(({ key }) => key))])) };
 }

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readText } from "../../../contracts/text-file";
 import { secretsCommand } from "../../../scripts/keys/secrets/command";
-import { parseDotenv } from "../../../scripts/keys/secrets/dotenv";
+import { parseDotenv } from "../../../scripts/systems/dotenv";
 import { environment } from "../../jobs/worked-example";
 import { KeyValueDouble } from "./vault-double";
 

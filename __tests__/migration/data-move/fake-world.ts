@@ -131,7 +131,9 @@ export class FakeWorld implements DataMoveClients {
       },
       envValues: async (path, keys) =>
         Object.fromEntries(
-          keys.flatMap((key) => (hasAssignment(state.files[path], key) ? [[key, this.envValue(path, key)!]] : [])),
+          keys.flatMap((key) =>
+            hasAssignment(state.files[path] ?? "", key) ? [[key, this.envValue(path, key)!]] : [],
+          ),
         ),
       stop: async (writer) => void (this.faults.comesBack === writer || (state.running[writer] = false)),
       start: async (writers) => {

@@ -1,17 +1,11 @@
 /** Implements `gvfx secrets init`, which also runs as part of a first deploy. */
 import type { Environment } from "../../../environments/schema";
+import { dotenvVariables, parseDotenv, type ParsedDotenvFile } from "../../systems/dotenv";
 import { compareSettings } from "../../systems/legacy/settings/compare";
 import { formatDifferences } from "../../systems/legacy/settings/report";
 import { secretStoreName, type SecretStore } from "../../systems/secret-store";
 import { kitCreateCommandLine } from "../kit/status";
-import {
-  isImportableFromDotenv,
-  requireSecretAbsentFromDotenv,
-  parseDotenv,
-  extractSecrets,
-  dotenvVariables,
-  type ParsedDotenvFile,
-} from "./dotenv";
+import { isImportableFromDotenv, requireSecretAbsentFromDotenv, extractSecrets } from "./dotenv";
 import { fillMissingSecrets, type MissingSecretSupplier } from "./fill";
 import { inputDisplayName, type SecretValueSource } from "./value-source";
 import { readSecretPaths, computeSecretsState, type SecretStoreState } from "./state";

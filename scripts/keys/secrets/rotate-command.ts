@@ -8,7 +8,8 @@ import { takeClaimOrConfirmSkip, continueWithoutClaimOption } from "../../proced
 import type { Connection } from "../../systems/connection";
 import type { SecretStore } from "../../systems/secret-store";
 import { kitCreateCommandLine } from "../kit/status";
-import { isImportableFromDotenv, parseDotenv, extractSecrets } from "./dotenv";
+import { parseDotenv } from "../../systems/dotenv";
+import { isImportableFromDotenv, extractSecrets } from "./dotenv";
 import { inputDisplayName, type SecretValueSource } from "./value-source";
 import { restartJobs, requireRotatableSecrets, rotateSecrets, type JobRestarter } from "./rotate";
 

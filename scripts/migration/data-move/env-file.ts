@@ -1,6 +1,35 @@
-/** Edits values in env files, preserving comments, line order and line endings. */
+/**
+ * Edits values in env files, preserving comments, line order, line endings and the encoding. A file's text has one
+ * character per byte, as `LegacyHost.readFile` returns it.
+ */
+import { detectEncoding } from "../../../contracts/text-file";
+import { parseDotenv } from "../../systems/dotenv";
 
-const assignmentPattern = (key: string): RegExp => new RegExp(`^([ \\t]*(?:export[ \\t]+)?${key}=)([^\\r\\n]*)`, "gm");
+/** Replaces the source of each assignment of `key`, which may have several lines. */
+function editAssignments(file: string, key: string, edit: (source: string) => string): string {
+  const bytes = Buffer.from(file, "latin1");
+  const detected = bytes.length % 2 === 0 ? detectEncoding(bytes) : "utf-8";
+  // Latin-1 keeps bytes that are not valid UTF-8.
+  const encoding = detected === "utf-8" ? "latin1" : "utf16le";
+  const order = (buffer: Buffer): Buffer => (detected === "utf-16be" ? buffer.swap16() : buffer);
+  const [, byteOrderMark, text] = /^(\xEF\xBB\xBF|\uFEFF|)(.*)$/s.exec(order(bytes).toString(encoding))!;
+  const linesAndEndings = text.split(/(\r\n|\r|\n)/);
+  for (const { lines } of parseDotenv(text).assignments.filter((assignment) => assignment.key === key)) {
+    const [start, end] = [2 * lines[0] - 2, 2 * lines[1] - 1];
+    linesAndEndings[start] = edit(linesAndEndings.slice(start, end).join(""));
+    linesAndEndings.fill("", start + 1, end);
+  }
+  return order(Buffer.from(byteOrderMark + linesAndEndings.join(""), encoding)).toString("latin1");
+}
+
+function listAssignments(file: string, key: string): string[] {
+  const sources: string[] = [];
+  editAssignments(file, key, (source) => {
+    sources.push(source);
+    return source;
+  });
+  return sources;
+}
 
 /**
  * Quotes a value if necessary. Uses single quotes, which prevent shell expansion and which Bun's env parser also
@@ -11,7 +40,7 @@ const quoteEnvValue = (value: string): string =>
 
 /** Returns whether an env file's text assigns `key`. Commented-out lines do not count. */
 export function hasAssignment(text: string, key: string): boolean {
-  return assignmentPattern(key).test(text);
+  return listAssignments(text, key).length > 0;
 }
 
 /**
@@ -21,7 +50,7 @@ export function hasAssignment(text: string, key: string): boolean {
 export function replaceEnvValues(text: string, values: Readonly<Record<string, string>>): string {
   return Object.entries(values).reduce(
     (edited, [key, value]) =>
-      edited.replace(assignmentPattern(key), (_, head: string) => `${head}${quoteEnvValue(value)}`),
+      editAssignments(edited, key, (source) => `${source.slice(0, source.indexOf(key))}${key}=${quoteEnvValue(value)}`),
     text,
   );
 }
@@ -32,10 +61,10 @@ export function replaceEnvValues(text: string, values: Readonly<Record<string, s
  */
 export function restoreAssignments(text: string, original: string, keys: readonly string[]): string {
   return keys.reduce((edited, key) => {
-    const before = [...original.matchAll(assignmentPattern(key))].map(([line]) => line);
-    const now = [...edited.matchAll(assignmentPattern(key))].length;
+    const before = listAssignments(original, key);
+    const now = listAssignments(edited, key).length;
     if (now !== before.length) throw new Error(`lines that set ${key}: ${now} now, ${before.length} before`);
     let index = 0;
-    return edited.replace(assignmentPattern(key), () => before[index++]);
+    return editAssignments(edited, key, () => before[index++]);
   }, text);
 }

@@ -1,7 +1,9 @@
 /** Implements `LegacyHost` with shell scripts, run over SSH or by any other script runner. */
 import { createHash } from "node:crypto";
+import { decoded } from "../../../contracts/text-file";
 import type { Duration } from "../../../contracts/units";
 import { pollUntil } from "../../command/poll";
+import { dotenvVariables, parseDotenv } from "../dotenv";
 import { isDescendant, parseParentPids } from "./processes";
 import { findReadinessProblems } from "./readiness";
 import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, TIMESCALE_STORE_FLAGS } from "./variables";
@@ -67,9 +69,8 @@ export function createLegacyHostClient(commands: LegacyProcessSettings, run: Scr
       }),
     reaches: async (url) => (await runInCheckout(buildCheckUrlScript(url))).includes("yes"),
     async readFile(path): Promise<LegacyFileContent | undefined> {
-      const [line] = (await runInCheckout(buildReadFileScript(path))).filter((text) => text.startsWith("text"));
-      if (line === undefined) return undefined;
-      const bytes = Buffer.from(line.slice("text ".length), "base64");
+      const bytes = findFileContent(await runInCheckout(buildReadFileScript(path)));
+      if (bytes === undefined) return undefined;
       return {
         text: bytes.toString(BYTE_PRESERVING_ENCODING),
         sha256: createHash("sha256").update(bytes).digest("hex"),
@@ -78,12 +79,15 @@ export function createLegacyHostClient(commands: LegacyProcessSettings, run: Scr
     replaceFile: async (path, text, options) =>
       void (await runInCheckout(buildReplaceFileScript(path, Buffer.from(text, BYTE_PRESERVING_ENCODING), options))),
     async envValues(path, keys) {
-      const lines = await runInCheckout(buildReadEnvValuesScript(path, keys));
-      return Object.fromEntries(
-        lines.flatMap((line) =>
-          line.startsWith("value ") ? [[line.split(" ")[1], decodeBase64(line.split(" ")[2])]] : [],
-        ),
-      );
+      const lines = await runInCheckout(`${buildReadFileScript(path)}\n${buildReadEnvValuesScript(path, keys)}`);
+      const bytes = findFileContent(lines) ?? Buffer.alloc(0);
+      const parsed = Object.entries(dotenvVariables(parseDotenv(decoded(bytes)))).filter(([key]) => keys.includes(key));
+      // A shell cannot read UTF-16, or lines that end with only a carriage return.
+      const sourced = /\0|\r[^\n]/.test(bytes.toString()) ? [] : lines.filter((line) => line.startsWith("value "));
+      return Object.fromEntries([
+        ...parsed,
+        ...sourced.map((line) => [line.split(" ")[1], decodeEnvValue(line.split(" ")[2])]),
+      ]);
     },
     stop: async (writer) =>
       void (await runInCheckout(
@@ -121,6 +125,13 @@ async function waitForProcess(writer: DatabaseWriterProcess, inspect: () => Prom
 }
 
 const decodeBase64 = (word = ""): string => Buffer.from(word, "base64").toString("utf8");
+/** A shell keeps the carriage returns of a CRLF file in its values. */
+const decodeEnvValue = (word: string): string => decodeBase64(word).replace(/\r$/, "");
+
+function findFileContent(lines: readonly string[]): Buffer | undefined {
+  const line = lines.find((text) => text.startsWith("text"));
+  return line === undefined ? undefined : Buffer.from(line.slice("text ".length), "base64");
+}
 
 function parseHostStatus(lines: readonly string[], checkout: string): HostStatus {
   const words = lines.map((line) => line.split(" "));
@@ -137,7 +148,7 @@ function parseHostStatus(lines: readonly string[], checkout: string): HostStatus
     // text inside another variable's value.
     const isAmbiguous = assignments.some(([key, value]) => assignments.some(([k, v]) => k === key && v !== value));
     const { [CONVEX_URL_VARIABLE]: convexUrl, ...variables } = Object.fromEntries(
-      isAmbiguous ? [] : assignments.map(([key, value]) => [key, decodeBase64(value)]),
+      isAmbiguous ? [] : assignments.map(([key, value]) => [key, decodeEnvValue(value)]),
     );
     const strangers = linesOf("match").flatMap(([pid, args, directory]) => {
       const other = { pid: Number(pid), args: decodeBase64(args) };

@@ -78,7 +78,10 @@ export interface LegacyHost {
     text: string,
     options: { readonly expected: string; readonly backup?: string },
   ): Promise<void>;
-  /** Sources an env file in a shell, and returns the values of the requested keys that are set. */
+  /**
+   * Returns the values of the requested keys that an env file sets. A shell's value takes precedence over the parser's,
+   * because the app's scripts source the file, which expands references.
+   */
   envValues(path: string, keys: readonly string[]): Promise<Readonly<Record<string, string>>>;
   /**
    * Stops the legacy worker or API after verifying that its PID belongs to it, and waits for it to exit.
