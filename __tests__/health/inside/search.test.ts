@@ -160,3 +160,25 @@ test("without a search, a failed allocation's missing log is reported", async ()
   const { texts } = await runLogs(["api"], { nomad: () => ({ allocations, taskLog: async () => undefined }) });
   expect(texts).toEqual(["Terminated", expect.stringContaining("Nomad returned no log")]);
 });
+
+const TRACEBACK = [
+  "Traceback (most recent call last):",
+  '  File "a.py", line 1',
+  "    1 / 0",
+  "ZeroDivisionError: division by zero",
+];
+
+test.each<[string, Partial<TaskDouble>]>([
+  ["Docker's log", { docker: [...TRACEBACK, "next"].map((line) => stamped("11:00", line)) }],
+  ["Nomad's files", { stored: [...TRACEBACK, "next"].join("\n") }],
+])("a Python traceback in %s ends with its exception", async (_, log) => {
+  const { texts } = await runLogs(["api", "--grep", "Traceback"], createDoubles([task("aaaa", "server-1", log)]));
+  expect(texts).toEqual(TRACEBACK);
+});
+
+test("a line over 16 KiB is whole, and matches across Docker's parts", async () => {
+  const parts = ["a".repeat(16_384), "b".repeat(16_384), "c"];
+  const docker = [parts.map((part) => stamped("11:00", part)).join("")];
+  const { texts } = await runLogs(["api", "--grep", "ab"], createDoubles([task("aaaa", "server-1", { docker })]));
+  expect(texts).toEqual([parts.join("")]);
+});

@@ -28,7 +28,8 @@ export async function readContainerLog(
     const [, own = stamp, text = line] = STAMPED_LINE.exec(line) ?? [];
     stamp = own;
     if (stamp === undefined) dockerError = line;
-    else if (stamp > (after ?? "")) onLine(text, stamp);
+    // Docker stores a long line in parts of 16 KiB, and prints the line's time before each.
+    else if (stamp > (after ?? "")) onLine(text.replaceAll(`${stamp} `, ""), stamp);
   }).catch((error: unknown) => {
     throw dockerError ? new Error(dockerError, { cause: error }) : error;
   });

@@ -16,19 +16,32 @@ export interface SelectedLine {
   readonly notBefore: number;
 }
 
-/** Returns whether a line continues the previous one, as the frames of a stack trace do. */
-const isContinuation = (text: string): boolean => /^[ \t]/.test(text);
+/**
+ * Returns a function that tells whether each line continues the previous one: an indented line, or the exception that
+ * ends a Python traceback.
+ */
+function createContinuationTracker(): (text: string) => boolean {
+  let isInTraceback = false;
+  return (text) => {
+    const isIndented = /^[ \t]/.test(text);
+    const continues = isIndented || isInTraceback;
+    if (!isIndented) isInTraceback = text.endsWith("Traceback (most recent call last):");
+    return continues;
+  };
+}
 
-/** Returns a filter for consecutive lines, which also passes the indented lines after a match. */
+/** Returns a filter for consecutive lines, which also passes the lines that continue a match. */
 export function createLineMatcher(grep: RegExp | undefined): (text: string) => boolean {
+  const isContinuation = createContinuationTracker();
   let matched = false;
-  return (text) => (matched = (matched && isContinuation(text)) || !grep || grep.test(text));
+  return (text) => (matched = (isContinuation(text) && matched) || !grep || grep.test(text));
 }
 
 export class LineSelection {
   private kept: SelectedLine[] = [];
   private matches = 0;
   private afterOlderLine = false;
+  private readonly isContinuation = createContinuationTracker();
   private readonly isMatch: (text: string) => boolean;
 
   /** @param notBefore the earliest time at which the log can have started */
@@ -57,7 +70,7 @@ export class LineSelection {
   /** Takes the log's next line. One without a time is dropped only when a later line proves that it is too old. */
   add(text: string, time?: number): void {
     const { since = 0, tail } = this.query;
-    const continues = isContinuation(text);
+    const continues = this.isContinuation(text);
     // A continuation keeps the position of its first line, so that a merge does not split a stack trace.
     if (time !== undefined && !continues) this.advanceTo(time);
     const isMatch = this.isMatch(text);
