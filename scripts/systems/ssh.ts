@@ -267,12 +267,29 @@ const ERROR_PATTERNS: readonly (readonly [RegExp, SshFailureReason])[] = [
 export function classifySshFailure(target: SshTarget, status: number | null, stderr: string): SshFailure {
   // Status 255 is ssh's own error; any other status comes from the remote command.
   const reason = status === 255 ? (ERROR_PATTERNS.find(([pattern]) => pattern.test(stderr))?.[1] ?? "other") : "other";
+  const ofJumpHost = status === 255 ? describeJumpHostFailure(target, stderr) : undefined;
+  if (ofJumpHost) return new SshFailure(reason === "unreachable" ? reason : "other", ofJumpHost);
   if (reason === "host-key") {
     const shown = /SHA256:[A-Za-z0-9+/]+/.exec(stderr)?.[0] ?? "a key of another type";
     return new SshFailure(reason, `${target.name} shows ${shown}, not ${hostKeyFingerprint(target.hostKey)}`);
   }
   const last = stderr.trim().split("\n").at(-1)?.trim();
   return new SshFailure(reason, last || `ssh to ${target.name} exited with status ${status}`);
+}
+
+/** The ssh that connects to a jump host prints its own error, and then the outer ssh reports the closed proxy. */
+function describeJumpHostFailure({ name }: SshTarget, stderr: string): string | undefined {
+  const lines = stderr.trim().split(/\r?\n/);
+  const closed = lines.findIndex((line) => /^kex_exchange_identification: |by UNKNOWN port 65535/.test(line));
+  const keyOwner = /host key (?:is known )?for (\S+) (?:has changed|and you have)/i.exec(stderr)?.[1];
+  if (keyOwner !== undefined && keyOwner.toLowerCase() !== name.toLowerCase())
+    return (
+      `the host key of the jump host ${keyOwner} is not the one in your known_hosts, so ${name} was not reached. ` +
+      "Fix: verify that key on the jump host's console, then update known_hosts"
+    );
+  return closed > 0 && stderr.includes("UNKNOWN port 65535")
+    ? `the connection through the jump host of ${name} failed: ${lines.slice(Math.max(0, closed - 2), closed).join(" ")}`
+    : undefined;
 }
 
 /** Returns a host key's SHA-256 fingerprint, in the format of `ssh-keygen -l`. */
