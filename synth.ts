@@ -5,6 +5,7 @@ import { App } from "cdktf";
 import { Guardrails, RESOURCE_RULES, secretsInSynthesized } from "./constructs/guardrails/guardrails";
 import { JOB_RULES } from "./constructs/guardrails/rules";
 import { requireSecretsDelivered } from "./constructs/jobs/secret-delivery";
+import { recordImageVersions } from "./constructs/nomad/image-versions";
 import { NomadJob } from "./constructs/nomad/job";
 import { STACK_IDS } from "./contracts/stacks";
 import { authorityOf, imageLock, rotationOf } from "./environments/files";
@@ -49,11 +50,12 @@ export function declareStacks(
   const cutover = new CutoverStack(app, "cutover", shared);
   cutover.addDependency(application);
 
-  const constructs = [dataPlane, application, cutover].flatMap((stack) => stack.node.findAll());
-  requireSecretsDelivered(
-    environment,
-    constructs.flatMap((job) => (job instanceof NomadJob ? [job.spec] : [])),
+  const jobStacks = [dataPlane, application, cutover];
+  const jobs = jobStacks.map(({ node }) =>
+    node.findAll().flatMap((job) => (job instanceof NomadJob ? [job.spec] : [])),
   );
+  requireSecretsDelivered(environment, jobs.flat());
+  for (const [index, stack] of jobStacks.entries()) recordImageVersions(stack, jobs[index], images);
 
   Guardrails.on(app, {
     protect: environment.protect,
@@ -103,6 +105,8 @@ export function synthesizeGuarded(app: App): void {
     // Remove the stacks written before the error and those from the previous synth, so that none can be deployed by
     // mistake.
     for (const [, file] of stackFilePaths()) rmSync(file);
+    // cdktf's message suggests an option that would turn the guardrails off.
+    if (error instanceof Error) error.message = error.message.replace(/\s*\n.*'skipValidation: true'.*\s*/, "");
     throw error;
   }
   const stacks = stackFilePaths().map(([stackId, file]) => [stackId, readFileSync(file, "utf8")] as const);

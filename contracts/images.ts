@@ -39,6 +39,9 @@ export interface LockedImage {
 }
 export type ImageLock = Readonly<Record<ImageRole, LockedImage>>;
 
+/** The Terraform output that maps the digests in a stack's jobs to their `source`. */
+export const IMAGE_VERSIONS_OUTPUT = "image-versions";
+
 /**
  * Placeholder digest for an unpinned image. It matches no image, so a job that uses it cannot start, but still shows
  * the intended repository.

@@ -15,7 +15,7 @@ import { VaultWorkloads } from "../../constructs/secrets/vault-workloads";
 import { JOB_KEYS, JOBS, type JobKey } from "../../contracts/services";
 import { parseEnvironment } from "../../environments/parse";
 import type { Environment } from "../../environments/schema";
-import { describeTemplateChange } from "../../scripts/deploy/diff/value-changes";
+import { describeTemplateChange } from "../../scripts/deploy/diff/template-changes";
 import { declareStacks, synthesizeGuarded } from "../../synth";
 import { colocated } from "../environments/colocated";
 import { everything, pinned, withoutVault } from "./worked-example";

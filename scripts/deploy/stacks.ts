@@ -47,6 +47,8 @@ export interface DeployStacksOptions {
   readonly reviewed?: string;
   /** Whether to deploy even if a prerequisite stack has pending changes. */
   readonly alone: boolean;
+  /** Whether the deploy is a step of `gvfx release`. @default false */
+  readonly isRelease?: boolean;
   readonly write: (text: string) => void;
   readonly signal: AbortSignal;
 }
@@ -131,7 +133,10 @@ async function planAndApply(
   const formatOutcome = (outcome: StackPlanOutcome): string =>
     formatDiffText({ environment: env.name, stacks: [outcome], guardrails: { held: made.held } });
   const confirm = async (plan: unknown): Promise<boolean> => {
-    const outcome: StackPlanOutcome = { outcome: "planned", ...describePlan(readPlan(stack, plan), paths) };
+    const outcome: StackPlanOutcome = {
+      outcome: "planned",
+      ...describePlan(readPlan(stack, plan), paths, options.isRelease),
+    };
     write(formatOutcome(outcome));
     const lacked = await lackedSecrets(env, listPlannedJobs(stack, plan));
     if (lacked.length > 0)

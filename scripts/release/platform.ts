@@ -136,6 +136,7 @@ export function createReleaseWorld(context: CommandContext, options: PlatformRel
         },
         // `checkPlatform` checks the earlier stacks for a release, and a rollback must not depend on them.
         alone: true,
+        isRelease: true,
         write: (text) => write(text.replace(/^(?=.)/gm, "  ")),
         signal,
       });

@@ -1,5 +1,7 @@
-/** Descriptions of a template whose secret references change. */
-import { describeTemplateChange } from "../../../scripts/deploy/diff/value-changes";
+/** Descriptions of a template whose secret references change, and of a new Postgres image. */
+import { describePlan } from "../../../scripts/deploy/diff/describe";
+import { readPlan } from "../../../scripts/deploy/diff/plan";
+import { describeTemplateChange } from "../../../scripts/deploy/diff/template-changes";
 
 const template = (path: string, ...lines: string[]): string =>
   `{{ with secret "${path}" }}${lines.join("\n")}\n{{ end }}`;
@@ -28,4 +30,29 @@ test("a changed line is counted even if it reads a secret that moved", () => {
     "reads secret kv/b (A)",
     "file env: 1 line added, 1 line removed",
   ]);
+});
+
+test.each([
+  ["17.5-bookworm", "17.6-bookworm", undefined],
+  [undefined, "17-bookworm", undefined],
+  [undefined, "18-bookworm", /18 cannot open.*assuming/],
+  ["18", "postgres:17", /17 cannot open the data of Postgres 18/],
+  ["17-bookworm", "17-alpine3.22", /sort text differently/],
+  ["17-bookworm", "latest", /names no major version/],
+])("the danger of a live plan from Postgres %s to %s", (from, to, danger) => {
+  const job = (digest: string) => ({
+    jobspec: JSON.stringify({
+      ID: "gvfx-postgres",
+      TaskGroups: [{ Tasks: [{ Config: { image: `postgres@sha256:${digest}` } }] }],
+    }),
+  });
+  const change = { actions: ["update"], before: job("a"), after: job("b") };
+  const plan = readPlan("data-plane", {
+    format_version: "1.2",
+    resource_changes: [{ address: "nomad_job.gvfx-postgres", mode: "managed", type: "nomad_job", change }],
+    output_changes: {
+      "image-versions": { ...change, before: from && { "sha256:a": from }, after: { "sha256:b": to } },
+    },
+  });
+  expect(describePlan(plan, new Map()).changes[0].danger).toEqual(danger && expect.stringMatching(danger));
 });

@@ -121,7 +121,11 @@ describe("the real stacks", () => {
 
   test("a new job shows its images, and no jobspec", () => {
     const { words } = compare({}, base.app).find(({ address }) => address === "nomad_job.gvfx-api")!;
-    expect(words).toEqual(["type service", "count 2", expect.stringMatching(/^task api, image \S+ sha256:a{12}…$/)]);
+    expect(words).toEqual([
+      "type service",
+      "count 2",
+      expect.stringMatching(/^task api, image \S+ sha256:a{12}… \(v1\)$/),
+    ]);
   });
 });
 

@@ -3,12 +3,14 @@
  * changes are destructive. Has no side effects.
  */
 import { protectedResource } from "../../../constructs/guardrails/protected";
+import { APP_SERVICE_JOB, JOBS } from "../../../contracts/services";
 import { MARKET_VARIABLE, TUNED_SERVICES, tuningVariable } from "../../../contracts/variables";
 import { isRecord, parseJson } from "../../command/json";
 import { joinWithAnd } from "../preview/shared-text";
 import { z } from "zod";
 import { describeRolloutEffect, describeJobChanges, describeListChange, type JsonObject } from "./job-changes";
-import { isSameJson } from "./json-diff";
+import { describePostgresDanger, type ImageVersions } from "./image-changes";
+import { findChangedLeaves, isSameJson, type LeafChange } from "./json-diff";
 import { PLANNED_ACTIONS, type PlannedChange, type StackPlan } from "./plan";
 import { isSecretName, redactRecognizedSecrets } from "./secrets";
 import { formatValueChange, describeChangeWithoutValues, formatValue } from "./value-changes";
@@ -49,29 +51,53 @@ const NON_SECRET_VARIABLES: ReadonlySet<string> = new Set([MARKET_VARIABLE, ...T
 /**
  * @param paths maps each resource address to its construct path, such as "app/worker/job". A resource that is missing
  * from it is described by its address.
+ * @param isRelease whether the plan is a step of `gvfx release`, and so needs no advice to run that
  */
 export function describePlan(
-  { stack, changes, outputs, deferred, complete, failedChecks }: StackPlan,
+  { stack, changes, outputs, imageVersions = {}, deferred, complete, failedChecks }: StackPlan,
   paths: ReadonlyMap<string, string>,
+  isRelease: boolean = false,
 ): StackPlanDescription {
   const notes = [
     ...failedChecks.map((failed) => `a check fails: ${redactRecognizedSecrets(failed)}`),
     ...deferred.map((address) => `${address} can only be planned after this apply: plan again then`),
     ...(complete || deferred.length > 0 ? [] : ["this is a partial plan (-target): other changes are not shown"]),
+    ...(isRelease ? [] : new Set(changes.flatMap(describeNeededRelease))),
   ];
   return {
     stack,
     outputs,
     notes,
-    changes: changes.map((change) => describeChange(change, paths.get(change.address) ?? change.address)),
+    changes: changes.map((change) =>
+      describeChange(change, paths.get(change.address) ?? change.address, imageVersions),
+    ),
   };
 }
 
-function describeChange(change: PlannedChange, path: string): DescribedChange {
+/** Says why a deploy alone does not complete a change. */
+function describeNeededRelease({ action, type, address, before, after }: PlannedChange): string[] {
+  if (action !== "update") return [];
+  const pairs = ({ items }: JsonObject): unknown =>
+    isRecord(items) && [items.MARKET_GOLD_PAIRS, items.MARKET_CRYPTO_PAIRS];
+  if (type === "nomad_variable" && after.path === MARKET_VARIABLE && !isSameJson(pairs(before), pairs(after)))
+    return ["the frontend's image contains the pairs, so it shows the old ones until a release. Fix: gvfx release"];
+  const isApp = Object.values(APP_SERVICE_JOB).some((job) => address === `nomad_job.${job}`);
+  return isApp && findImageChange(parseJobspec(before), parseJobspec(after))
+    ? [
+        "a deploy starts the app's new image without its Convex functions, and without a release's checks. Fix: gvfx release",
+      ]
+    : [];
+}
+
+function findImageChange(before: JsonObject | undefined, after: JsonObject | undefined): LeafChange | undefined {
+  return findChangedLeaves(before, after).find(({ path }) => path.slice(-2).join() === "Config,image");
+}
+
+function describeChange(change: PlannedChange, path: string, versions: ImageVersions): DescribedChange {
   const { address, type, action } = change;
   const { words, danger, effect } =
     type === "nomad_job"
-      ? describeJobResource(change)
+      ? describeJobResource(change, versions)
       : { words: describeAttributeChanges(change), danger: undefined, effect: undefined };
   return {
     address,
@@ -158,13 +184,10 @@ function parseJobspec({ jobspec }: Readonly<Record<string, unknown>>): JsonObjec
   return isRecord(spec) ? spec : undefined;
 }
 
-function describeJobResource({
-  action,
-  before,
-  after,
-  unknown,
-  sensitive,
-}: PlannedChange): Pick<DescribedChange, "words" | "danger" | "effect"> {
+function describeJobResource(
+  { action, before, after, unknown, sensitive }: PlannedChange,
+  versions: ImageVersions,
+): Pick<DescribedChange, "words" | "danger" | "effect"> {
   const [was, is] = [parseJobspec(before), parseJobspec(after)];
   const hidden =
     action === "update" || action === "replace"
@@ -172,7 +195,7 @@ function describeJobResource({
       : [];
   if (!was || !is)
     return { words: isSameJson(before.jobspec, after.jobspec) ? [] : hidden, danger: undefined, effect: undefined };
-  const sentences = describeJobChanges(was, is);
+  const sentences = describeJobChanges(was, is, versions);
   const moved = hasHostVolume(was) && sentences.some(({ movesData }) => movesData);
   // An update with an unchanged jobspec means that an operator changed the job in Nomad, outside Terraform.
   const words =
@@ -181,10 +204,14 @@ function describeJobResource({
       : sensitive("jobspec") && sentences.length > 0
         ? hidden
         : sentences.map(({ text }) => text);
+  const image = is.ID === JOBS.postgres ? findImageChange(was, is) : undefined;
+  const incompatible = image && describePostgresDanger(image.before, image.after, versions);
   return {
     words,
-    danger: moved ? "it would start without its data, which stays where it is" : undefined,
-    effect: describeRolloutEffect(was, is),
+    danger:
+      [moved && "it would start without its data, which stays where it is", incompatible].filter(Boolean).join("; ") ||
+      undefined,
+    effect: incompatible ? "Postgres does not start unless the image matches its data" : describeRolloutEffect(was, is),
   };
 }
 

@@ -6,16 +6,11 @@ import { Duration } from "../../../contracts/units";
 import { joinWithAnd } from "../preview/shared-text";
 import { pluralize } from "../../command/format";
 import { isRecord } from "../../command/json";
-import { findChangedLeaves, type LeafChange } from "./json-diff";
+import { describeImageChange, type ImageVersions } from "./image-changes";
+import { findChangedLeaves, isSameJson, type LeafChange } from "./json-diff";
 import { isSecretName, redactRecognizedSecrets } from "./secrets";
-import {
-  formatValueChange,
-  describeChangeWithoutValues,
-  describeImageChange,
-  formatBeforeAndAfter,
-  describeTemplateChange,
-  formatValue,
-} from "./value-changes";
+import { describeTemplateChange } from "./template-changes";
+import { formatValueChange, describeChangeWithoutValues, formatBeforeAndAfter, formatValue } from "./value-changes";
 
 export interface JobChangeDescription {
   readonly text: string;
@@ -27,18 +22,30 @@ export type JsonObject = Readonly<Record<string, unknown>>;
 
 /** Location of a changed field: in the job, in a group, or in a task. */
 interface FieldLocation {
-  /** Prefix of the description, such as "task api, ". Empty unless the field is in a task and the job has several. */
+  /** Prefix of the description, such as "task api, ". Empty unless the job has several tasks or groups. */
   readonly of: string;
   readonly key: readonly string[];
 }
 
 /** Describes each difference between two versions of a job, without duplicates. */
-export function describeJobChanges(before: JsonObject, after: JsonObject): JobChangeDescription[] {
-  const severalTasks = countTasks(before) > 1 || countTasks(after) > 1;
-  const sentences = findChangedLeaves(before, after).flatMap((leaf) =>
-    describeLeafChange(leaf, locateField(leaf.path, severalTasks)),
-  );
+export function describeJobChanges(
+  before: JsonObject,
+  after: JsonObject,
+  versions: ImageVersions = {},
+): JobChangeDescription[] {
+  const sentences = findChangedLeaves(before, after)
+    .flatMap(splitCollection)
+    .flatMap((leaf) => describeLeafChange(leaf, locateField(leaf.path, [before, after]), versions));
+  if (sentences.length === 0 && !isSameJson(before, after)) return [{ text: "a list in the jobspec is reordered" }];
   return sentences.filter(({ text }, index) => sentences.findIndex((other) => other.text === text) === index);
+}
+
+/** Splits a new or removed list, or map of variables, into its items. */
+function splitCollection(leaf: LeafChange): LeafChange[] {
+  const { before, after, path } = leaf;
+  const empty =
+    toRecordList(before ?? after).length > 0 ? [] : /^(Env|Meta|Volumes)$/.test(path.at(-1)!) ? {} : undefined;
+  return empty ? findChangedLeaves(before ?? empty, after ?? empty, path) : [leaf];
 }
 
 function countTasks(job: JsonObject): number {
@@ -49,11 +56,14 @@ function toRecordList(value: unknown): Record<string, unknown>[] {
   return Array.isArray(value) ? value.filter(isRecord) : [];
 }
 
-function locateField(path: readonly string[], severalTasks: boolean): FieldLocation {
+function locateField(path: readonly string[], jobs: readonly JsonObject[]): FieldLocation {
+  const severalTasks = jobs.some((job) => countTasks(job) > 1);
+  const severalGroups = jobs.some(({ TaskGroups }) => toRecordList(TaskGroups).length > 1);
   if (path[0] !== "TaskGroups") return { of: "", key: path };
   const [, group, part, task, ...rest] = path;
   if (part === undefined) return { of: "", key: [`group ${group}`] };
-  if (part !== "Tasks" || task === undefined) return { of: "", key: path.slice(2) };
+  if (part !== "Tasks" || task === undefined)
+    return { of: severalGroups ? `group ${group}, ` : "", key: path.slice(2) };
   return rest.length === 0
     ? { of: "", key: [`task ${task}`] }
     : { of: severalTasks ? `task ${task}, ` : "", key: rest };
@@ -61,7 +71,11 @@ function locateField(path: readonly string[], severalTasks: boolean): FieldLocat
 
 type DescriptionRule = readonly [
   pattern: RegExp,
-  words: (leaf: LeafChange, match: RegExpExecArray) => string | readonly JobChangeDescription[],
+  words: (
+    leaf: LeafChange,
+    match: readonly string[],
+    versions: ImageVersions,
+  ) => string | readonly JobChangeDescription[],
 ];
 
 const valueChangeFormatter =
@@ -82,19 +96,25 @@ const formatNanoseconds = (value: unknown): string =>
 const DESCRIPTION_RULES: readonly DescriptionRule[] = [
   [/^Count$/, valueChangeFormatter("count")],
   [/^Resources\/MemoryMB$/, valueChangeFormatter("memory", " MB")],
-  [/^Resources\/MemoryMaxMB$/, valueChangeFormatter("memory limit", " MB")],
+  [
+    /^Resources\/MemoryMaxMB$/,
+    // Without a maximum, the reserved memory is the limit.
+    ({ parents = [] }) =>
+      `memory limit ${parents.map(({ MemoryMB, MemoryMaxMB }) => MemoryMaxMB || MemoryMB).join(" to ")} MB`,
+  ],
   [/^Resources\/CPU$/, valueChangeFormatter("CPU", " MHz")],
   [/^Priority$/, valueChangeFormatter("priority")],
-  [/^Config\/image$/, ({ before, after }) => describeImageChange(before, after)],
+  [/^Config\/image$/, ({ before, after }, _, versions) => describeImageChange(before, after, versions)],
   [
     /^Config\/(args|command|entrypoint)$/,
     ({ before, after }, [, what]) => `${what} ${formatBeforeAndAfter(formatCommand(before), formatCommand(after))}`,
   ],
   [/^Env\/(.+)$/, ({ before, after }, [, name]) => describeItemChange(`environment ${name}`, before, after)],
   [
-    /^Templates\/(.+?)(?:\/(EmbeddedTmpl))?$/,
+    /^Templates\/([^/]+)(?:\/EmbeddedTmpl)?$/,
     ({ before, after }, [, file]) => describeTemplateChange(file, before, after).map((text) => ({ text })),
   ],
+  [/^Templates\/([^/]+)\/(.+)$/, (leaf, [, file, key]) => `file ${file}: ${describeSettingChange(key, leaf)}`],
   [/^Meta\/variables$/, () => "its Nomad variables changed, so it is redeployed"],
   // Report a redeploy even for this descriptive field: Nomad replaces a job's allocations when its Meta changes.
   [/^Meta\/rationale$/, () => "its rationale changed, so it is redeployed"],
@@ -173,14 +193,21 @@ const POLICY_LABELS: Readonly<Record<string, string>> = {
   Periodic: "schedule",
 };
 const DURATION_FIELD =
-  /^(Delay|Interval|MaxDelay|Timeout|MinHealthyTime|HealthyDeadline|ProgressDeadline|LostAfter|StopOnClientAfter)$/;
+  /^(CheckRestart\/Grace|Wait\/M(in|ax)|Delay|Interval|MaxDelay|Timeout|MinHealthyTime|HealthyDeadline|ProgressDeadline|LostAfter|StopOnClientAfter)$/;
 
 function describeSettingChange(key: string, { before, after }: LeafChange): string {
   const text = DURATION_FIELD.test(key) ? formatNanoseconds : formatValue;
-  return `${key.replace(/([a-z])([A-Z])/g, "$1 $2").toLowerCase()} ${text(before)} to ${text(after)}`;
+  return `${key
+    .replace(/([a-z])([A-Z])/g, "$1 $2")
+    .replaceAll("/", " ")
+    .toLowerCase()} ${text(before)} to ${text(after)}`;
 }
 
-function describeLeafChange(leaf: LeafChange, { of, key }: FieldLocation): JobChangeDescription[] {
+function describeLeafChange(
+  leaf: LeafChange,
+  { of, key }: FieldLocation,
+  versions: ImageVersions,
+): JobChangeDescription[] {
   // Hide the value of a field whose name suggests a secret: a job deployed without the guardrail against secrets may
   // contain one.
   if (isSecretName(key.at(-1)!))
@@ -190,11 +217,12 @@ function describeLeafChange(leaf: LeafChange, { of, key }: FieldLocation): JobCh
           of + describeChangeWithoutValues(key.join(".").replace(/^Env\./, "environment "), leaf.before, leaf.after),
       },
     ];
-  const path = key.join("/");
+  // The name of a file or a check may contain a slash itself.
+  const path = key.map((part) => part.replaceAll("/", "\0")).join("/");
   for (const [pattern, words] of DESCRIPTION_RULES) {
-    const match = pattern.exec(path);
+    const match = pattern.exec(path)?.map((part) => part?.replaceAll("\0", "/"));
     if (!match) continue;
-    const result = words(leaf, match);
+    const result = words(leaf, match, versions);
     const sentences = typeof result === "string" ? [{ text: result }] : result;
     return sentences.map((sentence) => ({ ...sentence, text: of + sentence.text }));
   }
@@ -226,15 +254,13 @@ const formatCommand = (value: unknown): string =>
 function describeConstraintChange(
   attribute: string,
   key: string | undefined,
-  { before, after }: LeafChange,
+  { before, after, parents = [] }: LeafChange,
 ): JobChangeDescription {
   const text = (value: unknown): string =>
-    isRecord(value) ? `${String(value.LTarget)} ${String(value.Operand)} ${String(value.RTarget)}` : formatValue(value);
+    isRecord(value) ? [value.LTarget, value.Operand, value.RTarget].filter(Boolean).join(" ") : formatValue(value);
   const moves = /unique/.test(attribute) && before !== undefined ? { movesData: true as const } : {};
-  if (key === "RTarget")
-    return { text: `it must run where ${attribute} is ${text(after)}, no longer ${text(before)}`, ...moves };
   if (key !== undefined)
-    return { text: `constraint on ${attribute}: ${key} ${formatValueChange(before, after)}`, ...moves };
+    return { text: `it must run where ${text(parents[1])}, instead of ${text(parents[0])}`, ...moves };
   return {
     text: before === undefined ? `it must run where ${text(after)}` : `it need no longer run where ${text(before)}`,
     ...moves,
@@ -246,10 +272,10 @@ function describeConstraintChange(
  */
 export function describeRolloutEffect(before: JsonObject, after: JsonObject): string | undefined {
   const [group] = toRecordList(after.TaskGroups);
-  if (!group || describeJobChanges(before, after).length === 0) return undefined;
+  if (!group || isSameJson(before, after)) return undefined;
   const { Canary: canaries = 0 } = (group.Update ?? {}) as { Canary?: number };
   if (after.Type === "sysbatch" || after.Periodic !== undefined) return "its next run uses the new version";
-  if (isCountOnlyChange(before, after)) return "running allocations are not restarted";
+  if (isInPlaceChange(before, after)) return "running allocations are not restarted";
   if (Number(canaries) > 0)
     return `${pluralize(Number(canaries), "canary", "canaries")} first, then one allocation at a time`;
   return after.Type === "system"
@@ -257,9 +283,11 @@ export function describeRolloutEffect(before: JsonObject, after: JsonObject): st
     : "the allocation is stopped, then replaced: a short interruption";
 }
 
-function isCountOnlyChange(before: JsonObject, after: JsonObject): boolean {
+/** Returns whether only fields change that Nomad applies without replacing an allocation. */
+function isInPlaceChange(before: JsonObject, after: JsonObject): boolean {
   const leaves = findChangedLeaves(before, after);
-  return leaves.every(({ path }) => path.at(-1) === "Count");
+  const inPlace = /^(Priority|TaskGroups\/[^/]+\/(Count|Update|Migrate|ReschedulePolicy))(\/|$)/;
+  return leaves.length > 0 && leaves.every(({ path }) => inPlace.test(path.join("/")));
 }
 
 /** Describes the items added to and removed from a comma-separated list, or reports that it was reordered. */

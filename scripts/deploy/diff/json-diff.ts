@@ -9,9 +9,11 @@ export interface LeafChange {
   /** The previous value, or undefined if it was absent. */
   readonly before: unknown;
   readonly after: unknown;
+  /** Both versions of the object that holds the value. */
+  readonly parents?: readonly Readonly<Record<string, unknown>>[];
 }
 
-/** Fields that identify a list item in Nomad's job JSON, in order of preference. */
+/** Fields that identify a list item in Nomad's job JSON or Prometheus' files, in order of preference. */
 const ITEM_NAME_FIELDS = [
   "Name",
   "DestPath",
@@ -23,6 +25,7 @@ const ITEM_NAME_FIELDS = [
   "Attribute",
   "target",
   "source",
+  "job_name",
 ] as const;
 
 /**
@@ -32,18 +35,27 @@ const ITEM_NAME_FIELDS = [
 export function findChangedLeaves(before: unknown, after: unknown, path: readonly string[] = []): LeafChange[] {
   if (isSameJson(before, after)) return [];
   if (Array.isArray(before) && Array.isArray(after) && [...before, ...after].every(isRecord))
-    return findChangedLeaves(indexByName(before), indexByName(after), path);
+    return findChangedLeaves(indexByName(before, after), indexByName(after, before), path);
   if (isRecord(before) && isRecord(after)) {
     const keys = [...new Set([...Object.keys(before), ...Object.keys(after)])].sort();
-    return keys.flatMap((key) => findChangedLeaves(before[key], after[key], [...path, key]));
+    return keys
+      .flatMap((key) => findChangedLeaves(before[key], after[key], [...path, key]))
+      .map((leaf) => ({ parents: [before, after], ...leaf }));
   }
   return [{ path, before, after }];
 }
 
-function indexByName(members: readonly Record<string, unknown>[]): Record<string, unknown> {
-  const names = members.map((member, place) => {
+/** Omits the items that the other version has too, so that an insertion does not appear to change those after it. */
+function indexByName(list: readonly Record<string, unknown>[], other: readonly unknown[]): Record<string, unknown> {
+  const unmatched = [...other];
+  const members = list.filter((member) => {
+    const place = unmatched.findIndex((candidate) => isSameJson(candidate, member));
+    if (place >= 0) unmatched.splice(place, 1);
+    return place < 0;
+  });
+  const names = members.map((member) => {
     const key = ITEM_NAME_FIELDS.find((candidate) => typeof member[candidate] === "string");
-    return key === undefined ? String(place) : String(member[key]);
+    return String(key === undefined ? list.indexOf(member) : member[key]);
   });
   // Items with the same name, such as two constraints on one attribute, are numbered in order.
   return Object.fromEntries(

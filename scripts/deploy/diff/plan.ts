@@ -1,5 +1,7 @@
 /** Parses a stack's saved plan from the output of `terraform show -json`. */
 import { z } from "zod";
+import { IMAGE_VERSIONS_OUTPUT } from "../../../contracts/images";
+import type { ImageVersions } from "./image-changes";
 import { isSameJson } from "./json-diff";
 
 const valuesSchema = z.record(z.string(), z.unknown()).nullish();
@@ -41,7 +43,12 @@ const planSchema = z.object({
   resource_drift: z.array(changeSchema).default([]),
   /** Changes that can be planned only after this plan is applied. */
   deferred_changes: z.array(z.object({ resource_change: changeSchema })).default([]),
-  output_changes: z.record(z.string(), z.object({ actions: z.array(z.string()) })).default({}),
+  output_changes: z
+    .record(
+      z.string(),
+      z.object({ actions: z.array(z.string()), before: z.unknown().optional(), after: z.unknown().optional() }),
+    )
+    .default({}),
   checks: z
     .array(
       z.object({
@@ -118,6 +125,8 @@ export interface StackPlan {
   readonly changes: readonly PlannedChange[];
   /** Names of outputs that change; never their values. */
   readonly outputs: readonly string[];
+  /** The versions of the deployed and the planned images. @default none */
+  readonly imageVersions?: ImageVersions;
   /** Addresses of the resources that can be planned only after this apply. */
   readonly deferred: readonly string[];
   /** Whether the plan covers every resource. False with -target or deferred changes. */
@@ -177,8 +186,10 @@ export function readPlan(stack: string, json: unknown): StackPlan {
     throw new Error(
       `the plan of ${stack} contains an unsupported action\nFix: read it with Terraform: terraform show <plan>`,
     );
+  const versions = output_changes[IMAGE_VERSIONS_OUTPUT];
   return {
     stack,
+    imageVersions: versions && Object.assign({}, versions.before, versions.after),
     changes: changes.sort((a, b) => (a.address < b.address ? -1 : 1)),
     outputs,
     deferred: deferred.map(({ resource_change: { address } }) => address),

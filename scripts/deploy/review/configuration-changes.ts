@@ -4,17 +4,19 @@
  */
 import { protectedResource } from "../../../constructs/guardrails/protected";
 import { unescapeTemplates } from "../../../constructs/nomad/job";
+import { IMAGE_VERSIONS_OUTPUT } from "../../../contracts/images";
 import { pluralize } from "../../command/format";
 import { isRecord, parseJson } from "../../command/json";
 import type { TerraformJson } from "../../systems/terraform/manifest";
 import { describePlan, type DescribedChange, type StackPlanDescription } from "../diff/describe";
 import { describeJobChanges, type JsonObject } from "../diff/job-changes";
-import { findChangedLeaves, isSameJson } from "../diff/json-diff";
+import { isSameJson } from "../diff/json-diff";
 import type { PlannedAction, PlannedChange } from "../diff/plan";
 import { mapAddressesToConstructPaths } from "../diff/planner";
-import { describeImageChange, formatValue } from "../diff/value-changes";
+import { describeImageChange, type ImageVersions } from "../diff/image-changes";
+import { formatValue } from "../diff/value-changes";
 import { joinWithAnd } from "../preview/shared-text";
-import { describeArgumentChanges } from "./argument-changes";
+import { describeArgumentChanges } from "../diff/argument-changes";
 import { omitCdktfMetadata, type ChangedStack } from "./changed-stacks";
 
 /** Lines shown per change, so that one rewritten script leaves room for the other changes. */
@@ -33,6 +35,8 @@ interface ResourceVersions {
   readonly after: JsonObject | undefined;
 }
 
+type ChangeWithNotes = DescribedChange & Pick<StackPlanDescription, "notes">;
+
 export function describeConfigurationChanges(changed: ChangedStack): StackPlanDescription {
   const [before, after] = [changed.before, changed.after].map(
     (terraform) => JSON.parse(JSON.stringify(terraform, omitNoise)) as TerraformJson,
@@ -43,13 +47,18 @@ export function describeConfigurationChanges(changed: ChangedStack): StackPlanDe
     ]),
   );
   const locals = findChangedLocals(toRecord(before.locals), toRecord(after.locals));
-  const changes = [
-    ...pairResources(before, after, paths).flatMap((resource) => describeResource(resource, locals)),
-    ...describeOtherBlocks(before, after),
-  ];
+  const versions: ImageVersions = Object.assign(
+    {},
+    ...[before, after].map(({ output }) => output?.[IMAGE_VERSIONS_OUTPUT]?.value),
+  );
+  const resources = pairResources(before, after, paths).flatMap((resource) =>
+    describeResource(resource, locals, versions),
+  );
+  const changes = [...resources.map(({ notes: _, ...change }) => change), ...describeOtherBlocks(before, after)];
   return {
     stack: changed.stack,
     changes: changes.map((change) => ({ ...change, words: limitLines(change.words) })),
+    notes: [...new Set(resources.flatMap(({ notes = [] }) => notes))],
     outputs: listChangedKeys(toRecord(before.output), toRecord(after.output)),
   };
 }
@@ -127,7 +136,11 @@ function pairResources(
     }));
 }
 
-function describeResource(resource: ResourceVersions, changedLocals: ReadonlySet<string>): DescribedChange[] {
+function describeResource(
+  resource: ResourceVersions,
+  changedLocals: ReadonlySet<string>,
+  versions: ImageVersions,
+): ChangeWithNotes[] {
   const { address, path, movedFrom } = resource;
   const [type, name] = address.split(".");
   const [before, after] = [resource.before, resource.after].map(normalizeArguments);
@@ -152,7 +165,7 @@ function describeResource(resource: ResourceVersions, changedLocals: ReadonlySet
         : edited.length + indirect.length > 0
           ? "update"
           : "move";
-  const described = describeAsPlanned({ address, type, action, before, after }, path);
+  const described = describeAsPlanned({ address, type, action, before, after }, path, versions);
 
   const loss = protectedResource(type, path, name)?.loss;
   const dangers = [
@@ -171,10 +184,10 @@ function describeResource(resource: ResourceVersions, changedLocals: ReadonlySet
     type === "nomad_variable"
       ? [...described.words, ...describeArgumentChanges({ ...before, items: null }, { ...after, items: null })]
       : isJob && action === "create"
-        ? describeNewJob(isJob)
+        ? describeNewJob(isJob, versions)
         : isJob && wasJob
           ? [
-              ...describeJobspecChanges(wasJob, isJob),
+              ...describeJobChanges(wasJob, isJob, versions).map(({ text }) => text),
               ...describeArgumentChanges({ ...before, jobspec: null }, { ...after, jobspec: null }),
             ]
           : describeArgumentChanges(before, after);
@@ -210,7 +223,8 @@ function parseJob(jobspec: unknown): JsonObject | undefined {
 function describeAsPlanned(
   change: Pick<PlannedChange, "address" | "type" | "action" | "before" | "after">,
   path: string,
-): DescribedChange {
+  imageVersions: ImageVersions,
+): ChangeWithNotes {
   const planned: PlannedChange = {
     ...change,
     actions: [],
@@ -224,23 +238,18 @@ function describeAsPlanned(
     unknown: () => false,
   };
   const plan = { stack: "", changes: [planned], outputs: [], deferred: [], complete: true, failedChecks: [] };
-  return describePlan(plan, new Map([[change.address, path]])).changes[0];
+  const { changes, notes } = describePlan({ ...plan, imageVersions }, new Map([[change.address, path]]));
+  return { ...changes[0], notes };
 }
 
-function describeJobspecChanges(before: JsonObject, after: JsonObject): string[] {
-  const isReordered = !isSameJson(before, after) && findChangedLeaves(before, after).length === 0;
-  return isReordered
-    ? ["a list in the jobspec is reordered"]
-    : describeJobChanges(before, after).map(({ text }) => text);
-}
-
-function describeNewJob(job: JsonObject): string[] {
+function describeNewJob(job: JsonObject, versions: ImageVersions): string[] {
   return [
     `type ${formatValue(job.Type)}`,
     ...toRecords(job.TaskGroups).flatMap(({ Count, Tasks }) => [
       ...(Count === undefined ? [] : [`count ${formatValue(Count)}`]),
       ...toRecords(Tasks).map(
-        ({ Name, Config }) => `task ${formatValue(Name)}, ${describeImageChange(undefined, toRecord(Config).image)}`,
+        ({ Name, Config }) =>
+          `task ${formatValue(Name)}, ${describeImageChange(undefined, toRecord(Config).image, versions)}`,
       ),
     ]),
   ];

@@ -1,8 +1,8 @@
-/** Describes the changed arguments of a Terraform block, without secret values. Has no side effects. */
+/** Describes the changed arguments of a Terraform block or a settings file, without secret values. Has no side effects. */
 import { isRecord } from "../../command/json";
-import { findChangedLeaves, type LeafChange } from "../diff/json-diff";
-import { isSecretName, redactRecognizedSecrets } from "../diff/secrets";
-import { describeChangeWithoutValues, formatValue, formatValueChange } from "../diff/value-changes";
+import { findChangedLeaves, type LeafChange } from "./json-diff";
+import { isSecretName, redactRecognizedSecrets } from "./secrets";
+import { describeChangeWithoutValues, formatLine, formatValue, formatValueChange } from "./value-changes";
 
 /** Matches arguments that hold credentials. Without a provider's schema, only the name shows that one is sensitive. */
 const SENSITIVE_ARGUMENT = /secret|token|password|private_key|api_key|http_auth|user_data/i;
@@ -43,14 +43,14 @@ function splitLines(value: unknown): string[] {
 
 function describeLineChanges(name: string, before: readonly string[], after: readonly string[]): string[] {
   const lines = [
-    ...subtractLines(before, after).map((line) => `${name}: - ${formatValue(line)}`),
-    ...subtractLines(after, before).map((line) => `${name}: + ${formatValue(line)}`),
+    ...subtractLines(before, after).map((line) => `${name}: - ${formatLine(line)}`),
+    ...subtractLines(after, before).map((line) => `${name}: + ${formatLine(line)}`),
   ];
   return lines.length > 0 ? lines : [`${name}: the order, the spacing or a hidden part changes`];
 }
 
 /** Removes from `lines` one occurrence of each line of `others`. */
-function subtractLines(lines: readonly string[], others: readonly string[]): string[] {
+export function subtractLines(lines: readonly string[], others: readonly string[]): string[] {
   const counts = new Map<string, number>();
   for (const line of others) counts.set(line, (counts.get(line) ?? 0) + 1);
   return lines.filter((line) => {

@@ -1,0 +1,16 @@
+/** Records the version behind each image digest, so that a later diff can name the deployed one. */
+import { TerraformOutput, type TerraformStack } from "cdktf";
+import { IMAGE_ROLES, IMAGE_VERSIONS_OUTPUT, type ImageLock } from "../../contracts/images";
+import type { JobSpec } from "./spec";
+
+/** Uses an output, because a change of a job's Meta would restart the job. */
+export function recordImageVersions(stack: TerraformStack, jobs: readonly JobSpec[], lock: Partial<ImageLock>): void {
+  const used = jobs.flatMap(({ group }) => group.tasks.map(({ image }) => image.split("@")[1]));
+  const versions = IMAGE_ROLES.flatMap((role) => {
+    const { digest, source } = lock[role] ?? {};
+    // Without braces, Terraform cannot take the text for a template.
+    return digest && source && used.includes(digest) ? [[digest, source.replace(/[{}]/g, "")]] : [];
+  });
+  if (versions.length > 0)
+    new TerraformOutput(stack, IMAGE_VERSIONS_OUTPUT, { value: Object.fromEntries(versions), staticId: true });
+}
