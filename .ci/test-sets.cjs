@@ -8,6 +8,7 @@
  * pages.
  */
 const SCHEDULED_PROGRAMS = [
+  "command/npm-versions.",
   "data/backfill/",
   "data/backup/mirror.",
   "data/backup/off-site.",
@@ -49,7 +50,7 @@ module.exports = {
     platform: labSet("access", "cloud", "data", "diff", "metrics", "platform", "teardown", "first-deploy"),
     existing: { script: "test:existing" },
     faults: labSet("egress", "failures", "singleton"),
-    "trading-halt": labSet("trading-halt"),
+    "trading-halt": labSet("halt-without-laptop", "trading-halt"),
     recovery: labSet("recovery"),
     data: labSet("backfill", "backup", "move", "pairs"),
     "data-loss": { script: "test:data-loss" },

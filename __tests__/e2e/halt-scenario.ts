@@ -57,11 +57,16 @@ export class HaltScenario {
   async halt(reason: string): Promise<Report> {
     const began = Date.now();
     const report = await this.trading(`halt --reason ${reason}`);
-    const [orders, returned] = [await readOrders(), Date.now()];
-    [this.ordersAtHalt, this.answeredAtHalt] = [orders.length, this.attempts.answered];
+    const [orders, returned] = [await this.countOrdersFromNow(), Date.now()];
     const last = Math.max(began, Date.parse(orders.at(-1)!.receivedAt));
     log(`  halt (${reason}): last order after ${last - began} ms, exit ${report.exit} after ${returned - began} ms`);
     return report;
+  }
+
+  async countOrdersFromNow() {
+    const orders = await readOrders();
+    [this.ordersAtHalt, this.answeredAtHalt] = [orders.length, this.attempts.answered];
+    return orders;
   }
 
   /** Asserts that no order has passed the halt. */

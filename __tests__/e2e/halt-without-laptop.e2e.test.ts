@@ -1,0 +1,73 @@
+/** The runbook's halts without gvfx, from its own text, on other devices of the lab's tailnet. */
+import { kvPaths } from "../../contracts/kv";
+import { quoted } from "../../contracts/shell";
+import { readStackOutputs } from "../../scripts/systems/lab/credentials";
+import { request } from "../../scripts/systems/http";
+import { describeUnless } from "../systems/terraform/terraform";
+import { HaltScenario } from "./halt-scenario";
+import {
+  access,
+  askConsul,
+  dataTestsMissing,
+  environment,
+  eventually,
+  inMachine,
+  LAB,
+  namespace,
+  OPERATOR,
+} from "./lab-fixture";
+import { Operator } from "./runbook";
+import { step } from "./sequence";
+
+describeUnless(dataTestsMissing(), "a halt without the laptop", () => {
+  const scenario = new HaltScenario();
+  const section = new Operator(LAB).section("docs/runbooks/stop-trading.md", "Without the laptop");
+  const [viaApp, viaConsul, verify] = [...section.matchAll(/```sh\n([^]*?)```/g)].map(([, block]) => block);
+  const follow = async (device: string, block: string, login = "") =>
+    (await inMachine(device, "sh", "-ec", `NODE=${environment.nodes[1].tailnetAddress}\n${login}\n${block}`)).output;
+
+  afterAll(async () => {
+    await scenario.attempts?.stop();
+    await request("http://127.0.0.1:18080/lab/reset", { method: "POST" });
+  });
+
+  step("the exchange accepts an order", 6, async () => {
+    await askConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" });
+    await scenario.start();
+  });
+
+  async function expectBothLayers(): Promise<void> {
+    await eventually(60, async () =>
+      expect(await follow("device", verify)).toMatch(/"trading": ?"halted"[^]*"kill_switch": ?true/),
+    );
+    await eventually(60, async () =>
+      expect(await scenario.trading("status")).toMatchObject({
+        gateways: [
+          { state: "halted", inFlight: 0 },
+          { state: "halted", inFlight: 0 },
+        ],
+        // The lab's data has not moved, so legacy has a switch of its own, which these steps do not reach.
+        killSwitches: [
+          { database: "platform", state: "on", inFlight: 0 },
+          { database: "legacy", state: "off" },
+        ],
+        halt: { reason: "no laptop" },
+      }),
+    );
+    await scenario.countOrdersFromNow();
+    await scenario.resume();
+  }
+
+  step("a user's device halts through the app, without a token", 5, async () => {
+    await follow("device", viaApp);
+    await expectBothLayers();
+  });
+
+  step("an operator's device halts through Consul, with the cutover operator's token", 5, async () => {
+    const login = `export CURL_CA_BUNDLE=$(mktemp); echo ${quoted(access().consul.caPem!)} >$CURL_CA_BUNDLE
+      CONSUL=https://${environment.consul.servers[0]}:8501
+      TOKEN=${readStackOutputs(environment, "cutover")!["operator-consul-token"]!.value}`;
+    expect(await follow(OPERATOR, viaConsul, login)).toMatch(/^true/);
+    await expectBothLayers();
+  });
+});
