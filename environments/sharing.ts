@@ -102,9 +102,15 @@ const usageRecordPath = (name: string): string => join(".gvfx", name, "environme
  */
 export function readPreviouslyUsedEnvironments(): EnvironmentIdentity[] {
   const notes = existsSync(".gvfx") ? readdirSync(".gvfx").map(usageRecordPath).filter(existsSync) : [];
-  return notes
-    .map((note) => JSON.parse(readFileSync(note, "utf8")) as EnvironmentIdentity)
-    .filter(({ label }) => existsSync(label));
+  return notes.flatMap((note) => {
+    try {
+      const used = JSON.parse(readFileSync(note, "utf8")) as EnvironmentIdentity;
+      return existsSync(used.label) ? [used] : [];
+    } catch {
+      // A truncated record must not block every command. The next use of its environment rewrites it.
+      return [];
+    }
+  });
 }
 
 /** Records that an environment file was used, for {@link readPreviouslyUsedEnvironments}. */

@@ -1,5 +1,5 @@
 /** Reports which commit of the app runs, and whether a release was left unfinished. */
-import type { ImageLock } from "../../../contracts/images";
+import { UNPINNED_IMAGES, type ImageLock } from "../../../contracts/images";
 import { imageLock } from "../../../environments/files";
 import { formatTable } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
@@ -26,8 +26,8 @@ export interface ReleaseStatus {
     readonly subject?: string;
     readonly jobs: readonly string[];
   }[];
-  /** Whether the lock file on this machine pins the images that the jobs are registered with. */
-  readonly pinned: boolean;
+  /** Whether the lock file on this machine pins the images that the jobs are registered with; null if it is invalid. */
+  readonly pinned: boolean | null;
   /** The release that has begun and not finished. */
   readonly pending?: StatusProblem;
 }
@@ -35,7 +35,7 @@ export interface ReleaseStatus {
 export interface ObservedRelease {
   /** Absent if the app is not deployed, or its jobs could not be read. */
   readonly release?: ReleaseStatus;
-  /** Why the images of the app's jobs could not be read from Nomad. */
+  /** Why the images of the app's jobs could not be read from Nomad, or from the lock file. */
   readonly appImagesError?: string;
   /** Why the release history, the only record of an unfinished release, could not be read from Consul. */
   readonly releaseHistoryError?: string;
@@ -43,17 +43,20 @@ export interface ObservedRelease {
 
 export async function readReleaseStatus(connection: Connection): Promise<ObservedRelease> {
   const { env } = connection;
-  const [jobs, history] = await Promise.all([
+  const [jobs, history, lock] = await Promise.all([
     tryQuery(async () => {
       const endpoint = connection.nomad("reader");
       return readAppJobImages(new NomadApi({ ...endpoint, transport: { ...endpoint.transport, ...STATUS_TRANSPORT } }));
     }),
     tryQuery(async () => openReleaseHistory(connection).read()),
+    tryQuery(async () => imageLock(env)),
   ]);
   const recorded = "value" in history ? history.value : undefined;
   const deployed = "value" in jobs ? jobs.value : undefined;
   return {
-    release: deployed && assessRelease(deployed, imageLock(env), recorded, gvfxInvocation(env.name)),
+    release:
+      deployed && assessRelease(deployed, "value" in lock ? lock.value : undefined, recorded, gvfxInvocation(env.name)),
+    ...("error" in lock && { appImagesError: `the pinned images: ${lock.error}` }),
     ...("error" in jobs && { appImagesError: `the running commit: ${jobs.error}` }),
     ...("error" in history && { releaseHistoryError: `unfinished releases: ${history.error}` }),
   };
@@ -62,7 +65,7 @@ export async function readReleaseStatus(connection: Connection): Promise<Observe
 /** Finds each running digest's commit in the history, or else in the lock file. */
 export function assessRelease(
   jobs: readonly AppJobImages[],
-  lock: ImageLock,
+  lock: ImageLock | undefined,
   history: ReleaseHistory | undefined,
   gvfx: string,
 ): ReleaseStatus {
@@ -71,7 +74,7 @@ export function assessRelease(
   const running = new Map<string | null, Set<string>>();
   for (const { job, role, allocations } of jobs)
     for (const { digest } of allocations) {
-      const image = [...recorded.map(({ images }) => images), lock].findLast(
+      const image = [...recorded.map(({ images }) => images), lock ?? UNPINNED_IMAGES].findLast(
         (images) => images[role].digest === digest && parseTagCommit(images[role].source),
       )?.[role];
       const commit = parseTagCommit(image?.source ?? null);
@@ -83,7 +86,7 @@ export function assessRelease(
       subject: recorded.find((release) => commit !== null && release.commit === commit && release.subject)?.subject,
       jobs: [...names],
     })),
-    pinned: jobs.every(({ role, registered }) => lock[role].digest === registered),
+    pinned: lock ? jobs.every(({ role, registered }) => lock[role].digest === registered) : null,
     ...(pending && {
       pending: { what: `${formatRelease(pending)} is unfinished`, help: formatResumeHint(pending, gvfx) },
     }),
@@ -112,6 +115,7 @@ export function formatReleaseSection(release: ReleaseStatus | undefined): string
     ].join(" "),
   ]);
   if (pending) rows.push(["release", pending.what]);
-  else if (!pinned) rows.push(["lock file", "Warning: it pins other images, which the next deploy of app would start"]);
+  else if (pinned === false)
+    rows.push(["lock file", "Warning: it pins other images, which the next deploy of app would start"]);
   return rows.length === 0 ? [] : ["", "App", ...formatTable(rows)];
 }

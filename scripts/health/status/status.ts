@@ -131,7 +131,7 @@ async function requireAdminKey(connection: Connection): Promise<void> {
 }
 
 const nomadCaCertificate = (connection: Connection): string | undefined =>
-  authorityOf(connection.env) ?? openClientIfCredentialsSet(() => connection.nomad("reader"))?.transport?.ca;
+  openClientIfCredentialsSet(() => connection.nomad("reader"))?.transport?.ca ?? authorityOf(connection.env);
 
 interface StatusQueryResults extends ObservedProcedureClaims, ObservedRelease {
   readonly backup: QueryResult<readonly DataFreshness[]>;

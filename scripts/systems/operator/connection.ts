@@ -119,10 +119,16 @@ function nomadToken(env: Environment, role: NomadRole, variables: ProcessEnvVari
  * every operator.
  */
 function readNomadCa(env: Environment, variables: ProcessEnvVariables, readFile: (path: string) => string): string {
-  const ca =
-    authorityOf(env) ??
-    readCaFromVariables("NOMAD", variables, readFile) ??
-    readLocalStackOutput(env, "foundation", "nomad-ca");
+  const fromState = (): string | undefined => readLocalStackOutput(env, "foundation", "nomad-ca");
+  let committed: string | undefined;
+  try {
+    committed = authorityOf(env);
+  } catch (error) {
+    // The file is written from this output, so a conflict in it need not stop a command.
+    committed = fromState();
+    if (!committed) throw error;
+  }
+  const ca = committed ?? readCaFromVariables("NOMAD", variables, readFile) ?? fromState();
   if (ca) return ca;
   throw new MissingCredential(
     `Nomad's CA certificate was not found: ` +

@@ -17,6 +17,7 @@ import { UnexpectedResponse } from "../../../systems/http";
 import { canonicalRegistryName } from "../../../systems/registry";
 import type { DoctorCheck } from "../check";
 import { fail, pass, type CheckOutcome } from "../../../command/outcome";
+import { errorMessage } from "../../../command/format";
 import type { DoctorContext } from "../context";
 import { checkService } from "../../../systems/service-check";
 import { REGISTRY_CREDENTIALS_HINT, missingLoginOutcome } from "./registry";
@@ -24,7 +25,21 @@ import { REGISTRY_CREDENTIALS_HINT, missingLoginOutcome } from "./registry";
 const BUILT_FROM_APP: readonly ImageRole[] = APP_IMAGE_ROLES;
 
 export function imageChecks(env: Environment): DoctorCheck[] {
-  const lock = imageLock(env);
+  let lock: ReturnType<typeof imageLock>;
+  try {
+    lock = imageLock(env);
+  } catch (error) {
+    const [what, fix = "correct the lock file"] = errorMessage(error).split("\nFix: ");
+    return [
+      {
+        id: "images.lock",
+        target: "Images",
+        title: "the lock file is valid",
+        needs: [],
+        run: async () => fail(what, fix),
+      },
+    ];
+  }
   return imageRolesOf(env).map((role) => {
     const image = repositoryOfRole(env.images, role, lock[role]);
     const { host } = parseImageLocation(image);
