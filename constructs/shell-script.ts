@@ -6,6 +6,12 @@ import { SOURCE_ROOT } from "../environments/source-root";
 const PLACEHOLDER = /@@([A-Z][A-Z0-9_]*)@@/g;
 const COMMENT_LINE = /^[ \t]*#(?: .*)?\n/gm;
 
+/** Defined only in the saved copy of `gvfx trading`. */
+declare const EMBEDDED_SHELL_SCRIPTS: Readonly<Record<string, string>> | undefined;
+
+/** The scripts that this process has loaded, by path. */
+export const shellScriptSources: Record<string, string> = {};
+
 /** Removes a shell script's whole-line comments, except the shebang, so that editing a comment restarts no job. */
 export function stripShellComments(source: string): string {
   return source.replace(COMMENT_LINE, "");
@@ -18,8 +24,10 @@ export function stripShellComments(source: string): string {
  * @throws Error unless the placeholders and the values have the same names
  */
 export function loadShellScript(path: string, values: Readonly<Record<string, string | number>> = {}): string {
+  const embedded = typeof EMBEDDED_SHELL_SCRIPTS === "object" ? EMBEDDED_SHELL_SCRIPTS[path] : undefined;
+  shellScriptSources[path] = embedded ?? readFileSync(join(SOURCE_ROOT, path), "utf8");
   // Git on Windows may check a file out with CRLF, which a shell reads as part of each command.
-  const source = readFileSync(join(SOURCE_ROOT, path), "utf8").replace(/^\uFEFF|\r(?=\n)/g, "");
+  const source = shellScriptSources[path].replace(/^\uFEFF|\r(?=\n)/g, "");
   const unused = new Set(Object.keys(values));
   const script = stripShellComments(source).replace(PLACEHOLDER, (placeholder, name: string) => {
     if (values[name] === undefined) throw new Error(`${path}: no value was given for ${placeholder}`);

@@ -9,7 +9,7 @@ import { labExistingMachines } from "./lab-existing";
 import { labWithMarketDataInConvex } from "./lab-market-data";
 import { labRebuilt, labWithS3, labWitnessLeft } from "./lab-s3";
 import { DEFAULT_ENVIRONMENT } from "./output";
-import { EnvironmentError, parseEnvironment } from "./parse";
+import { EnvironmentError, parseEnvironment, type EnvironmentParser } from "./parse";
 import { IN_CHECKOUT, rejectCheckoutSubdirectory, SOURCE_ROOT } from "./source-root";
 import * as productionExports from "./production";
 import { environmentSchema, type Environment, type EnvironmentFile, type EnvironmentInput } from "./schema";
@@ -87,13 +87,16 @@ export function environmentFilePath(name: string): string {
  * @throws EnvironmentError if it is invalid
  * @throws SourceError if its file cannot be run
  */
-export function loadEnvironment(selector: string = DEFAULT_ENVIRONMENT): Environment {
+export function loadEnvironment(
+  selector: string = DEFAULT_ENVIRONMENT,
+  parse: EnvironmentParser = parseEnvironment,
+): Environment {
   rejectCheckoutSubdirectory();
   const name = isEnvironmentFilePath(selector)
     ? /^gvfx\.([a-z0-9-]+)\.ts$/.exec(relative("", selector))?.[1]
     : selector;
-  if (name !== undefined && existsSync(localEnvironmentFileName(name))) return loadLocalFile(name);
-  return isEnvironmentFilePath(selector) ? loadFromPath(selector) : loadRegistered(selector);
+  if (name !== undefined && existsSync(localEnvironmentFileName(name))) return loadLocalFile(name, parse);
+  return isEnvironmentFilePath(selector) ? loadFromPath(selector, parse) : loadRegistered(selector, parse);
 }
 
 /**
@@ -125,9 +128,13 @@ export function requireUnusedEnvironmentName(name: string): void {
  * Validates the content of `gvfx.<name>.ts`. The file need not exist yet.
  * @throws EnvironmentError
  */
-export function validateLocalEnvironmentFile(name: string, content: unknown): Environment {
+export function validateLocalEnvironmentFile(
+  name: string,
+  content: unknown,
+  parse: EnvironmentParser = parseEnvironment,
+): Environment {
   const file = localEnvironmentFileName(name);
-  const environment = parseEnvironment(file, content);
+  const environment = parse(file, content);
   if (environment.name !== name)
     throw new EnvironmentError(file, [
       { path: "name", message: `is "${environment.name}", but the file name implies "${name}"`, example: name },
@@ -139,17 +146,17 @@ export function validateLocalEnvironmentFile(name: string, content: unknown): En
   return environment;
 }
 
-function loadLocalFile(name: string): Environment {
+function loadLocalFile(name: string, parse: EnvironmentParser): Environment {
   requireUnusedEnvironmentName(name);
   const file = localEnvironmentFileName(name);
-  const environment = validateLocalEnvironmentFile(name, readEnvironmentFile(resolve(file)));
+  const environment = validateLocalEnvironmentFile(name, readEnvironmentFile(resolve(file)), parse);
   recordEnvironmentUse(environmentIdentity(file, environment));
   selectors.set(name, name);
   files.set(name, file);
   return environment;
 }
 
-function loadRegistered(name: string): Environment {
+function loadRegistered(name: string, parse: EnvironmentParser): Environment {
   const known = { ...ENVIRONMENTS, ...LAB_VARIANTS };
   if (!Object.hasOwn(known, name))
     throw new ProblemError(
@@ -158,7 +165,7 @@ function loadRegistered(name: string): Environment {
       `"${name}" is not an environment; available are ${environmentNames().join(", ")} (environments/load.ts), each gvfx.<name>.ts in this folder, and any file by its path.\n` +
         `Nothing was done.\nFix: GVFX_ENV=${DEFAULT_ENVIRONMENT}`,
     );
-  const environment = parseEnvironment(name, known[name]);
+  const environment = parse(name, known[name]);
   if (environment.name !== name && !Object.hasOwn(LAB_VARIANTS, name))
     throw new EnvironmentError(name, [
       {
@@ -176,13 +183,13 @@ function loadRegistered(name: string): Environment {
   return environment;
 }
 
-function loadFromPath(path: string): Environment {
+function loadFromPath(path: string, parse: EnvironmentParser): Environment {
   const file = resolve(path);
   const input = readEnvironmentFile(file);
   const inCheckout = IN_CHECKOUT && !relative(SOURCE_ROOT, file).startsWith("..");
   const same = inCheckout && environmentNames().find((name) => isDeepStrictEqual(ENVIRONMENTS[name], input));
-  if (same && !existsSync(localEnvironmentFileName(same))) return loadRegistered(same);
-  const parsed = parseEnvironment(path, input);
+  if (same && !existsSync(localEnvironmentFileName(same))) return loadRegistered(same, parse);
+  const parsed = parse(path, input);
   const environment = inCheckout ? parsed : resolveEnvironmentPaths(dirname(file), parsed);
   const own = environmentIdentity(file, environment);
   requireNothingShared(own, environmentNames());

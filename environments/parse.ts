@@ -23,6 +23,8 @@ export class EnvironmentError extends Error {
   }
 }
 
+export type EnvironmentParser = typeof parseEnvironment;
+
 /**
  * Applies the defaults to an environment, and validates it.
  * @param name the environment's name, for messages

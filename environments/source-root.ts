@@ -1,12 +1,16 @@
 /** Locates the platform's sources, and detects whether gvfx runs in a checkout or as an installed package. */
 import { existsSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { dirname, join, relative, resolve } from "node:path";
+
+/** Defined only in the saved copy of `gvfx trading`, which must run even if the sources are gone. */
+declare const EMBEDDED_SOURCE_ROOT: string | undefined;
 
 /**
  * Root directory of the platform's sources. Found by searching upward, because `__dirname` is dist/bundle in a bundle
  * and environments/ in tests.
  */
-export const SOURCE_ROOT = findSourceRoot(__dirname);
+export const SOURCE_ROOT =
+  typeof EMBEDDED_SOURCE_ROOT === "string" ? resolve(EMBEDDED_SOURCE_ROOT) : findSourceRoot(__dirname);
 
 /** Whether the process started inside the checkout, as npm scripts do. */
 export const IN_CHECKOUT = relative(SOURCE_ROOT, process.cwd()).split("/")[0] !== "..";

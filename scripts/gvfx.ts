@@ -2,9 +2,17 @@
 import { loadEnvironment } from "../environments/load";
 import { runToCompletion } from "./command/exit";
 import { tolerateClosedOutput } from "./command/interrupt";
+import { refuseMistypedCommandLine } from "./command/mistyped";
 import { createProgram } from "./registry";
 import { unsetDefaultNomadToken } from "./systems/operator/shell-exports";
 
+async function main(): Promise<void> {
+  const program = createProgram((parse) => loadEnvironment(process.env.GVFX_ENV, parse));
+  const args = process.argv.slice(2);
+  refuseMistypedCommandLine(program, args, process.env);
+  await program.parseAsync(args, { from: "user" });
+}
+
 unsetDefaultNomadToken(process.env);
 tolerateClosedOutput();
-void runToCompletion(createProgram(() => loadEnvironment(process.env.GVFX_ENV)).parseAsync());
+void runToCompletion(main());

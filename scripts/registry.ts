@@ -3,6 +3,7 @@
  * lines here that name it.
  */
 import { Command } from "commander";
+import type { EnvironmentParser } from "../environments/parse";
 import type { Environment } from "../environments/schema";
 import { version } from "../package.json";
 import { acceptanceCommands } from "./health/acceptance/command";
@@ -34,6 +35,7 @@ import { caCertificateCommand, rotateCommand } from "./keys/rotation/command";
 import { kitCommand } from "./keys/kit/command";
 import { secretsCommand } from "./keys/secrets/command";
 import { createTradingCommand } from "./trading/command";
+import { parseForTrading } from "./trading/emergency/environment";
 import { migration } from "./migration/extension";
 
 /** An optional feature that adds commands and documentation pages, and can be removed as a unit. */
@@ -53,7 +55,7 @@ export function renderDocs(program: Command): ReturnType<typeof generateDocsPage
   );
 }
 
-export function createProgram(environment: () => Environment): Command {
+export function createProgram(environment: (parse?: EnvironmentParser) => Environment): Command {
   const program = new Command("gvfx")
     .description(
       "Operates the tv-goldviewfx platform. GVFX_ENV selects the environment, by name or file path (default: production).",
@@ -72,7 +74,7 @@ export function createProgram(environment: () => Environment): Command {
       deployCommand(environment, { checkHealth: waitUntilHealthy }),
     ],
     "Release the app:": [releaseCommand(environment)],
-    "Stop and resume orders:": [createTradingCommand(environment)],
+    "Stop and resume orders:": [createTradingCommand(() => environment(parseForTrading))],
     "Check and troubleshoot:": [
       statusCommand(environment),
       explainFailedDeploymentCommand(environment),

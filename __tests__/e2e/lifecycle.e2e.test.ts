@@ -164,6 +164,8 @@ describeUnless(labMissing(), "lifecycle", () => {
       await trading.start();
       haltedAt = new Date();
       expect(await trading.halt("lifecycle")).toMatchObject({ exit: 0, verdict: "halted" });
+      const saved = await run(process.execPath, [".gvfx/lab/trading.cjs", "trading", "status"]);
+      expect(saved.output).toContain("TRADING IS HALTED");
       await trading.closePosition();
       await trading.saveStaleDashboard();
       await trading.tripCircuitBreaker();

@@ -9,6 +9,8 @@ import { ENV_CONTRACT, type EnvEntry } from "../../contracts/env";
 import { APP_SERVICE_JOB, type AppService } from "../../contracts/services";
 import { readText } from "../../contracts/text-file";
 import { SOURCE_ROOT } from "../../environments/source-root";
+import { createSwallowedFlagError } from "../command/mistyped";
+import { recoverSwallowedFlags } from "../command/npm-flags.mjs";
 
 const CATALOG = "contracts/env-catalog.ts";
 
@@ -87,6 +89,8 @@ if (paths.length !== 1) {
   process.exit(2);
 }
 try {
+  const typed = recoverSwallowedFlags("contracts", args, ["--check"], process.env);
+  if (typed) throw createSwallowedFlagError("npm run contracts --", typed);
   importContract(paths[0], args.includes("--check"));
 } catch (error) {
   console.error(`contracts: ${(error as Error).message}`);

@@ -6,6 +6,7 @@ import { connect } from "../systems/connect";
 import { NomadOperatorClient } from "../systems/nomad/operator";
 import { connectAsDeployer } from "../systems/terraform/nomad";
 import type { PlatformOrLabStackId, Terraform } from "../systems/terraform/terraform";
+import { saveTradingCommand } from "../trading/emergency/save";
 import type { LockedApplyRunner } from "./claim";
 import { followDeployments } from "./deployment-progress";
 import { stopReplacedSystemJobs } from "./replaced-jobs";
@@ -41,6 +42,18 @@ export type DeployOutcome = "unchanged" | "declined" | "deployed";
  * @throws Error that states what failed, including why Nomad rejected a job
  */
 export async function deployStack(
+  env: Environment,
+  stack: PlatformOrLabStackId,
+  options: DeployOptions,
+): Promise<DeployOutcome> {
+  const outcome = await planAndApply(env, stack, options);
+  // Only these two stacks hold the halt's layers.
+  if (outcome !== "declined" && ["app", "cutover"].includes(stack))
+    saveTradingCommand(env, options.notify ?? options.say);
+  return outcome;
+}
+
+async function planAndApply(
   env: Environment,
   stack: PlatformOrLabStackId,
   options: DeployOptions,

@@ -15,6 +15,7 @@ import { runProcedure, type StepTiming } from "../procedure/runner";
 import type { ProcedureStepSequence } from "../procedure/step";
 import { LAB_STACKS, synthesizeLab } from "./terraform";
 import { Terraform } from "../systems/terraform/terraform";
+import { savedTradingCommandPath } from "../trading/emergency/save";
 
 export interface LabTeardownOptions {
   /**
@@ -106,6 +107,7 @@ async function removeLabResources(env: Environment, lab: Lab): Promise<string> {
     ".gvfx/lab/broken.json",
     ".gvfx/lab/ca",
     SSH_FOLDER,
+    savedTradingCommandPath(env),
     ".gvfx/lab/timings.json",
     join(".gvfx", "plans", env.name),
   ])

@@ -1,13 +1,13 @@
 /** `gvfx trading`: halts and resumes orders. */
-import { Command, Option } from "commander";
+import { Command } from "commander";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
-import { declareExitCodes } from "../command/exit-codes";
+import { declareExitCodes, EXIT_CODE } from "../command/exit-codes";
 import type { CommandIo } from "../command/io";
-import { parseDuration } from "../command/options";
 import { createCommandActionFactory, type CommandContext } from "../systems/command-context";
 import type { Connection } from "../systems/connection";
 import { createTradingHaltClients, type TradingHaltClients } from "./access";
+import { saveTradingCommand } from "./emergency/save";
 import { haltTrading, readTradingState, resumeTrading, type HaltTimeouts } from "./operations";
 import { haltExitCode, judgeTradingHalt, resumeExitCode, statusExitCode, type TradingHaltState } from "./state";
 import { formatHaltResult, formatResumeResult, formatTradingStatus } from "./text";
@@ -30,6 +30,15 @@ function normalizeReason(text: string): string {
   return characters.slice(0, MAX_REASON_LENGTH).join("") || NO_REASON;
 }
 
+function parseWait(text: string, warn: (text: string) => void): Duration {
+  try {
+    return Duration.parse(text);
+  } catch {
+    warn(`Warning: --wait ${text} is not a duration such as 90s. The halt waits up to ${DEFAULT_WAIT}.`);
+    return DEFAULT_WAIT;
+  }
+}
+
 export function createTradingCommand(environment: () => Environment, io: TradingDependencies = {}): Command {
   const { access = createTradingHaltClients, timeouts } = io;
   const run = createCommandActionFactory(environment, io);
@@ -47,16 +56,14 @@ export function createTradingCommand(environment: () => Environment, io: Trading
     "stop all orders that could open a position, at the gateways and by the app's kill switch",
     "0 both layers were observed and no order is in flight, 4 a layer is missing, 3 orders are still in flight, 1 neither layer was set",
   )
-    .option("--reason <text>", "shown in status, the dashboard and the alert", normalizeReason, NO_REASON)
-    .addOption(
-      new Option("--wait <duration>", "how long to wait for orders in flight")
-        .argParser(parseDuration)
-        .default(DEFAULT_WAIT, DEFAULT_WAIT.toString()),
-    )
+    .argument("[reason...]", "shown in status, the dashboard and the alert; quotes are optional")
+    .option("--reason <text>", "the same as the argument")
+    .option("--wait <duration>", "how long to wait for orders in flight", DEFAULT_WAIT.toString())
     .action(
-      run(async (context, { reason, wait }: { readonly reason: string; readonly wait: Duration }) => {
-        const { connection, now, say } = context;
-        const halt = { since: now().toISOString(), reason };
+      run(async (context, words: readonly string[], flags: { readonly reason?: string; readonly wait: string }) => {
+        const { connection, now, say, logError } = context;
+        const halt = { since: now().toISOString(), reason: normalizeReason([flags.reason, ...words].join(" ")) };
+        const wait = parseWait(flags.wait, logError);
         const state = await haltTrading(access(connection), halt, { wait, say, timeouts });
         print(context, state, formatHaltResult(state));
         return haltExitCode(state);
@@ -83,6 +90,7 @@ export function createTradingCommand(environment: () => Environment, io: Trading
     run(async (context) => {
       const state = await readTradingState(access(context.connection));
       print(context, state, formatTradingStatus(state));
+      if (statusExitCode(state) === EXIT_CODE.ok) saveTradingCommand(context.env, context.logError);
       return statusExitCode(state);
     }),
   );

@@ -19,7 +19,13 @@ const HEDGE_AFTER = Duration.ms(500);
 /** Timeout of a kill switch action. Longer than SSH takes to give up on a node that is down. */
 const KILL_SWITCH_TIMEOUT = Duration.seconds(20);
 
-export const firstErrorLine = (error: unknown): string => errorMessage(error).split("\n")[0];
+/** Rethrows an error of unfinished code, so that the launcher falls back instead of reporting a layer as down. */
+export function firstErrorLine(error: unknown): string {
+  const isDefect =
+    error instanceof ReferenceError || (error instanceof TypeError && error.message.endsWith("is not a function"));
+  if (isDefect) throw error;
+  return errorMessage(error).split("\n")[0];
+}
 
 export async function readGatewayHaltState(store: HaltStore, gateway: GatewayHaltClient): Promise<GatewayHaltState> {
   const { node, tailnetAddress } = gateway;

@@ -1,0 +1,37 @@
+// @ts-check
+/** Recognizes `trading halt` and `trading status` before any source is compiled. */
+import { recoverSwallowedFlags } from "../../command/npm-flags.mjs";
+
+/** @typedef {{ readonly args: readonly string[], readonly refusal?: string }} EmergencyCommand */
+
+/**
+ * Returns undefined for any other command line. Every word of a halt that is not one of its options is its reason.
+ * @param {readonly string[]} args
+ * @param {NodeJS.ProcessEnv} variables
+ * @returns {EmergencyCommand | undefined}
+ */
+export function parseEmergencyCommand(args, variables) {
+  const [group, second = ""] = args;
+  const name = second.startsWith("--reason") && args.includes("halt") ? "halt" : second;
+  if (group !== "trading" || !["halt", "status"].includes(name)) return undefined;
+  const typed = recoverSwallowedFlags("gvfx", args, ["--reason", "--json", "--env"], variables);
+  if (name === "status") return !typed && args.slice(2).every((word) => word === "--json") ? { args } : undefined;
+  const words = [...(typed ?? args)];
+  for (const word of [group, name]) words.splice(words.indexOf(word), 1);
+  if (/^(-h|--help)$/.test(words.join(" "))) return undefined;
+
+  /** @type {string[][]} */
+  const [reason, options] = [[], []];
+  for (const [index, word] of words.entries()) {
+    const previous = words[index - 1];
+    if (/^(--env(ironment)?(=\S*)?|GVFX_ENV=\S+)$/.test(word) && previous !== "--reason")
+      return {
+        args,
+        refusal: `"${word}" does not select an environment, so the halt could have reached the wrong one.\nFix: begin the command line with GVFX_ENV=<name>`,
+      };
+    if (word === "--json" || word.startsWith("--wait=")) options.push(word);
+    else if (previous === "--wait" && !word.startsWith("-")) options.push(`--wait=${word}`);
+    else if (!["--", "--reason", "--wait"].includes(word)) reason.push(word.replace(/^--reason=/, ""));
+  }
+  return { args: [group, name, `--reason=${reason.join(" ")}`, ...options] };
+}

@@ -1,0 +1,106 @@
+// @ts-check
+/**
+ * Runs a trading command from the first source that works: the checkout, the copy that a deploy saved, or the last
+ * commit. Imports only Node's own modules, because any other file may be broken (docs/decisions/0030-halt-fallbacks.md).
+ */
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, relative, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+
+const ROOT = resolve(fileURLToPath(import.meta.url), "../../../..");
+const [EXIT_REFUSED, EXIT_ERROR, EXIT_INTERRUPTED] = [1, 2, 130];
+
+/**
+ * Runs the command with a program, and returns its exit status, or undefined if it printed no result.
+ * @typedef {(nodeArguments: readonly string[], cwd?: string) => number | undefined} Attempt
+ */
+
+/** @param {string} root @returns {string[]} */
+const cliArguments = (root) => [
+  "-e",
+  'process.execArgv = []; require(process.argv[1]).run("scripts/gvfx.ts")',
+  join(root, "scripts/bundle.cjs"),
+];
+
+/**
+ * @param {import("./arguments.mjs").EmergencyCommand} command
+ * @param {NodeJS.ProcessEnv} variables
+ * @returns {number} the exit status
+ */
+export function runWithFallbacks({ args, refusal }, variables) {
+  if (refusal) {
+    console.error(`TRADING WAS NOT HALTED: ${refusal}`);
+    return EXIT_REFUSED;
+  }
+  const selector = resolveSelector(variables);
+  // The arguments already include the flags that npm swallowed.
+  const env = { ...variables, GVFX_ENV: selector, npm_lifecycle_script: undefined };
+  /** @type {Attempt} */
+  const attempt = (program, cwd) => {
+    const { stdout, status, signal } = spawnSync(process.execPath, [...program, ...args], {
+      cwd,
+      env,
+      stdio: ["inherit", "pipe", "inherit"],
+    });
+    if (!stdout?.length) return signal === "SIGINT" ? EXIT_INTERRUPTED : undefined;
+    console.log(stdout.toString().trimEnd());
+    return status ?? EXIT_ERROR;
+  };
+  const status = attempt(cliArguments(ROOT)) ?? runSavedCopy(selector, attempt) ?? runLastCommit(selector, attempt);
+  if (status !== undefined) return status;
+  console.error(
+    `\n${args[1] === "halt" ? "TRADING MAY NOT BE HALTED" : "The state of trading is unknown"}: the command cannot run for "${selector}".\n` +
+      'Fix: correct the first error above, or follow "Without the laptop" in docs/runbooks/stop-trading.md',
+  );
+  return EXIT_ERROR;
+}
+
+/** Returns the selected environment's name, or the absolute path of its file. @param {NodeJS.ProcessEnv} variables @returns {string} */
+function resolveSelector({ GVFX_ENV: selector = "production", INIT_CWD: typedIn = "", npm_package_json: manifest }) {
+  if (!/[./]/.test(selector)) return selector;
+  const file = resolve(manifest === resolve("package.json") ? typedIn : "", selector);
+  const name = /^gvfx\.([a-z0-9-]+)\.ts$/.exec(relative("", file))?.[1];
+  return name && existsSync(file) ? name : file;
+}
+
+/** @param {string} selector @param {Attempt} attempt @returns {number | undefined} */
+function runSavedCopy(selector, attempt) {
+  /** @param {string} file @returns {string} */
+  const read = (file) => {
+    try {
+      return readFileSync(file, "utf8").replaceAll("\0", "");
+    } catch {
+      return "";
+    }
+  };
+  const copies = (existsSync(".gvfx") ? readdirSync(".gvfx") : []).flatMap((name) => {
+    const file = join(".gvfx", name, "trading.cjs");
+    if (!read(file).startsWith(`// ${JSON.stringify(selector)} `)) return [];
+    // A file that is selected by its path may describe another environment by now.
+    if (!selector.includes("/") || new RegExp(`\\bname["']?: *["']${name}["']`).test(read(selector))) return [file];
+    console.error(
+      `${selector} no longer names "${name}". To act on that environment, run the command with: node ${file}`,
+    );
+    return [];
+  });
+  return copies.length === 1 ? attempt(copies) : undefined;
+}
+
+/** Runs an export of HEAD, with links to the checkout's state and packages. @param {string} selector @param {Attempt} attempt @returns {number | undefined} */
+function runLastCommit(selector, attempt) {
+  const env = { PATH: process.env.PATH, HOME: process.env.HOME };
+  const hasChanges = spawnSync("git", ["--no-optional-locks", "diff", "--quiet", "HEAD", "--"], { env }).status === 1;
+  if (process.cwd() !== ROOT || !existsSync(".git") || !hasChanges) return undefined;
+  const folder = mkdtempSync(join(tmpdir(), "gvfx-last-commit-"));
+  try {
+    spawnSync("sh", ["-c", 'git archive HEAD | tar -xf - -C "$0"', folder], { env });
+    for (const name of readdirSync(ROOT))
+      if (!existsSync(join(folder, name)) && name !== "dist") symlinkSync(join(ROOT, name), join(folder, name));
+    console.error(`\nFalling back to the last commit, without the uncommitted changes, for environment "${selector}".`);
+    return attempt(cliArguments(folder), folder);
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}

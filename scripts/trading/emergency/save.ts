@@ -1,0 +1,64 @@
+/** Saves `gvfx trading` with its environment as one file, which runs without the checkout's sources and packages. */
+import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import { existsSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { join, relative, resolve } from "node:path";
+import { shellScriptSources } from "../../../constructs/shell-script";
+import { compileSources } from "../../../environments/compile.cjs";
+import { isEnvironmentFilePath } from "../../../environments/from-file";
+import { environmentSelector } from "../../../environments/load";
+import type { Environment } from "../../../environments/schema";
+import { SOURCE_ROOT } from "../../../environments/source-root";
+import { errorMessage } from "../../command/format";
+import { replaceFile } from "../../systems/replace-file";
+
+export const savedTradingCommandPath = ({ name }: Environment): string => join(".gvfx", name, "trading.cjs");
+
+/**
+ * Call it once the environment is known to describe the running platform. A failure keeps the previous copy, and warns.
+ * @param sources hash of the running source code. Without one, as in a test, nothing is saved
+ */
+export function saveTradingCommand(
+  env: Environment,
+  warn: (text: string) => void,
+  sources: string | undefined = process.env.GVFX_BUNDLE,
+): void {
+  if (sources === undefined) return;
+  const file = savedTradingCommandPath(env);
+  const given = environmentSelector(env.name);
+  const selector = isEnvironmentFilePath(given) ? resolve(given) : given;
+  const inputs = createHash("sha256")
+    .update(JSON.stringify([sources, env]))
+    .digest("hex");
+  // fallbacks.mjs selects a copy by this line.
+  const header = `// ${JSON.stringify(selector)} ${inputs}\n`;
+  const candidate = `${file}.${process.pid}.cjs`;
+  try {
+    if (existsSync(file) && readFileSync(file, "utf8").startsWith(header)) return;
+    replaceFile(candidate, header + compileTradingCommand(env, selector), { secret: true });
+    execFileSync(process.execPath, [candidate, "--help"], { stdio: "ignore" });
+    renameSync(candidate, file);
+  } catch (error) {
+    if (existsSync(candidate)) rmSync(candidate);
+    warn(
+      `Warning: ${file} was not updated (${errorMessage(error).split("\n")[0]}). A halt needs it when the checkout is broken.\n` +
+        "Fix: gvfx trading status",
+    );
+  }
+}
+
+function compileTradingCommand(environment: Environment, selector: string): string {
+  const { outputFiles } = compileSources({
+    entryPoints: ["scripts/trading/emergency/saved-main.ts"],
+    absWorkingDir: SOURCE_ROOT,
+    external: ["esbuild"],
+    define: {
+      SAVED: JSON.stringify({ environment, selector, at: new Date().toISOString() }),
+      EMBEDDED_SHELL_SCRIPTS: JSON.stringify(shellScriptSources),
+      EMBEDDED_SOURCE_ROOT: JSON.stringify(relative("", SOURCE_ROOT)),
+    },
+    // The environment's paths are relative to the folder that holds .gvfx.
+    banner: { js: '"use strict"; process.chdir(require("node:path").resolve(process.argv[1], "../../.."));' },
+  });
+  return outputFiles[0].text;
+}
