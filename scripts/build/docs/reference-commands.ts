@@ -11,7 +11,7 @@ export function renderCommandsPage(program: Command): string {
 
 Run each as \`npm run gvfx -- ‹command›\`; \`--help\` lists its options. \`GVFX_ENV\` selects the environment.
 
-Without the \`--\`, npm keeps the flags. gvfx then prints the corrected line and exits with 1, except that a halt still halts.
+Without the \`--\`, npm keeps the flags. The CLI then prints the corrected line and exits with 1, except that a halt still halts.
 npm 12 itself refuses a flag that it does not know, even a halt's \`--reason\`. If npm cannot write its log, a misspelled flag or \`--only\` goes unnoticed.
 A near miss such as \`release rollback\` is refused too; release a branch of that name as \`heads/rollback\`.
 
