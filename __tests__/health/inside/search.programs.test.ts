@@ -79,8 +79,10 @@ describeUnless(hasNomad ? undefined : "nomad is not on PATH", "searching Nomad's
   });
 
   test("reads rotated files in order, and skips those last written before --since", async () => {
-    await deploy("gvfx-worker", "seq -f 'é%099.0f' 120000; sleep 4; seq -f 'late %099.0f' 15000");
-    const recent = await logs("operator", "worker", "--since", "3s", "--grep", "^é", "--tail", "200000");
+    await deploy("gvfx-worker", `seq -f 'é%099.0f' 120000; sleep 4; echo ${NOW} >&2; seq -f 'late %099.0f' 15000`);
+    const [pauseEnd] = (await logs("operator", "worker", "--grep", "Z$")).texts;
+    const since = `${Math.ceil((Date.now() - Date.parse(pauseEnd)) / 1_000) + 1}s`;
+    const recent = await logs("operator", "worker", "--since", since, "--grep", "^é", "--tail", "200000");
     expect(recent.texts.length).toBeLessThan(11_000);
     expect(recent.notes).toContainEqual(expect.stringContaining("without a time may be older than --since"));
     for (const role of ["operator", "cutover"]) {
