@@ -22,7 +22,7 @@ import { pinned } from "../jobs/worked-example";
 import { AcceleratedNomad } from "./accelerated-nomad";
 import { cluster } from "./cluster";
 
-const [INTERVAL_MS, PACE_MS, RUNS_PER_DAY] = [600_000, 1_200, 144];
+const [INTERVAL_MS, PACE_MS, RUNS_PER_DAY] = [600_000, 1_500, 144];
 const [AGED_RUNS, RUNS] = [3 * RUNS_PER_DAY, 7 * RUNS_PER_DAY];
 /** Runs of each day before which a secret changes, and the app is released. */
 const [SECRET_CHANGE, RELEASE] = [60, 100];
