@@ -55,6 +55,7 @@ test.each([
   ["-- trading halt -5% -Very bad --help", "-5% -Very bad --help"],
   ["trading halt --reason bad fills --wait 5s", "bad fills"],
   ["trading halt --reason='bad fills'", "bad fills"],
+  ["trading --reason late halt", "late"],
   ["trading halt -m bad", "--message bad"],
 ])("npm run gvfx %s halts", async (line, reason) => void (await expectHalt(`npm run gvfx ${line}`, reason)));
 
@@ -91,6 +92,8 @@ describe("with a saved copy", () => {
     [FILE, "has a wrong node address", (text) => text.replace(nodes[0].tailnetAddress, "100.80")],
     [FILE, "is deleted", undefined],
     ["environments/staging.ts", "throws", (text) => `${text}unfinished;`],
+    [FILE, "prints a line and throws", (text) => `console.log("here"); unfinished; ${text}`],
+    ["scripts/gvfx.ts", "only prints a line", () => 'console.log("here");'],
     ["scripts/gvfx.ts", "is empty", () => ""],
     ["scripts/bundle.cjs", "has a conflict", conflict],
     [
@@ -113,7 +116,7 @@ describe("with a saved copy", () => {
 
   test("it runs by itself if the launcher is broken", async () => {
     checkout.delete("scripts");
-    await expectHalt("cd environments && node ../.gvfx/live/trading.cjs trading halt bad fills");
+    await expectHalt("cd environments && node ../.gvfx/live/trading.cjs trading halt -5% fills", "-5% fills");
   });
 
   test.each([

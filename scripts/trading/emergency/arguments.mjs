@@ -11,10 +11,11 @@ import { recoverSwallowedFlags } from "../../command/npm-flags.mjs";
  * @returns {EmergencyCommand | undefined}
  */
 export function parseEmergencyCommand(args, variables) {
-  const [group, second = ""] = args;
-  const name = second.startsWith("--reason") && args.includes("halt") ? "halt" : second;
-  if (group !== "trading" || !["halt", "status"].includes(name)) return undefined;
+  const [group] = args;
+  if (group !== "trading") return undefined;
   const typed = recoverSwallowedFlags("gvfx", args, ["--reason", "--json", "--env"], variables);
+  const name = (typed ?? args)[1]?.startsWith("--reason") && args.includes("halt") ? "halt" : args[1];
+  if (!["halt", "status"].includes(name)) return undefined;
   if (name === "status") return !typed && args.slice(2).every((word) => word === "--json") ? { args } : undefined;
   const words = [...(typed ?? args)];
   for (const word of [group, name]) words.splice(words.indexOf(word), 1);
@@ -27,7 +28,7 @@ export function parseEmergencyCommand(args, variables) {
     if (/^(--env(ironment)?(=\S*)?|GVFX_ENV=\S+)$/.test(word) && previous !== "--reason")
       return {
         args,
-        refusal: `"${word}" does not select an environment, so the halt could have reached the wrong one.\nFix: begin the command line with GVFX_ENV=<name>`,
+        refusal: `TRADING WAS NOT HALTED: "${word}" does not select an environment, so the halt could have reached the wrong one.\nFix: begin the command line with GVFX_ENV=<name>`,
       };
     if (word === "--json" || word.startsWith("--wait=")) options.push(word);
     else if (previous === "--wait" && !word.startsWith("-")) options.push(`--wait=${word}`);

@@ -11,6 +11,8 @@ import { fileURLToPath } from "node:url";
 
 const ROOT = resolve(fileURLToPath(import.meta.url), "../../../..");
 const [EXIT_REFUSED, EXIT_ERROR, EXIT_INTERRUPTED] = [1, 2, 130];
+/** Every result lists the gateways, as text or as JSON. Other output, such as a debugging line, is no result. */
+const RESULT = /^ +gateway on |"gateways":/m;
 
 /**
  * Runs the command with a program, and returns its exit status, or undefined if it printed no result.
@@ -31,7 +33,7 @@ const cliArguments = (root) => [
  */
 export function runWithFallbacks({ args, refusal }, variables) {
   if (refusal) {
-    console.error(`TRADING WAS NOT HALTED: ${refusal}`);
+    console.error(refusal);
     return EXIT_REFUSED;
   }
   const selector = resolveSelector(variables);
@@ -44,7 +46,7 @@ export function runWithFallbacks({ args, refusal }, variables) {
       env,
       stdio: ["inherit", "pipe", "inherit"],
     });
-    if (!stdout?.length) return signal === "SIGINT" ? EXIT_INTERRUPTED : undefined;
+    if (!RESULT.test(String(stdout))) return signal === "SIGINT" ? EXIT_INTERRUPTED : undefined;
     console.log(stdout.toString().trimEnd());
     return status ?? EXIT_ERROR;
   };
