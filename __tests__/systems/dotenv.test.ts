@@ -19,6 +19,7 @@ afterAll(() => rmSync(checkout, { recursive: true }));
 
 const TEXT = String.raw`FIRST=1
 PAIRS="BTC-USDT","ETH-USDT" # it's two
+MIXED=BTC-USDT,"ETH-USDT"
 MODEL="""small"""
 CONVEX_URL = http://127.0.0.1:3210
 JSON="{\"a\": \"b # c\"}"
@@ -27,6 +28,7 @@ export NAME='l'\''à'
 const VALUES = {
   FIRST: "1",
   PAIRS: "BTC-USDT,ETH-USDT",
+  MIXED: "BTC-USDT,ETH-USDT",
   MODEL: "small",
   CONVEX_URL: "http://127.0.0.1:3210",
   JSON: '{"a": "b # c"}',

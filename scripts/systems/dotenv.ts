@@ -43,7 +43,7 @@ export function parseDotenv(text: string): ParsedDotenvFile {
     const written = (closed ?? text.replace(/\s+#.*$/, "")).trim();
     const from = at;
     at += written.split("\n").length - 1;
-    const value = closed !== undefined && OPENING_QUOTE.test(written) ? removeQuotes(written) : written;
+    const value = closed === undefined ? written : removeQuotes(written);
     assignments.push({ key, value, written, lines: [from + 1, at + 1] });
   }
   return { assignments, unparsedLines: strays };
