@@ -8,6 +8,11 @@ import { IN_CHECKOUT, SOURCE_ROOT } from "../../environments/source-root";
 /** The command that runs gvfx here, without the GVFX_ENV prefix. */
 export const GVFX_BASE_COMMAND = IN_CHECKOUT ? "npm run gvfx --" : "npx gvfx";
 
+/** Quotes a word of a suggested command line, unless a shell would read it unchanged. */
+export function quoteIfNeeded(word: string): string {
+  return /^[\w@:,./+-]+$/.test(word) ? word : quoted(word);
+}
+
 /**
  * Returns the `GVFX_ENV=… ` prefix that selects the named environment for gvfx or cdktf, or "" for the default
  * environment.
@@ -15,7 +20,7 @@ export const GVFX_BASE_COMMAND = IN_CHECKOUT ? "npm run gvfx --" : "npx gvfx";
 export function gvfxEnvPrefix(name: string): string {
   const selector = environmentSelector(name);
   if (selector === DEFAULT_ENVIRONMENT) return "";
-  return `GVFX_ENV=${/^[\w./@:+-]+$/.test(selector) ? selector : quoted(selector)} `;
+  return `GVFX_ENV=${quoteIfNeeded(selector)} `;
 }
 
 /** Returns the command that runs gvfx for the named environment, for example "GVFX_ENV=staging npm run gvfx --". */

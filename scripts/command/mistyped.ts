@@ -1,9 +1,8 @@
 /** Refuses a command line that would not do what the operator meant, and names the right one. */
 import type { Command, Option } from "commander";
-import { quoted } from "../../contracts/shell";
 import { DEFAULT_ENVIRONMENT } from "../../environments/output";
 import { UserError } from "./errors";
-import { fullSubcommandName, gvfxInvocation } from "./invocation";
+import { fullSubcommandName, gvfxInvocation, quoteIfNeeded } from "./invocation";
 import type { ProcessEnvVariables } from "./io";
 import { recoverSwallowedFlags } from "./npm-flags.mjs";
 
@@ -34,11 +33,10 @@ export function refuseMistypedCommandLine(
 }
 
 export function createSwallowedFlagError(invocation: string, typed: readonly string[]): UserError {
-  const words = typed.map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : quoted(word)));
   return new UserError(
     'npm kept a flag for itself, because no "--" preceded it.\n' +
       "The command would have run without that flag, so nothing was done.\n" +
-      `Fix: ${invocation} ${words.join(" ")}`,
+      `Fix: ${invocation} ${typed.map(quoteIfNeeded).join(" ")}`,
   );
 }
 

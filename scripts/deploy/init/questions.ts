@@ -1,5 +1,5 @@
 /** The questions that `gvfx init` may ask. Each has a flag, so the command also runs without a terminal. */
-import { quoted } from "../../../contracts/shell";
+import { quoteIfNeeded } from "../../command/invocation";
 import { UserError } from "../../command/errors";
 
 export const INIT_QUESTIONS = {
@@ -77,7 +77,7 @@ export class InitQuestionnaire {
       .flatMap(([question, value]) => {
         const flag = INIT_QUESTIONS[question as InitQuestionName][0].split(" ")[0];
         if (typeof value !== "string") return value ? [flag] : [];
-        return [flag, /^[\w@:,./+-]+$/.test(value) ? value : quoted(value)];
+        return [flag, quoteIfNeeded(value)];
       })
       .join(" ");
   }
