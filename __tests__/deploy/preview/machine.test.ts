@@ -210,3 +210,12 @@ test("TERRAFORM_BINARY_NAME selects the program that is checked", async () => {
   expect(await missing(variables, { ...others, tofu: terraform("1.11.0") })).toEqual([]);
   expect(await missing(variables, COMPLETE)).toEqual(["tofu"]);
 });
+
+test("Terraform is not called missing if this process is too busy to read its output in time", async () => {
+  writeFileSync("terraform", `#!/bin/sh\necho '"terraform_version": "1.11.4"'\n`, { mode: 0o755 });
+  // From this phase of the event loop, the timeout fires before the output is read.
+  await new Promise((resolve) => setImmediate(resolve));
+  const report = checkPrerequisites(environment, { PATH: checkout });
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_600);
+  expect((await report).checks[0]).toMatchObject({ name: "Terraform", present: true });
+});

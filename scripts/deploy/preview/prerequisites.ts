@@ -198,7 +198,7 @@ function nextStep(
 function createProgramRunner(variables: Readonly<Record<string, string | undefined>>): RunProgram {
   return (program, args) =>
     new Promise((resolve) => {
-      execFile(
+      const child = execFile(
         program,
         args,
         {
@@ -208,17 +208,12 @@ function createProgramRunner(variables: Readonly<Record<string, string | undefin
           env: { ...variables, CHECKPOINT_DISABLE: "1" },
         },
         (error, stdout) => {
-          if (!error) return resolve({ stdout, failure: undefined });
-          resolve({
-            stdout,
-            timedOut: error.killed,
-            failure:
-              error.code === "ENOENT"
-                ? "not installed"
-                : error.killed
-                  ? `no response within ${PROGRAM_TIMEOUT_MS / 1_000} s`
-                  : "installed, but not responding",
-          });
+          // If this process was busy, the timeout discards the output of a program that has succeeded, without an error.
+          if (child.killed)
+            resolve({ stdout, timedOut: true, failure: `no response within ${PROGRAM_TIMEOUT_MS / 1_000} s` });
+          else if (!error) resolve({ stdout, failure: undefined });
+          else
+            resolve({ stdout, failure: error.code === "ENOENT" ? "not installed" : "installed, but not responding" });
         },
       );
     });
