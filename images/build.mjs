@@ -1,14 +1,20 @@
 #!/usr/bin/env node
 // Builds the platform's own images from a checkout of the app (tv-goldviewfx).
 //   node images/build.mjs --source <checkout> --tag <tag> --catalog '{"gold":["XAUTUSDT"],"crypto":["BTC-USDT"]}'
-import { spawn, spawnSync } from "node:child_process";
-import { copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
+import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { copyFileSync, existsSync, mkdtempSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
+import { isolateGit } from "./git.cjs";
+import { hashInputs, INPUTS_LABEL } from "./inputs.cjs";
 
 const here = dirname(fileURLToPath(import.meta.url));
+/** BuildKit's attestations would give identical builds different digests. */
+const env = { ...isolateGit(process.env), BUILDX_NO_DEFAULT_ATTESTATIONS: "1" };
+/** The timestamp of the Dockerfiles. It is constant, because a new value invalidates BuildKit's cache from WORKDIR on. */
+const SOURCE_DATE_EPOCH = Date.parse("2020-01-01T00:00:00Z") / 1_000;
 
 /**
  * The app's images by name. Each entry lists the build arguments that select the base images of its download stages,
@@ -28,6 +34,7 @@ const USAGE = `usage: node images/build.mjs --source <checkout> --tag <tag> [opt
   --prefix <text>             before the name of an image; default tv-goldviewfx-
   --build-arg <KEY=value>     another base (BUN_IMAGE, NODE_IMAGE, PYTHON_IMAGE and *_BUILD_IMAGE), TORCH=cpu, FONTS=system, UV_SYNC_ARGS, UV_VERSION; repeatable
   --ca-file <file>            CA certificates for package downloads behind a TLS-intercepting proxy
+  --inputs                    print the hash of each image's inputs as JSON, and build none
   --dry-run                   print the commands, one JSON list a line, and run none`;
 
 /**
@@ -80,19 +87,18 @@ export function dockerBuildCommands({
   ];
   if (errors.length > 0) throw new Error(`cannot build:\n${errors.map((e) => `  ${e}`).join("\n")}`);
   const revision = readRevision(source);
-  // The commit time becomes SOURCE_DATE_EPOCH, the builder's timestamp for the image and the directories that it
-  // creates.
-  const committed = readCommitTime(source);
   return only.map((name) => {
     const dockerfile = join(here, name, "Dockerfile");
     const args = {
       ...buildArgs,
       ...(name === "frontend" ? frontendArguments(catalog, apiBaseUrl) : {}),
       REVISION: revision,
-      ...(committed === undefined ? {} : { SOURCE_DATE_EPOCH: committed }),
+      SOURCE_DATE_EPOCH,
     };
     return {
       name,
+      dockerfile,
+      buildArgs: args,
       image: `${prefix}${name}:${tag}`,
       args: [
         "build",
@@ -136,16 +142,55 @@ function catalogErrors(catalog) {
 
 /** Returns a checkout's commit id, with "-dirty" if it has uncommitted changes, or "unknown" outside git. */
 function readRevision(source) {
-  const git = (...args) => spawnSync("git", ["-C", source, ...args], { encoding: "utf8" });
-  const head = git("rev-parse", "HEAD");
+  const head = git(source, "rev-parse", "HEAD");
   if (head.status !== 0) return "unknown";
-  return head.stdout.trim() + (git("status", "--porcelain").stdout.trim() ? "-dirty" : "");
+  return head.stdout.trim() + (git(source, "status", "--porcelain").stdout.trim() ? "-dirty" : "");
 }
 
-/** Returns a checkout's commit time in Unix seconds, or undefined outside git. */
-function readCommitTime(source) {
-  const { status, stdout } = spawnSync("git", ["-C", source, "log", "-1", "--format=%ct"], { encoding: "utf8" });
-  return status === 0 ? stdout.trim() : undefined;
+/** @param {string} source @param {string[]} args */
+function git(source, ...args) {
+  return spawnSync("git", ["-C", source, ...args], { env, encoding: "utf8", maxBuffer: 2 ** 26 });
+}
+
+/**
+ * Returns the hash of each image's inputs by its name. A checkout that differs from its commit has none.
+ * @param {Parameters<typeof dockerBuildCommands>[0]} options
+ * @param {(line: string) => void} report
+ * @returns {Promise<Record<string, string>>}
+ */
+async function hashImageInputs(options, report) {
+  const [hashes, bases] = [{}, {}];
+  for (const { name, dockerfile, buildArgs } of dockerBuildCommands(options))
+    if (/^[0-9a-f]+$/.test(buildArgs.REVISION))
+      hashes[name] = await hashInputs(readFileSync(dockerfile, "utf8"), {
+        buildArgs,
+        identifyBase: (image) => (bases[image] ??= identifyBase(image, options.platform, report)),
+        identifyFiles(paths) {
+          const { status, stdout, stderr } = git(options.source, "ls-tree", "-rz", buildArgs.REVISION, "--", ...paths);
+          if (status !== 0 || stdout === "") throw new Error(`git lists no files of ${name}: ${stderr}`);
+          return stdout;
+        },
+      });
+  return hashes;
+}
+
+/**
+ * Returns the layers and variables of a base image. An empty build resolves its tag as the real build will: locally or
+ * in the registry, and for the nodes' platform.
+ * @param {string} image @param {string | undefined} platform @param {(line: string) => void} report
+ * @returns {Promise<string>}
+ */
+async function identifyBase(image, platform, report) {
+  const tag = `${derivedImageName(image)}:${platform?.replaceAll("/", "-") ?? "native"}`;
+  await docker(["build", ...platformArguments(platform), "--tag", tag, "-"], report, `FROM ${image}\n`);
+  const [{ Id, RootFS, Config }] = JSON.parse(execFileSync("docker", ["image", "inspect", tag], { encoding: "utf8" }));
+  // The id depends on the engine's image store, so it identifies only an image whose layers are not listed.
+  return JSON.stringify([RootFS?.Layers ?? Id, Config?.Env]);
+}
+
+/** @param {string} base @returns {string} */
+function derivedImageName(base) {
+  return `gvfx-build/${base.replace(/[^a-z0-9]+/gi, "-").toLowerCase()}`;
 }
 
 /**
@@ -161,7 +206,7 @@ async function buildBasesWithCa(names, caFile, { buildArgs = {}, platform }, rep
     try {
       copyFileSync(caFile, join(context, "ca.pem"));
       const file = "/usr/local/share/build-ca.pem";
-      bases[argument] = `gvfx-build/${base.replace(/[^a-z0-9]+/gi, "-").toLowerCase()}:trusting`;
+      bases[argument] = `${derivedImageName(base)}:trusting`;
       await docker(
         ["build", ...platformArguments(platform), "--tag", bases[argument], "--file", "-", context],
         report,
@@ -181,13 +226,15 @@ async function buildBasesWithCa(names, caFile, { buildArgs = {}, platform }, rep
  */
 export async function buildAppImages({ caFile, report = () => undefined, ...options }) {
   const only = options.only ?? Object.keys(APP_IMAGES);
-  // Validate the options before building anything.
-  dockerBuildCommands(options);
+  const inputs = await hashImageInputs(options, report);
   const bases = caFile ? await buildBasesWithCa(only, caFile, options, report) : {};
   const built = [];
-  for (const { image, args } of dockerBuildCommands({ ...options, buildArgs: { ...options.buildArgs, ...bases } })) {
+  for (const { name, image, args } of dockerBuildCommands({
+    ...options,
+    buildArgs: { ...options.buildArgs, ...bases },
+  })) {
     const started = Date.now();
-    await docker(args, report);
+    await docker(inputs[name] ? args.toSpliced(1, 0, "--label", `${INPUTS_LABEL}=${inputs[name]}`) : args, report);
     report(`${image}  built in ${((Date.now() - started) / 1000).toFixed(1)} s`);
     built.push(image);
   }
@@ -195,7 +242,7 @@ export async function buildAppImages({ caFile, report = () => undefined, ...opti
 }
 
 async function docker(args, report, input) {
-  const child = spawn("docker", args, { stdio: ["pipe", "pipe", "pipe"] });
+  const child = spawn("docker", args, { env, stdio: ["pipe", "pipe", "pipe"] });
   const lines = [];
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding("utf8");
@@ -208,7 +255,12 @@ async function docker(args, report, input) {
   }
   child.stdin.end(input ?? "");
   const code = await new Promise((done, failed) => child.once("error", failed).once("close", done));
-  if (code !== 0) throw new Error(`docker ${args.join(" ")} failed:\n${lines.slice(-30).join("\n")}`);
+  if (code === 0) return;
+  const tail = lines.slice(-30).join("\n");
+  const fix = /qemu|code: 139/i.test(tail)
+    ? "\nA program crashed, as uv can under QEMU.\nFix: on a Mac, turn on Rosetta in Docker Desktop's general settings, or build in CI (docs/guides/release.md)"
+    : "";
+  throw new Error(`docker ${args.join(" ")} failed:\n${tail}${fix}`);
 }
 
 function parseOptions(argv) {
@@ -225,6 +277,7 @@ function parseOptions(argv) {
       "build-arg": { type: "string", multiple: true },
       "ca-file": { type: "string" },
       "dry-run": { type: "boolean" },
+      inputs: { type: "boolean" },
       help: { type: "boolean" },
     },
   });
@@ -241,14 +294,16 @@ function parseOptions(argv) {
       (values["build-arg"] ?? []).map((text) => [text.split("=")[0], text.slice(text.indexOf("=") + 1)]),
     ),
     ...(values["ca-file"] ? { caFile: values["ca-file"] } : {}),
+    printInputs: values.inputs ?? false,
     dryRun: values["dry-run"] ?? false,
   };
 }
 
-if (process.argv[1] && import.meta.url === pathToFileURL(resolve(process.argv[1])).href) {
+if (process.argv[1] && import.meta.url === pathToFileURL(realpathSync(process.argv[1])).href) {
   try {
-    const { dryRun, ...options } = parseOptions(process.argv.slice(2));
+    const { dryRun, printInputs, ...options } = parseOptions(process.argv.slice(2));
     if (dryRun) for (const { args } of dockerBuildCommands(options)) console.log(JSON.stringify(["docker", ...args]));
+    else if (printInputs) console.log(JSON.stringify(await hashImageInputs(options, console.error)));
     else await buildAppImages({ ...options, report: (line) => console.log(line) });
   } catch (error) {
     console.error(error.message);

@@ -1,5 +1,6 @@
 /** Builds images from a checkout of the real app, to run in the lab instead of the test doubles. */
 import { join } from "node:path";
+import { serviceUrl } from "../../constructs/jobs/app-environment";
 import { containerName } from "../../constructs/lab/names";
 import { TESTED_TAGS, type ImageRole } from "../../contracts/images";
 import { ProblemError } from "../../contracts/problem";
@@ -108,6 +109,7 @@ export async function buildAppImages(
     listImagesBuiltFromCheckout(source).join(","),
     "--catalog",
     JSON.stringify({ gold: env.markets.gold, crypto: env.markets.crypto }),
+    ...["--api-base-url", serviceUrl(env, "api")],
     // A lab has no GPU, and may be unable to reach Google Fonts.
     ...["--build-arg", "TORCH=cpu", "--build-arg", "FONTS=system"],
     ...(source.caFile ? ["--ca-file", source.caFile] : []),

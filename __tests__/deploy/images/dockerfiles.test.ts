@@ -40,7 +40,8 @@ function faults(text: string): string[] {
       .filter((i) => i.name === "ARG")
       .map((i) => [i.rest.split("=")[0], i.rest.split("=")[1] ?? ""]),
   );
-  const bases = all.filter((i) => i.name === "FROM").map((i) => i.rest.split(" ")[0]);
+  const stages = all.filter((i) => i.name === "FROM").map((i) => i.rest.split(" AS "));
+  const bases = stages.map(([base]) => base).filter((base) => !stages.some(([, name]) => name === base));
   const user = final.filter((i) => i.name === "USER").at(-1)?.rest;
   return [
     ...bases
@@ -219,6 +220,10 @@ describe("images/build.mjs", () => {
     git("commit", "-qm", "first");
     const head = git("rev-parse", "HEAD").trim();
     expect(run("--source", checkout, "--tag", "abc", "--only", "backend").stdout).toContain(`"REVISION=${head}"`);
+    // The commit's time would invalidate BuildKit's cache.
+    expect(run("--source", checkout, "--tag", "abc", "--only", "backend").stdout).toContain(
+      "SOURCE_DATE_EPOCH=1577836800",
+    );
     writeFileSync(join(checkout, "bun.lock"), "changed");
     expect(run("--source", checkout, "--tag", "abc", "--only", "backend").stdout).toContain(`"REVISION=${head}-dirty"`);
   });

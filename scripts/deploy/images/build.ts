@@ -1,7 +1,7 @@
 /** Runs images/build.mjs with an environment's markets, API address and platform. */
 import type { Command } from "commander";
 import { serviceUrl } from "../../../constructs/jobs/app-environment";
-import { nodePlatform, type AppImageRole } from "../../../contracts/images";
+import { APP_IMAGE_ROLES, nodePlatform, type AppImageRole } from "../../../contracts/images";
 import type { Environment } from "../../../environments/schema";
 import { resolveSourceFile } from "../../command/invocation";
 import { run } from "../../systems/run";
@@ -54,6 +54,23 @@ export async function runImageBuild(
   args: readonly string[],
   onLine: (line: string) => void,
   signal?: AbortSignal,
-): Promise<void> {
-  await run(process.execPath, [resolveSourceFile("images/build.mjs"), ...args], { onLine, signal });
+): Promise<string> {
+  return (await run(process.execPath, [resolveSourceFile("images/build.mjs"), ...args], { onLine, signal })).output;
+}
+
+/** Returns the hash of each image's inputs. @throws Error if the folder differs from its commit */
+export async function hashImageInputs(
+  env: Environment,
+  build: Omit<ImageBuild, "only">,
+  onLine: (line: string) => void,
+  signal: AbortSignal,
+): Promise<Record<AppImageRole, string>> {
+  const args = [...listBuildArguments(env, { ...build, only: APP_IMAGE_ROLES }), "--inputs"];
+  const hashes = JSON.parse(await runImageBuild(args, onLine, signal)) as Partial<Record<string, string>>;
+  const [backend, frontend, rlService] = APP_IMAGE_ROLES.map((role) => hashes[APP_IMAGE_NAMES[role]]);
+  if (backend && frontend && rlService) return { backend, frontend, rlService };
+  throw new Error(
+    "a fresh checkout of the commit has changes, so its images cannot be identified\n" +
+      "Fix: run git status in a new clone of the app. Look for names that differ only in case, and for line endings",
+  );
 }

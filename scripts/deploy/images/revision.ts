@@ -1,6 +1,7 @@
 /** Derives an image tag from a checkout's commit, so that a tag identifies exactly one source revision. */
 import { spawnSync } from "node:child_process";
 import { ProblemError } from "../../../contracts/problem";
+import { isolateGit } from "../../../images/git.cjs";
 import { pluralize } from "../../command/format";
 import type { DockerClient } from "../../systems/docker";
 
@@ -12,7 +13,10 @@ import type { DockerClient } from "../../systems/docker";
 export type RunGit = (folder: string, args: readonly string[]) => string | undefined;
 
 export const runGit: RunGit = (folder, args) => {
-  const { error, status, stdout } = spawnSync("git", ["-C", folder, ...args], { encoding: "utf8" });
+  const { error, status, stdout } = spawnSync("git", ["-C", folder, ...args], {
+    env: isolateGit(process.env),
+    encoding: "utf8",
+  });
   if (error)
     throw new Error(
       `git, which identifies an image's source revision, ` +
