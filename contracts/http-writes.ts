@@ -10,7 +10,7 @@ export interface Write {
    * timeout. Omitted if the handler makes only a few database reads and writes.
    */
   readonly long?: string;
-  /** Set if the handler can send an order without `reduceOnly`. A trading halt blocks such routes. */
+  /** Set if the handler can send an order without `reduceOnly`. A trading halt blocks these, and unlisted routes. */
   readonly opensPosition?: true;
 }
 
@@ -86,6 +86,9 @@ export const API_WRITES: readonly Write[] = [
   { method: "POST", path: "/feature-sets" },
   { method: "POST", path: "/instrument-mappings" },
 ];
+
+/** Routes of the frontend itself, besides its proxy to the API. A server action posts to the path of its page. */
+export const FRONTEND_WRITES: readonly Write[] = [];
 
 export const RL_SERVICE_WRITES: readonly Write[] = [
   // Not a long call: the app requests inference with a 15 s timeout (RL_SERVICE_TIMEOUT_MS).

@@ -2,7 +2,7 @@
  * The parts of the app's HTTP contract that the gateway needs: which routes are slow. All other routes respond within
  * the ordinary timeout.
  */
-import { API_WRITES, RL_SERVICE_WRITES, type Write } from "./http-writes";
+import { API_WRITES, FRONTEND_WRITES, RL_SERVICE_WRITES, type Write } from "./http-writes";
 import { Duration } from "./units";
 import type { GatewayService } from "./services";
 
@@ -27,12 +27,18 @@ export const SAFE_METHODS = ["GET", "HEAD", "OPTIONS"] as const;
  */
 export const BACKFILL_PATH = "/ingestion/bingx/backfill";
 
+/** Path prefix under which the frontend forwards requests to the API. */
+export const FRONTEND_PROXY_PREFIX = "/api/backend";
+
+/** Request header with which a read gets its first response. A release's probes send it, since retries hide failures. */
+export const NO_RETRY_HEADER = "x-gvfx-no-retry";
+
 /**
  * The state-changing routes of each service. Routes with `long` get the long timeout. The frontend has none: its proxy
  * (/api/backend/) ends every call after 45 s, and its other routes only read.
  */
 export const WRITES: Readonly<Record<GatewayService, readonly Write[]>> = {
-  frontend: [],
+  frontend: FRONTEND_WRITES,
   api: API_WRITES,
   "rl-service": RL_SERVICE_WRITES,
 };

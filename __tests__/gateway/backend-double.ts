@@ -10,7 +10,7 @@ export class BackendDouble {
   readonly received: string[] = [];
   /** Open connections that carried a request other than a health check. */
   readonly connections = new Set<Socket>();
-  /** Responses to paths below /held/, which the test ends. */
+  /** Responses to requests with the query ?held, which the test ends. */
   readonly held: ServerResponse[] = [];
   /** Status code of its health check. */
   health = 200;
@@ -60,7 +60,7 @@ export class BackendDouble {
   private answer(path: string, socket: Socket, response: ServerResponse): void {
     // The app's default CORS header.
     response.setHeader("access-control-allow-origin", "*");
-    if (path.startsWith("/held/")) return void this.held.push(response);
+    if (path.endsWith("?held")) return void this.held.push(response);
     switch (path) {
       case "/close":
         return void socket.destroy();

@@ -88,19 +88,47 @@ describeWithHaproxy("the gateway's protections", () => {
     expect(statuses.slice(0, 2)).toEqual([HALTED_STATUS, HALTED_STATUS]);
   });
 
-  test("a halt refuses exactly the app's routes that open a position, and a resume passes them", async () => {
-    const refused = async () => {
-      const lines = API_WRITES.map(({ method, path }) => `${method} ${path}`);
-      const statuses = await Promise.all(lines.map((line) => send(gateway.api, line.replaceAll(/:\w+/g, "7d1f-a_B"))));
-      return lines.filter((_, index) => statuses[index] !== 200);
-    };
+  test.each([
+    "POST /orders",
+    "POST /trades",
+    "DELETE /trades/1/close",
+    "POST /trades/1/close/reverse",
+    "POST /v2/agent/disable",
+    "POST /",
+  ])("a halt refuses the unknown route %s", async (line) => {
+    const sendEverywhere = () =>
+      Promise.all([
+        send(gateway.api, line),
+        send(gateway.frontend, line),
+        send(gateway.frontend, line.replace("/", "/api/backend/")),
+      ]);
     await switchTo("halted");
-    expect(await refused()).toEqual(["POST /agent/enable", "POST /agents/:agentId/runs/:runId/decisions"]);
-    expect(await send(gateway.api, "GET /agents/a%20b/runs/1/decisions")).toBe(200);
-    expect(await send(gateway.api, "POST /trades/1/close", ["Host: [fd7a::1]:8787"])).toBe(200);
+    expect([await sendEverywhere(), backend.received]).toEqual([[423, 423, 423], []]);
     await switchTo("open");
-    expect(await refused()).toEqual([]);
+    expect(await sendEverywhere()).toEqual([200, 200, 200]);
   });
+
+  test.each([
+    ["api", ""],
+    ["frontend", "/api/backend"],
+  ] as const)(
+    "of the app's routes, a halt refuses only those that open a position, on the port of %s",
+    async (port, prefix) => {
+      const refused = async () => {
+        const lines = API_WRITES.map(({ method, path }) => `${method} ${path}`);
+        const statuses = await Promise.all(
+          lines.map((line) => send(gateway[port], line.replace("/", `${prefix}/`).replaceAll(/:\w+/g, "7d1f-a_B"))),
+        );
+        return lines.filter((_, index) => statuses[index] !== 200);
+      };
+      await switchTo("halted");
+      expect(await refused()).toEqual(["POST /agent/enable", "POST /agents/:agentId/runs/:runId/decisions"]);
+      expect(await send(gateway.api, "GET /agents/a%20b/runs/1/decisions")).toBe(200);
+      expect(await send(gateway.api, "POST /trades/1/close", ["Host: [fd7a::1]:8787"])).toBe(200);
+      await switchTo("open");
+      expect(await refused()).toEqual([]);
+    },
+  );
 
   test("during a halt, the configuration can be saved only with the kill switch on", async () => {
     const save = (value: string) =>
@@ -111,15 +139,19 @@ describeWithHaproxy("the gateway's protections", () => {
     expect(await save(":false")).toBe(200);
   });
 
-  test("counts an order until its response, and no other request", async () => {
+  test("counts an order or an unknown write until its response, and no other request", async () => {
     await switchTo("open");
     const inFlight = async () => (await readGatewayTradingState(gateway.api)).inFlight;
-    const requests = [send(gateway.frontend, "POST /held/agent/enable"), send(gateway.api, "POST /held/news/ingest")];
-    await until(() => backend.held.length === 2, "both requests reach the backend");
+    const requests = [
+      send(gateway.frontend, "POST /api/backend/agent/enable?held"),
+      send(gateway.api, "POST /orders?held"),
+      send(gateway.api, "POST /news/ingest?held"),
+    ];
+    await until(() => backend.held.length === 3, "the requests reach the backend");
     await switchTo("halted");
-    expect(await inFlight()).toBe(1);
+    expect(await inFlight()).toBe(2);
     for (const response of backend.held.splice(0)) response.end();
-    expect(await Promise.all(requests)).toEqual([200, 200]);
+    expect(await Promise.all(requests)).toEqual([200, 200, 200]);
     await until(async () => (await inFlight()) === 0, "the count returns to 0");
   });
 

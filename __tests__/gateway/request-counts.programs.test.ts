@@ -1,4 +1,5 @@
 /** The counters from which a release reads the error rate, on the real HAProxy with doubles of the API and of DNS. */
+import { NO_RETRY_HEADER } from "../../contracts/http";
 import { readGatewayRequestCounts } from "../../scripts/systems/app/gateway";
 import { request } from "../../scripts/systems/http";
 import { BackendDouble } from "./backend-double";
@@ -32,11 +33,12 @@ describeWithHaproxy("the gateway's request counters", () => {
     return [failures - before.failures, attempts - before.attempts];
   }
 
-  test("count each failed attempt of a read, and a failed write", async () => {
+  test("count a request once, however often it is retried", async () => {
     expect(await count(`${gateway.api}/answer`)).toEqual([0, 1]);
-    // The read is tried four times. Without another replica, HAProxy counts each retry twice.
-    const [failures, attempts] = await count(`${gateway.api}/error`);
-    expect([failures >= 4, attempts]).toEqual([true, failures]);
+    backend.received.length = 0;
+    expect([await count(`${gateway.api}/error`), backend.received.splice(0).length]).toEqual([[1, 1], 4]);
+    const probe = { headers: { [NO_RETRY_HEADER]: "1" } };
+    expect([await count(`${gateway.api}/error`, probe), backend.received.length]).toEqual([[1, 1], 1]);
     expect(await count(`${gateway.api}/error`, { method: "POST" })).toEqual([1, 1]);
     expect(await count(`${gateway.api}/close`, { method: "POST" })).toEqual([1, 1]);
   });

@@ -1,6 +1,8 @@
 /** HAProxy rules for a trading halt: reject requests that can open a position, and count those in flight. */
-import { API_WRITES } from "../../contracts/http-writes";
+import { FRONTEND_PROXY_PREFIX, WRITES } from "../../contracts/http";
+import { API_WRITES, type Write } from "../../contracts/http-writes";
 import { AGENT_CONFIG_PATH, HALTED_STATUS, TRADING_STATE_PATH } from "../../contracts/trading";
+import type { Environment } from "../../environments/schema";
 
 const ORDER_COUNTER = "orders_in_flight";
 
@@ -15,6 +17,18 @@ const POSITION_OPENING_SEGMENTS = API_WRITES.filter(({ opensPosition }) => opens
   path.split("/").at(-1),
 );
 
+/** Returns the write routes that are served on a service's port. */
+export function listKnownWrites({ lab }: Environment, service: "api" | "frontend"): readonly Write[] {
+  // The lab's load tests write to a route that only the API's double has.
+  const api: readonly Write[] = lab ? [...API_WRITES, { method: "POST", path: "/lab/echo" }] : API_WRITES;
+  if (service === "api") return api;
+  return [...WRITES.frontend, ...api.map((route) => ({ ...route, path: FRONTEND_PROXY_PREFIX + route.path }))];
+}
+
+function allowRule({ method, path }: Write): string {
+  return `  acl allowed_write var(txn.route) -m reg ^${method}${path.replaceAll("/", "/+").replaceAll(/:\w+/g, "[^/]+")}/*$`;
+}
+
 function refusalRule(message: string, condition: string): string {
   const body = JSON.stringify({ error: `Trading is halted: ${message}` });
   return `  http-request return status ${HALTED_STATUS} content-type application/json string '${body}' if halted ${condition}`;
@@ -23,10 +37,11 @@ function refusalRule(message: string, condition: string): string {
 /**
  * Returns the HAProxy rules that enforce a trading halt on the API and frontend ports. Bun, Hono and Next.js each
  * decode and normalize paths, so a blocklist would miss some spellings of an order route. During a halt, the rules
- * therefore also reject any write whose path has encoded characters or dots.
+ * therefore also reject any write whose path has encoded characters or dots, and any that is not a known route.
  * @param switchesMap path of the map file that holds the `trading` switch
+ * @param writes the routes that are served on the port
  */
-export function haltRules(switchesMap: string): string[] {
+export function haltRules(switchesMap: string, writes: readonly Write[] = API_WRITES): string[] {
   const state = `{"trading":"%[var(txn.trading)]","inFlight":%[int(0),table_conn_cur(${ORDER_COUNTER})]}`;
   return [
     `  http-request set-var(txn.trading) str(trading),map(${switchesMap},halted)`,
@@ -39,6 +54,12 @@ export function haltRules(switchesMap: string): string[] {
     refusalRule("this request could open a position. Fix: gvfx trading resume", "!safe_method opens_position"),
     refusalRule("a write needs a path without encoded characters or dots.", "!safe_method !plain_path"),
     refusalRule("a write needs a valid Host header.", "!safe_method odd_host"),
+    `  http-request set-var-fmt(txn.route) %[method]%[path]`,
+    ...writes.filter(({ opensPosition }) => !opensPosition).map(allowRule),
+    refusalRule(
+      "this route is unknown, and might open a position. Fix: add it to contracts/http-writes.ts",
+      "!safe_method !allowed_write",
+    ),
     `  # A page loaded before the halt would save the kill switch as off.`,
     `  acl saves_config path -i -m reg ${AGENT_CONFIG_PATH.replaceAll("/", "/+")}/*$`,
     `  http-request wait-for-body time 5s if halted !safe_method saves_config`,
@@ -47,6 +68,6 @@ export function haltRules(switchesMap: string): string[] {
       "this request would turn the kill switch off. Fix: reload the page, or run gvfx trading resume",
       "!safe_method saves_config clears_kill_switch",
     ),
-    `  http-request track-sc0 int(0) table ${ORDER_COUNTER} if !safe_method opens_position || !safe_method !plain_path || !safe_method odd_host`,
+    `  http-request track-sc0 int(0) table ${ORDER_COUNTER} if !safe_method opens_position || !safe_method !allowed_write || !safe_method !plain_path || !safe_method odd_host`,
   ];
 }

@@ -2,7 +2,14 @@
  * Generates HAProxy's configuration. HAProxy balances across healthy allocations, applies the cutover and trading halt
  * switches, and never retries an order.
  */
-import { BACKFILL_PATH, LONG_ROUTES, LONGEST_CALL, ORDINARY_TIMEOUT, SAFE_METHODS } from "../../contracts/http";
+import {
+  BACKFILL_PATH,
+  LONG_ROUTES,
+  LONGEST_CALL,
+  NO_RETRY_HEADER,
+  ORDINARY_TIMEOUT,
+  SAFE_METHODS,
+} from "../../contracts/http";
 import {
   allocationServiceName,
   DEFAULT_PORTS,
@@ -11,7 +18,7 @@ import {
   type GatewayService,
 } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
-import { haltRules, ORDER_COUNTER_SECTION } from "./halt";
+import { haltRules, listKnownWrites, ORDER_COUNTER_SECTION } from "./halt";
 import { FRAME_RULE, originRules } from "./origins";
 
 /** Liveness path that HAProxy itself serves on each gateway port. */
@@ -145,10 +152,11 @@ function frontendSection(env: Environment, { service, listen }: Upstream): strin
     `  # Never retry a write: a replayed order would trade twice.`,
     `  acl safe_method method ${SAFE_METHODS.join(" ")}`,
     `  http-request disable-l7-retry unless safe_method`,
+    `  http-request disable-l7-retry if { req.hdr(${NO_RETRY_HEADER}) -m found }`,
     ...originRules(env),
     // Apply the trading halt rules to the frontend's port too: the legacy frontend forwards orders straight to the
     // legacy API, bypassing the gateway's API port.
-    ...(service === "rl-service" ? [] : haltRules(SWITCHES_MAP)),
+    ...(service === "rl-service" ? [] : haltRules(SWITCHES_MAP, listKnownWrites(env, service))),
     `  http-request set-var(txn.traffic) str(traffic),map(${SWITCHES_MAP},legacy)`,
     `  # A read may select its side by header, to test that side before the switch. Writes follow the traffic switch.`,
     `  acl names_side req.hdr(${SIDE_HEADER}) -m str nomad legacy`,

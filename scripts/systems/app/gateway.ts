@@ -27,19 +27,19 @@ export async function readGatewayTradingState(address: string): Promise<GatewayT
 }
 
 export interface RequestCounts {
-  /** Requests sent to the service's allocations. A retry counts as one more, or as two if the service has one replica. */
+  /** Requests sent to the service's allocations. Each counts once, however often it was retried. */
   readonly attempts: number;
-  /** Attempts that ended in a 5xx response or a retry. */
+  /** Those whose final response was a 5xx. */
   readonly failures: number;
 }
 export type RequestCountsByService = Readonly<Record<GatewayService, RequestCounts>>;
 
 const METRICS_PATH = MEASURED.find(({ name }) => name === "gateway")!.path;
-const COUNTER_PATTERN = /^haproxy_backend_(http_responses|retry_warnings)_total\{(.*)\} (\S+)$/gm;
+const COUNTER_PATTERN = /^haproxy_backend_http_responses_total\{(.*)\} (\S+)$/gm;
 
 /**
- * Returns the requests that a gateway has sent to Nomad's allocations since it started. Retries count as failures,
- * because a read that succeeds on another replica leaves no other trace. The refusals of a trading halt are not counted.
+ * Returns the requests that a gateway has sent to Nomad's allocations since it started. The refusals of a trading
+ * halt are not counted.
  * @param address the gateway's listener for the RL service, which serves its metrics
  * @throws Unreachable, or Error if the response has no counters
  */
@@ -50,10 +50,10 @@ export async function readGatewayRequestCounts(address: string): Promise<Request
   });
   const counters = [...requireStatus200(response, "the gateway's metrics").text.matchAll(COUNTER_PATTERN)];
   const count = (service: GatewayService): RequestCounts => {
-    const own = counters.filter(([, , labels]) => new RegExp(`proxy="${service}_(nomad|unchecked)"`).test(labels));
+    const own = counters.filter(([, labels]) => new RegExp(`proxy="${service}_(nomad|unchecked)"`).test(labels));
     if (own.length === 0) throw new Error(`the gateway's metrics have no counters of ${service}`);
-    const failed = own.filter(([, name, labels]) => name === "retry_warnings" || labels.includes('code="5xx"'));
-    const sum = (matches: typeof own): number => matches.reduce((total, [, , , value]) => total + Number(value), 0);
+    const failed = own.filter(([, labels]) => labels.includes('code="5xx"'));
+    const sum = (matches: typeof own): number => matches.reduce((total, [, , value]) => total + Number(value), 0);
     return { attempts: sum(own), failures: sum(failed) };
   };
   return { api: count("api"), frontend: count("frontend"), "rl-service": count("rl-service") };
