@@ -39,11 +39,13 @@ export class AppStack extends PlatformStack {
     // Pre-pulls all images, including the data plane's. It has no dependencies, and nothing depends on it.
     new NomadJob(this, "images", { job: imagesJob(environment, images), preventDestroy: false, requireImageDigests });
     new NomadJob(this, "rl-service", { job: rlServiceJob(environment, images), ...deploy });
-    new NomadJob(this, "api", { job: apiJob(environment, images), ...deploy });
+    const api = new NomadJob(this, "api", { job: apiJob(environment, images), ...deploy });
     new NomadJob(this, "frontend", { job: frontendJob(environment, images), ...deploy });
     new NomadJob(this, "worker", {
       job: workerJob(environment, images),
       ...deploy,
+      // Both recreate Postgres indexes when they start. If they do so at once, the worker keeps its error until a restart.
+      dependsOn: [...variables, api.resource],
       preventDestroy: environment.protect,
     });
     const deployed = jobsOf(environment);

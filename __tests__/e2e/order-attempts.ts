@@ -4,7 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
 import { allocationServiceName } from "../../contracts/services";
 import type { Order } from "../../lab/doubles/exchange/orders";
-import { FRONTEND_PROXY_PREFIX } from "../../scripts/systems/app/request";
+import { FRONTEND_PROXY_PREFIX } from "../../contracts/http";
 import { request, type RequestOptions } from "../../scripts/systems/http";
 import { apiToken, askApp, askConsul, CONVEX, eventually, inMachine, OPERATOR, query } from "./lab-fixture";
 

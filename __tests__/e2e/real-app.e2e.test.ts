@@ -9,7 +9,7 @@ import { resolveSectionCheckOptions } from "../../scripts/health/acceptance/opti
 import { runAcceptanceChecks } from "../../scripts/health/acceptance/result";
 import { marketSectionChecks } from "../../scripts/health/acceptance/sections";
 import { readAppCheckoutSettings, listImagesBuiltFromCheckout } from "../../scripts/lab/app-source";
-import { FRONTEND_PROXY_PREFIX } from "../../scripts/systems/app/request";
+import { FRONTEND_PROXY_PREFIX } from "../../contracts/http";
 import { connect } from "../../scripts/systems/connect";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";

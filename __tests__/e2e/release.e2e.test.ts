@@ -1,12 +1,14 @@
 /**
- * `gvfx release` with the real app, under load: a one-line change, a bad release, and a manual rollback. Runs when
+ * `gvfx release` with the real app, under load and on an idle platform. Runs when
  * GVFX_APP_SOURCE names a checkout, which the test clones. Convex is the lab's double, which records the deployed
  * modules and does not run them.
  */
 import { execFileSync } from "node:child_process";
+import { randomBytes } from "node:crypto";
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { FRONTEND_PROXY_PREFIX } from "../../contracts/http";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
 import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
@@ -18,17 +20,20 @@ import { request } from "../../scripts/systems/http";
 import { describeUnless } from "../systems/terraform/terraform";
 import { carriedRate, loadMissing } from "./carried-rate";
 import { interruptCommands, runCli } from "./lab-cli";
-import { apiToken, askConsul, CONVEX, environment, eventually, namespace, running } from "./lab-fixture";
+import { apiToken, askConsul, CONVEX, environment, eventually, inMachine, namespace, running } from "./lab-fixture";
 import { check, log, secondsSince, step } from "./sequence";
 import { sampleWorkerProcesses } from "./worker-processes";
 
 const API = "http://127.0.0.1:18787";
 const TRAFFIC = `/v1/kv/${kvPaths(namespace).traffic}`;
 const HEALTH_ROUTE = "backend/src/api/routes/health.ts";
+const SERVER = "backend/src/api/server.ts";
+const WATCH = "Watch the error rate and the worker ...";
+const FAILS_HALF = 'process.uptime() > 20 && Math.random() < 0.5 && !request.url.endsWith("/health")';
 const source = readAppCheckoutSettings(process.env);
 const missing = source && !source.only ? undefined : "GVFX_APP_SOURCE does not give all three images";
 
-describeUnless(missing ?? loadMissing(), "releases of the real app, under load", () => {
+describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
   let app: string;
   let traffic: string;
   let original: Awaited<ReturnType<typeof observe>>;
@@ -43,6 +48,9 @@ describeUnless(missing ?? loadMissing(), "releases of the real app, under load",
     expect(text).toContain(from);
     writeFileSync(join(app, file), text.replace(from, to));
   };
+  const failRequests = (fault: string) =>
+    edit(SERVER, "app.fetch", `((request) => (${fault} ? new Response(null, { status: 500 }) : app.fetch(request)))`);
+  const commit = (subject: string) => void (git("add", "--all"), git("commit", "--quiet", "--message", subject));
   const release = () =>
     `release --yes --source ${app} --build-arg TORCH=cpu FONTS=system${source!.caFile ? ` --ca-file ${source!.caFile}` : ""}`;
 
@@ -64,10 +72,14 @@ describeUnless(missing ?? loadMissing(), "releases of the real app, under load",
 
   step("a one-line change is released without a failed request", 30, async () => {
     edit(HEALTH_ROUTE, 'status: "ok"', 'status: "ok", edited: true');
-    git("commit", "--quiet", "--all", "--message", "Change one line");
+    commit("Change one line");
+    const stored = await measureRegistry();
     const { status, failed, workers } = await runUnderLoad(release(), "Measure the running release");
     expect({ status, failed }).toEqual({ status: 0, failed: 0 });
     expect(workers).toHaveLength(2);
+    const pushed = (await measureRegistry()) - stored;
+    log(`pushed ${pushed} KiB`);
+    expect(pushed * 1_024).toBeLessThan(10e6);
     released = await observe();
     expect(released).toMatchObject({ health: { edited: true }, commits: [git("rev-parse", "HEAD")], pinned: true });
     expect(released.modules.map(({ path }) => path)).toContain("data.js");
@@ -78,17 +90,12 @@ describeUnless(missing ?? loadMissing(), "releases of the real app, under load",
   });
 
   step("a release that is healthy for 20 s and then fails half of its requests rolls itself back", 30, async () => {
-    const fault = 'process.uptime() > 20 && Math.random() < 0.5 && !request.url.endsWith("/health")';
-    edit(
-      "backend/src/api/server.ts",
-      "fetch: app.fetch",
-      `fetch: (request) => (${fault} ? new Response(null, { status: 500 }) : app.fetch(request))`,
-    );
+    failRequests(FAILS_HALF);
     appendFileSync(join(app, "convex/data.ts"), "\nexport const addedByBadRelease = 1;\n");
-    git("commit", "--quiet", "--all", "--message", "Fail half of the requests");
+    commit("Fail half of the requests");
     let modulesMeanwhile: Promise<unknown> | undefined;
     const { status, output } = await runUnderLoad(release(), "Measure the running release", (line) => {
-      if (line.includes("Watch the error rate ...")) modulesMeanwhile = readConvexModules();
+      if (line.includes(WATCH)) modulesMeanwhile = readConvexModules();
     });
     expect(status).toBe(1);
     expect(output).toMatch(/The release failed and was rolled back: \d+ of \d+ requests to api failed/);
@@ -124,7 +131,73 @@ describeUnless(missing ?? loadMissing(), "releases of the real app, under load",
     // Two replicas each of the original, the good, the bad, the restored good and the restored original release.
     expect(output.trim().split("\n").length).toBeGreaterThanOrEqual(10);
   });
+
+  step(
+    "idle: a pull that outlasts the healthy deadline, and one failing page load, roll nothing back",
+    30,
+    async () => {
+      git("reset", "--quiet", "--hard", original.commits[0]);
+      failRequests('request.url.includes("/broken")');
+      // At 1 Mbit/s, the two nodes need a little more than the deadline for this file.
+      const deadline = environment.rollout.healthyDeadline.milliseconds / 1_000;
+      writeFileSync(join(app, "backend/src/ballast.bin"), randomBytes(deadline * 64_000));
+      commit("Break one page");
+      const shape = (line: string) => inMachine("registry-tailnet", "tc", "qdisc", ...line.split(" "));
+      await shape("replace dev tailscale0 root tbf rate 1mbit burst 128kb latency 2s");
+      let page: Promise<{ status: number }[]> | undefined;
+      const { status, output } = await runLogged(release(), (line) => {
+        if (/api 0 of \d+ failed/.test(line))
+          page ??= Promise.all(
+            [1, 2, 3, 4, 5, 6].map((id) => request(`http://127.0.0.1:13000${FRONTEND_PROXY_PREFIX}/broken/${id}`)),
+          );
+      }).finally(() => shape("del dev tailscale0 root"));
+      expect(Number(/Pull the images onto the nodes \(([\d.]+) s/.exec(output)![1])).toBeGreaterThan(deadline);
+      expect((await page!).filter((response) => response.status >= 500)).toHaveLength(6);
+      expect(status).toBe(0);
+      released = await observe();
+    },
+  );
+
+  check("idle: a worker that crashes every minute is rolled back", 20, async () => {
+    git("reset", "--quiet", "--hard", original.commits[0]);
+    appendFileSync(join(app, "backend/src/jobs/worker.ts"), "setTimeout(() => process.exit(1), 58_000);\n");
+    commit("Crash the worker");
+    const { status, output } = await runLogged(release());
+    expect([status, output]).toEqual([1, expect.stringContaining("rolled back: the worker crashed")]);
+    expect(await observe()).toEqual(released);
+  });
+
+  check("idle: so is a bad release that replaces an unfinished bad one", 30, async () => {
+    git("reset", "--quiet", "--hard", original.commits[0]);
+    failRequests(FAILS_HALF);
+    commit("Fail half of the requests");
+    const interrupt = new AbortController();
+    const onLine = (line: string) => void (line.includes(WATCH) && interrupt.abort());
+    await runCli(release(), { signal: interrupt.signal, onLine, accept: [130] });
+    appendFileSync(join(app, "README.md"), "No fix.\n");
+    commit("Fix nothing");
+    const { status, output } = await runLogged(release());
+    expect([status, output]).toEqual([1, expect.stringMatching(/rolled back: \d+ of \d+ requests to api failed/)]);
+    expect(await observe()).toEqual(released);
+  });
 });
+
+/** Returns the size of the registry's storage in KiB. */
+async function measureRegistry(): Promise<number> {
+  return parseInt((await inMachine("registry", "du", "-sk", "/var/lib/registry")).output);
+}
+
+function runLogged(command: string, onLine: (line: string) => void = () => undefined) {
+  log(`$ gvfx ${command}`);
+  return runCli(command, {
+    env: { GVFX_ENV: process.env.GVFX_E2E_LAB ?? "lab", GVFX_APP_SOURCE: undefined },
+    accept: [0, 1, 3],
+    onLine(line) {
+      log(`  ${line}`);
+      onLine(line);
+    },
+  });
+}
 
 async function readConvexModules(): Promise<{ path: string; hash: string }[]> {
   const adminKey = await createConvexAccess(connect(environment, {}), "nomad").adminKey();
@@ -139,8 +212,10 @@ async function readConvexModules(): Promise<{ path: string; hash: string }[]> {
 /** Returns what serves, what the lock file pins, and the allocations that a release must not replace. */
 async function observe() {
   const { release } = JSON.parse((await runCli("status --json", { accept: [0, 1, 3] })).output);
-  const untouched = (await Promise.all([JOBS.guardian, JOBS.backupStream].map(running))).flat();
-  expect(untouched).toHaveLength(2);
+  const untouched = (
+    await Promise.all([JOBS.guardian, JOBS.backupStream, JOBS.frontend, JOBS.rlService].map(running))
+  ).flat();
+  expect(untouched).toHaveLength(2 + environment.replicas.frontend + environment.replicas.rlService);
   expect(release.pending).toBeUndefined();
   return {
     health: JSON.parse((await request(`${API}/health`, { headers: { "x-gvfx-side": "nomad" } })).text),
@@ -171,15 +246,9 @@ async function runUnderLoad(command: string, loadFrom = "", onLine: (line: strin
     }),
   });
   let started = loadFrom === "" ? start() : undefined;
-  log(`$ gvfx ${command}`);
-  const { status, output } = await runCli(command, {
-    env: { GVFX_ENV: process.env.GVFX_E2E_LAB ?? "lab", GVFX_APP_SOURCE: undefined },
-    accept: [0, 1, 3],
-    onLine(line) {
-      log(`  ${line}`);
-      if (line.includes(loadFrom)) started ??= start();
-      onLine(line);
-    },
+  const { status, output } = await runLogged(command, (line) => {
+    if (line.includes(loadFrom)) started ??= start();
+    onLine(line);
   }).finally(() => stop.abort());
   const seconds = secondsSince(began);
   if (!started) throw new Error(`the command ended before "${loadFrom}"`);

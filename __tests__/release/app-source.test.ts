@@ -1,5 +1,5 @@
 /** Reading commits, functions and schemas from a real Git repository. */
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, utimesSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { AppSource } from "../../scripts/release/app-source";
@@ -14,8 +14,13 @@ const tables = (columns: string, query = "select 1") =>
 let app: AppRepository;
 let store: string;
 let first: string;
-const open = (checkout: string | undefined) =>
-  new AppSource({ checkout, store, dataMoveFolder: undefined, git: createGitRunner(GIT_VARIABLES, undefined) });
+const open = (checkout: string | undefined, variables = {}) =>
+  new AppSource({
+    checkout,
+    store,
+    dataMoveFolder: undefined,
+    git: createGitRunner({ ...GIT_VARIABLES, ...variables }, undefined),
+  });
 
 beforeEach(() => {
   app = new AppRepository();
@@ -29,7 +34,7 @@ test("builds from the commit alone, and leaves the operator's checkout as it is"
   app.write({ "convex/data.ts": "uncommitted", "frontend/.env": "TOKEN=secret" });
   const status = app.git("status", "--porcelain", "--branch");
   const source = open(app.folder);
-  expect(await source.resolveCommit("HEAD~1")).toEqual({ commit: first, subject: "Start" });
+  expect(await source.resolveCommit("HEAD~1")).toEqual({ commit: first, name: "HEAD~1", subject: "Start" });
   const used = await source.withCheckout(first, async (folder) => {
     expect([readFileSync(join(folder, "convex/data.ts"), "utf8"), existsSync(join(folder, "frontend"))]).toEqual([
       "one",
@@ -38,6 +43,30 @@ test("builds from the commit alone, and leaves the operator's checkout as it is"
     return folder;
   });
   expect([existsSync(used), app.git("status", "--porcelain", "--branch")]).toEqual([false, status]);
+});
+
+test.each([
+  ["no variable", {}],
+  ["GIT_DIR", { GIT_DIR: ".git" }],
+  ["a hook's variables", { GIT_DIR: ".git", GIT_WORK_TREE: ".", GIT_INDEX_FILE: ".git/index" }],
+  ["a worktree's variables", { GIT_COMMON_DIR: ".git", GIT_OBJECT_DIRECTORY: ".git/objects" }],
+])("changes no byte of the operator's repository with %s", async (_, paths) => {
+  app.commit("Later");
+  // git status would record this time in the index.
+  utimesSync(join(app.folder, TABLES), 1, 1);
+  const readFiles = () =>
+    readdirSync(app.folder, { recursive: true, encoding: "utf8" })
+      .map((name) => join(app.folder, name))
+      .map((path) => [path, statSync(path).isFile() && readFileSync(path, "base64")]);
+  const before = readFiles();
+  const source = open(
+    app.folder,
+    Object.fromEntries(Object.entries<string>(paths).map(([name, path]) => [name, join(app.folder, path)])),
+  );
+  await source.review(await source.resolveCommit(undefined), first);
+  await source.fetchFunctions(first);
+  expect(await source.withCheckout(first, async (folder) => existsSync(join(folder, TABLES)))).toBe(true);
+  expect(readFiles()).toEqual(before);
 });
 
 test("HEAD is refused with uncommitted changes, but not with untracked files", async () => {

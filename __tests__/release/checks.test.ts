@@ -65,6 +65,7 @@ test.each([
 test.each([
   [`gvfx-${NEW}-0123456789ab`, NEW],
   [NEW, NEW],
+  [`${OLD} ${NEW}`, NEW],
   [`tv-goldviewfx-backend:app-source sha256:${"c".repeat(64)} ${NEW}`, NEW],
   [`gvfx-lab/backend:lab sha256:${"c".repeat(64)}`, null],
   [`${NEW}-dirty-20260101120000`, null],
@@ -113,6 +114,15 @@ describe("status", () => {
     expect(assessRelease([api()], lockOf(OLD), history, "gvfx")).toEqual({ running, pinned: false });
     expect(assessRelease([api()], lockOf(OLD), undefined, "gvfx").running).toEqual([
       { commit: null, jobs: ["gvfx-api"] },
+    ]);
+  });
+
+  test("gives an unchanged image the serving commit, not that of a failed release or a stale lock file", () => {
+    const images = imagesOf(NEW, OLD);
+    const failed = { ...entry, id: 3, commit: OLD, images, outcome: "failed" } as const;
+    const history: ReleaseHistory = { version: 1, releases: [{ ...entry, outcome: "deployed" }, failed] };
+    expect(assessRelease([api()], { ...UNPINNED_IMAGES, ...images }, history, "gvfx").running).toMatchObject([
+      { commit: NEW },
     ]);
   });
 

@@ -136,6 +136,28 @@ describe("release", () => {
     serves(second);
   });
 
+  test.each([
+    ["release", () => release(second)],
+    ["rollback of that release", () => release(second).then(() => (killAt("before apply"), rollBack()))],
+  ])("a bad release that replaces an unfinished bad %s is compared with the last good one", async (_, interrupted) => {
+    platform.defects.set(second, "fails requests").set(third, "fails requests");
+    killAt("before watch");
+    await interrupted();
+    revive();
+    expect((await release(third)).status).toBe(1);
+    serves(first);
+  });
+
+  test.each([
+    ["review", 0],
+    ["pull", 1],
+  ])("a failed %s changes nothing", async (operation, builds) => {
+    const before = platform.state();
+    killAt(`before ${operation}`);
+    expect((await release(second)).status).toBe(2);
+    expect([platform.state(), platform.changes, platform.builds]).toEqual([before, [], builds]);
+  });
+
   test("a declined plan changes nothing", async () => {
     const before = platform.state();
     await scene("release", "declined", [second, "--source", app.folder], { ask: async () => "n" });
@@ -304,6 +326,15 @@ describe("release roll-back", () => {
     await scene("release roll-back", "a failed release", ["4", "--yes"]);
     await scene("release roll-back", "an unknown release", ["9", "--yes"]);
     serves(third);
+  });
+
+  test("proceeds if the review or the pull fails, since the nodes may have the images", async () => {
+    platform.schemaChanges = ["the Convex schema differs"];
+    platform.checkpoint = (name) => {
+      if (/before (review|pull)/.test(name)) throw new Error("unreachable");
+    };
+    expect(await rollBack()).toMatchObject({ status: 0, written: expect.stringContaining("Warning: unreachable") });
+    serves(second);
   });
 
   test("changes nothing if it is declined", async () => {

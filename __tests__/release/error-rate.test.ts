@@ -45,7 +45,7 @@ test.each([
 });
 
 test("a release that fails half of its requests after 20 s is caught within seconds", async () => {
-  expect([await watch([gateway({ failures: (at) => (at >= 20 ? 50 : 0) })]), now]).toEqual(["fail", 22_000]);
+  expect([await watch([gateway({ failures: (at) => (at >= 20 ? 50 : 0) })]), now]).toEqual(["fail", 28_000]);
 });
 
 test("a long healthy start does not hide failures at the end", async () => {
@@ -63,10 +63,23 @@ test("a release that is no worse than the one before it is inconclusive, and a w
   expect(await watch([gateway({ failures: () => 60 })], { api: 0.5 })).toBe("fail");
 });
 
+test.each([20, 120])("a page load whose requests all fail at %d s does not fail an idle platform", async (when) => {
+  const burst = (at: number) => (at === when ? 40 : 0);
+  expect(await watch([gateway({ attempts: (at) => 1 + burst(at), failures: burst })])).toBe("pass");
+});
+
+test("a fault that begins in the last round extends the watch, and fails it", async () => {
+  expect(await watch([gateway({ failures: (at) => (at >= 120 ? 100 : 0) })])).toBe("fail");
+});
+
+test("a release that fails every request fails, whatever ran before it", async () => {
+  expect(await watch([gateway({ failures: () => 100 })], { api: 1 })).toBe("fail");
+});
+
 test("a gateway's restart neither hides nor invents failures", async () => {
   expect(await watch([gateway({ restartsAt: 10 })])).toBe("pass");
   now = 0;
-  expect(await watch([gateway({ restartsAt: 10, failures: (at) => (at === 10 ? 100 : 0) })])).toBe("fail");
+  expect(await watch([gateway({ restartsAt: 10, failures: (at) => (at >= 10 && at < 20 ? 100 : 0) })])).toBe("fail");
 });
 
 test.each([

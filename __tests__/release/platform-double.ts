@@ -2,11 +2,12 @@
 import { createHash } from "node:crypto";
 import { fail, inconclusive, pass } from "../../scripts/command/outcome";
 import type { ReleaseWorld } from "../../scripts/release/world";
-import { createReleaseHistoryStore, formatReleaseTag, type AppImages } from "../../scripts/systems/app/release-history";
+import { createReleaseHistoryStore, type AppImages } from "../../scripts/systems/app/release-history";
 
 export type Defect = "never healthy" | "fails requests" | "fails a smoke check" | "functions refused";
 
-export function imagesOf(commit: string, tag = formatReleaseTag(commit, "0123456789ab")): AppImages {
+/** @param tag by default as release 67f78c0f wrote it */
+export function imagesOf(commit: string, tag = `gvfx-${commit}-0123456789ab`): AppImages {
   const image = (role: string) => ({
     digest: `sha256:${createHash("sha256")
       .update(role + commit)
@@ -63,8 +64,10 @@ export class PlatformDouble {
       checkPlatform: async () => this.at("check", () => undefined),
       readDeployedImages: async () => this.at("jobs", () => this.jobs),
       findDataMoveFunctions: () => this.dataMoveFunctions,
-      buildImages: async (commit) => this.at("build", () => (this.builds++, imagesOf(commit))),
-      findMissingImages: async () => [],
+      prepareImages: async (commit) => this.at("build", () => (this.builds++, imagesOf(commit))),
+      reviewCommit: async () => [],
+      reviewFunctions: async () => this.at("review", () => []),
+      pullImages: async () => this.at("pull", () => []),
       pinImages: (images) => void this.at("pin", () => (this.lock = images)),
       fetchFunctions: async () => this.at("fetch", () => undefined),
       listSchemaChanges: (from, to) => (from === to ? [] : this.schemaChanges),
@@ -87,10 +90,14 @@ export class PlatformDouble {
       },
       waitForImages: async (images) => this.at("wait", () => (expect(this.jobs).toEqual(images), "7 run the images")),
       measureBaseline: async () =>
-        this.at("baseline", () => ({ errorRates: {}, failingChecks: [...this.brokenChecks] })),
-      watchErrorRate: async () =>
+        this.at("baseline", () => ({
+          errorRates: { api: Number(this.defectOf(this.jobs) === "fails requests") },
+          failingChecks: [...this.brokenChecks],
+        })),
+      watchErrorRate: async ({ errorRates }) =>
         this.at("watch", () => {
-          if (this.defectOf(this.jobs) === "fails requests") return fail("30 of 60 requests to api failed", "");
+          if (this.defectOf(this.jobs) === "fails requests" && !errorRates.api)
+            return fail("30 of 60 requests to api failed", "");
           return this.unreadableGateway ? inconclusive("a gateway cannot be read", "") : pass("none failed");
         }),
       runSmokeChecks: async () =>

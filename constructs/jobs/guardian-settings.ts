@@ -320,7 +320,7 @@ function clamp(
   return Math.round(Math.min(longest.milliseconds, Math.max(shortest.milliseconds, milliseconds)));
 }
 
-function numericWorkerSetting(env: Environment, key: string): number {
+export function numericWorkerSetting(env: Environment, key: string): number {
   return Number(env.tuning.worker[key] ?? entriesFor("worker").find((entry) => entry.key === key)?.default);
 }
 

@@ -9,11 +9,13 @@
  *
  * If an image is already present, its container exits immediately.
  */
-import { imageOfRole, imageRolesOf, type ImageLock, type ImageRole } from "../../contracts/images";
+import { imageOfRole, imageRolesOf, UNPINNED_IMAGES, type ImageLock, type ImageRole } from "../../contracts/images";
 import { JOBS } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
+import type { ApiJob } from "../nomad/api";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
+import { renderJob } from "../nomad/render";
 import type { JobSpec, TaskSpec } from "../nomad/spec";
 import { PRIORITY, RESTART_BEFORE_NEXT_RUN } from "./policies";
 
@@ -59,6 +61,21 @@ export function imagesJob(env: Environment, lock: ImageLock): JobSpec {
       tasks: [pullTask(first), ...others.map(pullTask)],
     },
   };
+}
+
+/** A release waits for its pull, which may take this long: 4 GB at 2 Mbit/s. */
+const RELEASE_PULL_TIMEOUT = Duration.hours(5);
+
+/** Builds the job that pulls a release's images onto every app node once. */
+export function releasePullJob(env: Environment, id: string, images: readonly ImageToPull[]): ApiJob {
+  const job = imagesJob(env, UNPINNED_IMAGES);
+  const [first, ...others] = images.map((image) => ({ ...pullTask(image), imagePullTimeout: RELEASE_PULL_TIMEOUT }));
+  const { Periodic: _, ...once } = renderJob({
+    ...job,
+    rationale: "pulls the images of a release before its deploy",
+    group: { ...job.group, restart: { ...job.group.restart, delay: Duration.seconds(5) }, tasks: [first, ...others] },
+  });
+  return { ...once, ID: `${job.id}-${id}`, Name: `${job.id}-${id}` };
 }
 
 /**

@@ -11,13 +11,14 @@ import { pluralize } from "../command/format";
 import { abbreviateCommit, DATA_MOVE_FUNCTIONS } from "../systems/app/release-history";
 import { extractFunctions, type GitRunner } from "../systems/app/repository";
 import { readFunctionsFolderName } from "../systems/convex/cli";
+import { reviewCommit } from "./commit-review";
+import { reviewContracts, REVIEWED_FOLDERS, type SourceFiles } from "./contract-review";
 import type { AppCommit } from "./world";
 
 /** File beside a commit's functions with the SQL statements that define the backend's Postgres schema. */
 const SQL_SCHEMA_FILE = "postgres-schema.sql";
-const DDL_START = "(create|alter|drop) (unique |materialized )?(table|index|view|type)";
 /** A statement ends at a semicolon, or with its template literal. */
-const DDL_PATTERN = new RegExp(`${DDL_START}[^;\`]*`, "gi");
+const DDL_PATTERN = /(create|alter|drop) (unique |materialized )?(table|index|view|type)[^;`]*/gi;
 
 export interface AppSourceOptions {
   /** The app's checkout. Only functions that are not kept yet need one. */
@@ -64,7 +65,18 @@ export class AppSource {
           `A release contains only committed files. Nothing was changed.\nFix: commit them; or name the commit, to release it without them: release ${abbreviateCommit(commit)}`,
       );
     const subject = await this.git("log", "-1", "--no-show-signature", "--format=%s", commit);
-    return { commit, subject: subject.replace(/\p{Cc}/gu, " ").slice(0, 72) };
+    return { commit, name, subject: subject.replace(/\p{Cc}/gu, " ").slice(0, 72) };
+  }
+
+  /** Returns warnings about a commit. @param running the commit of the serving release, if it is known */
+  async review(wanted: AppCommit, running: string | null): Promise<string[]> {
+    const none: SourceFiles = new Map();
+    // `reviewCommit` warns if the checkout lacks the running commit.
+    const before = running ? await this.readSource(running).catch(() => none) : none;
+    return [
+      ...(await reviewCommit((...args) => this.git(...args), wanted, running)),
+      ...reviewContracts(await this.readSource(wanted.commit), before),
+    ];
   }
 
   /** Runs `work` on a temporary checkout of the commit, which has none of the operator's untracked files. */
@@ -83,6 +95,12 @@ export class AppSource {
         await this.git("rev-parse", "--absolute-git-dir"),
         commit,
       ]);
+      // The operator's global hooks and line endings must not change what is built.
+      for (const setting of [
+        ["core.hooksPath", "/dev/null"],
+        ["core.autocrlf", "false"],
+      ])
+        await git(["-C", folder, "config", ...setting]);
       await git(["-C", folder, "checkout", "--quiet", "--detach", commit]);
       return await work(folder);
     } finally {
@@ -138,18 +156,22 @@ export class AppSource {
     ].filter((change) => change !== false);
   }
 
+  /** Reads the text files of a commit's services with one process. */
+  private async readSource(commit: string): Promise<SourceFiles> {
+    const files = new Map<string, string>();
+    // git grep fails if nothing matches.
+    if ((await this.git("ls-tree", commit, "--", ...REVIEWED_FOLDERS)) === "") return files;
+    const format = ["-z", "-I", "--no-color", "--no-line-number", "--no-column", "--no-recurse-submodules"];
+    for (const line of (await this.git("grep", ...format, "-e", "", commit, "--", ...REVIEWED_FOLDERS)).split("\n")) {
+      const [path, text] = line.slice(commit.length + 1).split("\0");
+      files.set(path, `${files.get(path) ?? ""}${text}\n`);
+    }
+    return files;
+  }
+
   private async readSqlSchema(commit: string): Promise<string> {
-    // git grep exits with 1 if nothing matches.
-    const found = await this.git("grep", "-z", "-l", "-I", "-i", "-E", DDL_START, commit, "--", "backend/src").catch(
-      () => "",
-    );
-    const files = await Promise.all(
-      found
-        .split("\0")
-        .filter(Boolean)
-        .map((object) => this.git("show", object)),
-    );
-    const statements = files.flatMap((text) => text.match(DDL_PATTERN) ?? []);
+    const files = [...(await this.readSource(commit))].filter(([path]) => path.startsWith("backend/src/"));
+    const statements = files.flatMap(([, text]) => text.match(DDL_PATTERN) ?? []);
     return statements
       .map((statement) => `${statement.replace(/\s+/g, " ").trim()};\n`)
       .sort()

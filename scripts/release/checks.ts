@@ -1,16 +1,30 @@
 /** The evidence that a release works: its allocations, the gateways' counters and the smoke checks. */
+import { numericWorkerSetting } from "../../constructs/jobs/guardian-settings";
+import { NO_RETRY_HEADER } from "../../contracts/http";
 import { Duration } from "../../contracts/units";
+import { pass } from "../command/outcome";
 import { pollUntil, type PollOptions } from "../command/poll";
 import { apiAddresses, readApiToken } from "../data/backfill/backfill-access";
 import { frontendAddresses, resolveSmokeOptions, rlServiceAddresses } from "../health/acceptance/options";
-import { runAcceptanceChecks, type CheckResult } from "../health/acceptance/result";
+import { runAcceptanceChecks, type AcceptanceCheck, type CheckResult } from "../health/acceptance/result";
 import { smokeChecks } from "../health/acceptance/smoke";
 import { readGatewayRequestCounts } from "../systems/app/gateway";
 import type { AppImages } from "../systems/app/release-history";
 import { sendAppRequest } from "../systems/app/request";
 import type { Connection } from "../systems/connection";
+import { convexAddress } from "../systems/convex/access";
+import { createConvexQueryClient } from "../systems/convex/queries";
 import type { AppJobImages } from "../systems/nomad/app-images";
+import type { AllocationListEntry } from "../systems/nomad/schemas";
 import type { WatchedGateway } from "./error-rate";
+import {
+  checkWorkerStable,
+  checkWorkerWrites,
+  findWorkerStart,
+  isHeldByIngestLock,
+  WORKER_STABLE,
+  WORKER_WRITES,
+} from "./worker-checks";
 
 /** Longer than Nomad's own deadlines let a deployment run, if its replicas do not drain for long. */
 const DEPLOYMENT_TIMEOUT = Duration.hours(1);
@@ -63,6 +77,7 @@ export async function openGateways(connection: Connection): Promise<WatchedGatew
     sendAppRequest(url, {
       side: "nomad",
       token: bearer,
+      headers: { [NO_RETRY_HEADER]: "1" },
       connectTimeout: PROBE_TIMEOUT,
       responseTimeout: PROBE_TIMEOUT,
     });
@@ -79,8 +94,45 @@ export async function openGateways(connection: Connection): Promise<WatchedGatew
   }));
 }
 
-export async function runSmokeOnce(connection: Connection, signal: AbortSignal): Promise<CheckResult[]> {
-  return runAcceptanceChecks(smokeChecks(await resolveSmokeOptions(connection, "nomad", signal)), signal);
+/**
+ * Runs the smoke checks, and those of the worker and of Convex's functions.
+ * @param since when the release's deploy began. Without it, the worker is judged by its recent past, and any rows count
+ */
+export async function runSmokeOnce(
+  connection: Connection,
+  readWorkers: () => Promise<readonly AllocationListEntry[]>,
+  signal: AbortSignal,
+  since?: number,
+): Promise<CheckResult[]> {
+  const { env } = connection;
+  const options = await resolveSmokeOptions(connection, "nomad", signal);
+  const cycle = Duration.minutes(numericWorkerSetting(env, "BINGX_MARKET_DATA_INTERVAL_MIN"));
+  const convex = createConvexQueryClient(convexAddress(connection, "nomad"), signal);
+  const checks: AcceptanceCheck[] = [
+    {
+      id: WORKER_STABLE,
+      title: "the worker keeps running",
+      run: async () => checkWorkerStable(await readWorkers(), Date.now(), since),
+    },
+    {
+      id: WORKER_WRITES,
+      title: "the running worker writes every feed",
+      run: async () => {
+        const started = since === undefined ? 0 : findWorkerStart(await readWorkers());
+        return checkWorkerWrites(options, started, !cycle.isLongerThan(env.rollout.watch));
+      },
+    },
+    {
+      id: "convex-function",
+      title: "Convex runs the app's data:query",
+      // The app reads most tables through this function. This table has one row at most.
+      run: async () => {
+        await convex.query("data:query", { table: "agent_configurations", filters: [], limit: 1 });
+        return pass("ok");
+      },
+    },
+  ];
+  return runAcceptanceChecks([...smokeChecks(options), ...checks], signal);
 }
 
 /** Repeats the smoke checks until all but `failing` pass, or the time is up. Two workers end the wait at once. */
@@ -91,7 +143,9 @@ export function waitForSmokeChecks(
 ): Promise<CheckResult[]> {
   const isFinal = (checks: readonly CheckResult[]): boolean =>
     checks.some(({ id, outcome }) => id === "one-worker" && outcome.verdict === "fail") ||
-    checks.every(({ id, outcome }) => outcome.verdict === "pass" || failing.includes(id));
+    checks.every(
+      (check) => check.outcome.verdict === "pass" || failing.includes(check.id) || isHeldByIngestLock(check),
+    );
   return pollUntil(runOnce, isFinal, {
     ...polling,
     ms: SETTLE_TIMEOUT.milliseconds,

@@ -1,6 +1,6 @@
 /** `gvfx release`: releases a commit of the app, lists the releases, and rolls back to one. */
 import { hostname, userInfo } from "node:os";
-import { Command, InvalidArgumentError } from "commander";
+import { Command, InvalidArgumentError, Option } from "commander";
 import type { Environment } from "../../environments/schema";
 import { declareExitCodes, EXIT_CODE } from "../command/exit-codes";
 import { gvfxInvocation } from "../command/invocation";
@@ -26,6 +26,7 @@ export interface ReleaseCommandDependencies extends CommandIo {
 
 interface Flags extends BuildFlags {
   readonly source?: string;
+  readonly imageTag?: string;
   readonly yes: boolean;
 }
 
@@ -39,8 +40,8 @@ const EXIT_CODES =
   "0 done, and every check passed; 1 rolled back, declined or blocked by a claim; 2 it could not start or finish; " +
   "3 done, but a check did not pass; 130 interrupted";
 const HELP = `
-Builds and pushes the commit's images, shows the plan, deploys its Convex functions and the app stack, \
-watches the gateways' error rate for rollout.watch, runs the smoke checks, and pins the images. Commit the lock file afterwards.
+Builds and pushes the images that changed, pulls them onto the nodes, shows the plan, deploys its Convex functions and the app stack, \
+watches the gateways' error rate and the worker for rollout.watch, runs the smoke checks, and pins the images. Commit the lock file afterwards.
 A release that fails is rolled back. After an interrupt, run the same command to resume.
 Needs Docker, Terraform, CONSUL_HTTP_TOKEN, and access to the secret store. See docs/guides/release.md.
 Exit status: ${EXIT_CODES}.`;
@@ -73,6 +74,11 @@ export function releaseCommand(environment: () => Environment, io: ReleaseComman
     .description("release a commit of the app, and roll it back if it fails")
     .argument("[commit]", "a commit, branch or tag of the app (default: the checkout's HEAD)")
     .option("--source <checkout>", "the app's checkout (default: GVFX_APP_SOURCE)")
+    .addOption(
+      new Option("--image-tag <tag>", "release the images that were built elsewhere and pushed under this tag")
+        .argParser(parseImageTag)
+        .conflicts(["buildArg", "caFile"]),
+    )
     .option("-y, --yes", "do not ask for confirmation", false)
     .addHelpText("after", HELP);
   addBuildOptions(command).action(
@@ -127,6 +133,12 @@ function report({ env, write }: CommandContext, result: ReleaseResult): number {
   write(formatReleaseResult(result, imageLockPath(env), gvfxInvocation(env.name)));
   if (result.outcome === "declined" || result.outcome === "reverted") return EXIT_CODE.failed;
   return result.warnings.length > 0 ? EXIT_CODE.inconclusive : EXIT_CODE.ok;
+}
+
+function parseImageTag(text: string): string {
+  if (!/^\w[\w.-]{0,127}$/.test(text))
+    throw new InvalidArgumentError("Name only the tag, which all three images have.");
+  return text;
 }
 
 function parseReleaseId(text: string): number {

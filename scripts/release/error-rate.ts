@@ -11,8 +11,13 @@ const SERVICES: readonly GatewayService[] = ["api", "frontend", "rl-service"];
 const SAMPLE_INTERVAL = Duration.seconds(2);
 /** Failures are also counted over this much recent time, so that a healthy start does not hide later ones. */
 const RECENT_WINDOW = Duration.seconds(30);
-/** Fewer failures never fail a release: on an idle platform, one failed request is already several percent. */
-const MIN_FAILURES = 5;
+/**
+ * Requests must fail in this many rounds of samples to fail a release. One page load sends many at once, and the
+ * frontend's proxy repeats them, which on an idle platform is a large share.
+ */
+const MIN_FAILING_ROUNDS = 5;
+/** The errors before a release raise its limit to at most this share. */
+const MAX_INHERITED_LIMIT = 0.5;
 /** Fewer requests are no evidence that a service works. */
 const MIN_ATTEMPTS = 10;
 
@@ -31,11 +36,13 @@ export interface ErrorRateOptions extends Pick<PollOptions, "signal" | "clock"> 
 /** The requests of one service through one gateway, between two reads of its counters. */
 interface Sample extends RequestCounts {
   readonly at: number;
+  readonly round: number;
   readonly service: GatewayService;
 }
 
 class RequestSampler {
   private readonly samples: Sample[] = [];
+  private round = 0;
   private readonly latest = new Map<WatchedGateway, RequestCountsByService>();
   /** Why the last read of a gateway failed, by its name. */
   readonly errors = new Map<string, string>();
@@ -43,22 +50,28 @@ class RequestSampler {
   constructor(private readonly options: ErrorRateOptions) {}
 
   /** Samples the gateways until the duration has passed, or `findFailure` returns a failure. */
-  run(findFailure: () => string | undefined = () => undefined): Promise<string | undefined> {
+  async run(findFailure?: () => Promise<string | undefined>): Promise<string | undefined> {
     const { gateways, duration, signal, clock } = this.options;
     const sampleAll = async (): Promise<string | undefined> => {
+      this.round++;
       await Promise.all(gateways.map((gateway) => this.sample(gateway)));
-      return findFailure();
+      return findFailure?.();
     };
-    const polling = { ms: duration.milliseconds, everyMs: SAMPLE_INTERVAL.milliseconds, signal, clock };
-    return pollUntil(sampleAll, Boolean, polling);
+    const poll = ({ milliseconds: ms }: Duration): Promise<string | undefined> =>
+      pollUntil(sampleAll, Boolean, { ms, everyMs: SAMPLE_INTERVAL.milliseconds, signal, clock });
+    const failure = await poll(duration);
+    // Failures in the last round may be the start of a fault, so give them the time to count.
+    const isFailing = this.samples.some(({ round, failures }) => round === this.round && failures > 0);
+    return failure ?? (findFailure && isFailing ? poll(SAMPLE_INTERVAL.times(MIN_FAILING_ROUNDS)) : undefined);
   }
 
   /** Sums a service's requests over the recent `window`, by default over all samples. */
-  total(service: GatewayService, window?: Duration): RequestCounts {
+  total(service: GatewayService, window?: Duration): RequestCounts & { readonly failingRounds: number } {
     const since = window ? this.now() - window.milliseconds : -Infinity;
     const samples = this.samples.filter((sample) => sample.service === service && sample.at >= since);
     const sum = (field: keyof RequestCounts): number => samples.reduce((total, sample) => total + sample[field], 0);
-    return { attempts: sum("attempts"), failures: sum("failures") };
+    const failingRounds = new Set(samples.flatMap(({ round, failures }) => (failures > 0 ? [round] : []))).size;
+    return { attempts: sum("attempts"), failures: sum("failures"), failingRounds };
   }
 
   formatErrors(): string {
@@ -73,7 +86,12 @@ class RequestSampler {
       this.errors.delete(gateway.name);
       if (before)
         this.samples.push(
-          ...SERVICES.map((service) => ({ at: this.now(), service, ...subtract(counts[service], before[service]) })),
+          ...SERVICES.map((service) => ({
+            at: this.now(),
+            round: this.round,
+            service,
+            ...subtract(counts[service], before[service]),
+          })),
         );
     } catch (error) {
       this.errors.set(gateway.name, errorMessage(error).split("\n")[0]);
@@ -112,12 +130,14 @@ export interface ErrorRateLimits {
   readonly maxErrorRate: number;
   /** Each service's error rate before the release. It is added to the limit, so that a partial fix can be released. */
   readonly before: Readonly<Record<string, number>>;
+  /** Runs after each round of samples. A result ends the watch as failed. */
+  readonly findOtherFailure?: () => Promise<string | undefined>;
 }
 
 /** Fails as soon as a service exceeds its limit, and at the end if a service was not observed. */
 export async function watchErrorRate(
   options: ErrorRateOptions,
-  { maxErrorRate, before }: ErrorRateLimits,
+  { maxErrorRate, before, findOtherFailure }: ErrorRateLimits,
   report: Report,
 ): Promise<CheckOutcome> {
   const sampler = new RequestSampler(options);
@@ -129,16 +149,18 @@ export async function watchErrorRate(
   const findExcess = (limitOf: (service: GatewayService) => number): string | undefined => {
     for (const service of SERVICES)
       for (const counts of [sampler.total(service, RECENT_WINDOW), sampler.total(service)])
-        if (counts.failures >= MIN_FAILURES && rateOf(counts) > limitOf(service))
+        if (counts.failingRounds >= MIN_FAILING_ROUNDS && rateOf(counts) > limitOf(service))
           return (
             `${counts.failures} of ${counts.attempts} requests to ${service} failed (${percent(rateOf(counts))}); ` +
             `rollout.maxErrorRate is ${percent(maxErrorRate)}, and ${percent(before[service] ?? 0)} failed before the release`
           );
     return undefined;
   };
-  const regression = await sampler.run(() => {
+  const inheritedLimit = (service: GatewayService): number =>
+    Math.max(maxErrorRate, Math.min(maxErrorRate + (before[service] ?? 0), MAX_INHERITED_LIMIT));
+  const regression = await sampler.run(async () => {
     report(summarize());
-    return findExcess((service) => maxErrorRate + (before[service] ?? 0));
+    return findExcess(inheritedLimit) ?? findOtherFailure?.();
   });
   if (regression) return fail(regression, logs);
   const unobserved = SERVICES.filter(

@@ -1,76 +1,135 @@
-/** Builds a release's images, pushes them under tags of their own, and checks that the registry still has them. */
+/** Finds or builds the images of a release. An image is identified by the hash of its inputs, and is built only once. */
 import { setTimeout as pause } from "node:timers/promises";
-import { APP_IMAGE_ROLES, nodePlatform, type AppImageRole } from "../../contracts/images";
-import { listBuildArguments, localImageName, runImageBuild, type BuildFlags } from "../deploy/images/build";
+import { nodePlatform, type AppImageRole } from "../../contracts/images";
+import { ProblemError } from "../../contracts/problem";
+import { INPUTS_LABEL } from "../../images/inputs.cjs";
+import {
+  hashImageInputs,
+  listBuildArguments,
+  localImageName,
+  runImageBuild,
+  type BuildFlags,
+} from "../deploy/images/build";
 import { openRegistryAsOperator } from "../deploy/images/command";
+import { requireImageForNodeArchitecture } from "../deploy/images/platform";
 import { pushImage } from "../deploy/images/push";
 import { parseImageLocation } from "../deploy/images/reference";
-import { formatReleaseTag, type AppImages } from "../systems/app/release-history";
+import { formatImageSource, type AppImages } from "../systems/app/release-history";
 import type { Connection } from "../systems/connection";
 import { DockerClient } from "../systems/docker";
+import type { RegistryClient } from "../systems/registry";
 import type { Report } from "./world";
 
 /** Local tag of the newest release's images. It keeps their layers as the build cache, and leaves older ones prunable. */
 const CACHE_TAG = "gvfx-release";
+const REVISION_LABEL = "org.opencontainers.image.revision";
+
+type AppImage = AppImages[AppImageRole];
 
 interface ReleaseBuild extends BuildFlags {
-  readonly commit: string;
   /** A clean checkout of the commit. */
   readonly folder: string;
   readonly report: Report;
   readonly signal: AbortSignal;
 }
 
-export async function buildReleaseImages(connection: Connection, build: ReleaseBuild): Promise<AppImages> {
-  const { commit, report, signal } = build;
-  const tag = `gvfx-${commit}`;
-  await runImageBuild(listBuildArguments(connection.env, { ...build, tag, only: APP_IMAGE_ROLES }), report, signal);
-  const push = (role: AppImageRole): Promise<AppImages[AppImageRole]> => {
-    signal.throwIfAborted();
-    report(`pushing ${role}`);
-    return pushReleaseImage(connection, role, localImageName(role, tag), build);
-  };
-  return { backend: await push("backend"), frontend: await push("frontend"), rlService: await push("rlService") };
+export class ReleaseImages {
+  /** @param serving the images of the last good release. Each is kept if its inputs are the same */
+  constructor(
+    private readonly connection: Connection,
+    private readonly commit: string,
+    private readonly serving: AppImages,
+  ) {}
+
+  /** Builds and pushes the images that the registry does not have yet. */
+  async build(build: ReleaseBuild): Promise<AppImages> {
+    const { env } = this.connection;
+    const { report, signal } = build;
+    const inputs = await hashImageInputs(env, { ...build, tag: CACHE_TAG }, report, signal);
+    return mapRoles(async (role) => {
+      signal.throwIfAborted();
+      const unchanged = await this.findUnchanged(role, inputs[role]);
+      if (unchanged) return unchanged;
+      const { registry, repository } = locate(this.connection, role);
+      const tag = `gvfx-${inputs[role]}`;
+      const digest = (await registry.digest(repository, tag)) ?? (await this.buildAndPush(role, tag, build));
+      return { digest, source: formatImageSource(tag, this.commit) };
+    });
+  }
+
+  /**
+   * Returns the images that were pushed under a tag.
+   * @throws ProblemError if one is missing, or is not known to be of the commit
+   */
+  findPrebuilt(tag: string): Promise<AppImages> {
+    const { connection, commit } = this;
+    const platform = nodePlatform(connection.env);
+    return mapRoles(async (role) => {
+      const { registry, repository } = locate(connection, role);
+      const image = `${connection.env.images[role]}:${tag}`;
+      const digest = await registry.digest(repository, tag);
+      if (digest === undefined)
+        throw new ProblemError(
+          "image-not-pushed",
+          { image },
+          `${image} is not in the registry\nNothing was changed.\nFix: wait until all three images are pushed, or leave out --image-tag to build them here`,
+        );
+      requireImageForNodeArchitecture(image, (await registry.platforms(repository, digest))?.keys(), platform);
+      const labels = await registry.imageLabels(repository, digest, platform);
+      const revision = labels[REVISION_LABEL];
+      // An image without its own label inherits that of its base image, so the tag counts too.
+      const named = !revision?.startsWith(commit) && !labels[INPUTS_LABEL] && tag.includes(commit.slice(0, 7));
+      if (revision !== commit && !named)
+        throw new ProblemError(
+          "image-of-another-commit",
+          { image, revision, commit },
+          `${image} was built from ${revision ?? "an unknown commit"}, and the release is of ${commit}\n` +
+            `It might not work with that commit's Convex functions. Nothing was changed.\nFix: release the images' commit, or tag them with it`,
+        );
+      return (
+        (await this.findUnchanged(role, labels[INPUTS_LABEL])) ?? { digest, source: formatImageSource(tag, commit) }
+      );
+    });
+  }
+
+  private async findUnchanged(role: AppImageRole, inputs: string | undefined): Promise<AppImage | undefined> {
+    const { registry, repository } = locate(this.connection, role);
+    const { digest, source } = this.serving[role];
+    const labels = await registry.imageLabels(repository, digest, nodePlatform(this.connection.env));
+    if (inputs === undefined || labels[INPUTS_LABEL] !== inputs) return undefined;
+    return { digest, source: formatImageSource(source?.split(" ")[0], this.commit) };
+  }
+
+  /** @returns the digest in the registry */
+  private async buildAndPush(role: AppImageRole, tag: string, build: ReleaseBuild): Promise<string> {
+    const { env, translateAddress } = this.connection;
+    const { report, signal } = build;
+    await runImageBuild(listBuildArguments(env, { ...build, tag, only: [role] }), report, signal);
+    const { host, registry } = locate(this.connection, role);
+    const [engine, built] = [new DockerClient(), localImageName(role, tag)];
+    const reference = `${env.images[role].replace(host, translateAddress(host))}:${tag}`;
+    for (const name of [reference, localImageName(role, CACHE_TAG)]) await engine.text(["tag", built, name]);
+    const wait = (ms: number): Promise<void> => pause(ms, undefined, { signal });
+    // Docker prints no progress without a terminal.
+    const heartbeat = setInterval(() => report(`pushing ${role}`), 30_000);
+    try {
+      const options = { engine, registry: () => registry, platform: nodePlatform(env), say: report, wait };
+      return (await pushImage(reference, options)).digest!;
+    } finally {
+      clearInterval(heartbeat);
+      await engine.call(["image", "rm", "--no-prune", reference, built]);
+    }
+  }
 }
 
-async function pushReleaseImage(
+async function mapRoles(find: (role: AppImageRole) => Promise<AppImage>): Promise<AppImages> {
+  return { backend: await find("backend"), frontend: await find("frontend"), rlService: await find("rlService") };
+}
+
+function locate(
   connection: Connection,
   role: AppImageRole,
-  built: string,
-  { commit, report, signal }: ReleaseBuild,
-): Promise<AppImages[AppImageRole]> {
-  const { env } = connection;
-  const engine = new DockerClient();
-  const id = (await engine.text(["image", "inspect", "--format", "{{.Id}}", built])).trim();
-  const source = formatReleaseTag(commit, id);
-  const { host, repository } = parseImageLocation(env.images[role]);
-  const registry = openRegistryAsOperator(connection, host);
-  // The tag contains the image's id, so an existing tag is this image, pushed by an earlier run.
-  let digest = await registry.digest(repository, source);
-  const reference = `${env.images[role].replace(host, connection.translateAddress(host))}:${source}`;
-  await engine.text(["tag", id, reference]);
-  const wait = (ms: number): Promise<void> => pause(ms, undefined, { signal });
-  const options = { engine, registry: () => registry, platform: nodePlatform(env), say: report, wait };
-  digest ??= (await pushImage(reference, options)).digest!;
-  await engine.text(["tag", id, localImageName(role, CACHE_TAG)]);
-  await engine.call(["image", "rm", "--no-prune", reference, built]);
-  return { digest, source };
-}
-
-/** Returns a warning for each image that is not in its registry. It is no error, because the nodes may have the image. */
-export async function findMissingImages(connection: Connection, images: AppImages): Promise<string[]> {
-  const check = async (role: AppImageRole): Promise<string[]> => {
-    const { host, repository } = parseImageLocation(connection.env.images[role]);
-    try {
-      const platforms = await openRegistryAsOperator(connection, host).platforms(repository, images[role].digest);
-      return platforms
-        ? []
-        : [`the ${role} image is no longer in ${host}, so it starts only on nodes that still have it`];
-    } catch {
-      return [
-        `${host} could not be asked for the ${role} image. If the nodes cannot pull it either, it starts only where it is cached`,
-      ];
-    }
-  };
-  return (await Promise.all(APP_IMAGE_ROLES.map(check))).flat();
+): { host: string; repository: string; registry: RegistryClient } {
+  const { host, repository } = parseImageLocation(connection.env.images[role]);
+  return { host, repository, registry: openRegistryAsOperator(connection, host) };
 }

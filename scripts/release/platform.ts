@@ -1,7 +1,16 @@
 /** Implements a release's operations with an environment's Nomad, Consul, Convex, registry and Terraform. */
+import { randomUUID } from "node:crypto";
 import { join } from "node:path";
-import { APP_IMAGE_ROLES, type AppImageRole, type ImageRole, type LockedImage } from "../../contracts/images";
+import { releasePullJob } from "../../constructs/jobs/prepull";
+import {
+  APP_IMAGE_ROLES,
+  imageReference,
+  type AppImageRole,
+  type ImageRole,
+  type LockedImage,
+} from "../../contracts/images";
 import { ProblemError } from "../../contracts/problem";
+import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { imageLock } from "../../environments/files";
 import { gvfxInvocation } from "../command/invocation";
@@ -14,6 +23,7 @@ import { describeDueRenewal } from "../keys/rotation/certificates";
 import { openStoredClaims } from "../procedure/open-claims";
 import { DATA_MOVE_FUNCTIONS, openReleaseHistory, type AppImages } from "../systems/app/release-history";
 import type { CommandContext } from "../systems/command-context";
+import type { NomadRole } from "../systems/connection";
 import { createConvexAccess } from "../systems/convex/access";
 import { createConvexCli } from "../systems/convex/cli";
 import { ConvexInstance } from "../systems/convex/instance";
@@ -21,22 +31,28 @@ import { formatUpdatedLock, imageLockPath, updateImageLock } from "../systems/im
 import { NomadApi } from "../systems/nomad/api";
 import { readAppJobImages, type AppJobImages } from "../systems/nomad/app-images";
 import { readEarliestExpiry } from "../systems/nomad/certificates";
+import type { AllocationListEntry } from "../systems/nomad/schemas";
 import { replaceFile } from "../systems/replace-file";
 import { synthesizeCached } from "../systems/terraform/synth-cache";
 import { Terraform } from "../systems/terraform/terraform";
 import type { AppSource } from "./app-source";
 import { openGateways, runSmokeOnce, waitForImages, waitForSmokeChecks } from "./checks";
 import { measureErrorRates, watchErrorRate } from "./error-rate";
-import { buildReleaseImages, findMissingImages } from "./images";
+import { reviewFunctions } from "./function-review";
+import { ReleaseImages } from "./images";
+import { pullImages } from "./pull";
+import { checkWorkerStable, WORKER_STABLE } from "./worker-checks";
 import type { ReleaseWorld } from "./world";
 
-/** As long as the smoke checks, which run at the same time. */
+/** Gives each service 16 probes on an idle platform. */
 const BASELINE_DURATION = Duration.seconds(15);
 /** Outlasts a leader election, which must not fail a release. */
 const NOMAD_LEADER_TIMEOUT = Duration.seconds(30);
 
 export interface PlatformReleaseOptions extends BuildFlags {
   readonly source: AppSource;
+  /** The tag of images that were built elsewhere. @default they are built here */
+  readonly imageTag?: string;
   /** Prompts the operator. @default plans are applied without confirmation */
   readonly ask?: (question: string) => Promise<string>;
 }
@@ -55,11 +71,14 @@ export function createReleaseWorld(context: CommandContext, options: PlatformRel
   const convex = createConvexAccess(connection, "nomad");
   /** Declares the worker's restart as planned downtime on the claim, from Terraform's output. */
   let trackDowntime: (line: string) => void = () => undefined;
+  /** When the last deploy was approved, in epoch milliseconds. */
+  let deployBegan = 0;
 
+  const openNomad = (role: NomadRole): NomadApi =>
+    new NomadApi({ ...connection.nomad(role), leaderTimeout: NOMAD_LEADER_TIMEOUT });
+  const readWorkers = (): Promise<AllocationListEntry[]> => openNomad("reader").allocations(JOBS.worker);
   const readJobs = async (): Promise<AppJobImages[]> => {
-    const jobs = await readAppJobImages(
-      new NomadApi({ ...connection.nomad("reader"), leaderTimeout: NOMAD_LEADER_TIMEOUT }),
-    );
+    const jobs = await readAppJobImages(openNomad("reader"));
     if (jobs) return jobs;
     throw new ProblemError(
       "app-not-deployed",
@@ -106,11 +125,28 @@ export function createReleaseWorld(context: CommandContext, options: PlatformRel
       const { app } = env.dataMove;
       return app?.from === "folder" ? DATA_MOVE_FUNCTIONS : app?.revision;
     },
-    buildImages: (commit, report) =>
-      source.withCheckout(commit, (folder) =>
-        buildReleaseImages(connection, { ...options, commit, folder, report, signal }),
+    reviewCommit: (wanted, running) => source.review(wanted, running),
+    reviewFunctions: (functions) =>
+      reviewFunctions(
+        createConvexCli(convex, { variables, signal }),
+        new ConvexInstance(convex, { signal }),
+        source.functionsFolder(functions),
       ),
-    findMissingImages: (images) => findMissingImages(connection, images),
+    prepareImages(commit, serving, report) {
+      const images = new ReleaseImages(connection, commit, serving);
+      if (options.imageTag !== undefined) return images.findPrebuilt(options.imageTag);
+      return source.withCheckout(commit, (folder) => images.build({ ...options, folder, report, signal }));
+    },
+    async pullImages(images, report) {
+      const jobs = await readJobs();
+      const changed = APP_IMAGE_ROLES.filter((role) =>
+        jobs.some((job) => job.role === role && job.registered !== images[role].digest),
+      );
+      if (changed.length === 0) return [];
+      const pulls = changed.map((role) => ({ role, image: imageReference(env.images[role], images[role]) }));
+      const job = releasePullJob(env, randomUUID().slice(0, 8), pulls);
+      return pullImages(openNomad("operator"), job, { nodes: env.nodes.map(({ name }) => name), report, signal });
+    },
     pinImages: (images) => void updateImageLock(imageLockPath(env), toLockEntries(images)),
     fetchFunctions: (functions) => source.fetchFunctions(functions),
     listSchemaChanges: (from, to) => source.listSchemaChanges(from, to),
@@ -119,19 +155,29 @@ export function createReleaseWorld(context: CommandContext, options: PlatformRel
       await cli.deploy(source.functionsFolder(functions), { changeLargeIndexes: true });
       write(`  Convex runs the functions of ${functions}`);
     },
-    async deployApp(images, { confirm, beforeApply }) {
+    async deployApp(images, { confirm, warnings, beforeApply }) {
       // Plan with a copy of the lock file, so that the real one never names images that have not passed their checks.
       const lockFile = join(releasesFolder(env.name), "candidate.lock.json");
       replaceFile(lockFile, formatUpdatedLock(imageLock(env), toLockEntries(images)));
       let applied = false;
+      const begin = (): Promise<void> => {
+        [applied, deployBegan] = [true, Date.now()];
+        return beforeApply();
+      };
+      const askWithWarnings =
+        confirm && ask
+          ? (question: string): Promise<string> => {
+              for (const warning of warnings) write(`Warning: ${warning}`);
+              return ask(question);
+            }
+          : undefined;
       const approved = await deployOneStack({ ...env, images: { ...env.images, lockFile } }, "app", {
         terraform,
         synthesize: synthesizeCached,
         lackedSecrets: (_, jobs) => describeMissingSecrets(connection, jobs),
-        ask: confirm ? ask : undefined,
+        ask: askWithWarnings,
         async underClaim(_, apply) {
-          applied = true;
-          await beforeApply();
+          await begin();
           await apply(trackDowntime);
         },
         // `checkPlatform` checks the earlier stacks for a release, and a rollback must not depend on them.
@@ -140,26 +186,38 @@ export function createReleaseWorld(context: CommandContext, options: PlatformRel
         write: (text) => write(text.replace(/^(?=.)/gm, "  ")),
         signal,
       });
-      if (approved && !applied) await beforeApply();
-      return approved;
+      if (!approved || applied) return approved;
+      // Terraform has nothing to confirm, but the functions may change.
+      if (askWithWarnings && !/^y(es)?$/i.test((await askWithWarnings("Deploy the Convex functions? [y/N] ")).trim()))
+        return false;
+      await begin();
+      return true;
     },
     waitForImages: (images) => waitForImages(readJobs, images, { signal }),
     async measureBaseline() {
       const gateways = await openGateways(connection);
       const [errorRates, checks] = await Promise.all([
         measureErrorRates({ gateways, duration: BASELINE_DURATION, signal }),
-        runSmokeOnce(connection, signal),
+        runSmokeOnce(connection, readWorkers, signal),
       ]);
       return {
         errorRates,
         failingChecks: checks.flatMap(({ id, outcome }) => (outcome.verdict === "pass" ? [] : [id])),
       };
     },
-    async watchErrorRate({ errorRates: before }, report) {
+    async watchErrorRate({ errorRates: before, failingChecks }, report) {
       const { watch: duration, maxErrorRate } = env.rollout;
       const gateways = await openGateways(connection);
-      return watchErrorRate({ gateways, duration, signal }, { maxErrorRate, before }, report);
+      const findOtherFailure = async (): Promise<string | undefined> => {
+        // The smoke checks read the same events, so a failed read here loses nothing.
+        const { verdict, detail } = checkWorkerStable(await readWorkers().catch(() => []), Date.now(), deployBegan);
+        return verdict === "pass" || failingChecks.includes(WORKER_STABLE) ? undefined : detail;
+      };
+      return watchErrorRate({ gateways, duration, signal }, { maxErrorRate, before, findOtherFailure }, report);
     },
-    runSmokeChecks: (failing) => waitForSmokeChecks(() => runSmokeOnce(connection, signal), failing, { signal }),
+    runSmokeChecks(failing, after) {
+      const since = after === "release" ? deployBegan : undefined;
+      return waitForSmokeChecks(() => runSmokeOnce(connection, readWorkers, signal, since), failing, { signal });
+    },
   };
 }

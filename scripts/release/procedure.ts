@@ -2,6 +2,7 @@
  * The steps of a release and of a rollback (docs/decisions/0027-releases.md). The history records a release before its
  * first change. To resume it, all steps run again.
  */
+import { APP_IMAGE_ROLES } from "../../contracts/images";
 import { CommandInterrupted } from "../command/errors";
 import { errorMessage } from "../command/format";
 import type { CheckResult } from "../health/acceptance/result";
@@ -12,6 +13,7 @@ import {
   findServingRelease,
   formatRelease,
   formatResumeHint,
+  type AppImages,
   type Release,
   type ReleaseBaseline,
   type ReleaseHistory,
@@ -25,10 +27,12 @@ import {
   type Author,
   type PendingRelease,
 } from "./history";
+import { isHeldByIngestLock } from "./worker-checks";
 import type { AppCommit, ReleaseWorld, Report } from "./world";
 
 /** Length at which the reason for a rollback is cut in the history. */
 const MAX_FAILURE_LENGTH = 300;
+const HEALTHY_BASELINE: ReleaseBaseline = { errorRates: {}, failingChecks: [] };
 
 export interface ReleaseContext {
   readonly author: Author;
@@ -56,6 +60,8 @@ export class ReleaseProcedure {
   private history: ReleaseHistory = { version: 1, releases: [] };
   /** Whether this run has begun to change the platform. */
   private began = false;
+  /** What the operator should know before confirming. */
+  private readonly warnings: string[] = [];
 
   constructor(
     private readonly world: ReleaseWorld,
@@ -63,19 +69,30 @@ export class ReleaseProcedure {
   ) {}
 
   /** Builds and releases a commit. It replaces an unfinished release of another commit. */
-  async release({ commit, subject }: AppCommit): Promise<ReleaseResult> {
+  async release(wanted: AppCommit): Promise<ReleaseResult> {
     const { world } = this;
-    await this.step("Check the platform", async () => {
-      await world.fetchFunctions((await this.loadHistory()).functions);
-      await world.fetchFunctions(commit);
+    const { commit, subject } = wanted;
+    const before = await this.step("Check the platform and the commit", async () => {
+      const serving = await this.loadHistory();
+      this.warn(await world.reviewCommit(wanted, serving.commit));
       await world.checkPlatform();
+      await this.reviewFunctions(commit, serving);
+      return serving.images;
     });
-    // Take the claim after the build, which can take half an hour and must not block an emergency.
-    const images = await this.step(`Build and push the images of ${abbreviateCommit(commit)}`, (report) =>
-      world.buildImages(commit, report),
+    // Take the claim after the build and the pull, which can take hours and must not block an emergency.
+    const images = await this.step(`Prepare the images of ${abbreviateCommit(commit)}`, (report) =>
+      world.prepareImages(commit, before, report),
     );
+    const changed = APP_IMAGE_ROLES.filter((role) => images[role].digest !== before[role].digest);
+    this.context.write(`Changed images: ${changed.join(", ") || "none"}`);
+    await this.pull(images);
     return this.underClaim(async (serving) => {
-      const baseline = await this.step("Measure the running release", () => world.measureBaseline());
+      const { pending } = this.history;
+      await world.fetchFunctions(serving.functions);
+      // What runs during an unfinished release has passed no check, so it must not be the baseline.
+      const baseline = pending
+        ? (pending.baseline ?? HEALTHY_BASELINE)
+        : await this.step("Measure the running release", () => world.measureBaseline());
       const id = nextReleaseId(this.history);
       const release = { id, commit, subject, images, functions: commit, previous: serving.id, ...this.context.author };
       return this.deployOrRevert({ ...release, kind: "release", baseline }, serving);
@@ -90,6 +107,8 @@ export class ReleaseProcedure {
       this.context.write(`Resuming ${formatRelease(pending)}, which ${pending.by} began at ${pending.at}`);
       if (pending.kind === "rollback") return this.restore(pending, pending, true);
       if (pending.failure !== undefined) return this.restore(pending, serving, true);
+      await this.reviewFunctions(pending.functions, serving);
+      await this.pull(pending.images);
       return this.deployOrRevert(pending, serving);
     });
   }
@@ -113,10 +132,6 @@ export class ReleaseProcedure {
 
   private async deployOrRevert(release: PendingRelease, serving: Release): Promise<ReleaseResult> {
     const { world, context } = this;
-    await world.fetchFunctions(serving.functions);
-    await world.fetchFunctions(release.functions);
-    for (const change of world.listSchemaChanges(serving.functions, release.functions))
-      context.write(`Warning: ${change}`);
     let warnings: string[];
     try {
       if (!(await this.deploy(release))) return { outcome: "declined" };
@@ -143,6 +158,7 @@ export class ReleaseProcedure {
     return this.step("Deploy the Convex functions and the app stack", (report) =>
       this.world.deployApp(release.images, {
         confirm: true,
+        warnings: this.warnings,
         beforeApply: async () => {
           await this.begin(release);
           await this.world.deployFunctions(release.functions, report);
@@ -156,16 +172,20 @@ export class ReleaseProcedure {
     const { world } = this;
     const warnings: string[] = [];
     await this.step("Check the allocations", () => world.waitForImages(images));
-    await this.step("Watch the error rate", async (report) => {
+    await this.step("Watch the error rate and the worker", async (report) => {
       const { verdict, detail } = await world.watchErrorRate(baseline, report);
       if (verdict === "fail") throw new Error(detail);
       if (verdict === "inconclusive") warnings.push(detail);
       return detail;
     });
-    const failing = await this.smoke(baseline);
-    const regressions = failing.filter(({ id }) => !baseline.failingChecks.includes(id));
+    const failing = await this.smoke(baseline, "release");
+    const failedBefore = ({ id }: CheckResult): boolean => baseline.failingChecks.includes(id);
+    const regressions = failing.filter((check) => !failedBefore(check) && !isHeldByIngestLock(check));
     if (regressions.length > 0) throw new Error(`smoke checks failed: ${regressions.map(formatCheck).join("; ")}`);
-    return [...warnings, ...failing.map((check) => `${formatCheck(check)} (as before the release)`)];
+    return [
+      ...warnings,
+      ...failing.map((check) => formatCheck(check) + (failedBefore(check) ? " (as before the release)" : "")),
+    ];
   }
 
   /**
@@ -175,10 +195,11 @@ export class ReleaseProcedure {
   private async restore(pending: PendingRelease, target: Release, confirm: boolean): Promise<ReleaseResult> {
     const { world } = this;
     await world.fetchFunctions(target.functions);
-    await this.explainRollback(target);
+    await this.prepareRollback(target, confirm);
     const approved = await this.step("Restore the app stack", () =>
       world.deployApp(target.images, {
         confirm,
+        warnings: this.warnings,
         beforeApply: async () => {
           if (confirm) await this.begin(pending);
           world.pinImages(target.images);
@@ -196,14 +217,15 @@ export class ReleaseProcedure {
         );
       }),
     );
-    const warnings = (await this.smoke(pending.baseline)).map(formatCheck);
+    const warnings = (await this.smoke(pending.baseline, "rollback")).map(formatCheck);
     const { failure } = pending;
     await this.save(finishRelease(this.history, failure === undefined ? "deployed" : "failed"));
     const serving = findServingRelease(this.history)!;
     return { outcome: failure === undefined ? "rolled-back" : "reverted", serving, failure, warnings };
   }
 
-  private async explainRollback(target: Release): Promise<void> {
+  /** @param isManual false for the rollback of a failed release, whose predecessor's images the nodes have just run */
+  private async prepareRollback(target: Release, isManual: boolean): Promise<void> {
     const { world, history } = this;
     const running = [findServingRelease(history)!, ...(history.pending ? [history.pending] : [])];
     const changes = new Set<string>();
@@ -214,20 +236,39 @@ export class ReleaseProcedure {
       } catch (error) {
         changes.add(`the schemas were not compared: ${errorMessage(error).split("\n")[0]}`);
       }
-    const warnings = [...changes, ...(await world.findMissingImages(target.images))];
     this.context.write(
-      [
-        "A rollback does not undo orders, written data, or changes to secrets and the environment file.",
-        ...warnings.map((warning) => `Warning: ${warning}`),
-      ].join("\n"),
+      "A rollback does not undo orders, written data, or changes to secrets and the environment file.",
     );
+    this.warn([...changes]);
+    if (!isManual) return;
+    // Nothing that can fail here may prevent a rollback.
+    const toWarning = (error: unknown): void => this.warn([errorMessage(error).split("\n")[0]]);
+    if (changes.size > 0) await world.reviewFunctions(target.functions).then((found) => this.warn(found), toWarning);
+    await this.pull(target.images).catch(toWarning);
+    this.context.signal.throwIfAborted();
+  }
+
+  private async reviewFunctions(functions: string, serving: Release): Promise<void> {
+    const { world } = this;
+    await world.fetchFunctions(serving.functions);
+    await world.fetchFunctions(functions);
+    this.warn([...world.listSchemaChanges(serving.functions, functions), ...(await world.reviewFunctions(functions))]);
+  }
+
+  private async pull(images: AppImages): Promise<void> {
+    this.warn(await this.step("Pull the images onto the nodes", (report) => this.world.pullImages(images, report)));
+  }
+
+  private warn(warnings: readonly string[]): void {
+    this.warnings.push(...warnings);
+    for (const warning of warnings) this.context.write(`Warning: ${warning}`);
   }
 
   /** @returns the smoke checks that did not pass */
-  private async smoke(baseline: ReleaseBaseline | undefined): Promise<CheckResult[]> {
+  private async smoke(baseline: ReleaseBaseline | undefined, after: "release" | "rollback"): Promise<CheckResult[]> {
     let failing: CheckResult[] = [];
     await this.step("Run the smoke checks", async () => {
-      const checks = await this.world.runSmokeChecks(baseline?.failingChecks ?? []);
+      const checks = await this.world.runSmokeChecks(baseline?.failingChecks ?? [], after);
       failing = checks.filter(({ outcome }) => outcome.verdict !== "pass");
       return `${checks.length - failing.length} of ${checks.length} passed`;
     });

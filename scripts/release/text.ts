@@ -1,4 +1,5 @@
 /** Formats the result of a release, and the release history. */
+import { JOBS } from "../../contracts/services";
 import { formatTable } from "../command/format";
 import {
   abbreviateCommit,
@@ -26,7 +27,7 @@ export function formatReleaseResult(result: ReleaseResult, lockFile: string, gvf
     reverted: [
       `The release failed and was rolled back: ${failure}`,
       `Serving, and pinned in ${lockFile}: ${name}`,
-      `Fix: find the cause, for example with ${gvfx} logs gvfx-api --since 15m, and release a new commit`,
+      `Fix: find the cause, for example with ${gvfx} logs ${/worker/.test(failure ?? "") ? JOBS.worker : JOBS.api} --since 15m, and release a new commit`,
     ],
   }[outcome];
   const unhealthy = ["These checks did not pass:", ...warnings.map((warning) => `  ${warning}`), `Fix: ${gvfx} status`];

@@ -6,6 +6,8 @@ import type { AppImages, ReleaseBaseline, ReleaseHistoryStore } from "../systems
 export interface AppCommit {
   readonly commit: string;
   readonly subject: string;
+  /** The branch, tag or other revision by which the operator named it. */
+  readonly name: string;
 }
 
 /** Displays what a step is doing. */
@@ -14,6 +16,8 @@ export type Report = (line: string) => void;
 export interface AppDeploy {
   /** Whether the operator confirms the plan. An automatic rollback asks nobody. */
   readonly confirm: boolean;
+  /** Repeated with the question, since a build and the plan have scrolled past them. */
+  readonly warnings: readonly string[];
   /** Runs once the plan is approved, before the apply. It also runs if the plan has no changes. */
   readonly beforeApply: () => Promise<void>;
 }
@@ -29,10 +33,14 @@ export interface ReleaseWorld {
   readDeployedImages(): Promise<AppImages>;
   /** Returns the functions that the data move deployed, as a `Release.functions`; undefined if they are unknown. */
   findDataMoveFunctions(): string | undefined;
-  /** Builds a commit's images, and pushes them. */
-  buildImages(commit: string, report: Report): Promise<AppImages>;
-  /** Returns a warning for each image that its registry no longer has. */
-  findMissingImages(images: AppImages): Promise<string[]>;
+  /** Returns warnings about a commit's place in the history, its files, and the contracts. */
+  reviewCommit(wanted: AppCommit, running: string | null): Promise<string[]>;
+  /** Returns warnings about the functions' indexes. @throws ProblemError if they cannot be deployed */
+  reviewFunctions(functions: string): Promise<string[]>;
+  /** Returns a commit's images in the registry. It builds those that are not there, and keeps unchanged serving ones. */
+  prepareImages(commit: string, serving: AppImages, report: Report): Promise<AppImages>;
+  /** Pulls the images onto the app nodes. @returns warnings @throws Error if an available node cannot pull one */
+  pullImages(images: AppImages, report: Report): Promise<string[]>;
   /** Writes the images to the lock file. */
   pinImages(images: AppImages): void;
   /** Makes sure that this machine has the functions, so that deploying them needs no checkout. */
@@ -45,8 +53,11 @@ export interface ReleaseWorld {
   /** Waits until every allocation of the app runs the images. @returns a summary @throws Error if one does not */
   waitForImages(images: AppImages): Promise<string>;
   measureBaseline(): Promise<ReleaseBaseline>;
-  /** Watches the gateways' error rate. The result is inconclusive if the release is no worse than its baseline. */
+  /** Watches the error rate and the worker. The result is inconclusive if the release is no worse than its baseline. */
   watchErrorRate(baseline: ReleaseBaseline, report: Report): Promise<CheckOutcome>;
-  /** Runs the smoke checks. @param failing ids of the checks for which it does not wait, because they failed before */
-  runSmokeChecks(failing: readonly string[]): Promise<CheckResult[]>;
+  /**
+   * Runs the smoke checks. After a rollback, they do not wait a minute for the restored worker to write every feed.
+   * @param failing ids of the checks for which it does not wait, because they failed before
+   */
+  runSmokeChecks(failing: readonly string[], after: "release" | "rollback"): Promise<CheckResult[]>;
 }

@@ -61,7 +61,9 @@ const manifestSchema = z.union([
   z.object({ manifests: z.array(z.object({ digest: z.string(), platform: platformSchema.optional() })) }),
   z.object({ config: z.object({ digest: z.string() }) }),
 ]);
-const imageConfigSchema = z.object({ config: z.object({ Env: z.array(z.string()).nullish() }) });
+const imageConfigSchema = z.object({
+  config: z.object({ Env: z.array(z.string()).nullish(), Labels: z.record(z.string(), z.string()).nullish() }),
+});
 
 /**
  * Request limit for one fetch. A mirror, a CDN or an object store is one or two redirects away, and each may require a
@@ -172,13 +174,25 @@ export class RegistryClient {
     reference: string,
     platform: string,
   ): Promise<Partial<Record<string, string>>> {
+    const { Env } = await this.imageConfig(repository, reference, platform);
+    return Object.fromEntries((Env ?? []).map((entry) => entry.split(/=(.*)/s, 2)));
+  }
+
+  /** Returns an image's labels; none if the registry lacks it for the platform. */
+  async imageLabels(repository: string, reference: string, platform: string): Promise<Partial<Record<string, string>>> {
+    return (await this.imageConfig(repository, reference, platform)).Labels ?? {};
+  }
+
+  private async imageConfig(
+    repository: string,
+    reference: string,
+    platform: string,
+  ): Promise<z.output<typeof imageConfigSchema>["config"]> {
     const digest = (await this.platforms(repository, reference))?.get(platform);
     const response = digest && (await this.get(repository, `manifests/${digest}`));
     const manifest = response && manifestSchema.parse(parseJsonBody(response, this.host));
     const blob = manifest && "config" in manifest && (await this.get(repository, `blobs/${manifest.config.digest}`));
-    if (!blob) return {};
-    const { Env } = imageConfigSchema.parse(parseJsonBody(blob, this.host)).config;
-    return Object.fromEntries((Env ?? []).map((entry) => entry.split(/=(.*)/s, 2)));
+    return blob ? imageConfigSchema.parse(parseJsonBody(blob, this.host)).config : {};
   }
 
   /** Fetches a manifest or a blob; undefined if it does not exist. */

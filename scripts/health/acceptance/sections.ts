@@ -4,12 +4,13 @@
  */
 import { z } from "zod";
 import { hasPair, mayBeEmpty, SECTIONS, type MarketCatalog, type Section } from "../../../contracts/markets";
+import { FRONTEND_PROXY_PREFIX } from "../../../contracts/http";
 import { Duration } from "../../../contracts/units";
 import { parseJsonBody, type HttpResponse } from "../../systems/http";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
 import { checkPageTradingPairs, findPageScriptUrls } from "./page-catalog";
 import type { AcceptanceCheck } from "./result";
-import { FRONTEND_PROXY_PREFIX, sendAppRequest } from "../../systems/app/request";
+import { sendAppRequest } from "../../systems/app/request";
 
 export type ExpectedMarketSectionState = "open" | "closed";
 

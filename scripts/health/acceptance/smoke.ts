@@ -5,6 +5,7 @@
 import { z } from "zod";
 import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
 import { FEEDS, mayBeEmpty, type Feed } from "../../../contracts/markets";
+import { FRONTEND_PROXY_PREFIX } from "../../../contracts/http";
 import { Duration } from "../../../contracts/units";
 import { formatElapsed } from "../../command/format";
 import { parseJsonBody, type HttpResponse } from "../../systems/http";
@@ -13,13 +14,16 @@ import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outco
 import type { WorkerState } from "../../worker/sources";
 import type { CutoverSide } from "../../systems/sides";
 import { formatTruncatedList, type AcceptanceCheck } from "./result";
-import { FRONTEND_PROXY_PREFIX, sendAppRequest } from "../../systems/app/request";
+import { sendAppRequest } from "../../systems/app/request";
 
 /**
  * Response timeout, equal to the gateway's timeout for ordinary API calls. It is long because reads go to Convex, which
  * may be busy.
  */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
+
+/** How often a feed is read while a new row is awaited. */
+const NEW_ROW_READS = 5;
 
 export interface SmokeOptions {
   readonly side: CutoverSide;
@@ -38,7 +42,7 @@ export interface SmokeOptions {
   readonly maxSilence: Readonly<Record<Feed, Duration>>;
   /** Candle interval to query: the shortest that is ingested. */
   readonly interval: string;
-  /** Time to wait before querying a feed again. A new row must arrive within this time. */
+  /** A new row must arrive within this time. */
   readonly apart: Duration;
   /** Returns whether a worker is known to be running, which decides whether missing rows are a failure. */
   readonly workerRuns: () => Promise<boolean>;
@@ -330,7 +334,7 @@ function checkHtmlPage({ status, headers, text }: HttpResponse): CheckOutcome {
 /**
  * Returns the time of the newest row in a pair's feed, or undefined if there is none within the feed's `maxSilence`.
  */
-export async function newestRowTime(
+async function newestRowTime(
   { data, maxSilence, interval }: Pick<SmokeOptions, "data" | "maxSilence" | "interval">,
   pair: string,
   feed: Feed,
@@ -341,8 +345,22 @@ export async function newestRowTime(
   return (await data.times(feed, pair, from)).at(-1);
 }
 
+/** Returns `newestRowTime` for each feed, in one query if the store can. A query to Postgres opens an SSH connection. */
+export async function readNewestRowTimes(
+  options: Pick<SmokeOptions, "data" | "maxSilence" | "interval">,
+  pair: string,
+  feeds: readonly Feed[],
+): Promise<(number | undefined)[]> {
+  const { data, maxSilence, interval } = options;
+  const windows = feeds.map((feed) => ({ feed, maxAgeMs: maxRowAgeMs(maxSilence, feed) }));
+  const times = await data.newestTimes?.(pair, interval, windows);
+  if (times) return times;
+  const now = await data.now();
+  return Promise.all(feeds.map((feed) => newestRowTime(options, pair, feed, now)));
+}
+
 /** Returns the age up to which a row counts as fresh. */
-export function maxRowAgeMs(maxSilence: SmokeOptions["maxSilence"], feed: Feed): number {
+function maxRowAgeMs(maxSilence: SmokeOptions["maxSilence"], feed: Feed): number {
   // A candle is written while it is open but carries its opening time, so look back one more minute.
   return maxSilence[feed].milliseconds + (feed === "candles" ? Duration.minutes(1).milliseconds : 0);
 }
@@ -372,17 +390,13 @@ async function checkFeedsAreFresh(options: SmokeOptions, signal: AbortSignal): P
 async function checkNewRowsArrive(options: SmokeOptions, signal: AbortSignal): Promise<CheckOutcome> {
   const pair = options.pairs.find((one) => !mayBeEmpty(one)) ?? options.pairs[0];
   const look = async (): Promise<number> =>
-    Math.max(
-      0,
-      ...(await Promise.all(
-        (["orderbook", "ticker"] as const).map(
-          async (feed) => (await newestRowTime(options, pair, feed, await options.data.now())) ?? 0,
-        ),
-      )),
-    );
+    Math.max(...(await readNewestRowTimes(options, pair, ["orderbook", "ticker"])).map((time) => time ?? 0));
   const before = await look();
-  await options.wait(options.apart, signal);
-  const after = await look();
+  let after = before;
+  for (let read = 0; read < NEW_ROW_READS && after <= before; read++) {
+    await options.wait(Duration.ms(Math.ceil(options.apart.milliseconds / NEW_ROW_READS)), signal);
+    after = await look();
+  }
   if (after > before) return pass(`${pair} has rows that are ${formatElapsed(after - before)} newer`);
   return (await options.workerRuns())
     ? fail(

@@ -10,7 +10,7 @@ import type { MarketDataReader } from "../../data/backfill/market-data";
 import { renewalCommand } from "../../keys/rotation/certificates";
 import { readCertificateExpiry } from "../../systems/certificate";
 import type { NomadClient } from "../../systems/nomad/client";
-import { LIVE_FEEDS, maxRowAgeMs, newestRowTime } from "../acceptance/smoke";
+import { LIVE_FEEDS, readNewestRowTimes } from "../acceptance/smoke";
 import { MIN_CA_LIFETIME } from "../doctor/thresholds";
 import type { CommandHints } from "../../systems/connection";
 import type { DataFreshness, ExpiringItem, StatusProblem } from "./report";
@@ -50,12 +50,7 @@ export async function measureFeedAges(
   const pair = pairs.find((one) => !mayBeEmpty(one)) ?? pairs[0];
   const { maxSilence, intervals } = env.coverage;
   const [interval] = intervals;
-  const readSeparately = async (): Promise<(number | undefined)[]> => {
-    const now = await data.now();
-    return Promise.all(LIVE_FEEDS.map((feed) => newestRowTime({ data, maxSilence, interval }, pair, feed, now)));
-  };
-  const windows = LIVE_FEEDS.map((feed) => ({ feed, maxAgeMs: maxRowAgeMs(maxSilence, feed) }));
-  const rows = (await data.newestTimes?.(pair, interval, windows)) ?? (await readSeparately());
+  const rows = await readNewestRowTimes({ data, maxSilence, interval }, pair, LIVE_FEEDS);
   return LIVE_FEEDS.map((feed, index) => ({
     what: `${feed} of ${pair}`,
     since: rows[index] === undefined ? undefined : new Date(rows[index]),

@@ -5,6 +5,7 @@ import { formatTable } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
 import {
   abbreviateCommit,
+  findServingRelease,
   formatRelease,
   formatResumeHint,
   openReleaseHistory,
@@ -71,10 +72,13 @@ export function assessRelease(
 ): ReleaseStatus {
   const { pending, releases = [] } = history ?? {};
   const recorded = [...releases, ...(pending ? [pending] : [])];
+  // Releases share unchanged images. The last candidate wins, so such an image has the commit of the serving release.
+  const current = [pending, history && findServingRelease(history)].flatMap((release) => release?.images ?? []);
+  const candidates = [...releases.map(({ images }) => images), lock ?? UNPINNED_IMAGES, ...current];
   const running = new Map<string | null, Set<string>>();
   for (const { job, role, allocations } of jobs)
     for (const { digest } of allocations) {
-      const image = [...recorded.map(({ images }) => images), lock ?? UNPINNED_IMAGES].findLast(
+      const image = candidates.findLast(
         (images) => images[role].digest === digest && parseTagCommit(images[role].source),
       )?.[role];
       const commit = parseTagCommit(image?.source ?? null);

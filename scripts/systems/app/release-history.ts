@@ -17,7 +17,7 @@ const releaseSchema = z.object({
   id: z.number().int(),
   /** "deploy" marks images that were found running, without a release that deployed them. */
   kind: z.enum(["release", "rollback", "deploy"]),
-  /** The commit from which the images were built; null if it is unknown. */
+  /** The released commit; null if it is unknown. */
   commit: commitSchema.nullable(),
   subject: z.string(),
   images: z.object({ backend: imageSchema, frontend: imageSchema, rlService: imageSchema }),
@@ -112,17 +112,14 @@ export function hasSameImages(a: AppDigests, b: AppDigests): boolean {
   return APP_IMAGE_ROLES.every((role) => a[role].digest === b[role].digest);
 }
 
-/**
- * Returns the tag of a release's image. The app's own CI uses the bare commit. The image's id keeps two builds of one
- * commit apart, which differ if the pairs or the build cache do.
- */
-export function formatReleaseTag(commit: string, imageId: string): string {
-  return `gvfx-${commit}-${imageId.replace("sha256:", "").slice(0, 12)}`;
+/** Returns the `source` of a released image: its tag, and the release's commit, which may be later than its build. */
+export function formatImageSource(tag: string | undefined, commit: string): string {
+  return tag === undefined || tag === commit ? commit : `${tag} ${commit}`;
 }
 
 /**
- * Returns the commit in the tag of a release, of `gvfx images push` or of the app's CI; null for any other tag.
- * @param source a lock entry's `source`, whose last word is the tag
+ * Returns the commit that a lock entry's `source` names, or null. Its last word is the commit, or the tag
+ * `gvfx-<commit>-<image id>` that release 67f78c0f wrote.
  */
 export function parseTagCommit(source: string | null): string | null {
   const [, released, pushed] = /(?:^| )(?:gvfx-([0-9a-f]{40})-[0-9a-f]{12}|([0-9a-f]{40}))$/.exec(source ?? "") ?? [];

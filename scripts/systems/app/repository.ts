@@ -5,6 +5,7 @@ import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
+import { isolateGit } from "../../../images/git.cjs";
 import type { ProcessEnvVariables } from "../../command/io";
 import { parseJson } from "../../command/json";
 
@@ -12,17 +13,19 @@ export const CONVEX_CONFIG_FILE = "convex.json";
 /** Default folder of the Convex functions, used unless convex.json names another. */
 export const DEFAULT_FUNCTIONS_FOLDER = "convex/";
 
+/** What a deploy takes from the repository besides the functions, which may import from the workspace's packages. */
+export const FUNCTION_SUPPORT_PATHS = [CONVEX_CONFIG_FILE, "packages", "tsconfig.base.json"];
+
 /** Runs git, and returns its trimmed output. */
 export type GitRunner = (args: readonly string[]) => Promise<string>;
 
 export function createGitRunner(variables: ProcessEnvVariables, signal: AbortSignal | undefined): GitRunner {
   return async (args) => {
     try {
-      // Disable git's password prompt, since the command runs non-interactively.
       const { stdout } = await promisify(execFile)("git", [...args], {
         signal,
-        maxBuffer: 2 ** 24,
-        env: { ...variables, GIT_TERMINAL_PROMPT: "0" } as NodeJS.ProcessEnv,
+        maxBuffer: 2 ** 27,
+        env: isolateGit(variables),
       });
       return stdout.trim();
     } catch (error) {
@@ -42,7 +45,7 @@ export function createGitRunner(variables: ProcessEnvVariables, signal: AbortSig
 
 const convexConfigSchema = z.object({ functions: z.string().optional() });
 
-/** Returns the repository paths that a Convex deploy needs: the functions folder and, if present, convex.json. */
+/** Returns the repository paths that a Convex deploy needs. */
 export async function listDeployPaths(git: GitRunner, repository: string, revision: string): Promise<string[]> {
   const at = (path: string): Promise<string> =>
     git(["-C", repository, "ls-tree", "--name-only", revision, "--", path.replace(/\/$/, "")]);
@@ -60,10 +63,10 @@ export async function listDeployPaths(git: GitRunner, repository: string, revisi
       { revision },
       `the commit ${revision} has no folder ${functions} with Convex functions: it is not a commit of the app`,
     );
-  return [functions, ...(settings === undefined ? [] : [CONVEX_CONFIG_FILE])];
+  return [functions, ...(await Promise.all(FUNCTION_SUPPORT_PATHS.map(at))).filter(Boolean)];
 }
 
-/** Replaces the folder `to` with the commit's functions and convex.json. */
+/** Replaces the folder `to` with the commit's functions, and what they need. */
 export async function extractFunctions(
   git: GitRunner,
   repository: string,

@@ -3,9 +3,6 @@ import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
 import { request, type HttpResponse, type RequestOptions } from "../http";
 import type { CutoverSide } from "../sides";
 
-/** The frontend proxies paths below this prefix to the API, and adds the token. */
-export const FRONTEND_PROXY_PREFIX = "/api/backend";
-
 interface AppRequest extends Omit<RequestOptions, "body"> {
   /** The app's API_TOKEN, sent as a Bearer token. @default none */
   readonly token?: string;

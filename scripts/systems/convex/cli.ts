@@ -9,6 +9,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { readText } from "../../../contracts/text-file";
 import type { ProcessEnvVariables } from "../../command/io";
+import { FUNCTION_SUPPORT_PATHS } from "../app/repository";
 import type { ConvexAdminAccess } from "./access";
 
 /** The Convex CLI version, pinned in package.json, that this code was written for and tested with. */
@@ -78,6 +79,8 @@ export interface ConvexCli {
    * refuses without a terminal
    */
   deploy(folder: string, options?: { readonly changeLargeIndexes: boolean }): Promise<void>;
+  /** Bundles the functions, and returns the request that would deploy them. It contains the admin key. */
+  bundle(folder: string): Promise<Record<string, unknown>>;
   /** Sets the given variables with `convex env set --force`, leaving all others unchanged. */
   setEnvironment(values: Readonly<Record<string, string>>): Promise<void>;
   /** Runs `convex env remove`. A missing variable is not an error. */
@@ -106,6 +109,12 @@ export function createConvexCli(access: ConvexAdminAccess, io: CliDependencies):
         await copyFunctions(folder, project);
         const indexes = options?.changeLargeIndexes ? ["--skip-large-indexes-check"] : [];
         await run(["deploy", "--typecheck", "disable", "-y", ...indexes], project);
+      }),
+    bundle: (folder) =>
+      withTemporaryProject(io, async (project) => {
+        await copyFunctions(folder, project);
+        await run(["deploy", "--typecheck", "disable", "-y", "--write-push-request", "push"], project);
+        return JSON.parse(readText(join(project.folder, "push.json"))) as Record<string, unknown>;
       }),
     setEnvironment: (values) =>
       withTemporaryProject(io, async (project) => {
@@ -174,7 +183,8 @@ async function copyFunctions(source: string, { folder }: TemporaryProject): Prom
   if (!existsSync(join(source, functions)))
     throw new CliFailure(`${source} has no folder ${functions} with Convex functions; name the app's checkout`);
   await cp(join(source, functions), join(folder, functions), { recursive: true });
-  if (existsSync(settings)) await cp(settings, join(folder, "convex.json"));
+  for (const path of FUNCTION_SUPPORT_PATHS.filter((name) => existsSync(join(source, name))))
+    await cp(join(source, path), join(folder, path), { recursive: true });
   const modules = join(source, "node_modules");
   if (!existsSync(modules)) return;
   // Resolve the functions' other imports from the app's node_modules.
@@ -220,7 +230,10 @@ async function runCli(
     signal?.addEventListener("abort", stop, { once: true });
     const recentLines: string[] = [];
     const relay = (line: string): void => {
-      const redacted = line.replaceAll(key, "<admin key>").trim();
+      const redacted = line
+        .replaceAll(key, "<admin key>")
+        .replace(/, see progress here: \S+/, "")
+        .trim();
       if (redacted === "" || redacted === recentLines.at(-1) || SUPPRESSED_LINE_PATTERN.test(redacted)) return;
       recentLines.push(redacted);
       if (recentLines.length > MAX_RECENT_LINES) recentLines.shift();

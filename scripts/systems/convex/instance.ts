@@ -177,6 +177,15 @@ export class ConvexInstance extends ConvexApi {
     return (await request(url, { method: "POST", body: "{}", signal: this.options.signal })).status !== 404;
   }
 
+  /** Returns the indexes, as "table.name", that a push would add and remove. Changes nothing. */
+  async evaluatePush(push: Readonly<Record<string, unknown>>): Promise<{ added: string[]; removed: string[] }> {
+    const { schemaChange } = (await this.admin("/api/deploy2/evaluate_push", push)) as {
+      schemaChange: { indexDiffs: Record<"", Record<"added_indexes" | "removed_indexes", { name: string }[]>> };
+    };
+    const { added_indexes: added, removed_indexes: removed } = schemaChange.indexDiffs[""];
+    return { added: added.map(({ name }) => name), removed: removed.map(({ name }) => name) };
+  }
+
   /** Starts an export with stored files, without waiting for it. @throws ConvexFailure if another one is active */
   async requestExport(): Promise<void> {
     await this.admin("/api/export/request/zip?includeStorage=true", undefined);

@@ -55,6 +55,10 @@ const NOT_APPLIED_ERROR_PATTERN = /no cluster leader|no path to region|connectio
 const NO_LEADER_ERROR_PATTERN =
   /no cluster leader|no path to region|leadership|connection refused|i\/o timeout|rpc error: (EOF|stream closed|session shutdown)/i;
 
+const evaluationSchema = z.object({
+  Status: z.string(),
+  FailedTGAllocs: z.record(z.string(), z.object({ NodesExhausted: z.number() })).nullish(),
+});
 const runsSchema = z.array(z.object({ ID: z.string(), Status: z.string() })).nullable();
 
 export class NomadApi {
@@ -82,6 +86,20 @@ export class NomadApi {
   async latestDeployment(job: string): Promise<NomadDeploymentResponse | undefined> {
     const found = await this.read(`/v1/job/${job}/deployment`, `Nomad's deployment of ${job}`);
     return found ? deploymentSchema.parse(found) : undefined;
+  }
+
+  /** @returns the ID of the job's evaluation */
+  async registerJob(job: { readonly ID: string }): Promise<string> {
+    const response = await this.send("/v1/jobs", { method: "PUT", body: { Job: job } });
+    return z.object({ EvalID: z.string() }).parse(parseBody(response, `the registration of ${job.ID}`)).EvalID;
+  }
+
+  async evaluation(id: string): Promise<z.output<typeof evaluationSchema>> {
+    return evaluationSchema.parse(await this.read(`/v1/evaluation/${id}`, "Nomad's evaluation"));
+  }
+
+  async purgeJob(job: string): Promise<void> {
+    parseBody(await this.send(`/v1/job/${job}?purge=true`, { method: "DELETE" }), `the removal of ${job}`);
   }
 
   /** Returns the IDs of a periodic job's unfinished runs. @param name the job's name in error messages */

@@ -35,18 +35,24 @@ const timeOf = ({ Time }: TaskEvent): number => Time / 1e6;
  * @param since ignore failures before this time
  */
 export function findFailingTasks(allocations: readonly AllocationListEntry[], now: number, since = 0): FailingTask[] {
-  const failures = allocations
-    .flatMap((allocation) =>
-      Object.keys(allocation.TaskStates ?? {}).flatMap((task) => listFailures(allocation, task, allocations, now)),
-    )
-    .filter(({ at }) => at >= Math.max(since, now - LOOP_WINDOW.milliseconds))
-    .sort((a, b) => a.at - b.at);
+  const failures = listJobFailures(allocations, now).filter(
+    ({ at }) => at >= Math.max(since, now - LOOP_WINDOW.milliseconds),
+  );
   // Count across allocations, because a rescheduled task begins with no events.
   const keyOf = ({ kind, version, task }: Failure): string => `${kind} ${version} ${task}`;
   const isRepeated = (failure: Failure): boolean =>
     failures.some((other) => other !== failure && keyOf(other) === keyOf(failure));
   const failing = failures.filter((failure) => failure.unresolved && (failure.kind === "start" || isRepeated(failure)));
   return [...new Map(failing.map((failure) => [keyOf(failure), failure])).values()];
+}
+
+/** Returns every crash and failed start in the events of one job's allocations, oldest first. */
+export function listJobFailures(allocations: readonly AllocationListEntry[], now: number): Failure[] {
+  return allocations
+    .flatMap((allocation) =>
+      Object.keys(allocation.TaskStates ?? {}).flatMap((task) => listFailures(allocation, task, allocations, now)),
+    )
+    .sort((a, b) => a.at - b.at);
 }
 
 function listFailures(

@@ -1,0 +1,66 @@
+/** The review of a release's functions, with the real Convex CLI and the double of Convex. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { AppSource } from "../../scripts/release/app-source";
+import { reviewFunctions } from "../../scripts/release/function-review";
+import { createGitRunner } from "../../scripts/systems/app/repository";
+import { createConvexCli } from "../../scripts/systems/convex/cli";
+import { ConvexInstance } from "../../scripts/systems/convex/instance";
+import { DoubleProcess, HAS_BUN } from "../data/convex/double-process";
+import { describeUnless } from "../systems/terraform/terraform";
+import { AppRepository, GIT_VARIABLES } from "./app-repository";
+
+const schema = (index: string) => `import { defineSchema, defineTable } from "convex/server";
+import { v } from "convex/values";
+export default defineSchema({
+  large: defineTable(v.any()).index("${index}", ["${index}"]),
+  small: defineTable(v.any()).index("${index}", ["${index}"]),
+});`;
+
+describeUnless(HAS_BUN ? undefined : "Bun is not installed", "the review of Convex functions", () => {
+  let double: DoubleProcess;
+  let app: AppRepository;
+  let store: string;
+  const cli = () => createConvexCli(double.access("nomad"), { variables: process.env });
+  async function commit(files: Record<string, string>) {
+    const git = createGitRunner(GIT_VARIABLES, undefined);
+    const source = new AppSource({ checkout: app.folder, store, dataMoveFolder: undefined, git });
+    const id = app.commit("Change", files);
+    await source.fetchFunctions(id);
+    return source.functionsFolder(id);
+  }
+  function review(folder: string) {
+    const convex = new ConvexInstance(double.access("nomad"));
+    convex.count = async (table) => (table === "large" ? 100_000 : 99_999);
+    return reviewFunctions(cli(), convex, folder);
+  }
+
+  beforeAll(async () => {
+    [app, store] = [new AppRepository(), mkdtempSync(join(tmpdir(), "gvfx-releases-"))];
+    double = await new DoubleProcess("release").start();
+  });
+  afterAll(async () => {
+    await double.close();
+    for (const folder of [app.folder, store]) rmSync(folder, { recursive: true });
+  });
+
+  test("names the large indexes that would be deleted or built, and changes nothing", async () => {
+    const deployed = await commit({
+      "convex/schema.ts": schema("pair"),
+      "convex/data.ts": 'export { limit } from "../packages/shared/src/limit";',
+      "packages/shared/src/limit.ts": "export const limit = 1;",
+    });
+    await cli().deploy(deployed);
+    expect(await review(await commit({ "convex/schema.ts": schema("time") }))).toEqual([
+      expect.stringContaining("deletes the index large.pair (100,000 documents)"),
+      expect.stringContaining("builds the index large.time"),
+    ]);
+    expect(await review(deployed)).toEqual([]);
+  }, 120_000);
+
+  test("refuses functions that do not bundle, and names the import", async () => {
+    const folder = await commit({ "convex/data.ts": 'export { limit } from "../backend/limit";' });
+    await expect(review(folder)).rejects.toThrow(/cannot be deployed.*\.\.\/backend\/limit/);
+  }, 120_000);
+});

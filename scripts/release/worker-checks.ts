@@ -1,0 +1,75 @@
+/** The evidence that a release's worker works. It serves no requests, and is healthy to Nomad as soon as it starts. */
+import { mayBeEmpty, type Feed } from "../../contracts/markets";
+import { Duration } from "../../contracts/units";
+import { pluralize } from "../command/format";
+import { fail, inconclusive, pass, type CheckOutcome } from "../command/outcome";
+import { LIVE_FEEDS, readNewestRowTimes, type SmokeOptions } from "../health/acceptance/smoke";
+import { listJobFailures } from "../systems/nomad/failing-tasks";
+import type { AllocationListEntry } from "../systems/nomad/schemas";
+
+export const WORKER_STABLE = "worker-stable";
+export const WORKER_WRITES = "worker-writes";
+
+/** The feeds that need the worker's REST cycle, which runs under the app's ingest lock. */
+const POLLED_FEEDS: readonly Feed[] = ["open_interest", "mark_index"];
+const BASELINE_WINDOW = Duration.minutes(15);
+const LOG_HINT = "gvfx logs gvfx-worker --since 15m";
+const LOCK_HINT = "wait until the lock expires";
+
+/** Whether a check did not pass only because of the app's ingest lock. */
+export function isHeldByIngestLock({ outcome }: { readonly outcome: CheckOutcome }): boolean {
+  return outcome.verdict === "inconclusive" && outcome.mend === LOCK_HINT;
+}
+
+/**
+ * Checks that the newest version of the worker has not crashed.
+ * @param since when the release's deploy began, in epoch milliseconds. Without it, only a recent crash loop fails, so
+ * that a single crash before a release does not excuse a loop after it
+ */
+export function checkWorkerStable(
+  allocations: readonly AllocationListEntry[],
+  now: number,
+  since?: number,
+): CheckOutcome {
+  const version = Math.max(...allocations.map(({ JobVersion }) => JobVersion));
+  const crashes = listJobFailures(allocations, now).filter(
+    (crash) =>
+      crash.kind === "crash" && crash.version === version && crash.at >= (since ?? now - BASELINE_WINDOW.milliseconds),
+  );
+  if (crashes.length < (since === undefined ? 2 : 1)) return pass("no crash");
+  return fail(`the worker crashed ${pluralize(crashes.length, "time")} (${crashes.at(-1)!.cause})`, LOG_HINT);
+}
+
+/** Returns when the running worker's task last started, in epoch milliseconds; Infinity if none runs. */
+export function findWorkerStart(allocations: readonly AllocationListEntry[]): number {
+  const running = allocations.find((it) => it.DesiredStatus === "run" && it.ClientStatus === "running");
+  const started = running?.TaskStates?.worker?.Events?.findLast(({ Type }) => Type === "Started");
+  return started ? started.Time / 1e6 : Infinity;
+}
+
+/**
+ * Checks that each feed has a row from after `started`, for any pair.
+ * @param polls whether the worker's REST cycle is due within the release's watch
+ * @returns inconclusive if only the lock of an earlier worker holds rows back, which a rollback would not change
+ */
+export async function checkWorkerWrites(
+  options: Pick<SmokeOptions, "data" | "maxSilence" | "interval" | "pairs">,
+  started: number,
+  polls: boolean,
+): Promise<CheckOutcome> {
+  const feeds = LIVE_FEEDS.filter((feed) => polls || !POLLED_FEEDS.includes(feed));
+  let silent = feeds;
+  for (const pair of options.pairs.filter((one) => !mayBeEmpty(one))) {
+    const times = await readNewestRowTimes(options, pair, silent);
+    silent = silent.filter((_, at) => (times[at] ?? 0) <= started);
+    if (silent.length === 0) return pass(`${feeds.length} feeds`);
+  }
+  const detail = `no row of ${silent.join(", ")} since it started`;
+  const [lock] = silent.every((feed) => POLLED_FEEDS.includes(feed)) ? await options.data.lockRuns() : [];
+  return lock && !lock.finished && (lock.startedAt < started || lock.trigger === "manual")
+    ? inconclusive(
+        `${detail}: an earlier worker or a backfill holds the app's ingest lock, for up to INGESTION_RUN_TIMEOUT_MIN`,
+        LOCK_HINT,
+      )
+    : fail(detail, LOG_HINT);
+}
