@@ -1,4 +1,5 @@
 /** Prints the progress and the problems of Nomad deployments while Terraform waits for them to finish. */
+import { setMaxListeners } from "node:events";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Connection } from "../systems/connection";
 import type { NomadApi } from "../systems/nomad/api";
@@ -38,6 +39,8 @@ export function followDeployments(
   const began = Date.now();
   const stopping = new AbortController();
   const { signal } = stopping;
+  // Each job adds two listeners, and Node warns from the eleventh.
+  setMaxListeners(0, signal);
   const progress = new Map<string, string>();
   const reported = new Set<string>();
 
