@@ -3,7 +3,7 @@ import {
   checkWorkerStable,
   checkWorkerWrites,
   findWorkerStart,
-  isHeldByIngestLock,
+  listChecksHeldByLock,
 } from "../../scripts/release/worker-checks";
 import { environment } from "../jobs/worked-example";
 
@@ -53,5 +53,8 @@ test.each([
   } as never;
   const { maxSilence } = environment.coverage;
   const outcome = await checkWorkerWrites({ data, maxSilence, interval: "1m", pairs: ["QUIET", "BUSY"] }, 100, polls);
-  expect([outcome.verdict, isHeldByIngestLock({ outcome })]).toEqual([verdict, verdict === "inconclusive"]);
+  expect([outcome.verdict, listChecksHeldByLock([{ outcome }]).includes("fresh")]).toEqual([
+    verdict,
+    verdict === "inconclusive",
+  ]);
 });

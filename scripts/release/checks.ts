@@ -21,7 +21,7 @@ import {
   checkWorkerStable,
   checkWorkerWrites,
   findWorkerStart,
-  isHeldByIngestLock,
+  listChecksHeldByLock,
   WORKER_STABLE,
   WORKER_WRITES,
 } from "./worker-checks";
@@ -144,7 +144,7 @@ export function waitForSmokeChecks(
   const isFinal = (checks: readonly CheckResult[]): boolean =>
     checks.some(({ id, outcome }) => id === "one-worker" && outcome.verdict === "fail") ||
     checks.every(
-      (check) => check.outcome.verdict === "pass" || failing.includes(check.id) || isHeldByIngestLock(check),
+      ({ id, outcome }) => outcome.verdict === "pass" || [...failing, ...listChecksHeldByLock(checks)].includes(id),
     );
   return pollUntil(runOnce, isFinal, {
     ...polling,

@@ -27,7 +27,7 @@ import {
   type Author,
   type PendingRelease,
 } from "./history";
-import { isHeldByIngestLock } from "./worker-checks";
+import { listChecksHeldByLock } from "./worker-checks";
 import type { AppCommit, ReleaseWorld, Report } from "./world";
 
 /** Length at which the reason for a rollback is cut in the history. */
@@ -180,7 +180,9 @@ export class ReleaseProcedure {
     });
     const failing = await this.smoke(baseline, "release");
     const failedBefore = ({ id }: CheckResult): boolean => baseline.failingChecks.includes(id);
-    const regressions = failing.filter((check) => !failedBefore(check) && !isHeldByIngestLock(check));
+    const regressions = failing.filter(
+      (check) => !failedBefore(check) && !listChecksHeldByLock(failing).includes(check.id),
+    );
     if (regressions.length > 0) throw new Error(`smoke checks failed: ${regressions.map(formatCheck).join("; ")}`);
     return [
       ...warnings,

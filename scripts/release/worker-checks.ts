@@ -16,9 +16,10 @@ const BASELINE_WINDOW = Duration.minutes(15);
 const LOG_HINT = "gvfx logs gvfx-worker --since 15m";
 const LOCK_HINT = "wait until the lock expires";
 
-/** Whether a check did not pass only because of the app's ingest lock. */
-export function isHeldByIngestLock({ outcome }: { readonly outcome: CheckOutcome }): boolean {
-  return outcome.verdict === "inconclusive" && outcome.mend === LOCK_HINT;
+/** Returns the ids of the checks that cannot pass while the app's ingest lock holds the polled feeds back. */
+export function listChecksHeldByLock(checks: readonly { readonly outcome: CheckOutcome }[]): string[] {
+  const isHeld = checks.some(({ outcome }) => outcome.verdict === "inconclusive" && outcome.mend === LOCK_HINT);
+  return isHeld ? [WORKER_WRITES, "fresh"] : [];
 }
 
 /**
