@@ -154,20 +154,21 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
       expect(Number(/Pull the images onto the nodes \(([\d.]+) s/.exec(output)![1])).toBeGreaterThan(deadline);
       expect((await page!).filter((response) => response.status >= 500)).toHaveLength(6);
       expect(status).toBe(0);
-      released = await observe();
     },
   );
 
   check("idle: a worker that crashes every minute is rolled back", 20, async () => {
+    const before = await observe();
     git("reset", "--quiet", "--hard", original.commits[0]);
     appendFileSync(join(app, "backend/src/jobs/worker.ts"), "setTimeout(() => process.exit(1), 58_000);\n");
     commit("Crash the worker");
     const { status, output } = await runLogged(release());
     expect([status, output]).toEqual([1, expect.stringContaining("rolled back: the worker crashed")]);
-    expect(await observe()).toEqual(released);
+    expect(await observe()).toEqual(before);
   });
 
   check("idle: so is a bad release that replaces an unfinished bad one", 30, async () => {
+    const before = await observe();
     git("reset", "--quiet", "--hard", original.commits[0]);
     failRequests(FAILS_HALF);
     commit("Fail half of the requests");
@@ -178,7 +179,7 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
     commit("Fix nothing");
     const { status, output } = await runLogged(release());
     expect([status, output]).toEqual([1, expect.stringMatching(/rolled back: \d+ of \d+ requests to api failed/)]);
-    expect(await observe()).toEqual(released);
+    expect(await observe()).toEqual(before);
   });
 });
 

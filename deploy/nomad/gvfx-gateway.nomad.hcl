@@ -202,6 +202,7 @@ job "gvfx-gateway" {
             # Never retry a write: a replayed order would trade twice.
             acl safe_method method GET HEAD OPTIONS
             http-request disable-l7-retry unless safe_method
+            http-request disable-l7-retry if { req.hdr(x-gvfx-no-retry) -m found }
             acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.consul:3000
             acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.dc1.consul:3000
             acl listed_origin req.fhdr(origin) -i -m str http://server-1.example-tailnet.ts.net:3000
@@ -230,12 +231,62 @@ job "gvfx-gateway" {
             http-request return status 423 content-type application/json string '{"error":"Trading is halted: this request could open a position. Fix: gvfx trading resume"}' if halted !safe_method opens_position
             http-request return status 423 content-type application/json string '{"error":"Trading is halted: a write needs a path without encoded characters or dots."}' if halted !safe_method !plain_path
             http-request return status 423 content-type application/json string '{"error":"Trading is halted: a write needs a valid Host header."}' if halted !safe_method odd_host
+            http-request set-var-fmt(txn.route) %[method]%[path]
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+sync/+tradingview/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+enrichment/+run/*$
+            acl allowed_write var(txn.route) -m reg ^PUT/+api/+backend/+agent/+config/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+agent/+disable/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+agents/+[^/]+/+start/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+agents/+[^/]+/+pause/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+agents/+[^/]+/+resume/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+agents/+[^/]+/+stop/*$
+            acl allowed_write var(txn.route) -m reg ^PATCH/+api/+backend/+agents/+[^/]+/+config/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+agents/+[^/]+/+learning-updates/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+agents/+[^/]+/+versions/+[^/]+/+promote/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+agents/+[^/]+/+versions/+[^/]+/+rollback/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+agents/+[^/]+/+evaluations/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+agents/+[^/]+/+evaluations/+confirm-heal/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+agents/+[^/]+/+training/*$
+            acl allowed_write var(txn.route) -m reg ^PATCH/+api/+backend/+agents/+[^/]+/+drift-alerts/+[^/]+/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+agents/+[^/]+/+drift-alerts/+resolve-open/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+agents/+[^/]+/+kill-switch/*$
+            acl allowed_write var(txn.route) -m reg ^PATCH/+api/+backend/+agents/+[^/]+/+promotion-gates/*$
+            acl allowed_write var(txn.route) -m reg ^PATCH/+api/+backend/+agents/+[^/]+/+source-policies/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+risk-limits/*$
+            acl allowed_write var(txn.route) -m reg ^PATCH/+api/+backend/+risk-limits/+[^/]+/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+trades/+[^/]+/+cancel/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+trades/+[^/]+/+close/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+telegram/+sources/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+telegram/+ingest/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+ingestion/+tradingview/+sync/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+ingestion/+telegram/+ingest/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+ingestion/+bingx/+backfill/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+ingestion/+bingx/+refresh/*$
+            acl allowed_write var(txn.route) -m reg ^PUT/+api/+backend/+ops/+ingestion/+config/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+ops/+ingestion/+[^/]+/+run/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+ops/+ingestion/+[^/]+/+backfill/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+ops/+ingestion/+[^/]+/+pause/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+ops/+ingestion/+[^/]+/+resume/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+ops/+trading/+reconcile/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+ops/+learning/+run/*$
+            acl allowed_write var(txn.route) -m reg ^PUT/+api/+backend/+idea-reviews/+[^/]+/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+idea-notes/+[^/]+/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+news/+ingest/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+idea-ocr/+run/*$
+            acl allowed_write var(txn.route) -m reg ^PUT/+api/+backend/+source-policies/*$
+            acl allowed_write var(txn.route) -m reg ^PATCH/+api/+backend/+data-sources/+config/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+data-sources/+backfill/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+bingx/+market-data/+backfill/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+bingx/+market-data/+refresh/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+feature-sets/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+api/+backend/+instrument-mappings/*$
+            http-request return status 423 content-type application/json string '{"error":"Trading is halted: this route is unknown, and might open a position. Fix: add it to contracts/http-writes.ts"}' if halted !safe_method !allowed_write
             # A page loaded before the halt would save the kill switch as off.
             acl saves_config path -i -m reg /+agent/+config/*$
             http-request wait-for-body time 5s if halted !safe_method saves_config
             acl clears_kill_switch req.body -m reg 'kill_switch"[[:space:]]*:[[:space:]]*false'
             http-request return status 423 content-type application/json string '{"error":"Trading is halted: this request would turn the kill switch off. Fix: reload the page, or run gvfx trading resume"}' if halted !safe_method saves_config clears_kill_switch
-            http-request track-sc0 int(0) table orders_in_flight if !safe_method opens_position || !safe_method !plain_path || !safe_method odd_host
+            http-request track-sc0 int(0) table orders_in_flight if !safe_method opens_position || !safe_method !allowed_write || !safe_method !plain_path || !safe_method odd_host
             http-request set-var(txn.traffic) str(traffic),map(/local/switches.map,legacy)
             # A read may select its side by header, to test that side before the switch. Writes follow the traffic switch.
             acl names_side req.hdr(x-gvfx-side) -m str nomad legacy
@@ -279,6 +330,7 @@ job "gvfx-gateway" {
             # Never retry a write: a replayed order would trade twice.
             acl safe_method method GET HEAD OPTIONS
             http-request disable-l7-retry unless safe_method
+            http-request disable-l7-retry if { req.hdr(x-gvfx-no-retry) -m found }
             acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.consul:3000
             acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.dc1.consul:3000
             acl listed_origin req.fhdr(origin) -i -m str http://server-1.example-tailnet.ts.net:3000
@@ -307,12 +359,62 @@ job "gvfx-gateway" {
             http-request return status 423 content-type application/json string '{"error":"Trading is halted: this request could open a position. Fix: gvfx trading resume"}' if halted !safe_method opens_position
             http-request return status 423 content-type application/json string '{"error":"Trading is halted: a write needs a path without encoded characters or dots."}' if halted !safe_method !plain_path
             http-request return status 423 content-type application/json string '{"error":"Trading is halted: a write needs a valid Host header."}' if halted !safe_method odd_host
+            http-request set-var-fmt(txn.route) %[method]%[path]
+            acl allowed_write var(txn.route) -m reg ^POST/+sync/+tradingview/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+enrichment/+run/*$
+            acl allowed_write var(txn.route) -m reg ^PUT/+agent/+config/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+agent/+disable/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+agents/+[^/]+/+start/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+agents/+[^/]+/+pause/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+agents/+[^/]+/+resume/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+agents/+[^/]+/+stop/*$
+            acl allowed_write var(txn.route) -m reg ^PATCH/+agents/+[^/]+/+config/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+agents/+[^/]+/+learning-updates/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+agents/+[^/]+/+versions/+[^/]+/+promote/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+agents/+[^/]+/+versions/+[^/]+/+rollback/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+agents/+[^/]+/+evaluations/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+agents/+[^/]+/+evaluations/+confirm-heal/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+agents/+[^/]+/+training/*$
+            acl allowed_write var(txn.route) -m reg ^PATCH/+agents/+[^/]+/+drift-alerts/+[^/]+/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+agents/+[^/]+/+drift-alerts/+resolve-open/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+agents/+[^/]+/+kill-switch/*$
+            acl allowed_write var(txn.route) -m reg ^PATCH/+agents/+[^/]+/+promotion-gates/*$
+            acl allowed_write var(txn.route) -m reg ^PATCH/+agents/+[^/]+/+source-policies/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+risk-limits/*$
+            acl allowed_write var(txn.route) -m reg ^PATCH/+risk-limits/+[^/]+/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+trades/+[^/]+/+cancel/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+trades/+[^/]+/+close/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+telegram/+sources/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+telegram/+ingest/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+ingestion/+tradingview/+sync/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+ingestion/+telegram/+ingest/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+ingestion/+bingx/+backfill/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+ingestion/+bingx/+refresh/*$
+            acl allowed_write var(txn.route) -m reg ^PUT/+ops/+ingestion/+config/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+ops/+ingestion/+[^/]+/+run/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+ops/+ingestion/+[^/]+/+backfill/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+ops/+ingestion/+[^/]+/+pause/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+ops/+ingestion/+[^/]+/+resume/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+ops/+trading/+reconcile/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+ops/+learning/+run/*$
+            acl allowed_write var(txn.route) -m reg ^PUT/+idea-reviews/+[^/]+/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+idea-notes/+[^/]+/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+news/+ingest/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+idea-ocr/+run/*$
+            acl allowed_write var(txn.route) -m reg ^PUT/+source-policies/*$
+            acl allowed_write var(txn.route) -m reg ^PATCH/+data-sources/+config/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+data-sources/+backfill/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+bingx/+market-data/+backfill/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+bingx/+market-data/+refresh/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+feature-sets/*$
+            acl allowed_write var(txn.route) -m reg ^POST/+instrument-mappings/*$
+            http-request return status 423 content-type application/json string '{"error":"Trading is halted: this route is unknown, and might open a position. Fix: add it to contracts/http-writes.ts"}' if halted !safe_method !allowed_write
             # A page loaded before the halt would save the kill switch as off.
             acl saves_config path -i -m reg /+agent/+config/*$
             http-request wait-for-body time 5s if halted !safe_method saves_config
             acl clears_kill_switch req.body -m reg 'kill_switch"[[:space:]]*:[[:space:]]*false'
             http-request return status 423 content-type application/json string '{"error":"Trading is halted: this request would turn the kill switch off. Fix: reload the page, or run gvfx trading resume"}' if halted !safe_method saves_config clears_kill_switch
-            http-request track-sc0 int(0) table orders_in_flight if !safe_method opens_position || !safe_method !plain_path || !safe_method odd_host
+            http-request track-sc0 int(0) table orders_in_flight if !safe_method opens_position || !safe_method !allowed_write || !safe_method !plain_path || !safe_method odd_host
             http-request set-var(txn.traffic) str(traffic),map(/local/switches.map,legacy)
             # A read may select its side by header, to test that side before the switch. Writes follow the traffic switch.
             acl names_side req.hdr(x-gvfx-side) -m str nomad legacy
@@ -392,6 +494,7 @@ job "gvfx-gateway" {
             # Never retry a write: a replayed order would trade twice.
             acl safe_method method GET HEAD OPTIONS
             http-request disable-l7-retry unless safe_method
+            http-request disable-l7-retry if { req.hdr(x-gvfx-no-retry) -m found }
             acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.consul:3000
             acl listed_origin req.fhdr(origin) -i -m str http://gvfx-frontend.service.dc1.consul:3000
             acl listed_origin req.fhdr(origin) -i -m str http://server-1.example-tailnet.ts.net:3000
