@@ -50,7 +50,7 @@ function sourceFiles(entry) {
       else if (/\.(ts|mjs|cjs|json|sh|awk|css|html)$/.test(item.name)) files.push(child);
     }
   };
-  for (const source of [...SOURCES, ...(entry === "main.ts" ? SYNTH_SCRIPTS : ["scripts"])]) {
+  for (const source of [...SOURCES, ...(entry === "main.ts" ? SYNTH_SCRIPTS : ["scripts", "images"])]) {
     if (!existsSync(join(root, source))) continue;
     if (/\.[a-z]+$/.test(source)) files.push(source);
     else walk(source);

@@ -25,6 +25,7 @@ for (const entry of [
   "constructs",
   "contracts",
   "environments",
+  "images",
   "runtime",
   "scripts",
   "stacks",

@@ -29,7 +29,9 @@ function add(file: string, behind: string, lines: string): void {
 beforeAll(() => {
   const files = execFileSync("git", ["ls-files", "-co", "--exclude-standard"], { cwd: root, encoding: "utf8" })
     .split("\n")
-    .filter((file) => /^(constructs|contracts|environments|lab|runtime|scripts|stacks|bindings)\/|^[^/]+$/.test(file));
+    .filter((file) =>
+      /^(constructs|contracts|environments|images|lab|runtime|scripts|stacks|bindings)\/|^[^/]+$/.test(file),
+    );
   for (const file of files.filter(Boolean)) {
     try {
       cpSync(join(root, file), join(copy, file));
