@@ -52,7 +52,9 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     agent.call<{ SecretID: string }>("POST", "acl/token", { Type: "client", Policies: [policy] });
 
   beforeAll(async () => {
-    await Promise.all([agent.start(), services.start()]);
+    // raw_exec waits twice for a stopped task, and ends its executor after one reply, which can lose the exit code.
+    // An executor with one thread sends both replies first. Production's Docker driver has no executor.
+    await Promise.all([agent.start({ GOMAXPROCS: "1" }), services.start()]);
     await agent.call("POST", "acl/policy/guardian", {
       Name: "guardian",
       Rules: nomadPolicyText(guardianJobRules("gvfx")),

@@ -38,7 +38,7 @@ export class NomadAgent {
     private readonly persistent = false,
   ) {}
 
-  async start(): Promise<void> {
+  async start(variables: Record<string, string> = {}): Promise<void> {
     const [http, rpc, serf, unused] = await freePorts(4);
     this.address = `http://127.0.0.1:${http}`;
     const config = join(this.folder, "agent.hcl");
@@ -70,7 +70,7 @@ client {
       ],
       {
         stdio: "ignore",
-        env: { PATH: process.env.PATH },
+        env: { PATH: process.env.PATH, ...variables },
       },
     );
     await waitFor("the ACL bootstrap", () => this.call("POST", "acl/bootstrap", { BootstrapSecret: this.token }));
