@@ -1,4 +1,4 @@
-/** What a release says about a commit before the confirmation, with a real Git repository. */
+/** A release's warnings about a commit, with a real Git repository. */
 import { rmSync } from "node:fs";
 import { AppSource } from "../../scripts/release/app-source";
 import { createGitRunner } from "../../scripts/systems/app/repository";

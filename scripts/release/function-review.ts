@@ -1,4 +1,4 @@
-/** Predicts what a deploy of Convex functions would do, without changing Convex. */
+/** Validates Convex functions and predicts their index changes, without changing Convex. */
 import { ProblemError } from "../../contracts/problem";
 import { errorMessage } from "../command/format";
 import type { ConvexCli } from "../systems/convex/cli";

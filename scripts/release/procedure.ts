@@ -60,7 +60,7 @@ export class ReleaseProcedure {
   private history: ReleaseHistory = { version: 1, releases: [] };
   /** Whether this run has begun to change the platform. */
   private began = false;
-  /** What the operator should know before confirming. */
+  /** Warnings that are repeated at the confirmation prompt. */
   private readonly warnings: string[] = [];
 
   constructor(
@@ -89,7 +89,7 @@ export class ReleaseProcedure {
     return this.underClaim(async (serving) => {
       const { pending } = this.history;
       await world.fetchFunctions(serving.functions);
-      // What runs during an unfinished release has passed no check, so it must not be the baseline.
+      // An unfinished release has passed no check, so its error rates must not be the baseline.
       const baseline = pending
         ? (pending.baseline ?? HEALTHY_BASELINE)
         : await this.step("Measure the running release", () => world.measureBaseline());

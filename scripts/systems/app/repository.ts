@@ -13,7 +13,7 @@ export const CONVEX_CONFIG_FILE = "convex.json";
 /** Default folder of the Convex functions, used unless convex.json names another. */
 export const DEFAULT_FUNCTIONS_FOLDER = "convex/";
 
-/** What a deploy takes from the repository besides the functions, which may import from the workspace's packages. */
+/** Paths that are copied with the Convex functions: their configuration, and the packages that they may import. */
 export const FUNCTION_SUPPORT_PATHS = [CONVEX_CONFIG_FILE, "packages", "tsconfig.base.json"];
 
 /** Runs git, and returns its trimmed output. */
@@ -66,7 +66,7 @@ export async function listDeployPaths(git: GitRunner, repository: string, revisi
   return [functions, ...(await Promise.all(FUNCTION_SUPPORT_PATHS.map(at))).filter(Boolean)];
 }
 
-/** Replaces the folder `to` with the commit's functions, and what they need. */
+/** Replaces the folder `to` with the commit's functions and `FUNCTION_SUPPORT_PATHS`. */
 export async function extractFunctions(
   git: GitRunner,
   repository: string,
