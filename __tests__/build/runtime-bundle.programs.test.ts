@@ -64,7 +64,7 @@ test.each(["worker-lease", "backup", "guardian"])(
 
 test.each([
   ["runtime/backup/run.ts", true],
-  ["runtime/guardian/http.ts", true],
+  ["runtime/shared/http.ts", true],
   ["../aws4fetch/dist/aws4fetch.esm.mjs", true],
   [BUILDER, false],
   [COMPILER, false],

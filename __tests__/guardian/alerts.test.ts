@@ -1,7 +1,7 @@
 /** Alert formats and the delivery queue. The destination is a double. */
 import { createServer, type AddressInfo } from "node:net";
 import { AlertQueue } from "../../runtime/guardian/alerts";
-import { buildAlertRequest, sendAlert, sendHeartbeat } from "../../runtime/guardian/alert-destination";
+import { buildAlertRequest, sendAlert, sendHeartbeat } from "../../runtime/shared/alert-destination";
 import { checkEndpoint } from "../../runtime/guardian/probes";
 import { double, type Double } from "./doubles";
 

@@ -1,6 +1,6 @@
 /** Simulates the hourly measurements of a disk. */
 import type { DiskUsage } from "../../contracts/disk-usage";
-import { addToPeaks } from "../../runtime/guardian/disk-trend";
+import { addToPeaks } from "../../runtime/shared/disk-trend";
 
 export const [GIB, HOUR, DAY] = [2 ** 30, 3_600_000, 86_400_000];
 export const START = Date.parse("2026-01-01T00:00:00Z");

@@ -1,5 +1,5 @@
 /** Tests the disk forecast on simulated histories of a 100 GiB disk with a reserve of 6 GiB. */
-import { addToPeaks, assessDiskTrends, isFullSoon, type DiskTrend } from "../../runtime/guardian/disk-trend";
+import { addToPeaks, assessDiskTrends, isFullSoon, type DiskTrend } from "../../runtime/shared/disk-trend";
 import { DAY, GIB, simulateDisk, START } from "./disk-history";
 
 const limits = { node: "a", reserveBytes: 6 * GIB, minFreeBytes: 2 * GIB };

@@ -17,14 +17,13 @@ import { renderJob } from "../../constructs/nomad/render";
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { JOBS } from "../../contracts/services";
 import { GUARDIAN_LEDGER } from "../../contracts/variables";
-import { NomadClient as BackupNomadClient } from "../../runtime/backup/nomad-client";
 import { NOMAD_SNAPSHOT_MAX_AGE_MS, readNomadRevision } from "../../runtime/backup/nomad-revision";
 import { OutageRetry } from "../../runtime/backup/outage-retry";
 import { BackupMonitor } from "../../runtime/guardian/backup-monitor";
 import { FailedDeploymentReverter } from "../../runtime/guardian/failed-deployments";
 import type { RunAllocation } from "../../runtime/guardian/failed-runs";
 import { LedgerRetention } from "../../runtime/guardian/ledger-retention";
-import { NomadJobsClient } from "../../runtime/guardian/nomad-jobs";
+import { NomadClient as RuntimeNomadClient } from "../../runtime/shared/nomad";
 import { PeriodicRunMonitor } from "../../runtime/guardian/run-monitor";
 import { StorageMonitor } from "../../runtime/guardian/storage-monitor";
 import { SystemJobRescheduler } from "../../runtime/guardian/system-jobs";
@@ -44,7 +43,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
   const agent = new NomadAgent("gvfx", true);
   const services = new ServicesDouble();
   const guardian = { address: "", token: "" };
-  const nomad = new NomadJobsClient(guardian, "gvfx");
+  const nomad = new RuntimeNomadClient(guardian, "gvfx");
   let now = Date.now();
   const runtime = { now: () => now, log: () => undefined };
   const put = (path: string, Items: object) => agent.call("PUT", `var/${path}`, { Items });
@@ -149,7 +148,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
       Name: "stream",
       Rules: nomadPolicyText(backupStreamJobRules("gvfx")),
     });
-    const client = new BackupNomadClient({ ...guardian, token: (await createToken("stream")).SecretID }, "gvfx");
+    const client = new RuntimeNomadClient({ ...guardian, token: (await createToken("stream")).SecretID }, "gvfx");
     const settings = { backupJob: JOBS.backup, streamsFolder: join(agent.folder, "streams") };
     const retries = new OutageRetry(settings, client, () => ({ base: "a" }), runtime.log);
     await waitFor("the repeated run", () => retries.retryIfDue().then(() => services.alerts.length > 0));
@@ -262,7 +261,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     await new LedgerRetention({ ledger: GUARDIAN_LEDGER, ledgerRetentionMs: 1 }, nomad, runtime).pruneIfDue();
     const paths = (await agent.call<{ Path: string }[]>("GET", "vars")).map(({ Path }) => Path);
     expect(Object.keys(entries).filter((name) => !paths.includes(`gvfx/cutover/${name}`))).toEqual(["guardian/2001"]);
-    await expect(nomad.send("DELETE", "/v1/var/gvfx/cutover/2001", "")).rejects.toThrow("403");
+    await expect(nomad.deleteVariable("gvfx/cutover/2001")).rejects.toThrow("403");
   });
 
   test("an overdue rehearsal and unmeasured disks warn, with the guardian's clock two days ahead", async () => {

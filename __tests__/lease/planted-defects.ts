@@ -33,9 +33,11 @@ export function bundleModules(
   format: "cjs" | "esm",
   defects: readonly Defect[] = [],
 ): string {
-  const folder = mkdtempSync(join(tmpdir(), "gvfx-defect-"));
+  const root = mkdtempSync(join(tmpdir(), "gvfx-defect-"));
+  const folder = join(root, "worker-lease");
   try {
     cpSync(SOURCE_FOLDER, folder, { recursive: true });
+    cpSync(join(SOURCE_FOLDER, "../shared"), join(root, "shared"), { recursive: true });
     for (const defect of defects) {
       const file = join(folder, defect.module);
       writeFileSync(file, replaceOnce(readFileSync(file, "utf8"), defect, defect.module));
@@ -49,7 +51,7 @@ export function bundleModules(
       write: false,
     }).outputFiles[0].text;
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(root, { recursive: true });
   }
 }
 

@@ -1,5 +1,6 @@
 /** Tests the dashboard's status cards, time axis and event detection. */
-import { screen, type Mark } from "../../constructs/metrics/screen";
+import { screen } from "../../constructs/metrics/screen";
+import type { Mark } from "../../contracts/dashboard";
 import { formatDuration, formatTimeAxisLabels, formatTime } from "../../runtime/dashboard/format";
 import { buildStatusCards, type PrometheusInstantSample } from "../../runtime/dashboard/state";
 import { findTimelineEvents, computeQueryWindow, type PrometheusRangeSeries } from "../../runtime/dashboard/timeline";

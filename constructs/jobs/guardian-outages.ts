@@ -5,7 +5,7 @@ import { CLUSTER_PORTS, JOBS, serviceName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { INCIDENTS_VARIABLE } from "../../contracts/variables";
 import type { Environment } from "../../environments/schema";
-import type { OutageDetectionSettings } from "../../runtime/guardian/observer";
+import type { OutageDetectionSettings } from "../../runtime/guardian/config";
 import { SIDE_HEADER } from "../gateway/haproxy";
 import { serviceUrl } from "./app-environment";
 

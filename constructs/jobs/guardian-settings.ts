@@ -1,15 +1,15 @@
 /** Builds the settings passed to the guardian (runtime/guardian). Durations are in milliseconds. */
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { STREAM_STATUS_VARIABLE } from "../../contracts/backup-stream";
-import { entriesFor } from "../../contracts/env";
 import type { KvPaths } from "../../contracts/kv";
 import { JOBS, jobsOf, SYSTEM_JOBS, type JobName } from "../../contracts/services";
 import { Duration, type Port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import type { AlertSettings } from "../../runtime/guardian/alerts";
 import type { StreamMonitorSettings } from "../../runtime/guardian/backup-stream-monitor";
-import type { OutageDetectionSettings } from "../../runtime/guardian/observer";
+import type { OutageDetectionSettings } from "../../runtime/guardian/config";
 import type { StorageMonitorSettings } from "../../runtime/guardian/storage-monitor";
+import { numericWorkerSetting } from "../../environments/worker-tuning";
 import { outageSettings } from "./guardian-outages";
 import { MONITORED_PERIODIC_JOBS, storageSettings } from "./guardian-storage";
 
@@ -318,10 +318,6 @@ function clamp(
   { longest, shortest }: { readonly longest: Duration; readonly shortest: Duration },
 ): number {
   return Math.round(Math.min(longest.milliseconds, Math.max(shortest.milliseconds, milliseconds)));
-}
-
-export function numericWorkerSetting(env: Environment, key: string): number {
-  return Number(env.tuning.worker[key] ?? entriesFor("worker").find((entry) => entry.key === key)?.default);
 }
 
 /**

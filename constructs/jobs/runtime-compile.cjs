@@ -8,7 +8,7 @@ const { compileSources } = require("../../environments/compile.cjs");
 
 /**
  * Placeholder for a bundle's version, which is the hash of the text that contains this placeholder. See
- * runtime/version.ts.
+ * runtime/shared/version.ts.
  */
 const VERSION_PLACEHOLDER = "@@BUNDLE_VERSION@@";
 

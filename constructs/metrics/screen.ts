@@ -3,54 +3,11 @@
  */
 import { FEED_NAMES } from "../../contracts/markets";
 import type { Environment } from "../../environments/schema";
+import type { Screen } from "../../contracts/dashboard";
 import { ERROR_RATIO, OUTAGES, questions, WORKER_RUNS } from "./measures";
 import { RENEW_WITHIN } from "./rules";
 
-/** One graph of the dashboard, with its PromQL query. */
-export interface Panel {
-  readonly title: string;
-  readonly expr: string;
-  /** The label whose value names each series. Omit it for a single series. */
-  readonly by?: string;
-  readonly unit: "seconds" | "days" | "bytes" | "percent" | "perSecond" | "count" | "yes";
-  /** The threshold at which an alert fires. */
-  readonly limit?: number;
-}
-
-/** A titled group of dashboard panels. */
-export interface Section {
-  readonly title: string;
-  readonly panels: readonly Panel[];
-}
-
-/** An event annotation that is drawn on every graph. */
-export interface Mark {
-  readonly what: string;
-  readonly expr: string;
-  readonly by: string;
-  /**
-   * When to draw the annotation: a value changes, a series appears, for as long as a series exists, or while it is
-   * missing.
-   */
-  readonly when: "changes" | "appears" | "lasts" | "missing";
-}
-
-/** Settings and queries for the status summary at the top of the dashboard. */
-export interface CurrentState {
-  readonly nodes: readonly string[];
-  readonly maxLagSeconds: number;
-  readonly queries: Readonly<
-    Record<"halt" | "killSwitch" | "owner" | "worker" | "nodes" | "backupLag" | "rehearsals", string>
-  >;
-}
-
-/** The dashboard's definition, which its page loads as JSON. */
-export interface Screen {
-  readonly environment: string;
-  readonly state: CurrentState;
-  readonly sections: readonly Section[];
-  readonly marks: readonly Mark[];
-}
+export type * from "../../contracts/dashboard";
 
 /**
  * Restricts a selector to samples from the last three scrapes. After a restart, Prometheus returns a series' last

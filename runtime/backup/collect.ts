@@ -4,11 +4,12 @@
  */
 import { existsSync, writeFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
-import { describeError } from "../guardian/http";
+import { describeError } from "../shared/errors";
+import { buildNomadRequest, type NomadConnection } from "../shared/nomad";
 import { takeClusterSnapshots, type SnapshotEndpoint } from "./cluster-snapshots";
 import { readNomadRevision } from "./nomad-revision";
 import { copyObjects } from "./objects";
-import type { NomadAccess, BackupRunFolder, BackupStepContext, BackupSettings } from "./run";
+import type { BackupRunFolder, BackupStepContext, BackupSettings } from "./run";
 import { S3Client, type S3Credentials } from "./s3";
 
 const POLL_INTERVAL_MS = 500;
@@ -17,7 +18,7 @@ const MANIFEST_VERSION = 1;
 /** Addresses and credentials for the `collect` task, and in `run` the id of the backup run. */
 export interface CollectTaskCredentials {
   objectstore: S3Credentials;
-  nomad: NomadAccess;
+  nomad: NomadConnection;
   consul: { address: string; token?: string };
   vault: { token?: string };
   run: string;
@@ -143,9 +144,7 @@ function snapshotSources(
       name: "nomad",
       title: "Nomad",
       permitted: true,
-      url: `${access.nomad.socketPath ? "http://nomad" : access.nomad.address}/v1/operator/snapshot`,
-      socketPath: access.nomad.socketPath,
-      headers: { "x-nomad-token": access.nomad.token },
+      ...buildNomadRequest(access.nomad, "/v1/operator/snapshot"),
       digestHeader: "digest",
     },
     {

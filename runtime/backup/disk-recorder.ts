@@ -5,12 +5,12 @@
 import { statfsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { DISK_USAGE_VARIABLE, DISKS, type Disk, type DiskSpace } from "../../contracts/disk-usage";
-import { addToPeaks, HOUR_MS, parseDiskUsage } from "../guardian/disk-trend";
-import { describeError, tryParseJson } from "../guardian/http";
-import type { NomadVariable } from "../guardian/ledger";
-import { NomadJobsClient } from "../guardian/nomad-jobs";
-import { NomadClient, repeatForever } from "./nomad-client";
-import type { BackupStepContext, NomadAccess } from "./run";
+import { addToPeaks, HOUR_MS, parseDiskUsage } from "../shared/disk-trend";
+import { tryParseJson } from "../shared/http";
+import { describeError } from "../shared/errors";
+import { NomadClient, type NomadConnection } from "../shared/nomad";
+import { repeatForever } from "./repeat";
+import type { BackupStepContext } from "./run";
 import { S3Client, type S3Credentials } from "./s3";
 
 /** Short enough to see a temporary copy, which exists for a minute or more. Also the timeout of a request to MinIO. */
@@ -36,7 +36,7 @@ export class DiskUsageRecorder {
 
   constructor(
     private readonly settings: DiskRecorderSettings,
-    private readonly nomad: NomadAccess,
+    private readonly nomad: NomadConnection,
     private readonly key: S3Credentials,
     private readonly runtime: BackupStepContext,
   ) {}
@@ -49,7 +49,8 @@ export class DiskUsageRecorder {
   /** Measures both disks, and publishes them if that is due. If one fails, it records the other and then throws. */
   async record(): Promise<void> {
     const { namespace, disks } = this.settings;
-    const items = (this.#items ??= await this.#readHistory());
+    const nomad = new NomadClient(this.nomad, namespace);
+    const items = (this.#items ??= (await nomad.readVariable(DISK_USAGE_VARIABLE))?.Items ?? {});
     const now = this.runtime.now();
     const measured: Disk[] = [];
     const errors: string[] = [];
@@ -68,17 +69,10 @@ export class DiskUsageRecorder {
       }
     }
     if (measured.some((disk) => Math.abs(now - this.#publishedAt[disk]) >= PUBLISH_INTERVAL_MS)) {
-      await new NomadClient(this.nomad, namespace).request("PUT", `var/${DISK_USAGE_VARIABLE}`, {
-        body: { Namespace: namespace, Path: DISK_USAGE_VARIABLE, Items: items },
-      });
+      await nomad.writeVariable(DISK_USAGE_VARIABLE, items);
       for (const disk of measured) this.#publishedAt[disk] = now;
     }
     if (errors.length > 0) throw new Error(errors.join("; "));
-  }
-
-  async #readHistory(): Promise<Record<string, string>> {
-    const nomad = new NomadJobsClient(this.nomad, this.settings.namespace);
-    return (await nomad.get<NomadVariable>(`/v1/var/${DISK_USAGE_VARIABLE}`))?.Items ?? {};
   }
 
   #measureBackupDisk(): DiskSpace {

@@ -13,21 +13,23 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { ALERT_SECRETS } from "../guardian/alert-destination";
-import { describeError } from "../guardian/http";
+import { ALERT_SECRETS } from "../shared/alert-destination";
+import { describeError } from "../shared/errors";
+import { requireEnvVariable } from "../shared/environment";
+import { readNomadConnection, NomadClient } from "../shared/nomad";
 import { runCollectStep } from "./collect";
 import { DiskUsageRecorder, type DiskRecorderSettings } from "./disk-recorder";
 import { ObjectMirror } from "./mirror";
 import type { MirrorSettings } from "./mirror-settings";
-import { NomadClient, repeatForever } from "./nomad-client";
+import { repeatForever } from "./repeat";
 import { OutageRetry } from "./outage-retry";
 import { reportRehearsal } from "./rehearsal-report";
 import { RehearsalTrigger } from "./rehearsal-trigger";
 import { runReportStep } from "./report";
-import { BackupRunFolder, type NomadAccess } from "./run";
+import { BackupRunFolder } from "./run";
 import type { S3Credentials } from "./s3";
 import { StreamSupervisor } from "./supervisor";
-import { VERSION } from "../version";
+import { VERSION } from "../shared/version";
 
 const SECRET_VARIABLES = [
   "BACKUP_STORE_KEY_ID",
@@ -48,24 +50,6 @@ function redactSecrets(message: string): string {
     .reduce((text, secret) => text.replaceAll(secret, "[secret]"), message);
 }
 
-function requireEnvVariable(name: string): string {
-  const value = process.env[name];
-  if (!value)
-    throw new Error(
-      `${name} is not set: the backup's job sets it from the secret store or from Nomad; look at the job's templates and at contracts/secrets.ts`,
-    );
-  return value;
-}
-
-function readNomadAccess(): NomadAccess {
-  const socketPath = process.env.NOMAD_UNIX_ADDR?.replace(/^unix:\/\//, "");
-  return {
-    socketPath,
-    address: socketPath ? undefined : requireEnvVariable("NOMAD_ADDR"),
-    token: requireEnvVariable("NOMAD_TOKEN"),
-  };
-}
-
 function readObjectstoreKey(): S3Credentials {
   return { keyId: requireEnvVariable("BACKUP_STORE_KEY_ID"), secret: requireEnvVariable("BACKUP_STORE_SECRET") };
 }
@@ -79,13 +63,13 @@ async function runMirrorTask(file: string, log: (message: string) => void): Prom
     const mirrorProblem = () => objects.problem && redactSecrets(objects.problem);
     const supervisor = new StreamSupervisor(
       settings,
-      { nomad: readNomadAccess(), alertSecrets: process.env },
+      { nomad: readNomadConnection(), alertSecrets: process.env },
       { now: Date.now, log, mirrorProblem },
     );
-    const nomad = new NomadClient(readNomadAccess(), settings.namespace);
+    const nomad = new NomadClient(readNomadConnection(), settings.namespace);
     const rehearsals = new RehearsalTrigger(settings, nomad, log);
     const retries = new OutageRetry(settings, nomad, () => supervisor.status(), log);
-    const disks = new DiskUsageRecorder(settings, readNomadAccess(), readObjectstoreKey(), { now: Date.now, log });
+    const disks = new DiskUsageRecorder(settings, readNomadConnection(), readObjectstoreKey(), { now: Date.now, log });
     // These share a loop, so that each sees the run that the other has started.
     const startDueRuns = (): Promise<void> => retries.retryIfDue().finally(() => rehearsals.startIfDue());
     await Promise.all([
@@ -118,7 +102,7 @@ async function main(): Promise<number> {
   try {
     const settings = JSON.parse(readFileSync(file, "utf8"));
     log(`${settings.environment}, program ${VERSION}`);
-    const nomad = readNomadAccess();
+    const nomad = readNomadConnection();
     if (step !== "collect") {
       const report = step === "report" ? runReportStep : reportRehearsal;
       const ended = waitForStopSignal();

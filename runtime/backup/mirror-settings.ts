@@ -1,4 +1,4 @@
-import type { DestinationSettings } from "../guardian/alert-destination";
+import type { DestinationSettings } from "../shared/alert-destination";
 
 /** Settings that the gvfx-backup-stream job passes to its `mirror` task. */
 export interface MirrorSettings {

@@ -3,7 +3,7 @@
  * only when events may have been missed.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { describeError } from "../guardian/http";
+import { describeError } from "../shared/errors";
 import { subscribeToObjectEvents, type ObjectVersion } from "./mirror-events";
 import { MirrorFolder } from "./mirror-folder";
 import type { MirrorSettings } from "./mirror-settings";

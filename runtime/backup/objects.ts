@@ -8,6 +8,7 @@ import { createWriteStream, mkdirSync, rmSync, statfsSync, writeFileSync, append
 import { dirname, join } from "node:path";
 import { Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { retry } from "../shared/retry";
 import type { S3Client, ListedObjectVersion } from "./s3";
 
 /**
@@ -102,10 +103,15 @@ export async function copyObjects(
         reserveBytes,
       );
       const lines = await mapConcurrently(batch, async ({ version, deleted }): Promise<ObjectInventoryLine> => {
-        const { sha256, contentType } = await retryWithBackoff(
+        const { sha256, contentType } = await retry(
           () => downloadObject(s3, bucket, version, join(folder, bucket, version.key)),
-          pauseMs,
-          (error) => log(`${bucket}/${version.key}: ${error}; again`),
+          {
+            attempts: MAX_ATTEMPTS,
+            // A 4xx response would not change.
+            retryIf: ({ status = 500 }: Error & { status?: number }) => status >= 500,
+            pauseMs: (attempt) => pauseMs * 2 ** (attempt - 1),
+            onRetry: ({ message }) => log(`${bucket}/${version.key}: ${message}; retrying`),
+          },
         );
         return {
           bucket,
@@ -204,22 +210,4 @@ async function mapConcurrently<T, R>(items: readonly T[], work: (item: T) => Pro
     }),
   );
   return results;
-}
-
-async function retryWithBackoff<R>(
-  work: () => Promise<R>,
-  pauseMs: number,
-  report: (reason: string) => void,
-): Promise<R> {
-  for (let attempt = 1; ; attempt += 1) {
-    try {
-      return await work();
-    } catch (error) {
-      const { status, message } = error as { status?: number; message: string };
-      // Do not retry a 4xx response, because it would not change.
-      if (attempt === MAX_ATTEMPTS || (status !== undefined && status < 500)) throw error;
-      report(message);
-      await new Promise((resolve) => setTimeout(resolve, pauseMs * 2 ** (attempt - 1)));
-    }
-  }
 }

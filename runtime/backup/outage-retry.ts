@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { REHEARSAL_JOB } from "../../contracts/backup-rehearsal";
 import type { MirrorSettings } from "./mirror-settings";
-import type { NomadClient } from "./nomad-client";
+import type { NomadClient } from "../shared/nomad";
 import { PAGED_FILE_PREFIX } from "./paged-failure";
 import type { StreamStatus } from "./supervisor";
 
@@ -15,7 +15,7 @@ export class OutageRetry {
 
   constructor(
     private readonly settings: Pick<MirrorSettings, "streamsFolder" | "backupJob">,
-    private readonly nomad: Pick<NomadClient, "listJobs" | "request">,
+    private readonly nomad: Pick<NomadClient, "listJobs" | "forcePeriodicRun">,
     private readonly readStream: () => StreamStatus,
     private readonly log: (message: string) => void,
   ) {}
@@ -40,7 +40,7 @@ export class OutageRetry {
       Object.values(runs.at(-1)?.JobSummary?.Summary ?? {}).some(({ Complete }) => Complete === 0) ||
       readdirSync(dirname(streamsFolder)).some((name) => name.startsWith(PAGED_FILE_PREFIX + subject));
     if (!hasFailed || !jobs.some(({ ID, Stop }) => ID === job && !Stop)) return;
-    await this.nomad.request("POST", `job/${job}/periodic/force`);
+    await this.nomad.forcePeriodicRun(job);
     this.log(`started a run of ${job}: the last one failed`);
   }
 }

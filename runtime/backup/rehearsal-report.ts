@@ -7,7 +7,7 @@ import {
   REHEARSED_FILE_PREFIX,
   VERIFIED_FILE_PREFIX,
 } from "../../contracts/backup-rehearsal";
-import { describeError } from "../guardian/http";
+import { describeError } from "../shared/errors";
 import { PagedFailure } from "./paged-failure";
 import { sendAlertWithRetries, StatusVariable, type ReportTaskCredentials } from "./publish";
 import { verifyRestoredObjects } from "./rehearsal-objects";

@@ -3,7 +3,7 @@ import { statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { REHEARSAL_DUE_FILE, REHEARSAL_JOB, REHEARSED_FILE_PREFIX } from "../../contracts/backup-rehearsal";
 import type { MirrorSettings } from "./mirror-settings";
-import type { NomadClient } from "./nomad-client";
+import type { NomadClient } from "../shared/nomad";
 import { readCurrentStream, readTrimmedFile } from "./stream-files";
 
 /** A run rehearses one repository, so two runs reach both. Anything further is left to the job's schedule. */
@@ -17,7 +17,7 @@ export class RehearsalTrigger {
 
   constructor(
     private readonly settings: Pick<MirrorSettings, "streamsFolder" | "backupJob">,
-    private readonly nomad: Pick<NomadClient, "listJobs" | "request">,
+    private readonly nomad: Pick<NomadClient, "listJobs" | "forcePeriodicRun">,
     private readonly log: (message: string) => void,
   ) {}
 
@@ -31,7 +31,7 @@ export class RehearsalTrigger {
     if (!jobs.some(({ ID, Stop }) => ID === REHEARSAL_JOB && !Stop)) return;
     this.#runsForBase -= 1;
     this.#runsForRequest -= 1;
-    await this.nomad.request("POST", `job/${REHEARSAL_JOB}/periodic/force`);
+    await this.nomad.forcePeriodicRun(REHEARSAL_JOB);
     this.log(`started a run of ${REHEARSAL_JOB}`);
   }
 

@@ -2,8 +2,9 @@
  * The backup job's `report` task, which ends every run, including a failed one. Records the outcome in a Nomad variable
  * for the guardian and the operator, and sends alerts.
  */
-import { sendHeartbeat } from "../guardian/alert-destination";
-import { describeError, tryParseJson } from "../guardian/http";
+import { sendHeartbeat } from "../shared/alert-destination";
+import { tryParseJson } from "../shared/http";
+import { describeError } from "../shared/errors";
 import { PagedFailure } from "./paged-failure";
 import { sendAlertWithRetries, StatusVariable, type BackupStatusItems, type ReportTaskCredentials } from "./publish";
 import type { BackupRunFolder, BackupSettings, ReportContext } from "./run";

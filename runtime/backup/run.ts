@@ -1,7 +1,7 @@
 /** Settings of a backup run, and the shared folder through which the run's tasks exchange results. */
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { DestinationSettings } from "../guardian/alert-destination";
+import type { DestinationSettings } from "../shared/alert-destination";
 
 /** Settings that the gvfx-backup job passes to its `collect` and `report` tasks. */
 export interface BackupSettings {
@@ -39,13 +39,6 @@ export interface BackupSettings {
 export interface ClusterSnapshotPermission {
   permitted: boolean;
   reason?: string;
-}
-
-/** Token and endpoint for the Nomad API. The Unix socket takes precedence over `address`. */
-export interface NomadAccess {
-  socketPath?: string;
-  address?: string;
-  token: string;
 }
 
 /** Clock, logger and initial retry delay of a backup step. */

@@ -2,6 +2,7 @@
 import * as http from "node:http";
 import * as https from "node:https";
 import { AwsV4Signer } from "aws4fetch";
+import { parse, type TNode } from "txml/txml";
 
 /** Number of versions requested per listing page, which is the maximum that S3 allows. */
 const PAGE_SIZE = 1000;
@@ -32,63 +33,58 @@ export interface S3Access extends S3Credentials {
   endpoint: string;
 }
 
-/** Decodes the entities and character references in an XML element's text. */
-function decodeXmlEntities(text: string): string {
-  return text.replace(
-    /&(?:lt|gt|quot|apos|amp|#(\d+)|#x([0-9a-fA-F]+));/g,
-    (entity, decimal?: string, hex?: string) => {
-      if (decimal) return String.fromCodePoint(Number(decimal));
-      if (hex) return String.fromCodePoint(parseInt(hex, 16));
-      return (
-        {
-          "&lt;": "<",
-          "&gt;": ">",
-          "&quot;": '"',
-          "&apos;": "'",
-          "&amp;": "&",
-        } as Record<string, string>
-      )[entity];
-    },
-  );
+/** Returns a document's root element, or undefined if the text is not XML. */
+function parseXml(xml: string): TNode | undefined {
+  try {
+    return selectElements(parse(xml, { decodeEntities: true, keepWhitespace: true, skipXmlDeclaration: true }))[0];
+  } catch {
+    return undefined;
+  }
 }
 
-function readXmlElement(xml: string, name: string): string | undefined {
-  const found = new RegExp(`<${name}>([^<]*)</${name}>`).exec(xml);
-  return found ? decodeXmlEntities(found[1]) : undefined;
+const selectElements = (nodes: readonly (TNode | string)[] = []): TNode[] =>
+  nodes.filter((node) => typeof node !== "string");
+
+function readChildText(parent: TNode | undefined, name: string): string | undefined {
+  return selectElements(parent?.children)
+    .find(({ tagName }) => tagName === name)
+    ?.children.join("");
 }
 
 const decodeUrlEncodedKey = (text: string): string => decodeURIComponent(text.replaceAll("+", "%20"));
 
-/** Parses one page of a ListObjectVersions response. Its entries are flat, so no XML parser is needed. */
+/** Parses one page of a ListObjectVersions response. */
 export function parseVersionListing(xml: string): {
   versions: ListedObjectVersion[];
   next: VersionReference | undefined;
 } {
-  if (!xml.includes("<ListVersionsResult")) throw new Error("MinIO returned an invalid version listing");
+  const root = parseXml(xml);
+  if (root?.tagName !== "ListVersionsResult") throw new Error("MinIO returned an invalid version listing");
   // The request specifies URL encoding, because XML cannot represent every character of a key. A server that does not
   // support URL encoding omits `EncodingType`.
-  const inUrlEncoding = readXmlElement(xml, "EncodingType") === "url";
-  const keyOf = (body: string, name: string) => {
-    const text = readXmlElement(body, name);
+  const inUrlEncoding = readChildText(root, "EncodingType") === "url";
+  const keyOf = (body: TNode, name: string) => {
+    const text = readChildText(body, name);
     return text !== undefined && inUrlEncoding ? decodeUrlEncodedKey(text) : text;
   };
-  const versions = [...xml.matchAll(/<(Version|DeleteMarker)>(.*?)<\/\1>/gs)].map(([, kind, body]) => {
+  const entries = selectElements(root.children).filter(({ tagName }) => ["Version", "DeleteMarker"].includes(tagName));
+  const versions = entries.map((body) => {
     const key = keyOf(body, "Key");
-    const modified = Date.parse(readXmlElement(body, "LastModified") ?? "");
+    const modified = Date.parse(readChildText(body, "LastModified") ?? "");
     if (key === undefined || Number.isNaN(modified)) throw new Error("MinIO listed a version without a key or a time");
     return {
       key,
-      versionId: readXmlElement(body, "VersionId") ?? "null",
-      latest: readXmlElement(body, "IsLatest") === "true",
-      marker: kind === "DeleteMarker",
+      versionId: readChildText(body, "VersionId") ?? "null",
+      latest: readChildText(body, "IsLatest") === "true",
+      marker: body.tagName === "DeleteMarker",
       modified,
-      size: Number(readXmlElement(body, "Size") ?? 0),
+      size: Number(readChildText(body, "Size") ?? 0),
     };
   });
-  if (readXmlElement(xml, "IsTruncated") !== "true") return { versions, next: undefined };
-  const key = keyOf(xml, "NextKeyMarker");
+  if (readChildText(root, "IsTruncated") !== "true") return { versions, next: undefined };
+  const key = keyOf(root, "NextKeyMarker");
   if (key === undefined) throw new Error("MinIO truncated its version listing without a continuation marker");
-  return { versions, next: { key, versionId: readXmlElement(xml, "NextVersionIdMarker") ?? "" } };
+  return { versions, next: { key, versionId: readChildText(root, "NextVersionIdMarker") ?? "" } };
 }
 
 /** Percent-encodes each path segment of an object key, and keeps the slashes. */
@@ -151,20 +147,12 @@ export class S3Client {
         { method, headers: Object.fromEntries(headers), agent: this.agent, timeout: IDLE_TIMEOUT_MS },
         (response) => {
           if (response.statusCode === 200) return resolve(response);
-          readResponseText(response).then(
-            (xml) =>
-              reject(
-                Object.assign(
-                  new Error(
-                    `MinIO at ${this.endpoint} answered ` +
-                      `${response.statusCode}` +
-                      `${readXmlElement(xml, "Code") ? ` (${readXmlElement(xml, "Code")}: ${readXmlElement(xml, "Message") ?? ""})` : ""}`,
-                  ),
-                  { status: response.statusCode },
-                ),
-              ),
-            reject,
-          );
+          readResponseText(response).then((xml) => {
+            const [status, error] = [response.statusCode, parseXml(xml)];
+            const code = readChildText(error, "Code");
+            const detail = code ? ` (${code}: ${readChildText(error, "Message") ?? ""})` : "";
+            reject(Object.assign(new Error(`MinIO at ${this.endpoint} answered ${status}${detail}`), { status }));
+          }, reject);
         },
       );
       const cancel = (reason: Error) => {
@@ -183,7 +171,9 @@ export class S3Client {
 
   /** Returns whether the bucket has versioning enabled, and therefore retains deleted objects. */
   async isVersioned(bucket: string): Promise<boolean> {
-    return readXmlElement(await readResponseText(await this.get(`/${bucket}?versioning=`)), "Status") === "Enabled";
+    return (
+      readChildText(parseXml(await readResponseText(await this.get(`/${bucket}?versioning=`))), "Status") === "Enabled"
+    );
   }
 
   /** Yields each key of a bucket, in byte order, with its versions, newest first. */

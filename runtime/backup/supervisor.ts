@@ -3,13 +3,16 @@
  * and starts a base backup if the stream has none.
  */
 import { join } from "node:path";
-import { sendAlert, type AlertSecrets } from "../guardian/alert-destination";
-import { describeError, tryParseJson } from "../guardian/http";
+import { sendAlert, type AlertSecrets } from "../shared/alert-destination";
+import { tryParseJson } from "../shared/http";
+import { describeError } from "../shared/errors";
 import type { MirrorSettings } from "./mirror-settings";
-import { NomadClient, repeatForever } from "./nomad-client";
-import type { NomadAccess } from "./run";
+import { repeatForever } from "./repeat";
+import { NomadClient, type NomadConnection } from "../shared/nomad";
 import { readCurrentStream, readTrimmedFile, replaceFileAtomically } from "./stream-files";
 
+/** Shorter than STREAM_STATUS_INTERVAL_MS, so that a lost request skips only one status update. */
+const NOMAD_TIMEOUT_MS = 5_000;
 /** Interval between status updates. Must match STREAM_REPORT_SECONDS in contracts/backup-stream.ts. */
 export const STREAM_STATUS_INTERVAL_MS = 10_000;
 /** Age above which the recovery point counts as stalled. A healthy stream's is a few seconds old. */
@@ -36,7 +39,7 @@ export interface StreamStatus {
 }
 
 export interface SupervisorCredentials {
-  nomad: NomadAccess;
+  nomad: NomadConnection;
   alertSecrets: AlertSecrets;
 }
 
@@ -72,7 +75,7 @@ export class StreamSupervisor {
     private readonly access: SupervisorCredentials,
     private readonly runtime: SupervisorContext,
   ) {
-    this.#nomad = new NomadClient(access.nomad, settings.namespace);
+    this.#nomad = new NomadClient(access.nomad, settings.namespace, NOMAD_TIMEOUT_MS);
     this.#lagStart = runtime.now();
   }
 
@@ -115,14 +118,12 @@ export class StreamSupervisor {
    * breaks, or gets its first recovery point or a base backup.
    */
   async publishStatus(): Promise<void> {
-    const { namespace, statusVariable } = this.settings;
+    const { statusVariable } = this.settings;
     const status = this.status();
     const phase = JSON.stringify([status.stream, status.until !== undefined, status.base, status.brokenAt]);
     const at = this.runtime.now();
     if (phase === this.#published.phase && Math.abs(at - this.#published.at) < STREAM_STATUS_INTERVAL_MS) return;
-    await this.#nomad.request("PUT", `var/${statusVariable}`, {
-      body: { Namespace: namespace, Path: statusVariable, Items: status },
-    });
+    await this.#nomad.writeVariable(statusVariable, status);
     this.#published = { at, phase };
   }
 
@@ -190,7 +191,7 @@ export class StreamSupervisor {
       // Increase the backoff before sending the request, because a run may start even if the response is lost.
       const backoffMs = Math.min(this.#forcedRunBackoff.backoffMs * 2 || FIRST_BACKOFF_MS, MAX_BACKOFF_MS);
       this.#forcedRunBackoff = { notBefore: now + backoffMs, backoffMs };
-      await this.#nomad.request("POST", `job/${backupJob}/periodic/force`);
+      await this.#nomad.forcePeriodicRun(backupJob);
       this.runtime.log(`started a run of ${backupJob}: the stream has no base backup`);
     }
   }

@@ -1,5 +1,5 @@
 /** Formats values and times for the dashboard. */
-import type { Panel } from "../../constructs/metrics/screen";
+import type { Panel } from "../../contracts/dashboard";
 
 const DURATION_UNITS: readonly (readonly [string, number])[] = [
   ["d", 86_400],

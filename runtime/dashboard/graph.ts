@@ -1,5 +1,5 @@
 /** Draws a dashboard panel's graph with uPlot. */
-import type { Panel } from "../../constructs/metrics/screen";
+import type { Panel } from "../../contracts/dashboard";
 import { FORMATTERS_BY_UNIT, formatTimeAxisLabels } from "./format";
 import type { PrometheusRangeSeries, TimelineEvent, TimeWindow } from "./timeline";
 

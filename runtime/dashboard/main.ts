@@ -1,5 +1,5 @@
 /** Entry point of the dashboard page: runs the Prometheus queries defined in screen.json and renders the results. */
-import type { Screen } from "../../constructs/metrics/screen";
+import type { Screen } from "../../contracts/dashboard";
 import { formatDuration, formatTime } from "./format";
 import { drawGraph } from "./graph";
 import { buildStatusCards, type PrometheusInstantSample } from "./state";

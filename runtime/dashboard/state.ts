@@ -1,5 +1,5 @@
 /** Computes the dashboard's status cards. Missing data is shown as unknown, never as healthy. */
-import type { CurrentState } from "../../constructs/metrics/screen";
+import type { CurrentState } from "../../contracts/dashboard";
 import { formatDuration, formatTime } from "./format";
 
 /** One element of a Prometheus instant query's result. `value` is `[Unix time, value]`. */

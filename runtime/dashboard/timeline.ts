@@ -2,7 +2,7 @@
  * Computes the time window of a Prometheus range query, and extracts events from its result. Times are Unix times in
  * seconds.
  */
-import type { Mark } from "../../constructs/metrics/screen";
+import type { Mark } from "../../contracts/dashboard";
 
 export interface TimeWindow {
   from: number;

@@ -7,9 +7,9 @@ import {
   type Alert,
   type DestinationSettings,
   type AlertSecrets,
-} from "./alert-destination";
-import { describeError } from "./http";
-import type { ClockAndLogger } from "./guardian";
+} from "../shared/alert-destination";
+import { describeError } from "../shared/errors";
+import type { ClockAndLogger } from "./clock-and-logger";
 
 export type AlertSettings = DestinationSettings & { deadManIntervalMs: number };
 

@@ -1,5 +1,6 @@
 /** Interprets the entries of Nomad's allocation list. */
-import { findOomKills, formatOomKill, type TaskEvent } from "./oom-kills";
+import type { Allocation, DescribedEvent, TaskState } from "../shared/nomad-types";
+import { findOomKills, formatOomKill } from "./oom-kills";
 
 /** Maximum length of a failure reason, because a task event can quote an image registry's entire response. */
 const MAX_REASON_LENGTH = 300;
@@ -11,28 +12,6 @@ const RECENT_OOM_KILL_MS = 300_000;
 /** Matches the events that follow a failure without explaining it, as "type: message". */
 const CONSEQUENCE =
   /^(Not Restarting|Alloc Unhealthy|Killed|Killing: Sent interrupt|Waiting for shutdown delay|Sibling Task Failed|Main Tasks Dead)/;
-
-type DescribedEvent = TaskEvent & { DisplayMessage?: string | null };
-
-export interface TaskState {
-  State?: string;
-  Failed?: boolean;
-  Events?: readonly DescribedEvent[] | null;
-}
-
-/** An entry of Nomad's allocation list. */
-export interface Allocation {
-  ID: string;
-  Name: string;
-  JobID: string;
-  NodeID: string;
-  NodeName: string;
-  DesiredStatus: string;
-  ClientStatus: string;
-  ClientDescription?: string;
-  CreateIndex: number;
-  TaskStates?: Record<string, TaskState> | null;
-}
 
 /** Returns the newest allocation on each node. */
 export function newestAllocationPerNode(allocations: readonly Allocation[]): Allocation[] {

@@ -2,14 +2,15 @@
  * Decides whether a failing rollback trigger requires rolling back the cutover, and does so if the guardian is in `act`
  * mode.
  */
-import { describeError } from "./http";
+import { describeError } from "../shared/errors";
 import type { IncidentNotifier } from "./incident";
 import type { CutoverLedgerWriter } from "./ledger";
 import type { HealthObserver } from "./observer";
 import { checkEndpoint } from "./probes";
 import { isRollbackUnfinished, type SwitchState } from "./cutover-switches";
 import { evaluateTrigger, type TriggerSample, type RollbackTriggerRule } from "./verdict";
-import type { ClockAndLogger, GuardianConfig } from "./guardian";
+import type { GuardianConfig } from "./config";
+import type { ClockAndLogger } from "./clock-and-logger";
 
 /** Time for the app to reconnect, and for the gateway's health checks to pass, after the data plane recovers. */
 const RECONNECT_GRACE_MS = 30_000;

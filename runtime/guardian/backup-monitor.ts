@@ -1,12 +1,11 @@
 /**
  * Monitors the status that the backup job records. Exports the newest backup's age, and alerts when a backup is late.
  */
-import { CLOCK_FIX, isInFuture, parsePastTime } from "./clock-skew";
-import { sendHttpRequest, describeError, tryParseJson } from "./http";
-import type { NomadConnection, NomadVariable } from "./ledger";
-import type { ClockAndLogger } from "./guardian";
+import { CLOCK_FIX, isInFuture, parsePastTime } from "../shared/clock-skew";
+import { describeError } from "../shared/errors";
+import { NomadClient, type NomadConnection } from "../shared/nomad";
+import type { ClockAndLogger } from "./clock-and-logger";
 
-const TIMEOUT_MS = 10_000;
 /** Interval between repeated alerts about a late backup. A newly started guardian also repeats the alert. */
 const ALERT_REPEAT_MS = 3_600_000;
 
@@ -90,6 +89,7 @@ export function assessBackupAges(
 }
 
 export class BackupMonitor {
+  private readonly nomad: NomadClient;
   private readonly now: () => number;
   private readonly log: ClockAndLogger["log"];
   private status: Record<string, string> | undefined;
@@ -100,10 +100,11 @@ export class BackupMonitor {
 
   constructor(
     private readonly settings: BackupMonitorSettings & { namespace: string },
-    private readonly nomad: NomadConnection,
+    nomad: NomadConnection,
     { now, log }: ClockAndLogger,
     private readonly alert: (severity: string, summary: string, facts: Record<string, string | number>) => void,
   ) {
+    this.nomad = new NomadClient(nomad, settings.namespace);
     this.now = now;
     this.log = log;
     this.since = now();
@@ -117,29 +118,13 @@ export class BackupMonitor {
     if (this.isReading) return;
     this.isReading = true;
     try {
-      await this.readStatus();
+      this.status = (await this.nomad.readVariable(this.settings.variable))?.Items;
     } catch (error) {
       this.log("warning", `the backup's status cannot be read: ${describeError(error)}`);
     } finally {
       this.isReading = false;
     }
     this.updateAlerts();
-  }
-
-  private async readStatus(): Promise<void> {
-    const { socketPath, address, token } = this.nomad;
-    const { variable, namespace } = this.settings;
-    const { status, text } = await sendHttpRequest(
-      `${socketPath ? "http://localhost" : address}/v1/var/${variable}?namespace=${encodeURIComponent(namespace)}`,
-      { headers: { "x-nomad-token": token }, socketPath, timeoutMs: TIMEOUT_MS },
-    );
-    if (status === 404) {
-      this.status = undefined;
-      return;
-    }
-    const items = status === 200 ? tryParseJson<NomadVariable>(text)?.Items : undefined;
-    if (!items) throw new Error(`GET of ${variable} answered ${status}`);
-    this.status = items;
   }
 
   private updateAlerts(): void {

@@ -2,11 +2,10 @@
  * Alerts when the gvfx-backup-stream job stops reporting. That job sends its own alerts for lag and for a broken WAL
  * chain, even before a guardian is deployed, but cannot alert when it is not running.
  */
-import { isInFuture, parsePastTime } from "./clock-skew";
-import { describeError } from "./http";
-import type { NomadConnection, NomadVariable } from "./ledger";
-import { NomadJobsClient } from "./nomad-jobs";
-import type { ClockAndLogger } from "./guardian";
+import { isInFuture, parsePastTime } from "../shared/clock-skew";
+import { describeError } from "../shared/errors";
+import { type NomadConnection, NomadClient } from "../shared/nomad";
+import type { ClockAndLogger } from "./clock-and-logger";
 
 const ALERT_REPEAT_MS = 3_600_000;
 /**
@@ -23,7 +22,7 @@ export interface StreamMonitorSettings {
 }
 
 export class BackupStreamMonitor {
-  private readonly nomad: NomadJobsClient;
+  private readonly nomad: NomadClient;
   /** The backup stream's status report, as last read from its Nomad variable. */
   private report: Record<string, string> = {};
   /**
@@ -45,7 +44,7 @@ export class BackupStreamMonitor {
     private readonly alert: (severity: string, summary: string, facts: Record<string, string>) => void,
     private readonly isSilenceExplained: () => boolean,
   ) {
-    this.nomad = new NomadJobsClient(nomad, settings.namespace);
+    this.nomad = new NomadClient(nomad, settings.namespace);
     this.silenceCountsFrom = runtime.now();
   }
 
@@ -57,7 +56,7 @@ export class BackupStreamMonitor {
     if (this.isReading) return;
     this.isReading = true;
     try {
-      this.report = (await this.nomad.get<NomadVariable>(`/v1/var/${this.settings.variable}`))?.Items ?? {};
+      this.report = (await this.nomad.readVariable(this.settings.variable))?.Items ?? {};
     } catch (error) {
       this.runtime.log("warning", `the report of ${this.settings.job} cannot be read: ${describeError(error)}`);
     } finally {

@@ -2,7 +2,7 @@
  * Tracks the claims (cluster-wide locks) of the operator's running and unfinished commands, which restrict the
  * guardian's actions (docs/reference/claims.md).
  */
-import { tryParseJson } from "./http";
+import { tryParseJson } from "../shared/http";
 
 /** A claim is stale if it is not renewed for this long. A running command renews its claim every four seconds. */
 const STALE_AFTER_MS = 13_000;

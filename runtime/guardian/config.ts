@@ -1,11 +1,10 @@
-/** The guardian's settings, credentials and runtime dependencies. */
-import type { AlertSecrets } from "./alert-destination";
+/** The guardian's settings and credentials. */
+import type { AlertSecrets } from "../shared/alert-destination";
 import type { AlertSettings } from "./alerts";
 import type { BackupMonitorSettings } from "./backup-monitor";
 import type { StreamMonitorSettings } from "./backup-stream-monitor";
 import type { FailedDeploymentSettings } from "./failed-deployments";
-import type { NomadConnection } from "./ledger";
-import type { OutageDetectionSettings } from "./observer";
+import type { NomadConnection } from "../shared/nomad";
 import type { RebalanceSettings } from "./rebalancer";
 import type { SamplerSettings } from "./sampler";
 import type { StorageMonitorSettings } from "./storage-monitor";
@@ -60,15 +59,36 @@ export interface GuardianConfig {
   summaryIntervalMs: number;
 }
 
-export interface ClockAndLogger {
-  now: () => number;
-  log: (level: string, message: string) => void;
-}
-
 export interface GuardianCredentials {
   apiToken: string;
   alertSecrets: AlertSecrets;
   writer: string;
   nomad: NomadConnection;
   consul: { address: string; token: string };
+}
+
+export interface OutageDetectionSettings {
+  endpoints: readonly HealthCheckEndpoint[];
+  workerJob: string;
+  /** HTTP header that makes the gateway route a request to Nomad's services, regardless of the traffic switch. */
+  sideHeader: string;
+  /** Path of the Nomad variable that stores the open incidents. */
+  variable: string;
+  checkIntervalMs: number;
+  pageAfterMs: number;
+  resolveAfterMs: number;
+  /** Longest allowed time without new market data. Set only if the worker streams market data. */
+  maxSilenceMs?: number;
+}
+
+export interface HealthCheckEndpoint {
+  /**
+   * ID of the finding that is reported when this endpoint is down, such as "node:server-1", "service:postgres", "vault"
+   * or "api".
+   */
+  id: string;
+  title: string;
+  url: string;
+  /** Whether users reach this endpoint through the gateway. */
+  gateway?: boolean;
 }

@@ -3,7 +3,7 @@
  * traffic switch. The new owner is `nobody`, not `legacy`, because the operator starts the legacy worker after
  * confirming that Nomad's worker has stopped.
  */
-import { sendHttpRequest, tryParseJson, type HttpResponse } from "./http";
+import { sendHttpRequest, tryParseJson, type HttpResponse } from "../shared/http";
 
 /**
  * Consul KV flags value ("GVRB" in ASCII) that marks a key as written by a guardian's rollback. It lets the next

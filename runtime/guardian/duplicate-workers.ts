@@ -9,7 +9,8 @@ import {
   type TradingAgentConfig,
   type KillSwitch,
 } from "./halt-record";
-import { sendHttpRequest, describeError, tryParseJson } from "./http";
+import { sendHttpRequest, tryParseJson } from "../shared/http";
+import { describeError } from "../shared/errors";
 import type { TriggerResult } from "./verdict";
 
 const KILL_SWITCH_REASON = "gvfx-guardian: two workers ran";

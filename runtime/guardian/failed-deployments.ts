@@ -4,11 +4,11 @@
  * (docs/decisions/0017-failed-deployments.md).
  */
 import { isLiveAllocation, describeAllocationFailure } from "./allocations";
-import { describeError } from "./http";
-import type { NomadConnection } from "./ledger";
+import { describeError } from "../shared/errors";
+import { type NomadConnection, NomadClient } from "../shared/nomad";
 import { createThrottledCheck } from "./throttled-check";
-import { NomadJobsClient, type Deployment } from "./nomad-jobs";
-import type { ClockAndLogger } from "./guardian";
+import type { Deployment } from "../shared/nomad-types";
+import type { ClockAndLogger } from "./clock-and-logger";
 
 /** Interval between repeated alerts about a job that stays down. */
 const ALERT_REPEAT_MS = 3_600_000;
@@ -34,7 +34,7 @@ export interface RevertRetryState {
 }
 
 export class FailedDeploymentReverter {
-  private readonly nomad: NomadJobsClient;
+  private readonly nomad: NomadClient;
   private readonly now: () => number;
   private readonly log: ClockAndLogger["log"];
   readonly check: () => Promise<void>;
@@ -55,7 +55,7 @@ export class FailedDeploymentReverter {
     private readonly alert: (severity: string, summary: string, facts: Record<string, string | number>) => void,
     private readonly isInDowntime: () => Promise<boolean>,
   ) {
-    this.nomad = new NomadJobsClient(nomad, settings.namespace);
+    this.nomad = new NomadClient(nomad, settings.namespace);
     this.now = now;
     this.log = log;
     this.check = createThrottledCheck(settings.ids, settings.lookIntervalMs, now, (id) => this.checkJob(id));

@@ -2,7 +2,8 @@
  * Finds the failed runs of periodic jobs in Nomad's allocations, which show a failure even if the run could not report
  * it. Shared by the guardian and `gvfx status`.
  */
-import { findCauseEvent, type TaskState } from "./allocations";
+import { findCauseEvent } from "./allocations";
+import type { TaskState } from "../shared/nomad-types";
 import { findOomKills, formatOomKill, type Allocation } from "./oom-kills";
 
 const MAX_CAUSE_LENGTH = 300;

@@ -1,5 +1,6 @@
 /** Pure functions that derive the causes and symptoms of an outage from health check results. */
-import type { HealthCheckResults, OutageDetectionSettings } from "./observer";
+import type { HealthCheckResults } from "./observer";
+import type { OutageDetectionSettings } from "./config";
 import type { TriggerVerdict } from "./verdict";
 
 export interface OutageFinding {

@@ -2,13 +2,14 @@
  * The guardian's main loop. Collects samples, evaluates the rollback triggers, records and alerts on each verdict
  * change, and rolls back if permitted.
  */
-import { resolveUrl } from "./alert-destination";
+import { resolveUrl } from "../shared/alert-destination";
 import { AlertQueue, HeartbeatSender } from "./alerts";
 import { AutoRollback } from "./auto-rollback";
 import { BackupMonitor } from "./backup-monitor";
 import { BackupStreamMonitor } from "./backup-stream-monitor";
 import { ProcedureClaimTracker } from "./claims";
-import type { ClockAndLogger, GuardianConfig, GuardianCredentials } from "./config";
+import type { GuardianConfig, GuardianCredentials } from "./config";
+import type { ClockAndLogger } from "./clock-and-logger";
 import { CutoverSwitches } from "./cutover-switches";
 import { DuplicateWorkerGuard } from "./duplicate-workers";
 import type { IncidentNotifier } from "./incident";
@@ -16,7 +17,7 @@ import { JobRepairs } from "./job-repairs";
 import { CutoverLedgerWriter } from "./ledger";
 import { LedgerRetention } from "./ledger-retention";
 import type { MetricsSnapshot } from "./metrics";
-import { NomadJobsClient } from "./nomad-jobs";
+import { NomadClient } from "../shared/nomad";
 import { HealthObserver } from "./observer";
 import { OutageMonitor } from "./outages";
 import { PrometheusAlertForwarder } from "./prometheus-alerts";
@@ -28,8 +29,6 @@ import { TradingHaltEnforcer } from "./trading-halt";
 import { TriggerEvaluator } from "./trigger-evaluator";
 import { TriggerSampleCollector } from "./trigger-samples";
 import type { TriggerVerdict } from "./verdict";
-
-export * from "./config";
 
 export class Guardian {
   private readonly samples: TriggerSampleCollector;
@@ -117,7 +116,7 @@ export class Guardian {
       (...alert) => this.alert(...alert),
       silenceExplained,
     );
-    const nomad = new NomadJobsClient(access.nomad, settings.namespace);
+    const nomad = new NomadClient(access.nomad, settings.namespace);
     this.runs = new PeriodicRunMonitor(settings.periodicJobs, nomad, runtime, (...alert) =>
       this.alert("failed-run", ...alert),
     );

@@ -1,8 +1,9 @@
 /** Runs the guardian's repairs of Nomad jobs: system jobs, failed deployments, stuck allocations and replica spread. */
 import type { ProcedureClaimTracker } from "./claims";
-import type { ClockAndLogger, GuardianConfig } from "./config";
+import type { GuardianConfig } from "./config";
+import type { ClockAndLogger } from "./clock-and-logger";
 import { FailedDeploymentReverter } from "./failed-deployments";
-import type { NomadConnection } from "./ledger";
+import type { NomadConnection } from "../shared/nomad";
 import type { MetricsSnapshot } from "./metrics";
 import { ReplicaRebalancer } from "./rebalancer";
 import { StuckAllocationReplacer } from "./stuck-allocations";

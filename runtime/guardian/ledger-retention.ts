@@ -2,10 +2,9 @@
  * Deletes the guardian's old routine entries, which would grow Nomad's state every hour. Only the cutover's watch reads
  * them. Outages, rollbacks and halts stay, and so do the cutover's own entries, which are in another folder.
  */
-import type { ClockAndLogger } from "./config";
-import { describeError } from "./http";
-import type { NomadVariable } from "./ledger";
-import type { NomadJobsClient } from "./nomad-jobs";
+import type { ClockAndLogger } from "./clock-and-logger";
+import { describeError } from "../shared/errors";
+import type { NomadClient } from "../shared/nomad";
 
 const ROUTINE_KINDS = ["summary", "verdict", "trading", "start", "stop"];
 const INTERVAL_MS = 3_600_000;
@@ -19,7 +18,7 @@ export class LedgerRetention {
 
   constructor(
     private readonly settings: { readonly ledger: string; readonly ledgerRetentionMs: number },
-    private readonly nomad: Pick<NomadJobsClient, "get" | "send">,
+    private readonly nomad: NomadClient,
     private readonly runtime: ClockAndLogger,
   ) {}
 
@@ -35,11 +34,10 @@ export class LedgerRetention {
   private async prune(): Promise<void> {
     const { ledger, ledgerRetentionMs } = this.settings;
     const cutoff = new Date(this.runtime.now() - ledgerRetentionMs).toISOString().replace(/[-:.]/g, "");
-    const query = `prefix=${ledger}/&per_page=${BATCH_SIZE + this.kept.size}`;
-    for (const { Path } of (await this.nomad.get<{ Path: string }[]>(`/v1/vars?${query}`)) ?? []) {
+    for (const { Path } of await this.nomad.listVariables(`${ledger}/`, BATCH_SIZE + this.kept.size)) {
       if (Path >= `${ledger}/${cutoff}` || this.kept.has(Path)) continue;
-      const kind = (await this.nomad.get<NomadVariable>(`/v1/var/${Path}`))?.Items?.kind ?? "";
-      if (ROUTINE_KINDS.includes(kind)) await this.nomad.send("DELETE", `/v1/var/${Path}`, `of ${Path}`);
+      const kind = (await this.nomad.readVariable(Path))?.Items?.kind ?? "";
+      if (ROUTINE_KINDS.includes(kind)) await this.nomad.deleteVariable(Path);
       else this.kept.add(Path);
     }
   }

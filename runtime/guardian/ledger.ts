@@ -2,36 +2,22 @@
  * The cutover's append-only ledger. Each entry is a Nomad variable, created with check-and-set index 0 so that it never
  * overwrites another.
  */
+import { NomadClient, NomadResponseError, type NomadConnection } from "../shared/nomad";
 import { DeliveryQueue } from "./delivery-queue";
-import { sendHttpRequest, describeError, tryParseJson, type HttpResponse } from "./http";
-import type { ClockAndLogger } from "./guardian";
+import { describeError } from "../shared/errors";
+import type { ClockAndLogger } from "./clock-and-logger";
 
 export interface LedgerEntry {
   path: string;
   items: Record<string, string>;
 }
 
-export interface NomadConnection {
-  /** Base URL of a Nomad agent. */
-  address?: string;
-  /** Unix socket of Nomad's Task API. Takes precedence over `address`. */
-  socketPath?: string;
-  /** The task's workload identity token. */
-  token: string;
-}
-
-/** Response body of Nomad's GET /v1/var/:path. */
-export interface NomadVariable {
-  Items?: Record<string, string>;
-}
-
 /** Queue limit, enough for a day of verdicts that change every few minutes. Entries are small. */
 const MAX_QUEUED_ENTRIES = 500;
-const TIMEOUT_MS = 10_000;
 
 export class CutoverLedgerWriter {
   private readonly folder: string;
-  private readonly namespace: string;
+  private readonly nomad: NomadClient;
   private readonly writer: string;
   private readonly now: () => number;
   private readonly log: ClockAndLogger["log"];
@@ -41,11 +27,11 @@ export class CutoverLedgerWriter {
   /** @param settings `writer` distinguishes this guardian from others that write to the same folder. */
   constructor(
     { folder, namespace, writer }: { folder: string; namespace: string; writer: string },
-    private readonly nomad: NomadConnection,
+    nomad: NomadConnection,
     { now, log }: ClockAndLogger,
   ) {
     this.folder = folder;
-    this.namespace = namespace;
+    this.nomad = new NomadClient(nomad, namespace);
     this.writer = writer;
     this.now = now;
     this.log = log;
@@ -81,29 +67,13 @@ export class CutoverLedgerWriter {
    */
   private async write(entry: LedgerEntry): Promise<void> {
     for (let name = entry.path, n = 2; ; name = `${entry.path}-${n}`, n += 1) {
-      const { status } = await this.request(
-        "PUT",
-        name,
-        "&cas=0",
-        JSON.stringify({ Namespace: this.namespace, Path: name, Items: entry.items }),
-      );
-      if (status === 200) return;
-      if (status !== 409) throw new Error(`PUT of ${name} answered ${status}`);
-      const present = await this.request("GET", name, "");
-      if (present.status !== 200) throw new Error(`GET of ${name} answered ${present.status}`);
-      if (tryParseJson<NomadVariable>(present.text)?.Items?.id === entry.items.id) return;
+      try {
+        return await this.nomad.writeVariable(name, entry.items, 0);
+      } catch (error) {
+        if (!(error instanceof NomadResponseError && error.status === 409)) throw error;
+      }
+      if ((await this.nomad.readVariable(name))?.Items?.id === entry.items.id) return;
       this.log("warning", `${name} holds another entry; ${entry.items.id} is written under the next free name`);
     }
-  }
-
-  private request(method: string, path: string, query: string, body?: string): Promise<HttpResponse> {
-    const base = this.nomad.socketPath ? "http://localhost" : this.nomad.address;
-    return sendHttpRequest(`${base}/v1/var/${path}?namespace=${encodeURIComponent(this.namespace)}${query}`, {
-      method,
-      headers: { "x-nomad-token": this.nomad.token },
-      body,
-      socketPath: this.nomad.socketPath,
-      timeoutMs: TIMEOUT_MS,
-    });
   }
 }

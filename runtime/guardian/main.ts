@@ -9,23 +9,20 @@
  */
 import { readFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
-import { ALERT_SECRETS } from "./alert-destination";
-import { describeError } from "./http";
+import { ALERT_SECRETS } from "../shared/alert-destination";
+import { describeError } from "../shared/errors";
+import { requireEnvVariable } from "../shared/environment";
+import { readNomadConnection } from "../shared/nomad";
 import { startHttpServer } from "./metrics";
 import { HALT_CHECK_INTERVAL_MS } from "./trading-halt";
-import { Guardian, type GuardianConfig } from "./guardian";
+import { Guardian } from "./guardian";
+import type { GuardianConfig } from "./config";
 
 /**
  * Time allowed at shutdown to deliver queued ledger entries and alerts; the rest are lost. Nomad kills the guardian ten
  * seconds after the stop signal.
  */
 const SHUTDOWN_FLUSH_TIMEOUT_MS = 5_000;
-
-function requireEnvironmentVariable(name: string): string {
-  const value = process.env[name];
-  if (!value) throw new Error(`${name} is not set: the guardian cannot work without it. The job gvfx-guardian sets it`);
-  return value;
-}
 
 const secrets = ["API_TOKEN", ...ALERT_SECRETS, "NOMAD_TOKEN", "CONSUL_HTTP_TOKEN"]
   .map((name) => process.env[name] ?? "")
@@ -39,21 +36,16 @@ function log(level: string, message: string): void {
 
 async function main(): Promise<void> {
   const settings: GuardianConfig = JSON.parse(readFileSync(process.argv[2] ?? "/local/settings.json", "utf8"));
-  const socketPath = process.env.NOMAD_UNIX_ADDR?.replace(/^unix:\/\//, "");
   const guardian = new Guardian(
     settings,
     {
-      apiToken: requireEnvironmentVariable("API_TOKEN"),
+      apiToken: requireEnvVariable("API_TOKEN"),
       alertSecrets: process.env,
       writer: (process.env.NOMAD_ALLOC_ID ?? String(process.pid)).slice(0, 8),
-      nomad: {
-        socketPath,
-        address: socketPath ? undefined : requireEnvironmentVariable("NOMAD_ADDR"),
-        token: requireEnvironmentVariable("NOMAD_TOKEN"),
-      },
+      nomad: readNomadConnection(),
       consul: {
-        address: requireEnvironmentVariable("CONSUL_HTTP_ADDR"),
-        token: requireEnvironmentVariable("CONSUL_HTTP_TOKEN"),
+        address: requireEnvVariable("CONSUL_HTTP_ADDR"),
+        token: requireEnvVariable("CONSUL_HTTP_TOKEN"),
       },
     },
     { now: Date.now, log },

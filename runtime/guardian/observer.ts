@@ -2,38 +2,13 @@
 import { describeAllocationFailure } from "./allocations";
 import type { ProcedureClaimTracker } from "./claims";
 import type { TradingAgentConfig } from "./halt-record";
-import { sendHttpRequest, describeError, tryParseJson } from "./http";
-import { NomadJobsClient, type Node } from "./nomad-jobs";
+import { sendHttpRequest, tryParseJson } from "../shared/http";
+import { describeError } from "../shared/errors";
+import { NomadClient } from "../shared/nomad";
 import { checkEndpoint } from "./probes";
 import type { KvEntry, CutoverSwitches } from "./cutover-switches";
 import { hasFreshMarketData } from "./ingestion-runs";
-import type { GuardianCredentials, GuardianConfig } from "./guardian";
-
-export interface HealthCheckEndpoint {
-  /**
-   * ID of the finding that is reported when this endpoint is down, such as "node:server-1", "service:postgres", "vault"
-   * or "api".
-   */
-  id: string;
-  title: string;
-  url: string;
-  /** Whether users reach this endpoint through the gateway. */
-  gateway?: boolean;
-}
-
-export interface OutageDetectionSettings {
-  endpoints: readonly HealthCheckEndpoint[];
-  workerJob: string;
-  /** HTTP header that makes the gateway route a request to Nomad's services, regardless of the traffic switch. */
-  sideHeader: string;
-  /** Path of the Nomad variable that stores the open incidents. */
-  variable: string;
-  checkIntervalMs: number;
-  pageAfterMs: number;
-  resolveAfterMs: number;
-  /** Longest allowed time without new market data. Set only if the worker streams market data. */
-  maxSilenceMs?: number;
-}
+import type { GuardianCredentials, GuardianConfig } from "./config";
 
 /** Results of the health checks. Each value comes from the last successful read. */
 export interface HealthCheckResults {
@@ -60,7 +35,7 @@ const isDataPlaneCheck = (id: string): boolean => id.startsWith("service:");
 
 export class HealthObserver {
   private readonly apiToken: string;
-  readonly nomad: NomadJobsClient;
+  readonly nomad: NomadClient;
   readonly latest: HealthCheckResults;
   private dataTimestamps = "";
   dataPlaneDownAt = -Infinity;
@@ -75,7 +50,7 @@ export class HealthObserver {
     readonly claims: ProcedureClaimTracker,
   ) {
     this.apiToken = access.apiToken;
-    this.nomad = new NomadJobsClient(access.nomad, settings.namespace);
+    this.nomad = new NomadClient(access.nomad, settings.namespace);
     this.latest = { errors: {}, nodesDown: [], dataChangedAt: now() };
     this.checks = {
       consul: () => this.readConsul(),
@@ -148,7 +123,7 @@ export class HealthObserver {
   }
 
   private async readNomad(): Promise<void> {
-    const nodes = (await this.nomad.get<Node[]>("/v1/nodes")) ?? [];
+    const nodes = await this.nomad.listNodes();
     // A replaced machine leaves a down node entry with the same name, so a name is down only if all its entries are.
     const up = nodes.filter(({ Status }) => !["down", "disconnected"].includes(Status)).map(({ Name }) => Name);
     this.latest.nodesDown = nodes.map(({ Name }) => Name).filter((name) => !up.includes(name));

@@ -5,13 +5,7 @@
  * container. With cgroup v2, Docker can miss the kill. The only evidence is then exit code 137, which drain.sh and the
  * lease program propagate.
  */
-
-/** A Nomad task event. `Time` is in nanoseconds. */
-export interface TaskEvent {
-  Type: string;
-  Time?: number;
-  Details?: Record<string, string> | null;
-}
+import type { TaskEvent } from "../shared/nomad-types";
 
 export interface Allocation {
   ID: string;

@@ -3,12 +3,13 @@
  * the rollback triggers.
  */
 import { blocksMarketData, judgeNomadWorkerHealth, listOutageFindings, type OutageFinding } from "./findings";
-import { describeError } from "./http";
+import { describeError } from "../shared/errors";
 import { IncidentTracker, type IncidentNotifier, type OpenIncident } from "./incident";
-import type { CutoverLedgerWriter, NomadVariable } from "./ledger";
-import type { HealthCheckResults, HealthObserver, OutageDetectionSettings } from "./observer";
+import type { CutoverLedgerWriter } from "./ledger";
+import type { HealthCheckResults, HealthObserver } from "./observer";
+import type { OutageDetectionSettings } from "./config";
 import type { HaltAnnouncement, TradingHaltEnforcer } from "./trading-halt";
-import type { ClockAndLogger } from "./guardian";
+import type { ClockAndLogger } from "./clock-and-logger";
 
 interface StoredIncidentState {
   outage?: OpenIncident;
@@ -176,7 +177,7 @@ export class OutageMonitor {
     if (this.syncing) return;
     this.syncing = true;
     const { nomad } = this.observer;
-    const path = `/v1/var/${this.settings.variable}`;
+    const path = this.settings.variable;
     try {
       const state = JSON.stringify({
         outage: this.outage.open,
@@ -185,14 +186,14 @@ export class OutageMonitor {
         announced: this.tradingHalt.announced,
       });
       if (this.stored === undefined) {
-        this.stored = String((await nomad.get<NomadVariable>(path))?.Items?.state ?? "{}");
+        this.stored = String((await nomad.readVariable(path))?.Items?.state ?? "{}");
         const { outage, halt, legacy = this.legacy, announced }: StoredIncidentState = JSON.parse(this.stored);
         this.outage.resume(outage);
         this.halt.resume(halt);
         this.legacy = legacy;
         this.tradingHalt.announced ??= announced;
       } else if (delivered && state !== this.stored) {
-        await nomad.send("PUT", path, "of the open incidents", { Path: this.settings.variable, Items: { state } });
+        await nomad.writeVariable(path, { state });
         this.stored = state;
       }
       this.syncError = "";

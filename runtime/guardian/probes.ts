@@ -1,6 +1,6 @@
 /** Health checks for individual HTTP and Postgres endpoints. */
 import { connect } from "node:net";
-import { sendHttpRequest } from "./http";
+import { sendHttpRequest } from "../shared/http";
 
 /**
  * Postgres's SSLRequest message, to which a server responds with one byte before authentication. A TCP check is not

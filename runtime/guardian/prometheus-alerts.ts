@@ -3,7 +3,7 @@
  * when it resolves.
  */
 import type { IncomingMessage } from "node:http";
-import { tryParseJson } from "./http";
+import { tryParseJson } from "../shared/http";
 
 /** Size limit for one request from Prometheus. */
 const MAX_REQUEST_BYTES = 2 ** 20;

@@ -2,12 +2,11 @@
  * Rebalances a service's replicas across nodes. After a node is lost, all replicas run on the remaining node, and Nomad
  * never moves a running allocation. Losing that node too would take the service down.
  */
-import type { Allocation } from "./allocations";
-import { describeError } from "./http";
-import type { NomadConnection } from "./ledger";
+import type { Allocation } from "../shared/nomad-types";
+import { describeError } from "../shared/errors";
+import { type NomadConnection, NomadClient } from "../shared/nomad";
 import { createThrottledCheck } from "./throttled-check";
-import { NomadJobsClient } from "./nomad-jobs";
-import type { ClockAndLogger } from "./guardian";
+import type { ClockAndLogger } from "./clock-and-logger";
 
 export interface RebalanceSettings {
   /** IDs of the jobs that have more than one replica. */
@@ -34,7 +33,7 @@ const MAX_MOVES = 3;
 const BACKOFF_FACTOR = 4;
 
 export class ReplicaRebalancer {
-  private readonly nomad: NomadJobsClient;
+  private readonly nomad: NomadClient;
   private readonly now: () => number;
   private readonly log: ClockAndLogger["log"];
   /** Time since which a job's replicas have been on one node and movable, by job ID. */
@@ -58,7 +57,7 @@ export class ReplicaRebalancer {
     { now, log }: ClockAndLogger,
     private readonly isProcedureActive: () => Promise<boolean>,
   ) {
-    this.nomad = new NomadJobsClient(nomad, settings.namespace);
+    this.nomad = new NomadClient(nomad, settings.namespace);
     this.now = now;
     this.log = log;
     this.moves = new Map(settings.ids.map((id) => [id, 0]));

@@ -5,7 +5,7 @@ import {
   type RehearsalStatus,
   type RehearsedRepository,
 } from "../../contracts/backup-rehearsal";
-import { parsePastTime } from "./clock-skew";
+import { parsePastTime } from "../shared/clock-skew";
 
 /** Time allowed beyond the interval: for the base backup, the hourly schedule, a throttled restore and one retry. */
 const GRACE_MS = 6 * 3_600_000;

@@ -1,8 +1,8 @@
 /** Alerts on a failed run of a periodic job, unless the run has reported the failure and its cause itself. */
-import type { ClockAndLogger } from "./config";
+import type { ClockAndLogger } from "./clock-and-logger";
 import { findLastRuns, type RunAllocation } from "./failed-runs";
-import { describeError } from "./http";
-import type { NomadJobsClient } from "./nomad-jobs";
+import { describeError } from "../shared/errors";
+import type { NomadClient } from "../shared/nomad";
 
 /** Leaves most of the two minutes in which a failed backup must page. */
 const CHECK_INTERVAL_MS = 30_000;
@@ -15,7 +15,7 @@ export class PeriodicRunMonitor {
   /** @param jobs the severity of an unreported failure, by job */
   constructor(
     private readonly jobs: Readonly<Record<string, string>>,
-    private readonly nomad: Pick<NomadJobsClient, "get">,
+    private readonly nomad: NomadClient,
     private readonly runtime: ClockAndLogger,
     private readonly alert: (severity: string, summary: string, facts: object) => void,
   ) {}
@@ -31,10 +31,8 @@ export class PeriodicRunMonitor {
 
   private async updateAlerts(): Promise<void> {
     const ids = Object.keys(this.jobs);
-    const allocations = await this.nomad.get<RunAllocation[]>(
-      `/v1/allocations?filter=${encodeURIComponent(`JobID matches "^(${ids.join("|")})/"`)}`,
-    );
-    for (const { job, problem, isReported, hasOwnError } of findLastRuns(allocations ?? [], ids)) {
+    const allocations = await this.nomad.listPeriodicAllocations<RunAllocation>(ids);
+    for (const { job, problem, isReported, hasOwnError } of findLastRuns(allocations, ids)) {
       const severity = isReported ? "warning" : this.jobs[job];
       if (problem === undefined) {
         if (this.alerted.delete(job)) this.alert("info", `Resolved: a run of ${job} has completed`, { job });

@@ -2,7 +2,8 @@
  * Collects samples for the rollback triggers by probing the API and the RL service, and by reading ingestion runs and
  * the retry queue.
  */
-import { sendHttpRequest, describeError, tryParseJson, type HttpResponse } from "./http";
+import { sendHttpRequest, tryParseJson, type HttpResponse } from "../shared/http";
+import { describeError } from "../shared/errors";
 import { DataSourceMonitorTracker, type DataSourceStatus } from "./monitor-passes";
 import {
   findFailedRunIds,

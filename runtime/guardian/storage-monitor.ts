@@ -4,7 +4,7 @@
  */
 import { REHEARSAL_STATUS_VARIABLE } from "../../contracts/backup-rehearsal";
 import { DISK_USAGE_VARIABLE, type Disk } from "../../contracts/disk-usage";
-import type { ClockAndLogger } from "./config";
+import type { ClockAndLogger } from "./clock-and-logger";
 import {
   assessDiskTrends,
   describeDiskTrend,
@@ -13,10 +13,9 @@ import {
   isFullSoon,
   type DiskLimits,
   type DiskTrend,
-} from "./disk-trend";
-import { describeError } from "./http";
-import type { NomadConnection, NomadVariable } from "./ledger";
-import { NomadJobsClient } from "./nomad-jobs";
+} from "../shared/disk-trend";
+import { describeError } from "../shared/errors";
+import { type NomadConnection, NomadClient } from "../shared/nomad";
 import {
   assessRehearsals,
   REHEARSAL_GUIDE,
@@ -39,7 +38,7 @@ export interface StorageMonitorSettings {
 }
 
 export class StorageMonitor {
-  private readonly nomad: NomadJobsClient;
+  private readonly nomad: NomadClient;
   /** The items last read, by variable. A variable that could never be read is absent. */
   private readonly variables = new Map<string, Record<string, string>>();
   /** Time of the last warning, by subject. */
@@ -55,7 +54,7 @@ export class StorageMonitor {
     private readonly alert: (kind: string, severity: string, summary: string, facts: object) => void,
     private readonly isSilenceExplained: () => boolean,
   ) {
-    this.nomad = new NomadJobsClient(nomad, settings.namespace);
+    this.nomad = new NomadClient(nomad, settings.namespace);
     this.catchUpFrom = runtime.now();
   }
 
@@ -105,7 +104,7 @@ export class StorageMonitor {
 
   private async read(path: string): Promise<void> {
     try {
-      this.variables.set(path, (await this.nomad.get<NomadVariable>(`/v1/var/${path}`))?.Items ?? {});
+      this.variables.set(path, (await this.nomad.readVariable(path))?.Items ?? {});
     } catch (error) {
       this.runtime.log("warning", `${path} cannot be read: ${describeError(error)}`);
     }

@@ -3,12 +3,11 @@
  * allocations without their job. At its next start, the agent discards them and receives them again, but starts no task
  * that the server still lists as running (docs/decisions/0017-failed-deployments.md).
  */
-import type { Allocation } from "./allocations";
-import { describeError } from "./http";
-import type { NomadConnection } from "./ledger";
+import type { Allocation } from "../shared/nomad-types";
+import { describeError } from "../shared/errors";
+import { type NomadConnection, NomadClient } from "../shared/nomad";
 import { createThrottledCheck } from "./throttled-check";
-import { NomadJobsClient } from "./nomad-jobs";
-import type { ClockAndLogger } from "./guardian";
+import type { ClockAndLogger } from "./clock-and-logger";
 
 /**
  * How long an allocation must appear stuck before it is replaced. A task that the client does start has its next event
@@ -29,7 +28,7 @@ function isStuck({ ClientStatus, DesiredStatus, TaskStates }: Allocation): boole
 }
 
 export class StuckAllocationReplacer {
-  private readonly nomad: NomadJobsClient;
+  private readonly nomad: NomadClient;
   readonly checkJobs: () => Promise<void>;
   /** Time when each stuck allocation was first seen, by job ID and allocation ID. */
   private readonly stuckSince = new Map<string, Map<string, number>>();
@@ -41,7 +40,7 @@ export class StuckAllocationReplacer {
     private readonly runtime: ClockAndLogger,
     private readonly isInDowntime: () => Promise<boolean>,
   ) {
-    this.nomad = new NomadJobsClient(nomad, namespace);
+    this.nomad = new NomadClient(nomad, namespace);
     this.checkJobs = createThrottledCheck(ids, lookIntervalMs, runtime.now, (id) => this.checkJob(id));
   }
 

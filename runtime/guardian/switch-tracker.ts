@@ -1,8 +1,8 @@
 /** Tracks the last known values of the cutover switches (worker owner and traffic). */
 import type { CutoverSwitchValues } from "./auto-rollback";
-import type { ClockAndLogger } from "./config";
+import type { ClockAndLogger } from "./clock-and-logger";
 import type { CutoverSwitches } from "./cutover-switches";
-import { describeError } from "./http";
+import { describeError } from "../shared/errors";
 
 export class SwitchTracker {
   last: CutoverSwitchValues | undefined;

@@ -2,13 +2,13 @@
  * Forces an evaluation of a system job that is not running on a healthy node, because Nomad does not reschedule system
  * jobs (docs/decisions/0011-system-jobs.md).
  */
-import { isLiveAllocation, newestAllocationPerNode, describeAllocationFailure, type Allocation } from "./allocations";
-import { describeError } from "./http";
-import type { NomadConnection } from "./ledger";
+import { isLiveAllocation, newestAllocationPerNode, describeAllocationFailure } from "./allocations";
+import type { Allocation, Job } from "../shared/nomad-types";
+import { describeError } from "../shared/errors";
+import { type NomadConnection, NomadClient } from "../shared/nomad";
 import { createThrottledCheck } from "./throttled-check";
 import type { MetricsSnapshot } from "./metrics";
-import { NomadJobsClient, type Job } from "./nomad-jobs";
-import type { ClockAndLogger } from "./guardian";
+import type { ClockAndLogger } from "./clock-and-logger";
 
 /** Interval between repeated alerts about a job that stays down. A newly started guardian also repeats the alert. */
 const ALERT_REPEAT_MS = 3_600_000;
@@ -55,7 +55,7 @@ export interface NodeRetryState {
 }
 
 export class SystemJobRescheduler {
-  private readonly nomad: NomadJobsClient;
+  private readonly nomad: NomadClient;
   private readonly now: () => number;
   private readonly log: ClockAndLogger["log"];
   readonly check: () => Promise<void>;
@@ -74,7 +74,7 @@ export class SystemJobRescheduler {
     { now, log }: ClockAndLogger,
     private readonly alert: (severity: string, summary: string, facts: Record<string, string | number>) => void,
   ) {
-    this.nomad = new NomadJobsClient(nomad, settings.namespace);
+    this.nomad = new NomadClient(nomad, settings.namespace);
     this.now = now;
     this.log = log;
     this.check = createThrottledCheck(settings.ids, settings.lookIntervalMs, now, (id) => this.checkJob(id));

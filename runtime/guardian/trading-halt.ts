@@ -15,10 +15,11 @@ import {
   type HaltRecord,
   type KillSwitch,
 } from "./halt-record";
-import { sendHttpRequest, describeError, tryParseJson } from "./http";
+import { sendHttpRequest, tryParseJson } from "../shared/http";
+import { describeError } from "../shared/errors";
 import type { IncidentNotifier } from "./incident";
 import type { KvEntry, CutoverSwitches } from "./cutover-switches";
-import type { ClockAndLogger } from "./guardian";
+import type { ClockAndLogger } from "./clock-and-logger";
 
 /** Identifies the last alert that was sent about a halt or its resume. */
 export interface HaltAnnouncement {

@@ -1,6 +1,7 @@
 /** Evaluates the rollback triggers, and reports each change of a verdict. */
 import type { AutoRollback } from "./auto-rollback";
-import { ROLLBACK_TRIGGER_NAMES, type ClockAndLogger, type GuardianConfig, type RollbackTriggerName } from "./config";
+import { ROLLBACK_TRIGGER_NAMES, type GuardianConfig, type RollbackTriggerName } from "./config";
+import type { ClockAndLogger } from "./clock-and-logger";
 import type { CutoverLedgerWriter } from "./ledger";
 import type { MetricsSnapshot } from "./metrics";
 import type { OutageMonitor } from "./outages";

@@ -1,6 +1,7 @@
 /** Collects the samples of each rollback trigger, and keeps those within the trigger's window. */
 import type { ProcedureClaimTracker } from "./claims";
-import type { ClockAndLogger, GuardianConfig, GuardianCredentials, RollbackTriggerName } from "./config";
+import type { GuardianConfig, GuardianCredentials, RollbackTriggerName } from "./config";
+import type { ClockAndLogger } from "./clock-and-logger";
 import { RollbackTriggerSampler } from "./sampler";
 import type { SwitchTracker } from "./switch-tracker";
 import { samplesInWindow, type TriggerSample } from "./verdict";

@@ -3,10 +3,9 @@
  * second of finding that, before Prometheus scrapes it, so its exit code is the only evidence.
  */
 import { EXIT_UNLISTED_ADDRESS } from "../worker-lease/public-address";
-import type { ClockAndLogger } from "./config";
-import { describeError } from "./http";
-import type { NomadJobsClient } from "./nomad-jobs";
-import type { Allocation } from "./oom-kills";
+import type { ClockAndLogger } from "./clock-and-logger";
+import { describeError } from "../shared/errors";
+import type { NomadClient } from "../shared/nomad";
 import { createThrottledCheck } from "./throttled-check";
 
 const CHECK_INTERVAL_MS = 20_000;
@@ -17,13 +16,13 @@ const ALERT_REPEAT_MS = 3_600_000;
 /** @param job the worker's job, or undefined if the environment has no allowlist */
 export function createUnlistedAddressCheck(
   job: string | undefined,
-  nomad: Pick<NomadJobsClient, "get">,
+  nomad: NomadClient,
   { now, log }: ClockAndLogger,
   alert: (severity: string, summary: string, facts: object) => void,
 ): () => Promise<void> {
   const alertedAt = new Map<string, number>();
   const check = async (id: string): Promise<void> => {
-    for (const { NodeName: node, TaskStates } of (await nomad.get<Allocation[]>(`/v1/job/${id}/allocations`)) ?? []) {
+    for (const { NodeName: node, TaskStates } of await nomad.allocations(id)) {
       const isUnlisted = Object.values(TaskStates ?? {})
         .flatMap(({ Events }) => Events ?? [])
         .some(

@@ -2,8 +2,9 @@
 import { readFileSync } from "node:fs";
 import { Agent as HttpAgent } from "node:http";
 import { Agent as HttpsAgent } from "node:https";
-import { describeError, type LeaseLogger } from "./log";
-import { sendRequest, type HttpResponse } from "./http";
+import type { LeaseLogger } from "./log";
+import { describeError } from "../shared/errors";
+import { startHttpRequest, type HttpResponse } from "../shared/http";
 
 /**
  * Delay before an unanswered request is also sent to the next endpoint. An agent responds in about 10 ms, and a renewal
@@ -148,7 +149,7 @@ export class ConsulEndpoints {
         const endpoint = order.shift();
         if (endpoint === undefined) return;
         const { mayReuseConnection } = endpoint;
-        const { response, abort } = sendRequest(`${endpoint.url}${path}`, {
+        const { response, abort } = startHttpRequest(`${endpoint.url}${path}`, {
           method: "PUT",
           headers: { "x-consul-token": token },
           body,

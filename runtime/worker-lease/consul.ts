@@ -1,6 +1,6 @@
 /** Performs the lease protocol's Consul requests. Each request results in exactly one protocol event. */
 import { NoUsableResponseError, type ConsulEndpoints } from "./consul-endpoints";
-import { tryParseJson, type HttpResponse } from "./http";
+import { tryParseJson, type HttpResponse } from "../shared/http";
 import type { ProtocolEffect, ProtocolEvent } from "./protocol";
 import type { LeaseSettings } from "./settings";
 import type { ConsulTokenFile } from "./token";

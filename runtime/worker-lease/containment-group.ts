@@ -12,7 +12,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import type { WorkerProcessContainment } from "./containment";
 import { findSystemTool, spawnDetached, resolveCommandProgramPath, type SpawnedProcess } from "./containment-child";
-import { describeError, type LeaseLogger } from "./log";
+import type { LeaseLogger } from "./log";
+import { describeError } from "../shared/errors";
 
 /** Environment variable that marks the worker's processes. Its value is unique to each start. */
 const RUN_MARKER_VARIABLE = "WORKER_LEASE_RUN";

@@ -7,8 +7,9 @@
  */
 import { connect } from "node:net";
 import type { ProtocolEventWithoutTimestamp, LeaseClient } from "./consul";
-import { sendRequest, tryParseJson } from "./http";
-import { describeError, type LeaseLogger } from "./log";
+import { sendHttpRequest, tryParseJson } from "../shared/http";
+import type { LeaseLogger } from "./log";
+import { describeError } from "../shared/errors";
 
 interface ConvexResponse<Value> {
   status?: string;
@@ -110,7 +111,7 @@ export function withDataStoreChecks(
 
 async function findConvexProblem(url: string) {
   try {
-    const { status } = await sendRequest(`${url}/version`, { timeoutMs: STORE_TIMEOUT_MS }).response;
+    const { status } = await sendHttpRequest(`${url}/version`, { timeoutMs: STORE_TIMEOUT_MS });
     return status === 200 ? undefined : `Convex at ${url} answers with status ${status}`;
   } catch (error) {
     return `Convex at ${url}: ${describeError(error)}`;
@@ -154,11 +155,11 @@ function findPostgresProblem(url: string): Promise<string | undefined> {
 async function closeAbandonedRuns(convex: string, now: number): Promise<number> {
   const callConvex = async <Value>(kind: "query" | "mutation", path: string, args: object) => {
     const body = JSON.stringify({ path, args, format: "json" });
-    const { status, text } = await sendRequest(`${convex}/api/${kind}`, {
+    const { status, text } = await sendHttpRequest(`${convex}/api/${kind}`, {
       method: "POST",
       body,
       timeoutMs: 5 * STORE_TIMEOUT_MS,
-    }).response;
+    });
     const answer = tryParseJson<ConvexResponse<Value>>(text);
     if (status !== 200 || answer?.status !== "success")
       throw new Error(`${path}: ${answer?.errorMessage ?? `status ${status}`}`);

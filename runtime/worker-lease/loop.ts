@@ -10,7 +10,8 @@ import {
   type ProtocolEffect,
   type ProtocolSettings,
 } from "./protocol";
-import { describeError, type LeaseLogger } from "./log";
+import type { LeaseLogger } from "./log";
+import { describeError } from "../shared/errors";
 import type { PublicAddressMonitor } from "./public-address";
 
 /**

@@ -20,7 +20,8 @@ import { ConsulLeaseClient } from "./consul";
 import { ConsulEndpoints } from "./consul-endpoints";
 import { createContainment } from "./containment";
 import { KillTimerFence } from "./fence";
-import { describeError, createJsonLog } from "./log";
+import { createJsonLog } from "./log";
+import { describeError } from "../shared/errors";
 import { EXIT_INTERNAL_ERROR, LeaseLoop } from "./loop";
 import { NonBlockingWriter } from "./non-blocking-writer";
 import { EXIT_UNLISTED_ADDRESS, PublicAddressMonitor, withPublicAddressCheck } from "./public-address";
@@ -29,7 +30,7 @@ import { startStatusServer } from "./status-server";
 import { withDataStoreChecks } from "./data-stores";
 import { ConsulTokenFile } from "./token";
 import { FailureLog } from "./failure-log";
-import { VERSION } from "../version";
+import { VERSION } from "../shared/version";
 
 /** Exit code if the program cannot work on this machine (EX_UNAVAILABLE in sysexits.h). */
 const EXIT_UNAVAILABLE = 69;

@@ -1,6 +1,6 @@
 /** Builds the /metrics response in Prometheus text format 0.0.4: the lease program's metrics, then the worker's. */
-import { sendRequest } from "./http";
-import { describeError } from "./log";
+import { sendHttpRequest } from "../shared/http";
+import { describeError } from "../shared/errors";
 import type { LeaseLoop } from "./loop";
 import type { ProtocolPhase } from "./protocol";
 import type { FailureLog } from "./failure-log";
@@ -123,7 +123,7 @@ export async function collectMetrics(
 ): Promise<string> {
   if (childUrl === undefined || !read().running) return formatLeaseMetrics(read(), undefined);
   try {
-    const { status, text } = await sendRequest(childUrl, { timeoutMs: WORKER_METRICS_TIMEOUT_MS }).response;
+    const { status, text } = await sendHttpRequest(childUrl, { timeoutMs: WORKER_METRICS_TIMEOUT_MS });
     if (status !== 200) throw new Error(`it answered ${status}`);
     failureLog.reportRecovery("child-metrics");
     return `${formatLeaseMetrics(read(), true)}${text}`;

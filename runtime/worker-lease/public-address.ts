@@ -5,8 +5,9 @@
  */
 import { isIPv4 } from "node:net";
 import type { LeaseClient } from "./consul";
-import { sendRequest } from "./http";
-import { describeError, type LeaseLogger } from "./log";
+import { sendHttpRequest } from "../shared/http";
+import type { LeaseLogger } from "./log";
+import { describeError } from "../shared/errors";
 
 const LOOKUP_TIMEOUT_MS = 2_000;
 /**
@@ -143,11 +144,9 @@ function electAddress(answers: Promise<string>[], known: string[]): Promise<stri
 
 /** Returns the IPv4 address that the lookup service at `url` reports for this node. */
 async function fetchPublicAddress(url: string): Promise<string> {
-  const { status, text } = await sendRequest(url, { timeoutMs: LOOKUP_TIMEOUT_MS, family: 4 }).response.catch(
-    (error) => {
-      throw new Error(`${url}: ${describeError(error)}`);
-    },
-  );
+  const { status, text } = await sendHttpRequest(url, { timeoutMs: LOOKUP_TIMEOUT_MS, family: 4 }).catch((error) => {
+    throw new Error(`${url}: ${describeError(error)}`);
+  });
   const address = text.trim();
   if (status !== 200 || !isIPv4(address)) throw new Error(`${url} answered ${status}, without an address`);
   return address;

@@ -5,7 +5,7 @@ import { msUntilKillDeadline } from "./protocol";
 import { collectMetrics, type MetricsSnapshot } from "./metrics";
 import type { LeaseSettings } from "./settings";
 import type { FailureLog } from "./failure-log";
-import { VERSION } from "../version";
+import { VERSION } from "../shared/version";
 
 export function buildStateResponse(
   { owner, node }: LeaseSettings,

@@ -21,3 +21,7 @@ export function promptLine(question: string): Promise<string> {
     });
   });
 }
+
+export function isYes(answer: string = ""): boolean {
+  return /^y(es)?$/i.test(answer.trim());
+}

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { findMissingState, missingStateError } from "../../constructs/state/missing-state";
 import { STATEFUL_JOBS } from "../../contracts/volumes";
 import type { Environment } from "../../environments/schema";
+import { isYes } from "../command/terminal";
 import { describePlan } from "./diff/describe";
 import { describeFailedPlan } from "./diff/failed-plan";
 import { readPlan } from "./diff/plan";
@@ -199,7 +200,7 @@ async function promptForConfirmation(
   )
     .trim()
     .toLowerCase();
-  return dangerous ? answer === stack : answer === "y" || answer === "yes";
+  return dangerous ? answer === stack : isYes(answer);
 }
 
 function createsStatefulJob(stack: StackId, plan: unknown): boolean {

@@ -20,6 +20,7 @@ import { selectImageTagToPin } from "../deploy/first/pin-images";
 import { pushWithRetries } from "../deploy/images/push";
 import { DockerClient, DockerError } from "../systems/docker";
 import { hasManifest, isRegistryUp } from "../systems/registry";
+import { retry } from "../../runtime/shared/retry";
 import { APP_SOURCE_TAG } from "./app-source";
 
 /**
@@ -245,19 +246,16 @@ class NodeImagePuller {
 
   /** Waits until the Docker daemon responds, then records which images it has. */
   async ready(): Promise<void> {
-    for (let tries = 0; ; tries++) {
-      try {
-        await this.engine.text(["info"]);
-        break;
-      } catch (error) {
-        if (tries >= MAX_READINESS_POLLS || !(error instanceof DockerError))
-          throw new Error(
-            `the Docker daemon on ${this.node} does not respond, so the node cannot run tasks.\nFix: check its log: npm run gvfx -- lab logs ${this.node} --unit docker`,
-            { cause: error },
-          );
-        await new Promise((done) => setTimeout(done, READINESS_POLL_INTERVAL_MS));
-      }
-    }
+    await retry(() => this.engine.text(["info"]), {
+      attempts: MAX_READINESS_POLLS + 1,
+      retryIf: (error) => error instanceof DockerError,
+      pauseMs: READINESS_POLL_INTERVAL_MS,
+    }).catch((cause: unknown) => {
+      throw new Error(
+        `the Docker daemon on ${this.node} does not respond, so the node cannot run tasks.\nFix: check its log: npm run gvfx -- lab logs ${this.node} --unit docker`,
+        { cause },
+      );
+    });
     this.present = new Set(await this.engine.lines(["images", "--digests", "--format", "{{.Repository}}@{{.Digest}}"]));
   }
 

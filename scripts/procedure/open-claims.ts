@@ -5,7 +5,7 @@ import { kvPaths } from "../../contracts/kv";
 import type { CommandContext } from "../systems/command-context";
 import { UserError } from "../command/errors";
 import { gvfxInvocation } from "../command/invocation";
-import { promptLine } from "../command/terminal";
+import { promptLine, isYes } from "../command/terminal";
 import { ConsulCluster } from "../systems/consul/cluster";
 import type { Connection } from "../systems/connection";
 import {
@@ -139,7 +139,7 @@ async function takeOrConfirm(
 
 async function confirm(task: ClaimingCommandContext): Promise<boolean> {
   const ask = "ask" in task ? task.ask : process.stdin.isTTY && process.stdout.isTTY ? promptLine : undefined;
-  return /^y(es)?$/i.test((await ask?.("Continue without a claim? [y/N] "))?.trim() ?? "");
+  return isYes(await ask?.("Continue without a claim? [y/N] "));
 }
 
 const firstLine = (error: unknown): string => (error as Error).message.split("\n")[0];

@@ -1,5 +1,5 @@
 /** The evidence that a release works: its allocations, the gateways' counters and the smoke checks. */
-import { numericWorkerSetting } from "../../constructs/jobs/guardian-settings";
+import { numericWorkerSetting } from "../../environments/worker-tuning";
 import { NO_RETRY_HEADER } from "../../contracts/http";
 import { Duration } from "../../contracts/units";
 import { pass } from "../command/outcome";

@@ -35,6 +35,7 @@ import type { AllocationListEntry } from "../systems/nomad/schemas";
 import { replaceFile } from "../systems/replace-file";
 import { synthesizeCached } from "../systems/terraform/synth-cache";
 import { Terraform } from "../systems/terraform/terraform";
+import { isYes } from "../command/terminal";
 import type { AppSource } from "./app-source";
 import { openGateways, runSmokeOnce, waitForImages, waitForSmokeChecks } from "./checks";
 import { measureErrorRates, watchErrorRate } from "./error-rate";
@@ -188,8 +189,7 @@ export function createReleaseWorld(context: CommandContext, options: PlatformRel
       });
       if (!approved || applied) return approved;
       // Terraform has nothing to confirm, but the functions may change.
-      if (askWithWarnings && !/^y(es)?$/i.test((await askWithWarnings("Deploy the Convex functions? [y/N] ")).trim()))
-        return false;
+      if (askWithWarnings && !isYes(await askWithWarnings("Deploy the Convex functions? [y/N] "))) return false;
       await begin();
       return true;
     },

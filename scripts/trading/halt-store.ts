@@ -9,6 +9,7 @@ import { formatHaltRecord, parseHaltRecord, type HaltRecord } from "../../runtim
 import { runHedgedAttempts } from "../command/hedge";
 import type { Connection } from "../systems/connection";
 import { ConsulKeyAccessDenied, ConsulCluster, type ConsulKvEntry } from "../systems/consul/cluster";
+import { retry } from "../../runtime/shared/retry";
 
 const HEDGE_AFTER = Duration.ms(300);
 /** Timeout for updating the halt record. Long enough to cover a Consul leader election. */
@@ -63,18 +64,15 @@ export function createConsulHaltStore(connection: Pick<Connection, "env" | "cons
     read: async () => (await read()).stored,
     async update(change) {
       const deadline = AbortSignal.timeout(UPDATE_TIMEOUT.milliseconds);
-      for (let attempt = 1; ; attempt++) {
-        try {
-          const { address, entry, stored } = await read();
-          const record = change(stored.record);
-          if (!record || record === stored.record) return stored;
-          if (await server(address, deadline).write(tradingHalt, formatHaltRecord(record), entry))
-            return { ...stored, record };
-          throw new Error(`another client keeps changing ${tradingHalt}`);
-        } catch (error) {
-          if (attempt === UPDATE_ATTEMPTS || deadline.aborted) throw error;
-        }
-      }
+      const updateOnce = async (): Promise<StoredHalt> => {
+        const { address, entry, stored } = await read();
+        const record = change(stored.record);
+        if (!record || record === stored.record) return stored;
+        if (await server(address, deadline).write(tradingHalt, formatHaltRecord(record), entry))
+          return { ...stored, record };
+        throw new Error(`another client keeps changing ${tradingHalt}`);
+      };
+      return retry(updateOnce, { attempts: UPDATE_ATTEMPTS, signal: deadline });
     },
     async listHealthyGateways() {
       const { value } = await askAny((consul) =>

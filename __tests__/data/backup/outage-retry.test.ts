@@ -13,7 +13,7 @@ test.each([
   const volume = new RunFolder();
   if (paged) volume.write("paged-backup", "");
   const nomadDouble = {
-    request: jest.fn(),
+    forcePeriodicRun: jest.fn(),
     listJobs: async () => [
       { ID: "b", ParentID: "", Status: "running", Stop },
       { ID: "b/1", ParentID: "b", Status, Stop: false, JobSummary: { Summary: { backup: { Complete } } } },
@@ -30,7 +30,7 @@ test.each([
   const totals = [];
   for (problem of ["down", undefined, "down", undefined]) {
     for (let n = 0; n < 4; n++) await retries.retryIfDue();
-    totals.push(nomadDouble.request.mock.calls.length);
+    totals.push(nomadDouble.forcePeriodicRun.mock.calls.length);
   }
   volume.remove();
   expect(totals).toEqual([0, expected, expected, 2 * expected]);

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { JOBS } from "../../../contracts/services";
-import type { NomadJobListEntry } from "../../../runtime/backup/nomad-client";
+import type { NomadJobListEntry } from "../../../runtime/shared/nomad-types";
 import { RehearsalTrigger } from "../../../runtime/backup/rehearsal-trigger";
 
 let volume: string;
@@ -22,7 +22,7 @@ beforeEach(() => {
     { streamsFolder: join(volume, "stream"), backupJob: JOBS.backup },
     {
       listJobs: async (prefix) => jobs.filter(({ ID }) => ID.startsWith(prefix)),
-      request: async (_method, path) => String(forced.push(path)),
+      forcePeriodicRun: async (job) => void forced.push(job),
     },
     () => {},
   );
@@ -38,7 +38,7 @@ test("each base backup is rehearsed once", async () => {
   expect(await countForcedRuns()).toBe(0);
   write("stream/1/base", "a");
   await trigger.startIfDue();
-  expect(forced).toEqual(["job/gvfx-backup-rehearsal/periodic/force"]);
+  expect(forced).toEqual(["gvfx-backup-rehearsal"]);
   write("rehearsed-local", "1 a started");
   expect(await countForcedRuns()).toBe(1);
   write("stream/1/base", "b");

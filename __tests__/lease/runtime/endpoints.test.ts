@@ -101,7 +101,7 @@ test("when no endpoint responds, fails in time and reports each endpoint's error
   const start = performance.now();
   await expect(client.send(PATH, { ...READ, timeoutMs: 700 })).rejects.toThrow(
     new RegExp(
-      `${server.url}: answered 500: No cluster leader; ${agent.url}: TIMEOUT: no answer within (700|6\\d\\d) ms`,
+      `${server.url}: answered 500: No cluster leader; ${agent.url}: TIMEOUT: no response within (700|6\\d\\d) ms`,
     ),
   );
   expect(performance.now() - start).toBeLessThan(1_000);

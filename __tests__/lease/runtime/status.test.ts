@@ -149,7 +149,7 @@ test("in standby, reports no remaining time and does not scrape the worker", asy
 test.each<[string, () => Promise<string>, RegExp]>([
   ["is not there", () => Promise.resolve("http://127.0.0.1:1/metrics"), /ECONNREFUSED/],
   ["answers 500", () => serveWorkerMetrics((respond) => respond(500, "no")), /it answered 500/],
-  ["never answers", () => serveWorkerMetrics(() => undefined), /no answer within 1000 ms/],
+  ["never answers", () => serveWorkerMetrics(() => undefined), /no response within 1000 ms/],
 ])("a worker whose metrics page %s adds at most a second, and a metric reports the failure", async (_, url, why) => {
   const { get, lines } = await startServer({ active: true, changes: { childMetricsUrl: await url() } });
   const start = performance.now();

@@ -1,8 +1,8 @@
 /** Collects facts from the nodes and, if needed, from Nomad before a restore is planned. */
-import { setTimeout as sleep } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import { runScript } from "../../systems/ssh";
+import { retry } from "../../../runtime/shared/retry";
 import type { RestoreClients } from "./restore-access";
 import { DATA_PLANE_JOBS } from "./jobs";
 import { buildInspectNodeScript, parseNodeFacts } from "./node-facts";
@@ -54,14 +54,13 @@ export async function inspectJobs(
   signal?: AbortSignal,
   every = ELECTION_RETRY_DELAY,
 ): Promise<NonNullable<RestoreFacts["jobs"]>> {
-  for (let tries = 1; ; tries++) {
-    try {
-      return await access.jobs().facts();
-    } catch (error) {
-      const message = error instanceof Error ? error.message : String(error);
-      if (tries >= ELECTION_MAX_ATTEMPTS || !LEADER_UNREACHABLE.test(message))
-        return { unknown: `${DATA_PLANE_JOBS.length} jobs could not be queried: ${message}` };
-    }
-    await sleep(every.milliseconds, undefined, { signal });
-  }
+  return retry(() => access.jobs().facts(), {
+    attempts: ELECTION_MAX_ATTEMPTS,
+    retryIf: ({ message }) => LEADER_UNREACHABLE.test(message),
+    pauseMs: every.milliseconds,
+    signal,
+  }).catch((error: Error) => {
+    signal?.throwIfAborted();
+    return { unknown: `${DATA_PLANE_JOBS.length} jobs could not be queried: ${error.message}` };
+  });
 }

@@ -11,6 +11,7 @@ import { convexDatabase } from "../../../constructs/jobs/postgres";
 import { settleAll } from "../../command/settle";
 import { runScript, type RunScriptOptions, type SshTarget } from "../../systems/ssh";
 import { streamBetweenNodes } from "../../systems/ssh-stream";
+import { retry } from "../../../runtime/shared/retry";
 import { buildVerifyDatabaseScript, parseDatabaseVerification } from "./database";
 import {
   buildDumpSnapshotScript,
@@ -186,21 +187,15 @@ export function createSshRestoreOperations({
       await on(wrapRemoteShellScript(references.map(buildPullImageCommand).join("\n")));
     },
     async fetch(_step, onBytes) {
-      for (let attempt = 1; ; attempt++) {
-        try {
-          await on(wrapRemoteShellScript(buildPrepareFolderCommands(folder)));
-          await settleAll([fetchSnapshot({ id: request.point.id }, `${folder}/raw`, onBytes), fetchStream(onBytes)]);
-          return;
-        } catch (error) {
-          if (
-            attempt >= MAX_FETCH_ATTEMPTS ||
-            signal.aborted ||
-            !(error instanceof Error) ||
-            !/does not exist|not found in index|no such file/i.test(error.message)
-          )
-            throw error;
-        }
-      }
+      const fetchAll = async (): Promise<void> => {
+        await on(wrapRemoteShellScript(buildPrepareFolderCommands(folder)));
+        await settleAll([fetchSnapshot({ id: request.point.id }, `${folder}/raw`, onBytes), fetchStream(onBytes)]);
+      };
+      await retry(fetchAll, {
+        attempts: MAX_FETCH_ATTEMPTS,
+        retryIf: ({ message }) => /does not exist|not found in index|no such file/i.test(message),
+        signal,
+      });
     },
     async checkFiles(): Promise<RestoredFilesVerificationResult> {
       const [manifest, backupManifest, inventory] = await settleAll([

@@ -6,6 +6,7 @@ import type { LockedImage } from "../../../contracts/images";
 import { ProblemError } from "../../../contracts/problem";
 import type { RegistryClient } from "../../systems/registry";
 import type { DockerClient } from "../../systems/docker";
+import { retry } from "../../../runtime/shared/retry";
 import { requireImageForNodeArchitecture } from "./platform";
 import { parseImageLocation } from "./reference";
 
@@ -99,6 +100,10 @@ async function readRepoDigests(
   );
 }
 
+class PushFailure extends Error {
+  readonly isDenied: boolean = /denied|unauthorized|authentication required/i.test(this.message);
+}
+
 /**
  * Pushes an image, and retries every failure except denied access.
  * @returns the digest that Docker reports
@@ -107,18 +112,25 @@ export async function pushWithRetries(
   reference: string,
   { engine, say, wait }: Omit<PushOptions, "registry" | "platform">,
 ): Promise<string> {
-  for (let tries = 1; ; tries++) {
+  const push = async (): Promise<string> => {
     const { status, output, stderr } = await engine.call(["push", reference]);
     const digest = /digest: (sha256:[0-9a-f]{64})/.exec(output)?.[1];
     if (status === 0 && digest) return digest;
-    const why = (stderr || output).trim().split("\n").at(-1) ?? `status ${status}`;
-    if (tries === MAX_PUSH_ATTEMPTS || /denied|unauthorized|authentication required/i.test(why))
-      throw new Error(
-        `${reference} could not be pushed: ` +
-          `${why}${/denied|unauthorized|authentication required/i.test(why) ? `; log in: docker login ${parseImageLocation(reference).host}` : `, ${MAX_PUSH_ATTEMPTS} times`}`,
-      );
-    const pause = INITIAL_RETRY_DELAY_MS * 2 ** (tries - 1);
-    say(`${reference}: ${why}; retrying in ${pause / 1_000} s (uploaded layers are not sent again)`);
-    await wait(pause);
-  }
+    throw new PushFailure((stderr || output).trim().split("\n").at(-1) ?? `status ${status}`);
+  };
+  return retry(push, {
+    attempts: MAX_PUSH_ATTEMPTS,
+    retryIf: (error) => error instanceof PushFailure && !error.isDenied,
+    onRetry({ message }, attempt) {
+      const pause = INITIAL_RETRY_DELAY_MS * 2 ** (attempt - 1);
+      say(`${reference}: ${message}; retrying in ${pause / 1_000} s (uploaded layers are not sent again)`);
+      return wait(pause);
+    },
+  }).catch((error: unknown) => {
+    if (!(error instanceof PushFailure)) throw error;
+    const detail = error.isDenied
+      ? `; log in: docker login ${parseImageLocation(reference).host}`
+      : `, ${MAX_PUSH_ATTEMPTS} times`;
+    throw new Error(`${reference} could not be pushed: ${error.message}${detail}`);
+  });
 }

@@ -1,6 +1,7 @@
 /** The questions that `gvfx init` may ask. Each has a flag, so the command also runs without a terminal. */
 import { quoteIfNeeded } from "../../command/invocation";
 import { UserError } from "../../command/errors";
+import { isYes } from "../../command/terminal";
 
 export const INIT_QUESTIONS = {
   nodes: ["--nodes <a,b>", "the two machines that run the app; the first holds the data"],
@@ -66,7 +67,7 @@ export class InitQuestionnaire {
    * @param answer the flags that are equivalent to confirming, recorded for `typedFlags`
    */
   async confirm(text: string, answer: InitAnswers): Promise<boolean> {
-    const confirmed = /^y(es)?$/i.test((await this.prompt?.(`${text} [y/N] `))?.trim() ?? "");
+    const confirmed = isYes(await this.prompt?.(`${text} [y/N] `));
     if (confirmed) Object.assign(this.typed, answer);
     return confirmed;
   }

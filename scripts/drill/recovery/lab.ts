@@ -14,6 +14,7 @@ import { NomadOperatorClient } from "../../systems/nomad/operator";
 import { readSecretValue } from "../../systems/secrets";
 import { openDrillLab, publishedPortUrl } from "../local-lab";
 import { withoutDrillChanges, withForcedJobVersion } from "../job-variants";
+import { retry } from "../../../runtime/shared/retry";
 import { RECOVERY_TIME_LIMIT, type RecoveryLab } from "./cell";
 import { receivedAlertsSchema } from "./paging";
 import { measureApiDowntime } from "./api-downtime";
@@ -64,14 +65,7 @@ export async function openRecoveryLab(
   /** Retries a request to machines that may still be starting after a fault. */
   const whenReachable = async <T>(send: () => Promise<T>): Promise<T> => {
     const deadline = scene.now() + RECOVERY_TIME_LIMIT.milliseconds;
-    for (;;) {
-      try {
-        return await send();
-      } catch (error) {
-        if (scene.now() > deadline) throw error;
-        await scene.wait(Duration.seconds(1));
-      }
-    }
+    return retry(send, { retryIf: () => scene.now() <= deadline, onRetry: () => scene.wait(Duration.seconds(1)) });
   };
 
   return {

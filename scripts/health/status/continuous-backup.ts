@@ -4,7 +4,7 @@ import { STREAM_REPORT_SECONDS, STREAM_STATUS_VARIABLE, type StreamStatus } from
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
-import { CLOCK_FIX, isInFuture, parsePastTime } from "../../../runtime/guardian/clock-skew";
+import { CLOCK_FIX, isInFuture, parsePastTime } from "../../../runtime/shared/clock-skew";
 import { formatRange } from "../../data/restore/ranges";
 import type { CommandHints } from "../../systems/connection";
 import type { NomadClient } from "../../systems/nomad/client";

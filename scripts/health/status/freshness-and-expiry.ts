@@ -4,7 +4,7 @@ import { BACKUP_STATUS_VARIABLE, type BackupStatus } from "../../../contracts/ba
 import { allPairs, mayBeEmpty } from "../../../contracts/markets";
 import { JOBS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
-import { CLOCK_FIX, isInFuture } from "../../../runtime/guardian/clock-skew";
+import { CLOCK_FIX, isInFuture } from "../../../runtime/shared/clock-skew";
 import { gvfxInvocation } from "../../command/invocation";
 import type { MarketDataReader } from "../../data/backfill/market-data";
 import { renewalCommand } from "../../keys/rotation/certificates";

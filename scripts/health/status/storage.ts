@@ -7,7 +7,7 @@ import { REHEARSAL_STATUS_VARIABLE } from "../../../contracts/backup-rehearsal";
 import { DISK_USAGE_VARIABLE } from "../../../contracts/disk-usage";
 import { JOBS } from "../../../contracts/services";
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
-import { parsePastTime } from "../../../runtime/guardian/clock-skew";
+import { parsePastTime } from "../../../runtime/shared/clock-skew";
 import {
   assessDiskTrends,
   describeDiskTrend,
@@ -15,7 +15,7 @@ import {
   DISK_TITLES,
   isFullSoon,
   type DiskTrend,
-} from "../../../runtime/guardian/disk-trend";
+} from "../../../runtime/shared/disk-trend";
 import {
   assessRehearsals,
   REHEARSAL_GUIDE,

@@ -1,5 +1,5 @@
 /** Formats a platform's status for the terminal. */
-import { isInFuture } from "../../../runtime/guardian/clock-skew";
+import { isInFuture } from "../../../runtime/shared/clock-skew";
 import { formatTable, pluralize } from "../../command/format";
 import type { KitFreshnessStatus } from "../../keys/kit/status";
 import type { LeaseStatus } from "../../worker/assess";

@@ -5,7 +5,7 @@
 import { SECRETS, type Secret } from "../../../contracts/secrets";
 import { jobsOf, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
-import { needsAlertToken } from "../../../runtime/guardian/alert-destination";
+import { needsAlertToken } from "../../../runtime/shared/alert-destination";
 import { SecretAccessDenied, type SecretStore, type StoredSecret } from "../../systems/secret-store";
 import { requireSecretDerivationRule } from "./values";
 

@@ -1,11 +1,11 @@
 /** Injects faults into the lab and reverts them. Active faults are recorded in the fault ledger. */
-import { setTimeout as sleep } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
 import { filterNomadServers, type LabMachineDefinition } from "../../systems/lab/machines";
 import type { ContainerNetwork } from "../../systems/docker";
 import type { NomadAllocation } from "../../systems/nomad/client";
 import { runningTasks, type RunningTask } from "../../health/inside/tasks";
 import { groupBy } from "../../command/collections";
+import { retry } from "../../../runtime/shared/retry";
 import {
   UNITS_BY_CRASH_FAULT,
   TAILNET_FAULT_MESSAGES,
@@ -343,15 +343,11 @@ export class FaultInjector {
 
   /** Pauses a container, with retries: the kernel cannot freeze a process that is waiting for disk I/O. */
   private async freeze(container: string): Promise<void> {
-    for (let left = FREEZE_ATTEMPTS; ; left--) {
-      try {
-        await this.props.engine.text(["pause", container]);
-        return;
-      } catch (error) {
-        if (left === 1 || !/unable to freeze/.test((error as Error).message)) throw error;
-        await sleep(FREEZE_RETRY_INTERVAL.milliseconds);
-      }
-    }
+    await retry(() => this.props.engine.text(["pause", container]), {
+      attempts: FREEZE_ATTEMPTS,
+      retryIf: ({ message }) => /unable to freeze/.test(message),
+      pauseMs: FREEZE_RETRY_INTERVAL.milliseconds,
+    });
   }
 
   private async planJobInjections(

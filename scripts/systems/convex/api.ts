@@ -4,6 +4,7 @@ import { convexToJson, jsonToConvex, type Value } from "convex/values";
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import { request, Unreachable, type HttpResponse } from "../http";
+import { retry } from "../../../runtime/shared/retry";
 import type { ConvexAdminAccess } from "./access";
 import { callFunction, parseFunctionError, type FunctionKind } from "./functions";
 import { parseJson } from "../../command/json";
@@ -115,23 +116,24 @@ export class ConvexApi {
     const key = asAdmin ? await this.access.adminKey() : undefined;
     const deadline =
       kind === "query" ? Date.now() + (this.options.retryTimeout ?? QUERY_RETRY_TIMEOUT).milliseconds : 0;
-    for (;;) {
-      try {
-        const response = await callFunction(this.access.address, kind, path, [convexToJson(args)], {
-          adminKey: key,
-          format: "convex_encoded_json",
-          signal: this.options.signal,
-          responseTimeout: RESPONSE_TIMEOUT,
-        });
-        return this.read(response, path, key);
-      } catch (error) {
-        const unavailable =
-          (error instanceof ConvexFailure && error.isTransient) ||
-          (error instanceof Unreachable && ["refused", "other"].includes(error.reason) && !isResponseTooLarge(error));
-        if (!unavailable || Date.now() >= deadline || this.options.signal?.aborted) throw error;
-        await this.pause();
-      }
-    }
+    const { signal } = this.options;
+    const callOnce = async (): Promise<Value> => {
+      const response = await callFunction(this.access.address, kind, path, [convexToJson(args)], {
+        adminKey: key,
+        format: "convex_encoded_json",
+        signal,
+        responseTimeout: RESPONSE_TIMEOUT,
+      });
+      return this.read(response, path, key);
+    };
+    const isUnavailable = (error: Error): boolean =>
+      (error instanceof ConvexFailure && error.isTransient) ||
+      (error instanceof Unreachable && ["refused", "other"].includes(error.reason) && !isResponseTooLarge(error));
+    return retry(callOnce, {
+      retryIf: (error) => isUnavailable(error) && Date.now() < deadline,
+      onRetry: () => this.pause(),
+      signal,
+    });
   }
 
   private read(response: HttpResponse, path: string, key: string | undefined): Value {

@@ -6,6 +6,7 @@ import { setTimeout as wait } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
 import { silentProgress } from "../../command/progress";
 import { Unreachable } from "../http";
+import { retry } from "../../../runtime/shared/retry";
 import type { ConvexCli } from "./cli";
 import { ConvexFailure } from "./api";
 import type { ConvexInstance, ImportStatus } from "./instance";
@@ -193,14 +194,12 @@ async function pollStatus(
   importId: string,
   log: ImportOptions["log"],
 ): Promise<ImportStatus | undefined> {
-  for (let attempt = 1; ; attempt++)
-    try {
-      return await instance.importStatus(importId);
-    } catch (error) {
-      const isBusy = error instanceof Unreachable && error.reason === "timeout" && error.maybeReceived;
-      if (!isBusy || attempt === MAX_POLL_TIMEOUTS) throw error;
-      log?.(`Convex is busy with the import, and did not respond (${attempt} of ${MAX_POLL_TIMEOUTS} attempts)`);
-    }
+  return retry(() => instance.importStatus(importId), {
+    attempts: MAX_POLL_TIMEOUTS,
+    retryIf: (error) => error instanceof Unreachable && error.reason === "timeout" && error.maybeReceived,
+    onRetry: (_, attempt) =>
+      log?.(`Convex is busy with the import, and did not respond (${attempt} of ${MAX_POLL_TIMEOUTS} attempts)`),
+  });
 }
 
 /**

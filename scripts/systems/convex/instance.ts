@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import type { Value } from "convex/values";
 import { Duration } from "../../../contracts/units";
 import { request } from "../http";
+import { retry } from "../../../runtime/shared/retry";
 import { ConvexApi, ConvexFailure, isResponseTooLarge } from "./api";
 import type { ConvexDocument } from "./values";
 
@@ -76,21 +77,19 @@ export class ConvexInstance extends ConvexApi {
   /** Returns a table's document count, waiting if the backend has not counted its tables yet. */
   async count(table: string): Promise<number> {
     const deadline = Date.now() + (this.options.summariesTimeout ?? TABLE_SUMMARIES_TIMEOUT).milliseconds;
-    for (;;) {
-      try {
-        return Number(await this.system("_system/cli/tableSize:default", { tableName: table }));
-      } catch (error) {
-        if (!/TableSummariesUnavailable|table summaries/i.test((error as Error).message)) throw error;
-        if (Date.now() >= deadline)
-          throw new ConvexFailure(
-            "unavailable",
-            `Convex of ${this.access.side} has not counted its tables after ` +
-              `${this.options.summariesTimeout ?? TABLE_SUMMARIES_TIMEOUT} (TableSummariesUnavailable): ` +
-              `it does so after each start; see ${this.access.log ?? "its log"}, and try again`,
-          );
-        await this.pause();
-      }
-    }
+    const isCounting = ({ message }: Error): boolean => /TableSummariesUnavailable|table summaries/i.test(message);
+    return retry(() => this.system("_system/cli/tableSize:default", { tableName: table }), {
+      retryIf: (error) => isCounting(error) && Date.now() < deadline,
+      onRetry: () => this.pause(),
+    }).then(Number, (error: Error) => {
+      if (!isCounting(error)) throw error;
+      throw new ConvexFailure(
+        "unavailable",
+        `Convex of ${this.access.side} has not counted its tables after ` +
+          `${this.options.summariesTimeout ?? TABLE_SUMMARIES_TIMEOUT} (TableSummariesUnavailable): ` +
+          `it does so after each start; see ${this.access.log ?? "its log"}, and try again`,
+      );
+    });
   }
 
   /** Returns the document count of every table, including empty ones. */
@@ -206,13 +205,11 @@ export class ConvexInstance extends ConvexApi {
 
   /** @throws ConvexFailure if the export has ended, or with status 404 if the backend is too old to cancel one */
   async cancelExport(id: string): Promise<void> {
-    for (let attempt = 1; ; attempt++)
-      try {
-        return void (await this.admin(cancelExportUrlPath(id), undefined));
-      } catch (error) {
-        if (!(error instanceof ConvexFailure && error.status === 503) || attempt === CANCEL_ATTEMPTS) throw error;
-        await this.pause();
-      }
+    await retry(() => this.admin(cancelExportUrlPath(id), undefined), {
+      attempts: CANCEL_ATTEMPTS,
+      retryIf: (error) => error instanceof ConvexFailure && error.status === 503,
+      onRetry: () => this.pause(),
+    });
   }
 
   /**

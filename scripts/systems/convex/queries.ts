@@ -1,8 +1,8 @@
 /** Convex queries with plain JSON values. They are read-only, so failures are retried. */
-import { setTimeout as sleep } from "node:timers/promises";
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
 import { request, requireJson, UnexpectedResponse, Unreachable } from "../http";
+import { retry } from "../../../runtime/shared/retry";
 import { callFunction, parseFunctionError } from "./functions";
 
 /** Query timeout. Even the largest query takes only seconds, so one that exceeds this is hung. */
@@ -59,14 +59,12 @@ export function createConvexQueryClient(
   return {
     address,
     async query(path, args, { adminKey } = {}) {
-      for (let attempt = 1; ; attempt++) {
-        try {
-          return await queryOnce(path, args, adminKey);
-        } catch (error) {
-          if (!isTransient(error) || attempt === ATTEMPTS || signal?.aborted) throw error;
-          await sleep(retryAfter.milliseconds, undefined, { signal });
-        }
-      }
+      return retry(() => queryOnce(path, args, adminKey), {
+        attempts: ATTEMPTS,
+        retryIf: isTransient,
+        pauseMs: retryAfter.milliseconds,
+        signal,
+      });
     },
     async clockAhead() {
       const { status, clockOffset } = await request(`${address}/version`, { signal });

@@ -2,12 +2,12 @@
 import { existsSync } from "node:fs";
 import { appendFile, mkdir, open, readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { setTimeout as wait } from "node:timers/promises";
 import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import { Unreachable } from "../http";
 import { silentProgress, type ProgressReporter } from "../../command/progress";
+import { retry } from "../../../runtime/shared/retry";
 import { ConvexFailure } from "./api";
 import type { ConvexInstance } from "./instance";
 
@@ -145,7 +145,7 @@ export async function uploadSnapshot(
           { path: snapshot.path },
           `${snapshot.path} became shorter while it was uploaded; nothing was imported: export it again`,
         );
-      const token = await withRetries(
+      const token = await retryPartUpload(
         () =>
           instance.admin(
             `/api/import/upload_part?uploadToken=${encodeURIComponent(head.uploadToken)}&partNumber=${number}`,
@@ -204,18 +204,16 @@ async function startUpload(
 }
 
 /** Retries a part upload on transient failures. This is safe, because the backend counts a duplicate part once. */
-async function withRetries<T>(
+async function retryPartUpload<T>(
   work: () => Promise<T>,
   { retryTimeout: retryLimit = PART_RETRY_TIMEOUT, retryEvery = RETRY_INTERVAL, signal }: UploadOptions,
 ): Promise<T> {
   const deadline = Date.now() + retryLimit.milliseconds;
-  for (;;) {
-    try {
-      return await work();
-    } catch (error) {
-      const transient = error instanceof Unreachable || (error instanceof ConvexFailure && error.isTransient);
-      if (!transient || signal?.aborted || Date.now() >= deadline) throw error;
-      await wait(retryEvery.milliseconds, undefined, { signal });
-    }
-  }
+  const isTransient = (error: Error): boolean =>
+    error instanceof Unreachable || (error instanceof ConvexFailure && error.isTransient);
+  return retry(work, {
+    retryIf: (error) => isTransient(error) && Date.now() < deadline,
+    pauseMs: retryEvery.milliseconds,
+    signal,
+  });
 }

@@ -2,7 +2,7 @@
  * Notifies the receivers of the guardian's alerts that a data move is about to halt trading. Uses the guardian's alert
  * format.
  */
-import { needsAlertToken, sendAlert, type DestinationSettings } from "../../../../runtime/guardian/alert-destination";
+import { needsAlertToken, sendAlert, type DestinationSettings } from "../../../../runtime/shared/alert-destination";
 import { request } from "../../../systems/http";
 import type { DataMoveClients } from "../world";
 

@@ -1,0 +1,80 @@
+/** The fields of Nomad's API objects that the runtime programs read. */
+
+export interface Job {
+  ID: string;
+  Type: string;
+  Stop: boolean;
+  Version: number;
+  Constraints?: JobConstraint[] | null;
+  TaskGroups: { Name: string; Count: number; Constraints?: JobConstraint[] | null }[];
+}
+
+export interface JobConstraint {
+  LTarget: string;
+  Operand: string;
+  RTarget: string;
+}
+
+export interface Node {
+  ID: string;
+  Name: string;
+  Status: string;
+  SchedulingEligibility: string;
+  Drain: boolean;
+  ModifyIndex: number;
+}
+
+export interface Deployment {
+  ID: string;
+  Status: string;
+  StatusDescription: string;
+  JobVersion: number;
+}
+
+export interface JobVersion {
+  Version: number;
+  Stable: boolean;
+}
+
+/** An entry of Nomad's job list. */
+export interface NomadJobListEntry {
+  ID: string;
+  ParentID: string;
+  Status: string;
+  Stop: boolean;
+  JobSummary?: { Summary: Record<string, { Complete: number }> | null };
+}
+
+/** A Nomad task event. `Time` is in nanoseconds. */
+export interface TaskEvent {
+  Type: string;
+  Time?: number;
+  Details?: Record<string, string> | null;
+}
+
+export type DescribedEvent = TaskEvent & { DisplayMessage?: string | null };
+
+export interface TaskState {
+  State?: string;
+  Failed?: boolean;
+  Events?: readonly DescribedEvent[] | null;
+}
+
+/** An entry of Nomad's allocation list. */
+export interface Allocation {
+  ID: string;
+  Name: string;
+  JobID: string;
+  NodeID: string;
+  NodeName: string;
+  DesiredStatus: string;
+  ClientStatus: string;
+  ClientDescription?: string;
+  CreateIndex: number;
+  TaskStates?: Record<string, TaskState> | null;
+}
+
+export interface NomadVariable {
+  Items?: Record<string, string>;
+  ModifyIndex?: number;
+}
