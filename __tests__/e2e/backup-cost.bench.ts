@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../contracts/kv";
 import { nodeWithoutData } from "../../environments/schema";
-import type { RestoreReport } from "../../scripts/data/restore/report";
+import type { RestoreReport } from "../../scripts/data/restore/actions/report";
 import { describeUnless } from "../systems/terraform/terraform";
 import { backupStatus } from "./backups";
 import { ConvexWriter, ROWS_PER_SECOND } from "./convex-writer";

@@ -7,7 +7,7 @@ import { kvPaths } from "../../contracts/kv";
 import { CONVEX_BUCKETS, JOBS, serviceName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { request } from "../../scripts/systems/http";
-import type { RestoreReport } from "../../scripts/data/restore/report";
+import type { RestoreReport } from "../../scripts/data/restore/actions/report";
 import { APP_JOBS } from "../../scripts/data/restore/types";
 import { describeUnless } from "../systems/terraform/terraform";
 import { A_BACKUP, awaitStream, backup, baseBackup, streamStatus, type Fingerprint } from "./backups";

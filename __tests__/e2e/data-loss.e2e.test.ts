@@ -4,7 +4,7 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { parsePositiveNumber } from "../../scripts/command/options";
-import type { RestoreReport } from "../../scripts/data/restore/report";
+import type { RestoreReport } from "../../scripts/data/restore/actions/report";
 import { describeUnless } from "../systems/terraform/terraform";
 import { awaitStream } from "./backups";
 import { callConvex, convexOn, ConvexWriter, insertRow, readFile } from "./convex-writer";

@@ -9,7 +9,7 @@ import { UNRELATED_PORT } from "../../constructs/lab/tailnet";
 import { IMAGE_ROLES } from "../../contracts/images";
 import { quoted } from "../../contracts/shell";
 import { labExistingMachines as input } from "../../environments/lab-existing";
-import type { RestoreReport } from "../../scripts/data/restore/report";
+import type { RestoreReport } from "../../scripts/data/restore/actions/report";
 import { findOverlaps } from "../../scripts/drill/analysis-intervals";
 import { EXISTING_CONSUL_KEY, EXISTING_JOB_HOST_PATH } from "../../scripts/lab/existing-cluster";
 import { readLabAccess } from "../../scripts/systems/lab/credentials";

@@ -5,7 +5,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
-import type { RestoreReport } from "../../scripts/data/restore/report";
+import type { RestoreReport } from "../../scripts/data/restore/actions/report";
 import { convexAddress } from "../../scripts/systems/convex/access";
 import { connect } from "../../scripts/systems/connect";
 import type { CutoverSide } from "../../scripts/systems/sides";

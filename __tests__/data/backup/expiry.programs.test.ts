@@ -77,7 +77,7 @@ describeUnless(missing, "exports and import uploads", () => {
           writeFileSync(join(folder, "from", bucket, "key"), bucket);
         }
         await minio.runScript(`mc rb --force ${ALL_BUCKETS.map((bucket) => `gvfx/${bucket}`).join(" ")}`);
-        const script = loadShellScript("scripts/data/restore/load-buckets.sh", {
+        const script = loadShellScript("scripts/data/restore/verify/load-buckets.sh", {
           MAX_TRIES: 5,
           START_TIMEOUT_SECONDS: 1,
         })

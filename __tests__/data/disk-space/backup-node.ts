@@ -20,7 +20,7 @@ import { runCollectStep } from "../../../runtime/backup/collect";
 import { BackupRunFolder } from "../../../runtime/backup/run";
 import { silentProgress } from "../../../scripts/command/progress";
 import { restoreCommands } from "../../../scripts/data/restore/command";
-import type { RestoreReport } from "../../../scripts/data/restore/report";
+import type { RestoreReport } from "../../../scripts/data/restore/actions/report";
 import type { RestoreClients } from "../../../scripts/data/restore/restore-access";
 import { parsed } from "../../command/parsed";
 import { pinned } from "../../jobs/worked-example";

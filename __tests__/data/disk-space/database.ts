@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { APP_DATABASE, BACKUP_ROLE, convexDatabase, walArguments } from "../../../constructs/jobs/postgres";
 import { REFERENCE_RATES } from "../../../contracts/disk-forecast";
 import { quoted } from "../../../contracts/shell";
-import { parseFingerprint, type TableFingerprint } from "../../../scripts/data/restore/fingerprint";
+import { parseFingerprint, type TableFingerprint } from "../../../scripts/data/restore/verify/fingerprint";
 import { SERVER_IDENTITY_SQL, TABLE_FINGERPRINTS_SQL } from "../../../contracts/fingerprint-sql";
 import { environment } from "../../jobs/worked-example";
 import { POSTGRES_BIN as DEBIAN_POSTGRES_BIN } from "../restore/backup-fixture";

@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { forecastDisk, REFERENCE_RATES, type DiskForecast } from "../../../contracts/disk-forecast";
 import { Duration, Size } from "../../../contracts/units";
 import { SeededRandom } from "../../../scripts/data/dataset/random";
-import type { TableFingerprint } from "../../../scripts/data/restore/fingerprint";
+import type { TableFingerprint } from "../../../scripts/data/restore/verify/fingerprint";
 import { environment } from "../../jobs/worked-example";
 import { BackupNode, type RunCost } from "./backup-node";
 import { AcceleratedDatabase, DAY_MS } from "./database";

@@ -2,8 +2,8 @@
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { StreamMark } from "../../../contracts/backup-stream";
-import type { RestoreReport } from "../../../scripts/data/restore/report";
-import { formatReport } from "../../../scripts/data/restore/text";
+import type { RestoreReport } from "../../../scripts/data/restore/actions/report";
+import { formatReport } from "../../../scripts/data/restore/actions/text";
 import { makeBackup } from "./backup-fixture";
 import { at, live, missing, restore, storeBase, storeStream, upload, useNodes } from "./stream-fixture";
 

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { walArguments } from "../../../constructs/jobs/postgres";
 import { SERVER_IDENTITY_SQL, TABLE_FINGERPRINTS_SQL } from "../../../contracts/fingerprint-sql";
-import { parseFingerprint, type TableFingerprint } from "../../../scripts/data/restore/fingerprint";
+import { parseFingerprint, type TableFingerprint } from "../../../scripts/data/restore/verify/fingerprint";
 import { environment } from "../../jobs/worked-example";
 import { historySkipReason, RELEASES } from "../../releases";
 import { PostgresServer } from "../backup/postgres-server";

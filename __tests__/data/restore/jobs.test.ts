@@ -5,7 +5,7 @@ import { postgresJob } from "../../../constructs/jobs/postgres";
 import { renderJob } from "../../../constructs/nomad/render";
 import { UNPINNED_IMAGES } from "../../../contracts/images";
 import { Duration } from "../../../contracts/units";
-import { NomadDataJobControl, pinnedNode } from "../../../scripts/data/restore/jobs";
+import { NomadDataJobControl, pinnedNode } from "../../../scripts/data/restore/swap/jobs";
 import { problem } from "../../command/problem";
 import { environment } from "../../jobs/worked-example";
 import { ALLOCATION } from "../../systems/nomad-doubles";

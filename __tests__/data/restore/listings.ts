@@ -1,7 +1,7 @@
 /**
  * Doubles of what `restic snapshots --json` and the listing script print. Times are minutes after 2026-11-26T00:00Z.
  */
-import { parseBackupListing, type BackupListing } from "../../../scripts/data/restore/points-listing";
+import { parseBackupListing, type BackupListing } from "../../../scripts/data/restore/select/points-listing";
 
 export const minute = (n: number): Date => new Date(Date.parse("2026-11-26T00:00:00Z") + n * 60_000);
 export const id = (digit: string): string => digit.repeat(64);

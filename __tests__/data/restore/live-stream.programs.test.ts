@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { chmodSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { buildArchiveLiveStreamScript } from "../../../scripts/data/restore/fetch";
+import { buildArchiveLiveStreamScript } from "../../../scripts/data/restore/fetch/fetch";
 import { RunFolder } from "../backup/run-folder";
 
 test.each(["cat", "tar"])(

@@ -5,9 +5,9 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, syml
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pollUntil } from "../../../scripts/command/poll";
-import { buildDumpSnapshotScript, buildRestoreSnapshotScript } from "../../../scripts/data/restore/fetch";
-import type { ResticRepository } from "../../../scripts/data/restore/repository";
-import { SECRETS_FOLDER_PREFIX } from "../../../scripts/data/restore/shell";
+import { buildDumpSnapshotScript, buildRestoreSnapshotScript } from "../../../scripts/data/restore/fetch/fetch";
+import type { ResticRepository } from "../../../scripts/data/restore/node/repository";
+import { SECRETS_FOLDER_PREFIX } from "../../../scripts/data/restore/node/shell";
 import { describeUnless } from "../../systems/terraform/terraform";
 import { resticMissing } from "../backup/restic-task";
 

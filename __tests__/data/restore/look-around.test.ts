@@ -1,9 +1,9 @@
 /** Tests the facts that are gathered before a restore is planned, just after a node was lost. */
 import { Duration } from "../../../contracts/units";
 import { variantOfLab } from "../../environments/variant";
-import type { DataJobControl } from "../../../scripts/data/restore/jobs";
-import { inspectJobs } from "../../../scripts/data/restore/inspection";
-import { planRestore } from "../../../scripts/data/restore/plan";
+import type { DataJobControl } from "../../../scripts/data/restore/swap/jobs";
+import { inspectJobs } from "../../../scripts/data/restore/plan/inspection";
+import { planRestore } from "../../../scripts/data/restore/plan/plan";
 import type { JobFacts } from "../../../scripts/data/restore/types";
 import { facts, node, POINT } from "./facts";
 

@@ -1,4 +1,8 @@
-import { parseTimeOrAge, parseRecoveryTime, parseTargetNodeAndTime } from "../../../scripts/data/restore/time-options";
+import {
+  parseTimeOrAge,
+  parseRecoveryTime,
+  parseTargetNodeAndTime,
+} from "../../../scripts/data/restore/actions/time-options";
 import { problem } from "../../command/problem";
 
 const NOW = new Date("2026-11-26T12:00:00Z");

@@ -2,8 +2,8 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { hostname } from "node:os";
-import { buildVerifyDatabaseScript } from "../../../scripts/data/restore/database";
-import { buildLoadObjectsScript } from "../../../scripts/data/restore/objects";
+import { buildVerifyDatabaseScript } from "../../../scripts/data/restore/verify/database";
+import { buildLoadObjectsScript } from "../../../scripts/data/restore/verify/objects";
 import {
   buildRunCleanupScript,
   prefixScriptWithLockCheck,
@@ -11,11 +11,11 @@ import {
   buildAcquireLockScript,
   parseLockOwner,
   buildReleaseLockScript,
-} from "../../../scripts/data/restore/owner";
-import { buildDumpSnapshotScript, buildRestoreSnapshotScript } from "../../../scripts/data/restore/fetch";
-import { buildListBackupsScript, buildPrintManifestsScript } from "../../../scripts/data/restore/points-listing";
-import type { ResticRepository } from "../../../scripts/data/restore/repository";
-import { DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "../../../scripts/data/restore/shell";
+} from "../../../scripts/data/restore/node/owner";
+import { buildDumpSnapshotScript, buildRestoreSnapshotScript } from "../../../scripts/data/restore/fetch/fetch";
+import { buildListBackupsScript, buildPrintManifestsScript } from "../../../scripts/data/restore/select/points-listing";
+import type { ResticRepository } from "../../../scripts/data/restore/node/repository";
+import { DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "../../../scripts/data/restore/node/shell";
 import { POINT } from "./facts";
 import { twoNodes, type TwoNodes } from "./two-nodes";
 

@@ -1,5 +1,9 @@
 import fc from "../../properties";
-import { LEGACY_WRITERS_WARNING, planRestore, type RestorePlanningResult } from "../../../scripts/data/restore/plan";
+import {
+  LEGACY_WRITERS_WARNING,
+  planRestore,
+  type RestorePlanningResult,
+} from "../../../scripts/data/restore/plan/plan";
 import type { RestoreFacts, RestoreRequest, RestoreStep } from "../../../scripts/data/restore/types";
 import { facts, FOLDER, node, request } from "./facts";
 

@@ -1,5 +1,9 @@
-import { chooseRestorePoint, requireLastMark, type RestorePointSelector } from "../../../scripts/data/restore/points";
-import { recoverableRanges, type BackupCatalog } from "../../../scripts/data/restore/ranges";
+import {
+  chooseRestorePoint,
+  requireLastMark,
+  type RestorePointSelector,
+} from "../../../scripts/data/restore/select/points";
+import { recoverableRanges, type BackupCatalog } from "../../../scripts/data/restore/select/ranges";
 import type { RestorePoint } from "../../../scripts/data/restore/types";
 import { problem } from "../../command/problem";
 import { base, id, listing, live, minute, snapshot, streamSnapshot } from "./listings";

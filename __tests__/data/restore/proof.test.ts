@@ -7,12 +7,12 @@ import {
   parseObjectInventory,
   findPostgresFileProblems,
   type FolderFileHashes,
-} from "../../../scripts/data/restore/files";
+} from "../../../scripts/data/restore/verify/files";
 import { findDanglingReferences, type ObjectStoreReference } from "../../../runtime/backup/object-references";
-import { parseFingerprint } from "../../../scripts/data/restore/fingerprint";
-import { parseManifests } from "../../../scripts/data/restore/points-listing";
-import { parseNodeFacts } from "../../../scripts/data/restore/node-facts";
-import { formatDockerEnvFile, wrapRemoteShellScript } from "../../../scripts/data/restore/shell";
+import { parseFingerprint } from "../../../scripts/data/restore/verify/fingerprint";
+import { parseManifests } from "../../../scripts/data/restore/select/points-listing";
+import { parseNodeFacts } from "../../../scripts/data/restore/plan/node-facts";
+import { formatDockerEnvFile, wrapRemoteShellScript } from "../../../scripts/data/restore/node/shell";
 import { problem } from "../../command/problem";
 import { manifest } from "./facts";
 

@@ -1,5 +1,5 @@
-import { parseBackupListing } from "../../../scripts/data/restore/points-listing";
-import { formatRange, recoverableRanges, type BackupCatalog } from "../../../scripts/data/restore/ranges";
+import { parseBackupListing } from "../../../scripts/data/restore/select/points-listing";
+import { formatRange, recoverableRanges, type BackupCatalog } from "../../../scripts/data/restore/select/ranges";
 import { problem } from "../../command/problem";
 import { base, id, listing, live, minute, snapshot, streamSnapshot } from "./listings";
 

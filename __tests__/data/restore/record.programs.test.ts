@@ -1,6 +1,6 @@
 /** A verified folder is put in place using only its own record, because the node with the repository is lost. */
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { findRestoreRecord, parseRestoreRecord } from "../../../scripts/data/restore/record";
+import { findRestoreRecord, parseRestoreRecord } from "../../../scripts/data/restore/verify/record";
 import type { RestorePointWithSource } from "../../../scripts/data/restore/types";
 import { manifest, POINT } from "./facts";
 import { twoNodes, type TwoNodes } from "./two-nodes";

@@ -7,8 +7,8 @@ import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } 
 import { join } from "node:path";
 import type { BackupManifest } from "../../../contracts/backup";
 import type { StreamMark } from "../../../contracts/backup-stream";
-import { buildArchiveLiveStreamScript } from "../../../scripts/data/restore/fetch";
-import { parseReplayEnd, buildScanWalScript, type WalReplayEnd } from "../../../scripts/data/restore/wal-replay";
+import { buildArchiveLiveStreamScript } from "../../../scripts/data/restore/fetch/fetch";
+import { parseReplayEnd, buildScanWalScript, type WalReplayEnd } from "../../../scripts/data/restore/verify/wal-replay";
 import { makeBackup, POSTGRES_BIN, type RunningServer } from "./backup-fixture";
 import {
   at,

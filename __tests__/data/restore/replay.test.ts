@@ -1,11 +1,11 @@
-import { selectObjectVersions, applyVersionsToInventory } from "../../../scripts/data/restore/object-overlay";
-import { planRestore } from "../../../scripts/data/restore/plan";
+import { selectObjectVersions, applyVersionsToInventory } from "../../../scripts/data/restore/verify/object-overlay";
+import { planRestore } from "../../../scripts/data/restore/plan/plan";
 import {
   inPlaceRestoreCommandLine,
   type BackupStreamReplay,
   type RestorePlan,
 } from "../../../scripts/data/restore/types";
-import { parseBackupStreamPosition, parseReplayEnd } from "../../../scripts/data/restore/wal-replay";
+import { parseBackupStreamPosition, parseReplayEnd } from "../../../scripts/data/restore/verify/wal-replay";
 import { facts, FOLDER, manifest, node, POINT, request } from "./facts";
 
 const TO = new Date("2026-11-26T04:00:00Z");

@@ -22,7 +22,7 @@ import type { Environment } from "../../../environments/schema";
 import { silentProgress } from "../../../scripts/command/progress";
 import type { RestoreClients } from "../../../scripts/data/restore/restore-access";
 import { restoreCommands } from "../../../scripts/data/restore/command";
-import type { RestoreReport } from "../../../scripts/data/restore/report";
+import type { RestoreReport } from "../../../scripts/data/restore/actions/report";
 import { HAS_RESTIC, makeBackup, POSTGRES_BIN, type Backup } from "./backup-fixture";
 import { HALTED } from "../../trading/observed";
 import { environment } from "../../jobs/worked-example";

@@ -13,9 +13,9 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { buildHashFilesScript, parseHashes, buildReadFileScript } from "../../../scripts/data/restore/files";
-import { buildPrepareFolderCommands } from "../../../scripts/data/restore/fetch";
-import { wrapRemoteShellScript } from "../../../scripts/data/restore/shell";
+import { buildHashFilesScript, parseHashes, buildReadFileScript } from "../../../scripts/data/restore/verify/files";
+import { buildPrepareFolderCommands } from "../../../scripts/data/restore/fetch/fetch";
+import { wrapRemoteShellScript } from "../../../scripts/data/restore/node/shell";
 import {
   buildMovePgdataScript,
   buildDiscardOldDataScript,
@@ -24,7 +24,7 @@ import {
   buildSwapVolumesScript,
   buildUndoPrecheckScript,
   buildUndoSwapScript,
-} from "../../../scripts/data/restore/swap";
+} from "../../../scripts/data/restore/swap/swap";
 import { POINT } from "./facts";
 
 const RESTORED = { point: POINT, from: { kind: "local", node: "server-2" } } as const;

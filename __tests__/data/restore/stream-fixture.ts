@@ -14,7 +14,7 @@ import { UNPINNED_IMAGES } from "../../../contracts/images";
 import { port } from "../../../contracts/units";
 import { silentProgress } from "../../../scripts/command/progress";
 import { restoreCommands } from "../../../scripts/data/restore/command";
-import type { RestoreReport } from "../../../scripts/data/restore/report";
+import type { RestoreReport } from "../../../scripts/data/restore/actions/report";
 import type { RestoreClients } from "../../../scripts/data/restore/restore-access";
 import type { JobFacts } from "../../../scripts/data/restore/types";
 import { parsed } from "../../command/parsed";

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { port } from "../../../contracts/units";
-import { buildUntarCommand } from "../../../scripts/data/restore/fetch";
+import { buildUntarCommand } from "../../../scripts/data/restore/fetch/fetch";
 import { streamBetweenNodes } from "../../../scripts/systems/ssh-stream";
 
 const node = (name: string) => ({ name, user: "root", host: "127.0.0.1", port: port(22), hostKey: "ssh-ed25519 AAAA" });

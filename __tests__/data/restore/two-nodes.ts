@@ -13,7 +13,7 @@ import { port } from "../../../contracts/units";
 import { silentProgress } from "../../../scripts/command/progress";
 import type { RestoreClients } from "../../../scripts/data/restore/restore-access";
 import { restoreCommands } from "../../../scripts/data/restore/command";
-import { buildMarkVerifiedScript } from "../../../scripts/data/restore/swap";
+import { buildMarkVerifiedScript } from "../../../scripts/data/restore/swap/swap";
 import { RESTORED_VOLUMES } from "../../../scripts/data/restore/types";
 import type { TradingHaltState } from "../../../scripts/trading/state";
 import { manifest, POINT } from "./facts";

@@ -16,7 +16,7 @@ import { NomadApi } from "../../systems/nomad/api";
 import { NomadOperatorClient } from "../../systems/nomad/operator";
 import { buildPostgresContainerLookupScript, connectToPlatformDatabase } from "../../systems/platform-postgres";
 import { runScript } from "../../systems/ssh";
-import { wrapRemoteShellScript } from "../restore/shell";
+import { wrapRemoteShellScript } from "../restore/node/shell";
 
 export interface Disk {
   readonly node: string;

@@ -7,36 +7,24 @@ import { Command, Option } from "commander";
 import { ProblemError } from "../../../contracts/problem";
 import { formatError } from "../../../environments/errors";
 import type { Environment } from "../../../environments/schema";
-import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
+import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../../systems/connection";
-import { DAMAGE_KINDS } from "./damage";
-import { discardRestoreFolders, startJobsAfterRestore, undoInPlaceRestore } from "./follow-up-actions";
-import { printLiveFingerprint } from "./fingerprint-action";
-import { printBackupList } from "./list-action";
-import { parseTargetNodeAndTime } from "./time-options";
+import { DAMAGE_KINDS } from "./verify/damage";
+import { discardRestoreFolders, startJobsAfterRestore, undoInPlaceRestore } from "./actions/follow-up-actions";
+import { printLiveFingerprint } from "./actions/fingerprint-action";
+import { printBackupList } from "./actions/list-action";
+import { parseTargetNodeAndTime } from "./actions/time-options";
 import { createRestoreClients, type RestoreClients } from "./restore-access";
-import { runRestoreCommand, type RestoreOptions } from "./restore-action";
+import { runRestoreCommand, type RestoreOptions } from "./actions/restore-action";
+import type { RestoreCommandContext } from "./context";
 
 export interface RestoreDependencies extends CommandIo {
   /** Creates the clients for nodes, secrets and Nomad. @default createRestoreClients */
   readonly access?: (connection: Connection) => RestoreClients;
   /** Root folder for reports, with one subfolder per environment. @default ".gvfx" */
   readonly reports?: string;
-}
-
-/** Context passed to every backup and restore action. */
-export interface RestoreCommandContext extends CommandContext {
-  readonly access: RestoreClients;
-  /** Marks the start of changes, so that a later interrupt is not reported as "nothing was changed". */
-  readonly markChanged: () => void;
-  /** Whether to continue even if Consul cannot be queried for other procedures that are in progress. */
-  readonly yes?: boolean;
-  /** Command prefix that runs the CLI in this environment, for messages. */
-  readonly gvfx: string;
-  /** Folder for the reports of this environment's restores. */
-  readonly reports: string;
 }
 
 export function restoreCommands(environment: () => Environment, io: RestoreDependencies = {}): Command[] {

@@ -3,10 +3,10 @@
  * steps.
  */
 import type { BackupManifest, InventoryLine } from "../../../contracts/backup";
-import type { Damage, DamageKind } from "./damage";
-import type { DatabaseFingerprint } from "./fingerprint";
+import type { Damage, DamageKind } from "./verify/damage";
+import type { DatabaseFingerprint } from "./verify/fingerprint";
 import type { RestoreStep } from "./types";
-import type { UnmarkedWal, WalReplayEnd } from "./wal-replay";
+import type { UnmarkedWal, WalReplayEnd } from "./verify/wal-replay";
 
 /** Thrown when a verification step finds that the backup is damaged or incomplete. */
 export class VerificationFailed extends Error {

@@ -7,9 +7,9 @@ import type { ProcedureEndState, ProcedureLockOptions } from "../../procedure/lo
 import { createProgressBarReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { ProcedureStepSequence } from "../../procedure/step";
-import { describeRestoreFailure, STEPS_BEFORE_VOLUME_SWAP, listStepsBeforeTrading } from "./advice";
-import { formatAcceptOption, type Damage, type DamageKind } from "./damage";
-import { findRestoredServerProblems } from "./fingerprint";
+import { describeRestoreFailure, STEPS_BEFORE_VOLUME_SWAP, listStepsBeforeTrading } from "./actions/advice";
+import { formatAcceptOption, type Damage, type DamageKind } from "./verify/damage";
+import { findRestoredServerProblems } from "./verify/fingerprint";
 import {
   VerificationFailed,
   type DatabaseVerificationResult,

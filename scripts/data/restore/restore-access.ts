@@ -12,9 +12,9 @@ import { readImageLock } from "../../../environments/files";
 import { imageLockPath } from "../../systems/image-lock";
 import { gvfxInvocation } from "../../command/invocation";
 import type { TradingHaltState } from "../../trading/state";
-import { haltRestoredApp } from "./halt";
-import { NomadDataJobControl, type DataJobControl } from "./jobs";
-import type { ResticRepository } from "./repository";
+import { haltRestoredApp } from "./swap/halt";
+import { NomadDataJobControl, type DataJobControl } from "./swap/jobs";
+import type { ResticRepository } from "./node/repository";
 import type { BackupRepositoryLocation } from "./types";
 
 /** Images that a restore runs. */

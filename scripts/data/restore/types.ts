@@ -2,7 +2,7 @@
 import type { BackupManifest } from "../../../contracts/backup";
 import { JOBS } from "../../../contracts/services";
 import { hostVolume, STATEFUL_JOBS } from "../../../contracts/volumes";
-import { formatAcceptOption, type Damage, type DamageKind } from "./damage";
+import { formatAcceptOption, type Damage, type DamageKind } from "./verify/damage";
 
 /** One backup that can be restored. */
 export interface RestorePoint {

@@ -5,7 +5,7 @@ import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
 import { CLOCK_FIX, isInFuture, parsePastTime } from "../../../runtime/shared/clock-skew";
-import { formatRange } from "../../data/restore/ranges";
+import { formatRange } from "../../data/restore/select/ranges";
 import type { CommandHints } from "../../systems/connection";
 import type { NomadClient } from "../../systems/nomad/client";
 import { formatTimeSpan, type ObservedPlatform, type StatusProblem } from "./report";

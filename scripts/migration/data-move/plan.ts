@@ -11,13 +11,10 @@ import {
   validateImportedDataStep,
 } from "./steps/data";
 import { eraseTargetStep } from "./steps/erase";
-import {
-  haltTradingStep,
-  recordKillSwitchStep,
-  settleOrdersStep,
-  verifyNoWritesStep,
-  stopLegacyWorkerAndApiStep,
-} from "./steps/freeze";
+import { stopLegacyWorkerAndApiStep } from "./steps/stop-writers";
+import { verifyNoWritesStep } from "./steps/write-activity";
+import { settleOrdersStep } from "./steps/open-orders";
+import { haltTradingStep, recordKillSwitchStep } from "./steps/kill-switch";
 import { preflightStep } from "./steps/preflight";
 import {
   announceTradingHaltStep,

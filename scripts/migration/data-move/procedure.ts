@@ -22,7 +22,7 @@ import {
   replayJournal,
   hasLegacyRestartBegun,
 } from "./state";
-import { HALTED_BY_HAND_FLAG, haltTradingForUndo } from "./steps/freeze";
+import { HALTED_BY_HAND_FLAG, haltTradingForUndo } from "./steps/kill-switch";
 import { requireLegacyConvexUnchanged, requireLegacyOwnsWorkerAndTraffic } from "./steps/safety-checks";
 import { createMoveRefusalError, type MoveSettings, type DataMoveStep, type DataMoveStepContext } from "./step";
 import type { DataMoveClients } from "./world";

@@ -5,7 +5,7 @@ import type { SnapshotTableSummary, TableDiff } from "../../../data/snapshot/typ
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import type { ConvexAdminClient, TimescaleMover } from "../world";
 import { undoImport } from "./erase";
-import { requireNoWritesSinceFreeze } from "./freeze";
+import { requireNoWritesSinceFreeze } from "./write-activity";
 import {
   requireUnchangedSincePreflight,
   findTargetDatabaseUsers,

@@ -23,7 +23,7 @@ import type { DataMoveStepResults } from "../facts";
 import { createMoveRefusalError, type MoveSettings, type DataMoveStep, type DataMoveStepContext } from "../step";
 import { measureDataSize } from "./capacity";
 import { NOT_ERASED_NOTICE, planErasure } from "./erase";
-import { APP_CAN_TRADE_PROBLEM, describeUnreadableKillSwitch } from "./freeze";
+import { APP_CAN_TRADE_PROBLEM, describeUnreadableKillSwitch } from "./kill-switch";
 import { envFileProblems, inspectEnvFiles, timescaleFlagProblems, timescaleProblems } from "./preflight-env";
 import {
   requireHostReachesTargetConvex,

@@ -9,7 +9,9 @@ import { buildMoveEvidenceRecord, parseMoveId } from "../evidence-record";
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import { DATABASE_WRITER_PROCESSES, describeUnreadableConvexUrl } from "../../../systems/legacy/types";
 import { requireExportedRows, requireUnchangedSinceExport } from "./data";
-import { restoreKillSwitch, requireNoWritesSinceFreeze, waitForHealthyApi } from "./freeze";
+import { waitForHealthyApi } from "./stop-writers";
+import { requireNoWritesSinceFreeze } from "./write-activity";
+import { restoreKillSwitch } from "./kill-switch";
 import { requireHostReachesTargetConvex, requireLegacyWritersRunning, startLegacyWriters } from "./safety-checks";
 
 const POLL_INTERVAL_MS = 2_000;

@@ -1,0 +1,285 @@
+/** The actions that follow an in-place restore: `--undo`, `--start` and `--discard-old`. */
+import { UserError } from "../../../command/errors";
+import { takeClaimOrConfirmSkip } from "../../../procedure/open-claims";
+import { withLocks, type ProcedureEndState } from "../../../procedure/lock-lifetime";
+import { createProgressBarReporter } from "../../../procedure/reporter";
+import { runProcedure, type Procedure } from "../../../procedure/runner";
+import type { RunnableProcedureStep, ProcedureStepSequence } from "../../../procedure/step";
+import { runScript } from "../../../systems/ssh";
+import { createRestoreRun } from "../node/owner-mutex";
+import type { RestoreCommandContext } from "../context";
+import { listStepsBeforeTrading } from "./advice";
+import { END_STATE_WITH_CONSISTENT_VOLUMES, RESTORE_CLAIM_ID } from "../procedure";
+import {
+  DATA_PLANE_JOBS,
+  maxRestoreDowntime,
+  startJobsInDependencyOrder,
+  stopJobsInDependencyOrder,
+  jobStopTimeout,
+  type DataJobControl,
+} from "../swap/jobs";
+import { requireTradingHalted } from "../swap/halt";
+import { buildUnfinishedSwapsScript } from "../plan/node-facts";
+import { prefixScriptWithLockCheck, type RestoreRun } from "../node/owner";
+import {
+  buildDiscardOldDataScript,
+  buildListVolumeUsersScript,
+  formatFileTimestamp,
+  buildUndoPrecheckScript,
+  buildUndoSwapScript,
+} from "../swap/swap";
+import { APP_JOBS } from "../types";
+import { JOBS } from "../../../../contracts/services";
+
+interface ConfirmedActionFlags {
+  readonly confirm?: string;
+  readonly to?: string;
+  readonly takeOver?: string;
+}
+
+function refuseIfUnconfirmed(
+  { env, logError }: RestoreCommandContext,
+  confirm: string | undefined,
+  consequence: string,
+): boolean {
+  if (confirm === env.name) return false;
+  logError(
+    `${consequence} Nothing was done; to proceed, give the environment's name: --confirm ${env.name}${confirm === undefined ? "" : ` (not "${confirm}")`}`,
+  );
+  return true;
+}
+
+/**
+ * Returns the data node's volume root, and a function that runs scripts on that node.
+ * @param run the run that holds the node's lock. Omit it for read-only scripts
+ */
+function dataNodeRunner(
+  { env, access }: RestoreCommandContext,
+  run?: RestoreRun,
+): { readonly volumesRoot: string; readonly on: (text: string) => Promise<string[]> } {
+  const { name, volumesRoot } = env.nodes.find((node) => node.name === env.dataPlane.node)!;
+  return {
+    volumesRoot,
+    on: (text) =>
+      runScript(access.machine(name), run ? prefixScriptWithLockCheck(run, text) : text, {
+        variables: access.sshVariables,
+      }),
+  };
+}
+
+export async function undoInPlaceRestore(
+  context: RestoreCommandContext,
+  { confirm, takeOver }: ConfirmedActionFlags,
+): Promise<number> {
+  const { env, signal, progress, write, gvfx } = context;
+  if (
+    refuseIfUnconfirmed(
+      context,
+      confirm,
+      `This stops the app and the data plane of "${env.name}", puts back the data from before the last restore, and starts the data plane; what was written since is kept aside.`,
+    )
+  )
+    return 1;
+  const lines: string[] = [];
+  await runProcedure(defineUndo(context, takeOver, lines), { signal, reporter: createProgressBarReporter(progress) });
+  write([...lines, ...listStepsBeforeTrading(env.name, gvfx).map((line) => `Next: ${line}`)].join("\n"));
+  return 0;
+}
+
+/**
+ * Builds the procedure that reverts an in-place restore.
+ * @param output receives the node's messages about the renamed volumes
+ */
+function defineUndo(context: RestoreCommandContext, takeOver: string | undefined, output: string[]): Procedure {
+  const { env, access, now } = context;
+  const { run, mutex } = createRestoreRun(context, env.dataPlane.node, takeOver);
+  const { volumesRoot, on } = dataNodeRunner(context, run);
+  let jobs: DataJobControl;
+  let ran: readonly string[];
+  let end: ProcedureEndState = { state: "half-done" };
+  return {
+    mutex,
+    async preconditions() {
+      await on(buildUndoPrecheckScript(volumesRoot));
+      jobs = access.jobs();
+      ran = (await jobs.facts())
+        .filter(({ id, state }) => APP_JOBS.includes(id) && state === "running")
+        .map(({ id }) => id);
+    },
+    claim: () => takeClaimOrConfirmSkip(context, "restore", RESTORE_CLAIM_ID),
+    steps: [planSteps],
+    async onFailure(step, error) {
+      if (step === "start-jobs") return;
+      const { restarted, advice } = await recoverFromFailedUndo(context, run, jobs, ran);
+      if (restarted) end = { state: "unchanged" };
+      throw new Error(`${error.message}; ${advice}`, { cause: error });
+    },
+    endState: () => end,
+  };
+
+  function planSteps(): ProcedureStepSequence {
+    context.markChanged();
+    const downtime = { reason: "undo", atMost: maxRestoreDowntime(env, [...DATA_PLANE_JOBS, ...ran]) };
+    return [
+      { title: "stop the app and the data plane", downtime, uninterruptible: true, run: stopJobs },
+      { title: "swap the volumes back", downtime, hidden: true, run: swapBack },
+      { ...defineStartStep(context, jobs, DATA_PLANE_JOBS), downtime },
+    ];
+  }
+
+  async function stopJobs(): Promise<void> {
+    await jobs.stopBackups(jobStopTimeout(env, JOBS.backup));
+    await stopJobsInDependencyOrder(jobs, env, [...DATA_PLANE_JOBS, ...ran].reverse());
+  }
+
+  async function swapBack(): Promise<void> {
+    const users = (await on(buildListVolumeUsersScript(volumesRoot))).filter((line) => line.startsWith("user "));
+    if (users.length > 0) throw new Error(`a volume is still in use, and nothing was renamed: ${users.join("; ")}`);
+    output.push(...(await on(buildUndoSwapScript(volumesRoot, formatFileTimestamp(now())))));
+    end = END_STATE_WITH_CONSISTENT_VOLUMES;
+  }
+}
+
+/**
+ * Restarts the jobs that a failed undo stopped, provided that no volume is partly swapped.
+ * @returns whether the jobs were restarted, and advice for the operator
+ */
+async function recoverFromFailedUndo(
+  context: RestoreCommandContext,
+  run: RestoreRun,
+  jobs: DataJobControl,
+  ran: readonly string[],
+): Promise<{ readonly restarted: boolean; readonly advice: string }> {
+  const { env, gvfx } = context;
+  const { volumesRoot, on } = dataNodeRunner(context, run);
+  const again = `to resume: ${gvfx} data restore --undo --confirm ${env.name}`;
+  const half = await on(buildUnfinishedSwapsScript(volumesRoot)).catch(() => undefined);
+  if (half === undefined)
+    return {
+      restarted: false,
+      advice: `${env.dataPlane.node} cannot be checked for renamed volumes, so the stopped jobs stay stopped; ${again}`,
+    };
+  if (half.length > 0)
+    return {
+      restarted: false,
+      advice: `the volumes are partly swapped (${half.join("; ")}): start nothing on them; ${again}`,
+    };
+  try {
+    const steps = [defineStartStep(context, jobs, [...DATA_PLANE_JOBS, ...ran])];
+    await runProcedure({ steps }, { reporter: createProgressBarReporter(context.progress) });
+    return { restarted: true, advice: `no volume is partly swapped, and the stopped jobs are running again; ${again}` };
+  } catch (error) {
+    return {
+      restarted: false,
+      advice: `no volume is partly swapped, but the stopped jobs could not be restarted (${error instanceof Error ? error.message : String(error)}): ${gvfx} data restore --start`,
+    };
+  }
+}
+
+function defineStartStep(
+  { env }: RestoreCommandContext,
+  jobs: DataJobControl,
+  ids: readonly string[],
+): RunnableProcedureStep {
+  return {
+    id: "start-jobs",
+    title: `start ${ids.join(", ")}`,
+    uninterruptible: true,
+    run: () => startJobsInDependencyOrder(jobs, env, ids),
+  };
+}
+
+/** Starts the data plane, halts trading, and then starts the app's stopped jobs. */
+export async function startJobsAfterRestore(context: RestoreCommandContext): Promise<number> {
+  const { env, access, write, gvfx } = context;
+  const { volumesRoot, on } = dataNodeRunner(context);
+  const half = await on(buildUnfinishedSwapsScript(volumesRoot));
+  if (half.length > 0)
+    throw new Error(
+      `the volumes on ${env.dataPlane.node} are partly swapped, because a restore was interrupted (${half.join("; ")}); nothing was started. ` +
+        `To revert to the previous data: ${gvfx} data restore --undo --confirm ${env.name}; ` +
+        `to resume it, repeat its command: --in-place with that --snapshot and --to`,
+    );
+  const jobs = access.jobs();
+  const facts = await jobs.facts();
+  const misplaced = facts.find(({ id, node }) => DATA_PLANE_JOBS.includes(id) && node && node !== env.dataPlane.node);
+  if (misplaced)
+    throw new UserError(
+      `${misplaced.id} is still pinned to ${misplaced.node}, but the data node is ${env.dataPlane.node}. Nothing was started.\n` +
+        `Fix: ${gvfx} deploy data-plane --alone, then repeat this command`,
+    );
+  const stopped = facts.filter(({ state }) => state === "stopped").map(({ id }) => id);
+  const appJobs = APP_JOBS.filter((id) => stopped.includes(id));
+  const ids = [...DATA_PLANE_JOBS, ...appJobs];
+  // Halt trading unless the API is already running. Halt even if the API job is not registered, as after the loss of
+  // the whole cluster, because the next deploy starts the API.
+  const halts = !facts.some(({ id, state }) => id === JOBS.api && state === "running");
+  let halted = false;
+  const halt: RunnableProcedureStep = {
+    id: "halt-trading",
+    title: "halt trading",
+    async run() {
+      requireTradingHalted(await access.haltTrading(context.now()), context.yes === true, gvfx);
+      halted = true;
+    },
+  };
+  const procedure: Procedure = {
+    // Take the restore's claim (its lock in Consul), so that no running restore can stop these jobs again. `--start`
+    // does not take the restore lock on the node, so nothing else prevents that.
+    claim: () => takeClaimOrConfirmSkip(context, "restore", RESTORE_CLAIM_ID, false),
+    beforeStep: async () => context.markChanged(),
+    steps: [
+      { ...defineStartStep(context, jobs, DATA_PLANE_JOBS), id: "start-data-plane" },
+      ...(halts ? [halt] : []),
+      ...(appJobs.length > 0 ? [defineStartStep(context, jobs, appJobs)] : []),
+    ],
+    endState(failed) {
+      if (!failed) return { state: "done" };
+      if (stopped.length === 0) return { state: "unchanged" };
+      // After a failed `--start`, the app may need a deploy to recover. That deploy starts the API, so allow it only if
+      // no trading halt is outstanding.
+      return halts && !halted
+        ? END_STATE_WITH_CONSISTENT_VOLUMES
+        : { state: "half-done", deployable: ["data-plane", "app"] };
+    },
+  };
+  await runProcedure(procedure, { reporter: createProgressBarReporter(context.progress) });
+  write(`"${env.name}" runs: ${ids.join(", ")} are healthy.`);
+  if (halts) write(`Trading is halted. Reconcile with the exchange, and then resume: ${gvfx} trading resume`);
+  return 0;
+}
+
+export async function discardRestoreFolders(
+  context: RestoreCommandContext,
+  {
+    confirm,
+    to = context.env.dataPlane.node,
+    beside = false,
+    takeOver,
+  }: ConfirmedActionFlags & { readonly beside?: boolean },
+): Promise<number> {
+  const { env, access, write } = context;
+  const machine = access.machine(to);
+  if (
+    refuseIfUnconfirmed(
+      context,
+      confirm,
+      `On ${to}, this permanently removes ${beside ? "" : "the data that restores in place kept aside, and "}the data restored with --beside.`,
+    )
+  )
+    return 1;
+  const { run, mutex } = createRestoreRun(context, to, takeOver);
+  const lines = await withLocks({ mutex }, () => {
+    context.markChanged();
+    return runScript(
+      machine,
+      prefixScriptWithLockCheck(
+        run,
+        buildDiscardOldDataScript(env.nodes.find(({ name }) => name === to)!.volumesRoot, beside ? "beside" : "all"),
+      ),
+      { variables: access.sshVariables },
+    );
+  });
+  write(lines.length > 0 ? lines.join("\n") : `Restores left nothing on ${to}.`);
+  return 0;
+}

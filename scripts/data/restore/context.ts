@@ -1,0 +1,15 @@
+import type { CommandContext } from "../../systems/command-context";
+import type { RestoreClients } from "./restore-access";
+
+/** Context passed to every backup and restore action. */
+export interface RestoreCommandContext extends CommandContext {
+  readonly access: RestoreClients;
+  /** Marks the start of changes, so that a later interrupt is not reported as "nothing was changed". */
+  readonly markChanged: () => void;
+  /** Whether to continue even if Consul cannot be queried for other procedures that are in progress. */
+  readonly yes?: boolean;
+  /** Command prefix that runs the CLI in this environment, for messages. */
+  readonly gvfx: string;
+  /** Folder for the reports of this environment's restores. */
+  readonly reports: string;
+}

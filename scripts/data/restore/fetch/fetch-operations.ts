@@ -1,0 +1,97 @@
+/** Copies the images, the base backup and its stream to the target node. */
+import { STREAM_SNAPSHOT_PATHS } from "../../../../contracts/backup-stream";
+import { settleAll } from "../../../command/settle";
+import { streamBetweenNodes } from "../../../systems/ssh-stream";
+import { retry } from "../../../../runtime/shared/retry";
+import {
+  buildDumpSnapshotScript,
+  buildArchiveLiveStreamScript,
+  buildPrepareFolderCommands,
+  extractedStreamFolder,
+  buildRestoreSnapshotScript,
+  fetchedStreamFolder,
+  buildUntarCommand,
+  type ResticSnapshotPath,
+} from "./fetch";
+import type { RestoreOperations } from "../operations";
+import { prefixScriptWithRunId } from "../node/owner";
+import { buildPullImageCommand, wrapRemoteShellScript } from "../node/shell";
+import { type SshDependencies, createTargetScriptRunner, requireSources } from "../node/ssh-target";
+
+/**
+ * Maximum attempts to fetch a backup. A transfer can fail if a restic prune removes a pack file, or the WAL receiver
+ * renames its open segment.
+ */
+const MAX_FETCH_ATTEMPTS = 2;
+
+type ByteProgressCallback = (count: number) => void;
+
+export function createFetchOperations(dependencies: SshDependencies): Pick<RestoreOperations, "pull" | "fetch"> {
+  const { env, plan, run, machine, sources, variables, signal } = dependencies;
+  const { folder, request } = plan;
+  const { replay } = request.point;
+  export const target = machine(request.target);
+  const runOnTarget = createTargetScriptRunner(dependencies);
+
+  /**
+   * Runs a script that prints a tar archive on another node, and extracts that archive on the restore's target node.
+   */
+  function transfer(node: string, text: string, into: string, onBytes: ByteProgressCallback): Promise<unknown> {
+    return streamBetweenNodes(
+      { from: machine(node), script: prefixScriptWithRunId(run, text), to: target, command: buildUntarCommand(into) },
+      { variables, signal, onBytes },
+    );
+  }
+
+  function fetchSnapshot(part: ResticSnapshotPath, into: string, onBytes: ByteProgressCallback): Promise<unknown> {
+    const { repository } = requireSources(sources);
+    const { from } = request;
+    if (from.kind === "local" && from.node !== request.target)
+      return transfer(from.node, buildDumpSnapshotScript(repository, part), into, onBytes);
+    let reported = 0;
+    return runOnTarget(buildRestoreSnapshotScript(repository, part, into), {
+      onLine(line) {
+        const bytes = Number(/^bytes (\d+)$/.exec(line)?.[1] ?? reported);
+        if (bytes > reported) onBytes(bytes - reported);
+        reported = Math.max(reported, bytes);
+      },
+    });
+  }
+
+  async function fetchStream(onBytes: ByteProgressCallback): Promise<void> {
+    if (!replay) return;
+    const { source, cluster } = replay;
+    if (source.kind === "snapshot") return void (await fetchSnapshot(source, extractedStreamFolder(folder), onBytes));
+    const root = env.nodes.find(({ name }) => name === source.node)!.volumesRoot;
+    await (source.node === request.target
+      ? runOnTarget(buildArchiveLiveStreamScript(root, replay, fetchedStreamFolder(folder)))
+      : transfer(source.node, buildArchiveLiveStreamScript(root, replay), fetchedStreamFolder(folder), onBytes));
+    // Fetch the snapshots of Nomad, Consul and Vault only for a `--beside` restore, because no other mode keeps them.
+    if (cluster !== undefined && request.mode === "beside")
+      await fetchSnapshot(
+        { id: cluster, path: STREAM_SNAPSHOT_PATHS.cluster },
+        extractedStreamFolder(folder),
+        () => undefined,
+      ).catch((error: Error) => {
+        // Tolerate a backup without snapshots of Nomad, Consul or Vault: the environment may have disabled them.
+        if (!/not found in snapshot/.test(error.message)) throw error;
+      });
+  }
+
+  return {
+    async pull(references) {
+      await runOnTarget(wrapRemoteShellScript(references.map(buildPullImageCommand).join("\n")));
+    },
+    async fetch(_step, onBytes) {
+      const fetchAll = async (): Promise<void> => {
+        await runOnTarget(wrapRemoteShellScript(buildPrepareFolderCommands(folder)));
+        await settleAll([fetchSnapshot({ id: request.point.id }, `${folder}/raw`, onBytes), fetchStream(onBytes)]);
+      };
+      await retry(fetchAll, {
+        attempts: MAX_FETCH_ATTEMPTS,
+        retryIf: ({ message }) => /does not exist|not found in index|no such file/i.test(message),
+        signal,
+      });
+    },
+  };
+}

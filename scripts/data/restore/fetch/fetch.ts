@@ -1,0 +1,122 @@
+/** Scripts that fetch a base backup, and the stream of later WAL and objects, into a restore's folder. */
+import { loadShellScript } from "../../../../constructs/shell-script";
+import { STREAM_FILES, STREAM_SNAPSHOT_PATHS, STREAMS_FOLDER } from "../../../../contracts/backup-stream";
+import { JOBS } from "../../../../contracts/services";
+import { quoted } from "../../../../contracts/shell";
+import { hostVolume } from "../../../../contracts/volumes";
+import { RESTORE_STATE_FILE } from "../plan/node-facts";
+import { buildOpenRepositoryCommands, repositorySecrets, type ResticRepository } from "../node/repository";
+import { wrapRemoteShellScript } from "../node/shell";
+import type { BackupStreamReplay } from "../types";
+
+/** Returns the folder into which a restic snapshot of the backup stream (WAL and object versions) is extracted. */
+export function extractedStreamFolder(folder: string): string {
+  return `${folder}/raw/replay`;
+}
+
+/**
+ * Returns the folder into which a restore fetches the backup stream (WAL and object versions), whether from a restic
+ * snapshot or from the node that is still receiving it.
+ */
+export function fetchedStreamFolder(folder: string): string {
+  return `${extractedStreamFolder(folder)}${STREAM_SNAPSHOT_PATHS.stream}`;
+}
+
+/**
+ * Returns shell code that creates a restore's folder. It first removes unfinished restores of the same base backup,
+ * whatever their target time and accepted damage.
+ */
+export function buildPrepareFolderCommands(folder: string): string {
+  return `folder=${quoted(folder)}
+for old in ${quoted(folder.replace(/(-[0-9a-f]{8})-[^/]*$/, "$1"))}*; do
+  [ "$(cat "$old/${RESTORE_STATE_FILE}" 2>/dev/null)" != unfinished ] || rm -rf "$old"
+done
+[ ! -e "$folder" ] || fail "$folder already exists and was not left by an interrupted restore. Fix: inspect it and move it away"
+mkdir -p "$folder/raw" "$folder/volumes"
+chmod 0755 "$folder" "$folder/volumes"
+echo unfinished >"$folder/${RESTORE_STATE_FILE}"`;
+}
+
+/** A restic snapshot, or one folder in it. */
+export interface ResticSnapshotPath {
+  readonly id: string;
+  /** Folder within the snapshot. @default the whole snapshot */
+  readonly path?: string;
+}
+
+/** Returns a script that writes a snapshot to standard output as a tar archive. */
+export function buildDumpSnapshotScript(repository: ResticRepository, { id, path = "/" }: ResticSnapshotPath): string {
+  return wrapRemoteShellScript(
+    `${buildOpenRepositoryCommands(repository)}\nread_repository dump --archive tar ${id} ${path}`,
+    repositorySecrets(repository),
+  );
+}
+
+/**
+ * Returns a command that extracts a tar archive from standard input. It must hold no secret, because other users can
+ * see command lines.
+ */
+export function buildUntarCommand(into: string): string {
+  return `umask 077; mkdir -p ${quoted(into)} && exec tar -x -f - --numeric-owner -C ${quoted(into)}`;
+}
+
+/** Returns a script that restores a snapshot to a local folder, and prints "bytes N" every two seconds. */
+export function buildRestoreSnapshotScript(
+  repository: ResticRepository,
+  { id, path }: ResticSnapshotPath,
+  into: string,
+): string {
+  return wrapRemoteShellScript(
+    `container=gvfx-restore-restic-$$
+mkdir -p ${quoted(into)}
+${buildOpenRepositoryCommands(repository, `--name "$container" --volume ${quoted(into)}:/restore`)}
+read_repository restore ${id} --target /restore ${path ? `--include ${path} ` : ""}>/dev/null &
+running=$!
+ticks=0
+while kill -0 "$running" 2>/dev/null; do
+  sleep 0.1
+  ticks=$((ticks + 1))
+  [ $((ticks % 20)) != 0 ] || echo "bytes $(du -sb ${quoted(into)} 2>/dev/null | cut -f 1)"
+done
+wait "$running"
+container=`,
+    repositorySecrets(repository),
+    '[ -z "${container:-}" ] || docker rm --force "$container"',
+  );
+}
+
+/**
+ * Returns a script that archives, as tar, the folder in which a node is receiving a backup stream (WAL and object
+ * versions). It only reads that folder, so it works on a full or read-only disk.
+ *
+ * The WAL receiver keeps writing meanwhile, so the order matters. The file with the stream's latest position is copied
+ * first, so the WAL copied afterwards reaches that position. The open WAL segment is listed before the complete ones,
+ * so it is not missed if it is completed and renamed. The file that names the stream's base backup is checked before
+ * and after, because gvfx-backup changes it before deleting old files from the folder.
+ * @param into folder on the same node in which to extract the archive.
+ * @default write it to standard output
+ */
+export function buildArchiveLiveStreamScript(
+  volumesRoot: string,
+  { stream, base }: BackupStreamReplay,
+  into?: string,
+): string {
+  const { identity, mark, wal, objects } = STREAM_FILES;
+  const live = `${volumesRoot}/${hostVolume(JOBS.backup)}/${STREAMS_FOLDER}/${stream}`;
+  const replaced = `a new base backup replaced the stream in ${live} since this restore point was chosen. Fix: repeat the command`;
+  return wrapRemoteShellScript(
+    loadShellScript("scripts/data/restore/fetch/archive-live-stream.sh", {
+      LIVE_FOLDER: quoted(live),
+      BASE_FILE: quoted(`${live}/${STREAM_FILES.base}`),
+      BASE_ID: quoted(base),
+      REPLACED_MESSAGE: quoted(replaced),
+      IDENTITY_FILE: identity,
+      MARK_FILE: mark,
+      WAL_FOLDER: wal,
+      OBJECTS_FOLDER: objects,
+      PIPE_TO_UNPACK: into === undefined ? "" : `| (${buildUntarCommand(into)})`,
+    }),
+    {},
+    '[ -z "${work:-}" ] || rm -rf "$work"',
+  );
+}

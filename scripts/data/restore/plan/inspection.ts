@@ -1,0 +1,66 @@
+/** Collects facts from the nodes and, if needed, from Nomad before a restore is planned. */
+import { Duration } from "../../../../contracts/units";
+import type { Environment } from "../../../../environments/schema";
+import { runScript } from "../../../systems/ssh";
+import { retry } from "../../../../runtime/shared/retry";
+import type { RestoreClients } from "../restore-access";
+import { DATA_PLANE_JOBS } from "../swap/jobs";
+import { buildInspectNodeScript, parseNodeFacts } from "./node-facts";
+import { type NodeFacts, type RestoreFacts, type UnreachableNode } from "../types";
+
+/** Matches a Nomad server's error for a failed RPC to its leader, but not an ACL denial by the leader. */
+const LEADER_UNREACHABLE = /^rpc error(?!.*(?:permission denied|acl token))/is;
+/**
+ * Maximum number of queries while Nomad has no leader. An election takes a few seconds, and starts only once the
+ * leader's loss is detected.
+ */
+const ELECTION_MAX_ATTEMPTS = 10;
+const ELECTION_RETRY_DELAY = Duration.seconds(2);
+
+/** Inspects every app node over SSH. A node whose inspection fails is returned as unreachable. */
+export function inspectNodes(
+  env: Environment,
+  access: RestoreClients,
+  signal?: AbortSignal,
+): Promise<(NodeFacts | UnreachableNode)[]> {
+  return Promise.all(
+    env.nodes.map(async ({ name, volumesRoot }): Promise<NodeFacts | UnreachableNode> => {
+      try {
+        return parseNodeFacts(
+          name,
+          volumesRoot,
+          await runScript(access.machine(name), buildInspectNodeScript(volumesRoot, access.references), {
+            variables: access.sshVariables,
+            signal,
+          }),
+        );
+      } catch (error) {
+        if (signal?.aborted) throw error;
+        return { name, silent: error instanceof Error ? error.message : String(error) };
+      }
+    }),
+  );
+}
+
+/**
+ * Returns the state of the data-plane and app jobs in Nomad, or the reason why it is unknown. Retries during a leader
+ * election: just after a node is lost, the servers still forward requests to the lost leader.
+ * @param signal aborts the retries with an AbortError
+ * @param every delay between attempts.
+ * @default 2 s
+ */
+export async function inspectJobs(
+  access: Pick<RestoreClients, "jobs">,
+  signal?: AbortSignal,
+  every = ELECTION_RETRY_DELAY,
+): Promise<NonNullable<RestoreFacts["jobs"]>> {
+  return retry(() => access.jobs().facts(), {
+    attempts: ELECTION_MAX_ATTEMPTS,
+    retryIf: ({ message }) => LEADER_UNREACHABLE.test(message),
+    pauseMs: every.milliseconds,
+    signal,
+  }).catch((error: Error) => {
+    signal?.throwIfAborted();
+    return { unknown: `${DATA_PLANE_JOBS.length} jobs could not be queried: ${error.message}` };
+  });
+}

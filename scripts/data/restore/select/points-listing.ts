@@ -1,0 +1,216 @@
+/** Scripts that list a node's backup repository and live streams, and the parsers for their output. */
+import { z } from "zod";
+import { BACKUP_PATHS, parseBackupManifest, SNAPSHOT_TAG, type BackupManifest } from "../../../../contracts/backup";
+import {
+  STREAM_FILES,
+  STREAM_SNAPSHOT_TAG,
+  streamMarkSchema,
+  STREAMS_FOLDER,
+  TAG_PREFIXES,
+} from "../../../../contracts/backup-stream";
+import { ProblemError } from "../../../../contracts/problem";
+import { JOBS } from "../../../../contracts/services";
+import { quoted } from "../../../../contracts/shell";
+import { hostVolume } from "../../../../contracts/volumes";
+import { parseClockStep } from "./clock-step";
+import { repositoryFolder } from "../plan/node-facts";
+import type { BaseBackup, BackupCatalog, BackupStreamSource } from "./ranges";
+import {
+  resticDockerCommand,
+  repositorySecrets,
+  FAIL_WITH_RESTIC_ERROR_SHELL,
+  type ResticRepository,
+} from "../node/repository";
+import { wrapRemoteShellScript } from "../node/shell";
+
+/**
+ * Folder in the backup volume that caches manifests as `<snapshot id>.json`. The cache avoids starting restic, which
+ * spends half a second deriving its key each time.
+ */
+const MANIFEST_CACHE_FOLDER = "manifests";
+/**
+ * Limit on parallel `restic dump` processes. Each uses a core and up to 64 MiB for key derivation, on a node that may
+ * be trading.
+ */
+const CONCURRENT_DUMPS = 4;
+export const NO_REPOSITORY_OUTPUT = "no repository";
+
+/**
+ * Returns the scripts' preamble. It traps SIGPIPE so that secrets are still removed when the caller disconnects because
+ * another node answered first.
+ */
+const scriptPreamble = (volumesRoot: string): string => `trap 'exit 141' PIPE
+volume=${quoted(`${volumesRoot}/${hostVolume(JOBS.backup)}`)}`;
+
+/**
+ * Shell code that prints the latest position of each backup stream that the node is receiving. It runs before `restic
+ * snapshots`, so that restic's output includes each stream's base backup.
+ */
+const PRINT_STREAMS = `for folder in "$volume"/${STREAMS_FOLDER}/*; do
+  base=$(cat "$folder/${STREAM_FILES.base}" 2>/dev/null) && mark=$(tr -d ' \\n' 2>/dev/null <"$folder/${STREAM_FILES.mark}") || continue
+  printf 'live %s %s %s %s\\n' "$(basename "$folder")" "$base" "$(du -sk "$folder" 2>/dev/null | cut -f 1)" "$mark"
+done`;
+
+/**
+ * Returns a script that prints the node's time, live streams, snapshots and cached manifests. It starts restic once,
+ * and takes no lock.
+ */
+export function buildListBackupsScript(repository: ResticRepository, volumesRoot: string): string {
+  const local = `[ -e ${quoted(`${repositoryFolder(volumesRoot)}/config`)} ] || { echo ${NO_REPOSITORY_OUTPUT}; return; }\n${PRINT_STREAMS}`;
+  return wrapRemoteShellScript(
+    `${scriptPreamble(volumesRoot)}
+echo connected
+${repository.place.kind === "local" ? local : ""}
+echo "now $(date +%s.%N)"
+if ! snapshots=$(${resticDockerCommand(repository, "restic")} --no-cache --no-lock snapshots --json --tag ${SNAPSHOT_TAG} --tag ${STREAM_SNAPSHOT_TAG} 2>"$secrets/errors"); then
+  problem=$(cat "$secrets/errors")
+  ${FAIL_WITH_RESTIC_ERROR_SHELL}
+fi
+printf 'snapshots %s\\n' "$snapshots"
+awk 'FNR == 1 { id = FILENAME; sub(/.*\\//, "", id); sub(/\\.json$/, "", id); print "point " id } { print }' "$volume"/${MANIFEST_CACHE_FOLDER}/*.json 2>/dev/null || true`,
+    repositorySecrets(repository),
+  );
+}
+
+/**
+ * Returns a script that prints "point ID" and the manifest for each backup, or "none ID". It caches the manifests if
+ * the disk is writable.
+ */
+export function buildPrintManifestsScript(
+  repository: ResticRepository,
+  volumesRoot: string,
+  ids: readonly string[],
+): string {
+  const dump = `cd "$(mktemp -d)"
+printf '%s\\n' ${ids.join(" ")} | xargs -n 1 -P ${CONCURRENT_DUMPS} sh -c 'restic --no-cache --no-lock dump "$0" ${BACKUP_PATHS.manifest} >"$0" 2>/dev/null || : >"$0"'
+for id in *; do printf '%s %s\\n' "$id" "$(tr -d '\\n' <"$id")"; done
+rm -r "$PWD"`;
+  return wrapRemoteShellScript(
+    `${scriptPreamble(volumesRoot)}
+cache=$volume/${MANIFEST_CACHE_FOLDER}
+mkdir "$cache" 2>/dev/null || true
+${resticDockerCommand(repository, "sh")} -ec ${quoted(dump)} >"$secrets/manifests"
+while read -r id manifest; do
+  [ -n "$manifest" ] || { echo "none $id"; continue; }
+  printf 'point %s\\n%s\\n' "$id" "$manifest"
+  { printf '%s\\n' "$manifest" >"$cache/$id.$$" && mv "$cache/$id.$$" "$cache/$id.json" || rm -f "$cache/$id.$$"; } 2>/dev/null || true
+done <"$secrets/manifests"`,
+    repositorySecrets(repository),
+  );
+}
+
+export interface BackupListing extends BackupCatalog {
+  /**
+   * The node's time when it read the backup streams' latest positions. The operator's clock is not used, because its
+   * skew may exceed the backup lag.
+   */
+  readonly at: Date;
+  /** Manifests that the node has cached, by snapshot id. */
+  readonly cached: ReadonlyMap<string, BackupManifest | null>;
+}
+
+const snapshotsSchema = z
+  .array(
+    z.object({
+      id: z.string().regex(/^[0-9a-f]{64}$/),
+      time: z.string(),
+      hostname: z.string(),
+      tags: z.array(z.string()).nullish(),
+      original: z.string().optional(),
+      /** Present since restic 0.17. */
+      summary: z.object({ total_bytes_processed: z.number().optional() }).nullish(),
+    }),
+  )
+  .nullable();
+
+/**
+ * Parses the output of buildListBackupsScript.
+ * @param namespace selects this platform's snapshots: the backup job uses it as restic's host name
+ * @throws ProblemError if restic printed no snapshot list
+ */
+export function parseBackupListing(lines: readonly string[], node: string, namespace: string): BackupListing {
+  const values = (word: string): string[] =>
+    lines.filter((line) => line.startsWith(`${word} `)).map((line) => line.slice(word.length + 1));
+  const bases: BaseBackup[] = [];
+  const streams = values("live").flatMap((line) => parseLiveStream(line, node));
+  const snapshots = parseSnapshots(values("snapshots")[0] ?? "").sort(
+    (a, b) => Date.parse(b.time) - Date.parse(a.time),
+  );
+  for (const { id, time, hostname, tags, original, summary } of snapshots) {
+    if (hostname !== namespace || !tags) continue;
+    const tag = (prefix: string): string => tags.find((each) => each.startsWith(prefix))?.slice(prefix.length) ?? "";
+    const { stream, run, base, from, until } = TAG_PREFIXES;
+    const step = parseClockStep(tag(TAG_PREFIXES.step));
+    const link = { stream: tag(stream), run: tag(run), from: new Date(tag(from)), step };
+    const end = new Date(tag(until));
+    if (tags.includes(SNAPSHOT_TAG))
+      bases.push({
+        id,
+        time: new Date(time),
+        ...(original && { original }),
+        ...(link.stream && link.run && !Number.isNaN(+link.from) && { link }),
+      });
+    else if (tags.includes(STREAM_SNAPSHOT_TAG) && !Number.isNaN(+end))
+      streams.push({
+        stream: link.stream,
+        base: tag(base),
+        source: { kind: "snapshot", id },
+        until: end,
+        step,
+        bytes: summary?.total_bytes_processed,
+      });
+  }
+  return {
+    bases,
+    streams,
+    at: new Date(Number.parseFloat(values("now")[0]) * 1_000),
+    cached: parseManifests(lines),
+  };
+}
+
+function parseSnapshots(printed: string): NonNullable<z.infer<typeof snapshotsSchema>> {
+  try {
+    return snapshotsSchema.parse(JSON.parse(printed)) ?? [];
+  } catch (error) {
+    throw new ProblemError(
+      "no-snapshot-list",
+      {},
+      `restic printed no list of snapshots, so the backups cannot be listed: ${error instanceof z.ZodError ? z.prettifyError(error) : (error as Error).message}`,
+    );
+  }
+}
+
+/**
+ * Parses the output line that describes a live backup stream. A stream whose position (mark) is unreadable is skipped;
+ * its snapshots remain restorable.
+ */
+function parseLiveStream(line: string, node: string): BackupStreamSource[] {
+  const [stream, base, kibibytes, mark] = line.split(" ");
+  try {
+    const { time, step } = streamMarkSchema.parse(JSON.parse(mark));
+    const position = { until: new Date(time), step: parseClockStep(step) };
+    return [{ stream, base, source: { kind: "live", node }, ...position, bytes: Number(kibibytes) * 1_024 }];
+  } catch {
+    return [];
+  }
+}
+
+/** Parses the printed manifests, keyed by snapshot id. An unreadable manifest is null. */
+export function parseManifests(lines: readonly string[]): ReadonlyMap<string, BackupManifest | null> {
+  const texts = new Map<string, string[] | null>();
+  let current: string[] | undefined;
+  for (const line of lines) {
+    const [, kind, id] = /^(point|none) ([0-9a-f]{64})$/.exec(line) ?? [];
+    if (kind === undefined) current?.push(line);
+    else if (kind === "none") texts.set(id, null);
+    else texts.set(id, (current = []));
+  }
+  const readable = (text: string[] | null): BackupManifest | null => {
+    try {
+      return text && parseBackupManifest(text.join("\n"));
+    } catch {
+      return null;
+    }
+  };
+  return new Map([...texts].map(([id, text]) => [id, readable(text)]));
+}

@@ -1,0 +1,193 @@
+/** Pure functions that select the requested recovery point. */
+import { ProblemError } from "../../../../contracts/problem";
+import { Duration } from "../../../../contracts/units";
+import { compareClockSteps, type ClockStep } from "./clock-step";
+import {
+  formatRange,
+  listReplaySpans,
+  recoverableRanges,
+  type BaseBackup,
+  type BackupCatalog,
+  type WalReplaySpan,
+} from "./ranges";
+import { recoveryTargetTime, shortSnapshotId, type RestorePoint } from "../types";
+
+/**
+ * Maximum age at which a node's newest recovery point counts as current. A live backup stream advances every second, so
+ * such a node is still receiving backups, and no other node has newer ones.
+ */
+export const MAX_CURRENT_LAG = Duration.seconds(10);
+
+export interface RestorePointSelector {
+  /** Selects the newest recovery point at or before this time. */
+  readonly at?: Date;
+  /** Selects exactly this time. */
+  readonly to?: Date;
+  /** Id, or id prefix, of a base backup or a stream snapshot. */
+  readonly snapshot?: string;
+}
+
+const baseOnlyPoint = ({ id, time }: BaseBackup): RestorePoint => ({ id, time });
+const replayPoint = ({ base, state }: WalReplaySpan, to: Date): RestorePoint => ({
+  ...baseOnlyPoint(base),
+  replay: { ...state, to },
+});
+
+/**
+ * Returns the best combination of base backup and stream source for recovering to `time`. Prefers, in order: the newest
+ * stream, what was stored after a clock step, the least WAL to replay, a snapshot over the live folder (which a backup
+ * run may trim), and the least data to fetch. Of the sources that end at `time`, the newest has the most WAL beyond it.
+ */
+function findSpan(spans: readonly WalReplaySpan[], time: Date): WalReplaySpan | undefined {
+  const isLive = ({ state, until }: WalReplaySpan): number => Number(state.source.kind === "live" && until > time);
+  return spans
+    .filter(({ from, until }) => from <= time && time <= until)
+    .sort(
+      (a, b) =>
+        Number(b.stream > a.stream) - Number(b.stream < a.stream) ||
+        compareClockSteps(b.state.step, a.state.step) ||
+        compareClockSteps(b.base.link?.step, a.base.link?.step) ||
+        +b.from - +a.from ||
+        isLive(a) - isLive(b) ||
+        +a.until - +b.until,
+    )[0];
+}
+
+/**
+ * Returns the newest recovery point, if any.
+ * @param at ignore points after this time.
+ * @default no limit
+ */
+export function findNewestRestorePoint(catalog: BackupCatalog, at?: Date): RestorePoint | undefined {
+  const all = listReplaySpans(catalog);
+  const current = all.filter(
+    ({ state, until }) =>
+      state.source.kind === "live" && Math.abs(Number(catalog.at) - +until) < MAX_CURRENT_LAG.milliseconds,
+  );
+  // A snapshot from before the clock stepped back is not the newest, even if it has the latest time.
+  const isSuperseded = (part?: { readonly stream: string; readonly step?: ClockStep }): boolean =>
+    !at && all.some(({ stream, state }) => stream === part?.stream && compareClockSteps(state.step, part.step) > 0);
+  // Nor is anything newer than a stream that is being received.
+  const receiving = !at && current.length > 0;
+  const spans = receiving ? current : all.filter(({ state }) => !isSuperseded(state));
+  const limit = at?.getTime() ?? Infinity;
+  const reach = Math.max(...spans.filter(({ from }) => +from <= limit).map(({ until }) => Math.min(+until, limit)));
+  // Compare a base backup by its earliest recoverable time (`link.from`), if known. Its snapshot's time is when it was
+  // stored, which is later than its data.
+  const single = catalog.bases.find(
+    ({ time, link }) => +time <= limit && +(link?.from ?? time) > reach && !isSuperseded(link),
+  );
+  if (single && !receiving) return baseOnlyPoint(single);
+  const span = findSpan(spans, new Date(reach));
+  return span && replayPoint(span, new Date(reach));
+}
+
+/**
+ * Returns the recovery point that the selector specifies, by default the newest.
+ * @param list the command that lists backups, for messages
+ * @param namespace the backup job's Nomad namespace, for messages
+ * @throws ProblemError that says what can be restored instead
+ */
+export function chooseRestorePoint(
+  catalog: BackupCatalog,
+  { at, to, snapshot }: RestorePointSelector,
+  list: string,
+  namespace: string,
+): RestorePoint {
+  const { bases } = catalog;
+  if (bases.length === 0)
+    throw new ProblemError(
+      "no-backups",
+      { namespace },
+      `the repository has no backup of this platform, so there is nothing to restore; ` +
+        `look at the job: nomad job status -namespace ${namespace} gvfx-backup; an older repository may be at another place: --from`,
+    );
+  const [newest, oldest] = [bases[0], bases.at(-1)!];
+  const extent =
+    `the backups go from ${oldest.time.toISOString()} (${shortSnapshotId(oldest)}) to ${newest.time.toISOString()} ` +
+    `(${shortSnapshotId(newest)}); see all: ${list} --all`;
+  const spans = listReplaySpans(catalog);
+  if (snapshot === undefined) {
+    if (to) return requireReplayPoint(to, spans, catalog, list);
+    const point = findNewestRestorePoint(catalog, at);
+    if (point) return point;
+    throw new ProblemError(
+      "no-backup-so-old",
+      { oldest, newest },
+      `no backup is as old as ${at?.toISOString()}; ${extent}`,
+    );
+  }
+  const stored = ({ state: { source } }: WalReplaySpan): string[] => (source.kind === "snapshot" ? [source.id] : []);
+  const found = [...new Set([...bases.map(({ id }) => id), ...spans.flatMap(stored)])].filter((id) =>
+    id.startsWith(snapshot),
+  );
+  if (found.length === 0)
+    throw new ProblemError("no-such-backup", { snapshot, oldest, newest }, `there is no backup ${snapshot}; ${extent}`);
+  if (found.length > 1) {
+    const ids = found.map((id) => shortSnapshotId({ id }));
+    throw new ProblemError(
+      "ambiguous-backup",
+      { found: ids },
+      `${snapshot} is a prefix of ${ids.length} backups (${ids.join(", ")}); give more of the digits`,
+    );
+  }
+  const base = bases.find(({ id }) => id === found[0]);
+  if (base && !to) return baseOnlyPoint(base);
+  const own = spans.filter((span) => span.base === base || stored(span).includes(found[0]));
+  return requireReplayPoint(to ?? own[0].until, own, catalog, list, snapshot);
+}
+
+/**
+ * Checks that a point is the last mark of its stream, after which `unmarked-wal` continues.
+ * @throws ProblemError otherwise, because the replay would pass the time that the operator chose
+ */
+export function requireLastMark(
+  catalog: BackupCatalog,
+  { replay }: RestorePoint,
+  { at, to }: RestorePointSelector,
+): void {
+  const streams = catalog.streams.filter(({ stream }) => stream === replay?.stream);
+  const bases = catalog.bases.filter(({ link }) => link?.stream === replay?.stream);
+  const last = findNewestRestorePoint({ bases, streams });
+  if (replay && (!(at ?? to) || (last && +recoveryTargetTime(last) === +replay.to))) return;
+  throw new ProblemError(
+    "not-last-mark",
+    {},
+    `unmarked-wal replays all WAL after a stream's last mark, but this point ${replay ? "is before that mark" : "has no stream"}. Nothing was changed.\n` +
+      "Fix: leave out unmarked-wal, or the options that choose a point; for an earlier stream, give --at a time just after its range",
+  );
+}
+
+function requireReplayPoint(
+  to: Date,
+  spans: readonly WalReplaySpan[],
+  catalog: BackupCatalog,
+  list: string,
+  snapshot?: string,
+): RestorePoint {
+  const span = findSpan(spans, to);
+  if (span) return replayPoint(span, to);
+  const ranges = recoverableRanges(catalog);
+  const time = to.toISOString();
+  const before = findNewestRestorePoint(catalog, to);
+  const [why, fix] = findSpan(listReplaySpans(catalog), to)
+    ? [`cannot be reached from snapshot ${snapshot}`, "leave out --snapshot"]
+    : [
+        ranges.some(({ until }) => until < to) && ranges.some(({ from }) => from > to)
+          ? "is in a gap between the recoverable ranges"
+          : "is outside the recoverable range",
+        before
+          ? `${ranges.length > 0 ? "give a time in a range, or " : ""}use --at ${time} for the newest recovery point before it, ${recoveryTargetTime(before).toISOString()}`
+          : `nothing that old is kept here; choose from: ${list} --all`,
+      ];
+  throw new ProblemError(
+    "time-not-recoverable",
+    { to, ranges },
+    [
+      `${time} ${why}. Nothing was changed.`,
+      ...ranges.map((range) => `  recoverable: ${formatRange(range)}`),
+      ...(ranges.length === 0 ? ["  There is no range here: each backup restores one moment only."] : []),
+      `Fix: ${fix}`,
+    ].join("\n"),
+  );
+}

@@ -1,0 +1,58 @@
+/** Stops the jobs, swaps the verified volumes in, and starts the jobs again. */
+import { JOBS } from "../../../../contracts/services";
+import { startJobsInDependencyOrder, stopJobsInDependencyOrder, jobStopTimeout, type DataJobControl } from "./jobs";
+import type { RestoreOperations } from "../operations";
+import { wrapRemoteShellScript } from "../node/shell";
+import {
+  buildListVolumeUsersScript,
+  buildRemoveRestoreFolderScript,
+  formatFileTimestamp,
+  buildSwapVolumesScript,
+} from "./swap";
+import { type SshDependencies, createTargetScriptRunner } from "../node/ssh-target";
+
+export function createSwapOperations(
+  dependencies: SshDependencies,
+): Pick<RestoreOperations, "stopBackups" | "stopJobs" | "volumeUsers" | "swap" | "startJobs" | "remove"> {
+  const { env, jobs, now = () => new Date() } = dependencies;
+  const { folder } = dependencies.plan;
+  const volumesRoot = folder.slice(0, folder.lastIndexOf("/"));
+  /** Runs a script on the target without the abort signal, for steps that must finish once started. */
+  const runUninterruptible = (text: string): Promise<string[]> =>
+    createTargetScriptRunner(dependencies)(text, { signal: undefined });
+  /**
+   * Checks that this run still holds the node's lock, which Nomad does not enforce.
+   * @throws SshFailure after a takeover
+   */
+  const requireLock = (): Promise<unknown> => runUninterruptible(wrapRemoteShellScript(":"));
+
+  return {
+    async stopBackups() {
+      await requireLock();
+      return requireJobs(jobs).stopBackups(jobStopTimeout(env, JOBS.backup));
+    },
+    async stopJobs(ids, lostNode) {
+      await requireLock();
+      await stopJobsInDependencyOrder(requireJobs(jobs), env, ids, lostNode);
+    },
+    volumeUsers: async () =>
+      (await runUninterruptible(buildListVolumeUsersScript(volumesRoot)))
+        .filter((line) => line.startsWith("user "))
+        .map((line) => line.slice("user ".length)),
+    async swap() {
+      await runUninterruptible(buildSwapVolumesScript(volumesRoot, folder, formatFileTimestamp(now())));
+    },
+    async startJobs(ids) {
+      await requireLock();
+      await startJobsInDependencyOrder(requireJobs(jobs), env, ids);
+    },
+    async remove() {
+      await runUninterruptible(buildRemoveRestoreFolderScript(folder));
+    },
+  };
+}
+
+function requireJobs(jobs: DataJobControl | undefined): DataJobControl {
+  if (!jobs) throw new Error("Nomad was not queried, so no job can be stopped or started; use a restore in place");
+  return jobs;
+}

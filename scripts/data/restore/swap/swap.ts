@@ -1,0 +1,165 @@
+/** Scripts that swap restored volumes in and out by renaming them. Each can be rerun after an interruption. */
+import { loadShellScript } from "../../../../constructs/shell-script";
+import { STREAM_SNAPSHOT_PATHS } from "../../../../contracts/backup-stream";
+import { quoted } from "../../../../contracts/shell";
+import { extractedStreamFolder } from "../fetch/fetch";
+import {
+  BEFORE_RESTORE_INFIX,
+  PRINT_UNFINISHED_SWAPS_SHELL,
+  SWAP_TIMESTAMP_FILE,
+  RESTORE_STATE_FILE,
+  UNDO_MARKER_FILE,
+  UNDONE_VOLUME_INFIX,
+  VOLUME_USERS_SHELL_FUNCTION,
+} from "../plan/node-facts";
+import { wrapRemoteShellScript } from "../node/shell";
+import { RESTORE_RECORD_FOLDER, buildWriteRestoreRecordCommand } from "../verify/record";
+import { RESTORE_FOLDER_PREFIX, RESTORED_VOLUMES, type RestorePointWithSource } from "../types";
+
+const QUOTED_VOLUME_NAMES = RESTORED_VOLUMES.map(quoted).join(" ");
+
+/** Formats a time in UTC for use in file and folder names: 20261126T030000Z. */
+export function formatFileTimestamp(moment: Date): string {
+  return moment.toISOString().replace(/[-:]/g, "").replace(/\.\d+/, "");
+}
+
+/** Returns a script that moves the restored Postgres files to pgdata in the new volume. */
+export function buildMovePgdataScript(folder: string, run: string): string {
+  return wrapRemoteShellScript(`volume=${quoted(`${folder}/volumes/${RESTORED_VOLUMES[0]}`)}
+mkdir -p "$volume"
+chmod 0755 "$volume"
+[ -e "$volume/pgdata" ] || mv ${quoted(`${run}/postgres`)} "$volume/pgdata"
+chmod 0700 "$volume/pgdata"`);
+}
+
+/**
+ * Returns a script that marks a restore's folder as verified, and removes the files that only the verification needed.
+ * @param restored identifies the backup. It is saved next to the backup's manifest, as the folder's record
+ */
+export function buildMarkVerifiedScript(
+  folder: string,
+  run: string,
+  readBack: string,
+  restored: Omit<RestorePointWithSource, "manifest">,
+): string {
+  return wrapRemoteShellScript(
+    `for volume in ${QUOTED_VOLUME_NAMES}; do [ -n "$(ls -A ${quoted(`${folder}/volumes`)}/$volume 2>/dev/null)" ] ` +
+      `|| fail ${quoted(`${folder}/volumes`)}"/$volume is empty or missing: the restored data was removed, ` +
+      `so the restore is not verified"; done
+rm -rf ${quoted(readBack)}
+mkdir -p ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}`)}
+for part in manifest.json objects.jsonl cluster; do [ ! -e ${quoted(run)}/$part ] || mv ${quoted(run)}/$part ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}`)}/; done
+for newer in ${quoted(`${extractedStreamFolder(folder)}${STREAM_SNAPSHOT_PATHS.cluster}`)}/*.snap; do
+  [ -s "$newer" ] || continue
+  mkdir -p ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}/cluster`)}
+  mv -f "$newer" ${quoted(`${folder}/${RESTORE_RECORD_FOLDER}/cluster`)}/
+done
+${buildWriteRestoreRecordCommand(folder, restored)}
+rm -rf ${quoted(`${folder}/raw`)}
+sync
+echo ${restored.point.accept ? "damaged" : "proven"} >${quoted(`${folder}/${RESTORE_STATE_FILE}`)}`,
+  );
+}
+
+/** Returns a script that prints "user VOLUME WHO" for each container or process that uses a volume. */
+export function buildListVolumeUsersScript(volumesRoot: string): string {
+  return wrapRemoteShellScript(`${VOLUME_USERS_SHELL_FUNCTION}
+for volume in ${QUOTED_VOLUME_NAMES}; do
+  users_of ${quoted(volumesRoot)}/$volume | while read -r user; do echo "user $volume $user"; done
+  [ ! -e ${quoted(volumesRoot)}/$volume/pgdata/postmaster.pid ] || echo "note $volume was not stopped cleanly: its postmaster.pid is left"
+done`);
+}
+
+/**
+ * Returns a script that replaces each live volume with the restored one, and keeps the old data under a timestamped
+ * name. The timestamp is saved in the restore's folder, so an interrupted swap resumes with the same names.
+ */
+export function buildSwapVolumesScript(volumesRoot: string, folder: string, stamp: string): string {
+  return wrapRemoteShellScript(
+    loadShellScript("scripts/data/restore/swap/swap.sh", {
+      VOLUMES_ROOT: quoted(volumesRoot),
+      RESTORE_FOLDER: quoted(folder),
+      VOLUMES: QUOTED_VOLUME_NAMES,
+      STAMP: quoted(stamp),
+      STAMP_FILE: SWAP_TIMESTAMP_FILE,
+      STATE_FILE: RESTORE_STATE_FILE,
+      BEFORE_RESTORE: BEFORE_RESTORE_INFIX,
+    }),
+  );
+}
+
+/**
+ * Returns read-only shell code that selects what an undo reverts: an interrupted swap, an interrupted undo, or else the
+ * newest in-place restore. That restore must have kept every volume, because volumes from different times would be
+ * inconsistent.
+ */
+function selectUndoCommands(volumesRoot: string): string {
+  return loadShellScript("scripts/data/restore/swap/select-undo.sh", {
+    VOLUMES_ROOT: quoted(volumesRoot),
+    VOLUMES: QUOTED_VOLUME_NAMES,
+    RESTORE_PREFIX: RESTORE_FOLDER_PREFIX,
+    STAMP_FILE: SWAP_TIMESTAMP_FILE,
+    UNDO_FILE: UNDO_MARKER_FILE,
+    BEFORE_RESTORE: BEFORE_RESTORE_INFIX,
+    BEFORE_RESTORE_PATTERN: BEFORE_RESTORE_INFIX.replaceAll(".", "\\."),
+  });
+}
+
+/**
+ * Returns a read-only script that prints the timestamp of the restore that an undo would revert, or fails with the
+ * reason why there is none.
+ */
+export function buildUndoPrecheckScript(volumesRoot: string): string {
+  return wrapRemoteShellScript(`${selectUndoCommands(volumesRoot)}echo "undo $stamp"`);
+}
+
+/**
+ * Returns a script that reverts all volumes to their data from before an in-place restore. After an interrupted swap,
+ * the restored volumes return to their folder, which stays verified. Otherwise they are kept under a timestamped name.
+ */
+export function buildUndoSwapScript(volumesRoot: string, moment: string): string {
+  return wrapRemoteShellScript(
+    loadShellScript("scripts/data/restore/swap/undo.sh", {
+      SELECT_UNDO: selectUndoCommands(volumesRoot),
+      VOLUMES: QUOTED_VOLUME_NAMES,
+      UNDO_STAMP: quoted(moment),
+      STAMP_FILE: SWAP_TIMESTAMP_FILE,
+      UNDO_FILE: UNDO_MARKER_FILE,
+      BEFORE_RESTORE: BEFORE_RESTORE_INFIX,
+      UNDONE: UNDONE_VOLUME_INFIX,
+    }),
+  );
+}
+
+/**
+ * Returns a script that removes the folders of `--beside` restores and, for "all", the old data that in-place restores
+ * kept. It refuses while a swap or an undo is unfinished, because any of those folders may be needed to finish it.
+ */
+export function buildDiscardOldDataScript(volumesRoot: string, what: "all" | "beside" = "all"): string {
+  const aside = `for volume in ${QUOTED_VOLUME_NAMES}; do
+  for old in "$root/$volume${BEFORE_RESTORE_INFIX}"* "$root/$volume${UNDONE_VOLUME_INFIX}"*; do
+    [ -d "$old" ] || continue
+    [ -d "$root/$volume" ] || fail "$root/$volume is not there, and $old may be the only data: nothing more was removed"
+    rm -rf "$old"
+    echo "removed $old"
+  done
+done
+`;
+  return wrapRemoteShellScript(`root=${quoted(volumesRoot)}
+half=$(${PRINT_UNFINISHED_SWAPS_SHELL.replaceAll("\n", "; ")})
+[ -z "$half" ] || fail "a restore on this node is half in place ($half), and all of its folders may be needed: finish it, or revert it (data restore --undo); nothing was removed"
+${what === "all" ? aside : ""}for folder in "$root/${RESTORE_FOLDER_PREFIX}"*; do
+  [ -f "$folder/${RESTORE_STATE_FILE}" ] || continue
+  rm -rf "$folder"
+  echo "removed $folder"
+done`);
+}
+
+/** Returns a script that removes one restore's folder. It refuses a folder that no restore created. */
+export function buildRemoveRestoreFolderScript(folder: string): string {
+  return wrapRemoteShellScript(
+    `[ ! -e ${quoted(folder)} ] || [ -f ${quoted(`${folder}/${RESTORE_STATE_FILE}`)} ] || ` +
+      `fail ${quoted(`${folder} was not made by a restore; it is left alone`)}
+rm -rf ${quoted(folder)}`,
+  );
+}

@@ -1,0 +1,33 @@
+/** The kinds of damage that `--accept-damage` lets a restore accept. */
+import { ProblemError } from "../../../../contracts/problem";
+
+export const DAMAGE_KINDS = ["missing-objects", "unmarked-wal", "corrupt-pages"] as const;
+export type DamageKind = (typeof DAMAGE_KINDS)[number];
+
+/** One affected item in the restored data. */
+export interface Damage {
+  readonly kind: DamageKind;
+  readonly what: string;
+}
+
+/**
+ * Parses the values of `--accept-damage`, and returns the kinds in a fixed order.
+ * @throws ProblemError that names every unknown kind
+ */
+export function parseDamageKinds(values: readonly string[]): DamageKind[] {
+  const names = values.flatMap((value) => value.split(",")).map((name) => name.trim());
+  const unknown = names.filter((name) => !DAMAGE_KINDS.some((kind) => kind === name));
+  if (unknown.length > 0)
+    throw new ProblemError(
+      "unknown-damage",
+      { unknown },
+      `--accept-damage does not know "${unknown.join('", "')}". Nothing was changed.\n` +
+        `Fix: name one or more of ${DAMAGE_KINDS.join(",")}`,
+    );
+  return DAMAGE_KINDS.filter((kind) => names.includes(kind));
+}
+
+/** Returns the option that accepts the given kinds, and any that were accepted before. */
+export function formatAcceptOption(kinds: readonly DamageKind[], before: readonly DamageKind[] = []): string {
+  return `--accept-damage ${parseDamageKinds([...before, ...kinds]).join(",")}`;
+}

@@ -1,0 +1,137 @@
+/** Applies the object versions in a backup stream on top of the base backup's objects. */
+import { createHash } from "node:crypto";
+import { posix } from "node:path";
+import type { BackupManifest, InventoryLine } from "../../../../contracts/backup";
+import { mirroredObjectSchema, type MirroredObject } from "../../../../contracts/backup-stream";
+import { quoted } from "../../../../contracts/shell";
+import type { FolderFileHashes } from "./files";
+import { wrapRemoteShellScript } from "../node/shell";
+
+export interface ObjectVersion extends MirroredObject {
+  /** Name of the file that holds this version's content. */
+  readonly name: string;
+}
+
+/** Returns a script that prints every line of each object version's metadata file as "./NAME.json:LINE". */
+export function buildListObjectVersionsScript(objects: string): string {
+  return wrapRemoteShellScript(`[ -d ${quoted(objects)} ] || return 0
+cd ${quoted(objects)}
+find . -type f -name '*.json' -exec awk '{ print FILENAME ":" $0 }' {} +`);
+}
+
+/**
+ * Selects the newest version of each object at or before `to`, or of any time without `to`.
+ * @param lines output of buildListObjectVersionsScript
+ * @param found the hashed files in the same folder
+ * @returns the versions that exist, with their actual size and hash, and which are missing or damaged
+ */
+export function selectObjectVersions(
+  lines: readonly string[],
+  found: FolderFileHashes,
+  to?: Date,
+): { readonly versions: ObjectVersion[]; readonly problems: string[] } {
+  const texts = new Map<string, string>();
+  for (const line of lines) {
+    const [, name, text] = /^\.\/(.+?)\.json:(.*)$/s.exec(line) ?? [];
+    if (name !== undefined) texts.set(name, `${texts.get(name) ?? ""}${text}`);
+  }
+  const files = new Map(found.files.map((file) => [file.path, file]));
+  const problems: string[] = [];
+  const newest = new Map<string, ObjectVersion>();
+  for (const path of files.keys()) {
+    const [, name, modified] = /^((\d+)-.+)\.json$/.exec(path) ?? [];
+    if (name === undefined || (to && Number(modified) > to.getTime())) continue;
+    const version = parseVersion(name, texts.get(name) ?? "");
+    if (!version) problems.push(`the stream's objects/${path} is damaged`);
+    else if (!isOlderThan(version, newest.get(objectPath(version)))) newest.set(objectPath(version), version);
+  }
+  const versions: ObjectVersion[] = [];
+  for (const [path, version] of newest) {
+    const { name, size, sha256 } = version;
+    const file = files.get(name);
+    if (file) versions.push({ ...version, size: file.size, sha256: file.hash });
+    if (!file) problems.push(`the stream's copy of ${path} is missing`);
+    else if (file.size !== size || file.hash !== sha256)
+      problems.push(
+        `the stream's copy of ${path} has ${file.size} bytes and SHA-256 ${file.hash}, not ${size} and ${sha256}`,
+      );
+  }
+  return { versions, problems };
+}
+
+/** Returns a script that moves each object version from the stream's folder to its bucket and key. */
+export function buildApplyObjectVersionsScript(from: string, into: string, versions: readonly ObjectVersion[]): string {
+  const folders = new Set(versions.map((version) => posix.dirname(`${into}/${objectPath(version)}`)));
+  return wrapRemoteShellScript(
+    [
+      ":",
+      ...[...folders].map((folder) => `mkdir -p ${quoted(folder)}`),
+      ...versions.map((each) => `mv -fT ${quoted(`${from}/${each.name}`)} ${quoted(`${into}/${objectPath(each)}`)}`),
+    ].join("\n"),
+  );
+}
+
+export function applyVersionsToInventory(
+  base: readonly InventoryLine[],
+  versions: readonly ObjectVersion[],
+): InventoryLine[] {
+  const lines = versions.map(({ bucket, key, size, sha256, contentType }) => ({
+    bucket,
+    key,
+    size,
+    sha256,
+    contentType,
+  }));
+  return [...new Map([...base, ...lines].map((line) => [objectPath(line), line])).values()];
+}
+
+/** Returns the inventory's objects that exist, with their actual size and hash. */
+export function selectExistingObjects(inventory: readonly InventoryLine[], found: FolderFileHashes): InventoryLine[] {
+  const files = new Map(found.files.map((file) => [file.path, file]));
+  return inventory.flatMap((line) => {
+    const file = files.get(objectPath(line));
+    return file ? [{ ...line, size: file.size, sha256: file.hash }] : [];
+  });
+}
+
+/** Computes each bucket's counts and digest from an inventory, in the manifest's format. */
+export function summarizeBuckets(
+  inventory: readonly InventoryLine[],
+  base: BackupManifest["objects"],
+): BackupManifest["objects"] {
+  const buckets = new Set([...Object.keys(base), ...inventory.map(({ bucket }) => bucket)]);
+  return Object.fromEntries(
+    [...buckets].map((bucket) => {
+      const lines = inventory
+        .filter((line) => line.bucket === bucket)
+        .sort((a, b) => Buffer.compare(Buffer.from(a.key), Buffer.from(b.key)));
+      const hash = createHash("sha256");
+      for (const line of lines) hash.update(`${JSON.stringify(line)}\n`);
+      const bytes = lines.reduce((sum, { size }) => sum + size, 0);
+      const deletedSinceStart = lines.filter(({ deleted }) => deleted).length;
+      return [bucket, { objects: lines.length, bytes, deletedSinceStart, digest: hash.digest("hex") }];
+    }),
+  );
+}
+
+/**
+ * Parses an object version's metadata. Returns undefined if it is invalid, or its path would escape the bucket's
+ * folder.
+ */
+function parseVersion(name: string, text: string): ObjectVersion | undefined {
+  try {
+    const version = mirroredObjectSchema.parse(JSON.parse(text));
+    const parts = objectPath(version).split("/");
+    return parts.some((part) => ["", ".", ".."].includes(part)) ? undefined : { ...version, name };
+  } catch {
+    return undefined;
+  }
+}
+
+function isOlderThan(version: ObjectVersion, other: ObjectVersion | undefined): boolean {
+  return other !== undefined && Date.parse(version.modified) < Date.parse(other.modified);
+}
+
+function objectPath({ bucket, key }: Pick<InventoryLine, "bucket" | "key">): string {
+  return `${bucket}/${key}`;
+}

@@ -1,0 +1,122 @@
+/**
+ * The record stored in a verified restore's folder: which backup it holds, and that backup's manifest. It allows the
+ * folder to be swapped in even if the source repository is lost.
+ */
+import { quoted } from "../../../../contracts/shell";
+import { z } from "zod";
+import { parseBackupManifest } from "../../../../contracts/backup";
+import { DAMAGE_KINDS, type DamageKind } from "./damage";
+import {
+  isUnreachableNode,
+  restoreFolderSuffix,
+  type NodeFacts,
+  type RestorePointWithSource,
+  type UnreachableNode,
+} from "../types";
+
+/** Subfolder of a verified restore that holds the record and the backup's files other than the volumes. */
+export const RESTORE_RECORD_FOLDER = "backup";
+const POINT_FILE = "point.json";
+
+/**
+ * Length of the backup ids that commands print. A shorter prefix may match several backups, so it must be resolved in
+ * the repository.
+ */
+const SHORT_ID_DIGITS = 8;
+
+const snapshotIdSchema = z.string().regex(/^[0-9a-f]{64}$/);
+const isoDateSchema = z.iso.datetime().transform((text) => new Date(text));
+
+const pointSchema = z.object({
+  id: snapshotIdSchema,
+  time: isoDateSchema,
+  replay: z
+    .object({
+      stream: z.string(),
+      base: z.string(),
+      source: z.discriminatedUnion("kind", [
+        z.object({ kind: z.literal("snapshot"), id: z.string() }),
+        z.object({ kind: z.literal("live"), node: z.string() }),
+      ]),
+      until: isoDateSchema,
+      to: isoDateSchema,
+    })
+    .optional(),
+  accept: z.array(z.enum(DAMAGE_KINDS)).readonly().optional(),
+  damage: z
+    .array(z.object({ kind: z.enum(DAMAGE_KINDS), what: z.string() }))
+    .readonly()
+    .optional(),
+  from: z.discriminatedUnion("kind", [
+    z.object({ kind: z.literal("local"), node: z.string().min(1) }),
+    z.object({ kind: z.literal("s3") }),
+  ]),
+});
+
+/** Returns shell code that records which backup a restore's folder holds. */
+export function buildWriteRestoreRecordCommand(
+  folder: string,
+  { point: { id, time, replay, accept }, from, damage }: Omit<RestorePointWithSource, "manifest">,
+): string {
+  const content: z.output<typeof pointSchema> = { id, time, replay, accept, damage, from };
+  return `printf '%s\\n' ${quoted(JSON.stringify(content))} >${quoted(`${folder}/${RESTORE_RECORD_FOLDER}/${POINT_FILE}`)}`;
+}
+
+/**
+ * Shell code that prints "record FOLDER POINT MANIFEST" for $folder, with both files in base64. Prints nothing if
+ * either is missing.
+ */
+export const PRINT_RESTORE_RECORD_SHELL =
+  `if [ -f "$folder/${RESTORE_RECORD_FOLDER}/${POINT_FILE}" ] && [ -f ` +
+  `"$folder/${RESTORE_RECORD_FOLDER}/manifest.json" ]; ` +
+  `then echo "record $folder $(base64 -w 0 <"$folder/${RESTORE_RECORD_FOLDER}/${POINT_FILE}") $(base64 -w 0 ` +
+  `<"$folder/${RESTORE_RECORD_FOLDER}/manifest.json")"; fi`;
+
+/**
+ * Parses a record that PRINT_RESTORE_RECORD_SHELL printed.
+ * @param name the restoreFolderSuffix part of the folder's name
+ * @param printed the text after the folder on the "record" line
+ * @returns undefined if the record is unreadable or does not match the name. The caller then reads the repository
+ */
+export function parseRestoreRecord(name: string, printed: string | undefined): RestorePointWithSource | undefined {
+  const [point, manifest] = (printed ?? "").split(" ").map((part) => Buffer.from(part, "base64").toString("utf8"));
+  try {
+    const { from, damage, ...recorded } = pointSchema.parse(JSON.parse(point));
+    return restoreFolderSuffix(recorded) === name
+      ? { point: recorded, from, damage, manifest: parseBackupManifest(manifest) }
+      : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns the records of the verified restores on a node. */
+export function listVerifiedRestoreRecords(
+  nodes: readonly (NodeFacts | UnreachableNode)[],
+  name: string,
+): readonly RestorePointWithSource[] {
+  const node = nodes.find((candidate) => candidate.name === name);
+  return node && !isUnreachableNode(node) ? node.restored.flatMap(({ record }) => (record ? [record] : [])) : [];
+}
+
+/**
+ * Finds the record of the requested backup.
+ * @param snapshot the backup's id, or at least its first eight digits
+ * @param time the target time; undefined means the base backup alone
+ * @returns undefined if the repository must be read instead, as it must to find the newest backup
+ */
+export function findRestoreRecord(
+  records: readonly RestorePointWithSource[],
+  snapshot: string | undefined,
+  time?: Date,
+  accept?: readonly DamageKind[],
+): RestorePointWithSource | undefined {
+  return snapshot === undefined || snapshot.length < SHORT_ID_DIGITS
+    ? undefined
+    : records.find(
+        ({ point }) =>
+          point.id.startsWith(snapshot) &&
+          point.replay?.to.getTime() === time?.getTime() &&
+          point.accept?.join() === accept?.join(),
+      );
+}

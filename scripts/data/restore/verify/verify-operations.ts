@@ -1,0 +1,162 @@
+/** Verifies the fetched files, WAL, database and objects on the target node. */
+import { imageReference } from "../../../../contracts/images";
+import { BACKUP_PATHS, parseBackupManifest, RUN_FOLDER, type BackupManifest } from "../../../../contracts/backup";
+import { STREAM_FILES } from "../../../../contracts/backup-stream";
+import { CONVEX_BUCKETS } from "../../../../contracts/services";
+import { convexDatabase } from "../../../../constructs/jobs/postgres";
+import { settleAll } from "../../../command/settle";
+import { buildVerifyDatabaseScript, parseDatabaseVerification } from "./database";
+import { fetchedStreamFolder } from "../fetch/fetch";
+import {
+  buildHashFilesScript,
+  findInventoryProblems,
+  parseManifestHashAlgorithm,
+  findRestoredObjectProblems,
+  parseHashes,
+  parseObjectInventory,
+  findPostgresFileProblems,
+  buildReadFileScript,
+  extractedBackupFolder,
+  type FolderFileHashes,
+} from "./files";
+import {
+  selectExistingObjects,
+  selectObjectVersions,
+  buildListObjectVersionsScript,
+  applyVersionsToInventory,
+  buildApplyObjectVersionsScript,
+} from "./object-overlay";
+import { buildLoadObjectsScript } from "./objects";
+import { type RestoredFilesVerificationResult, type RestoreOperations } from "../operations";
+import { buildMovePgdataScript, buildMarkVerifiedScript } from "../swap/swap";
+import { RESTORED_VOLUMES } from "../types";
+import {
+  parseBackupStreamPosition,
+  parseReplayEnd,
+  buildScanWalScript,
+  buildScanUnmarkedWalScript,
+  endAtCommit,
+  parseUnmarkedWal,
+} from "./wal-replay";
+import { type SshDependencies, createTargetScriptRunner, requireSources } from "../node/ssh-target";
+
+export function createVerifyOperations(
+  dependencies: SshDependencies,
+): Pick<RestoreOperations, "checkFiles" | "checkStream" | "verifyDatabase" | "loadObjects" | "markVerified"> {
+  const { env, images, sources, postgresImage = imageReference(env.images.postgres, images.postgres) } = dependencies;
+  const { folder, request } = dependencies.plan;
+  const run = extractedBackupFolder(folder);
+  const readBack = `${folder}/read-back`;
+  const [postgresVolume, objectVolume] = RESTORED_VOLUMES.map((volume) => `${folder}/volumes/${volume}`);
+  const image = (role: "minio" | "minioClient"): string => imageReference(env.images[role], images[role]);
+  const extracted = (path: string): string => run + path.slice(RUN_FOLDER.length);
+  const runOnTarget = createTargetScriptRunner(dependencies);
+  const readFile = async (path: string): Promise<string> => (await runOnTarget(buildReadFileScript(path))).join("\n");
+  const hashFiles = async (...args: Parameters<typeof buildHashFilesScript>): Promise<FolderFileHashes> =>
+    parseHashes(await runOnTarget(buildHashFilesScript(...args)));
+  const { replay, accept } = request.point;
+
+  return {
+    async checkFiles(): Promise<RestoredFilesVerificationResult> {
+      const [manifest, backupManifest, inventory] = await settleAll([
+        readFile(extracted(BACKUP_PATHS.manifest)).then(parseBackupManifest),
+        readFile(`${extracted(BACKUP_PATHS.postgres)}/backup_manifest`).then((text) => `${text}\n`),
+        runOnTarget(buildReadFileScript(extracted(BACKUP_PATHS.inventory))).then(parseObjectInventory),
+      ]);
+      const [postgres, objects, cluster] = await settleAll([
+        hashFiles(extracted(BACKUP_PATHS.postgres), parseManifestHashAlgorithm(backupManifest)),
+        hashFiles(extracted(BACKUP_PATHS.objects)),
+        hashFiles(extracted(BACKUP_PATHS.cluster)),
+      ]);
+      const problems = [
+        ...findPostgresFileProblems(backupManifest, postgres, manifest),
+        ...findInventoryProblems(inventory, manifest.objects),
+        ...clusterSnapshotProblems(manifest, cluster.files),
+        ...(manifest.environment === env.name
+          ? []
+          : [`the backup is of "${manifest.environment}", and not of "${env.name}"`]),
+      ];
+      if (problems.length === 0) await runOnTarget(buildMovePgdataScript(folder, run));
+      const objectProblems = findRestoredObjectProblems(inventory.lines, objects, "objects");
+      return { manifest, inventory: selectExistingObjects(inventory.lines, objects), problems, objectProblems };
+    },
+    async checkStream({ manifest: { postgres }, inventory }) {
+      const { to } = replay!;
+      const stream = fetchedStreamFolder(folder);
+      const objects = `${stream}/${STREAM_FILES.objects}`;
+      const [identity, markText, descriptions, files] = await settleAll([
+        readFile(`${stream}/${STREAM_FILES.identity}`),
+        readFile(`${stream}/${STREAM_FILES.mark}`),
+        runOnTarget(buildListObjectVersionsScript(objects)),
+        hashFiles(objects),
+      ]);
+      const mark = parseBackupStreamPosition({ identity, mark: markText }, replay!, postgres);
+      const pgdata = `${postgresVolume}/pgdata`;
+      const scanned = await runOnTarget(buildScanWalScript(postgresImage, { stream, pgdata }, postgres, mark, to));
+      const end = parseReplayEnd(scanned, postgres, mark, to);
+      const replayAll = accept?.includes("unmarked-wal");
+      // After a clock step, an object's time does not tell whether a restored row names it.
+      const { versions, problems } = selectObjectVersions(
+        descriptions,
+        files,
+        replayAll || end.clockStepped ? undefined : to,
+      );
+      const [beyond] = await settleAll([
+        replayAll || Date.parse(mark.time) === to.getTime()
+          ? runOnTarget(buildScanUnmarkedWalScript(postgresImage, pgdata, postgres, end))
+          : Promise.resolve([]),
+        runOnTarget(buildApplyObjectVersionsScript(objects, extracted(BACKUP_PATHS.objects), versions)),
+      ]);
+      const unmarked = parseUnmarkedWal(beyond, end);
+      return {
+        ...end,
+        ...(replayAll && unmarked && endAtCommit(unmarked.lastCommit, postgres)),
+        unmarked,
+        objectProblems: problems,
+        inventory: applyVersionsToInventory(inventory, versions),
+        mirrored: versions.length,
+      };
+    },
+    async verifyDatabase(end) {
+      const lines = await runOnTarget(
+        buildVerifyDatabaseScript(postgresImage, postgresVolume, convexDatabase(env.dataPlane.convexInstance), end),
+      );
+      return parseDatabaseVerification(lines);
+    },
+    async loadObjects({ inventory }) {
+      const { objectstore } = requireSources(sources);
+      await runOnTarget(
+        buildLoadObjectsScript({
+          serverImage: image("minio"),
+          clientImage: image("minioClient"),
+          from: extracted(BACKUP_PATHS.objects),
+          volume: objectVolume,
+          readBack,
+          // All five: Convex needs the expiring buckets too, and backups of earlier releases contain their objects.
+          buckets: Object.values(CONVEX_BUCKETS),
+          ...objectstore,
+        }),
+      );
+      return findRestoredObjectProblems(inventory, await hashFiles(readBack), "in the object store");
+    },
+    async markVerified(damage) {
+      await runOnTarget(buildMarkVerifiedScript(folder, run, readBack, { ...request, damage: accept && damage }));
+    },
+  };
+}
+
+function clusterSnapshotProblems(
+  { cluster }: BackupManifest,
+  found: readonly { readonly path: string; readonly size: number; readonly hash: string }[],
+): string[] {
+  return Object.entries(cluster).flatMap(([name, snapshot]) => {
+    if (!snapshot.taken) return [];
+    const file = found.find(({ path }) => path === `${name}.snap`);
+    if (!file) return [`cluster/${name}.snap is missing`];
+    return file.size === snapshot.bytes && file.hash === snapshot.sha256
+      ? []
+      : [
+          `cluster/${name}.snap has ${file.size} bytes and SHA-256 ${file.hash}, not ${snapshot.bytes} and ${snapshot.sha256}`,
+        ];
+  });
+}

@@ -1,0 +1,204 @@
+/** The steps that halt trading with the app's kill switch, and restore the switch afterwards. */
+import { formatKillSwitchReason, parseKillSwitchReason } from "../../../../runtime/guardian/halt-record";
+import {
+  TRADING_STORE_VARIABLE,
+  TIMESCALE_STORE_FLAGS,
+  readEffectiveEnvValues,
+} from "../../../systems/legacy/variables";
+import { UserError } from "../../../command/errors";
+import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
+import { findEnabledTimescaleFlags } from "./safety-checks";
+import { TradingStoreUnavailable, type KillSwitchSetting } from "../../../systems/app/trading";
+import { waitForHealthyApi } from "./stop-writers";
+import { settleOrders } from "./open-orders";
+
+/**
+ * Records the kill switch's original state. This is a separate step, because a retry of "halt-trading" would find the
+ * switch already enabled.
+ */
+export const recordKillSwitchStep: DataMoveStep<"note-trading"> = {
+  id: "note-trading",
+  title: "Record the kill switch's state",
+  phase: "freeze",
+  async run({ world, settings, options, say }) {
+    const { api } = world;
+    try {
+      const [agents, killSwitch] = await Promise.all([api.agents(), api.killSwitch()]);
+      return { agents, killSwitch, impossible: null };
+    } catch (error) {
+      if (!(error instanceof TradingStoreUnavailable)) throw error;
+      if (!options.appCannotTrade) throw createMoveRefusalError([describeUnreadableKillSwitch(error)]);
+      const [values, host] = await Promise.all([
+        readEffectiveEnvValues(world.host, settings, TIMESCALE_STORE_FLAGS),
+        world.host.inspect(),
+      ]);
+      if (findEnabledTimescaleFlags(values, host).some(({ key }) => key === TRADING_STORE_VARIABLE))
+        throw createMoveRefusalError([APP_CAN_TRADE_PROBLEM]);
+      say(`there is no kill switch to enable: ${error.message}`);
+      return { agents: [], killSwitch: null, impossible: error.message };
+    }
+  },
+};
+
+/** Error message for when `--app-cannot-trade` contradicts the legacy host's settings. */
+export const APP_CAN_TRADE_PROBLEM =
+  `--app-cannot-trade states that this app keeps no agents, but ${TRADING_STORE_VARIABLE} is on at the legacy host, ` +
+  `in an env file or in the environment of a running process. ` +
+  `Such an app keeps agents, and would keep trading during the move. ` +
+  `Fix: omit the option and repair the API's store (see backend-api.log there). ` +
+  `If the app should not trade, switch ${TRADING_STORE_VARIABLE} off and restart worker and API`;
+
+/** Returns the error message, with its fix, for a kill switch that cannot be read. */
+export function describeUnreadableKillSwitch({ message }: TradingStoreUnavailable): string {
+  return (
+    `the app's kill switch cannot be read (${message}), so trading cannot be halted. ` +
+    `Fix: check backend-api.log on the legacy host, and repair the API's store. ` +
+    `An app whose TIMESCALE_RL_OPS_ENABLED is off keeps no agents and cannot trade: in that case, pass --app-cannot-trade`
+  );
+}
+
+export const haltTradingStep: DataMoveStep<"halt-trading"> = {
+  id: "halt-trading",
+  title: "Enable every agent's kill switch",
+  phase: "freeze",
+  async run({ world: { api }, fact, move }) {
+    const { agents, killSwitch } = fact("note-trading");
+    if (!killSwitch) return {};
+    const now = await api.killSwitch();
+    // If `gvfx trading halt` enabled the switch, keep its reason throughout the move.
+    const reason = now.enabled && parseKillSwitchReason(now.reason) ? now.reason : moveHaltReason(move);
+    for (const agent of agents) await api.setKillSwitch(agent, { enabled: true, reason });
+    if (!(await api.killSwitch()).enabled)
+      throw new Error(
+        "the API accepted the kill switch, but its stored configuration shows that it is off. Fix: check the API's log on the legacy host, and retry",
+      );
+    return {};
+  },
+  undo: (context) => restoreKillSwitch(context),
+};
+
+/** Returns the kill switch reason that distinguishes the move's own halt from an operator's emergency stop. */
+const moveHaltReason = (move: string): string => `data move ${move}`;
+
+/**
+ * Restores the kill switch to its state before the move. Reverts only the move's own halt: a switch that an operator
+ * has enabled since stays on.
+ */
+export async function restoreKillSwitch({
+  world,
+  optionalFact: maybe,
+  signal,
+  move,
+  say,
+  emergencyStop: stopSince,
+}: DataMoveStepContext): Promise<void> {
+  const noted = maybe("note-trading");
+  if (!noted?.killSwitch) return;
+  // An emergency stop that an operator enabled after the switch to the platform's Convex is stored only there, so it
+  // must be reapplied to legacy's Convex.
+  const emergency = stopSince();
+  await waitForHealthyApi(world, signal);
+  const [now, halt] = await Promise.all([world.api.killSwitch(), world.keys.halt()]);
+  // A `gvfx trading halt` issued during the move exists only in Consul, so apply it to the kill switch now. A kill
+  // switch that was enabled earlier for another reason is restored below.
+  if (halt && (!now.enabled || (now.reason === moveHaltReason(move) && !noted.killSwitch.enabled && !emergency))) {
+    for (const agent of noted.agents)
+      await world.api.setKillSwitch(agent, { enabled: true, reason: formatKillSwitchReason(halt) });
+    say(`trading stays halted (${halt.reason}). To resume: gvfx trading resume`);
+    return;
+  }
+  if (now.enabled && now.reason !== moveHaltReason(move)) {
+    if (!noted.killSwitch.enabled || now.reason !== noted.killSwitch.reason)
+      say(
+        `the kill switch is on for another reason (${now.reason ?? "none is given"}), and was left on. An operator has halted trading since the move did, and has to switch it off`,
+      );
+    return;
+  }
+  if (!emergency && !now.enabled && noted.killSwitch.enabled) {
+    say(
+      "the kill switch was on before the move and is off now: an operator has switched it off since, so it was left off",
+    );
+    return;
+  }
+  if (emergency)
+    say(
+      `the kill switch was enabled after the thaw for another reason (${emergency.reason ?? "none is given"}), ` +
+        `and stays on; the operator who enabled it has to switch it off`,
+    );
+  for (const agent of noted.agents) await world.api.setKillSwitch(agent, emergency ?? noted.killSwitch);
+  const stored = await world.api.killSwitch();
+  if (stored.enabled && stored.reason === moveHaltReason(move))
+    throw new Error(
+      "trading is still halted by this move: the API did not store the kill switch. Fix: check backend-api.log on the legacy host",
+    );
+}
+
+/**
+ * Halts trading and settles open orders before an undo stops any process, if legacy has already restarted on the
+ * platform's Convex. Legacy has resumed trading by then, and the undo resets its order records to their state at the
+ * move's own halt.
+ * @param byHand the operator has confirmed that trading is halted and no order is open, so failures are only reported
+ * @returns an operator's emergency stop, which must stay enabled after the undo
+ * @throws UserError if orders stay open, or the API fails to halt trading
+ */
+export async function haltTradingForUndo(
+  context: DataMoveStepContext,
+  byHand: boolean,
+): Promise<KillSwitchSetting | undefined> {
+  const {
+    world: { api },
+    optionalFact: maybe,
+    settings,
+    say,
+    signal,
+  } = context;
+  const noted = maybe("note-trading");
+  let emergency: KillSwitchSetting | undefined;
+  let reachedApi = false;
+  try {
+    await api.healthy();
+    reachedApi = true;
+    if (noted?.impossible != null) say(`there is no kill switch to enable: ${noted.impossible}`);
+    else emergency = await reenableKillSwitch(context);
+    await settleOrders(context, `resume the undo: ${settings.commands.undo}`);
+    return emergency;
+  } catch (error) {
+    if (signal.aborted) throw error;
+    const why = (error as Error).message;
+    // The move keeps its kill switch enabled until "resume-trading", so no trade has happened since the freeze.
+    if (context.attempts("resume-trading") === 0) {
+      say(`the legacy API does not respond (${why}); trading has been halted since the freeze, and stays halted`);
+      return emergency;
+    }
+    if (byHand) {
+      say(
+        `the legacy API could not halt trading or reconcile open orders (${why}); continuing, because you confirmed that you did both manually`,
+      );
+      return emergency;
+    }
+    const problem =
+      `${why}\n  Nothing was stopped yet: legacy's own Convex has no record of orders since the thaw. ` +
+      `Fix: resolve that (see backend-api.log on the legacy host), and retry; ` +
+      `or halt trading and settle or cancel every open order at the exchange manually, then run: ` +
+      `${settings.commands.undo} ${HALTED_BY_HAND_FLAG}`;
+    throw new UserError(problem, { problems: [problem], unchanged: !reachedApi });
+  }
+}
+
+/** The flag with which an operator confirms that trading was halted manually and no order is open. */
+export const HALTED_BY_HAND_FLAG = "--trading-halted-by-hand";
+
+async function reenableKillSwitch({
+  world: { api },
+  optionalFact: maybe,
+  move,
+}: DataMoveStepContext): Promise<KillSwitchSetting | undefined> {
+  const [agents, now] = await Promise.all([api.agents(), api.killSwitch()]);
+  // Keep an existing reason: it distinguishes an operator's emergency stop from the move's own halt.
+  const emergency = now.enabled && now.reason !== moveHaltReason(move) ? now : undefined;
+  for (const agent of new Set([...(maybe("note-trading")?.agents ?? []), ...agents]))
+    await api.setKillSwitch(agent, emergency ?? { enabled: true, reason: moveHaltReason(move) });
+  if (!(await api.killSwitch()).enabled)
+    throw new Error("the API accepted the kill switch, but its stored configuration shows that it is off");
+  return emergency;
+}

@@ -1,0 +1,101 @@
+/** The step that stops the legacy worker and API, and checks that they stay stopped. */
+import { pollUntil } from "../../../command/poll";
+import { createMoveRefusalError, type DataMoveStep } from "../step";
+import {
+  requireUnchangedSincePreflight,
+  findEnvFilesWithWrongConvexUrl,
+  requireLegacyWritersRunning,
+  startLegacyWriters,
+  findWritersWithWrongConvexUrl,
+} from "./safety-checks";
+import type { DataMoveClients } from "../world";
+import { DATABASE_WRITER_PROCESSES } from "../../../systems/legacy/types";
+
+/**
+ * How long to wait before checking that stopped processes stay stopped. A supervisor restarts a process within a second
+ * or two.
+ */
+const SUPERVISOR_RESTART_WAIT_MS = 3_000;
+const SUPERVISOR_RESTART_HINT =
+  "a supervisor or a cron job restarts it. Fix: disable that, or configure a stop command (legacy.commands.stopWorker, stopApi)";
+/**
+ * Timeout for the legacy API to become healthy. It normally listens within two seconds, but takes longer on a busy
+ * host.
+ */
+const API_HEALTH_TIMEOUT_MS = 60_000;
+const HEALTH_POLL_INTERVAL_MS = 1_000;
+
+export const stopLegacyWorkerAndApiStep: DataMoveStep<"stop"> = {
+  id: "stop",
+  title: "Stop the legacy worker and API",
+  phase: "freeze",
+  async run(context) {
+    const { world, signal } = context;
+    await requireUnchangedSincePreflight(context);
+    // Stop the worker, then the API. Neither depends on the other: the worker sends no requests to the API, and the API
+    // does not wait for the worker.
+    for (const writer of DATABASE_WRITER_PROCESSES) await world.host.stop(writer);
+    await requireLegacyWritersStopped(world, `although it was stopped: ${SUPERVISOR_RESTART_HINT}`);
+    await world.clock.wait(SUPERVISOR_RESTART_WAIT_MS, signal);
+    await requireLegacyWritersStopped(world, `again: ${SUPERVISOR_RESTART_HINT}`);
+    return {};
+  },
+  async undo(context) {
+    const { world, optionalFact: maybe, say, signal, settings } = context;
+    const running = maybe("preflight")?.running ?? [];
+    // A later undo step empties the platform's Convex, so no env file may still point at it.
+    const files = await findEnvFilesWithWrongConvexUrl(context);
+    if (files.length > 0)
+      throw createMoveRefusalError(files, `Nothing was started. Then resume: ${settings.commands.undo}`);
+    // Legacy's own Convex still has the ingestion runs that the freeze interrupted. Left open, they would block
+    // ingestion for half an hour.
+    if ((await world.host.inspect()).writers.worker.running === undefined)
+      await world.source
+        .closeRuns()
+        .catch((error: Error) => say(`could not close the ingestion runs still marked as running: ${error.message}`));
+    await startLegacyWriters(context, running);
+    if (running.includes("api")) await waitForHealthyApi(world, signal);
+    await requireLegacyWritersRunning(world, running);
+    const writers = await findWritersWithWrongConvexUrl(context);
+    if (writers.length > 0) throw createMoveRefusalError(writers, `Then resume: ${settings.commands.undo}`);
+  },
+};
+
+/**
+ * Throws unless the legacy worker and API are stopped, and nothing responds on the API's port.
+ * @param when the text that follows "the legacy worker … runs" in the error message
+ */
+export async function requireLegacyWritersStopped({ host, api }: DataMoveClients, when: string): Promise<void> {
+  const { writers } = await host.inspect();
+  const alive = DATABASE_WRITER_PROCESSES.flatMap((writer) => {
+    const { running, strangers } = writers[writer];
+    return [...(running ? [running] : []), ...strangers].map(
+      ({ pid, args }) => `the legacy ${writer} (process ${pid}, "${args}") runs ${when}`,
+    );
+  });
+  if (alive.length > 0) throw createMoveRefusalError(alive);
+  const responds = await api.healthy().then(
+    () => true,
+    () => false,
+  );
+  if (responds)
+    throw createMoveRefusalError([
+      `no process of the legacy API runs on its host, but its port still responds: another program serves it, and may write. Find out which program listens there`,
+    ]);
+}
+
+export async function waitForHealthyApi({ api, clock }: DataMoveClients, signal: AbortSignal): Promise<void> {
+  const problem = await pollUntil(
+    () =>
+      api.healthy().then(
+        () => undefined,
+        (error: Error) => error.message,
+      ),
+    (wrong) => wrong === undefined,
+    { ms: API_HEALTH_TIMEOUT_MS, everyMs: HEALTH_POLL_INTERVAL_MS, clock, signal },
+  );
+  if (problem !== undefined)
+    throw new Error(
+      `the legacy API is not healthy after ${API_HEALTH_TIMEOUT_MS / 1_000} s (${problem}). Fix: check backend-api.log on the legacy host, and retry`,
+    );
+}
