@@ -81,8 +81,7 @@ export const environmentSchema = z.strictObject({
   binance: binanceSchema.optional(),
   /**
    * Age at which trades, order books, tickers and mark prices are **deleted permanently**. The exchange does not serve
-   * them again.
-   * @default they are kept
+   * them again. If omitted, they are kept.
    */
   marketDataRetention: duration("30d").optional(),
   coverage: marketDataCoverageSchema,

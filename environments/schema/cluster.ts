@@ -111,7 +111,7 @@ export const vultrSchema = z.discriminatedUnion("enabled", [
   }),
   z.strictObject({
     enabled: z.literal(false),
-    /** Why Vultr is off. */
+    /** Why it is disabled. */
     reason: nonEmpty("the lab's witness is a container"),
   }),
 ]);

@@ -27,6 +27,7 @@ import {
 } from "../../../contracts/variables";
 import { hostVolume, VOLUME_JOBS } from "../../../contracts/volumes";
 import type { Environment } from "../../../environments/schema";
+import { groupBy } from "../../command/collections";
 
 export const CONTRACTS_PAGE_PATH = "docs/reference/contracts.md";
 
@@ -72,13 +73,10 @@ export function renderContractsPage(env: Environment): string {
     "",
     `The gateway never retries a write request (${GATEWAY_SERVICES.filter((service) => WRITES[service].length > 0)
       .map((service) => `${WRITES[service].length} routes of ${serviceName(service)}`)
-      .join(", ")}). These routes get a longer timeout:`,
+      .join(", ")}). These routes time out after ${LONG_ROUTES[0].timeout.toString()}:`,
     "",
-    "| service | route | timeout | waits for |",
-    "|---|---|---|---|",
-    ...LONG_ROUTES.map(
-      ({ service, method, path, timeout, why }) =>
-        `| ${service} | \`${method} ${escapeTableCell(path)}\` | ${timeout.toString()} | ${escapeTableCell(why)} |`,
+    ...[...groupBy(LONG_ROUTES, ({ service, method, why }) => `${method} to ${service}, waiting for ${why}`)].map(
+      ([label, routes]) => `- ${label}:\n${routes.map(({ path }) => `  \`${path}\``).join(",\n")}`,
     ),
     "",
     "## Consul keys",
@@ -105,46 +103,41 @@ export function renderContractsPage(env: Environment): string {
     "## Secrets",
     "",
     `Each path is the Nomad variable \`${secretVariable("<path>")}\`, or with Vault an entry below \`vault.kvMount\`. To set and rotate them: [secrets](../guides/secrets.md).`,
-    "",
-    "| secret | path | read by | origin | purpose |",
-    "|---|---|---|---|---|",
-    ...SECRETS.map(
-      ({ field, path, readers, origin, required, purpose }) =>
-        `| \`${field}\` | \`${path}\` | ${readers.join(", ") || "an operator"} | ${origin}${required ? "" : ", optional"} | ${escapeTableCell(purpose)} |`,
-    ),
+    ...[
+      ...groupBy(SECRETS, ({ path, readers }) => `\`${path}\`, read by ${readers.join(", ") || "an operator"}:`),
+    ].flatMap(([label, secrets]) => [
+      `\n${label}\n`,
+      ...secrets.map(
+        ({ field, origin, required, purpose }) =>
+          `- \`${field}\` (${origin}${required ? "" : ", optional"})${purpose.endsWith(field) ? "" : `: ${purpose}`}`,
+      ),
+    ]),
     "",
     "## The app's environment",
     "",
-    "Every environment variable in the app's contract, and its source for each service: a fixed value, " +
-      "a secret, a Nomad variable, or the app's default. An empty cell means that the service does not read it.",
-    "",
-    `| key | type | default | ${APP_SERVICES.join(" | ")} |`,
-    `|---|---|---|${APP_SERVICES.map(() => "---|").join("")}`,
-    ...ENV_CONTRACT.map(
-      (entry) =>
-        `| \`${entry.key}\`${entry.required ? ", required" : ""} | ${entry.kind}${entry.secret ? ", secret" : ""} ` +
-        `| ${entry.default === null || entry.default === "" ? "" : `\`${escapeTableCell(entry.default)}\``} | ` +
-        `${APP_SERVICES.map((service) => formatValueSource(specs.get(service)![entry.key], entry.services.includes(service))).join(" | ")} |`,
-    ),
+    "The app's variables, grouped by the services that read them. Each has its type, the app's default if any, and the value that the platform sets, if any.",
+    ...[...groupBy(ENV_CONTRACT, ({ services }) => [...services].sort().join(", "))].flatMap(([readers, entries]) => [
+      `\n### Read by ${readers}\n`,
+      ...entries.map(({ key, kind, required, secret, services, default: fallback }) => {
+        const traits = [kind, required && "required", secret && "secret", fallback && `default \`${fallback}\``];
+        const sources = [...groupBy(services, (service) => formatValueSource(specs.get(service)![key]))].map(
+          ([source, users]) =>
+            source && `; ${source}${users.length < services.length ? ` for ${users.join(", ")}` : ""}`,
+        );
+        return `- \`${key}\`: ${traits.filter(Boolean).join(", ")}${sources.join("")}`;
+      }),
+    ]),
     "",
     "Generated from `contracts/` by `npm run docs`.",
     "",
   ].join("\n");
 }
 
-function formatValueSource(
-  source: ReturnType<typeof appEnvironment>[string] | undefined,
-  isReadByService: boolean,
-): string {
-  if (!source) return isReadByService ? "default" : "";
-  if (source.from === "secret") return "secret";
-  return source.from === "variable" ? "variable" : `\`${escapeTableCell(source.value)}\``;
+function formatValueSource(source: ReturnType<typeof appEnvironment>[string] | undefined): string {
+  if (!source || source.from === "secret") return "";
+  return source.from === "variable" ? "from a Nomad variable" : `set to \`${source.value}\``;
 }
 
 function formatCodeList(values: readonly string[]): string {
   return values.map((value) => `\`${value}\``).join(", ");
-}
-
-function escapeTableCell(text: string): string {
-  return text.replaceAll("|", "\\|").replace(/\s+/g, " ");
 }

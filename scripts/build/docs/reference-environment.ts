@@ -4,6 +4,7 @@ import { Duration, Size } from "../../../contracts/units";
 import { environmentSchema } from "../../../environments/schema";
 import { defaultsFor } from "../../../environments/schema/defaults";
 import { valueAtFieldPath } from "../../../environments/schema/paths";
+import { groupBy } from "../../command/collections";
 import { findFieldComments, buildFieldNamesKey, readSchemaComments, type SchemaComments } from "./schema-comments";
 
 export interface EnvironmentFieldRow {
@@ -42,7 +43,7 @@ interface Field {
   readonly fallback?: unknown;
   readonly optional?: boolean;
   /**
-   * True if the field has no doc comment, and may be described by its parent's comment with `<key>` replaced. The
+   * True if the field has no doc comment, and may be described by its parent's comment, which contains `<key>`. The
    * field's example is then omitted, because it would not fit that generic text.
    */
   readonly templated?: boolean;
@@ -54,6 +55,7 @@ const MAX_EXAMPLE_LENGTH = 40;
 const LEGACY_SCRIPT_LINK = "[built-in script](../../environments/schema/legacy-commands.ts)";
 
 const zodDefinition = (schema: z.ZodType): ZodDefinition => schema._zod.def as unknown as ZodDefinition;
+const wrapListItem = (line: string): string => line.replace(/(?=.{178})(.{1,175}(?:\.|\):)) /g, "$1\n  ");
 const parentPath = (path: string): string => path.replace(/\.?[^.]*$/, "");
 
 /**
@@ -70,7 +72,7 @@ export function buildEnvironmentFieldRows(comments: SchemaComments): Environment
       schema: member,
       path: path === "" ? name : `${path}.${name}`,
       variant,
-      comment: own[name] ?? (comment?.includes(KEY_PLACEHOLDER) ? comment.replace(KEY_PLACEHOLDER, name) : undefined),
+      comment: own[name] ?? (comment?.includes(KEY_PLACEHOLDER) ? comment : undefined),
       fallback: valueAtFieldPath(fallback, [name]),
       templated: !(name in own),
     }));
@@ -207,37 +209,43 @@ export function renderEnvironmentPage(root: string): string {
   const section = ({ path }: EnvironmentFieldRow): string => path.split(/[.[]/)[0];
   const sections = [...new Set(rows.map(section))];
   const single = sections.filter((name) => rows.filter((row) => section(row) === name).length === 1);
-  const table = (of: readonly EnvironmentFieldRow[]): string[] => [
-    "| field | type | default | description |",
-    "|---|---|---|---|",
-    ...of.map((row) => {
-      const field = `\`${row.path}\`${row.variant && ` (${row.variant})`}`;
-      const text = [row.description, ...row.notes].join(" ").replace(/\bdocs\/([\w/-]+\.md)/g, "[$1](../$1)");
-      return `| ${[field, row.type, row.default, text].map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`;
-    }),
-  ];
+  // Sibling fields with the same description share one entry.
+  const list = (of: readonly EnvironmentFieldRow[]): string[] =>
+    [
+      ...groupBy(of, (row) =>
+        [parentPath(row.path), row.variant, row.type, row.description, ...row.notes].join(),
+      ).values(),
+    ].map((group) => {
+      const [{ path, variant, type, description, notes, default: fallback }] = group;
+      const text = [description, ...notes].join(" ").replace(/\bdocs\/([\w/-]+\.md)/g, "[$1](../$1)");
+      const traits = [variant, type, fallback === "none" ? "optional" : fallback].filter(Boolean).join("; ");
+      if (group.length === 1)
+        return wrapListItem(`- \`${path}\` (${traits}): ${text.replace(KEY_PLACEHOLDER, path.split(".").at(-1)!)}`);
+      const members = group.map((row) => `\n  - \`${row.path}\` (${row.default})`).join("");
+      return `- \`${parentPath(path)}.${KEY_PLACEHOLDER}\` (${type}): ${text}${members}`;
+    });
   return [
     "# Reference: the environment file",
     "",
     "Every field of an [environment file](../guides/environments.md). Validation reports all errors at once, including conflicts between fields.",
     "",
-    "- **required** fields must be set, unless an optional object that contains them is omitted. **none** marks an optional field without a default.",
+    "- Parentheses give the type and the default. A **required** field must be set, unless an optional object that contains it is omitted.",
     '- In a default, `<name>` stands for that field\'s value. For the name "production", ' +
       "`gvfx-<name>` is `gvfx` and `jwt-nomad-<name>` is `jwt-nomad`, except in `backend.workspacePrefix`.",
     "- A field marked like (kind: hcp) belongs to that variant of its object. Unmarked fields belong to the default variant.",
     '- A duration is a string such as `"30s"`, `"1h30m"` or `"365d"`. A size is a string such as `"512MiB"`.',
     "",
-    ...table(rows.filter((row) => single.includes(section(row)))),
+    ...list(rows.filter((row) => single.includes(section(row)))),
     ...sections
       .filter((name) => !single.includes(name))
-      .flatMap((name) => ["", `## ${name}`, "", ...table(rows.filter((row) => section(row) === name))]),
+      .flatMap((name) => ["", `## ${name}`, "", ...list(rows.filter((row) => section(row) === name))]),
     "",
     "Generated from `environments/schema/` by `npm run docs`.",
     "",
   ].join("\n");
 }
 
-/** Formats a value as inline-code JSON, with spaces at which a table cell can wrap. */
+/** Formats a value as inline-code JSON, with spaces at which a line can wrap. */
 function formatInlineJson(value: unknown): string {
   return `\`${JSON.stringify(value).replaceAll(',"', ', "')}\``;
 }
