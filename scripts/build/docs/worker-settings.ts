@@ -24,15 +24,12 @@ const leaseSettingRow = (name: Exclude<keyof Environment["lease"], "fallback">, 
   why,
   value: (env) => `${env.lease[name]}`,
 });
-const nomadSettingRow = (
-  name:
-    | "minHeartbeatTtl"
-    | "heartbeatGrace"
-    | "failoverHeartbeatTtl"
-    | "rpcKeepAliveInterval"
-    | "rpcConnectionWriteTimeout",
-  why: string,
-): SettingRow => ({ name: `nomad.${name}`, where: "environments/", why, value: (env) => `${env.nomad[name]}` });
+const nomadSettingRow = (name: "rpcKeepAliveInterval" | "rpcConnectionWriteTimeout", why: string): SettingRow => ({
+  name: `nomad.${name}`,
+  where: "environments/",
+  why,
+  value: (env) => `${env.nomad[name]}`,
+});
 const workerGroup = (env: Environment): ApiGroup => renderJob(workerJob(env, UNPINNED_IMAGES)).TaskGroups[0];
 const jobSettingRow = (
   name: string,
@@ -48,11 +45,8 @@ const formatNanoseconds = (nanoseconds: number | undefined): string => `${Durati
 
 export const WORKER_SETTING_ROWS: readonly SettingRow[] = [
   leaseSettingRow("ttl", "Consul's minimum; the other timings derive from it"),
-  leaseSettingRow(
-    "lockDelay",
-    "blocks the lock after an invalidated session until the old worker is dead; a released lease is free immediately",
-  ),
-  leaseSettingRow("renewEvery", "allows several attempts before SIGTERM; also a standby's polling interval"),
+  leaseSettingRow("lockDelay", "outlasts the old worker; a released lease is free immediately"),
+  leaseSettingRow("renewEvery", "allows several attempts before SIGTERM"),
   leaseSettingRow(
     "requestTimeout",
     "covers all endpoints: the agent first, then a server in parallel if the agent is slow",
@@ -79,19 +73,7 @@ export const WORKER_SETTING_ROWS: readonly SettingRow[] = [
     why: "an agent that leaves invalidates its node's sessions within seconds",
     value: () => "leave_on_terminate false, skip_leave_on_interrupt true",
   },
-  nomadSettingRow("minHeartbeatTtl", "a heartbeat is due after one to two times this value"),
-  nomadSettingRow(
-    "heartbeatGrace",
-    "time from a missed heartbeat until the node is down; lets a client reach another server",
-  ),
-  nomadSettingRow(
-    "failoverHeartbeatTtl",
-    "TTL that a new leader gives every node: above a client's longest retry delay, below the maximum gap",
-  ),
-  nomadSettingRow(
-    "rpcKeepAliveInterval",
-    "an unresponsive server is detected within this plus the write timeout; Nomad's defaults total 40 s",
-  ),
+  nomadSettingRow("rpcKeepAliveInterval", "with the write timeout, Nomad's defaults total 40 s"),
   nomadSettingRow(
     "rpcConnectionWriteTimeout",
     "Raft's leader lease is 0.5 s, so a longer network stall loses the leader anyway",

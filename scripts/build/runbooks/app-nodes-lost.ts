@@ -1,7 +1,7 @@
 /** Runbook for the loss of both app nodes and their disks, when only the witness is left. */
 import { JOBS, jobsOf, servicesOf, SYSTEM_JOBS } from "../../../contracts/services";
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
-import { DATA_PLANE_JOBS } from "../../data/restore/jobs";
+import { DATA_PLANE_JOBS } from "../../data/restore/swap/jobs";
 import { APP_JOBS } from "../../data/restore/types";
 import {
   firstDeployCredentialsInstruction,
@@ -45,7 +45,6 @@ export function appNodesLostRunbook(env: Environment, gvfx: string): Runbook {
           firstDeployCredentialsInstruction(gvfx),
           `${keepWorkerStoppedInstruction(env)} Do this before a new machine joins: Nomad places the worker immediately.`,
         ],
-        proves: "Nomad and Consul respond",
         normal: "no required secret is missing",
         look: [`${gvfx} secrets check`],
         otherwise: ["If secrets are missing: [secret-store-lost.md](secret-store-lost.md)."],
@@ -60,7 +59,6 @@ export function appNodesLostRunbook(env: Environment, gvfx: string): Runbook {
           `Install both in one deploy: ${inlineCode(`${gvfx} deploy foundation`)}.`,
           `Accept a new local repository, on ${name} as root: ${inlineCode(`touch ${volumesRoot}/${JOBS.backup}/accept-repository`)}.`,
         ],
-        proves: "the new machines reach S3",
         normal: "a list of recovery points",
         look: [`${gvfx} data backups --from s3`],
         otherwise: ["If S3 has an IP allowlist, add the new machines."],
@@ -74,7 +72,6 @@ export function appNodesLostRunbook(env: Environment, gvfx: string): Runbook {
             `A deploy fixes neither, so remove them, in the second shell: ${inlineCode(`nomad job stop -purge -detach ${listUnrestoredJobs(env).join(" ")}`)}.`,
           `Deploy them again, and reschedule the jobs pinned to the old machines: ${inlineCode(`${gvfx} deploy app cutover`)}.`,
         ],
-        proves: "the app has started",
         normal: "no failed deployment",
         look: [`${gvfx} why`],
         otherwise: ["Fix the cause that it names, then remove and deploy that job again."],

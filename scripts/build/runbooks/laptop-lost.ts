@@ -15,7 +15,7 @@ export function laptopLostRunbook(env: Environment, gvfx: string): Runbook {
     ],
     check: [
       RECOVERY_KIT_NOTE,
-      "The kit does not hold your own [credentials](../../README.md#prerequisites): " +
+      "The kit does not hold your own [credentials](../guides/deploy.md#prerequisites): " +
         "Tailscale, an SSH key that the nodes accept, and the tokens of Consul, Vault and the providers.",
     ],
     action: [
@@ -41,7 +41,6 @@ export function laptopLostRunbook(env: Environment, gvfx: string): Runbook {
             "[Rotate them](../guides/secrets.md#rotation), the exchange's keys first.",
           newRecoveryKitInstruction(gvfx),
         ],
-        proves: "the platform works with the new keys",
         normal: "a healthy platform",
         look: [`${gvfx} status`],
         otherwise: ["Repeat the command to resume an interrupted [rotation](../guides/rotation.md)."],

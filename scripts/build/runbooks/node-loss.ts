@@ -27,7 +27,6 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
       ...credentialSetupParagraphs(env, gvfx),
       {
         title: "find the lost node",
-        proves: "only one node is lost",
         normal: "one node is down or disconnected, the others are ready, and Nomad has a leader",
         look: ["nomad node status", "nomad server members"],
         otherwise: [
@@ -38,7 +37,6 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
       },
       {
         title: "check the worker",
-        proves: "ingestion continues",
         normal:
           "after the [failover time](../design/worker.md#failover-times), a worker on the remaining app node holds the lease. None starts while the data node is down",
         look: [`${gvfx} lease status`],
@@ -51,7 +49,6 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
       },
       {
         title: "check the app",
-        proves: "the remaining replicas serve fresh data",
         normal: `new rows arrive, and only requests to the lost node fail. Without ${dataPlane.node}, all data reads fail`,
         look: [`${gvfx} smoke`],
         otherwise: [`List the failed deployments: ${inlineCode(`${gvfx} why`)}.`],
@@ -75,7 +72,6 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
           "If the lost node held the backups, every backup fails until you accept a new repository. " +
             `On the new node as root: ${inlineCode(`touch ${nodeWithoutData(env).volumesRoot}/gvfx-backup/accept-repository`)}.`,
         ],
-        proves: "the node has joined",
         normal: "three Nomad servers and two app nodes",
         look: ["nomad node status", "nomad server members", `${gvfx} status`],
         otherwise: [
@@ -86,7 +82,6 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
     verification: [
       {
         title: "check the platform",
-        proves: "the platform has recovered",
         normal: "no failed deployment, one worker, fresh data, a recent backup, and no pending change",
         look: [`${gvfx} why`, `${gvfx} lease status`, `${gvfx} smoke`, `${gvfx} data backups`, `${gvfx} diff app`],
         otherwise: [

@@ -64,7 +64,7 @@ export function renderStep(
     `### ${index + 1}. ${capitalize(title)}`,
     "",
     ...(actions ? [...actions.map((action, at) => `${at + 1}. ${action}`), ""] : []),
-    `${lead}Verifies: ${proves}.`,
+    proves ? `${lead}Verifies: ${proves}.` : "Check:",
     "",
     "```sh",
     ...look,

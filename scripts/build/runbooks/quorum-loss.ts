@@ -47,7 +47,6 @@ export function quorumLossRunbook(env: Environment, gvfx: string): Runbook {
             `If it exits again: ${inlineCode("journalctl -u nomad -n 50 --no-pager")}.`,
           `If the machine runs a Consul server, check that too: ${inlineCode("systemctl is-active consul")}.`,
         ],
-        proves: "two of three servers run",
         normal: "a leader within seconds. Continue with step 4",
         look: ["nomad server members", "nomad job status"],
         otherwise: [
@@ -72,7 +71,6 @@ export function quorumLossRunbook(env: Environment, gvfx: string): Runbook {
           "If the survivor is the witness, continue with [app-nodes-lost.md](app-nodes-lost.md). " +
             "Otherwise, once it leads, [replace both machines](node-loss.md#4-the-node-returns-or-is-replaced) in one deploy, which waits for three servers.",
         ],
-        proves: "Nomad has kept its state",
         normal: "a leader, and every job listed",
         look: ["nomad server members", "nomad job status"],
         otherwise: ["If no server is left: [total-loss.md](total-loss.md)."],
@@ -81,7 +79,6 @@ export function quorumLossRunbook(env: Environment, gvfx: string): Runbook {
     verification: [
       {
         title: "check the platform",
-        proves: "there are three voters, and pending allocations have started",
         normal: "a failure tolerance of 1, no failed deployment, one worker",
         look: ["nomad operator autopilot health", `${gvfx} why`, `${gvfx} lease status`, `${gvfx} status`],
         otherwise: [

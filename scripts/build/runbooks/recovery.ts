@@ -13,7 +13,7 @@ export const RECOVERY_KIT_NOTE =
  */
 export function firstDeployCredentialsInstruction(gvfx: string): string {
   return (
-    "Export the credentials of a [first deploy](../../README.md#prerequisites), with Consul's management token. Then set the addresses: " +
+    "Export the credentials of a [first deploy](../guides/deploy.md#prerequisites), with Consul's management token. Then set the addresses: " +
     inlineCode(`eval "$(${withNpmSilentFlag(gvfx)} open --env)"; unset NOMAD_TOKEN NOMAD_CACERT NOMAD_CAPATH`) +
     ". With HCP Terraform, export foundation's `management-token` as `NOMAD_TOKEN`."
   );
@@ -31,7 +31,6 @@ export function restoreFromRecoveryKitStep(gvfx: string): RunbookStep {
       "Clone the repository, and install its packages with npm ci.",
       `Write the states, the environment file, the CA file and the image lock: ${inlineCode(`${gvfx} kit restore KIT`)}.`,
     ],
-    proves: "the clone matches the kit",
     normal: "every file is unchanged",
     look: [`${gvfx} kit restore KIT`],
     otherwise: [
@@ -49,7 +48,6 @@ export function restoreFromS3Step(env: Environment, gvfx: string): RunbookStep {
       `Restore the newest recovery point: ${inlineCode(`${gvfx} data restore --in-place --from s3 --confirm ${env.name}`)}.`,
       `Start Postgres, MinIO, Convex and the backups: ${inlineCode(`${gvfx} deploy data-plane --alone`)}.`,
     ],
-    proves: "the running database is the restored one",
     normal:
       "the hashes equal those in the restore's report, except for Convex's lease and system tables, which it writes at startup",
     look: [`${gvfx} data fingerprint`],
@@ -71,7 +69,6 @@ export function resumeTradingStep(gvfx: string): RunbookStep {
       `End the halt: ${inlineCode(`${gvfx} trading resume`)}.`,
       newRecoveryKitInstruction(gvfx),
     ],
-    proves: "trading has resumed",
     normal: "one worker, and no halt",
     look: [`${gvfx} lease status`, `${gvfx} trading status`],
     otherwise: [
@@ -83,7 +80,6 @@ export function resumeTradingStep(gvfx: string): RunbookStep {
 export function verifyRecoveryStep(gvfx: string): RunbookStep {
   return {
     title: "check the platform",
-    proves: "the platform has recovered",
     normal: "fresh data, a current kit, and a backup within one `interval`",
     look: [`${gvfx} status`],
     otherwise: [`List the failed deployments: ${inlineCode(`${gvfx} why`)}.`],

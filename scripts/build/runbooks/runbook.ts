@@ -3,7 +3,9 @@
  */
 import type { StepRunbookText } from "../../procedure/step";
 
-export interface RunbookStep extends StepRunbookText {
+export interface RunbookStep extends Omit<StepRunbookText, "proves"> {
+  /** What the check verifies, if the title and the expected result do not say so. */
+  readonly proves?: string;
   /** Instructions to follow, in order, before the step's check. Markdown. @default none */
   readonly actions?: readonly string[];
 }

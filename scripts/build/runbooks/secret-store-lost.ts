@@ -41,7 +41,6 @@ export function secretStoreLostRunbook(_env: Environment, gvfx: string): Runbook
             `With \`vault.existingKvMount\`, create that mount. Then recreate the platform's mount, login and policies: ${inlineCode(`${gvfx} deploy foundation`)}.`,
           `Store the kit's secrets: ${inlineCode(`${gvfx} kit restore KIT --secrets`)}.`,
         ],
-        proves: "every job has its secrets again",
         normal: "no required secret is missing",
         look: [`${gvfx} secrets check`],
         otherwise: [
@@ -54,7 +53,6 @@ export function secretStoreLostRunbook(_env: Environment, gvfx: string): Runbook
       {
         title: "check the platform",
         actions: [newRecoveryKitInstruction(gvfx)],
-        proves: "jobs start with the restored secrets",
         normal: "no failed deployment, one worker, and readable backups",
         look: [`${gvfx} why`, `${gvfx} lease status`, `${gvfx} data backups`],
         otherwise: [

@@ -14,8 +14,8 @@ export const terraformCommandForStack = (env: Environment, stack: string): strin
 export function credentialSetupParagraphs(env: Environment, gvfx: string): [string, string] {
   return [
     "Set the addresses and tokens. `smoke`, `data` and `deploy foundation` " +
-      "also need the credentials of a [first deploy](../../README.md#prerequisites); " +
-      "`deploy foundation` needs that Consul token instead.",
+      "also need the credentials of a [first deploy](../guides/deploy.md#prerequisites); " +
+      "for `deploy foundation`, use Consul's management token.",
     [
       "```sh",
       `eval "$(${gvfx.replace("npm run", "npm run --silent")} open --env)"`,

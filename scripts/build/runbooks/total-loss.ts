@@ -52,7 +52,6 @@ export function totalLossRunbook(env: Environment, gvfx: string): Runbook {
             `${inlineCode(`${terraformCommandForStack(env, "foundation")} apply -target=${ACL_BOOTSTRAP_ADDRESS} -replace=${ACL_BOOTSTRAP_ADDRESS}`)}.`,
           `Recreate the namespace, tokens and identities: ${inlineCode(`${gvfx} deploy foundation`)}.`,
         ],
-        proves: "Nomad runs on the new machines",
         normal: "no change",
         look: [`${gvfx} diff foundation`],
         otherwise: [`Check the machines with ${inlineCode(`${gvfx} doctor`)}, and repeat the failed step.`],
@@ -78,7 +77,6 @@ export function totalLossRunbook(env: Environment, gvfx: string): Runbook {
           `Finish the restore, which halts trading: ${inlineCode(`${gvfx} data restore --start`)}.`,
           `Deploy the rest. The worker waits for the lease: ${inlineCode(`${gvfx} deploy app cutover`)}.`,
         ],
-        proves: "the app has started",
         normal: "no failed deployment",
         look: [`${gvfx} why`],
         otherwise: [

@@ -18,7 +18,6 @@ export function upgradeRunbook(env: Environment, gvfx: string): Runbook {
         "Vault is independent: use any version that `gvfx doctor` accepts.",
       {
         title: "read the upgrade notes",
-        proves: "the platform needs no removed feature",
         normal:
           "no note between the two versions affects workload identity, system jobs, host volumes, the Docker driver or Consul sessions",
         look: [`${gvfx} doctor`],
@@ -65,7 +64,6 @@ export function upgradeRunbook(env: Environment, gvfx: string): Runbook {
           `${inlineCode(`${gvfx} deploy foundation`)} upgrades ${order.join(", ")} in turn, each once the previous one is healthy: ` +
             "the witness runs no jobs, and the data node is last. Agents restart, tasks do not. An older server may lead newer ones meanwhile.",
         ],
-        proves: "every node has rejoined",
         normal: "three servers and two clients on the new version",
         look: ["nomad server members", "nomad node status"],
         otherwise: [
@@ -82,7 +80,6 @@ export function upgradeRunbook(env: Environment, gvfx: string): Runbook {
     verification: [
       {
         title: "check the platform",
-        proves: "the platform is healthy",
         normal: "three voters, no failed deployment, one worker, and no pending change",
         look: [
           "nomad operator autopilot health",

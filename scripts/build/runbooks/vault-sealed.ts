@@ -35,7 +35,6 @@ export function vaultSealedRunbook(env: Environment, gvfx: string): Runbook {
           `Repeat with as many keys as the threshold: ${addresses.map((server) => inlineCode(`vault operator unseal -address ${server}`)).join(", ")}. ` +
             "Never pass a key as an argument: the shell history would keep it.",
         ],
-        proves: "secrets are readable",
         normal: "`Sealed false` on every server, and one is active",
         look: status,
         otherwise: [
@@ -46,7 +45,6 @@ export function vaultSealedRunbook(env: Environment, gvfx: string): Runbook {
     verification: [
       {
         title: "check the platform",
-        proves: "nothing waits for a secret",
         normal: "no failed deployment, no pending allocation, one worker, a recent backup",
         look: [`${gvfx} why`, "nomad job status", `${gvfx} lease status`, `${gvfx} data backups`],
         otherwise: [
