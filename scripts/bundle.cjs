@@ -99,7 +99,7 @@ const build = (entry, sourcemap) =>
     minifyWhitespace: true,
     sourcemap,
     alias: { archiver: "./scripts/build/lazy-archiver.cjs" },
-    external: ["esbuild", "playwright-core", "cdktf-cli", "@babel/parser"],
+    external: ["esbuild", "playwright-core", "cdktf-cli", "@babel/parser", "@viz-js/viz"],
   });
 
 /**

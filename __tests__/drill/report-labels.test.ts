@@ -1,5 +1,5 @@
 import fc from "../properties";
-import { estimateTextWidth } from "../../scripts/deploy/preview/topology/drawing";
+import { estimateTextWidth } from "../../scripts/drill/report/text-width";
 import {
   LABEL_OFFSET_PX,
   placeDurationLabels,
@@ -27,7 +27,7 @@ const box = (
   anchor: SvgTextAnchor,
   shift: number,
 ): readonly [number, number] => {
-  const [at, length] = [share * width + shift, estimateTextWidth(text, "detail")];
+  const [at, length] = [share * width + shift, estimateTextWidth(text)];
   return anchor === "start"
     ? [at, at + length]
     : anchor === "end"

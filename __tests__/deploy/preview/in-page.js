@@ -4,14 +4,14 @@
 function faults() {
   const { scrollWidth } = document.scrollingElement;
   const tooWide = scrollWidth > innerWidth ? [`the page is ${scrollWidth} wide in a window of ${innerWidth}`] : [];
-  const shown = [...document.querySelectorAll("svg.topology")].filter((svg) => svg.getBoundingClientRect().width > 0);
+  const shown = [...document.querySelectorAll(".topology svg")].filter((svg) => svg.getBoundingClientRect().width > 0);
   if (shown.length !== 1) return [...tooWide, `${shown.length} drawings are shown`];
-  const texts = [...shown[0].querySelectorAll("text[data-in]")];
+  const texts = [...shown[0].querySelectorAll("text")];
   return [
     ...tooWide,
     ...stickingOut(),
     ...(texts.length < 20 ? [`only ${texts.length} texts are drawn`] : []),
-    ...outsideTheirBox(shown[0], texts),
+    ...outsideTheirBox(texts),
     ...overlapping(texts),
   ];
 }
@@ -30,12 +30,11 @@ function stickingOut() {
     );
 }
 
-function outsideTheirBox(svg, texts) {
-  const boxes = new Map([...svg.querySelectorAll("rect[data-box]")].map((rect) => [rect.dataset.box, rect.getBBox()]));
+function outsideTheirBox(texts) {
   return texts
     .filter((text) => {
       const inner = text.getBBox();
-      const outer = boxes.get(text.dataset.in);
+      const outer = text.parentNode.querySelector("path").getBBox();
       return (
         inner.x < outer.x ||
         inner.y < outer.y ||
@@ -43,7 +42,7 @@ function outsideTheirBox(svg, texts) {
         inner.y + inner.height > outer.y + outer.height
       );
     })
-    .map((text) => `"${text.firstChild.data}" leaves its box ${text.dataset.in}`);
+    .map((text) => `"${text.firstChild.data}" leaves its box ${text.parentNode.querySelector("title").textContent}`);
 }
 
 function overlapping(texts) {

@@ -6,7 +6,10 @@ import { modelOf, TAILNET } from "./platform";
 // Some tests synthesize all four stacks again, beside other suites on few cores.
 
 const model = modelOf(production);
-const page = renderPreviewPage(model);
+let page: string;
+beforeAll(async () => {
+  page = await renderPreviewPage(model);
+});
 const escaped = (text: string) => html`${text}`.toString();
 
 test("is one well-formed page: every element that is opened is closed in order", () => {
@@ -48,16 +51,16 @@ test("a section for each link", () => {
   for (const [, id] of page.matchAll(/href="#([^"]+)"/g)) expect(page).toContain(`<section id="${id}">`);
 });
 
-test("text from an environment file is escaped", () => {
+test("text from an environment file is escaped", async () => {
   const planted = `"><script>alert('x')</script><b title='&`;
-  const hostile = renderPreviewPage(modelOf({ ...production, tailnet: { ...TAILNET, name: planted } }));
+  const hostile = await renderPreviewPage(modelOf({ ...production, tailnet: { ...TAILNET, name: planted } }));
   expect(hostile).not.toContain("<script");
   expect(hostile).toContain("&quot;&gt;&lt;script&gt;alert(&#39;x&#39;)&lt;/script&gt;&lt;b title=&#39;&amp;");
 });
 
-test("text from the model is escaped in tables, attributes and the diagram", () => {
+test("text from the model is escaped in tables, attributes and the diagram", async () => {
   const planted = "<script>1</script>\"'";
-  const hostile = renderPreviewPage({
+  const hostile = await renderPreviewPage({
     ...model,
     environment: planted,
     nodes: model.nodes.map((node) => ({ ...node, machine: planted })),
@@ -70,7 +73,7 @@ test("text from the model is escaped in tables, attributes and the diagram", () 
   expect(hostile).not.toContain("<script");
 });
 
-test("is the same for the same model, on any machine and any day", () => {
-  expect(renderPreviewPage(modelOf(production))).toBe(page);
+test("is the same for the same model, on any machine and any day", async () => {
+  expect(await renderPreviewPage(modelOf(production))).toBe(page);
   expect(page).not.toContain(process.cwd());
 });

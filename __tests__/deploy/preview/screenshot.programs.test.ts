@@ -31,7 +31,7 @@ there(
 
     beforeAll(async () => {
       mkdirSync(FOLDER, { recursive: true });
-      shown = renderPreviewPage(modelOf(production));
+      shown = await renderPreviewPage(modelOf(production));
       browser = await launchChromium();
     });
 
@@ -73,13 +73,13 @@ there(
     });
 
     test.each(WIDTHS)("%i pixels, with the longest allowed names: no layout defects", async (width) => {
-      const page = await opened(renderPreviewPage(modelOf(LONG_NAMES)), { width, scheme: "light" });
+      const page = await opened(await renderPreviewPage(modelOf(LONG_NAMES)), { width, scheme: "light" });
       expect(await faults(page)).toEqual([]);
       await page.close();
     });
 
     test.each(WIDTHS)("%i pixels, without Vault and with Consul on the nodes: no layout defects", async (width) => {
-      const page = await opened(renderPreviewPage(modelOf(colocated)), { width, scheme: "light" });
+      const page = await opened(await renderPreviewPage(modelOf(colocated)), { width, scheme: "light" });
       expect(await faults(page)).toEqual([]);
       await page.screenshot({ fullPage: true, path: join(FOLDER, `colocated-${width}.png`) });
       await page.close();
@@ -88,7 +88,7 @@ there(
     test("detects overflowing text, an overlap and a page that is too wide", async () => {
       const page = await opened(shown, VIEWS[0]);
       await page.evaluate(`
-      const [first, second] = document.querySelectorAll("svg.narrow text");
+      const [first, second] = document.querySelectorAll(".topology .people text");
       first.textContent = "a text that is far too long for the box that it is drawn in, whatever the font";
       second.setAttribute("y", first.getAttribute("y"));
       document.querySelector("h1").style.width = "2000px";

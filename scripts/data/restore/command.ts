@@ -20,7 +20,7 @@ import { createRestoreClients, type RestoreClients } from "./restore-access";
 import { runRestoreCommand, type RestoreOptions } from "./actions/restore-action";
 import type { RestoreCommandContext } from "./context";
 
-export interface RestoreDependencies extends CommandIo {
+interface RestoreDependencies extends CommandIo {
   /** Creates the clients for nodes, secrets and Nomad. @default createRestoreClients */
   readonly access?: (connection: Connection) => RestoreClients;
   /** Root folder for reports, with one subfolder per environment. @default ".gvfx" */

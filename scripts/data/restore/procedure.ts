@@ -55,7 +55,7 @@ export interface RestoreResult {
   readonly halfDone: boolean;
 }
 
-export interface RestoreRunOptions extends Pick<ProcedureLockOptions, "mutex" | "claim"> {
+interface RestoreRunOptions extends Pick<ProcedureLockOptions, "mutex" | "claim"> {
   readonly progress: ProgressReporter;
   readonly signal?: AbortSignal;
   /** Name of Convex's database. */

@@ -23,7 +23,7 @@ const PREVIEW_PAGE_PATH = join("dist", "preview", "index.html");
  */
 const WIDTH = { least: 88, most: 120, unknown: 100 } as const;
 
-export interface PreviewCommandDependencies extends CommandIo {
+interface PreviewCommandDependencies extends CommandIo {
   /** Width and color of the output. @default detected from the terminal */
   readonly look?: TerminalTextOptions;
 }
@@ -56,7 +56,7 @@ async function runPreview(task: CommandContext, look: TerminalTextOptions, all: 
     readSynthesizedStacks(synthesizeInPlace(environment)),
   );
   mkdirSync(dirname(PREVIEW_PAGE_PATH), { recursive: true });
-  writeFileSync(PREVIEW_PAGE_PATH, renderPreviewPage(model));
+  writeFileSync(PREVIEW_PAGE_PATH, await renderPreviewPage(model));
 
   const report = await pendingReport;
   const details = `${PREVIEW_PAGE_PATH}, or ${gvfxInvocation(environment.name)} preview --all`;

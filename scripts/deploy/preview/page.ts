@@ -4,8 +4,9 @@ import { renderHtmlDocument } from "./page/document";
 import { html } from "./page/html";
 import { renderOverview, renderPreviewSections } from "./page/sections";
 import { PREVIEW_PAGE_CSS } from "./page/style";
+import { renderTopologySvg } from "./topology";
 
-export function renderPreviewPage(model: PlatformModel): string {
+export async function renderPreviewPage(model: PlatformModel): Promise<string> {
   return renderHtmlDocument({
     title: `${model.environment}: tv-goldviewfx platform`,
     style: PREVIEW_PAGE_CSS,
@@ -14,6 +15,6 @@ export function renderPreviewPage(model: PlatformModel): string {
 <h1>${model.environment}</h1>
 ${renderOverview(model)}
 </header>`,
-    sections: renderPreviewSections(model),
+    sections: renderPreviewSections(model, await renderTopologySvg(model)),
   });
 }

@@ -9,7 +9,7 @@ export function joinWithAnd(items: readonly string[]): string {
   return items.length < 2 ? items.join("") : `${items.slice(0, -1).join(", ")} and ${items.at(-1)}`;
 }
 
-export interface OverviewLine {
+interface OverviewLine {
   readonly about: string;
   readonly text: string;
   /** True if the line is highlighted, because it needs action before a deploy. */
@@ -65,7 +65,7 @@ function imagesText(unpinned: number, all: number, required: boolean): string {
   return required ? `${which}: the first deploy pins them` : `${which}; this environment deploys them unpinned`;
 }
 
-export interface MergedCrossStackReference extends CrossStackReference {
+interface MergedCrossStackReference extends CrossStackReference {
   /** The stacks that use the value in the same way. */
   readonly to: readonly string[];
 }
@@ -91,7 +91,7 @@ export function formatResourceTypes(types: readonly { readonly type: string; rea
  * Health check and update settings that all service jobs share, so that the preview states them once. A field is empty
  * if the jobs differ.
  */
-export interface SharedJobSettings {
+interface SharedJobSettings {
   readonly checkedEvery: string;
   readonly updateLimit: string;
   /** A sentence that states the shared settings. Empty if there are none. */

@@ -1,5 +1,5 @@
 /** Lays out timeline labels so that they do not overlap at the drawing's minimum width, and therefore at any width. */
-import { truncateToWidth, estimateTextWidth } from "../../deploy/preview/topology/drawing";
+import { truncateToWidth, estimateTextWidth } from "./text-width";
 import { MIN_TIMELINE_WIDTH_PX } from "./scale";
 
 /** Distance between an event's vertical line on the timeline and the event's label, in pixels. */
@@ -9,7 +9,7 @@ const LABEL_GAP_PX = 6;
 
 export type SvgTextAnchor = "start" | "middle" | "end";
 
-export interface PlacedLabel {
+interface PlacedLabel {
   readonly text: string;
   /** The full text, if `text` was truncated. */
   readonly whole?: string;
@@ -54,13 +54,13 @@ export function placeEventLabels(events: readonly { readonly share: number; read
  * neither side has room.
  */
 function candidatePositions(x: number, text: string): Omit<LabelBox, "row">[] {
-  const width = estimateTextWidth(text, "detail");
+  const width = estimateTextWidth(text);
   const right = { text, anchor: "start", x, left: x, right: x + LABEL_OFFSET_PX + width } as const;
   const left = { text, anchor: "end", x, left: x - LABEL_OFFSET_PX - width, right: x } as const;
   if (right.right <= MIN_TIMELINE_WIDTH_PX) return [right];
   if (left.left >= 0) return [left];
   const room = Math.max(x, MIN_TIMELINE_WIDTH_PX - x) - LABEL_OFFSET_PX;
-  const cut = truncateToWidth(text, room, "detail");
+  const cut = truncateToWidth(text, room);
   return [
     x > MIN_TIMELINE_WIDTH_PX / 2 ? { ...left, ...cut, left: 0 } : { ...right, ...cut, right: MIN_TIMELINE_WIDTH_PX },
   ];
@@ -93,7 +93,7 @@ function lineCrossesLabel(one: LabelBox, other: LabelBox): boolean {
   return one.row > other.row && one.x > other.left - 2 && one.x < other.right + 2;
 }
 
-export interface DurationMarker {
+interface DurationMarker {
   /**
    * Start of the marker that spans a worker overlap or gap. Like `to`, it is a fraction of the drawing's
    * width.
@@ -103,7 +103,7 @@ export interface DurationMarker {
   readonly text: string;
 }
 
-export interface PlacedDurationLabel {
+interface PlacedDurationLabel {
   /** The label's horizontal position, as a fraction of the timeline's width. */
   readonly at: number;
   /** Horizontal offset from `at`, in pixels. */
@@ -118,7 +118,7 @@ export interface PlacedDurationLabel {
 export function placeDurationLabels(dimensions: readonly DurationMarker[]): (PlacedDurationLabel | undefined)[] {
   const taken: { left: number; right: number }[] = [];
   return dimensions.map(({ from, to, text }) => {
-    const width = estimateTextWidth(text, "detail");
+    const width = estimateTextWidth(text);
     const place = (at: number, shift: number, anchor: SvgTextAnchor) => {
       const left = at * MIN_TIMELINE_WIDTH_PX + shift - { start: 0, middle: width / 2, end: width }[anchor];
       return { at, shift, anchor, left, right: left + width };

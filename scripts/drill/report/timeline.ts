@@ -1,5 +1,5 @@
 /** Renders the timeline of one drill run as responsive inline SVG, showing when each leased and plain worker ran. */
-import { truncateToWidth } from "../../deploy/preview/topology/drawing";
+import { truncateToWidth } from "./text-width";
 import { html, rawHtml, type Html } from "../../deploy/preview/page/html";
 import { firstDisruptionTime, findWorkerOverlaps, findWorkerGaps } from "../analysis";
 import { intervalLength, type TimeInterval } from "../analysis-intervals";
@@ -76,7 +76,6 @@ function laneNamesSvg({ policy, top, lanes, bottom }: PolicyBlock, { measures }:
     const { text, whole } = truncateToWidth(
       index > 0 && lanes[index - 1].node === node ? "at once" : node,
       NAMES_WIDTH - POLICY_WIDTH - 12,
-      "detail",
     );
     return html`<text class="quiet" x="${NAMES_WIDTH - 10}" y="${top + index * LANE_HEIGHT + 15}" text-anchor="end">${text}${whole ? html`<title>${whole}</title>` : ""}</text>`;
   })}<text class="${overlapMs > 0 ? "twice" : "quiet"}" x="${NAMES_WIDTH - 10}" y="${bottom + 15}" text-anchor="end">overlap ${formatDurationMs(overlapMs)}</text>`;

@@ -9,7 +9,7 @@ import {
   type RestoreProblem,
 } from "../types";
 
-export interface RestorePointWithManifest {
+interface RestorePointWithManifest {
   readonly point: RestorePoint;
   /** The backup's manifest: undefined if it was not requested, null if it is missing or unreadable. */
   readonly manifest?: BackupManifest | null;
@@ -175,7 +175,7 @@ function formatSeconds(count: number): string {
   return count < 120 ? `${Math.round(count)} s` : `${Math.floor(count / 60)} min ${Math.round(count % 60)} s`;
 }
 
-export function formatByteSize(count: number): string {
+function formatByteSize(count: number): string {
   return count < 2 ** 20
     ? `${Math.ceil(count / 2 ** 10)} KiB`
     : count < 2 ** 30

@@ -30,7 +30,7 @@ export function createFetchOperations(dependencies: SshDependencies): Pick<Resto
   const { env, plan, run, machine, sources, variables, signal } = dependencies;
   const { folder, request } = plan;
   const { replay } = request.point;
-  export const target = machine(request.target);
+  const target = machine(request.target);
   const runOnTarget = createTargetScriptRunner(dependencies);
 
   /**

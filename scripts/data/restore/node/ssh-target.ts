@@ -8,7 +8,7 @@ import { prefixScriptWithLockCheck, type RestoreRun } from "./owner";
 import type { RestorePlan } from "../types";
 
 /** The repository and credentials needed to restore files and objects. */
-export interface RepositoryAndObjectStoreCredentials {
+interface RepositoryAndObjectStoreCredentials {
   readonly repository: ResticRepository;
   /** MinIO's root credentials. */
   readonly objectstore: { readonly rootUser: string; readonly rootPassword: string };

@@ -24,16 +24,16 @@ import {
 /** How long to wait for the other nodes to connect once one node has listed its backups. SSH's own timeout is 5 s. */
 const CONNECT_GRACE = Duration.ms(1_500);
 
-export type BackupSearchContext = Pick<RestoreCommandContext, "env" | "access" | "signal" | "logError">;
+type BackupSearchContext = Pick<RestoreCommandContext, "env" | "access" | "signal" | "logError">;
 
-export interface BackupListingWithRepository extends BackupListing {
+interface BackupListingWithRepository extends BackupListing {
   readonly source: BackupRepositoryLocation;
   /** The node on which restic runs. */
   readonly node: string;
 }
 
 /** Results of the node inspection that a restore has already done. */
-export interface NodeInspection {
+interface NodeInspection {
   readonly nodes: readonly (NodeFacts | UnreachableNode)[];
   /** The restore's target node, which is also the node that reads from S3. */
   readonly destination: string;

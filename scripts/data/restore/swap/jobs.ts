@@ -28,7 +28,7 @@ export function jobStopTimeout(env: Pick<Environment, "dataPlane" | "lease">, id
 }
 
 /** Returns the maximum time that a job takes to become healthy. */
-export function jobStartTimeout(env: Pick<Environment, "rollout">): Duration {
+function jobStartTimeout(env: Pick<Environment, "rollout">): Duration {
   return statefulDeadline(env).plus(TIMEOUT_MARGIN);
 }
 

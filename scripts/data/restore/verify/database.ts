@@ -26,7 +26,7 @@ const START_TIMEOUT_SECONDS = 3_600;
 const SHARED_BUFFERS = "64MB";
 
 /** Mount path of the data volume in the Postgres container, the same as in the Nomad job. */
-export const POSTGRES_MOUNT = "/var/lib/postgresql/data";
+const POSTGRES_MOUNT = "/var/lib/postgresql/data";
 export const PGDATA = `${POSTGRES_MOUNT}/pgdata`;
 
 /**

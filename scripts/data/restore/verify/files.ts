@@ -10,7 +10,7 @@ import { ProblemError } from "../../../../contracts/problem";
 import { wrapRemoteShellScript } from "../node/shell";
 
 /** Path, size and hash of a file on the node's disk. */
-export interface HashedFile {
+interface HashedFile {
   readonly path: string;
   readonly size: number;
   readonly hash: string;
@@ -23,7 +23,7 @@ export interface FolderFileHashes {
 }
 
 const HASH_ALGORITHMS = ["sha224", "sha256", "sha384", "sha512"] as const;
-export type HashAlgorithm = (typeof HASH_ALGORITHMS)[number];
+type HashAlgorithm = (typeof HASH_ALGORITHMS)[number];
 
 /** Returns the folder, within a restore's folder, that holds the base backup's extracted contents. */
 export function extractedBackupFolder(folder: string): string {
@@ -169,7 +169,7 @@ export function findPostgresFileProblems(
 }
 
 /** The list of objects that the backup copied from the object store (objects.jsonl). */
-export interface ObjectInventory {
+interface ObjectInventory {
   readonly lines: readonly InventoryLine[];
   /** SHA-256 of each bucket's inventory lines, by bucket. */
   readonly digests: ReadonlyMap<string, string>;

@@ -9,7 +9,7 @@ import { formatDockerEnvFile, DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } f
 /** Timeout for MinIO to start. It normally responds within seconds, so a minute indicates an unhealthy machine. */
 const START_TIMEOUT_SECONDS = 60;
 
-export interface LoadObjectsOptions {
+interface LoadObjectsOptions {
   readonly serverImage: string;
   readonly clientImage: string;
   /** Source folder, with one subfolder per bucket. */

@@ -14,7 +14,7 @@ export type TailnetAccessModel =
     }
   | { readonly enabled: false; readonly reason: string };
 
-export interface TailnetGrantModel {
+interface TailnetGrantModel {
   readonly from: readonly string[];
   readonly to: readonly string[];
   readonly ports: string;

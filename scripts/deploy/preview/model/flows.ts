@@ -8,7 +8,7 @@ import type { Environment } from "../../../../environments/schema";
 import { pluralize } from "../../../command/format";
 import { groupBy } from "../../../command/collections";
 
-export type FlowParticipantKind = "people" | "job" | "cluster" | "outside";
+type FlowParticipantKind = "people" | "job" | "cluster" | "outside";
 
 /** A caller or callee in the topology: a group of people, a job, the Nomad cluster, or an external system. */
 export interface FlowParticipant {
@@ -28,7 +28,7 @@ export interface NetworkFlow {
 }
 
 /** Ids of the topology's callers and callees that are not jobs. */
-export const NON_JOB_PARTICIPANT_IDS = {
+const NON_JOB_PARTICIPANT_IDS = {
   users: "users",
   operators: "operators",
   nomad: "nomad",

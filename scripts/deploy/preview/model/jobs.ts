@@ -33,7 +33,7 @@ export interface JobModel {
   readonly why: string;
 }
 
-export interface PortModel {
+interface PortModel {
   readonly label: string;
   /** Port inside the container. */
   readonly to: number;

@@ -18,7 +18,7 @@ export interface StackModel {
   readonly reads: readonly CrossStackReference[];
 }
 
-export interface ConstructModel {
+interface ConstructModel {
   /** Id of a top-level construct of the stack. */
   readonly id: string;
   readonly resources: number;

@@ -8,7 +8,7 @@ export interface HtmlPageSection {
   readonly body: Html;
 }
 
-export interface DocumentProps {
+interface DocumentProps {
   readonly title: string;
   readonly style: Html;
   /** Content shown above the navigation links. */

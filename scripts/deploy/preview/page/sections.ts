@@ -1,7 +1,6 @@
 /** Renders the sections of the preview page, from the same model as the terminal output. */
 import type { PlatformModel } from "../model";
 import type { StackModel } from "../model/stacks";
-import { renderTopologySvg } from "../topology";
 import {
   summarizeStack,
   mergeCrossStackReferences,
@@ -14,9 +13,9 @@ import type { HtmlPageSection } from "./document";
 import { html, rawHtml, type Html } from "./html";
 import { renderHtmlTable } from "./table";
 
-export function renderPreviewSections(model: PlatformModel): HtmlPageSection[] {
+export function renderPreviewSections(model: PlatformModel, topology: Html): HtmlPageSection[] {
   return [
-    { id: "topology", title: "Topology", body: renderTopologySection(model) },
+    { id: "topology", title: "Topology", body: renderTopologySection(model, topology) },
     { id: "stacks", title: "Stacks", body: renderStacksSection(model) },
     { id: "jobs", title: "Jobs", body: renderJobsSection(model) },
     { id: "access", title: "Access", body: renderAccessSection(model) },
@@ -34,7 +33,7 @@ export function renderOverview(model: PlatformModel): Html {
   })}</dl>`;
 }
 
-function renderTopologySection(model: PlatformModel): Html {
+function renderTopologySection(model: PlatformModel, topology: Html): Html {
   const names = new Map(model.parties.map(({ id, label }) => [id, label]));
   const rows = model.flows.map(({ from, to, ports, what }) => [
     names.get(from) ?? from,
@@ -43,10 +42,8 @@ function renderTopologySection(model: PlatformModel): Html {
     what,
   ]);
   return html`<figure>
-${renderTopologySvg(model, "wide")}
-${renderTopologySvg(model, "narrow")}
-<figcaption>Columns are nodes. Lines run from caller (dot) to callee (arrow). \
-A dashed box is a single allocation that may run on either node. “any” is a dynamic port; \
+${topology}
+<figcaption>A frame names the nodes that may run its jobs. Arrows run from caller to callee. In the tables, “any” is a dynamic port; \
 every port is open on the tailnet only.</figcaption>
 </figure>
 ${renderHtmlTable(

@@ -1,26 +1,11 @@
 /** The preview page's style sheet: system fonts, light and dark themes, and layouts from phone to desktop width. */
 import { rawHtml } from "./html";
 
-/** Colors of the topology diagram's flow lines in the light theme. `DARK_HUES` has their dark counterparts. */
-const LIGHT_HUES = ["#9a7300", "#5d6675", "#2460b0", "#0d7f72", "#7448bd", "#b83257", "#bd5c08", "#44801c", "#087b9b"];
-const DARK_HUES = ["#e3b93f", "#a3adbd", "#74a9f0", "#4cc5b4", "#b394f0", "#f07f9d", "#f0a05a", "#93cf66", "#5cc3e0"];
-
-/** Number of distinct flow line colors. Further lines reuse them. */
-export const FLOW_COLOR_COUNT = LIGHT_HUES.length;
-
-const formatHueVariables = (hues: readonly string[]): string =>
-  hues.map((hue, index) => `--hue${index}:${hue}`).join(";");
-const HUE_STROKE_RULES = LIGHT_HUES.map(
-  (_, index) => `.hue${index}{stroke:var(--hue${index});--wire:var(--hue${index})}`,
-).join("\n");
-
 export const PREVIEW_PAGE_CSS = rawHtml(`
 :root{color-scheme:light dark;
-  --paper:#fbfaf7;--card:#fff;--ink:#1c1e22;--quiet:#5c626c;--line:#e3dfd5;--tint:#f3f0e8;--gold:#8a6700;--attention:#9a3c00;--attention-tint:#fdf0e2;
-  ${formatHueVariables(LIGHT_HUES)}}
+  --paper:#fbfaf7;--card:#fff;--ink:#1c1e22;--quiet:#5c626c;--line:#e3dfd5;--tint:#f3f0e8;--gold:#8a6700;--attention:#9a3c00;--attention-tint:#fdf0e2}
 @media (prefers-color-scheme:dark){:root{
-  --paper:#131519;--card:#1a1d22;--ink:#e8e6e0;--quiet:#a0a6b1;--line:#343943;--tint:#20242a;--gold:#e3b93f;--attention:#f5a765;--attention-tint:#33261a;
-  ${formatHueVariables(DARK_HUES)}}}
+  --paper:#131519;--card:#1a1d22;--ink:#e8e6e0;--quiet:#a0a6b1;--line:#343943;--tint:#20242a;--gold:#e3b93f;--attention:#f5a765;--attention-tint:#33261a}}
 *{box-sizing:border-box}
 html{-webkit-text-size-adjust:100%;scroll-behavior:smooth;scroll-padding-top:3.25rem}
 body{margin:0;background:var(--paper);color:var(--ink);font:15px/1.55 system-ui,-apple-system,"Segoe UI",Roboto,"Helvetica Neue",Arial,sans-serif;font-variant-numeric:tabular-nums}
@@ -33,7 +18,7 @@ h3{margin:0;font-size:1rem}
 section{margin:2.75rem 0}
 dd,section>p{overflow-wrap:anywhere}
 section>p{margin:0 0 1rem;max-width:68ch;color:var(--quiet)}
-code,.mono,text.port{font-family:ui-monospace,SFMono-Regular,Menlo,Consolas,"Liberation Mono","DejaVu Sans Mono",monospace}
+code,.mono,.topology text{font-family:ui-monospace,SFMono-Regular,Menlo,Consolas,"Liberation Mono","DejaVu Sans Mono",monospace}
 code,.mono{font-size:.86em;overflow-wrap:anywhere}
 a{color:inherit}
 nav{position:sticky;top:0;z-index:1;background:var(--paper);border-bottom:1px solid var(--line);margin-top:1.5rem}
@@ -78,29 +63,18 @@ summary{cursor:pointer;color:var(--quiet);padding:.3rem 0}
 footer{margin:3rem 0 2.5rem;color:var(--quiet);font-size:.88rem}
 figure{margin:0}
 figcaption{margin:.75rem 0 1.25rem;color:var(--quiet);font-size:.88rem;max-width:80ch}
-.topology{display:block;max-width:100%;height:auto}
-.topology.narrow{display:none}
+.topology svg{display:block;width:100%;min-width:56rem;height:auto;padding:1rem}
 .topology text{fill:var(--ink)}
-.topology text.name{font-weight:600}
-.topology text.detail{fill:var(--quiet)}
-.topology rect{fill:var(--card);stroke:var(--line)}
-.topology .frame{fill:none;stroke:none}
-.topology .node{fill:var(--tint)}
-.topology .witness{fill:none;stroke:var(--quiet);stroke-dasharray:2 4}
-.topology .job,.topology .copy{stroke:var(--quiet);stroke-opacity:.8}
-.topology .copy{stroke-opacity:.35}
-.topology .floating{stroke:var(--ink);stroke-dasharray:5 4}
-.topology .people{stroke:var(--gold)}
-.topology .outside{stroke:var(--quiet);stroke-opacity:.55}
-.wires path,.wires circle{fill:none;stroke-width:1.6}
-.wires .halo{stroke:var(--paper);stroke-width:3.4}
-.wires g:hover path{stroke-width:3}
-.wires circle,.wires .arrow{fill:var(--wire);stroke-width:1}
-${HUE_STROKE_RULES}
+.topology text+text{fill:var(--quiet)}
+.topology .cluster path{fill:var(--tint);stroke:var(--line)}
+.topology .node path{fill:var(--card);stroke:var(--quiet)}
+.topology .people path{stroke:var(--gold)}
+.topology .outside path{stroke-dasharray:4 3}
+.topology .edge *{stroke:var(--quiet);stroke-opacity:.6}
+.topology .edge polygon{fill:var(--quiet)}
+.topology .edge:hover *{stroke:var(--gold);stroke-width:3}
 @media (max-width:760px){
   body{overflow-wrap:anywhere}
-  .topology.wide{display:none}
-  .topology.narrow{display:block;margin:0 auto}
   .rules{columns:1}
   .constructs div{display:block;padding:.25rem 0}
   .digest{grid-template-columns:1fr}

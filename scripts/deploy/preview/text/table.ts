@@ -1,6 +1,6 @@
 /** Formats plain-text tables within a maximum width, by word-wrapping the widest cells. */
 
-export interface TableOptions {
+interface TableOptions {
   /** Maximum width of the table in characters, including the indent. */
   readonly width: number;
   /** Spaces before each line. @default 2 */
