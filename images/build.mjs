@@ -20,7 +20,7 @@ const SOURCE_DATE_EPOCH = Date.parse("2020-01-01T00:00:00Z") / 1_000;
  * The app's images by name. Each entry lists the build arguments that select the base images of its download stages,
  * with their default values.
  */
-export const APP_IMAGES = {
+const APP_IMAGES = {
   backend: { BUN_BUILD_IMAGE: "oven/bun:1-debian" },
   frontend: { BUN_BUILD_IMAGE: "oven/bun:1-debian", NODE_BUILD_IMAGE: "node:22-bookworm-slim" },
   "rl-service": { PYTHON_BUILD_IMAGE: "python:3.12-slim-bookworm" },
@@ -55,7 +55,7 @@ const PUBLIC_ARGUMENT_HINTS = {
  * }} options
  * @throws Error that lists every invalid option
  */
-export function dockerBuildCommands({
+function dockerBuildCommands({
   source,
   tag,
   only = Object.keys(APP_IMAGES),

@@ -19,7 +19,7 @@ const IDLE_TIMEOUT_MS = 120_000;
 const MAX_REDIRECTS = 2;
 
 /** A cluster's entry in the backup manifest: the snapshot's size and checksum, or the reason why none was taken. */
-export type SnapshotResult = { taken: true; bytes: number; sha256: string } | { taken: false; reason: string };
+type SnapshotResult = { taken: true; bytes: number; sha256: string } | { taken: false; reason: string };
 
 /** The snapshot endpoint of Nomad, Consul or Vault, with the credentials for it. */
 export interface SnapshotEndpoint {

@@ -16,7 +16,7 @@ const POLL_INTERVAL_MS = 500;
 const MANIFEST_VERSION = 1;
 
 /** Addresses and credentials for the `collect` task, and in `run` the id of the backup run. */
-export interface CollectTaskCredentials {
+interface CollectTaskCredentials {
   objectstore: S3Credentials;
   nomad: NomadConnection;
   consul: { address: string; token?: string };

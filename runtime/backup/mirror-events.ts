@@ -35,7 +35,7 @@ export interface ObjectVersion {
 }
 
 /** The fields of an S3 event notification that the mirror reads. */
-export interface S3Event {
+interface S3Event {
   eventTime: string;
   s3: {
     bucket: { name: string };
@@ -44,7 +44,7 @@ export interface S3Event {
 }
 
 /** The object versions created between two consecutive marker objects. */
-export interface EventBatch {
+interface EventBatch {
   /** Time of the marker that ended the batch, on the data node's clock, in epoch milliseconds. */
   until: number;
   /** Object versions whose events arrived since the previous marker. */

@@ -33,7 +33,7 @@ export interface ObjectInventoryLine {
 }
 
 /** A bucket's totals in the backup manifest. `digest` is the SHA-256 of the bucket's inventory lines. */
-export interface BucketTotals {
+interface BucketTotals {
   objects: number;
   bytes: number;
   deletedSinceStart: number;

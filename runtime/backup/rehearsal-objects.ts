@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { findDanglingReferences, parseObjectReference, type ReferenceLine } from "./object-references";
 import type { ObjectInventoryLine } from "./objects";
 
-export interface ObjectVerification {
+interface ObjectVerification {
   readonly recoveryPoint: string;
   /** Whether the backup predates Convex's first start, so that there is nothing to verify. */
   readonly isEmpty: boolean;

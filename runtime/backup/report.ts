@@ -36,7 +36,7 @@ interface ResticSummary {
 }
 
 /** Computes the new backup status from the previous status and this run's step files. */
-export function computeRunOutcome(
+function computeRunOutcome(
   run: BackupRunFolder,
   previous: BackupStatusItems,
   { now, copies, dataNode, backupNode }: Pick<BackupSettings, "copies" | "dataNode" | "backupNode"> & { now: number },

@@ -29,7 +29,7 @@ export interface S3Credentials {
   secret: string;
 }
 
-export interface S3Access extends S3Credentials {
+interface S3Access extends S3Credentials {
   endpoint: string;
 }
 
@@ -209,7 +209,7 @@ export class S3Client {
   }
 }
 
-export function compareByBytes(a: string, b: string): number {
+function compareByBytes(a: string, b: string): number {
   return Buffer.compare(Buffer.from(a), Buffer.from(b));
 }
 

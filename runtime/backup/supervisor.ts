@@ -38,12 +38,12 @@ export interface StreamStatus {
   broken?: string;
 }
 
-export interface SupervisorCredentials {
+interface SupervisorCredentials {
   nomad: NomadConnection;
   alertSecrets: AlertSecrets;
 }
 
-export interface SupervisorContext {
+interface SupervisorContext {
   now: () => number;
   log: (message: string) => void;
   mirrorProblem: () => string | undefined;

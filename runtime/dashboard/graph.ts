@@ -103,11 +103,7 @@ export function drawGraph(
  * Formats the worst of the series' latest values for a panel's heading. For a yes/no panel, lists the series whose
  * latest value is yes.
  */
-export function formatLatestValue(
-  unit: Panel["unit"],
-  names: readonly string[],
-  rows: readonly (number | null)[][],
-): string {
+function formatLatestValue(unit: Panel["unit"], names: readonly string[], rows: readonly (number | null)[][]): string {
   const latest = rows.flatMap((row) => row.at(-1) ?? []);
   if (latest.length === 0) return "unknown";
   if (unit === "yes") return names.filter((_, index) => rows[index].at(-1)).join(", ") || "none";

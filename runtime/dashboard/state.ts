@@ -8,14 +8,14 @@ export interface PrometheusInstantSample {
   value: [number, string];
 }
 
-export interface StatusCard {
+interface StatusCard {
   title: string;
   level: "healthy" | "warning" | "critical" | "unknown";
   value: string;
   detail: string;
 }
 
-export type CardStatus = Omit<StatusCard, "title">;
+type CardStatus = Omit<StatusCard, "title">;
 
 /** Returns the status cards, from the results of `state.queries`. */
 export function buildStatusCards(

@@ -17,7 +17,7 @@ export interface BackupMonitorSettings {
   copies: boolean;
 }
 
-export interface BackupAge {
+interface BackupAge {
   what: string;
   late: boolean;
   summary: string;
@@ -30,7 +30,7 @@ export interface BackupAge {
  * @param since When monitoring began. A new platform has no backup, which counts as late only `lateAfterMs` after this
  * time.
  */
-export function assessBackupAges(
+function assessBackupAges(
   status: Record<string, string> | undefined,
   { lateAfterMs, copies, namespace }: BackupMonitorSettings & { namespace: string },
   now: number,

@@ -14,7 +14,7 @@ const EXCLUSIVE_CLAIM_KINDS = ["data-move", "restore", "roll-back"];
 /** Claim kinds whose commands expect the guardian to keep acting while they run. */
 const SHARED_CLAIM_KINDS = ["cutover", "backfill"];
 
-export interface ProcedureClaimRecord {
+interface ProcedureClaimRecord {
   kind: string;
   by: string;
   run: string;

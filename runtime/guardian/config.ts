@@ -81,7 +81,7 @@ export interface OutageDetectionSettings {
   maxSilenceMs?: number;
 }
 
-export interface HealthCheckEndpoint {
+interface HealthCheckEndpoint {
   /**
    * ID of the finding that is reported when this endpoint is down, such as "node:server-1", "service:postgres", "vault"
    * or "api".

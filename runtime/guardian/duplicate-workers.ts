@@ -15,7 +15,7 @@ import type { TriggerResult } from "./verdict";
 
 const KILL_SWITCH_REASON = "gvfx-guardian: two workers ran";
 
-export type KillSwitchActivator = "off" | "guardian" | "breaker" | "operator";
+type KillSwitchActivator = "off" | "guardian" | "breaker" | "operator";
 
 export class DuplicateWorkerGuard {
   private readonly headers: Record<string, string>;

@@ -26,7 +26,7 @@ export interface FailedDeploymentSettings {
   alertAfter: number;
 }
 
-export interface RevertRetryState {
+interface RevertRetryState {
   tries: number;
   dueAt: number;
   pauseMs: number;

@@ -20,7 +20,7 @@ export interface OutageFinding {
  * The activity expected of the worker (holding the lease, delivering fresh market data), and the time since market data
  * last arrived.
  */
-export interface ExpectedWorkerActivity {
+interface ExpectedWorkerActivity {
   lease: boolean;
   data: boolean;
   silentMs: number;

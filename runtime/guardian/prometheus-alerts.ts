@@ -14,7 +14,7 @@ const MAX_REQUEST_BYTES = 2 ** 20;
 const ALERT_REPEAT_MS = 86_400_000;
 
 /** An alert in the format that Prometheus posts to /api/v2/alerts. */
-export interface PrometheusAlert {
+interface PrometheusAlert {
   labels: Record<string, string>;
   annotations?: Record<string, string>;
   endsAt?: string;

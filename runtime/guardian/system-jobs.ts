@@ -30,7 +30,7 @@ export interface SystemJobSettings {
  * A node on which a system job is not running. `allocation` is its last allocation, which Nomad garbage-collects after
  * an hour.
  */
-export interface MissingPlacement {
+interface MissingPlacement {
   node: string;
   name: string;
   allocation: Allocation | undefined;
@@ -40,7 +40,7 @@ export interface MissingPlacement {
  * Retry state of a system job on one node. Tracked per node, because each evaluation creates a new allocation, which
  * must not reset the attempt count.
  */
-export interface NodeRetryState {
+interface NodeRetryState {
   tries: number;
   /** Earliest time for the next evaluation. */
   dueAt: number;

@@ -1,10 +1,10 @@
 /** Delivers an alert in the format that its destination accepts. Used by the guardian, the backup and the CLI. */
 import { sendHttpRequest, tryParseJson, type HttpResponse } from "./http";
 
-export type AlertFormat = "json" | "slack" | "discord" | "telegram" | "ntfy";
+type AlertFormat = "json" | "slack" | "discord" | "telegram" | "ntfy";
 
 /** A URL, or the name of the secret that holds it. */
-export type UrlOrSecretName = string | { secret: string };
+type UrlOrSecretName = string | { secret: string };
 
 export interface DestinationSettings {
   destination: UrlOrSecretName;

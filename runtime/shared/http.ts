@@ -5,7 +5,7 @@ import * as https from "node:https";
 /** Response size limit. The app's responses are smaller: a page of 250 rows is a tenth of this. */
 const MAX_BODY_BYTES = 8 * 2 ** 20;
 
-export interface HttpRequestOptions {
+interface HttpRequestOptions {
   /** @default "GET" */
   method?: string;
   headers?: Record<string, string>;

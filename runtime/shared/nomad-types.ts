@@ -9,7 +9,7 @@ export interface Job {
   TaskGroups: { Name: string; Count: number; Constraints?: JobConstraint[] | null }[];
 }
 
-export interface JobConstraint {
+interface JobConstraint {
   LTarget: string;
   Operand: string;
   RTarget: string;

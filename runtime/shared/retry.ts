@@ -1,7 +1,7 @@
 /** The retry loop of the runtime programs and the CLI. To wait for a condition, the CLI has `pollUntil`. */
 import { setTimeout as sleep } from "node:timers/promises";
 
-export interface RetryOptions {
+interface RetryOptions {
   /** Maximum number of attempts. @default no limit, so `retryIf` must end them */
   readonly attempts?: number;
   /** @default every error is retried */

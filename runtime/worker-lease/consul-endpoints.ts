@@ -23,7 +23,7 @@ const FAILURE_PENALTY_MS = 10_000;
  */
 const OLD_CONNECTION_CLOSE_MS = 60_000;
 
-export interface EndpointFailure {
+interface EndpointFailure {
   url: string;
   status?: number;
   text: string;

@@ -14,7 +14,7 @@ type WithoutTime<E> = E extends unknown ? Omit<E, "at"> : never;
 /** An event of the lease protocol, before the lease loop adds its timestamp. */
 export type ProtocolEventWithoutTimestamp = WithoutTime<ProtocolEvent>;
 
-export interface OwnerAndLeaseState {
+interface OwnerAndLeaseState {
   owner: string | null;
   ownerIndex: number;
   holder: string | null;

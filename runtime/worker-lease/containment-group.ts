@@ -48,7 +48,7 @@ const PS_ARGUMENTS = [
  * @param mark the marker as NAME=value
  * @throws Error if the listing lacks this process, and is therefore unreliable
  */
-export function parseLiveWorkerPids(listing: string, group: number, mark: string): number[] {
+function parseLiveWorkerPids(listing: string, group: number, mark: string): number[] {
   const rows = listing.split("\n").map((line) => line.trim().split(/\s+/));
   if (!rows.some(([pid]) => Number(pid) === process.pid)) throw new Error("ps does not list this process");
   return rows

@@ -13,7 +13,7 @@ import type { StartedWorker } from "./containment";
 import type { LeaseLogger } from "./log";
 
 /** The worker's file descriptor for receiving deadlines: the first after stdin, stdout and stderr. */
-export const DEADLINE_CHANNEL_FD = 3;
+const DEADLINE_CHANNEL_FD = 3;
 /** Environment variable that makes the bundle run as the fence instead of as the lease program. */
 export const FENCE_ENV_VARIABLE = "WORKER_LEASE_FENCE";
 /** Sent by the worker's process once its kill timer is set. */

@@ -20,7 +20,7 @@ const PHASES: readonly ProtocolPhase[] = [
  * Timeout for fetching the worker's metrics, which it serves from memory. Well below Prometheus's default scrape
  * timeout of 10 s.
  */
-export const WORKER_METRICS_TIMEOUT_MS = 1_000;
+const WORKER_METRICS_TIMEOUT_MS = 1_000;
 
 export interface MetricsSnapshot {
   phase: ProtocolPhase;
@@ -44,7 +44,7 @@ const escapeLabelValue = (value: string) =>
  * Formats the lease program's own metrics.
  * @param childMetricsUp whether the worker's metrics could be read; undefined if they were not requested
  */
-export function formatLeaseMetrics(
+function formatLeaseMetrics(
   {
     phase,
     running,

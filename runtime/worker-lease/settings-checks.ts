@@ -3,7 +3,7 @@
 import { isIP } from "node:net";
 import type { LeaseTimingSettings, LeaseSettings } from "./settings";
 
-export interface SettingCheck {
+interface SettingCheck {
   expected: string;
   why: string;
   example: unknown;

@@ -7,7 +7,7 @@ import type { LeaseSettings } from "./settings";
 import type { FailureLog } from "./failure-log";
 import { VERSION } from "../shared/version";
 
-export function buildStateResponse(
+function buildStateResponse(
   { owner, node }: LeaseSettings,
   { settings, state, child, publicAddress, fence, now }: LeaseLoop,
 ) {
@@ -29,7 +29,7 @@ export function buildStateResponse(
   };
 }
 
-export function buildMetricsSnapshot(
+function buildMetricsSnapshot(
   { owner, node }: LeaseSettings,
   { settings, state, counts, publicAddress, fence, now }: LeaseLoop,
 ): MetricsSnapshot {

@@ -14,7 +14,7 @@ export const EXIT_CODE = {
   interrupted: 130,
 } as const;
 
-export interface ExitCodes {
+interface ExitCodes {
   /**
    * Exit code after an unexpected error. Commands that exited with 1 on such errors in an earlier release still do,
    * because scripts rely on that code.

@@ -17,7 +17,7 @@ export function quoteIfNeeded(word: string): string {
  * Returns the `GVFX_ENV=… ` prefix that selects the named environment for gvfx or cdktf, or "" for the default
  * environment.
  */
-export function gvfxEnvPrefix(name: string): string {
+function gvfxEnvPrefix(name: string): string {
   const selector = environmentSelector(name);
   if (selector === DEFAULT_ENVIRONMENT) return "";
   return `GVFX_ENV=${quoteIfNeeded(selector)} `;

@@ -20,7 +20,7 @@ export function writeStderr(text: string): void {
  * Expands `gvfx` to the full invocation after a colon, a parenthesis or a backtick. Elsewhere, "gvfx" is only the
  * program's name.
  */
-export function expandGvfxCommands(text: string): string {
+function expandGvfxCommands(text: string): string {
   return text.replace(/(?<=[:(`] ?)gvfx (?=[a-z])/g, `${gvfxInvocation(process.env.GVFX_ENV || DEFAULT_ENVIRONMENT)} `);
 }
 

@@ -30,7 +30,7 @@ export const silentProgress: ProgressReporter = { step: () => SILENT_STEP };
  * The stream that receives progress output. It is standard error, so that standard output contains only the command's
  * result.
  */
-export interface ProgressStream {
+interface ProgressStream {
   /** Whether the stream is a terminal. */
   readonly isTTY?: boolean;
   /** Terminal width in characters. @default 100 */

@@ -6,7 +6,7 @@ import { planFilePath, withTemporaryPlanFolder } from "./diff/planner";
 import { isOnlyCertificateRenewal } from "../systems/terraform/certificate-renewal";
 import type { StackId, Terraform } from "../systems/terraform/terraform";
 
-export interface DependencyCheckResult {
+interface DependencyCheckResult {
   /** Reasons why the stack cannot be deployed now, one sentence each. */
   readonly refused: readonly string[];
   /** Warnings that do not block the deploy. */

@@ -11,7 +11,7 @@ import type { LockedApplyRunner } from "./claim";
 import { followDeployments } from "./deployment-progress";
 import { stopReplacedSystemJobs } from "./replaced-jobs";
 
-export interface DeployOptions {
+interface DeployOptions {
   readonly terraform: Pick<Terraform, "plan" | "show" | "applyPlan">;
   /** Path of a saved plan that was already reviewed. @default a new plan is created */
   readonly reviewed?: string;
@@ -35,7 +35,7 @@ export interface DeployOptions {
   readonly signal?: AbortSignal;
 }
 
-export type DeployOutcome = "unchanged" | "declined" | "deployed";
+type DeployOutcome = "unchanged" | "declined" | "deployed";
 
 /**
  * Plans a stack (or loads its reviewed plan), confirms the plan and applies it.

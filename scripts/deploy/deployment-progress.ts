@@ -14,14 +14,14 @@ const POLL_INTERVAL_MS = 2_000;
 /** Interval between checks for failing tasks and placements, whose responses are larger. */
 const PROBLEM_INTERVAL_MS = 5_000;
 
-export interface DeploymentOutput {
+interface DeploymentOutput {
   /** Receives progress, which a display may replace or drop. */
   readonly say: (line: string) => void;
   /** Receives each problem once. It must be shown immediately. */
   readonly warn: (text: string) => void;
 }
 
-export interface DeploymentWatcher {
+interface DeploymentWatcher {
   /** Stops polling. */
   stop(): void;
 }

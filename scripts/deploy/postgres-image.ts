@@ -26,7 +26,7 @@ export interface ImageChange {
   readonly to: string;
 }
 
-export interface PostgresImageClients {
+interface PostgresImageClients {
   /** Runs a script as root on the data node, and returns its output lines. */
   readonly onDataNode: (script: string) => Promise<readonly string[]>;
   readonly openRegistry: (host: string) => Pick<RegistryClient, "imageVariables">;

@@ -16,7 +16,7 @@ export interface WorstAndMedian {
   readonly median: number;
 }
 
-export interface WorkerPolicySummary {
+interface WorkerPolicySummary {
   readonly overlapMs: WorstAndMedian;
   readonly overlapAtMostMs: WorstAndMedian;
   readonly connectionOverlapMs: WorstAndMedian;

@@ -14,7 +14,7 @@ export interface WorkerHeartbeatTick {
   readonly instance: string;
 }
 
-export interface ParsedHeartbeatTicks {
+interface ParsedHeartbeatTicks {
   readonly ticks: readonly WorkerHeartbeatTick[];
   /** Lines that are not valid ticks. The only expected one is the last line of a worker that was killed mid-write. */
   readonly unreadable: readonly string[];

@@ -3,7 +3,7 @@ import type { Duration } from "../../contracts/units";
 import type { TimingGuaranteeId } from "./result";
 
 /** Faults that stay in effect until the drill reverts them. */
-export const LASTING_FAULTS = [
+const LASTING_FAULTS = [
   "kill",
   "pause",
   "partition",
@@ -42,7 +42,7 @@ export type OperatorAction =
   | "clock-jump";
 
 /** How long a fault lasts: a fixed time, or until another leased worker runs. */
-export type FaultDuration = Duration | "until replaced";
+type FaultDuration = Duration | "until replaced";
 
 export type CaseStep =
   | {

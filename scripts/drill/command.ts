@@ -19,7 +19,7 @@ import { hasRunPassed } from "./result";
 import { ResultFolder } from "./result-folder";
 import { runSingletonDrill, writeReport } from "./singleton";
 
-export interface DrillDependencies extends CommandIo {
+interface DrillDependencies extends CommandIo {
   /** Whether to show a live progress line. @default true if standard output is a terminal, outside CI */
   readonly terminal?: boolean;
   /** Runs the singleton drill. @default runSingletonDrill, on the local lab */

@@ -45,7 +45,7 @@ const QUERY_TIMEOUT = Duration.seconds(60);
  */
 const MAX_INGESTION_RUN_DURATION = Duration.seconds(15);
 
-export interface DuplicateQueryFilter {
+interface DuplicateQueryFilter {
   /** Start of the window, in epoch milliseconds like `to`. */
   readonly from: number;
   readonly to: number;
@@ -56,7 +56,7 @@ export interface DuplicateQueryFilter {
   readonly instances: ReadonlySet<string>;
 }
 
-export interface DatabaseDuplicates extends Pick<DuplicateCounts, "runs" | "rows"> {
+interface DatabaseDuplicates extends Pick<DuplicateCounts, "runs" | "rows"> {
   /** The worker instance that wrote each ingestion run. */
   readonly runWriters: readonly string[];
 }

@@ -14,7 +14,7 @@ import { runCase } from "./run-case";
 import type { DrillLab } from "./drill-lab";
 import { CommandInterrupted } from "../command/errors";
 
-export interface DrillOptions {
+interface DrillOptions {
   readonly cases: readonly DrillCase[];
   readonly repetitions: number;
   readonly scene: DrillLab;

@@ -22,7 +22,7 @@ const ordersSchema = z.object({
   duplicates: z.array(z.object({ clientOrderId: z.string(), count: z.number() })),
 });
 const echoSchema = z.object({ duplicates: z.array(z.object({ id: z.string(), count: z.number() })) });
-export type RecordedOrders = z.output<typeof ordersSchema>;
+type RecordedOrders = z.output<typeof ordersSchema>;
 
 /** Request timeout. A response may list several thousand orders. */
 const RESPONSE_TIMEOUT = Duration.seconds(15);

@@ -15,7 +15,7 @@ import type { TimelineEventRecorder, DrillStepResult } from "./drill-lab";
 import { LEASELESS_WORKER_JOB } from "./tick-record";
 import type { WorkerJobs } from "./worker-jobs";
 
-export interface FaultTargetLocator {
+interface FaultTargetLocator {
   /** Returns the node on which the leased worker runs. */
   readonly workerNode: () => LabMachineDefinition;
   /** Returns the name of the machine that is Nomad's leader. */

@@ -50,7 +50,7 @@ export interface OpenedDrillLab {
 /** Time allowed for a worker's first heartbeat ticks to arrive. */
 const FIRST_TICK_TIMEOUT = Duration.seconds(20);
 
-export interface OpenDrillLabOptions {
+interface OpenDrillLabOptions {
   readonly signal: AbortSignal;
   readonly say: (line: string) => void;
   /** The container engine. @default the local engine */

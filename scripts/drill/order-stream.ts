@@ -8,7 +8,7 @@ import { startLoadTest } from "../lab/load/generator";
 const ORDERS_PER_SECOND = 1;
 const DECISION_PATH = "/agents/gold-rl-agent/runs/drill/decisions";
 
-export interface OrderStream {
+interface OrderStream {
   /** Request id prefixes, one per gateway's load generator. */
   readonly loads: readonly string[];
   /** Stops sending orders, and waits for requests in flight. */

@@ -8,7 +8,7 @@ export interface DrillProgressDisplay {
   readonly close: () => void;
 }
 
-export interface DrillProgressProps {
+interface DrillProgressProps {
   readonly terminal: boolean;
   /** Writes a line. */
   readonly write: (line: string) => void;

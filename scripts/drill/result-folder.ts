@@ -5,7 +5,7 @@ import { ProblemError } from "../../contracts/problem";
 import { replaceFile } from "../systems/replace-file";
 import type { DrillReport } from "./result";
 
-export const DRILL_RESULTS_FOLDER = ".gvfx/lab/drill";
+const DRILL_RESULTS_FOLDER = ".gvfx/lab/drill";
 const RESULT_FILE = "result.json";
 
 export class ResultFolder {

@@ -185,7 +185,7 @@ export interface DrillCaseRun {
   readonly error: string | null;
 }
 
-export interface DrillSettings {
+interface DrillSettings {
   readonly environment: string;
   readonly cases: readonly string[];
   readonly repetitions: number;

@@ -11,7 +11,7 @@ const CASE_SPECIFIC_SETTINGS: Readonly<Record<string, (drillCase: DrillCase) => 
   "nomad.failoverHeartbeatTtl": mayLoseNomadLeader,
 };
 
-export interface CurrentCommitAndSettings {
+interface CurrentCommitAndSettings {
   readonly commit: string;
   readonly values: Readonly<Record<string, string>>;
 }

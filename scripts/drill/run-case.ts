@@ -30,7 +30,7 @@ export const WORKER_REPLACEMENT_TIMEOUT = Duration.seconds(75);
 /** How long a new worker must keep running to count as a replacement. */
 const MIN_REPLACEMENT_UPTIME = Duration.seconds(2);
 
-export interface DrillCaseRunOptions {
+interface DrillCaseRunOptions {
   readonly repetition: number;
   readonly say: (line: string) => void;
   /** Wall clock start time, in ISO 8601. */

@@ -14,7 +14,7 @@ import { renderDrillReportPage } from "./report/page";
 import type { DrillReport } from "./result";
 import { ResultFolder } from "./result-folder";
 
-export interface SingletonDrillOptions {
+interface SingletonDrillOptions {
   readonly cases: readonly DrillCase[];
   /** Requested cases that --skip-long skips. The report lists them as not run. */
   readonly leftOut?: readonly DrillCase[];
@@ -35,7 +35,7 @@ export interface SingletonDrillOptions {
   readonly parent?: string;
 }
 
-export interface FinishedDrill {
+interface FinishedDrill {
   readonly report: DrillReport;
   readonly folder: string;
 }

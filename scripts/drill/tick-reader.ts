@@ -63,7 +63,7 @@ const readerOutputSchema = z.union([
   z.object({ boot: z.string() }),
 ]);
 
-export interface HeartbeatTickReaderProps {
+interface HeartbeatTickReaderProps {
   readonly engine: DockerClient;
   readonly nodes: readonly LabMachineDefinition[];
   /** Nomad's data directory on a node. */

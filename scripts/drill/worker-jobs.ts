@@ -11,7 +11,7 @@ import { LEASELESS_WORKER_JOB } from "./tick-record";
 export const WORKER_GROUP = "worker";
 const WORKER_TASK = "worker";
 
-export interface WorkerTask {
+interface WorkerTask {
   readonly job: string;
   readonly allocation: string;
   readonly node: LabMachineDefinition;

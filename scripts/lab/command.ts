@@ -18,7 +18,7 @@ import type { StepTiming } from "../procedure/runner";
 import { CUTOVER_SIDES, type CutoverSide } from "../systems/sides";
 import { declareExitCodes, EXIT_CODE } from "../command/exit-codes";
 
-export interface LabCommandDependencies extends CommandIo {
+interface LabCommandDependencies extends CommandIo {
   /** Whether to show progress as a live task list. @default whether standard output is a terminal */
   readonly terminal?: boolean;
 }

@@ -17,7 +17,7 @@ import { LAB_STACKS, synthesizeLab } from "./terraform";
 import { Terraform } from "../systems/terraform/terraform";
 import { savedTradingCommandPath } from "../trading/emergency/save";
 
-export interface LabTeardownOptions {
+interface LabTeardownOptions {
   /**
    * Whether to first destroy the four platform stacks in reverse order, as on real machines.
    * @default false, because removing the lab's containers also removes everything deployed in them

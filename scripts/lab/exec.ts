@@ -12,7 +12,7 @@ import type { NomadAllocation } from "../systems/nomad/client";
 import { selectTask, resolveJobName, runningTasks } from "../health/inside/tasks";
 import { declareExitCodes } from "../command/exit-codes";
 
-export interface ExecOptions {
+interface ExecOptions {
   /**
    * Node on which to run the command, if the job runs on several.
    * @default the first
@@ -27,7 +27,7 @@ export interface ExecOptions {
   readonly terminal: boolean;
 }
 
-export interface ExecDependencies extends CommandIo {
+interface ExecDependencies extends CommandIo {
   /** Docker client. @default the local Docker daemon */
   readonly engine?: DockerClient;
   /** Lists the allocations. @default queries the lab's Nomad */

@@ -18,10 +18,10 @@ const sources = Object.fromEntries(
 );
 
 /** Names of the lab's own images, `gvfx-lab/<name>:lab`. */
-export const LAB_IMAGES = Object.keys(sources);
+const LAB_IMAGES = Object.keys(sources);
 
 /** Assembles an image's build context in .gvfx/lab/build/<name>, and returns that folder. */
-export async function prepareBuildContext(name) {
+async function prepareBuildContext(name) {
   const source = sources[name];
   if (!source) throw new Error(`"${name}" is not an image of the lab; choose from ${LAB_IMAGES.join(", ")}`);
   const context = join(root, ".gvfx/lab/build", name);

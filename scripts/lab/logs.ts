@@ -13,9 +13,9 @@ import { printJobLogs } from "../health/inside/job-logs";
 import { LOG_UNITS, parseLineCount } from "../health/inside/options";
 import { resolveJobName } from "../health/inside/tasks";
 
-export type SystemdLogUnit = (typeof LOG_UNITS)[number];
+type SystemdLogUnit = (typeof LOG_UNITS)[number];
 
-export interface LogOptions {
+interface LogOptions {
   readonly follow: boolean;
   /** Number of lines to show from the end of the log. */
   readonly tail: number;
@@ -24,7 +24,7 @@ export interface LogOptions {
   readonly signal?: AbortSignal;
 }
 
-export interface LabLogClients {
+interface LabLogClients {
   /** Docker client. @default the local Docker daemon */
   readonly engine?: DockerClient;
   /** Creates the Nomad client. @default the lab's Nomad, with credentials from the Terraform states */
@@ -88,7 +88,7 @@ function labNomadClient(env: Environment, lab: Lab): NomadClient | undefined {
   return createLabClients(env, lab, readLabAccess(env)).nomad;
 }
 
-export interface LogsDependencies extends CommandIo {
+interface LogsDependencies extends CommandIo {
   /** Clients that the logs are read from. @default the local lab */
   readonly sources?: LabLogClients;
 }

@@ -7,7 +7,7 @@ import type { OpenCommandOptions } from "../systems/connection";
 import { requireLab } from "../systems/connect";
 import { formatLabEndpoints, type LabEndpointDependencies } from "../systems/lab/endpoints";
 
-export interface OpenCommandDependencies extends CommandIo {
+interface OpenCommandDependencies extends CommandIo {
   /** Overrides how credentials are read and written. @default the local lab's files */
   readonly sources?: LabEndpointDependencies;
 }

@@ -35,7 +35,7 @@ import type { CutoverSide } from "../systems/sides";
 import { connectToLegacyHost, findWorkersWithoutLease } from "../systems/legacy/connect";
 import { openProcedureClaims } from "../procedure/open-claims";
 
-export interface LabDeployOptions {
+interface LabDeployOptions {
   /** Checkout of the app whose images run in place of the doubles. @default the doubles */
   readonly appSource?: AppCheckoutSettings;
   /**
@@ -47,7 +47,7 @@ export interface LabDeployOptions {
   readonly write: (line: string) => void;
 }
 
-export const STEP_TIMINGS_FILE = ".gvfx/lab/timings.json";
+const STEP_TIMINGS_FILE = ".gvfx/lab/timings.json";
 
 /**
  * Builds and deploys the lab.

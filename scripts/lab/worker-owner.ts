@@ -14,7 +14,7 @@ import type { LeaseStateApi, WorkerOwnerConsulKey } from "../worker/sources";
 import type { CutoverSide } from "../systems/sides";
 import { formatHandoverResult } from "../worker/text";
 
-export interface InitialHandoverOptions extends Pick<HandoverOptions, "now" | "wait" | "say" | "claim"> {
+interface InitialHandoverOptions extends Pick<HandoverOptions, "now" | "wait" | "say" | "claim"> {
   readonly commands: LeaseCommandHints;
   /**
    * Value of `--owner`: "nomad" always hands the worker to Nomad, "legacy" keeps the current owner.

@@ -25,7 +25,7 @@ export interface Procedure<Result = unknown> extends ProcedureLockOptions {
   readonly interruptMessage?: string;
 }
 
-export interface ProcedureRunOptions {
+interface ProcedureRunOptions {
   readonly signal?: AbortSignal;
   /**
    * For a command that passes no AbortSignal: makes the runner trap Ctrl-C while the steps run, and print a notice with

@@ -20,7 +20,7 @@ const SQL_SCHEMA_FILE = "postgres-schema.sql";
 /** A statement ends at a semicolon, or with its template literal. */
 const DDL_PATTERN = /(create|alter|drop) (unique |materialized )?(table|index|view|type)[^;`]*/gi;
 
-export interface AppSourceOptions {
+interface AppSourceOptions {
   /** The app's checkout. Only functions that are not kept yet need one. */
   readonly checkout: string | undefined;
   /** Folder in which the functions are kept, by commit. */

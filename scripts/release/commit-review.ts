@@ -5,7 +5,7 @@ import { abbreviateCommit } from "../systems/app/release-history";
 import type { AppCommit } from "./world";
 
 /** Runs git in the app's checkout. */
-export type CheckoutGit = (...args: string[]) => Promise<string>;
+type CheckoutGit = (...args: string[]) => Promise<string>;
 
 const RELEASED_FOLDERS = ["backend", "frontend", "convex", "packages"];
 /** Files that matter even if a broad rule in .gitignore, such as `data/`, hides them. */

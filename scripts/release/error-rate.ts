@@ -28,7 +28,7 @@ export interface WatchedGateway {
   readCounts(): Promise<RequestCountsByService>;
 }
 
-export interface ErrorRateOptions extends Pick<PollOptions, "signal" | "clock"> {
+interface ErrorRateOptions extends Pick<PollOptions, "signal" | "clock"> {
   readonly gateways: readonly WatchedGateway[];
   readonly duration: Duration;
 }
@@ -126,7 +126,7 @@ export async function measureErrorRates(options: ErrorRateOptions): Promise<Reco
   return Object.fromEntries(SERVICES.map((service) => [service, rateOf(sampler.total(service))]));
 }
 
-export interface ErrorRateLimits {
+interface ErrorRateLimits {
   readonly maxErrorRate: number;
   /** Each service's error rate before the release. It is added to the limit, so that a partial fix can be released. */
   readonly before: Readonly<Record<string, number>>;

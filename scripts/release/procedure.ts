@@ -34,7 +34,7 @@ import type { AppCommit, ReleaseWorld, Report } from "./world";
 const MAX_FAILURE_LENGTH = 300;
 const HEALTHY_BASELINE: ReleaseBaseline = { errorRates: {}, failingChecks: [] };
 
-export interface ReleaseContext {
+interface ReleaseContext {
   readonly author: Author;
   /** The CLI's invocation, for messages. */
   readonly gvfx: string;

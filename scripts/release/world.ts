@@ -13,7 +13,7 @@ export interface AppCommit {
 /** Displays what a step is doing. */
 export type Report = (line: string) => void;
 
-export interface AppDeploy {
+interface AppDeploy {
   /** Whether the operator confirms the plan. An automatic rollback asks nobody. */
   readonly confirm: boolean;
   /** Repeated with the question, since a build and the plan have scrolled past them. */

@@ -8,7 +8,7 @@ import { ProblemError } from "../../contracts/problem";
 import type { ProcessEnvVariables } from "../command/io";
 import type { TransportOptions } from "./http";
 
-export type ReadFile = (path: string) => string;
+type ReadFile = (path: string) => string;
 type Product = "CONSUL" | "NOMAD" | "VAULT";
 
 /** TLS and basic auth settings of a client. Excludes the CA, which each product looks up differently. */

@@ -5,8 +5,7 @@
 import { spawn } from "node:child_process";
 
 /** Why a Docker command failed. */
-export type DockerFailureReason =
-  "no-program" | "not-running" | "permission" | "no-container" | "interrupted" | "failed";
+type DockerFailureReason = "no-program" | "not-running" | "permission" | "no-container" | "interrupted" | "failed";
 
 export class DockerError extends Error {
   constructor(
@@ -24,7 +23,7 @@ export interface DockerCommandResult {
   readonly stderr: string;
 }
 
-export interface DockerCallOptions {
+interface DockerCallOptions {
   /** Terminates the Docker command when aborted. */
   readonly signal?: AbortSignal;
   /** Written to standard input. @default none */

@@ -3,7 +3,7 @@ import { z } from "zod";
 import { parseJsonBody, request, UnexpectedResponse, type HttpResponse } from "./http";
 import { isRecord, parseJson } from "../command/json";
 
-export interface PullRequest {
+interface PullRequest {
   /** Base URL of the API: "https://api.github.com", or that of a GitHub Enterprise server. */
   readonly api: string;
   /** The repository, as "owner/name". */

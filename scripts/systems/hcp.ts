@@ -52,7 +52,7 @@ export interface HcpWorkspace {
   readonly agentPoolId: string | undefined;
 }
 
-export interface RunTrigger {
+interface RunTrigger {
   readonly id: string;
   /** ID of the workspace whose apply triggers a run. */
   readonly sourceId: string;

@@ -28,7 +28,7 @@ const SHARED_AGENT = new https.Agent({
 });
 
 /** Why a request got no HTTP response. */
-export type UnreachableReason =
+type UnreachableReason =
   | "refused"
   | "timeout"
   | "unrouted"

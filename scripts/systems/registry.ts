@@ -24,9 +24,9 @@ export interface RegistryCredentials {
 export const IDENTITY_TOKEN_USER = "<token>";
 
 /** Looks up stored credentials. Called only when a registry requires them, because a credential helper may prompt. */
-export type CredentialLookup = () => Promise<RegistryCredentials | undefined>;
+type CredentialLookup = () => Promise<RegistryCredentials | undefined>;
 
-export interface RegistryProbeResult {
+interface RegistryProbeResult {
   readonly scheme: "https" | "http";
   /** Whether the registry allows anonymous access. */
   readonly open: boolean;

@@ -4,7 +4,7 @@
 import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 
-export interface ReplaceOptions {
+interface ReplaceOptions {
   /** Only the owner may read the file, and any folder that is created for it. */
   readonly secret?: boolean;
 }

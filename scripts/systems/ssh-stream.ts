@@ -21,7 +21,7 @@ const MAX_ERROR_LENGTH = 4_000;
 /** Time that the receiving command gets to print its error after it has closed its input. */
 const STDERR_GRACE_MS = 5_000;
 
-export interface StreamEndpoints {
+interface StreamEndpoints {
   readonly from: SshTarget;
   /**
    * The sending script, whose standard output is streamed. It is passed on standard input, so it may contain secrets.
@@ -35,7 +35,7 @@ export interface StreamEndpoints {
   readonly command: string;
 }
 
-export interface StreamOptions extends Pick<RunScriptOptions, "variables" | "signal" | "checkPrompt"> {
+interface StreamOptions extends Pick<RunScriptOptions, "variables" | "signal" | "checkPrompt"> {
   /** Receives the number of bytes transferred since the previous call. */
   readonly onBytes?: (count: number) => void;
   /** The ssh executable. @default the system's ssh */

@@ -14,10 +14,10 @@ type Mounts = ReadonlyMap<string, VaultMount>;
  * Descriptions that identify the KV mount and the auth method as created by foundation. They are the same in every
  * release.
  */
-export const KV_MOUNT_DESCRIPTION = "Secrets of tv-goldviewfx";
+const KV_MOUNT_DESCRIPTION = "Secrets of tv-goldviewfx";
 export const AUTH_METHOD_DESCRIPTION = "Workload identities of Nomad";
 
-export interface VaultConflict {
+interface VaultConflict {
   readonly problem: string;
   readonly fix: string;
 }

@@ -12,7 +12,7 @@ import { haltTrading, readTradingState, resumeTrading, type HaltTimeouts } from 
 import { haltExitCode, judgeTradingHalt, resumeExitCode, statusExitCode, type TradingHaltState } from "./state";
 import { formatHaltResult, formatResumeResult, formatTradingStatus } from "./text";
 
-export interface TradingDependencies extends CommandIo {
+interface TradingDependencies extends CommandIo {
   /** Creates the clients for the gateways and kill switches. @default the environment's real clients */
   readonly access?: (connection: Connection) => TradingHaltClients;
   readonly timeouts?: HaltTimeouts;

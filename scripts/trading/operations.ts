@@ -34,7 +34,7 @@ const POLL_MS = 250;
  */
 const INTERRUPTED_AFTER = Duration.seconds(30);
 
-export interface HaltOptions {
+interface HaltOptions {
   /** How long to wait for orders in flight. */
   readonly wait: Duration;
   /** Prints a progress message as soon as a part of the halt takes effect. */

@@ -6,7 +6,7 @@ import type { TradingHalt } from "../../runtime/guardian/halt-record";
 import { EXIT_CODE } from "../command/exit-codes";
 
 /** Exit code: a halt is only partly in effect. */
-export const EXIT_PARTIAL_HALT = 4;
+const EXIT_PARTIAL_HALT = 4;
 
 export interface GatewayHaltState {
   readonly node: string;
@@ -50,7 +50,7 @@ export interface TradingHaltState {
  * Overall state of trading. "partial" means that one component stops orders, while another does not or could not be
  * checked.
  */
-export type HaltVerdict = "halted" | "open" | "partial" | "unknown";
+type HaltVerdict = "halted" | "open" | "partial" | "unknown";
 
 function combineVerdicts(parts: readonly HaltVerdict[]): HaltVerdict {
   if (parts.every((part) => part === "open")) return "open";

@@ -34,10 +34,9 @@ export interface LeaseCommandHints {
  * - unrenewed: the lease's session belongs to no registered worker.
  * - nobody: the lease is free.
  */
-export type LeaseVerdict =
-  "held" | "unleased" | "two" | "starting" | "ending" | "handing-over" | "unrenewed" | "nobody";
+type LeaseVerdict = "held" | "unleased" | "two" | "starting" | "ending" | "handing-over" | "unrenewed" | "nobody";
 
-export interface LeaseHolder {
+interface LeaseHolder {
   readonly session: string;
   /** The side that holds the lease, or undefined if it cannot be determined. */
   readonly side: CutoverSide | undefined;

@@ -20,7 +20,7 @@ import { readLease } from "./read-lease";
 import { CUTOVER_SIDES, type CutoverSide } from "../systems/sides";
 import { formatLeaseAlarm, formatHandoverResult, formatLeaseStatus } from "./text";
 
-export interface LeaseDependencies extends CommandIo {
+interface LeaseDependencies extends CommandIo {
   /** Creates the clients for the lease. @default the environment's real clients */
   readonly access?: (connection: Connection) => WorkerLeaseClients;
   /** Lists the workers that run without the lease. @default inspects the legacy host's processes */

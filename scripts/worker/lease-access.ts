@@ -36,7 +36,7 @@ const stateSchema = z.object({
 });
 
 /** Parses the response of a worker's /state endpoint. */
-export function parseWorkerState(body: unknown): WorkerState {
+function parseWorkerState(body: unknown): WorkerState {
   const state = stateSchema.parse(body);
   const { phase, since, reason = null, session = null, remainingMs = null, childPid = null } = state;
   const { publicAddress: address, publicAddressExpected: expected = null } = state;

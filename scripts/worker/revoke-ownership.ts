@@ -11,7 +11,7 @@ export interface RevokeOptions extends Pick<HandoverOptions, "signal" | "now" | 
   readonly timeout?: Duration;
 }
 
-export type RevokeResult =
+type RevokeResult =
   /** The lease is free, and no side may acquire it. `from` is the previous owner. */
   | { readonly outcome: "taken"; readonly changed: boolean; readonly from: string; readonly tookMs: number }
   /** The owner key does not exist. */

@@ -13,7 +13,7 @@ export interface WorkerOwnerConsulKey {
   readonly untouched: boolean;
 }
 
-export interface WorkerLeaseConsulKey {
+interface WorkerLeaseConsulKey {
   /** Session that holds the lease, or undefined if the lease is free. */
   readonly session: string | undefined;
   /**

@@ -5,7 +5,7 @@ import type { BackendSettings } from "./settings";
 
 type QueryParameters = Readonly<Record<string, string | number | boolean>>;
 
-export interface OrderRequest {
+interface OrderRequest {
   readonly pair: string;
   readonly side: "long" | "short";
   readonly quantity: number;

@@ -1,6 +1,6 @@
 /** Faults that can be injected into the backend image, to test deploys of bad versions. */
 
-export const BACKEND_FAULTS = ["none", "crash", "unhealthy", "half"] as const;
+const BACKEND_FAULTS = ["none", "crash", "unhealthy", "half"] as const;
 /**
  * An injected fault:
  * - `none`: no fault;
@@ -15,7 +15,7 @@ export const CRASH_FAULT_DELAY_MS = 1_000;
  * Delay before the `half` fault starts failing every second request. It exceeds the 10 s for which a new allocation
  * must stay healthy during a deploy, so the faulty version passes that check.
  */
-export const INTERMITTENT_FAULT_DELAY_MS = 20_000;
+const INTERMITTENT_FAULT_DELAY_MS = 20_000;
 
 export function isBackendFault(text: string | undefined): text is BackendFault {
   return (BACKEND_FAULTS as readonly (string | undefined)[]).includes(text);

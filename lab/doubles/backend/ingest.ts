@@ -14,11 +14,11 @@ const LOCK_FEED = "__bingx_cycle_lock__";
  * `source_id` of the ingestion runs that the API starts. It differs from the worker double's id, because a run cannot
  * start while another with the same id is open, and the worker double always has one open.
  */
-export const MANUAL_INGESTION_SOURCE_ID = "manual";
+const MANUAL_INGESTION_SOURCE_ID = "manual";
 /** Caps a backfill at 25,000 candles per pair and interval, which is more than a lab needs. */
 const MAX_BACKFILL_BATCHES = 50;
 
-export interface IngestOptions {
+interface IngestOptions {
   readonly pairs: readonly string[];
   readonly intervals: readonly string[];
   /** Whether to fetch older candles as well as new ones. */

@@ -37,7 +37,7 @@ interface IngestionPeriod {
   readonly run: IngestionRun;
 }
 
-export interface IngestionOverlap {
+interface IngestionOverlap {
   readonly series: string;
   readonly instances: readonly [string, string];
   readonly from: string;

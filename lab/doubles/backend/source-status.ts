@@ -3,11 +3,11 @@ import { FEED_NAMES, type Feed } from "../../../contracts/markets";
 import { queryRows, upsertRows, type StoredRow, type BackendStore } from "./store";
 
 /** Returns the app's `source_type` values for a feed. */
-export const sourceTypesForFeed = (feed: Feed): readonly string[] =>
+const sourceTypesForFeed = (feed: Feed): readonly string[] =>
   feed === "mark_index" ? ["bingx_mark_price", "bingx_index_price"] : [`bingx_${feed}`];
 
 /** Age in seconds at which data is stale, by source type, as in the app. */
-export const FRESHNESS_THRESHOLD_SECONDS: Readonly<Record<string, number>> = {
+const FRESHNESS_THRESHOLD_SECONDS: Readonly<Record<string, number>> = {
   ...Object.fromEntries(FEED_NAMES.flatMap((feed) => sourceTypesForFeed(feed).map((source) => [source, 120]))),
   bingx_orderbook: 60,
   bingx_funding: 8 * 3600,
@@ -53,11 +53,7 @@ export async function runDataSourceMonitor(
   await upsertRows(store, "data_source_status", touched, ["pair", "source_type"]);
 }
 
-export function freshnessStatus(
-  lastSeenAt: string | null,
-  seconds: number,
-  nowMs: number,
-): "ok" | "stale" | "unavailable" {
+function freshnessStatus(lastSeenAt: string | null, seconds: number, nowMs: number): "ok" | "stale" | "unavailable" {
   const last = lastSeenAt ? Date.parse(lastSeenAt) : Number.NaN;
   if (Number.isNaN(last)) return "unavailable";
   return nowMs - last > seconds * 1000 ? "stale" : "ok";

@@ -61,7 +61,7 @@ export async function updateAgentConfig(
   return changed as TradingAgentConfigRow;
 }
 
-export interface TradeRequest {
+interface TradeRequest {
   readonly pair: string;
   readonly side: "long" | "short";
   readonly quantity: number;
@@ -71,13 +71,13 @@ export interface TradeRequest {
   readonly agentRunId: string | null;
 }
 
-export interface ExecutedTrade {
+interface ExecutedTrade {
   readonly trade: StoredRow;
   readonly execution: StoredRow;
 }
 
 /** Returns a random client order id, as the app does. A request that is sent twice therefore creates two orders. */
-export const newClientOrderId = (prefix: string): string => `${prefix}-${Date.now()}-${randomUUID().slice(0, 8)}`;
+const newClientOrderId = (prefix: string): string => `${prefix}-${Date.now()}-${randomUUID().slice(0, 8)}`;
 
 /**
  * Records a trade and, in live mode, places its order.

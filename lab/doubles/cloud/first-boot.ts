@@ -8,7 +8,7 @@ const AUTH_KEY_FILE = "/run/gvfx-tailscale.key";
 /** File to which cloud-init writes the machine's tailnet host name. */
 const HOSTNAME_FILE = "/run/gvfx-tailscale.name";
 
-export interface TailnetJoinSettings {
+interface TailnetJoinSettings {
   readonly hostname: string;
   readonly authKey: string;
 }

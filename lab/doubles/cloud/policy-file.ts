@@ -14,7 +14,7 @@ interface PolicyTest {
   readonly accept?: readonly string[];
   readonly deny?: readonly string[];
 }
-export interface TailnetPolicyFile {
+interface TailnetPolicyFile {
   readonly grants?: readonly Grant[];
   readonly tests?: readonly PolicyTest[];
   readonly tagOwners?: Readonly<Record<string, unknown>>;
@@ -44,7 +44,7 @@ const normalizeKeyCase = (key: string): string =>
   POLICY_KEYS.find((known) => known.toLowerCase() === key.toLowerCase()) ?? key;
 
 /** A failed ACL test of a Tailscale policy file, in the format of Tailscale's API response. */
-export interface FailedAclTest {
+interface FailedAclTest {
   readonly user: string;
   readonly errors: readonly string[];
 }

@@ -6,7 +6,7 @@
 import { randomUUID } from "node:crypto";
 import { extractApiKey, type CloudApiDouble, type ApiReply, type ApiRequest } from "./api";
 
-export interface FirewallRuleDouble {
+interface FirewallRuleDouble {
   readonly id: number;
   ip_type: string;
   protocol: string;
@@ -17,7 +17,7 @@ export interface FirewallRuleDouble {
   notes: string;
 }
 
-export interface FirewallGroupDouble {
+interface FirewallGroupDouble {
   readonly id: string;
   description: string;
   readonly rules: FirewallRuleDouble[];
@@ -37,7 +37,7 @@ interface InstanceRequest {
   readonly backups?: string;
 }
 
-export interface SimulatedVultrInstance {
+interface SimulatedVultrInstance {
   readonly id: string;
   label: string;
   readonly hostname: string;

@@ -12,7 +12,7 @@ import type { ConvexObject } from "./values/value";
 const UPLOAD_URL_TTL_SECONDS = 3600;
 
 /** A stored file's metadata, from the table _storage. */
-export interface StoredFileMetadata {
+interface StoredFileMetadata {
   /** Last segment of the file's URL. Export and import preserve it. */
   readonly internalId: string;
   /** Key of the object that holds the content. An import assigns a new key. */

@@ -1,7 +1,7 @@
 /** Logs WebSocket connections with monotonic timestamps, to detect workers that ran concurrently. */
 import type { WorkerHeartbeat } from "./stream";
 
-export interface RecordedConnection {
+interface RecordedConnection {
   /** The worker's instance name, or undefined if the client has not identified itself. */
   readonly instance: string | undefined;
   readonly job: string | undefined;

@@ -26,7 +26,7 @@ export interface Order {
   readonly agent: string | null;
 }
 
-export interface SignedRequest {
+interface SignedRequest {
   readonly method: string;
   readonly params: URLSearchParams;
   readonly apiKey: string | null;

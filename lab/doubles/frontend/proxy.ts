@@ -36,7 +36,7 @@ export function upstreamUrls(request: Request, apiBaseUrl: string | undefined): 
 }
 
 /** Returns the headers to send to the API. Adds the API token unless the browser sent an Authorization header. */
-export function forwardedHeaders(from: Headers, apiToken: string | undefined): Headers {
+function forwardedHeaders(from: Headers, apiToken: string | undefined): Headers {
   const headers = new Headers(from);
   for (const name of HOP_BY_HOP_HEADERS) headers.delete(name);
   // Request an uncompressed response: fetch would decompress the body, which would then not match its Content-Encoding.

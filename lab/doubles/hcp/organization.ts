@@ -15,7 +15,7 @@ import {
   type HcpApiRoute,
 } from "./protocol";
 
-export interface HcpVariable {
+interface HcpVariable {
   readonly key: string;
   readonly value: string;
   readonly sensitive: boolean;
@@ -23,7 +23,7 @@ export interface HcpVariable {
   readonly category?: "env" | "terraform";
 }
 
-export interface VariableSet {
+interface VariableSet {
   readonly id: string;
   readonly name: string;
   /** Whether the variable set applies to every workspace of the organization. */

@@ -12,7 +12,7 @@ import { NOT_FOUND, errorReply, type HcpApiReply, type HcpApiRoute } from "./pro
 import { WorkspaceRuns } from "./runs";
 import { StateVersions } from "./states";
 
-export interface HcpDoubleOptions {
+interface HcpDoubleOptions {
   /** Port to listen on. @default any free port */
   readonly port?: number;
   readonly organization?: string;

@@ -14,7 +14,7 @@ const APP_PREFIX = "LEGACY_ENV_";
 const CONVEX_PREFIX = "LEGACY_CONVEX_ENV_";
 
 /** Contents of the env files of the legacy host's processes. */
-export interface LegacyEnvFileContents {
+interface LegacyEnvFileContents {
   /** Variables of backend/.env, shared by the API, the worker and the RL service. */
   readonly backend: EnvValues;
   /** Variables of frontend/.env.local. */

@@ -11,7 +11,7 @@ export class HttpError extends Error {
   }
 }
 
-export interface TrainedArtifact {
+interface TrainedArtifact {
   readonly artifact_base64: string;
   /** sha256 of the artifact, hex. */
   readonly artifact_checksum: string;

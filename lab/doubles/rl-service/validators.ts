@@ -1,6 +1,6 @@
 /** Validators for JSON request bodies. They produce FastAPI's 422 errors, with one entry per invalid field. */
 
-export interface FieldError {
+interface FieldError {
   readonly type: string;
   readonly loc: readonly (string | number)[];
   readonly msg: string;

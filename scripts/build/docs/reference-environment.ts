@@ -7,7 +7,7 @@ import { valueAtFieldPath } from "../../../environments/schema/paths";
 import { groupBy } from "../../command/collections";
 import { findFieldComments, buildFieldNamesKey, readSchemaComments, type SchemaComments } from "./schema-comments";
 
-export interface EnvironmentFieldRow {
+interface EnvironmentFieldRow {
   /** Dotted path of the field, such as "nomad.certificateRenewal" or "nodes[].ssh.port". */
   readonly path: string;
   /** The union variant that the field belongs to, such as "kind: hcp". Empty for the default variant. */

@@ -10,7 +10,7 @@ import type { ApiGroup } from "../../../constructs/nomad/api";
 import { UNPINNED_IMAGES } from "../../../contracts/images";
 import type { Environment } from "../../../environments/schema";
 
-export interface SettingRow {
+interface SettingRow {
   readonly name: string;
   /** The file that defines the setting. */
   readonly where: string;

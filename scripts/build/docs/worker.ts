@@ -14,7 +14,7 @@ import { WORKER_SETTING_ROWS } from "./worker-settings";
 
 export const WORKER_PAGE_PATH = "docs/design/worker.md";
 /** The report that `gvfx drill singleton` writes. */
-export const DRILL_REPORT_PATH = "docs/drill.json";
+const DRILL_REPORT_PATH = "docs/drill.json";
 
 const marginSchema = z.object({
   /** The longest duration that the drill measured for this interval, in milliseconds. */

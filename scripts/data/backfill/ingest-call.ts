@@ -49,7 +49,7 @@ interface CallFailure {
   readonly note: string;
 }
 
-export type IngestCallResult = { readonly rows: number; readonly writtenAs?: string } | CallFailure;
+type IngestCallResult = { readonly rows: number; readonly writtenAs?: string } | CallFailure;
 
 /**
  * Makes one ingest call as soon as the app's ingest lock is free, and waits for its outcome.

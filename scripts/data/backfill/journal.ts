@@ -10,7 +10,7 @@ import { JsonLinesFile } from "../../procedure/json-lines";
 import { acquireLockFile } from "../../procedure/lock";
 import type { StateBeforeIngestCall } from "./run-polling";
 
-export const PAIR_BACKFILL_OUTCOMES = ["covered", "exhausted", "calls-used-up", "failed", "refused"] as const;
+const PAIR_BACKFILL_OUTCOMES = ["covered", "exhausted", "calls-used-up", "failed", "refused"] as const;
 /**
  * Result of backfilling one pair. `covered`: the data reaches both ends of the window. `exhausted`: the exchange has no
  * more data. Any other outcome leaves the pair incomplete.
@@ -34,7 +34,7 @@ const scopeSchema = z.object({
   intervals: z.array(z.string()).readonly(),
   maxBatches: z.number(),
 });
-export type BackfillResumeParameters = Readonly<z.output<typeof scopeSchema>>;
+type BackfillResumeParameters = Readonly<z.output<typeof scopeSchema>>;
 
 const eventSchema = z.discriminatedUnion("event", [
   z.object({ event: z.literal("begun"), at: z.string(), scope: scopeSchema }),
@@ -49,7 +49,7 @@ const eventSchema = z.discriminatedUnion("event", [
   z.object({ event: z.literal("pair"), result: pairResultSchema }),
   z.object({ event: z.literal("ended"), at: z.string() }),
 ]);
-export type JournalEvent = z.output<typeof eventSchema>;
+type JournalEvent = z.output<typeof eventSchema>;
 
 export interface JournalState {
   /** Results of the completed pairs. */

@@ -26,7 +26,7 @@ export interface CandleTimeRange {
 }
 
 /** The rows of a feed that are at most `maxAgeMs` old, by the database's clock. */
-export interface FeedWindow {
+interface FeedWindow {
   readonly feed: Feed;
   readonly maxAgeMs: number;
 }

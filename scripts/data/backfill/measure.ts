@@ -23,7 +23,7 @@ import { type PairFeedCoverage, type CoverageReport } from "./report";
  */
 const MAX_CONSECUTIVE_FAILURES = 3;
 
-export interface MeasureCoverageOptions {
+interface MeasureCoverageOptions {
   /** Name of the environment, for the report. */
   readonly environment: string;
   readonly side: CutoverSide;

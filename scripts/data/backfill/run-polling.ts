@@ -28,7 +28,7 @@ export interface PollingOptions {
   readonly say: (line: string) => void;
 }
 
-export type IngestOutcome =
+type IngestOutcome =
   | { readonly outcome: "succeeded"; readonly run: IngestionRun }
   | { readonly outcome: "failed"; readonly run: IngestionRun }
   /** The run exceeded the app's run timeout, so its process is presumed dead. */

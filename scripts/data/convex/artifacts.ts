@@ -24,7 +24,7 @@ export interface StoredFileLookup {
  * Result of checking a row's artefact. "whole": the bytes match the row's checksum. "none": the row references no
  * artefact.
  */
-export type ArtifactVerdict =
+type ArtifactVerdict =
   { readonly verdict: "whole" | "none" } | { readonly verdict: "damaged" | "uncheckable"; readonly why: string };
 
 /**

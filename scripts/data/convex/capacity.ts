@@ -9,12 +9,12 @@ const CHECKPOINT_WAL_BYTES = 2 ** 30;
 /** Snapshots in MinIO: the upload, the verifying export, and the export of the previous data or of an undo. None is backed up. */
 const STORED_SNAPSHOTS = 3;
 
-export interface ImportSize extends ConvexDataSize {
+interface ImportSize extends ConvexDataSize {
   /** Size of the app's Postgres tables that are copied too. @default 0 */
   readonly postgresBytes?: number;
 }
 
-export interface FileSystemDemand {
+interface FileSystemDemand {
   readonly node: string;
   readonly paths: readonly string[];
   readonly freeBytes: number;

@@ -26,7 +26,7 @@ import { localDataPath, createConvexClients, type ConvexDependencies } from "./s
 import { acceptLowMemoryOption, requireSafeToRead } from "./sqlite-export";
 import { formatComparison, formatImportTargetContents, formatSnapshotProblems, formatSnapshotSummary } from "./text";
 
-export interface ConvexCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {
+interface ConvexCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {
   /** Opens the store of Convex's admin key. @default the environment's secret store */
   readonly keys?: (connection: Connection) => AdminKeyStore;
   /** Opens the storage behind the platform's Convex. @default the app nodes, over SSH */

@@ -20,7 +20,7 @@ const DEFAULT_SAMPLE_SIZE = 100;
 /** Differing documents that are listed per table; the rest are counted. */
 const MAX_LISTED_PROBLEMS = 5;
 
-export interface ComparisonOptions {
+interface ComparisonOptions {
   /**
    * Tables from `dataMove.criticalTables`. The report labels them "critical", and flags those that are empty in the
    * snapshot.
@@ -32,7 +32,7 @@ export interface ComparisonOptions {
   readonly signal?: AbortSignal;
 }
 
-export interface TableComparison {
+interface TableComparison {
   readonly name: string;
   readonly inSnapshot: number;
   /** Document count in the running Convex, or undefined if it has no such table. */
@@ -207,7 +207,7 @@ async function compareSample(
   return { problems, closedRuns };
 }
 
-export interface InstanceDiffOptions {
+interface InstanceDiffOptions {
   /** Folder for the temporary export, which is deleted after the comparison. */
   readonly folder: string;
   readonly progress?: ProgressReporter;

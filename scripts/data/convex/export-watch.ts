@@ -62,7 +62,7 @@ export class ExportFailureDetector {
   }
 }
 
-export interface WatchedExportOptions {
+interface WatchedExportOptions {
   readonly includeFiles: boolean;
   readonly progress: ProgressReporter;
   /** @default 1 s */

@@ -13,7 +13,7 @@ import { runWatchedExport } from "./export-watch";
 const OTHER_EXPORT_TIMEOUT = Duration.minutes(30);
 const POLL_INTERVAL = Duration.seconds(1);
 
-export interface ExportOptions {
+interface ExportOptions {
   /** Whether to export stored files too. @default true */
   readonly includeFiles?: boolean;
   readonly progress?: ProgressReporter;

@@ -6,7 +6,7 @@ import { describeUnreadableCapacity, findCapacityProblems, formatCapacity, planI
 import type { PlatformStorage } from "./platform-storage";
 import { computeDataSize, readIndexCounts } from "./size";
 
-export interface ImportGuardOptions {
+interface ImportGuardOptions {
   /** Continue if the nodes cannot be inspected, so that an import is possible while the backup node is down. */
   readonly yes: boolean;
   readonly say: (line: string) => void;

@@ -6,7 +6,7 @@ import { MIN_CONVEX_MEMORY, convexSettings } from "../../../contracts/convex-set
 import type { ConvexDataSize } from "./size";
 
 /** A cost that is linear in each dimension of the data. An omitted dimension costs nothing. */
-export type LinearCost = Readonly<
+type LinearCost = Readonly<
   Partial<Record<"perDocumentByte" | "perDocument" | "perIndexEntry" | "perFileByte", number>>
 >;
 

@@ -24,7 +24,7 @@ export interface ConvexDataSize {
 }
 
 /** Returns the number of indexes of a table, including the built-in ones. */
-export type IndexCounter = (table: string) => number;
+type IndexCounter = (table: string) => number;
 
 const deployedSchema = z.object({
   tables: z.array(z.object({ tableName: z.string(), indexes: z.array(z.unknown()) })),

@@ -25,7 +25,7 @@ interface SnapshotRow {
   readonly internalId: string | undefined;
 }
 
-export interface StoredFilesCheckResult extends StoredFileLookup {
+interface StoredFilesCheckResult extends StoredFileLookup {
   readonly inSnapshot: number;
   readonly inInstance: number;
   /** Number of files that were downloaded with the expected hash and size. */

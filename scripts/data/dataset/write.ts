@@ -10,7 +10,7 @@ import { serializeFields } from "./notation";
 import { SeededRandom, randomId } from "./random";
 import { DATASET_TABLES, generateDocuments, type DatasetTable } from "./tables";
 
-export interface DatasetOptions {
+interface DatasetOptions {
   readonly seed: number;
   /**
    * Target uncompressed size of documents and files together. Every table gets its minimum number of documents
@@ -27,7 +27,7 @@ export interface DatasetOptions {
   readonly progress?: ProgressReporter;
 }
 
-export interface WrittenDatasetSummary {
+interface WrittenDatasetSummary {
   readonly path: string;
   /** Document count by table name. */
   readonly documents: Readonly<Record<string, number>>;

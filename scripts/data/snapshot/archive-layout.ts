@@ -15,7 +15,7 @@ const ZIP64_PLACEHOLDER_16 = 0xffff;
 
 const DAMAGED_ARCHIVE_FIX = "The file was changed or damaged after the export. Export again, or copy the file again";
 
-export interface ZipMemberHeaders {
+interface ZipMemberHeaders {
   readonly entry: Entry;
   readonly local: LocalFileHeader;
 }

@@ -17,7 +17,7 @@ import { formatSnapshotDiff } from "./text-diff";
 import { SnapshotError, type TableDiff } from "./types";
 import { validateSnapshot } from "./validate";
 
-export interface SnapshotCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {}
+interface SnapshotCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {}
 
 interface ValidateFlags {
   readonly against?: CutoverSide;

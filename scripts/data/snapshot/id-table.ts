@@ -17,7 +17,7 @@ const MAX_LOAD_FACTOR = 0.7;
  */
 const MAX_SLOTS = 2 ** 23;
 
-export interface DocumentIdHashTableOptions {
+interface DocumentIdHashTableOptions {
   /** Whether each id carries a 64-bit value. This doubles the memory per id, and halves the ids per pass. */
   readonly values?: boolean;
   /** Maximum number of slots. @default as many as fit in 64 MiB */
@@ -52,7 +52,7 @@ export class IdFingerprint {
   }
 }
 
-export type IdLookupResult = "new" | "again" | "elsewhere";
+type IdLookupResult = "new" | "again" | "elsewhere";
 
 export class DocumentIdHashTable {
   private ids!: Uint32Array;

@@ -9,7 +9,7 @@ import type { FieldNumberCounts } from "./number-kinds";
 import { MAX_LISTED_PROBLEMS_PER_KIND } from "./problems";
 import { DocumentScanner } from "./scanner";
 
-export interface LineProblem {
+interface LineProblem {
   /** Line number within the block, starting at 1. */
   readonly line: number;
   readonly what: string;

@@ -6,7 +6,7 @@ export const MAX_LINE_BYTES = 16 * 1024 * 1024;
  * Size of a block of lines: large enough to amortize the transfer to a worker thread, and small enough that a few
  * blocks use little memory.
  */
-export const LINE_BLOCK_BYTES = 768 * 1024;
+const LINE_BLOCK_BYTES = 768 * 1024;
 const NEWLINE = 10;
 
 /** Thrown when a line is too long to be a Convex document. */

@@ -42,7 +42,7 @@ const [FNV_BASE, FNV_PRIME, ARRAY_PATH_SALT] = [0x811c9dc5 | 0, 0x01000193, 0x5b
  * The type of a numeric field. In `convex export`, a float always has a decimal point or an exponent, and an int64 has
  * neither.
  */
-export type NumberKind = "missing" | "int64" | "float" | "other";
+type NumberKind = "missing" | "int64" | "float" | "other";
 
 export class DocumentScanner {
   /** Buffer offset of the `_id` value's first character, or -1 if the line has no string `_id`. */

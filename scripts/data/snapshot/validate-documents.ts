@@ -20,7 +20,7 @@ export interface ValidationContext {
   readonly advance: (bytes: number) => void;
 }
 
-export const MODIFIED_SNAPSHOT_ADVICE =
+const MODIFIED_SNAPSHOT_ADVICE =
   "Export again; a snapshot that was changed by hand or by a JSON tool must not be imported";
 
 /**

@@ -6,7 +6,7 @@ import type { Environment } from "../../../environments/schema";
 import { runScript, type RunScriptOptions, type SshTarget } from "../../systems/ssh";
 import { findReplacedSettings, formatReplacedSetting, type ReplacedSetting } from "./replaced-settings";
 
-export interface AdoptionProblem {
+interface AdoptionProblem {
   /** Comma-separated names of the nodes that report the problem. */
   readonly node: string;
   readonly detail: string;
@@ -14,7 +14,7 @@ export interface AdoptionProblem {
 }
 
 /** The pre-adoption Nomad agent that still runs on a server. */
-export interface PreAdoptionNomadAgent {
+interface PreAdoptionNomadAgent {
   readonly node: string;
   /** The agent's current node name in Nomad. */
   readonly name: string;

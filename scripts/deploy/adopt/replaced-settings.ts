@@ -5,7 +5,7 @@ import { nomadAgentConfig, nomadAgentSecrets } from "../../../constructs/cluster
 import type { Environment } from "../../../environments/schema";
 
 /** A Nomad setting's dotted path and value, as the shell function `list_config` prints them. */
-export type NomadAgentSetting = readonly [path: string, value: string];
+type NomadAgentSetting = readonly [path: string, value: string];
 
 export interface ReplacedSetting {
   readonly path: string;

@@ -12,7 +12,7 @@ import { isSecretName, redactRecognizedSecrets } from "./secrets";
 import { describeTemplateChange } from "./template-changes";
 import { formatValueChange, describeChangeWithoutValues, formatBeforeAndAfter, formatValue } from "./value-changes";
 
-export interface JobChangeDescription {
+interface JobChangeDescription {
   readonly text: string;
   /** Set if the change would separate a stateful job from its data. */
   readonly movesData?: true;

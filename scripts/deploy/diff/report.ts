@@ -147,7 +147,7 @@ function indentText(text: string, by: string): string {
     .join("\n");
 }
 
-export interface DiffCommentOptions {
+interface DiffCommentOptions {
   /** The commit that was planned. */
   readonly revision?: string;
 }
@@ -165,7 +165,7 @@ export function formatDiffComment(diff: EnvironmentDiff, { revision }: DiffComme
 }
 
 /** The Markdown around a comment's changes. It is never truncated. */
-export interface CommentFrame {
+interface CommentFrame {
   /** The first lines, starting with the comment's marker. */
   readonly title: readonly string[];
   /** Heading of the table column that counts each stack's changes. */

@@ -17,7 +17,7 @@ import { formatRemainingSteps } from "./remaining-steps";
 import { hcpTokenVariableName } from "../../systems/terraform/token";
 import { desiredWorkspaces, type HcpBackend } from "./desired-workspaces";
 
-export interface HcpCommandDependencies extends CommandIo {
+interface HcpCommandDependencies extends CommandIo {
   /** Creates the API client. @default an HTTPS client for the backend's hostname */
   readonly client?: (backend: HcpBackend, token: string) => HcpClient;
 }

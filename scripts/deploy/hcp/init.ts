@@ -5,7 +5,7 @@
 import type { HcpClient, HcpWorkspace } from "../../systems/hcp";
 import { WORKSPACE_SETTINGS, type DesiredWorkspaceVariable, type DesiredWorkspace } from "./desired-workspaces";
 
-export interface HcpInitOptions {
+interface HcpInitOptions {
   readonly client: Pick<HcpClient, keyof HcpClient>;
   readonly project: string;
   readonly agentPool: string;
@@ -18,7 +18,7 @@ export interface HcpInitOptions {
   readonly say: (line: string) => void;
 }
 
-export interface HcpInitResult {
+interface HcpInitResult {
   /** Number of changes made, or planned in a dry run. */
   readonly changes: number;
   /** Required workspace variables for which no value was provided. */

@@ -21,7 +21,7 @@ const stateSchema = z.object({
 });
 type State = z.output<typeof stateSchema>;
 
-export interface StateMigrationOptions {
+interface StateMigrationOptions {
   readonly client: Pick<HcpClient, "workspace" | "state" | "writeState">;
   readonly workspacePrefix: string;
   readonly states: readonly UnmigratedLocalState[];

@@ -1,7 +1,7 @@
 /** Splits an image name into its registry host and repository. */
 import { DOCKER_HUB, canonicalRegistryName } from "../../systems/registry";
 
-export interface ImageLocation {
+interface ImageLocation {
   /** The registry's host, including any port, as RegistryClient expects it. */
   readonly host: string;
   /** The repository path, without the host. */

@@ -10,9 +10,9 @@ import type { DockerClient } from "../../systems/docker";
  * @returns its output, or undefined if it exits with an error
  * @throws Error if git cannot be started
  */
-export type RunGit = (folder: string, args: readonly string[]) => string | undefined;
+type RunGit = (folder: string, args: readonly string[]) => string | undefined;
 
-export const runGit: RunGit = (folder, args) => {
+const runGit: RunGit = (folder, args) => {
   const { error, status, stdout } = spawnSync("git", ["-C", folder, ...args], {
     env: isolateGit(process.env),
     encoding: "utf8",

@@ -123,7 +123,7 @@ export function findReservationsAboveDefaults({
   return Object.values(reserved).some(Boolean) ? reserved : undefined;
 }
 
-export interface DiscoveredNomadCluster {
+interface DiscoveredNomadCluster {
   readonly region: string;
   readonly datacenter: string;
   readonly dataDir: string;

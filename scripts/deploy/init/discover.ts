@@ -52,7 +52,7 @@ export interface DiscoverySources {
   readonly download: TextDownloader;
 }
 
-export interface DiscoveryContext extends DiscoverySources {
+interface DiscoveryContext extends DiscoverySources {
   readonly name: string;
   readonly interview: InitQuestionnaire;
   readonly overrides: readonly EnvironmentFieldOverride[];
@@ -76,7 +76,7 @@ const DEFAULT_ENVIRONMENT_TAILNET_TAGS = {
   db: "tag:gvfx-db",
 };
 
-export interface DiscoveryResult {
+interface DiscoveryResult {
   readonly file: EnvironmentFile;
   /** Memory of each app node; undefined where it could not be read. */
   readonly memoryMib: readonly (number | undefined)[];

@@ -9,7 +9,7 @@ import { findOverride, type EnvironmentFieldOverride } from "./overrides";
 import type { InitQuestionnaire } from "./questions";
 import type { TailscaleStatusDevice, DiscoveredTailnet } from "./tailnet";
 
-export interface SelectedMachine {
+interface SelectedMachine {
   readonly device: TailscaleStatusDevice;
   readonly ssh: SshAddress;
 }

@@ -16,7 +16,7 @@ export const INIT_QUESTIONS = {
   legacyCheckout: ["--legacy-checkout <folder>", "the app's checkout on the legacy host"],
 } as const;
 
-export type InitQuestionName = keyof typeof INIT_QUESTIONS;
+type InitQuestionName = keyof typeof INIT_QUESTIONS;
 export type InitAnswers = { [K in InitQuestionName]?: K extends "adoptNomad" ? boolean : string };
 type TextQuestion = Exclude<InitQuestionName, "adoptNomad">;
 

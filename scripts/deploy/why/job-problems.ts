@@ -8,7 +8,7 @@ import { findPlacementFailures } from "../../systems/nomad/placement-failures";
 import { redactRecognizedSecrets } from "../diff/secrets";
 import { readCrashOutput } from "./crash-output";
 
-export interface JobProblem {
+interface JobProblem {
   /** Stays the same while the problem repeats. */
   readonly id: string;
   /** Returns the text for the operator. For a crash, it reads the task's output. */

@@ -9,7 +9,7 @@ export interface ProbeTarget {
   ask(signal: AbortSignal): Promise<void>;
 }
 
-export interface ProbeSample {
+interface ProbeSample {
   /** When the probe was sent, in milliseconds since probing began. */
   readonly at: number;
   readonly tookMs: number;

@@ -16,7 +16,7 @@ import { runInferenceDrill, type InferenceDrillCluster } from "./inference";
 /** Size of the test artifact: that of a small model, and still quick to read back. */
 const ARTEFACT_BYTES = 256 * 1_024;
 
-export interface AcceptanceDrillDependencies extends AcceptanceDependencies {
+interface AcceptanceDrillDependencies extends AcceptanceDependencies {
   /** Creates the interface through which a drill acts on the cluster. @default connectDrillCluster */
   readonly world?: (
     connection: Connection,

@@ -176,7 +176,7 @@ function formatPage(result: RecoveryResult): string {
 }
 
 /** Formats the results as a Markdown table, for the terminal and the docs. */
-export function formatRecoveryResultsTable(results: readonly RecoveryResult[]): string {
+function formatRecoveryResultsTable(results: readonly RecoveryResult[]): string {
   return [
     "| fault | for | during | healthy after | last to recover | two workers | no worker | failed requests | " +
       "not serving | time to page | causes | resolutions | longest heartbeat gap |",

@@ -122,7 +122,7 @@ export const INTERRUPTED_OPERATIONS = [
   { id: "restart", title: "a restart of the API's processes", restarts: JOBS.api },
   { id: "drain", title: "a drain of the other app node", drains: true },
 ] as const;
-export type InterruptedOperation = (typeof INTERRUPTED_OPERATIONS)[number];
+type InterruptedOperation = (typeof INTERRUPTED_OPERATIONS)[number];
 
 export interface RecoveryMatrixCell {
   readonly fault: RecoveryFault;

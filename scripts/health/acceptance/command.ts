@@ -25,7 +25,7 @@ import { marketSectionChecks, type ExpectedMarketSectionState } from "./sections
 import { smokeChecks } from "./smoke";
 import { perfWorkloads } from "./workloads";
 
-export interface AcceptanceCommandDependencies extends AcceptanceDependencies {
+interface AcceptanceCommandDependencies extends AcceptanceDependencies {
   /** Builds the checks of `gvfx smoke`. @default checks against the real environment */
   readonly smoke?: (connection: Connection, side: CutoverSide, signal: AbortSignal) => Promise<AcceptanceCheck[]>;
   /** Builds the checks of `gvfx sections`. @default checks against the real environment */

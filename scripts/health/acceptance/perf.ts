@@ -17,7 +17,7 @@ export interface LatencyTestWorkload {
   sendRequest(signal: AbortSignal): Promise<void>;
 }
 
-export interface LoadTestSettings {
+interface LoadTestSettings {
   /** Number of concurrent requests. */
   readonly concurrency: number;
   /** Number of measured requests per workload, after `concurrency` warm-up requests. */
@@ -38,7 +38,7 @@ const workloadResultSchema = z.object({
   failed: z.number().int(),
 });
 /** One workload's results. `p50` and `p95` are in milliseconds. */
-export type WorkloadResult = z.output<typeof workloadResultSchema>;
+type WorkloadResult = z.output<typeof workloadResultSchema>;
 
 export const baselineSchema = z.object({
   version: z.literal(1),

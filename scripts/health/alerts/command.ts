@@ -18,7 +18,7 @@ import { NomadClient } from "../../systems/nomad/client";
 import { runScript } from "../../systems/ssh";
 import { runningTasks } from "../inside/tasks";
 
-export interface AlertsDependencies extends CommandIo {
+interface AlertsDependencies extends CommandIo {
   /** Creates the Nomad client. @default a client with the environment's reader token */
   readonly nomad?: (connection: Connection) => Pick<NomadClient, "allocations">;
   /** Runs a shell script on a node. @default over SSH */

@@ -14,7 +14,7 @@ export interface DoctorCheck {
 }
 
 /** A passing check outcome with a warning. It changes neither the overall verdict nor the exit status. */
-export type WarningOutcome = Extract<CheckOutcome, { verdict: "pass" }> & {
+type WarningOutcome = Extract<CheckOutcome, { verdict: "pass" }> & {
   readonly warning: true;
   readonly mend: string;
 };

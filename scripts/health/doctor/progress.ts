@@ -3,7 +3,7 @@ import { listenForNotices } from "../../command/notices";
 import type { DoctorCheck } from "./check";
 import type { DoctorCheckResult } from "./runner";
 
-export interface DoctorProgressDisplay {
+interface DoctorProgressDisplay {
   /** Updates the display. Call it as each check finishes. */
   readonly onResult: (result: DoctorCheckResult) => void;
   /** Resolves once all checks have finished and the display is cleared. */

@@ -12,7 +12,7 @@ export interface DoctorCheckResult {
   readonly outcome: CheckOutcome;
 }
 
-export interface DoctorRunOptions {
+interface DoctorRunOptions {
   /** Ends the run; unfinished checks are inconclusive. */
   readonly signal: AbortSignal;
   /** Called as each check ends. */

@@ -5,7 +5,7 @@ import { NomadVariablesClient, type VariableItems } from "../../systems/nomad/va
 import type { HistoryEvent } from "./events";
 import { queryRange } from "../../systems/prometheus";
 
-export interface AlertHistory {
+interface AlertHistory {
   readonly events: readonly HistoryEvent[];
   /** The sources that could not be queried, each with its error. */
   readonly missing: readonly string[];

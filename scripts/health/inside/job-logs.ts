@@ -2,13 +2,13 @@
 import type { NomadClient } from "../../systems/nomad/client";
 import { belongsToJob, runningTasks } from "./tasks";
 
-export interface JobLogOptions {
+interface JobLogOptions {
   readonly follow: boolean;
   /** Number of most recent lines to print. */
   readonly tail: number;
 }
 
-export interface JobLogSources<Node extends { readonly name: string }> {
+interface JobLogSources<Node extends { readonly name: string }> {
   readonly client: Pick<NomadClient, "allocations" | "taskLog">;
   readonly nodes: readonly Node[];
   readonly write: (line: string) => void;

@@ -16,7 +16,7 @@ import { formatTimeSpan, type ObservedPlatform, type StatusProblem } from "./rep
  */
 const STALE_AFTER = Duration.seconds(6 * STREAM_REPORT_SECONDS);
 
-export interface BackupReports {
+interface BackupReports {
   readonly runs: BackupStatus;
   readonly stream: StreamStatus;
   /**

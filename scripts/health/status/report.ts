@@ -63,7 +63,7 @@ export interface StatusProblem {
   readonly help: string;
 }
 
-export interface AllocationStatus {
+interface AllocationStatus {
   readonly id: string;
   readonly node: string;
   readonly running: boolean;

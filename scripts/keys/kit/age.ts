@@ -6,7 +6,7 @@ import { ProblemError } from "../../../contracts/problem";
 import { decoded } from "../../../contracts/text-file";
 
 export type EncryptionKey = { readonly passphrase: string } | { readonly recipients: readonly string[] };
-export type DecryptionKey = { readonly passphrase: string } | { readonly identities: readonly string[] };
+type DecryptionKey = { readonly passphrase: string } | { readonly identities: readonly string[] };
 
 const AGE_HEADER = "age-encryption.org/v1\n";
 const ARMOR_HEADER = "-----BEGIN AGE ENCRYPTED FILE-----";

@@ -9,7 +9,7 @@ import { isOnlyCertificateRenewal } from "../../systems/terraform/certificate-re
 import type { TerraformDeployOperations } from "../../systems/terraform/terraform";
 import { requireNoUndeployedChanges } from "./shared-keys";
 
-export interface CertificateRotationOptions {
+interface CertificateRotationOptions {
   readonly deployer: TerraformDeployOperations;
   readonly say: (line: string) => void;
   /** When the first of the nodes' certificates expires, if that is known. */

@@ -34,7 +34,7 @@ const ROTATION_TARGETS = [
   ...TOKEN_HOLDER_NAMES,
 ] as const;
 
-export interface RotationDependencies extends CommandIo {
+interface RotationDependencies extends CommandIo {
   readonly deployer?: (env: Environment) => TerraformDeployOperations;
   readonly file?: (env: Environment) => KeyGenerationsFile;
   readonly management?: (connection: Connection, deployer: TerraformDeployOperations) => AclBootstrapClient;

@@ -24,7 +24,7 @@ export interface AclBootstrapClient {
   deleteOtherTokens(token: string): Promise<number>;
 }
 
-export interface ManagementTokenOptions {
+interface ManagementTokenOptions {
   readonly deployer: TerraformDeployOperations;
   readonly file: KeyGenerationsFile;
   readonly world: AclBootstrapClient;

@@ -13,7 +13,7 @@ export interface KeyGenerationsFile {
   write(rotation: Rotation): void;
 }
 
-export interface SharedKeyRotationOptions {
+interface SharedKeyRotationOptions {
   readonly deployer: TerraformDeployOperations;
   readonly file: KeyGenerationsFile;
   readonly say: (line: string) => void;

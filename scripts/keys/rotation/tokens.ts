@@ -16,7 +16,7 @@ const distributionAdvice =
   (deployer: TerraformDeployOperations): string =>
     `Give it to ${who}: ${deployer.commandIn(stack)} output -raw ${output}`;
 
-export const TOKEN_HOLDERS = {
+const TOKEN_HOLDERS = {
   deployer: {
     stack: "foundation",
     paths: /\/access\/token-deployer$/,
@@ -76,7 +76,7 @@ export const TOKEN_HOLDERS = {
 export type TokenHolderName = keyof typeof TOKEN_HOLDERS;
 export const TOKEN_HOLDER_NAMES = Object.keys(TOKEN_HOLDERS) as readonly TokenHolderName[];
 
-export interface TokenRotationOptions {
+interface TokenRotationOptions {
   readonly deployer: TerraformDeployOperations;
   readonly say: (line: string) => void;
   /**

@@ -21,7 +21,7 @@ import { requireSecretDerivationRule, generateSecretValue } from "./values";
  */
 export type MissingSecretSupplier = (secret: Secret, required: boolean) => Promise<string | undefined>;
 
-export interface FillSecretsResult {
+interface FillSecretsResult {
   /** Fields that were written, in the order of the catalog. */
   readonly written: readonly string[];
   /** Paths that were created without fields, because job templates block until their path exists. */

@@ -13,7 +13,7 @@ import { isImportableFromDotenv, extractSecrets } from "./dotenv";
 import { inputDisplayName, type SecretValueSource } from "./value-source";
 import { restartJobs, requireRotatableSecrets, rotateSecrets, type JobRestarter } from "./rotate";
 
-export interface RotateDependencies {
+interface RotateDependencies {
   readonly given: SecretValueSource;
   readonly store: (connection: Connection) => SecretStore;
   readonly restarter: (connection: Connection) => JobRestarter;

@@ -83,19 +83,19 @@ export const ROTATABLE_SECRETS: readonly Secret[] = SECRETS.filter(
 const HEALTHY_WITHIN_MS = 180_000;
 const POLL_INTERVAL_MS = 1_000;
 
-export interface RestartOptions extends Pick<Procedure, "claim"> {
+interface RestartOptions extends Pick<Procedure, "claim"> {
   readonly restarter: JobRestarter;
   readonly say: (line: string) => void;
 }
 
-export interface RotateOptions extends RestartOptions {
+interface RotateOptions extends RestartOptions {
   readonly env: Environment;
   readonly store: SecretStore;
   /** Supplies a secret's new value, or undefined to have it generated. */
   readonly given: (secret: Secret) => Promise<string | undefined>;
 }
 
-export interface RotationResult {
+interface RotationResult {
   readonly written: readonly string[];
   readonly restarted: readonly JobName[];
   /** Periodic jobs, which pick up the new value at their next run. */

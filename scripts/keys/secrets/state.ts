@@ -13,7 +13,7 @@ import { requireSecretDerivationRule } from "./values";
  * Status of a secret in the store. "stale": it was derived from a secret that has since changed. "unreadable": the
  * token lacks read access.
  */
-export type SecretFieldStatus = "present" | "missing" | "stale" | "unreadable";
+type SecretFieldStatus = "present" | "missing" | "stale" | "unreadable";
 
 export interface SecretFieldState {
   readonly secret: Secret;
@@ -120,7 +120,7 @@ export function secretValuesByField(
   );
 }
 
-export interface JobMissingSecrets {
+interface JobMissingSecrets {
   readonly job: JobName | "operator";
   /** Unavailable secrets that the job needs in order to start or work. */
   readonly lacks: readonly SecretFieldState[];

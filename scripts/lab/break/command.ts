@@ -23,7 +23,7 @@ import { parseDuration } from "../../command/options";
 import { EXIT_CODE } from "../../command/exit-codes";
 import { requireLab } from "../../systems/connect";
 
-export interface BreakCommandDependencies extends CommandIo {
+interface BreakCommandDependencies extends CommandIo {
   /** Creates the fault injector. @default uses the local Docker daemon */
   readonly breaker?: (env: Environment, lab: Lab) => FaultInjector;
 }

@@ -53,7 +53,7 @@ export interface NomadJobOperations {
   readonly restartAllocation: (id: string) => Promise<void>;
 }
 
-export interface FaultInjectorProps extends NetworkNamespaceRunnerProps {
+interface FaultInjectorProps extends NetworkNamespaceRunnerProps {
   readonly machines: readonly LabMachineDefinition[];
   /** Access to Nomad jobs. Undefined until Nomad is deployed; faults can then target only machines. */
   readonly jobs: NomadJobOperations | undefined;
@@ -66,7 +66,7 @@ export interface FaultInjectorProps extends NetworkNamespaceRunnerProps {
   readonly ledger?: FaultLedger;
 }
 
-export interface FaultInjectionOptions {
+interface FaultInjectionOptions {
   /** Packet delay added by the `slow` action. @default 200 ms */
   readonly delay?: Duration;
   /** Time at which the fault is planned to end. It is only recorded and displayed. */

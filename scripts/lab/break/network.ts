@@ -13,7 +13,7 @@ export const QUORUM_LOSS_IPTABLES_CHAIN = "GVFX-QUORUM";
 
 /** iptables chains that block only a machine's Consul traffic, or only its Nomad traffic. */
 export const CLUSTER_BLOCK_IPTABLES_CHAINS = { consul: "GVFX-CUT-CONSUL", nomad: "GVFX-CUT-NOMAD" } as const;
-export type BlockableClusterService = keyof typeof CLUSTER_BLOCK_IPTABLES_CHAINS;
+type BlockableClusterService = keyof typeof CLUSTER_BLOCK_IPTABLES_CHAINS;
 /** Port ranges to block: Consul's RPC, gossip, HTTP and gRPC; Nomad's HTTP, RPC and gossip. */
 const BLOCKED_PORT_RANGES: Readonly<Record<BlockableClusterService, readonly string[]>> = {
   consul: ["8300:8302", "8500:8503"],

@@ -8,7 +8,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { Duration } from "../../../contracts/units";
 import { RequestTally, type RequestFailureKind, type LoadTestResult } from "./tally";
 
-export interface LoadTestOptions {
+interface LoadTestOptions {
   /** Base URL of the service, such as "http://127.0.0.1:18787". */
   readonly url: string;
   /** Requests per second. */
@@ -42,7 +42,7 @@ const MIN_SEND_INTERVAL_MS = 2;
 const MAX_DETAIL_LENGTH = 160;
 
 /** A running load test: its ID, its final result, and its result so far. */
-export interface RunningLoadTest {
+interface RunningLoadTest {
   readonly run: string;
   readonly done: Promise<LoadTestResult>;
   readonly currentResult: () => LoadTestResult;

@@ -18,7 +18,7 @@ import { parsePositiveNumber, createSubsetParser } from "../../command/options";
 import { EXIT_CODE } from "../../command/exit-codes";
 import { requireLab } from "../../systems/connect";
 
-export interface OutagesCommandDependencies extends CommandIo {
+interface OutagesCommandDependencies extends CommandIo {
   /** Creates the operations that an outage test runs against. @default the local lab */
   readonly sources?: (env: Environment, lab: Lab, write: (line: string) => void) => Promise<OutageTestOperations>;
 }

@@ -11,7 +11,7 @@ import { FaultLedger } from "../break/ledger";
 import { listLabMachines, type LabMachineDefinition } from "../../systems/lab/machines";
 import { deriveLabStatus, type LabStatus, type MachineStatus } from "./report";
 
-export interface LabStatusCollectorDependencies {
+interface LabStatusCollectorDependencies {
   /** Docker client. @default the local Docker daemon */
   readonly engine?: DockerClient;
   /** Record of the injected faults. @default .gvfx/lab/broken.json */

@@ -33,7 +33,7 @@ import { cutoverSteps } from "./steps/all";
 import { cutoverStatus, formatCutoverResult, formatPlan, formatStatus } from "./format";
 import type { CutoverClients } from "./world";
 
-export interface CutoverDependencies extends CommandIo {
+interface CutoverDependencies extends CommandIo {
   /**
    * Opens the session that a subcommand uses. Tests replace it.
    * @default connects to the selected environment
@@ -42,7 +42,7 @@ export interface CutoverDependencies extends CommandIo {
 }
 
 /** The ledger, settings and clients that a cutover subcommand uses. No request is sent until a method is called. */
-export interface CutoverSession {
+interface CutoverSession {
   readonly ledger: CutoverLedger;
   readonly settings: CutoverSettings;
   dataMoveVerdict(): Promise<string>;

@@ -80,7 +80,7 @@ export function formatCutoverResult(
  * A cutover's overall state: "none" (not started), "open" (in progress), "stopped" (by a gate or trigger), "done"
  * (completed) or "back" (rolled back).
  */
-export type CutoverState = "none" | "open" | "stopped" | "done" | "back";
+type CutoverState = "none" | "open" | "stopped" | "done" | "back";
 
 export interface CutoverStatus {
   readonly state: CutoverState;
@@ -180,7 +180,7 @@ export function formatStatus(
   ].join("\n");
 }
 
-export function formatLedgerEntry({ number, at, by, body }: LedgerEntry): string {
+function formatLedgerEntry({ number, at, by, body }: LedgerEntry): string {
   const describeBody = (): string => {
     switch (body.kind) {
       case "plan":

@@ -7,7 +7,7 @@ import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
 import { isRecord } from "../../command/json";
 
-export const CUTOVER_DIRECTIONS = ["forward", "roll-back"] as const;
+const CUTOVER_DIRECTIONS = ["forward", "roll-back"] as const;
 /** "forward" migrates from legacy to Nomad; "roll-back" returns to legacy. */
 export type CutoverDirection = (typeof CUTOVER_DIRECTIONS)[number];
 

@@ -6,7 +6,7 @@ import type { CutoverDirection } from "./ledger-entry";
 import type { CutoverSettings } from "./settings";
 import type { CutoverClients } from "./world";
 
-export interface WorkerAndTrafficState {
+interface WorkerAndTrafficState {
   /** One description per running worker: whether it is legacy's or Nomad's, and where it runs. */
   readonly workers: readonly string[];
   /** Machines that could not be inspected for workers. */

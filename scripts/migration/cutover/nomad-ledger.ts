@@ -35,7 +35,7 @@ const LOCK_TTL = Duration.seconds(30);
 const LOCK_DELAY = Duration.seconds(1);
 const LOCK_RENEW_INTERVAL = Duration.seconds(3);
 
-export interface NomadVariableLedgerOptions {
+interface NomadVariableLedgerOptions {
   readonly variables: NomadVariablesClient;
   /**
    * Local folder that stores the lock's id, so that the next run on this machine can immediately release the lock of a

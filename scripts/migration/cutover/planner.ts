@@ -6,7 +6,7 @@ import { ledgerHead, hashJson, type CutoverDirection, type LedgerEntry, type Cut
 import { replayLedger, type LedgerState } from "./state";
 import type { StepKind } from "./step";
 
-export interface PlannedStep {
+interface PlannedStep {
   readonly id: string;
   readonly kind: StepKind;
 }
@@ -14,7 +14,7 @@ export interface PlannedStep {
 /** All steps of each direction, in execution order. */
 export type StepOrder = Readonly<Record<CutoverDirection, readonly PlannedStep[]>>;
 
-export interface GateVerdicts {
+interface GateVerdicts {
   /** Verdict of the "data-move" gate, or "none" if no verdict is recorded. */
   readonly dataMove: string;
 }

@@ -20,7 +20,7 @@ import { isCutoverHalfDone } from "./half-done";
 import { replayLedger } from "./state";
 import type { CutoverStepDefinition, CutoverStepContext, StepOutcome } from "./step";
 
-export interface CutoverRunOptions<World> {
+interface CutoverRunOptions<World> {
   readonly plan: CutoverPlan;
   readonly ledger: CutoverLedger;
   /**

@@ -43,7 +43,7 @@ export interface CutoverSettings {
 }
 
 /** Command lines to suggest to the operator, written for the selected environment. */
-export interface CutoverCommandHints {
+interface CutoverCommandHints {
   readonly plan: string;
   readonly run: string;
   readonly rollBack: string;

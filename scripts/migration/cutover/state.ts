@@ -1,7 +1,7 @@
 /** Derives a cutover's state by replaying its ledger entries. Performs no I/O. */
 import type { LedgerEntry, RecordedStepValues, CutoverPlan } from "./ledger-entry";
 
-export interface StopReason {
+interface StopReason {
   readonly step: string;
   readonly why: "fail" | "inconclusive" | "triggered";
   readonly detail: string;

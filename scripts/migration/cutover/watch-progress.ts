@@ -11,7 +11,7 @@ export const WORKER_DOWNTIME_BUDGET = Duration.minutes(2);
  * Sliding window over which worker outages are summed and compared with `WORKER_DOWNTIME_BUDGET`, so that a crash loop of
  * short outages also exceeds it.
  */
-export const WORKER_DOWNTIME_BUDGET_WINDOW = Duration.hours(1);
+const WORKER_DOWNTIME_BUDGET_WINDOW = Duration.hours(1);
 export const WORKER_DOWNTIME_BUDGET_TEXT = `${WORKER_DOWNTIME_BUDGET} in any ${WORKER_DOWNTIME_BUDGET_WINDOW}`;
 
 const TRADING_CHECK = "trading";

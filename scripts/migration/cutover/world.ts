@@ -9,7 +9,7 @@ import type { PlannedDowntimeAnnouncer } from "../downtime";
 import type { GuardianEntry } from "./guardian";
 import type { StepOutcome } from "./step";
 
-export const LEGACY_PROCESSES = ["worker", "api", "frontend"] as const;
+const LEGACY_PROCESSES = ["worker", "api", "frontend"] as const;
 export type LegacyProcess = (typeof LEGACY_PROCESSES)[number];
 
 export interface LegacyWorkerStatus {

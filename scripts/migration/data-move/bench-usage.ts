@@ -7,7 +7,7 @@ import { IMPORT_BYTES, computeCost } from "../../data/convex/reference-figures";
 import { formatBytes, type ConvexDataSize } from "../../data/convex/size";
 import { run } from "../../systems/run";
 
-export interface DataNodeUsage {
+interface DataNodeUsage {
   readonly databaseBytes: number;
   /** Total WAL that Postgres has written. */
   readonly walBytes: number;

@@ -24,7 +24,7 @@ import {
   printLastMoveStatus,
 } from "./actions";
 
-export interface MoveDependencies extends CommandIo {
+interface MoveDependencies extends CommandIo {
   /**
    * Creates the clients that a move uses. Tests replace it.
    * @default connects to the environment's machines

@@ -27,7 +27,7 @@ export interface DataSize extends ConvexDataSize {
 
 /** The steps whose duration depends on the size of the data. */
 export const SIZE_DEPENDENT_STEPS = ["export", "import", "validate", "compare", "timescale", "evidence"] as const;
-export type SizeDependentStep = (typeof SIZE_DEPENDENT_STEPS)[number];
+type SizeDependentStep = (typeof SIZE_DEPENDENT_STEPS)[number];
 
 /** The data size and step durations that one move measured in this environment. */
 export interface MoveMeasurement {

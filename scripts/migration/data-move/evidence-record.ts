@@ -10,7 +10,7 @@ import type { DataMoveStepContext, StepTimestamps } from "./step";
  * ISO 8601 times at which a data move halted and resumed trading and the legacy processes. Each is undefined until it
  * is reached.
  */
-export interface TradingHaltTimestamps {
+interface TradingHaltTimestamps {
   /** When trading was halted. */
   readonly halted: string | undefined;
   /** When the legacy worker and API were stopped. */

@@ -87,7 +87,7 @@ export interface DataMoveStepResults {
   readonly backup: ImportBackupResult;
 }
 
-export interface ExportStepResult {
+interface ExportStepResult {
   readonly file: string;
   readonly bytes: number;
   readonly sha256: string;

@@ -10,7 +10,7 @@ import type { KillSwitchSetting } from "../../systems/app/trading";
  */
 export const UNDO_TRADING_HALT_STEP = "halt-again";
 
-export type MoveState = "open" | "undoing" | "undone" | "finished";
+type MoveState = "open" | "undoing" | "undone" | "finished";
 
 export interface JournalState {
   readonly state: MoveState;

@@ -66,7 +66,7 @@ export interface ConvexAdminClient {
 }
 
 /** Operations on local Convex snapshot files. */
-export interface SnapshotOperations {
+interface SnapshotOperations {
   /**
    * Validates a snapshot file.
    * @param filesRequired whether a snapshot without stored files is reported as a problem. Defaults to true

@@ -20,7 +20,7 @@ import type { CutoverSide } from "../sides";
 import { sendAppRequest } from "./request";
 import { tradingAgentConfigSchema } from "./trading";
 
-export interface KillSwitchWithPendingOrders extends KillSwitch {
+interface KillSwitchWithPendingOrders extends KillSwitch {
   /**
    * Age in seconds of each live order that the exchange has not answered yet. Includes every order that passed the kill
    * switch, because the app stores a trade as "placed" before its last check of the switch, and updates that status

@@ -25,7 +25,7 @@ export interface MemoryLimit {
   readonly fittedMib: number;
 }
 
-export interface MemoryPlan {
+interface MemoryPlan {
   readonly limits: readonly MemoryLimit[];
   /** App nodes with too little memory for the required limits, each with the total memory that it would need. */
   readonly smallNodes: readonly { readonly name: string; readonly totalMib: number; readonly neededMib: number }[];

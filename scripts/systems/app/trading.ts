@@ -133,7 +133,7 @@ export interface KillSwitchSetting {
   readonly reason: string | null;
 }
 
-export interface OpenTrade {
+interface OpenTrade {
   readonly id: string;
   readonly instrument: string;
   readonly side: string;

@@ -15,7 +15,7 @@ import { parseAdminKeyInstanceName } from "./admin-key";
 import { openAdminKeyStore } from "./admin-key-store";
 
 /** Environment variable that supplies the legacy admin key when no command on the legacy host can print it. */
-export const LEGACY_ADMIN_KEY_VARIABLE = "LEGACY_CONVEX_ADMIN_KEY";
+const LEGACY_ADMIN_KEY_VARIABLE = "LEGACY_CONVEX_ADMIN_KEY";
 
 export interface ConvexAdminAccess {
   readonly side: CutoverSide;

@@ -12,7 +12,7 @@ const SECRET_LENGTH = 32;
 const TAG_LENGTH = 16;
 
 /** The contents of a decrypted admin key. */
-export interface DecryptedAdminKey {
+interface DecryptedAdminKey {
   readonly instance: string;
   /** When the key was issued. */
   readonly issued: Date;

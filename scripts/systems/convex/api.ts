@@ -22,7 +22,7 @@ const FUNCTION_FAILED_STATUS = 560;
 const FUNCTION_TIMEOUT_PATTERN = /^(Function execution|Your request) timed out/m;
 const MAX_ERROR_LENGTH = 300;
 
-export type ConvexFailureReason = "key-refused" | "no-function" | "function-failed" | "unavailable" | "refused";
+type ConvexFailureReason = "key-refused" | "no-function" | "function-failed" | "unavailable" | "refused";
 
 /** Convex rejected or failed the request. */
 export class ConvexFailure extends Error {
@@ -50,7 +50,7 @@ export function isResponseTooLarge(error: unknown): boolean {
   return error instanceof Unreachable && /more than \d+ bytes/.test(error.message);
 }
 
-export interface ConvexApiOptions {
+interface ConvexApiOptions {
   readonly signal?: AbortSignal;
   /** How long a query is retried while the backend is unavailable. @default 30 s */
   readonly retryTimeout?: Duration;

@@ -12,7 +12,7 @@ const pageSchema = z.object({
   hasMore: z.boolean(),
 });
 
-export interface DocumentChanges {
+interface DocumentChanges {
   /** Names of the tables in which a document was inserted, updated or deleted. System tables are never listed. */
   readonly tables: readonly string[];
   /** The end of the log, as a timestamp in nanoseconds on the backend's clock. */

@@ -13,7 +13,7 @@ import { FUNCTION_SUPPORT_PATHS } from "../app/repository";
 import type { ConvexAdminAccess } from "./access";
 
 /** The Convex CLI version, pinned in package.json, that this code was written for and tested with. */
-export const CLI_VERSION = "1.48.0";
+const CLI_VERSION = "1.48.0";
 const CONVEX_PACKAGE_FOLDER = "node_modules/convex";
 /**
  * The only environment variables that the Convex CLI inherits. Excludes credentials, CONVEX_DEPLOYMENT (which crashes
@@ -37,7 +37,7 @@ const MAX_RECENT_LINES = 20;
 /** Delay between SIGTERM and SIGKILL. Short, because the CLI has nothing to clean up. */
 const KILL_TIMEOUT_MS = 5_000;
 
-export interface CliDependencies {
+interface CliDependencies {
   readonly variables: ProcessEnvVariables;
   readonly signal?: AbortSignal;
   /** Receives each line that the CLI prints, with the admin key redacted. */

@@ -45,7 +45,7 @@ const lineSchema = z.discriminatedUnion("kind", [uploadHeaderSchema, partSchema,
 type UploadHeader = z.infer<typeof uploadHeaderSchema>;
 
 /** The locally saved progress of an upload. */
-export interface UploadProgressRecord {
+interface UploadProgressRecord {
   readonly head: UploadHeader;
   /** Tokens of the parts uploaded so far, in order. */
   readonly parts: readonly unknown[];

@@ -14,7 +14,7 @@ import { NomadClient } from "../nomad/client";
 const RESPONSE_TIMEOUT = Duration.seconds(6);
 const CONNECT_TIMEOUT = Duration.seconds(3);
 
-export interface LabClients {
+interface LabClients {
   /** The Nomad client; undefined until foundation is deployed. */
   readonly nomad: NomadClient | undefined;
   /** A client for each Consul server, by machine name. */

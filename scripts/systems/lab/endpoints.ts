@@ -9,7 +9,7 @@ import { listSshEndpoints, writeSshLoginFiles } from "./ssh-login";
 import { writeCaCertificateFile } from "./variables";
 
 /** Paths of the PEM files of the lab's two CAs. */
-export interface CaFiles {
+interface CaFiles {
   /** Path of the CA certificate for Consul and OpenBao. */
   readonly lab: string;
   /** Path of Nomad's CA certificate; undefined until foundation is deployed. */

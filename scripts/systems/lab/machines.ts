@@ -4,7 +4,7 @@ import { containerAddress, containerName, CONTROL_ADDRESS } from "../../../const
 import type { Environment, Lab } from "../../../environments/schema";
 
 /** The purpose of a lab machine. A `node` runs Docker and a Nomad client in addition to a Nomad server. */
-export type MachineRole =
+type MachineRole =
   | "node"
   | "witness"
   | "consul"

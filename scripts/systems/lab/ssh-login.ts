@@ -9,7 +9,7 @@ import { listLabMachines, findPublishedPortAddress } from "./machines";
 export const SSH_FOLDER = ".gvfx/lab/ssh";
 
 /** A lab machine's SSH user and published address. */
-export interface SshEndpoint {
+interface SshEndpoint {
   readonly machine: string;
   readonly user: string;
   readonly host: string;
@@ -30,10 +30,7 @@ export function listSshEndpoints(env: Environment, lab: Lab): SshEndpoint[] {
 }
 
 /** Returns the contents of a known_hosts file for the endpoints. */
-export function formatKnownHosts(
-  endpoints: readonly SshEndpoint[],
-  hostKeys: LabEndpointsAndCredentials["hostKeys"],
-): string {
+function formatKnownHosts(endpoints: readonly SshEndpoint[], hostKeys: LabEndpointsAndCredentials["hostKeys"]): string {
   return endpoints.map(({ machine, host, port }) => `[${host}]:${port} ${hostKeys[machine]}\n`).join("");
 }
 

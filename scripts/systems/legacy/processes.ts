@@ -14,7 +14,7 @@ export const PROCESS_SHELL_FUNCTIONS = [
 ].join("\n");
 
 /** The parent of each process, by PID. */
-export type ParentPids = ReadonlyMap<number, number>;
+type ParentPids = ReadonlyMap<number, number>;
 
 /**
  * Parses the output of `list_parents`.

@@ -4,7 +4,7 @@ import { PROCESS_SHELL_FUNCTIONS } from "./processes";
 import { LOGIN_ENVIRONMENT_SCRIPT, type ScriptRunner } from "./shell";
 import { DATABASE_WRITER_PROCESSES, type HostStatus } from "./types";
 
-export interface HostRequirements {
+interface HostRequirements {
   /** Values of `legacy.commands` that will be run. */
   readonly commands: readonly string[];
   /** Files in the checkout that will be replaced if they exist. */

@@ -29,7 +29,7 @@ export interface NomadJob {
   readonly groups: readonly { readonly name: string; readonly count: number }[];
 }
 
-export interface NomadTask {
+interface NomadTask {
   readonly name: string;
   readonly state: "pending" | "running" | "dead";
   readonly failed: boolean;

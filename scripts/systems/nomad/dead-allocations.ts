@@ -7,7 +7,7 @@ import { findOomKills, formatOomKill } from "../../../runtime/guardian/oom-kills
 import { parseBody, type NomadApi } from "./api";
 import { formatTaskEvent, type AllocationListEntry } from "./schemas";
 
-export interface DeadAllocation {
+interface DeadAllocation {
   readonly job: string;
   /** The allocation's ID; undefined if Nomad has no allocation of the job on the node. */
   readonly id: string | undefined;

@@ -4,7 +4,7 @@ import { findOomKills, formatOomKill, type OomKill } from "../../../runtime/guar
 import type { NomadApi } from "./api";
 import { allocationsSchema, deploymentSchema, formatTaskEvent } from "./schemas";
 
-export interface FailedAllocation {
+interface FailedAllocation {
   readonly id: string;
   readonly node: string;
   /** Task events, oldest first. */
@@ -12,7 +12,7 @@ export interface FailedAllocation {
   readonly oomKills: readonly OomKill[];
 }
 
-export interface FailedDeployment {
+interface FailedDeployment {
   readonly job: string;
   readonly version: number;
   /** Nomad's status description, for example that it is rolling back. */

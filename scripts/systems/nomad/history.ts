@@ -26,7 +26,7 @@ export interface PastAllocation {
   }[];
 }
 
-export interface PastDeployment {
+interface PastDeployment {
   readonly job: string;
   readonly version: number;
   readonly status: string;

@@ -14,7 +14,7 @@ export interface RegisteredJob {
   readonly TaskGroups: readonly RegisteredTaskGroup[];
   readonly [key: string]: unknown;
 }
-export interface RegisteredTaskGroup {
+interface RegisteredTaskGroup {
   readonly Name: string;
   readonly Count: number;
   readonly Tasks: readonly RegisteredTask[];

@@ -4,7 +4,7 @@ import { pluralize } from "../../command/format";
 import type { NomadApi } from "./api";
 import type { AllocationListEntry } from "./schemas";
 
-export interface PlacementFailure {
+interface PlacementFailure {
   readonly group: string;
   readonly cause: string;
 }

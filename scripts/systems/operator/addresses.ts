@@ -15,7 +15,7 @@ const UNSUPPORTED_VAULT_VARIABLES: readonly string[] = [
   "VAULT_WRAP_TTL",
 ];
 
-export interface ConsulConnectionTarget {
+interface ConsulConnectionTarget {
   readonly addresses: readonly string[];
   /** Set for a `unix://` address. */
   readonly socketPath?: string;

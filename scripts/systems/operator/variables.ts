@@ -5,7 +5,7 @@ import { requireUsableConsulAddress, resolveNomadAddresses, resolveVaultAddress 
 import { readLocalStackOutput } from "./local-state";
 
 /** Environment variables to add to a child process; undefined unsets an inherited one. */
-export type ChildProcessEnvOverrides = Readonly<Record<string, string | undefined>>;
+type ChildProcessEnvOverrides = Readonly<Record<string, string | undefined>>;
 
 /** For each stack, the foundation output that holds the Nomad token to deploy it with. */
 const DEPLOY_TOKEN_OUTPUTS: Readonly<Record<string, string>> = {

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 /** A resource or data source block. `//` holds cdktf's metadata. */
-export interface TerraformBlock {
+interface TerraformBlock {
   readonly "//"?: { readonly metadata?: { readonly path?: string; readonly uniqueId?: string } };
   readonly lifecycle?: { readonly prevent_destroy?: boolean; readonly precondition?: readonly unknown[] };
   readonly [argument: string]: unknown;

@@ -3,7 +3,7 @@ import { createHash, randomUUID } from "node:crypto";
 import type { DocumentStore } from "../store/store";
 import { parseSchemaSource, diffIndexes, type DeclaredSchema, type IndexChange } from "./schema-parser";
 
-export interface DeployedModule {
+interface DeployedModule {
   /** Module path, such as `data.js`. */
   readonly path: string;
   readonly environment: string;
@@ -11,7 +11,7 @@ export interface DeployedModule {
   readonly sha256: string;
 }
 
-export interface ConvexCodeDeployment {
+interface ConvexCodeDeployment {
   readonly modules: readonly DeployedModule[];
   /** The bundled schema module, or null if none was pushed. */
   readonly schema: { readonly sha256: string; readonly source: string } | null;

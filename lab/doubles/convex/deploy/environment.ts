@@ -16,7 +16,7 @@ export interface EnvironmentVariableChange {
 }
 
 /** Returns an error message if the change is invalid, otherwise undefined. */
-export function validateEnvironmentChange({ name, value }: EnvironmentVariableChange): string | undefined {
+function validateEnvironmentChange({ name, value }: EnvironmentVariableChange): string | undefined {
   if (!VARIABLE_NAME_PATTERN.test(name))
     return `the name ${JSON.stringify(name)} is not one of letters, digits and _, 40 at most, no digit first`;
   if (RESERVED_NAMES.includes(name)) return `${name} is set by the backend itself`;

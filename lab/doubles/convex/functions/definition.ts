@@ -28,7 +28,7 @@ export interface MutationFunction {
   tables(args: ConvexObject): readonly string[];
   run(db: DocumentWriter, args: ConvexObject, files: FileStorage): Promise<ConvexValue>;
 }
-export interface ActionFunction {
+interface ActionFunction {
   readonly kind: "action";
   readonly args: ArgumentValidators;
   run(files: FileStorage, args: ConvexObject): Promise<ConvexValue>;

@@ -6,7 +6,7 @@ import type { ConvexObject, ConvexValue } from "../values/value";
 import type { FunctionsByPath, MutationFunction, QueryFunction } from "./definition";
 import { v, type ArgumentValidator } from "./validate";
 
-export interface FeedTableDefinition {
+interface FeedTableDefinition {
   readonly table: string;
   /** Leading fields of the table's index, in order. Rows with equal values in them form a group. */
   readonly group: readonly string[];

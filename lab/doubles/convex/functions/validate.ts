@@ -64,7 +64,7 @@ const object =
 
 export const v = { string, number, boolean, bytes, any, literal, nullable, optional, array, object };
 
-export class ArgumentValidationError extends Error {
+class ArgumentValidationError extends Error {
   override readonly name = "ArgumentValidationError";
 }
 

@@ -12,11 +12,6 @@ import {
   type ConvexValue,
 } from "../values/value";
 
-/** A retryable failure of the backend, as opposed to an error thrown by a function. */
-export class BackendUnavailableError extends Error {
-  override readonly name = "Unavailable";
-}
-
 export class FunctionRunner {
   /** @param isCallable returns whether a function's module is deployed, or always true if no deploy is required */
   constructor(
@@ -37,7 +32,7 @@ export class FunctionRunner {
   }
 }
 
-export interface FunctionCall {
+interface FunctionCall {
   readonly path: string;
   readonly args: ConvexObject;
   encode(value: ConvexValue): unknown;

@@ -5,7 +5,7 @@ import type { EnvironmentVariableChange, EnvironmentVariables } from "../deploy/
 import type { DeclaredIndex, IndexChange } from "../deploy/schema-parser";
 import { badAdminKeyResponse, errorResponse, jsonResponse, type HttpRouteHandler } from "./server";
 
-export interface DeployRouteDependencies {
+interface DeployRouteDependencies {
   readonly deployments: DeploymentStore;
   readonly environment: EnvironmentVariables;
   /** Public URLs of the instance. */

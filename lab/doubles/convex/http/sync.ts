@@ -35,7 +35,7 @@ interface Subscription {
   lastSent?: string;
 }
 
-export interface SyncSessionDependencies {
+interface SyncSessionDependencies {
   isAdmin(key: string): boolean;
   /** Runs a query. @param admin whether system queries are allowed */
   query(path: string, args: ConvexObject, admin: boolean): Promise<ConvexValue>;

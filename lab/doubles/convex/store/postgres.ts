@@ -23,7 +23,7 @@ const createSqlAdapter = (runner: StatementRunner): SqlExecutor => ({
   ],
 });
 
-export interface PostgresSettings {
+interface PostgresSettings {
   /** Connection URL, including the database name. */
   readonly url: string;
   readonly maxConnections: number;

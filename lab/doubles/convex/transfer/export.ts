@@ -19,7 +19,7 @@ import {
 import { ZipWriter } from "./zip-writer";
 
 /** An export, as `_system/cli/exports:getLatest` reports it. Times are Unix nanoseconds, as decimal strings. */
-export interface ExportState {
+interface ExportState {
   readonly id: string;
   readonly state: "requested" | "in_progress" | "completed" | "canceled";
   readonly includeStorage: boolean;
@@ -37,7 +37,7 @@ const CHUNK_BYTES = 64 * 1024;
 const README_TEXT =
   "# Convex double export\n\nData exported from a double of a Convex deployment, in the form of a Convex snapshot.\n";
 
-export function nowNanoseconds(): string {
+function nowNanoseconds(): string {
   return (BigInt(Date.now()) * 1_000_000n).toString();
 }
 
@@ -74,7 +74,7 @@ async function* fileMetadataLines(documents: AsyncIterable<StoredDocument>): Asy
 }
 
 /** Writes a consistent snapshot of the store to a zip. */
-export async function writeSnapshot(
+async function writeSnapshot(
   store: DocumentStore,
   objects: ObjectStore,
   zip: ZipWriter,

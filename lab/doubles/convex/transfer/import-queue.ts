@@ -8,7 +8,7 @@ import { SnapshotImporter, type ImportMode, type TableImportCounts } from "./imp
 import { SnapshotZipReader } from "./snapshot";
 import { concatenateParts, type UploadPart } from "./upload";
 
-export type ImportState =
+type ImportState =
   | { readonly state: "uploaded" }
   | {
       readonly state: "waiting_for_confirmation";
@@ -37,7 +37,7 @@ const METADATA_KEY_PREFIX = "import:";
 const IMPORTS_TABLE_NUMBER = 541;
 
 /** Returns the change summary that the CLI prints before it asks for confirmation. */
-export function formatChangeSummary(counts: readonly TableImportCounts[], mode: ImportMode): string {
+function formatChangeSummary(counts: readonly TableImportCounts[], mode: ImportMode): string {
   const rows = counts.map(({ table, create, present }) => [
     table,
     String(create),

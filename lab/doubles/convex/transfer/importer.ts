@@ -26,7 +26,7 @@ export interface TableImportCounts {
 }
 
 /** Receives the progress messages that the CLI displays during an import. */
-export interface ImportProgress {
+interface ImportProgress {
   message(text: string): void;
   /** Reports a completed step. */
   checkpoint(text: string): void;

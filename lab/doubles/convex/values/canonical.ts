@@ -16,7 +16,7 @@ const SAFE_INT64_DIGITS = 18;
 const NOT_CANONICAL = -1;
 
 /** Offsets of the values of `_id` and `_creationTime` in a document's text. */
-export interface SystemFieldOffsets {
+interface SystemFieldOffsets {
   id?: readonly [start: number, end: number];
   creationTime?: readonly [start: number, end: number];
 }

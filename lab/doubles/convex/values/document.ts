@@ -28,7 +28,7 @@ export function nextCreationTime(now = Date.now()): number {
 }
 
 /** Returns the raw JSON text of each top-level field of a document, by name. */
-export function splitRawFields(text: string): Map<string, string> {
+function splitRawFields(text: string): Map<string, string> {
   const found = new Map<string, string>();
   const scanner = new JsonScanner(text);
   scanner.scanObject((name) => {

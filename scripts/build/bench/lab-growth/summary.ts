@@ -8,7 +8,7 @@ type NumbersByName = Readonly<Record<string, number>>;
 const HOUR_MS = Duration.hours(1).milliseconds;
 
 /** One task's memory in bytes. */
-export interface MemoryTrend {
+interface MemoryTrend {
   readonly task: string;
   readonly isDouble: boolean;
   readonly start: number;
@@ -21,7 +21,7 @@ export interface MemoryTrend {
   readonly restarts: number;
 }
 
-export interface GrowthSummary {
+interface GrowthSummary {
   readonly samples: number;
   readonly elapsedMs: number;
   readonly last: GrowthSample;

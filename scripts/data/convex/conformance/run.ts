@@ -21,7 +21,7 @@ import { createDerivedKeyCheck, PROTOCOL_CHECKS } from "./protocol";
  */
 const DATASET = { seed: 20_261_223, bytes: 13 * 2 ** 20, files: 12 };
 
-export interface ConformanceOptions {
+interface ConformanceOptions {
   /** Folder for the checks' working files. */
   readonly folder: string;
   /** Path of lab/convex-app, whose functions are deployed to the instance and called. */

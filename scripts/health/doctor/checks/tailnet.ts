@@ -136,7 +136,7 @@ async function checkSshAfterTagging(
  * Checks the key expiry of any witness devices. There may be several, because each machine that foundation creates has
  * a unique name, and the tailnet keeps removed machines.
  */
-export function checkWitnessKeyExpiry(name: string, devices: readonly TailnetDevice[]): CheckOutcome {
+function checkWitnessKeyExpiry(name: string, devices: readonly TailnetDevice[]): CheckOutcome {
   const found = devices.filter(
     ({ hostname }) => hostname === name || (hostname.startsWith(`${name}-`) && /-\d{14}$/.test(hostname)),
   );
@@ -177,7 +177,7 @@ async function checkPolicy(env: TailnetEnvironment, tailscale: TailscaleClient):
 }
 
 /** Checks that the Consul domain has no other split DNS resolvers, which foundation would overwrite. */
-export function splitDnsOutcome(
+function splitDnsOutcome(
   { consul, nodes }: Pick<Environment, "consul" | "nodes">,
   domains: Readonly<Record<string, readonly string[]>>,
 ): CheckOutcome {

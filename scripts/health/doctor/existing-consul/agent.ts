@@ -68,9 +68,9 @@ export interface InspectedConsulAgent {
 export type ConsulAgentInspectionResult = InspectedConsulAgent | { readonly state: "absent" | "no-api" | "denied" };
 
 /** Runs a script as root on the node, and returns its output. */
-export type NodeScriptRunner = (script: string) => Promise<string[]>;
+type NodeScriptRunner = (script: string) => Promise<string[]>;
 
-export interface AgentInspectionOptions {
+interface AgentInspectionOptions {
   readonly node: Pick<ProbedNode, "name" | "address">;
   readonly domain: string;
   readonly listeners: readonly ListeningSocket[];

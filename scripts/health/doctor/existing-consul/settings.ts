@@ -6,7 +6,7 @@ import type { Environment } from "../../../../environments/schema";
 import type { ProbedNode } from "../probe/plan";
 import type { AgentConfig, InspectedConsulAgent } from "./agent";
 
-export type SettingValue = string | number | boolean | readonly string[];
+type SettingValue = string | number | boolean | readonly string[];
 /** Consul settings by HCL path, such as `acl.enabled`. */
 export type ConsulAgentSettings = Readonly<Record<string, SettingValue>>;
 
@@ -77,7 +77,7 @@ export function isAclDefaultDeny({ ACLsEnabled, ACLResolverSettings }: AgentConf
  * Returns the largest `raft_multiplier` at which a Consul election ends before the worker is stopped for a missed lease
  * renewal.
  */
-export function maxRaftMultiplier({ lease }: Pick<Environment, "lease">): number {
+function maxRaftMultiplier({ lease }: Pick<Environment, "lease">): number {
   const tolerated = lease.terminateAfter.seconds - lease.requestTimeout.seconds;
   return Math.max(1, Math.floor(tolerated / TIMEOUTS_PER_ELECTION));
 }

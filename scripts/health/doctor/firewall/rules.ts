@@ -16,7 +16,7 @@ export interface SimulatedPacket {
 
 /** Tests a packet against one condition of a rule. Returns undefined if the result is unknown. */
 export type PacketMatcher = (packet: SimulatedPacket) => boolean | undefined;
-export type PacketVerdict = "accept" | "drop" | "return" | "continue";
+type PacketVerdict = "accept" | "drop" | "return" | "continue";
 export type FirewallAction = PacketVerdict | { readonly jump: string } | { readonly goto: string };
 
 export interface NetfilterRule {

@@ -129,7 +129,7 @@ export function parseEndpoint(url: string): TcpEndpoint {
 }
 
 /** Returns the host and port of the image registry. */
-export function registryEndpoint(env: Environment): TcpEndpoint {
+function registryEndpoint(env: Environment): TcpEndpoint {
   return parseEndpoint(`https://${env.images.registry.host}`);
 }
 

@@ -13,7 +13,7 @@ import { DOCKER_CONFIG_PROBE } from "./docker-config";
 import type { TcpEndpoint, ProbePlan } from "./plan";
 
 /** Number of round trips for reading the node's clock. The shortest one is used, as in NTP. */
-export const CLOCK_SAMPLE_COUNT = 5;
+const CLOCK_SAMPLE_COUNT = 5;
 /** Number of synchronous writes to time: the fewest that yield a 99th percentile. */
 export const SYNC_WRITE_SAMPLES = 100;
 /** Time limit for the write test. A disk that needs longer has already proven too slow. */

@@ -1,7 +1,7 @@
 /** `gvfx logs NODE` with `--since` or `--grep`: searches a systemd unit's journal. */
 import { createLineMatcher, LineSelection, type LogQuery } from "./selection";
 
-export interface JournalSearchContext {
+interface JournalSearchContext {
   /** Runs a command on the node. Resolves to whether it succeeded. */
   readonly run: (command: readonly string[], onLine: (line: string) => void) => Promise<boolean>;
   readonly write: (line: string) => void;

@@ -8,7 +8,7 @@ export interface LogQuery {
   readonly tail: number;
 }
 
-export interface SelectedLine {
+interface SelectedLine {
   readonly text: string;
   /** When the line was written, if that is known. */
   readonly time?: number;

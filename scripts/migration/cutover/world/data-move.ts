@@ -15,7 +15,7 @@ import { markOutcomeUnchanged, type StepOutcome } from "../step";
 /** File name of the snapshot that `gvfx data move` writes to each move's folder. */
 const SNAPSHOT_FILE = "legacy.zip";
 
-export interface DataMoveStatus {
+interface DataMoveStatus {
   readonly verdict: string | undefined;
   /**
    * Local path of the move's snapshot, which may no longer exist. Undefined if the evidence in Consul names no move.
@@ -37,7 +37,7 @@ export async function isSnapshotIntact(path: string, check: SnapshotValidator): 
   return existsSync(path) && (await check(path)).problems.length === 0;
 }
 
-export interface UndoDataMoveOptions {
+interface UndoDataMoveOptions {
   /** The local folder that stores data moves. Used only in messages. */
   readonly folder: string;
   readonly storedMoves: readonly StoredMove[];

@@ -15,7 +15,7 @@ import type { LegacyProcessControl, LegacyProcess } from "../world";
 const FRONTEND_TIMEOUT_MS = 60_000;
 const POLL_INTERVAL_MS = 1_000;
 
-export interface LegacyProcessOptions extends LegacyProcessSettings {
+interface LegacyProcessOptions extends LegacyProcessSettings {
   readonly startFrontend: string;
   readonly stopFrontend: string;
   /** The frontend's URL, as reached from the legacy host itself. */

@@ -12,7 +12,7 @@ export interface WorkerMachine {
   run(script: string): Promise<readonly string[]>;
 }
 
-export interface FindWorkersOptions {
+interface FindWorkersOptions {
   readonly machines: readonly WorkerMachine[];
   /** The exchange's host names or IPv4 addresses. */
   readonly exchange: readonly string[];

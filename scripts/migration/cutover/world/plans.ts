@@ -6,7 +6,7 @@ import type { CutoverClients } from "../world";
 
 type StackPlanResults = Awaited<ReturnType<CutoverClients["plans"]>>;
 
-export interface StackChangeCheckOptions {
+interface StackChangeCheckOptions {
   /** Stack ids, in dependency order. */
   readonly stacks: readonly string[];
   /**

@@ -13,7 +13,7 @@ const RESPONSE_TIMEOUT = Duration.seconds(15);
 /** Maximum number of concurrent test requests. */
 const MAX_CONCURRENT_REQUESTS = 8;
 
-export interface TrafficCheckOptions {
+interface TrafficCheckOptions {
   /** Read-only URLs on every gateway, such as "http://100.64.0.21:8787/health". */
   readonly urls: readonly string[];
   readonly requests: number;

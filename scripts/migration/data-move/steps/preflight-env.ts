@@ -11,7 +11,7 @@ import type { MoveSettings } from "../step";
 import type { DataMoveClients } from "../world";
 import { isLegacyConvexUrl, type EnabledTimescaleFlag } from "./safety-checks";
 
-export interface EnvFileSummary {
+interface EnvFileSummary {
   /** The env files, each with the database URL variables (CONVEX_URL, TIMESCALE_URL) that it sets. */
   readonly setting: readonly EnvFile[];
   /**

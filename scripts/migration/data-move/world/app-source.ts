@@ -21,7 +21,7 @@ import { refuseExampleHost } from "../../../systems/example-hosts";
 
 type PinnedApp = NonNullable<Environment["dataMove"]["app"]>;
 
-export interface ConvexFunctionsSourceCodeOptions {
+interface ConvexFunctionsSourceCodeOptions {
   /**
    * A local app checkout to use instead of the configured source. It must contain the pinned commit; if none is pinned,
    * its HEAD is used.

@@ -20,7 +20,7 @@ import type { SnapshotValidator } from "./snapshot-validator";
  */
 const IMPORT_POLL_INTERVAL_MS = 1_000;
 
-export interface ConvexAdminClientOptions {
+interface ConvexAdminClientOptions {
   /** Folder that records uploads, so that an interrupted upload can resume. */
   readonly recordFolder: string;
   readonly criticalTables: readonly string[];

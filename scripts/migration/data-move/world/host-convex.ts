@@ -24,7 +24,7 @@ const importsResponseSchema = z.object({
   value: z.array(z.object({ _id: z.string(), state: z.object({ state: z.string() }) })),
 });
 
-export interface HostConvexOptions {
+interface HostConvexOptions {
   readonly checkout: string;
   /**
    * Returns the platform's Convex admin key. It is passed to the host and to curl on standard input, so it never

@@ -10,7 +10,7 @@ import { findUnwritableKeys } from "../../key-permissions";
 import type { DataMoveVerdictAndRecord, MoveConsulKeys } from "../world";
 
 /** Name of the data move's gate. Must match constructs/cutover/evidence.ts. */
-export const DATA_MOVE_GATE = "data-move";
+const DATA_MOVE_GATE = "data-move";
 
 /**
  * Creates a client for the data move's Consul keys.

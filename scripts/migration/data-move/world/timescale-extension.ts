@@ -1,6 +1,6 @@
 /** Finds the database objects that depend on the Timescale extension, which the platform's Postgres does not have. */
 
-export interface TimescaleDependentObjects {
+interface TimescaleDependentObjects {
   /** Hypertables need a separate copy: their rows are stored in chunks in another schema, which pg_dump would omit. */
   readonly hypertables: readonly { readonly name: string; readonly columns: string }[];
   /** Continuous aggregates, and views that depend on one or on a function of the extension. */

@@ -26,7 +26,7 @@ const LOCK_TIMEOUT = "30s";
 const INSTALL_CLIENT_HINT =
   "apt-get install postgresql-client-17; on macOS: brew install libpq && brew link --force libpq";
 
-export interface TimescaleOptions {
+interface TimescaleOptions {
   readonly settings: TimescaleSettings;
   readonly checkout: string;
   /** Returns the legacy processes' TIMESCALE_URL. */

@@ -21,7 +21,7 @@ const SECRET_SHAPES: readonly RegExp[] = [
  */
 const MIN_SEARCHED_SECRET_LENGTH = 6;
 
-export function isSecretKey(key: string): boolean {
+function isSecretKey(key: string): boolean {
   return SECRETS.some(({ field }) => field === key) || SECRET_NAME.test(key);
 }
 

@@ -48,7 +48,7 @@ const listCandles: RouteHandler = async ({ api, query }) => {
 };
 
 /** Returns the caller's name, from the same headers that the app reads. */
-export const readCallerName = ({ headers }: RouteRequest): string =>
+const readCallerName = ({ headers }: RouteRequest): string =>
   headers.get("x-actor") ?? headers.get("x-user") ?? headers.get("x-ops-actor") ?? "system";
 
 /** Inserts an audit event, as the app does for every mutation. */
