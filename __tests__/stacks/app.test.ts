@@ -1,3 +1,36 @@
-import { testStackSnapshot } from "./snapshot";
+import { environment } from "../jobs/worked-example";
+import { constraintsOf, formatJob, jobsById, omitJobspecs } from "./snapshot";
+import { synthesizeStacks } from "./synthesized";
 
-testStackSnapshot("app");
+const stack = synthesizeStacks(environment).app;
+const jobs = jobsById(stack);
+
+test.each(Object.keys(jobs))("%s never runs on the witness", (id) => {
+  for (const group of jobs[id].TaskGroups) expect(constraintsOf(group)).toContain("node.class != witness");
+});
+
+test("there is one worker: it cannot be scaled, and an update starts no canary beside it", () => {
+  expect(jobs["gvfx-worker"].TaskGroups).toMatchObject([
+    { Count: 1, Scaling: { Min: 1, Max: 1 }, Update: { Canary: 0 } },
+  ]);
+});
+
+test("the worker starts through the lease program", () => {
+  expect(jobs["gvfx-worker"].TaskGroups[0].Tasks[0].Config).toHaveProperty("args.0", "/local/worker-lease.mjs");
+});
+
+test.each(["gvfx-api", "gvfx-frontend"])("%s has two replicas, updated one at a time and reverted on failure", (id) => {
+  expect(jobs[id].TaskGroups).toMatchObject([{ Count: 2, Update: { MaxParallel: 1, AutoRevert: true } }]);
+});
+
+test("every app node runs a gateway", () => {
+  expect(jobs["gvfx-gateway"].Type).toBe("system");
+});
+
+test.each(Object.keys(jobs))("job %s matches its snapshot", (id) => {
+  expect(formatJob(jobs[id])).toMatchSnapshot();
+});
+
+test("the stack matches its snapshot", () => {
+  expect(omitJobspecs(stack)).toMatchSnapshot();
+});

@@ -1,3 +1,31 @@
-import { testStackSnapshot } from "./snapshot";
+import { environment } from "../jobs/worked-example";
+import { constraintsOf, formatJob, jobsById, omitJobspecs } from "./snapshot";
+import { synthesizeStacks } from "./synthesized";
 
-testStackSnapshot("cutover");
+const stack = synthesizeStacks(environment).cutover;
+const jobs = jobsById(stack);
+
+test.each(Object.keys(jobs))("%s never runs on the witness", (id) => {
+  for (const group of jobs[id].TaskGroups) expect(constraintsOf(group)).toContain("node.class != witness");
+});
+
+test("there is one guardian", () => {
+  expect(jobs["gvfx-guardian"].TaskGroups).toMatchObject([{ Count: 1 }]);
+});
+
+test("a deploy neither changes nor destroys the switches, so it cannot undo a rollback", () => {
+  expect(Object.values(stack.resource!.consul_keys)).toMatchObject([
+    {
+      key: [{ path: "gvfx/worker-owner" }, { path: "gvfx/traffic" }, { path: "gvfx/sections" }],
+      lifecycle: { ignore_changes: ["key"], prevent_destroy: true },
+    },
+  ]);
+});
+
+test.each(Object.keys(jobs))("job %s matches its snapshot", (id) => {
+  expect(formatJob(jobs[id])).toMatchSnapshot();
+});
+
+test("the stack matches its snapshot", () => {
+  expect(omitJobspecs(stack)).toMatchSnapshot();
+});

@@ -43,7 +43,7 @@ test.each(EDITS)("%s", (_name, edits, stacks) => {
   expect(changedBy(edits)).toEqual(stacks);
 });
 
-test("twenty-two edits are named", () => {
+test("the table has 22 uniquely named edits", () => {
   expect(new Set(EDITS.map(([name]) => name)).size).toBe(22);
 });
 

@@ -116,7 +116,7 @@ describe("a folder that an earlier release initialized", () => {
     ["its own", { type: "local", config: { path: "../../../.gvfx/state/production/app.tfstate" } }, true],
     ["one that it had before", { type: "local", config: { path: "../../../elsewhere/app.tfstate" } }, true],
     ["a backend that nobody here uses", { type: "s3", config: { bucket: "b" } }, true],
-  ])("remembers %s", (_what, backend, kept) => {
+  ])("loses its backend record only if that is another environment's: %s", (_what, backend, kept) => {
     remembers(backend);
     forgetOtherStates("cdktf.out", ["app", "cutover"], staging);
     expect(existsSync(file)).toBe(kept);

@@ -1,36 +1,31 @@
-/** The snapshot of one stack. Jest keeps one snapshot file per test file, so each stack has its own test file. */
+/** Readable forms of a stack and its jobs, for snapshots and assertions. */
 import { createHash } from "node:crypto";
 import { tmpdir } from "node:os";
 import type { ApiJob } from "../../constructs/nomad/api";
-import { unescapeTemplates } from "../../constructs/nomad/job";
 import { collectFileReferences } from "../../scripts/build/hcl/file-references";
 import { renderJobHcl } from "../../scripts/build/hcl/job";
-import { environment } from "../jobs/worked-example";
-import { synthesizeStacks, type StackId } from "./synthesized";
+import { jobsOf, type TerraformJson } from "./synthesized";
 
-const files = collectFileReferences(tmpdir());
-const hash = (text: string) => `sha256 ${createHash("sha256").update(text).digest("hex")}`;
+const programHashes = new Map(
+  [...collectFileReferences(tmpdir()).keys()].map((text) => [
+    text,
+    `"<program with SHA-256 ${createHash("sha256").update(text).digest("hex")}>"`,
+  ]),
+);
 
-/** Reduces a job to its placement and hashes of the rest. `npm run render` shows a change in full, in deploy/nomad. */
-function summarizeJob(key: string, value: unknown): unknown {
-  if (key !== "jobspec") return value;
-  // Terraform would evaluate these.
-  expect(value).not.toMatch(/(?<!\$)\$\{|(?<!%)%\{/);
-  const job = JSON.parse(unescapeTemplates(String(value))) as ApiJob;
-  const programs = job.TaskGroups.flatMap((group) => group.Tasks)
-    .flatMap((task) => task.Templates ?? [])
-    .filter(({ EmbeddedTmpl }) => files.has(EmbeddedTmpl))
-    .map(({ DestPath, EmbeddedTmpl }) => [DestPath, hash(EmbeddedTmpl)]);
-  const constraints = job.TaskGroups.flatMap(({ Constraints }) => Constraints).map(({ LTarget, Operand, RTarget }) =>
-    [LTarget, Operand, RTarget].filter(Boolean).join(" "),
-  );
-  return { constraints, hcl: hash(renderJobHcl(job, files)), programs: Object.fromEntries(programs) };
+/** Returns a job as HCL, with a hash in place of each bundled program. */
+export const formatJob = (job: ApiJob) => renderJobHcl(job, programHashes).replace(/^# Generated.*\n/, "");
+
+/** Returns a stack without cdktf's metadata, and without the jobs' specifications, which have their own snapshots. */
+export function omitJobspecs(stack: TerraformJson): unknown {
+  return JSON.parse(JSON.stringify(stack), (key, value) => (["//", "jobspec"].includes(key) ? undefined : value));
 }
 
-export function testStackSnapshot(id: StackId): void {
-  const stack = synthesizeStacks(environment)[id];
+export const jobsById = (stack: TerraformJson) => Object.fromEntries(jobsOf(stack).map((job) => [job.ID, job]));
 
-  test(`${id} in production`, () => {
-    expect(JSON.parse(JSON.stringify(stack), summarizeJob)).toMatchSnapshot();
-  });
+/** Returns a group's constraints as text, such as "node.class != witness". */
+export function constraintsOf({ Constraints }: ApiJob["TaskGroups"][number]): string[] {
+  return Constraints.map(({ LTarget, Operand, RTarget }) =>
+    [LTarget?.replace(/^\$\{(.*)\}$/, "$1"), Operand, RTarget].filter(Boolean).join(" "),
+  );
 }

@@ -26,6 +26,11 @@ test("every group of every job carries node.class != witness", () => {
   }
 });
 
+test("no jobspec contains an expression that Terraform would evaluate", () => {
+  for (const { jobspec } of STACK_IDS.flatMap((id) => Object.values(stacks[id].resource?.nomad_job ?? {})))
+    expect(jobspec).not.toMatch(/(?<!\$)\$\{|(?<!%)%\{/);
+});
+
 test("each stack depends on the one before", () => {
   const app = new App({ stackTraces: false });
   declareStacks(app, environment);
