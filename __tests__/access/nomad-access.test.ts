@@ -28,7 +28,7 @@ describe("namespace and scheduler", () => {
     });
   });
 
-  test("the lab may destroy it", () => {
+  test("without protect, the namespace can be destroyed", () => {
     const lab = synthesize({ ...production, protect: false });
     expect(named(lab.resource, "nomad_namespace", "gvfx").lifecycle).toEqual({ prevent_destroy: false });
   });

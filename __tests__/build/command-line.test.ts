@@ -48,7 +48,7 @@ test.each<[string, Error, number]>([
   ["an interrupt", new CommandInterrupted("interrupted"), 130],
   ["what a command could not do", new ExitError("not done", 2, undefined), 2],
   ["a failure", new Error("failed"), 1],
-])("the exit status of %s", (_what, error, status) => {
+])("%s prints its message and sets its exit status", (_what, error, status) => {
   const print = jest.spyOn(process.stderr, "write").mockReturnValue(true);
   try {
     exitWithError(error);

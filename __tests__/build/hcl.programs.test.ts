@@ -101,7 +101,7 @@ describeUnless(
       ["pins every image", pinned],
       ["pins no image", UNPINNED_IMAGES],
       ["is missing", undefined],
-    ])("the app's digests from a lock file that %s", (name, content) => {
+    ])("the same job when the app's digests come from a lock file that %s", (name, content) => {
       const lockFile = join(folder, `${name}.json`);
       if (content) writeFileSync(lockFile, JSON.stringify(content));
       const lock = readImageLock(lockFile);

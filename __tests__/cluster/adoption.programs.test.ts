@@ -32,7 +32,7 @@ async function switched(node: FormerAgentDouble = track(new FormerAgentDouble())
   return node;
 }
 
-test.concurrent("the plan lists foreign jobs, clients and what plain RPC costs", async () => {
+test.concurrent("the plan lists foreign jobs and clients, and warns about the RPC port and the downtime", async () => {
   const plan = (await survey(track(new FormerAgentDouble())))!;
   expect(plan).toMatchObject({
     problems: [],
@@ -98,7 +98,7 @@ test.concurrent.each<[string, (node: FormerAgentDouble) => void]>([
   expect([status, log, node.has(KEPT), node.has("var/lib/gvfx-rollout")]).toEqual([1, [], false, false]);
 });
 
-test.concurrent("a stopped job of the app is no obstacle", async () => {
+test.concurrent("a stopped job of the app does not block the adoption", async () => {
   const node = track(new FormerAgentDouble());
   node.job("gvfx-worker", {}, { Status: "dead" });
   expect((await survey(node))?.problems).toEqual([]);
@@ -111,30 +111,33 @@ test.concurrent("changes nothing without a snapshot", async () => {
   expect([status, log, node.has("etc/nomad.d/adopted")]).toEqual([1, [], false]);
 });
 
-test.concurrent("keeps the former files, switches without ending tasks, and then settles", async () => {
-  const node = track(new FormerAgentDouble());
-  const prepared = await node.run("prepare");
-  expect(prepared.log).toEqual([expect.stringContaining('"MinQuorum":3')]);
-  expect([node.read(UNIT), node.read(`${KEPT}/files${node.root}/${UNIT}`)]).toEqual(["former unit", "former unit"]);
-  expect(node.has(`${KEPT}/raft.snap`)).toBe(true);
-  expect(node.read("etc/nomad.d/adopted/101-nomad.hcl")).toBe(FORMER_CONFIG.replace("true", "false"));
-  expect(JSON.parse(node.read("etc/nomad.d/adopted/999-docker.json")).plugin[0].docker[0].config).toEqual([
-    { volumes: [{ enabled: true }], gc: [{ image: false }], auth: [{ config: "/etc/nomad.d/registry.json" }] },
-  ]);
+test.concurrent(
+  "backs up the old files, switches without stopping tasks, then lowers the failover heartbeat TTL",
+  async () => {
+    const node = track(new FormerAgentDouble());
+    const prepared = await node.run("prepare");
+    expect(prepared.log).toEqual([expect.stringContaining('"MinQuorum":3')]);
+    expect([node.read(UNIT), node.read(`${KEPT}/files${node.root}/${UNIT}`)]).toEqual(["former unit", "former unit"]);
+    expect(node.has(`${KEPT}/raft.snap`)).toBe(true);
+    expect(node.read("etc/nomad.d/adopted/101-nomad.hcl")).toBe(FORMER_CONFIG.replace("true", "false"));
+    expect(JSON.parse(node.read("etc/nomad.d/adopted/999-docker.json")).plugin[0].docker[0].config).toEqual([
+      { volumes: [{ enabled: true }], gc: [{ image: false }], auth: [{ config: "/etc/nomad.d/registry.json" }] },
+    ]);
 
-  const { log } = await node.run("start");
-  expect(log.filter((line) => /^(stop|restart)/.test(line))).toEqual([
-    "stop nomad.service KillMode=process KillSignal=SIGKILL",
-    "restart nomad",
-  ]);
-  const failoverTtl = (): string => JSON.parse(node.read("etc/nomad.d/agent.json")).server.failover_heartbeat_ttl;
-  expect(failoverTtl()).toBe("1h");
+    const { log } = await node.run("start");
+    expect(log.filter((line) => /^(stop|restart)/.test(line))).toEqual([
+      "stop nomad.service KillMode=process KillSignal=SIGKILL",
+      "restart nomad",
+    ]);
+    const failoverTtl = (): string => JSON.parse(node.read("etc/nomad.d/agent.json")).server.failover_heartbeat_ttl;
+    expect(failoverTtl()).toBe("1h");
 
-  node.formed();
-  expect((await node.run("turn")).restarts).toEqual(["gvfx-image-gc", "nomad"]);
-  expect(failoverTtl()).toBe("31s");
-  expect(await survey(node)).toBeUndefined();
-});
+    node.formed();
+    expect((await node.run("turn")).restarts).toEqual(["gvfx-image-gc", "nomad"]);
+    expect(failoverTtl()).toBe("31s");
+    expect(await survey(node)).toBeUndefined();
+  },
+);
 
 test.concurrent("carries over a Docker plugin block as Nomad 2.0 reports it", async () => {
   const node = track(new FormerAgentDouble());
@@ -201,7 +204,7 @@ describe("a failed switch", () => {
     expect(node.read(UNIT)).toBe("former unit");
   });
 
-  test.concurrent("can be repeated, without keeping our files as the former ones", async () => {
+  test.concurrent("can be retried without backing up the platform's files as the originals", async () => {
     const node = track(new FormerAgentDouble());
     await node.run("prepare");
     node.set("broken.nomad");
@@ -261,7 +264,7 @@ test.concurrent("the plan shows each replaced setting, and no secret", async () 
   );
 });
 
-test.concurrent("the refusal of an app that runs as Nomad jobs keeps its data running", async () => {
+test.concurrent("refuses an app that already runs as Nomad jobs, and advises keeping its Convex", async () => {
   const node = track(new FormerAgentDouble());
   node.job("gvfx-convex");
   expect((await survey(node))?.problems[0].fix).toMatch(/^Deploy to other machines.* Keep their Convex/);
@@ -304,7 +307,7 @@ describe("an existing Consul agent", () => {
     expect((await colocated("server-2").run("start")).stderr).toContain("a running consul agent (pid 9)");
   });
 
-  test.concurrent("does not excuse a foreign Nomad", async () => {
+  test.concurrent("does not exempt a foreign Nomad agent from the ownership check", async () => {
     const node = colocated("server-1");
     node.set("processes", "4026 8 nomad agent\n");
     expect((await node.run("start")).stderr).toContain("a running nomad agent (pid 8)");

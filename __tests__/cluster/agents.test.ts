@@ -21,7 +21,7 @@ interface Client {
   readonly host_volume?: unknown;
 }
 
-test("Nomad on the data node", () => {
+test("renders the data node's Nomad agent configuration", () => {
   expect(nomadAgentConfig(env, server1, all)).toEqual({
     name: "server-1",
     region: "global",
@@ -148,7 +148,7 @@ test("a job may drain as long as the longest call of the app", () => {
 test.each([
   [{ delivery: "credential-helper", helper: "ecr-login" } as const, { helper: "ecr-login" }],
   [{ delivery: "none" } as const, undefined],
-])("registry credentials delivered by %j", (credentials, auth) => {
+])("configures Docker's registry auth for the credentials %j", (credentials, auth) => {
   const changed = existing((input) => {
     input.images.registry.credentials = credentials;
   });
@@ -158,7 +158,7 @@ test.each([
   expect(docker[0].config[0].auth).toEqual(auth);
 });
 
-test("Consul on a node", () => {
+test("renders a node's Consul agent configuration", () => {
   expect(consulAgentConfig(env, server1)).toEqual({
     node_name: "server-1",
     datacenter: "dc1",
@@ -256,7 +256,7 @@ describe("a bundle", () => {
   });
 });
 
-describe("the real programs", () => {
+describe("validation by the Nomad and Consul binaries", () => {
   const folder = mkdtempSync(join(tmpdir(), "agents-"));
   afterAll(() => rmSync(folder, { recursive: true }));
   const has = (program: string): boolean => spawnSync(program, ["version"]).status === 0;

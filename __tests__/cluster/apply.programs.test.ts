@@ -68,7 +68,7 @@ describe("first start", () => {
 });
 
 describe("a running server", () => {
-  test.concurrent("defers a change until its turn", async () => {
+  test.concurrent("defers a change until its rollout step", async () => {
     const node = await double().settled();
     const { status, restarts } = await node.run("start", newConfig);
     expect([status, restarts]).toEqual([0, []]);
@@ -183,7 +183,7 @@ describe("a restart is refused while the cluster could not lose this server", ()
   });
 });
 
-test.concurrent("a turn fails when the cluster does not become healthy", async () => {
+test.concurrent("a rollout step fails when the cluster does not become healthy", async () => {
   const node = await double().settled();
   node.set("tolerance", "0");
   const { status, stderr } = await node.run("turn");
@@ -192,7 +192,7 @@ test.concurrent("a turn fails when the cluster does not become healthy", async (
 });
 
 test.concurrent(
-  "a turn fails when Consul reports the server unhealthy, because JWKS would be unreachable",
+  "a rollout step fails when Consul reports the server unhealthy, because JWKS would be unreachable",
   async () => {
     const node = await double().settled();
     node.unset("consul");
@@ -202,7 +202,7 @@ test.concurrent(
   },
 );
 
-test.concurrent("a Consul agent that does not join stops the turn before Nomad is touched", async () => {
+test.concurrent("a Consul agent that does not join stops the rollout step before Nomad is changed", async () => {
   const node = await double().settled();
   node.unset("consul");
   const { status, restarts, stderr } = await node.run("turn", (bundle) => newConfig(newConsulConfig(bundle)));

@@ -62,7 +62,7 @@ test("RPC without TLS is accepted only while there are other clients", () => {
   expect(nomadAgentConfig(alone, server1, all).tls).toEqual(nomadAgentConfig(existing(), server1, all).tls);
 });
 
-test("no server switches before all three have kept their files", () => {
+test("no server switches before all three have backed up their files", () => {
   for (const { name } of all)
     expect(one(resource, "terraform_data", `nodes_start-${name}`).depends_on).toEqual(
       all.map((node) => expect.stringContaining(`nodes_prepare-${node.name}`)),

@@ -7,7 +7,7 @@ import { cluster, one, synthesize } from "./cluster";
 
 const { env, server1, server2, witness } = cluster();
 
-test("runs again for another machine, and carries no content of the files", () => {
+test("reruns when the machine is replaced, and holds the files' paths but not their content", () => {
   const { resource } = synthesize(
     (stack) =>
       void new ConsulTrust(stack, "trust", {

@@ -58,7 +58,7 @@ test("all nodes start in parallel, then running nodes are updated one at a time"
   });
 });
 
-test("the quorum dependency is the last node's turn, also with the data on server-2", () => {
+test("the quorum dependency is the last node's rollout step, also with the data on server-2", () => {
   const { env, all } = cluster(
     existing((input) => {
       input.dataPlane.node = "server-2";

@@ -9,7 +9,7 @@ import { APP_SERVICE_JOB, JOB_KEYS, JOBS } from "../../contracts/services";
 import { environment, pinned } from "../jobs/worked-example";
 
 describe("markets", () => {
-  test("nine pairs in two sections", () => {
+  test("the default catalog is valid, with three gold and six crypto pairs", () => {
     expect(DEFAULT_CATALOG.gold).toEqual(["Gold-USDT", "XAUTUSDT", "PAXGUSDT"]);
     expect(DEFAULT_CATALOG.crypto).toEqual(["ALGO-USDT", "BTC-USDT", "ETH-USDT", "SOL-USDT", "XRP-USDT", "BNB-USDT"]);
     expect(catalogErrors(DEFAULT_CATALOG)).toEqual([]);

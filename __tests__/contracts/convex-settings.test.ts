@@ -68,7 +68,7 @@ test.each([
   [1_536, [2, 1, 1], 52],
   [3_072, [6, 4, 2], 157],
   [6_144, [14, 9, 4], 314],
-])("%i MiB run %j queries, mutations and actions, and export %i GB in S3's 10,000 parts", (mib, slots, gigabytes) => {
+])("%i MiB allows %j concurrent queries, mutations and actions, and a %i GB export to S3", (mib, slots, gigabytes) => {
   const settings = settingsAt(mib);
   const kinds = ["QUERIES", "MUTATIONS", "V8_ACTIONS"];
   expect(kinds.map((kind) => settings[`APPLICATION_MAX_CONCURRENT_${kind}`])).toEqual(slots);

@@ -113,7 +113,7 @@ test("npm run contracts compares and imports a file, and keeps the catalog's com
   writeFileSync(join(copy, CATALOG), edited);
 });
 
-test("for the feed, the compiler requires only a reader in the lab's worker", () => {
+test("a new feed causes type errors only in the lab worker's feeds.ts", () => {
   const compiler = resolve(dirname(require.resolve("typescript/package.json")), "bin", "tsc");
   const { stdout } = spawnSync(process.execPath, [compiler, "--noEmit", "-p", "lab/doubles"], {
     cwd: copy,

@@ -145,7 +145,7 @@ test("a change is shown and confirmed, that exact plan is applied, and its file 
   expect([did, status, readdirSync(PLANS)]).toEqual([["apply app.tfplan"], 0, []]);
 });
 
-test.each([["n"], [""], ["app"]])("answered with %j, nothing is deployed: exit status 1", async (answer) => {
+test.each([["n"], [""], ["app"]])("the answer %j deploys nothing and exits with 1", async (answer) => {
   expect(await deploys("not confirmed", ["app"], { plans: { app: NAMESPACE }, answer })).toEqual([]);
 });
 

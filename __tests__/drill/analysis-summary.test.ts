@@ -12,7 +12,7 @@ const report = exampleReport({ notRun: [] });
 const [run] = report.runs;
 const held = report.runs.filter(({ error }) => error === null);
 
-test("worst and median over the repetitions", () => {
+test("computes the worst and the median value of the repetitions", () => {
   expect(worstAndMedian([300, 100, 200])).toEqual({ worst: 300, median: 200 });
   expect(worstAndMedian([4, 1])).toEqual({ worst: 4, median: 2.5 });
   fc.assert(

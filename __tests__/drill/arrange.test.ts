@@ -99,7 +99,7 @@ test.each<[string, (stage: StageDouble) => void]>([
   expect(stage.done).toEqual([`place ${stage.running("lease")[0].node}`]);
 });
 
-test("the leadership moves only when it must, and the worker does not", async () => {
+test("leadership is transferred only when needed, and the worker stays on its node", async () => {
   const stage = new StageDouble();
   await setUpCase({ leader: "worker-node" }, stage);
   await setUpCase({ leader: "other" }, stage);

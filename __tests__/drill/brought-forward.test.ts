@@ -27,7 +27,7 @@ const under = (values: Record<string, string>, commit = "bbbb") => ({
 });
 const order = ({ runs }: DrillReport) => runs.map(({ caseId, repetition }) => `${caseId} ${repetition}`);
 
-test("with the same commit and values it is the same drill", () => {
+test("the same commit and values leave the drill's record unchanged", () => {
   expect(carryOverValidRuns(begun, under({}, "aaaa"))).toBe(begun);
 });
 

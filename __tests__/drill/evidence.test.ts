@@ -199,7 +199,7 @@ describe("the process that is killed", () => {
   const INIT = "  100 /sbin/docker-init -- bun /local/worker-lease.mjs /local/lease.json -- bun run src/jobs/worker.ts";
   const WRAPPER = "  120 bun /local/worker-lease.mjs /local/lease.json -- bun run src/jobs/worker.ts";
   const WORKER = "  140 bun run src/jobs/worker.ts";
-  test("is the wrapper where there is one, never the init, and the worker of the plain policy", () => {
+  test("is the wrapper if there is one, otherwise the worker, and never the init process", () => {
     expect(findMainProcessId(["PID COMMAND", INIT, WRAPPER, WORKER])).toBe("120");
     expect(findMainProcessId(["PID COMMAND", "  100 /sbin/docker-init -- bun run src/jobs/worker.ts", WORKER])).toBe(
       "140",

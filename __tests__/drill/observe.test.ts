@@ -79,7 +79,7 @@ test("an overlap between two runs counts for the second, and one within a run on
   expect((await sources.run()).overlapBeforeMs).toBe(0);
 });
 
-test("the arrangement of the first run counts, and nothing from before the drill", async () => {
+test("counts an overlap during the first run's setup, but none from before the drill", async () => {
   const sources = new Sources();
   sources.ran("a", 90_000, 150_000);
   sources.ran("b", 95_000, 99_000);

@@ -137,7 +137,7 @@ test("an unhealthy lab is not drilled", async () => {
   expect(lab.done).toEqual([]);
 });
 
-test("a sample has every fault once and every moment, also without a tailnet, and depends only on its seed", () => {
+test("a seeded sample is deterministic, and covers every fault once and every interrupted operation", () => {
   for (let seed = 1; seed <= 50; seed++) {
     const cells = sampleRecoveryMatrixCells(seed);
     expect(cells.map(({ fault }) => fault)).toEqual(RECOVERY_FAULTS);
@@ -178,11 +178,11 @@ describe("paging", () => {
     [{ noneMs: 60_000, pagesAfterMs: 60_000 }, false],
     [{ noneMs: 60_000, heartbeat: "withheld" }, false],
     [{ noneMs: 59_000 }, false],
-  ])("%j: silent is %s", async (lab, silent) => {
+  ])("%j counts as a silent outage: %s", async (lab, silent) => {
     expect(isSilentOutage(await run({ pagesAfterMs: Infinity, ...lab }))).toBe(silent);
   });
 
-  test("the receiver's record: neither a warning nor the late alert of an earlier fault is the page", async () => {
+  test("neither a warning nor an earlier fault's late alert counts as the page", async () => {
     const sink = new AlertSink();
     const bodies = [
       { severity: "critical", at: new Date(0).toISOString(), causes: "vault" },

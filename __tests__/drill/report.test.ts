@@ -122,7 +122,7 @@ describe("the page", () => {
   });
 });
 
-describe("the verdict in words", () => {
+describe("the verdict text", () => {
   const held = report.runs.filter(({ error }) => error === null);
   const failing = { ...held[0], expectations: [{ what: "never two", held: false, found: "40 ms" }] };
   test.each<[string, Partial<DrillReport>, RegExp]>([
@@ -231,7 +231,7 @@ describe("times", () => {
   ])("%d is %s", (ms, text) => expect(formatDurationMs(ms)).toBe(text.replace(" ", "\u00a0")));
 });
 
-describe("as data", () => {
+describe("JSON output", () => {
   test("report.json is the report with its summary", () => {
     const data = JSON.parse(serializeFullReport(report)) as Record<string, unknown>;
     const { runs, ...known } = JSON.parse(JSON.stringify(report)) as DrillReport;

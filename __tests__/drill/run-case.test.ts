@@ -18,7 +18,7 @@ const killed: DrillCase = {
 const run = (drillCase: DrillCase, scene: SceneDouble, said: string[] = []) =>
   runCase(drillCase, scene, { repetition: 1, say: (line) => said.push(line), startedAt: "2026-01-01T00:00:00.000Z" });
 
-test("a lost node: arranged, observed, kept down until the worker runs elsewhere, healed, recovered, and measured", async () => {
+test("a node-loss case runs setup, fault, heal and cleanup in order, and measures the gap", async () => {
   const scene = new SceneDouble();
   const found = await run(killed, scene);
   expect(scene.log).toEqual([
@@ -107,14 +107,17 @@ test.each(["arrange", "observe", "perform", "end"] as const)(
   },
 );
 
-test.each([500, 20_000, 34_000])("Ctrl-C after %d ms heals, ends the orders, and is passed on", async (after) => {
-  const scene = new SceneDouble();
-  scene.interruptedAt = scene.time + after;
-  await expect(run(killed, scene)).rejects.toThrow(CommandInterrupted);
-  expect(scene.broken.size).toBe(0);
-  expect(scene.log).toContain("abandon");
-  expect(scene.log.at(-1)).toBe("restore");
-});
+test.each([500, 20_000, 34_000])(
+  "Ctrl-C after %d ms heals all faults, cleans up, and rethrows the interrupt",
+  async (after) => {
+    const scene = new SceneDouble();
+    scene.interruptedAt = scene.time + after;
+    await expect(run(killed, scene)).rejects.toThrow(CommandInterrupted);
+    expect(scene.broken.size).toBe(0);
+    expect(scene.log).toContain("abandon");
+    expect(scene.log.at(-1)).toBe("restore");
+  },
+);
 
 test("a refusal is reported with Nomad's message, and a case that expects one fails if Nomad accepts", async () => {
   const refusedCase = DRILL_CASES.find(({ id }) => id === "scale-2")!;

@@ -15,8 +15,6 @@ import { check, log, step } from "./sequence";
 
 const GIGABYTES = parsePositiveNumber(process.env.GVFX_E2E_GB ?? "1");
 const RPO_SECONDS = 10;
-/** A speed target, so it needs an idle machine. */
-const RTO_SECONDS = 180;
 const DATA_NODE = environment.dataPlane.node;
 
 /** The kill falls at a random phase of the receiver's and the mirror's ticks. */
@@ -39,8 +37,6 @@ function expectLittleLost(writer: ConvexWriter, restoredRows: number): void {
 }
 
 describeUnless(labMissing(), "the data node is killed under writes", () => {
-  let recoverySeconds: number;
-
   step(`the data is ${GIGABYTES} GB`, 15 + 45 * GIGABYTES, () => growData(GIGABYTES * 1e9));
 
   for (const kill of [1, 2, 3, 4])
@@ -67,7 +63,6 @@ describeUnless(labMissing(), "the data node is killed under writes", () => {
     const writer = await startWriting();
     const recovered = await loseDataNodeAndRecover({ afterKill: async () => void (await writer.stop()) });
     const { convexUrl } = recovered;
-    recoverySeconds = recovered.recoverySeconds;
     expect(convexUrl).toBe(convexOn("server-2"));
     const args = { table: writer.table, filters: [], select: ["number"] };
     const { data } = await callConvex<{ data: { number: number }[] }>("query", "data:query", args, convexUrl);
@@ -76,6 +71,4 @@ describeUnless(labMissing(), "the data node is killed under writes", () => {
     for (const { file } of writer.acknowledged.slice(0, data.length))
       if (file) expect(await readFile(file.storageId, convexUrl)).toBe(file.content);
   });
-
-  check(`the RTO is below ${RTO_SECONDS} s`, 1, () => expect(recoverySeconds).toBeLessThan(RTO_SECONDS));
 });

@@ -37,7 +37,7 @@ async function seconds(work: () => Promise<unknown>): Promise<number> {
   return (performance.now() - began) / 1_000;
 }
 
-describeUnless(labMissing(), "what a deploy would do", () => {
+describeUnless(labMissing(), "the diff of a deployed lab", () => {
   afterAll(() => synthesizeLab(), 60_000);
 
   test("no stack has changes after a deploy", async () => {

@@ -1,6 +1,6 @@
 /**
- * Upgrades the lab of release 4f862bd to HEAD as docs/guides/upgrading.md says, with that release's environment file,
- * state, lock file and data: `npm run test:earlier-release`. The app and Convex are that release's doubles.
+ * Upgrades a release's lab to HEAD as docs/guides/upgrading.md says, with that release's environment file, state, lock
+ * file and data: `npm run test:earlier-release`. The app and Convex are that release's doubles.
  */
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,7 +12,7 @@ import { eventually, labMissing } from "./lab-fixture";
 import { check, log, step } from "./sequence";
 import { readVerifiedModels, storeModel, type StoredModel } from "./stored-models";
 
-const RELEASE = "4f862bd";
+const RELEASE = process.env.GVFX_E2E_RELEASE ?? "67f78c0f";
 const ENVIRONMENT_FILE = "environments/lab.ts";
 const LOCK_FILE = ".gvfx/lab/images.lock.json";
 
@@ -69,7 +69,7 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
   });
 
   check("the release's backup restores, and so does the newest point", 15, async () => {
-    await gvfx(`data restore --snapshot ${backup}`);
-    await gvfx("data restore --rehearse");
+    expect(await readJson(`data restore --snapshot ${backup}`)).toMatchObject({ verdict: "proven", problems: [] });
+    expect(await readJson("data restore --rehearse")).toMatchObject({ verdict: "proven", problems: [] });
   });
 });

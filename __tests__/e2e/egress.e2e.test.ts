@@ -63,7 +63,7 @@ async function awaitWorkerOutside(node: string): Promise<void> {
 
 const missing = labMissing() ?? (lab.tailnet ? undefined : "the lab has no tailnet");
 
-describeUnless(missing, "an exchange that knows addresses", () => {
+describeUnless(missing, "an exchange with an IP allowlist", () => {
   beforeAll(async () => {
     await bring(WITH_EGRESS);
     await ordersComeFrom(WITNESS);

@@ -157,24 +157,20 @@ describeUnless(labMissing(), "lifecycle", () => {
     await expectOneWorker("nomad");
   });
 
-  step(
-    "halt: no order passes it, through a stale dashboard, the breaker, a gateway restart and a deploy",
-    10,
-    async () => {
-      await trading.start();
-      haltedAt = new Date();
-      expect(await trading.halt("lifecycle")).toMatchObject({ exit: 0, verdict: "halted" });
-      const saved = await run(process.execPath, [".gvfx/lab/trading.cjs", "trading", "status"]);
-      expect(saved.output).toContain("TRADING IS HALTED");
-      await trading.closePosition();
-      await trading.saveStaleDashboard();
-      await trading.tripCircuitBreaker();
-      await trading.restartGateways("lifecycle");
-      await gvfx("deploy app cutover --yes");
-      await trading.resume();
-      await awaitHealthy();
-    },
-  );
+  step("halt: blocks orders despite a stale dashboard, the breaker, a gateway restart and a deploy", 10, async () => {
+    await trading.start();
+    haltedAt = new Date();
+    expect(await trading.halt("lifecycle")).toMatchObject({ exit: 0, verdict: "halted" });
+    const saved = await run(process.execPath, [".gvfx/lab/trading.cjs", "trading", "status"]);
+    expect(saved.output).toContain("TRADING IS HALTED");
+    await trading.closePosition();
+    await trading.saveStaleDashboard();
+    await trading.tripCircuitBreaker();
+    await trading.restartGateways("lifecycle");
+    await gvfx("deploy app cutover --yes");
+    await trading.resume();
+    await awaitHealthy();
+  });
 
   check("the halt and the resume send one alert each", 2, () => trading.expectTwoAlerts(haltedAt));
 

@@ -176,7 +176,7 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     expect((await gvfx("data move status")).said).toContain(`Data move ${listMoveIds(MOVES)[0]}: finished`);
   }, 60_000);
 
-  test("the same holds in each step of a cutover; interrupted during its rollback, it reports that no worker runs", async () => {
+  test("a cutover refuses conflicting commands, and an interrupted rollback reports the worker's state", async () => {
     await gvfxData(["backfill", "--gold", "--fresh"], [0, 1]);
     await gvfxData(["coverage", "--gold", "--wait", "4m"]);
     const { status, said, intrusions } = await withOthers("cutover run", [

@@ -96,7 +96,7 @@ describeUnless(labMissing(), "the lab", () => {
     });
   }, 90_000);
 
-  test.each(environment.nodes)("$name has cgroup v2, or its jobs weigh as much as eight threads", async ({ name }) => {
+  test.each(environment.nodes)("$name uses cgroup v2, or gives Docker 8192 CPU shares", async ({ name }) => {
     const script = "cd /sys/fs/cgroup; if [ -e cgroup.controllers ]; then echo v2; else cat cpu/docker/cpu.shares; fi";
     expect((await inMachine(name, "sh", "-c", script)).output.trim()).toMatch(/^(v2|8192)$/);
   });

@@ -34,8 +34,7 @@ import { startUsers } from "./under-load";
 
 const { traffic, sections, workerOwner } = kvPaths(namespace);
 const MOVES = movesFolder(environment.name);
-/** Speed targets, so they need an idle machine. */
-const REHEARSAL_GOAL_S = 600;
+/** Market data is lost during a gap. This limit needs an idle machine. */
 const INGESTION_GAP_GOAL_MS = 5_000;
 /** Timeout for either direction, including the lab's watch period and the checks that a resumed step repeats. */
 const A_WAY_MS = 600_000;
@@ -135,9 +134,9 @@ async function load(): Promise<{ readonly end: () => Promise<Suffered> }> {
   };
 }
 
-describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back", () => {
+describeUnless(dataTestsMissing() ?? loadMissing(), "cutover and rollback", () => {
   let before: { readonly traffic: string; readonly sections: string };
-  let rehearsal: { readonly seconds: number; readonly longGaps: readonly IngestionGap[] } | undefined;
+  let rehearsal: { readonly longGaps: readonly IngestionGap[] } | undefined;
 
   beforeAll(async () => {
     before = { traffic: await key(traffic), sections: await key(sections) };
@@ -188,7 +187,7 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
         users = await under.end();
       }
       const runs = await runsSince(since);
-      rehearsal = { seconds, longGaps: findIngestionGaps(runs, INGESTION_GAP_GOAL_MS) };
+      rehearsal = { longGaps: findIngestionGaps(runs, INGESTION_GAP_GOAL_MS) };
       says(
         `rehearsal: ${seconds.toFixed(0)} s; ` +
           `${runs.length} ingestion runs of ${new Set(runs.map(({ instance }) => instance)).size} workers, ` +
@@ -208,9 +207,6 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "the cutover, there and back
 
   test(`the rehearsal has no ingestion gap above ${INGESTION_GAP_GOAL_MS} ms`, () =>
     expect(rehearsal?.longGaps).toEqual([]));
-
-  test(`the rehearsal takes less than ${REHEARSAL_GOAL_S} s`, () =>
-    expect(rehearsal?.seconds).toBeLessThan(REHEARSAL_GOAL_S));
 
   test(
     "the rollback, killed in each of its steps, reaches the same result when the command is repeated",

@@ -19,7 +19,7 @@ const cells = listQuickModeMatrixCells().filter(
 );
 const say = (line: string): void => void process.stderr.write(`  ${line}\n`);
 
-describeUnless(labMissing(), "all comes back by itself", () => {
+describeUnless(labMissing(), "automatic recovery", () => {
   let opened: Awaited<ReturnType<typeof openRecoveryLab>>;
   beforeAll(async () => {
     await gvfxLab("heal");
@@ -43,7 +43,7 @@ describeUnless(labMissing(), "all comes back by itself", () => {
   );
 });
 
-describeUnless(labMissing(), "a witness that is lost with all that it held", () => {
+describeUnless(labMissing(), "a witness that is lost with its data", () => {
   test(
     "is recreated by one deploy, joins with its own key, and votes",
     async () => {

@@ -167,7 +167,7 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
     expect(await observe()).toEqual(before);
   });
 
-  check("idle: so is a bad release that replaces an unfinished bad one", 30, async () => {
+  check("idle: a bad release that replaces an unfinished bad one is rolled back", 30, async () => {
     const before = await observe();
     git("reset", "--quiet", "--hard", original.commits[0]);
     failRequests(FAILS_HALF);

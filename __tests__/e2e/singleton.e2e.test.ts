@@ -17,7 +17,7 @@ const CASE_TAKES = Duration.minutes(8);
 
 const says = (line: string) => process.stderr.write(`${line}\n`);
 
-describeUnless(labMissing(), "the worker is one", () => {
+describeUnless(labMissing(), "the singleton worker", () => {
   let opened: OpenedDrillLab;
   const runs: DrillCaseRun[] = [];
 

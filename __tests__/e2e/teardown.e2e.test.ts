@@ -4,7 +4,7 @@ import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
 import { gvfxLab, lab, labMissing } from "./lab-fixture";
 
-describeUnless(process.env.GVFX_E2E_KEEP ? "GVFX_E2E_KEEP is set" : labMissing(), "the end of the lab", () => {
+describeUnless(process.env.GVFX_E2E_KEEP ? "GVFX_E2E_KEEP is set" : labMissing(), "lab teardown", () => {
   test("every stack is destroyed in the reverse order, and no container, volume, network or state is left", async () => {
     const { output } = await gvfxLab("down", "--stacks");
     process.stderr.write(`${output}\n`);

@@ -74,7 +74,7 @@ test("names, paths and addresses derive from what the file says", () => {
   });
 });
 
-test("no default switches a feature on, or consents to anything", () => {
+test("optional features and adoption are off by default", () => {
   const { vault, metrics, nomad, dataMove, dataPlane } = withDefaults(shortest);
   expect([vault, metrics, nomad.adopt, dataMove.timescale, dataMove.app, dataPlane.backup.s3]).toEqual(
     Array(6).fill(undefined),
@@ -82,7 +82,7 @@ test("no default switches a feature on, or consents to anything", () => {
   expect(withDefaults({ ...shortest, metrics: {} }).metrics).toEqual({ port: 9090, keep: "30d" });
 });
 
-test("a written group gets its required fields, a map keeps its other defaults, and a list stays as written", () => {
+test("defaults fill a group's required fields and merge into maps, but not into lists", () => {
   const { resources, tuning, markets } = withDefaults({
     ...shortest,
     resources: { api: { memory: "3GiB" } },

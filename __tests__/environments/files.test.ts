@@ -31,7 +31,7 @@ test.each<[string, (text: string) => string | Buffer]>([
   ["with Windows' line ends", (text) => text.replaceAll("\n", "\r\n")],
   ["without a last line end", (text) => text.trimEnd()],
   ["with blanks at the ends of lines", (text) => text.replaceAll("\n", " \n")],
-])("%s they have the same content", (_how, how) => {
+])("files saved %s are read with the same content", (_how, how) => {
   expect(saved(how)).toEqual(saved((text) => text));
   expect(authorityOf(env)).toBe(PEM + PEM);
 });

@@ -25,7 +25,7 @@ const { nomad: _nomad, backend: _backend, ...short } = somebodys(example);
 const write = (file: string, name: string, more: object = {}): void =>
   writeFileSync(`gvfx.${file}.ts`, `export default ${JSON.stringify({ ...short, name, ...more })};`);
 
-test("its name selects it, and so does its path", () => {
+test("a local environment file is selected by name or by path", () => {
   write("asia", "asia");
   for (const selector of ["asia", "./gvfx.asia.ts", join(folder, "gvfx.asia.ts")]) {
     expect(loadEnvironment(selector)).toMatchObject({ name: "asia", backend: { folder: ".gvfx/state/asia" } });
@@ -33,19 +33,19 @@ test("its name selects it, and so does its path", () => {
   }
 });
 
-test("it must hold the environment that it is named for", () => {
+test("a local file must define the environment that it is named for", () => {
   write("asia", "africa");
   expect(() => loadEnvironment("asia")).toThrow(/name: is "africa"/);
 });
 
-test("two of them cannot share a state", () => {
+test("two local environments cannot share a state", () => {
   write("asia", "asia");
   write("africa", "africa", { backend: { folder: ".gvfx/state/asia" } });
   loadEnvironment("asia");
   expect(() => loadEnvironment("africa")).toThrow(/backend\.folder/);
 });
 
-test("it hides no environment that is more than a shipped example", () => {
+test("a local file may override only a shipped example environment", () => {
   write("lab", "lab");
   expect(() => loadEnvironment("lab")).toThrow(
     problem("environment-defined-twice", { name: "lab", files: ["gvfx.lab.ts", "environments/lab.ts"] }),

@@ -23,7 +23,7 @@ test.each([
   ["api", "GET", "/health", false],
   ["rl-service", "POST", "/training/run", true],
   ["rl-service", "POST", "/inference", false],
-] as const)("%s %s %s long: %s", (service, method, path, long) => {
+] as const)("%s %s %s has the long timeout: %s", (service, method, path, long) => {
   expect(
     LONG_ROUTES.some(
       (route) =>

@@ -70,7 +70,7 @@ describeWithHaproxy("the gateway's protections", () => {
     "/agents/%2f/runs/7d1f/d%65cisions",
   ];
 
-  test.each(["nomad", "legacy"])("a halt passes no spelling of an order to %s", async (traffic) => {
+  test.each(["nomad", "legacy"])("a halt blocks orders to %s, however the request is spelled", async (traffic) => {
     await switchTo("open");
     await switchTo("halted", traffic);
     const statuses = await Promise.all([

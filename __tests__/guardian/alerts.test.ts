@@ -36,14 +36,14 @@ describe("building alert requests", () => {
     });
   });
 
-  test("Slack", () => {
+  test("formats an alert for Slack", () => {
     expect(JSON.parse(build(URLS.slack).body)).toMatchObject({
       text: `${HEADER}&lt;!channel&gt; @everyone *a_b* &amp; [c](d)`,
       mrkdwn: false,
     });
   });
 
-  test("Discord", () => {
+  test("formats an alert for Discord", () => {
     const { url, body } = build(URLS.discord);
     expect(url.search).toBe("?wait=true");
     expect(JSON.parse(body)).toMatchObject({
@@ -56,7 +56,7 @@ describe("building alert requests", () => {
     expect(build(`https://${host}/api/webhooks/1/x`).body).toBe(build(URLS.discord).body);
   });
 
-  test("Telegram", () => {
+  test("formats an alert for Telegram", () => {
     const { url, body } = build(URLS.telegram);
     expect(url.href).toBe("https://api.telegram.org/bot1:x/sendMessage");
     expect(JSON.parse(body)).toEqual({
@@ -66,7 +66,7 @@ describe("building alert requests", () => {
     });
   });
 
-  test("ntfy, including a self-hosted server", () => {
+  test("formats an alert for ntfy, including a self-hosted server", () => {
     const expected = { body: HEADER + ALERT.summary, headers: { "x-priority": "5" } };
     expect(build(URLS.ntfy)).toMatchObject(expected);
     expect(buildAlertRequest({ destination: "https://push.example.com/t", format: "ntfy" }, {}, ALERT)).toMatchObject(

@@ -93,7 +93,7 @@ describe("backup monitoring", () => {
     await checkAtMinute(39, monitor);
     expect([alerts, log]).toEqual([
       [],
-      [expect.stringContaining("the backup's status cannot be read: GET of gvfx/backup/status answered 500")],
+      [expect.stringContaining("the backup's status cannot be read: Nomad answered 500")],
     ]);
     await checkAtMinute(41, monitor);
     expect(alerts).toHaveLength(1);

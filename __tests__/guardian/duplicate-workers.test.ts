@@ -103,7 +103,7 @@ describe("together with the app's circuit breaker", () => {
     ["two one clear one", false],
     ["two one clear one trip one cooldown", false],
     ["trip one cooldown one", false],
-  ])("%s: halted is %s", async (sequence, halted) => {
+  ])("after the sequence '%s', the kill switch is on: %s", async (sequence, halted) => {
     for (const step of sequence.split(" ")) await steps[step as keyof typeof steps]();
     expect(killSwitch.on).toBe(halted);
   });

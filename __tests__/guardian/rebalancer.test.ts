@@ -8,7 +8,7 @@ test.each([
   ["is pending, then runs on the same node", { ClientStatus: "pending" }],
   ["starts on the other node, then comes back", { NodeID: "server-1" }],
 ])(
-  "a replacement that %s: three moves in an hour, then another try",
+  "limits moves to three an hour when the replacement %s",
   async (_title, atFirst) => {
     const nomad = new NomadServiceJob();
     const place = nomad.place.bind(nomad);

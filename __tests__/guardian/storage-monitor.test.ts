@@ -74,7 +74,7 @@ test("is silent while a node is down, and gives the rehearsal two hours after it
   expect(alerts).toEqual(["83 backup warning local"]);
 });
 
-test("a disk warns at 14 days, and does not flap around them", async () => {
+test("warns when a disk has 14 days left, and does not flap around that threshold", async () => {
   hour = 240;
   for (const daysLeft of [15, 14, 15, 14, 16, 17]) {
     backupDiskGib = 10 + 2 + daysLeft;

@@ -15,7 +15,7 @@ test.each([
   ["the same, on an unreachable node", "running", AFTER_SECOND_CRASH, "unknown", false, [0, 0, 0]],
   ["restarted after a crash", "running", AFTER_FIRST_CRASH, "running", false, [0, 0, 0]],
   ["waiting for another task", "pending", ["Received"], "running", false, [0, 0, 0]],
-])("a task that is %s", async (_title, State, events, ClientStatus, busy, stops) => {
+])("stops an allocation only if its task is stuck: %s", async (_title, State, events, ClientStatus, busy, stops) => {
   const nomad = new NomadServiceJob();
   const TaskStates = { main: { State, Events: events.map((Type) => ({ Type })) } };
   Object.assign(nomad.allocations[0], { ClientStatus, DesiredStatus: "run", TaskStates });

@@ -54,7 +54,7 @@ describe("system job monitoring", () => {
   };
   const evaluationSeconds = () => nomad.evaluations.map((at) => at / SECOND);
 
-  test("planted: no evaluation. A failed gateway is evaluated once at the next check, and runs again", async () => {
+  test("planted: a failed gateway is evaluated once at the next check, and runs again", async () => {
     await runChecksFor(MINUTE);
     nomad.fail("server-1");
     await runChecksFor(MINUTE);
@@ -101,7 +101,7 @@ describe("system job monitoring", () => {
     expect(evaluationSeconds()).toEqual([60]);
   });
 
-  test("planted: an evaluation of a healthy job. None is requested in an hour", async () => {
+  test("planted: a healthy job gets no evaluation in an hour", async () => {
     await runChecksFor(60 * MINUTE);
     expect(evaluationSeconds()).toEqual([]);
   });
@@ -163,7 +163,7 @@ describe("system job monitoring", () => {
     expect(evaluationSeconds()).toEqual([0]);
   });
 
-  test("planted: a tight loop. Evaluations back off although an image that always fails creates a new allocation each time", async () => {
+  test("planted: evaluations back off although a failing image creates a new allocation each time", async () => {
     nomad.newAllocationStatus = "failed";
     nomad.fail("server-1");
     await runChecksFor(45 * MINUTE);
@@ -199,7 +199,7 @@ describe("system job monitoring", () => {
     expect(evaluationSeconds()).toEqual([failedAt, failedAt + 30]);
   });
 
-  test("planted: the backoff resets too soon. It continues for an allocation that fails a minute after each start", async () => {
+  test("planted: the backoff does not reset for an allocation that fails a minute after each start", async () => {
     for (let minute = 0; minute < 30; minute += 1) {
       if (nomad.newest("server-1").ClientStatus === "running") nomad.fail("server-1");
       await runChecksFor(MINUTE);

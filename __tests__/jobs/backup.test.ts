@@ -139,7 +139,7 @@ test.each<[string, string | RegExp]>([
   ["36h", /divides neither/],
   ["90s", /divides neither/],
   ["0s", /divides neither/],
-])("every %s is %s", (interval, expected) => {
+])("converts the interval %s to cron, or rejects it: %s", (interval, expected) => {
   const cron = () => cronEvery(Duration.parse(interval));
   if (typeof expected === "string") expect(cron()).toBe(expected);
   else expect(cron).toThrow(expected);

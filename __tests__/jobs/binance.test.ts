@@ -15,7 +15,7 @@ test("a backfill has one group per kind of data, which the app's script identifi
   expect(numbers).toEqual(["0", "1", "2", "3", "4"]);
 });
 
-test("each has the app's database, and no key of an exchange", () => {
+test("every task gets the app's database URL and no exchange key", () => {
   const url = appDatabaseUrl(everything, "{{ .Data.data.APP_DB_PASSWORD | urlquery }}");
   for (const { Templates } of [...live.TaskGroups, ...backfill.TaskGroups].flatMap(({ Tasks }) => Tasks)) {
     const texts = (Templates ?? []).map(({ EmbeddedTmpl }) => EmbeddedTmpl).join("\n");

@@ -36,7 +36,7 @@ describe("replicated services", () => {
     ["frontend", "gvfx-frontend-alloc", 3000, "/"],
     ["rlService", "gvfx-rl-service-alloc", 9101, "/health"],
   ] as const)(
-    "%s: two, spread, dynamic ports, checked, canary with auto-revert and auto-promote",
+    "%s has two spread replicas, dynamic ports, a health check and an auto-reverting canary",
     (key, service, port, path) => {
       const [group] = rendered(key).TaskGroups;
       expect(group.Count).toBe(2);

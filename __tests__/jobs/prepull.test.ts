@@ -76,7 +76,7 @@ test("runs daily in the lab, where each run stalls the shared host", () => {
   expect(renderJob(imagesJob(parseEnvironment("lab", lab), pinned)).Periodic?.Specs).toEqual(["0 0 * * *"]);
 });
 
-test("no run outlasts what a pull and its retries may take, so the next one starts", () => {
+test("pulls time out after 30 minutes and are retried at most twice", () => {
   for (const {
     RestartPolicy,
     Tasks: [task],

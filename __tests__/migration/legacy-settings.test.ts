@@ -81,7 +81,7 @@ describe("the comparison", () => {
     ["MARKET_CRYPTO_PAIRS", "BTC/USDT", "invalid"],
     ["OPENAI_MODEL", "${MODEL}", "ambiguous"],
     ["NEXT_PUBLIC_MARKET_GOLD_PAIRS", "PAXGUSDT", "derived"],
-  ])("%s=%s gets no line: %s", (key, value, obstacle) => {
+  ])("%s=%s is reported without a suggested setting: %s", (key, value, obstacle) => {
     const differences = compare({ [key]: value });
     expect(differences).toMatchObject([{ key, obstacle }]);
     expect(formatDifferences(differences)).not.toContainEqual(expect.stringMatching(/\{$/));

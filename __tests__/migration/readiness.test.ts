@@ -9,7 +9,7 @@ test.each([
   ["set -a; . ./env; tool-of-that-file", ["set"]],
   ["bash -c 'command -v lsof >/dev/null || { echo no; exit 1; }'", ["lsof", "bash"]],
   ['"$HOME/bin/start" now', []],
-])("the programs of %s", (command, programs) => expect(parseProgramNames(command)).toEqual(programs));
+])("extracts the program names from %s", (command, programs) => expect(parseProgramNames(command)).toEqual(programs));
 
 test("a key is unwritable when Consul denies it, and unknown when Consul fails", async () => {
   const kv = {

@@ -26,7 +26,7 @@ const held: HeldClaim = {
   suspend: () => record("rest"),
 };
 
-test("a deploy declares it from the first singleton's restart to the end of the last", () => {
+test("a deploy declares downtime from the first singleton's restart to the end of the last", () => {
   const track = createDowntimeTracker(held);
   for (const [line, expected] of [
     ["gvfx-api: Modifying... [id=gvfx-api]", []],
@@ -42,7 +42,7 @@ test("a deploy declares it from the first singleton's restart to the end of the 
   }
 });
 
-test("a restart with new secrets declares it neither for the API nor for a backup", async () => {
+test("a restart with new secrets declares no downtime for the API or a backup", async () => {
   const restarter = new JobsDouble({ [JOBS.api]: 1, [JOBS.worker]: 1 });
   const stop = restarter.stop.bind(restarter);
   restarter.stop = (id) => record(id).then(() => stop(id));
@@ -70,7 +70,7 @@ test("a restart with new secrets declares it neither for the API nor for a backu
 test.each([
   [[], ["hand the worker over to nomad: 60 s", "release"]],
   [["process 12"], ["release"]],
-])("a hand-over declares it only if it changes the owner (legacy workers: %j)", async (unleased, expected) => {
+])("a handover declares downtime only if it changes the owner (legacy workers: %j)", async (unleased, expected) => {
   const operator = await new Operator().start();
   await handOverWorker(
     createWorkerLeaseClients(connect(operator.env, operator.variables, () => "ca")).sources,

@@ -94,7 +94,7 @@ test.each([
   ["the Convex schema", { "convex/schema.ts": "two" }, [/Convex schema/]],
   ["a column", { [TABLES]: tables("id text, note text") }, [/Postgres schema/]],
   ["a new migration", { "backend/src/é.ts": "sql`ALTER TABLE runs ADD note text`" }, [/Postgres schema/]],
-])("the schema changes of a commit that changes %s", async (_, files, expected) => {
+])("lists the schema changes, if any, of a commit that changes %s", async (_, files, expected) => {
   const [source, second] = [open(app.folder), app.commit("Change", files)];
   for (const commit of [first, second]) await source.fetchFunctions(commit);
   expect(source.listSchemaChanges(second, first)).toEqual(expected.map((pattern) => expect.stringMatching(pattern)));

@@ -188,7 +188,7 @@ describe("release", () => {
     ]);
   });
 
-  test("functions that Convex does not take back leave the release unfinished, and a new one replaces it", async () => {
+  test("a rollback of functions that Convex rejects leaves the release unfinished until the next one", async () => {
     platform.defects.set(second, "fails requests").set(first, "functions refused");
     await scene("release", "schema cannot be restored", [second, "--source", app.folder, "--yes"]);
     expect([platform.jobs, platform.lock, platform.functions]).toEqual([
@@ -296,7 +296,7 @@ describe("release roll-back", () => {
     expect(platform.builds).toBe(2);
   });
 
-  test("goes further back each time, and forward by id", async () => {
+  test("selects an earlier release each time, or a later one by id", async () => {
     await rollBack();
     await rollBack();
     serves(first);

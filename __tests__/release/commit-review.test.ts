@@ -85,7 +85,7 @@ test.each([
   ["backend/rl-service/src/a.py", '@router.post("/inference")\n@router.post("/tune")', "POST /tune"],
   ["frontend/src/app/api/order/route.ts", "export const POST = order;", "POST /api/order"],
   ["frontend/src/order.ts", '"use server";', "the server actions in frontend/src/order.ts"],
-])("names what the contracts lack in %s: %j", async (file, text, names) => {
+])("warns about additions in %s that are missing from the contracts: %j", async (file, text, names) => {
   app.commit("Next", { [file]: text });
   expect(await review()).toEqual([expect.stringMatching(`^contracts/.*: ${names}$`)]);
 });

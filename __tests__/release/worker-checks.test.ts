@@ -33,7 +33,7 @@ test.each([
   expect(checkWorkerStable(allocations, 5 * MINUTE, since).verdict).toBe(verdict),
 );
 
-test("the worker's start is its last one", () =>
+test("the worker's start time is that of its latest start event", () =>
   expect([findWorkerStart([allocation(2, ...CRASH, "Started")]), findWorkerStart([])]).toEqual([2 * MINUTE, Infinity]));
 
 test.each([

@@ -77,7 +77,7 @@ test.each([
   ["a failed task", FAILED, HOUR, true],
   ["a task that has just restarted", RESTARTED, 10_000, true],
   ["a task that restarted an hour ago", RESTARTED, HOUR, false],
-])("the guardian's reason for %s", (_title, events, ageMs, blamed) => {
+])("the guardian blames the memory limit only for a current OOM kill: %s", (_title, events, ageMs, blamed) => {
   const reason = describeAllocationFailure(allocation("gvfx-worker", "worker", events, ageMs));
   expect(reason.includes("resources.worker.memoryMax")).toBe(blamed);
 });

@@ -77,7 +77,7 @@ test.each([
   [429, undefined],
   [474, expect.stringContaining("active")],
   [530, expect.stringContaining("removed")],
-])("a server's health by status %s", async (status, apart) => {
+])("parses a server's health from HTTP status %s", async (status, apart) => {
   answer = { status, body: { initialized: true, sealed: false, standby: true, version: "1.21.0+ent" } };
   expect(await client().health()).toMatchObject({ standby: true, version: "1.21.0", isolationReason: apart });
 });

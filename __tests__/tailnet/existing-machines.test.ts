@@ -111,7 +111,7 @@ describe("the access drill", () => {
       ]),
     );
 
-  test("knows each machine once", () => {
+  test("lists each machine once", () => {
     expect(MACHINES.map(({ name }) => name)).toEqual(["server-1", "server-2", "witness", "legacy", "client-1"]);
   });
 

@@ -27,7 +27,7 @@ const DATA_NODE = [SERVER, APP, DB];
 const OTHER_NODE = [SERVER, APP];
 const WITNESS_NODE = [SERVER, WITNESS];
 
-describe("who reaches what", () => {
+describe("reachability", () => {
   test.each([
     ["a user", [USERS], DATA_NODE, "tcp", [53, 3000, 8787]],
     ["a user", [USERS], OTHER_NODE, "udp", [53]],
@@ -68,7 +68,7 @@ describe("who reaches what", () => {
     expect(asked.filter((port) => deviceReaches(from, to, proto, port))).toEqual(ports);
   });
 
-  test("the worker leaves by the exit node, and only where the environment names one", () => {
+  test("internet egress is granted only through a configured exit node", () => {
     const exit = tailnetPolicy(productionWith({ exitNodeTag: "tag:exit-frankfurt" })).grants.filter((grant) =>
       grant.dst.includes("autogroup:internet"),
     );
@@ -76,7 +76,7 @@ describe("who reaches what", () => {
     expect(JSON.stringify(POLICY.grants)).not.toContain("autogroup:internet");
   });
 
-  test("legacy paths end with legacy, and its tag stays the platform's", () => {
+  test("retiring legacy removes its grants and tests, but the platform still owns its tag", () => {
     const retired = tailnetPolicy(productionWith({}, { legacy: { ...production.legacy, retired: true } }));
     expect(JSON.stringify([retired.grants, retired.tests])).not.toContain(LEGACY);
     expect(retired.ownedTags).toContain(LEGACY);
@@ -198,7 +198,7 @@ describe("ownership", () => {
   });
 });
 
-test("purposes are for people: every grant has one and the policy file none", () => {
+test("every grant has a purpose, which the rendered policy omits", () => {
   expect(POLICY.grants.filter(({ purpose }) => purpose.length < 15)).toEqual([]);
   expect(JSON.stringify(renderedPolicy(POLICY))).not.toContain("purpose");
 });

@@ -27,7 +27,7 @@ describeUnless(postgresMissing(), "the kill switch in Postgres", () => {
   beforeAll(async () => void (server = await PostgresServer.create()), 60_000);
   afterAll(() => server.destroy());
 
-  test("a database without the table, or without a row, gets none", async () => {
+  test("a missing configuration table or row is an error, and no row is created", async () => {
     await expect(apply({ kind: "enable", halt, overwrite: true })).rejects.toThrow(TradingAgentConfigMissing);
     await query(`CREATE TABLE agent_configurations (id text, kill_switch boolean, kill_switch_reason text, updated_at timestamptz);
       CREATE TABLE trades (status text, mode text, created_at timestamptz)`);
@@ -41,7 +41,7 @@ describeUnless(postgresMissing(), "the kill switch in Postgres", () => {
     [true, "'own'", false, { enabled: true, reason: "own" }],
     [true, "NULL", false, { enabled: true, reason: null }],
     [true, "'own'", true, marked],
-  ])("on: %s, reason %s, overwrite: %s", async (enabled, reason, overwrite, expected) => {
+  ])("halts and resumes from enabled: %s, reason: %s, overwrite: %s", async (enabled, reason, overwrite, expected) => {
     await store(enabled, reason);
     expect(await apply({ kind: "enable", halt, overwrite })).toMatchObject(expected);
     const afterResume = expected === marked ? { enabled: false, reason: null } : expected;

@@ -124,7 +124,7 @@ test.each([
   [undefined, []],
   [null, ["gvfx_guardian_trading_halted 0"]],
   [{ since: "T", reason: 'a "b"\\\nc' }, ['gvfx_guardian_trading_halted{since="T",reason="a \\"b\\"\\\\ c"} 1']],
-])("the metric for %j", (tradingHalt, lines) => {
+])("renders the trading-halted metric for %j", (tradingHalt, lines) => {
   const empty = { triggers: {}, gauges: {}, counters: {}, backup: {}, revivals: {}, spread: {}, versions: {} };
   const rest = { overall: "pass", procedures: [], systemJobs: { evaluations: {}, failed: {} } };
   const text = formatMetrics({ ...empty, ...rest, switches: { workerOwner: "", traffic: "" }, tradingHalt });

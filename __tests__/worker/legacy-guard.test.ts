@@ -78,7 +78,7 @@ test.each([
   ["the guard dropped", "!options.legacyWorkerStopped && !isHeldByLegacy(found)", "false"],
   ["the statement taken as made", "!options.legacyWorkerStopped", "false"],
   ["a free lease taken for legacy's", "!isHeldByLegacy(found)", "found.holder !== undefined"],
-])("planted: %s, and both run", async (_what, text, by) => {
+])("planted: with %s, both workers run", async (_what, text, by) => {
   expect(await bothTrade(loadGive({ text, by }))).toBe(true);
 });
 
@@ -121,7 +121,7 @@ test.each<[string, () => void]>([
       consul.set(OWNER, "nobody");
     },
   ],
-])("a legacy worker that holds the lease is proof enough: %s", async (_what, arrange) => {
+])("needs no operator statement when the legacy worker holds the lease: %s", async (_what, arrange) => {
   arrange();
   legacyRuns = true;
   expect((await give("nomad", false)).result).toMatchObject({ outcome: "given", changed: true });

@@ -65,7 +65,7 @@ test("is healthy when Nomad is the owner and its worker holds the lease, and sho
   expect(await reads("")).toBe(0);
 });
 
-test("as JSON, for programs", async () => {
+test("prints the status as JSON", async () => {
   given("nomad");
   holds();
   const { said, code } = await lease(["status", "--json"]);

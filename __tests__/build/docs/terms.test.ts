@@ -23,7 +23,7 @@ const builderHelp = spawnSync(process.execPath, [join(root, "images/build.mjs"),
 }).stderr;
 const texts = [...files.map((file) => [file, read(file)] as const), ["images/build.mjs --help", builderHelp] as const];
 
-test("the image builder's help is among the texts", () => {
+test("the image builder's help text is loaded for the terminology check", () => {
   expect(builderHelp).toMatch(/^usage: /);
 });
 
@@ -38,7 +38,7 @@ test.each([
   ["dashboard", /\bthe screen\b/i],
   ["egress", /\bway out\b/i],
   ["prompts without echo", /\basks unseen\b/i],
-])("the term is %s", (_term, substitute) => {
+])("no text uses an informal substitute for: %s", (_term, substitute) => {
   const uses = texts.flatMap(([file, text]) =>
     text.split("\n").flatMap((line, index) => (substitute.test(line) ? [`${file}:${index + 1}: ${line}`] : [])),
   );

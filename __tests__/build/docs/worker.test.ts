@@ -18,7 +18,7 @@ import { carryOverDrillMeasurements } from "../../../scripts/build/docs/drill";
 
 const root = join(__dirname, "..", "..", "..");
 
-test("each inequality and each promise is a row, measured or not", () => {
+test("the tables have a row for each inequality and guarantee, even without a measurement", () => {
   const { inequalities, promises, margins } = renderWorkerPageTables([environment], {
     "dead-after": { measuredMs: 9_120.4, of: 10_000, samples: 7 },
     "hand-over": { measuredMs: 2_100, of: "5 s", samples: 1 },
@@ -52,7 +52,7 @@ test("every value of the lease section is a setting, and the place that sets it 
     expect([row.name, row.value(environment)]).not.toContainEqual(expect.stringMatching(/undefined|^$/));
 });
 
-test("the lab shares the values that the page shows", () => {
+test("the lab's settings render the same tables", () => {
   expect(renderWorkerPageTables([{ ...loadEnvironment("lab"), name: "" }], {})).toEqual(
     renderWorkerPageTables([{ ...environment, name: "" }], {}),
   );

@@ -145,7 +145,7 @@ describe("coverage", () => {
   });
 
   test.each(["orderbook", "trades", "open_interest", "mark_index", "ticker", "funding"] as const)(
-    "an empty table of %s fails, though nobody reports a gap",
+    "an empty %s table fails, although no gap is reported",
     async (empty) => {
       await fill("BTC-USDT", (feed) => feed !== empty);
       const { cells } = JSON.parse(await gvfx("coverage --pairs BTC-USDT --json")) as CoverageReport;

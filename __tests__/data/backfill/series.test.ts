@@ -147,7 +147,7 @@ describe("feeds without a fixed interval", () => {
   });
 });
 
-test("durations are formatted for people", () => {
+test("durations are formatted as human-readable text", () => {
   expect([400, 5_000, 125_000, 3_600_000, 8.5 * 3_600_000, 30 * 86_400_000].map(formatTimeSpan)).toEqual([
     "0.4 s",
     "5 s",

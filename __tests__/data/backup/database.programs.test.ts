@@ -11,7 +11,7 @@ import { describeUnless } from "../../systems/terraform/terraform";
 import { POSTGRES_PATH, postgresMissing, PostgresServer } from "./postgres-server";
 import { RunFolder } from "./run-folder";
 
-describeUnless(postgresMissing(), "the copy of Postgres", () => {
+describeUnless(postgresMissing(), "the Postgres base backup", () => {
   let server: PostgresServer;
   let folder: RunFolder;
 

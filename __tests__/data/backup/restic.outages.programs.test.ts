@@ -34,7 +34,7 @@ describeUnless(resticMissing(), "a backup run", () => {
   describe("on the data node", () => {
     const fallback = { NODE: "server-1", KEEP_LAST: "144" };
 
-    test("keeps two of its backups and its earlier history, while S3 gets all", () => {
+    test("keeps the last two fallback backups and the earlier history locally, and all backups in S3", () => {
       expect(task.start().status).toBe(0);
       for (let n = 0; n < 4; n++) {
         task.nextRun();
@@ -105,7 +105,7 @@ describeUnless(resticMissing(), "a backup run", () => {
       expect([task.start({ RESERVE_MIB: "100" }).status, streamHas("wal")]).toEqual([0, false]);
     });
 
-    test("stores and copies WAL beyond a mark that stands still, but no unchanged stream", async () => {
+    test("stores and copies WAL written after a stalled mark, and skips an unchanged stream", async () => {
       await stopMarkAt(inSeconds(-600));
       for (const wal of ["1 row", "500 rows"]) {
         receiver.write(OPEN_SEGMENT, wal);

@@ -14,7 +14,7 @@ jest.setTimeout(300_000);
 const tag = ({ tags }: Snapshot, prefix: string) => tags.find((text) => text.startsWith(prefix))?.slice(prefix.length);
 const name = (snapshot: Snapshot) => tag(snapshot, "run:") ?? `stream of ${tag(snapshot, "base:")}`;
 
-describeUnless(resticMissing(), "a run beside a stream", () => {
+describeUnless(resticMissing(), "a backup run with a WAL stream", () => {
   let folder: RunFolder;
   let task: ResticTask;
   let receiver: ReceiverDouble;

@@ -161,7 +161,7 @@ test.each<[string, (w: ReturnType<typeof world>) => void, RegExp]>([
     ({ artifacts }) => void Object.assign(artifacts[0], { artifact_size_bytes: 1 }),
     /^model_artifacts m1: .*artifact_size_bytes .*1$/,
   ],
-])("found: %s", async (_what, spoil, expected) => {
+])("reports a mismatch: %s", async (_what, spoil, expected) => {
   const w = world();
   spoil(w);
   const { problems } = await w.check();

@@ -22,7 +22,7 @@ test.each([
   ["advances every ten minutes", false, Array.from({ length: 30 }, (_, i) => repeat(600, trades(i * 500))).flat()],
   ["reports only table names", false, repeat(20_000, "Backing up trades")],
   ["reports no progress", false, repeat(20_000, undefined)],
-])("an export that %s: given up is %s", (_, expected, messages) => {
+])("an export that %s is detected as failed: %s", (_, expected, messages) => {
   const detector = new ExportFailureDetector();
   expect(messages.some((message) => detector.observe(message) !== undefined)).toBe(expected);
 });

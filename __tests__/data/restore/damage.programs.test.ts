@@ -54,7 +54,7 @@ suite(`MinIO is down while Postgres takes 500 rows, and the last upload is not m
     expect(report.warnings).toContainEqual(matching(/502 newer commits.*--accept-damage missing-objects,unmarked-wal/));
   });
 
-  test("damage that was not named is refused", async () => {
+  test("damage that --accept-damage does not list is refused", async () => {
     const { code, report } = await restore("--accept-damage", "unmarked-wal");
     expect({ code, report }).toMatchObject({ code: 1, report: { problems: [matching(/row lost/)] } });
     expect(report.next).toContainEqual(matching(/--accept-damage missing-objects,unmarked-wal$/));
@@ -66,7 +66,7 @@ suite(`MinIO is down while Postgres takes 500 rows, and the last upload is not m
     expect([orders(report), report.replay!.source, report.damage!.affected]).toEqual([640, snapshot, AFFECTED]);
   });
 
-  test("so does the live stream, and only the same option puts the result in place", async () => {
+  test("the live stream yields all 640 rows, and an in-place restore needs the same --accept-damage", async () => {
     const report = await restoreDamaged(BOTH);
     expect([orders(report), report.replay!.source, report.damage!.affected]).toEqual([640, "live", AFFECTED]);
     const inPlace = ["--in-place", "--snapshot", base, "--to", mark.time, "--confirm", "production"];
@@ -82,7 +82,7 @@ suite(`MinIO is down while Postgres takes 500 rows, and the last upload is not m
 
 suite(`a base backup lacks an object that a row names${missing}`, () => {
   useNodes();
-  test("everything else is restored", async () => {
+  test("accepting missing-objects restores the remaining data and reports the damage", async () => {
     const backup = makeBackup(at());
     const manifest = backup.seal();
     rmSync(join(backup.root, "alloc/data/objects/convex-files/instance/u-2"));

@@ -5,7 +5,7 @@ import { describeUnless } from "../../systems/terraform/terraform";
 import { POSTGRES_PATH, postgresMissing, PostgresServer } from "../backup/postgres-server";
 
 describeUnless(postgresMissing(), "the integrity checks", () => {
-  test("leave the extensions as they were, and fail if they cannot check", async () => {
+  test("leave the installed extensions unchanged, and fail when they cannot run", async () => {
     const server = await PostgresServer.create();
     const env = { PATH: POSTGRES_PATH, PGHOST: server.root, PGPORT: String(server.port), PGDATA: server.data };
     const run = (script: string, ...args: string[]): number | null =>

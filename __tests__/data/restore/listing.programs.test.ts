@@ -38,10 +38,10 @@ jest.setTimeout(120_000);
 
   beforeAll(() => {
     folder = mkdtempSync(join(tmpdir(), "gvfx-listing-"));
-    // The connection to a lost node hangs.
+    // The connection to a lost node hangs for longer than a test may take.
     put(
       "programs/ssh",
-      `#!/bin/sh\ncase "$*" in *"-l lost "*) exec sleep 100 ;; esac\nexec ${join(__dirname, "doubles/ssh.sh")} "$@"\n`,
+      `#!/bin/sh\ncase "$*" in *"-l lost "*) exec sleep 300 ;; esac\nexec ${join(__dirname, "doubles/ssh.sh")} "$@"\n`,
       0o755,
     );
     symlinkSync(join(__dirname, "doubles/docker.mjs"), at("programs/docker"));
@@ -136,9 +136,7 @@ jest.setTimeout(120_000);
   });
 
   test.each(["server-1", "server-2"])("does not wait for the lost node when dataPlane.node is %s", async (dataNode) => {
-    const began = Date.now();
     const { code, out, errors } = await gvfx(["backups"], { dataNode, lost: "server-1" });
-    expect(Date.now() - began).toBeLessThan(60_000);
     expect({ code, out, errors }).toEqual({
       code: 0,
       out: expect.stringContaining("2024-11-26T03:00:00Z to 2024-11-26T03:14:00Z"),

@@ -87,7 +87,7 @@ describeUnless(resticMissing(), "a restore's access to the repository", () => {
   });
 
   describeUnless(CAN_MOUNT ? undefined : "no mount namespace can be created", "on a read-only disk", () => {
-    test("it is read without a lock from the start", () => {
+    test("the repository is read with --no-lock on the first attempt", () => {
       const volume = at("gvfx-backup");
       const readOnly = ["unshare", "--mount", "sh", "-ec", 'mount -o bind,ro "$0" "$0"; exec "$@"', volume];
       const result = runScript(buildDumpSnapshotScript(repository(), latest), ":", readOnly);

@@ -14,7 +14,7 @@ const problems = (planned: RestorePlanningResult): string =>
 const OTHER = { run: "aaaaaaaaaaaa", host: "laptop", since: "2026-11-26T02:00:00.000Z" };
 const BESIDE = ["fetch", "check-files", "prove-database", "load-objects", "prove-references", "mark-proven"];
 
-test("beside: the data is verified and left there, with the command that puts it in place", () => {
+test("a side-by-side restore verifies and keeps the data, and suggests the --in-place command", () => {
   const planned = planRestore(facts({ jobs: undefined }), request());
   expect(kinds(planned)).toEqual(BESIDE);
   expect(planned).toMatchObject({

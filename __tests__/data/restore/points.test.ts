@@ -93,7 +93,7 @@ test.each<[string, BackupCatalog, string]>([
     listing([base("a", "s1", 0)], live("s1", "a", 9), live("s2", "b", 20)),
     "a+live@9",
   ],
-])("the newest: %s", (_, catalog, expected) => {
+])("selects the newest recovery point: %s", (_, catalog, expected) => {
   expect(describePoint(choose({}, catalog))).toBe(expected);
 });
 

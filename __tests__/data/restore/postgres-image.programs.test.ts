@@ -51,7 +51,7 @@ function defineImage(image: string, major: number, collation: string): void {
   test.each([
     ["major", 1, "glibc 2.36"],
     ["collation", 0, "musl"],
-  ])("of the job must have the backup's %s version, in place", async (_, newer, collation) => {
+  ])("must match the backup's %s version in the deployed job for an in-place restore", async (_, newer, collation) => {
     defineImage(PINNED, major, "glibc 2.36");
     defineImage("deployed", major + newer, collation);
     registeredJobs.push({ id: "gvfx-postgres", state: "running", node: "server-1", image: "deployed" });

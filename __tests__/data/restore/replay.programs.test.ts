@@ -86,7 +86,7 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
     put(live("mark.json"), JSON.stringify(mark));
   });
 
-  test("a dropped table and database come back, and go in place only for the time that was verified", async () => {
+  test("restores a dropped table and database, and swaps in only data verified for the same time", async () => {
     const time = beforeDrop.toISOString();
     const { code, report, errors } = await restore("--to", time);
     expect({ code, errors, report }).toMatchObject({

@@ -376,7 +376,7 @@ const root = (node: string): string => join(folder, node);
       return gvfx("restore", "--rehearse", "--json");
     }
 
-    test("a Postgres byte that differs from what the server sent", async () => {
+    test("detects a Postgres byte that differs from what the server sent", async () => {
       const { code, said } = await rehearseWith(
         "postgres/global/pg_control",
         (content) => Buffer.concat([content.subarray(0, -1), Buffer.from([content.at(-1)! ^ 1])]),
@@ -389,7 +389,7 @@ const root = (node: string): string => join(folder, node);
       });
     });
 
-    test("a row whose file was not copied", async () => {
+    test("detects a row whose file was not copied", async () => {
       const { code, said } = await rehearseWith("objects/convex-files/instance/u-2", () => undefined, true);
       expect(code).toBe(1);
       expect(report(said)).toMatchObject({
@@ -398,7 +398,7 @@ const root = (node: string): string => join(folder, node);
       });
     });
 
-    test("an object that differs from the inventory", async () => {
+    test("detects an object that differs from the inventory", async () => {
       const { code, said } = await rehearseWith(
         "objects/convex-files/instance/u-1",
         () => Buffer.from("b model"),
@@ -408,7 +408,7 @@ const root = (node: string): string => join(folder, node);
       expect(report(said).problems).toEqual([expect.stringMatching(/objects\/convex-files\/instance\/u-1 /)]);
     });
 
-    test("WAL that is missing: Postgres cannot become consistent", async () => {
+    test("detects missing WAL that keeps Postgres from becoming consistent", async () => {
       const wal = readdirSync(file("postgres/pg_wal")).find((name) => /^[0-9A-F]{24}$/.test(name))!;
       const { code, said } = await rehearseWith(`postgres/pg_wal/${wal}`, () => undefined, true);
       expect(code).toBe(1);
@@ -418,7 +418,7 @@ const root = (node: string): string => join(folder, node);
       });
     });
 
-    test("a wrong repository key", async () => {
+    test("reports a wrong repository key", async () => {
       mkdirSync(join(root("server-2"), "gvfx-backup"), { recursive: true });
       backup.store(join(root("server-2"), "gvfx-backup", "restic"), "another key");
       await restores("another key than the repository's", ["--rehearse"]);

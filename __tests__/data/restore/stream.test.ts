@@ -62,7 +62,7 @@ test("the error of a receiver that closes its input first and prints it a moment
   );
 });
 
-test("an interrupt ends both", async () => {
+test("an interrupt stops both the sender and the receiver", async () => {
   const stop = new AbortController();
   setTimeout(() => stop.abort(), 200);
   await expect(stream("yes", "cat >/dev/null", { signal: stop.signal })).rejects.toMatchObject({

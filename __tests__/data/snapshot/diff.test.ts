@@ -123,7 +123,7 @@ test("a stored file is changed by its bytes, its row or its content type, not by
   ]);
 });
 
-test("a table that only one of them has is all added or all removed", async () => {
+test("a table in only one snapshot counts as entirely added or removed", async () => {
   const path = await zip([...files].filter(([name]) => !name.startsWith("set_nested/")));
   const documents = linesIn(files, "set_nested/documents.jsonl").length;
   expect(differing(await diffSnapshots(sound, path))).toEqual([

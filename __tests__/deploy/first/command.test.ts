@@ -273,7 +273,7 @@ describe("deploying data-plane by name", () => {
     expect([(await deployNamed("y")).status, node.permits(), events]).toEqual([1, [], []]);
   });
 
-  test("needs no SSH access, and then permits nothing", async () => {
+  test("succeeds without SSH access, but writes no first-boot permit", async () => {
     node.onDataNode = () => Promise.reject(new Error("permission denied"));
     expect([(await deployNamed("y")).status, node.permits(), events]).toEqual([0, [], ["data-plane"]]);
   });

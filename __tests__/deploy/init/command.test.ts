@@ -166,12 +166,12 @@ describe("host keys", () => {
     expect(logins).toEqual([]);
   });
 
-  test("one other key prevents every login", async () => {
+  test("one unconfirmed host key prevents the login to every machine", async () => {
     await expectRefused("another host key", [...MACHINES, "--host-keys", shown().slice(1).join(",")]);
     expect(logins).toEqual([]);
   });
 
-  test("RSA comes before Ed25519, as for Terraform", async () => {
+  test("RSA is preferred to Ed25519, as in Terraform", async () => {
     machines[0].keyTypes = ["ssh-ed25519", "ssh-rsa"];
     const env = await initialized([...MACHINES, "--adopt-nomad", "--host-keys", shown().join(",")]);
     expect(env.nodes[0].ssh.hostKey).toBe(hostKey("ssh-rsa", "one"));

@@ -101,7 +101,7 @@ test.each([
   ["1.10.9", false],
   ["0.99.0", false],
   ["1.9.8", false],
-])("Terraform %s is enough: %s", async (version, enough) => {
+])("Terraform %s meets the minimum version: %s", async (version, enough) => {
   expect(!(await missing(ALL, { ...COMPLETE, terraform: terraform(version) })).includes("Terraform")).toBe(enough);
 });
 

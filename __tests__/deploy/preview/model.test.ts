@@ -29,7 +29,7 @@ describe("stacks", () => {
     expect(model.stacks.find((stack) => stack.id === "data-plane")).toMatchObject({ resources: 6, kept: 3 });
   });
 
-  test("say which value crosses, where it comes from and what uses it", () => {
+  test("list each cross-stack value with its source and consumers", () => {
     for (const stack of model.stacks.filter(({ id }) => id !== "foundation")) {
       expect(stack.reads).toContainEqual({
         from: "foundation",
@@ -133,7 +133,7 @@ describe("jobs", () => {
 });
 
 describe("flows", () => {
-  test("are what jobs name in their environment and templates", () => {
+  test("are derived from the jobs' environment variables and templates", () => {
     expect(calls(JOBS.frontend, JOBS.gateway)?.ports).toEqual(["8787"]);
     expect(calls(JOBS.worker, JOBS.convex)?.ports).toEqual(["3210"]);
     expect(calls(JOBS.convex, JOBS.postgres)?.ports).toEqual(["5432"]);
@@ -177,7 +177,7 @@ describe("flows", () => {
     expect(moved.flows.find((flow) => flow.from === JOBS.api && flow.to === JOBS.convex)?.ports).toEqual(["13210"]);
   });
 
-  test("connect only known parties", () => {
+  test("connect only known participants", () => {
     const parties = model.parties.map(({ id }) => id);
     for (const { from, to } of model.flows) expect(parties).toEqual(expect.arrayContaining([from, to]));
   });

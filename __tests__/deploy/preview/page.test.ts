@@ -47,7 +47,7 @@ test("loads nothing: no script, no image, no style sheet, no font, and a policy 
   expect(page).toContain("default-src 'none'");
 });
 
-test("a section for each link", () => {
+test("every internal link points to an existing section", () => {
   for (const [, id] of page.matchAll(/href="#([^"]+)"/g)) expect(page).toContain(`<section id="${id}">`);
 });
 

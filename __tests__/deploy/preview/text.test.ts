@@ -48,7 +48,7 @@ test("uses emphasis only on a terminal, with the same text", () => {
   expect(coloured.replaceAll(new RegExp(`${ESCAPE}\\[\\d+m`, "g"), "")).toBe(text);
 });
 
-test("another environment reads differently", () => {
+test("staging's preview uses its own name and secret paths, and not production's tag", () => {
   const other = renderPreviewText(modelOf(staging));
   expect(other.split("\n")[0]).toMatch(/ staging$/);
   expect(other).toContain("gvfx-staging/app/trading");
@@ -126,7 +126,7 @@ describe("tables", () => {
     expect(formatParagraph("1\u00a0a 22\u00a0bb", { width: 8 })).toEqual(["  1 a", "  22 bb"]);
   });
 
-  test("without rows print nothing", () => {
+  test("print nothing when they have no rows", () => {
     expect(formatWrappedTable([], { width: 80 })).toEqual([]);
   });
 });

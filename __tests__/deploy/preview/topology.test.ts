@@ -12,7 +12,7 @@ test("draws every participant and every flow", async () => {
 
 test.each([
   ["gvfx-postgres", "server-1"],
-  ["gvfx-backup", "server-2"],
+  ["gvfx-backup-stream", "server-2"],
   ["gvfx-worker", "server-1, server-2"],
 ])("draws %s in the frame of %s", (job, nodes) => {
   const frames = buildTopologyGraph(model).subgraphs!.filter((frame) => frame.nodes!.some(({ name }) => name === job));

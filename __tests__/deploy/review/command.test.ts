@@ -156,7 +156,7 @@ describe("comment", () => {
     expect(github.comments[0].body).toMatch(/as it said/);
   });
 
-  describe("stays single with the token of a job, an app or a user", () => {
+  describe("is not duplicated with the token of a job, an app or a user", () => {
     const written = () => github.comments.map(({ body, user }) => [user.login, body.includes("count 2 to 3")]);
     const write7 = () => comment("app", write("one.json", diff(planned("app"))));
 

@@ -129,7 +129,7 @@ describe("the real stacks", () => {
   });
 });
 
-describe("dangers", () => {
+describe("dangerous changes", () => {
   const job = (Namespace: string) =>
     resource("nomad_job", { jobspec: JSON.stringify({ ID: "gvfx-worker", Namespace }) }, "gvfx-worker");
   const key = (block: object, name?: string) => resource("random_bytes", { length: 16, ...block }, name);
@@ -212,7 +212,7 @@ test("planted: names and values cannot add Markdown, HTML or mentions", async ()
   expect(markdown.slice(markdown.indexOf("\n"))).not.toMatch(/^# |(?<!\\)[<[]|@alice/m);
 });
 
-test("a huge change fits a comment, and keeps the notice and the danger", async () => {
+test("a huge diff is truncated to fit a comment, keeping the offline notice and the destroy warning", async () => {
   const script = Array.from({ length: 100 }, (_, line) => `line ${line} ${"x".repeat(70)}`).join("\n");
   const app = { locals: Object.fromEntries(Array.from({ length: 200 }, (_, index) => [`text${index}`, script])) };
   const { markdown } = await diff(base, { ...base, app, "data-plane": withoutPostgres });

@@ -191,7 +191,7 @@ test("a failed synth fails its step, and shows the error in the job summary as a
   }
 });
 
-test("a pull request's live plan runs on the runner", () => {
+test("a pull request's live plan forces Terraform's local backend", () => {
   // Plans with the reader's token, not in HCP Terraform with the deployer's.
   expect(diff.jobs.plan.steps!.find(({ run }) => run?.includes("gvfx -- diff"))!.env).toMatchObject({
     TF_FORCE_LOCAL_BACKEND: "1",
@@ -273,7 +273,7 @@ describe("a step that plans", () => {
     [1, false],
     [2, true],
     [137, false],
-  ])("with status %i of gvfx diff is a success: %p", (status, success) => {
+  ])("treats exit status %i of gvfx diff as success: %p", (status, success) => {
     writeFileSync(join(folder, "npm"), `#!/bin/sh\necho "$@" >words.md\nexit ${status}\n`);
     chmodSync(join(folder, "npm"), 0o755);
     const env = {

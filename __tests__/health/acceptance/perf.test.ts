@@ -28,7 +28,7 @@ const baseline = (p95: number): LatencyBaseline => ({
   workloads: [{ id: "read", p50: p95 / 2, p95, perSecond: 10, failed: 0 }],
 });
 
-test("nearest rank: of 20 the 95th percentile is the 19th", () => {
+test("percentiles use the nearest rank: the 95th of 20 samples is the 19th", () => {
   const twenty = Array.from({ length: 20 }, (_, index) => index + 1);
   expect([percentile(twenty, 50), percentile(twenty, 95), percentile([7], 95), percentile([], 95)]).toEqual([
     10, 19, 7, 0,
@@ -75,7 +75,7 @@ describe("compared with a baseline", () => {
     expect(slower.figures!.at(-1)).toMatchObject({ unit: "ratio", atMost: 1.5 });
   });
 
-  test("without a baseline nothing is proven; with failures the rest does not matter", () => {
+  test("is inconclusive without a baseline, and fails if requests failed", () => {
     expect(compareWithBaseline(asked, measured, undefined, 1.5, "record one").checks[0].outcome).toMatchObject({
       verdict: "inconclusive",
       mend: "record one",

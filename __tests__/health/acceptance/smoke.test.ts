@@ -77,7 +77,7 @@ test("a working side passes, and is checked directly, wherever users are routed"
   expectTranscript("smoke", [], await saidBy(acceptanceCommands, ["smoke"], { smoke: smokeOf }));
 });
 
-test("planted: a gateway that answers for another side proves nothing of this one", async () => {
+test("planted: a response from the wrong side fails the check", async () => {
   app.heeds = false;
   expect(wrong(await smoke())).toMatchObject({
     "api-health": expect.stringMatching(/^fail: .*answered 200 by legacy, and not by nomad/),

@@ -88,7 +88,7 @@ test.each([
   ["does not understand the request", [400, 400, 400, 204, 204], "inconclusive"],
   ["drops a connection", [403, 403, 400, 0, 204], "inconclusive"],
   ["refuses every signature", [403, 403, 403, 403, 403], "inconclusive"],
-])("a double of a versioned bucket that %s", async (_name, attempts, verdict) => {
+])("gives the expected verdict for a versioned bucket double that %s", async (_name, attempts, verdict) => {
   const answers = [200, 200, 204, ...attempts].map((status, index): Answer | undefined =>
     status ? { status, headers: { "X-Amz-Version-Id": `v+${index}/'` } } : undefined,
   );

@@ -80,7 +80,7 @@ test.each<[string, Partial<AgentConfig>, ConsulAgentSettings]>([
   ],
   ["refuses the lease's TTL", { SessionTTLMin: "1m0s" }, { session_ttl_min: "10s" }],
   ["elects slowly", { ConsulRaftHeartbeatTimeout: "5s" }, { "performance.raft_multiplier": 1 }],
-])("an agent that %s", (_what, config, settings) => {
+])("lists the missing settings of an agent that %s", (_what, config, settings) => {
   expect(missingSettings(env, node, agent(config))).toEqual(settings);
 });
 
@@ -89,7 +89,7 @@ test("a longer lease tolerates a slower election", () => {
   expect(missingSettings(patient, node, agent({ ConsulRaftHeartbeatTimeout: "5s" }))).toEqual({});
 });
 
-test("the commands replace no file, and give the unit what it lacks", () => {
+test("the fix commands overwrite no file, and add the missing systemd unit settings", () => {
   const process = { mayBindDnsPort: false, leavesOnStop: true, flags: ["dns-port"] };
   const existing = agent({ DNSPort: 8600 }, { ...process, configFiles: ["/etc/consul.d/zz-gvfx-1.hcl"] });
   expect(buildSettingsFixCommands(existing, { "ports.dns": 53 }).join("\n"))

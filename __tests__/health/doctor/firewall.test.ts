@@ -61,7 +61,7 @@ test.each([
   ["a match that is not understood", "-A INPUT -m set --match-set banned src -j DROP", "inconclusive"],
   ["such a match that changes nothing", "-A INPUT -m set --match-set friends src -j ACCEPT", "pass"],
   ["a drop before Docker's own chains", "-A DOCKER-USER -i tailscale0 -j DROP", "fail"],
-])("iptables with %s", (_what, rule, verdict) => {
+])("evaluates iptables with %s", (_what, rule, verdict) => {
   const docker = ":FORWARD DROP [0:0]\n:DOCKER-USER - [0:0]\n-A FORWARD -j DOCKER-USER\n-A FORWARD -j DOCKER-FORWARD";
   expect(check(iptables(`:INPUT ACCEPT [0:0]\n${docker}\n${rule}`)).verdict).toBe(verdict);
 });

@@ -354,7 +354,7 @@ describe("platform and programs", () => {
     ]).toEqual(["pass", "fail", "fail"]);
   });
 
-  test("a missing or unresponsive engine", () => {
+  test("a missing or unresponsive Docker daemon fails, and denied access is inconclusive", () => {
     expect(verdict(checkDockerDaemon(env, facts({ docker: { state: "absent" } }), false))).toBe("fail");
     expect(verdict(checkDockerDaemon(env, facts({ docker: { state: "silent", complaint: "no daemon" } }), false))).toBe(
       "fail",

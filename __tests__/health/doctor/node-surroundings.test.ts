@@ -40,7 +40,7 @@ describe("ports", () => {
   ): ListeningSocket => ({ protocol, address, port, program });
 
   test.each([{ marked: false }, { marked: true, foreign: ["a running nomad agent (pid 7)"] }])(
-    "a Nomad that we did not install does not hold its port for the platform: %j",
+    "a port held by a foreign Nomad agent fails the check: %j",
     (ownership) => {
       expect(
         checkRequiredPortsFree(env, dataNode, facts({ listeners: [on(4646, "*", "nomad")], ...ownership })).verdict,

@@ -265,7 +265,7 @@ test.each([
     'tcp LISTEN 0 128 100.64.0.11%tailscale0:53 0.0.0.0:* users:(("consul",pid=1,fd=4),("consul",pid=1,fd=5))',
     { address: "100.64.0.11", port: 53, program: "consul" },
   ],
-])("a line of ss: %s", (line, expected) => {
+])("parses the ss output line %s", (line, expected) => {
   expect(
     parseProbedNodeFacts([PROBE_BEGIN_MARKER, "listening=known", `listener=${line}`, PROBE_END_MARKER], undefined)
       .listeners,
@@ -339,7 +339,7 @@ describe("ssh", () => {
       expect(onStartupOutput).toHaveBeenCalledTimes(1);
     });
 
-    test("one that ends the shell does not pass for a script without output", async () => {
+    test("a file that exits the shell causes an error, not an empty result", async () => {
       startWith("exit 0");
       await expect(runScript(node, "true", { variables })).rejects.toThrow("exited without running the command");
     });

@@ -97,7 +97,7 @@ test("an environment without Vultr has none of its checks", () => {
   ).toEqual([]);
 });
 
-test("the name must be exact", () => {
+test("the operating system's name must match exactly", () => {
   expect(checkOperatingSystemOffered("Debian 12 x64", ["Debian 12 x64 (bookworm)"])).toMatchObject({
     verdict: "fail",
     mend: expect.stringContaining("Debian 12 x64 (bookworm)"),

@@ -68,7 +68,7 @@ test.each<[string, Parameters<typeof collect>[0], RegExp, number]>([
   ["a failure", { results: FAILED }, /failed; last passed 25 h ago[^]*a page is damaged\n +Fix: .*rehearsals\.md/, 1],
   ["S3 no longer configured", { results: { s3LastFailure: ago(1) }, s3: false }, /not yet\n +Postgres/, 0],
   ["the backup node down", { results: { localLastSuccess: ago(40) }, node: "down" }, /Fix: .*server-2 is up/, 1],
-])("rehearsals with %s", async (_, given, text, problems) => {
+])("reports the rehearsal status with %s", async (_, given, text, problems) => {
   const status = await collect(given);
   expect(formatPlatformStatus(status)).toMatch(text);
   expect(status.problems).toHaveLength(problems);

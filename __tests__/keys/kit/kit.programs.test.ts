@@ -90,7 +90,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
     await new NomadVariablesClient(as("management").nomad("management")).create(LEDGER_ENTRY, { entry: "finished" });
   });
 
-  test("it fills an empty cluster, and leaves trading disabled", async () => {
+  test("restores into an empty cluster, and leaves trading disabled", async () => {
     await gvfxSecrets(env, ["put", "BACKUP_KEY", "--file", "-", "--overwrite"], {
       variables: variablesOf("operator"),
       readInput: () => "the next backup key",
@@ -119,7 +119,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
     expect((await kv.read("gvfx/worker-owner"))?.value).toBe("legacy");
   });
 
-  test("its status follows states, secrets and the ledger", async () => {
+  test("becomes stale when states, secrets or the ledger change", async () => {
     const status = (role = "operator") => readKitStatus(as(role));
     expect(await status()).toMatchObject({ state: "missing", fix: expect.stringContaining("kit create") });
     await create();

@@ -161,7 +161,7 @@ describe("secrets", () => {
     expect([(await readSecrets(env, store)).secrets, writes.length]).toEqual([KIT.secrets, 3]);
   });
 
-  test("another value stops all writes, unless it is to be kept or replaced", async () => {
+  test("a conflicting value blocks all writes, unless keep or overwrite is chosen", async () => {
     const vault = new KeyValueDouble();
     vault.paths.set("app/trading", { version: 1, fields: { BINGX_API_KEY: "rotated", BINGX_SECRET_KEY: "added" } });
     await expect(restoreSecrets(env, vault.store, KIT.secrets, "refuse")).rejects.toMatchObject({

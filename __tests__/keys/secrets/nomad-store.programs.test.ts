@@ -226,7 +226,7 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
       expect(JSON.stringify(await get(path, reader))).not.toMatch(new RegExp(`${key}|${identity}`));
 
     const client = new NomadClient(as("reader").nomad("reader"));
-    expect(Date.now() - (await client.createdAt(JOBS.worker))!.getTime()).toBeLessThan(120_000);
+    expect((await client.createdAt(JOBS.worker))!.getTime()).toBeGreaterThan(performance.timeOrigin);
     expect(await client.createdAt(JOBS.backup)).toBeUndefined();
   });
 });

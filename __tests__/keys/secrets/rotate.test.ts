@@ -265,7 +265,7 @@ test("planted: readers of derived secrets are checked too", async () => {
   expect(vault.field("APP_DB_PASSWORD")).toBe(before);
 });
 
-test("planted: while a backup runs its key stays", async () => {
+test("planted: the backup key is not rotated while a backup runs", async () => {
   jobs.busy = JOBS.backup;
   await scene("while a backup runs", ["rotate", "BACKUP_KEY"]);
   expect(vault.paths.get("ops/backup")!.fields.BACKUP_KEY_BEFORE).toBeUndefined();

@@ -42,11 +42,14 @@ describeUnless(missingProgram("vault"), "secrets in Vault", () => {
   });
   afterAll(() => server.stop());
 
-  test.each(DOTENV_FILES.map((file, index) => [...file, index] as const))("a .env file %s", async (_, text, index) => {
-    const env = using(`dotenv-${index}`);
-    await secrets(env, ["init", "--dotenv", "-"], {}, text);
-    expect([await value(env, "API_TOKEN"), await value(env, "BINGX_API_KEY")]).toEqual(["legacy-token-1", "bingx-1"]);
-  });
+  test.each(DOTENV_FILES.map((file, index) => [...file, index] as const))(
+    "init imports a .env file %s",
+    async (_, text, index) => {
+      const env = using(`dotenv-${index}`);
+      await secrets(env, ["init", "--dotenv", "-"], {}, text);
+      expect([await value(env, "API_TOKEN"), await value(env, "BINGX_API_KEY")]).toEqual(["legacy-token-1", "bingx-1"]);
+    },
+  );
 
   test("foundation's operator policy suffices, with ~/.vault-token, VAULT_CAPATH and a trailing slash", async () => {
     const { policy } = all(resource, "vault_policy").find(({ name }) => String(name).endsWith("operator"))!;

@@ -49,7 +49,7 @@ test("a role for each job that reads secrets, and for no other", () => {
   expect(roles).not.toContain(JOBS.rlService);
 });
 
-test.each(jobsWithSecrets())("the role of %s", (job) => {
+test.each(jobsWithSecrets())("the role of %s is bound to that job, and reads only its secret paths", (job) => {
   expect(named(resource, "vault_jwt_auth_backend_role", `gvfx-${job}`, "role_name")).toMatchObject({
     role_type: "jwt",
     bound_audiences: ["vault.io"],

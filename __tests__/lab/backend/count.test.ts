@@ -23,7 +23,7 @@ const run = (instance: string, from: number, to: number | null, more: Partial<In
   ...more,
 });
 
-test("one worker whose runs follow each other: nothing to count", () => {
+test("consecutive runs of one worker have no overlaps, duplicates or gaps", () => {
   const runs = [run("a", 0, 10), run("a", 10, 20), run("a", 20, null, { last_tick_at: at(25) })];
   expect([findIngestionOverlaps(runs), findDuplicateIngestionRuns(runs), findIngestionGaps(runs, 1)]).toEqual([
     [],

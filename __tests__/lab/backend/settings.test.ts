@@ -13,7 +13,7 @@ import {
 } from "../../../lab/doubles/backend/pairs";
 import { MINIMAL_ENV } from "./api-double";
 
-test("all errors at once, each with its key, none with a value", () => {
+test("reports all errors at once, by key and without values", () => {
   const errors = findEnvViolations("worker", {
     NODE_ENV: "production",
     BINGX_WS_URL: "hunter2",
@@ -79,7 +79,7 @@ test("keys that are absent have the app's defaults", () => {
   });
 });
 
-test("pairs and symbols are the app's", () => {
+test("pairs are parsed and mapped to exchange symbols as in the app", () => {
   expect(["Gold-USDT", "XAUTUSDT", "PAXGUSDT", "ALGO-USDT", "btcusdt"].map(exchangeSymbol)).toEqual([
     "XAUT-USDT",
     "XAUT-USDT",

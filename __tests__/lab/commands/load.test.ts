@@ -94,7 +94,7 @@ describe("counting", () => {
     expect(formatLoadTestResult(tally.result(1))).toMatch(/^ {2}latency\D*$/m);
   });
 
-  test("a share is spread evenly", () => {
+  test("a ratio is parsed, and sampled evenly across requests", () => {
     const writes = Array.from({ length: 1_000 }, (_, n) => isRequestSampled(n, 0.3));
     expect(writes.filter(Boolean)).toHaveLength(300);
     for (let n = 0; n + 10 <= 1_000; n += 10) expect(writes.slice(n, n + 10).filter(Boolean)).toHaveLength(3);

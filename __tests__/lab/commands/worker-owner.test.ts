@@ -74,7 +74,7 @@ test("an explicit --owner overrules the owner that an operator set", async () =>
   expect(await up("nomad")).toMatch(/^legacy -> nomad/);
 });
 
-test("--owner legacy takes nothing away from Nomad", async () => {
+test("--owner legacy leaves the owner unchanged when it is already Nomad", async () => {
   await up();
   expect(await up("legacy")).toMatch(/ nomad: --owner legacy; .* lease give legacy$/);
   expect(owner()).toBe("nomad");

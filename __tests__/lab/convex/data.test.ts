@@ -99,7 +99,7 @@ describe("data:write", () => {
   });
 });
 
-test("the probe answers, the reset needs its token", async () => {
+test("e2e:ping responds, and e2e:reset requires its token", async () => {
   expect(await store.call("e2e:ping")).toMatchObject({ ok: true, timestamp: expect.any(String) });
   await expect(store.call("e2e:reset", { token: "x" })).rejects.toThrow("Invalid reset token");
   expect(await store.call("e2e:reset", { token: "local-e2e" })).toMatchObject({ ok: true });

@@ -163,14 +163,14 @@ describe("faults", () => {
     expect(await run(files)).toBe(5000);
   });
 
-  test("the process exits once", async () => {
+  test("exit-after ends the process during only one import", async () => {
     const { exits, run } = setUp({ faults: "exit-after=2000,pause-ms=1" });
     await run(files);
     await run(files);
     expect(exits).toEqual(["DOUBLE_IMPORT_FAULTS: exit after 2000 documents"]);
   });
 
-  test("a part is refused once, restarts included", async () => {
+  test("upload-part rejects a part only once, even across restarts", async () => {
     const facts = new MemoryFacts();
     const asked: boolean[] = [];
     for (const _start of [1, 2]) {

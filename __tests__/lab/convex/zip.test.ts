@@ -129,7 +129,7 @@ test("lines that span chunks are reassembled, blank ones included", async () => 
   expect(found).toEqual(['{"a":"é"}', "", '{"b":1}']);
 });
 
-test("paths of a snapshot", () => {
+test("maps snapshot paths to table names and file ids", () => {
   expect(tableNameFromPath("bingx_trades/documents.jsonl")).toBe("bingx_trades");
   expect(tableNameFromPath("_storage/documents.jsonl")).toBeUndefined();
   expect(tableNameFromPath("bingx_trades/generated_schema.jsonl")).toBeUndefined();

@@ -72,7 +72,7 @@ describe("market", () => {
     );
   });
 
-  test("a range, its bounds included; a start alone gives the oldest, an end alone the newest", () => {
+  test("ranges are inclusive; only a start returns the oldest candles, only an end the newest", () => {
     const opens = (range: { from?: number; to?: number; limit: number }) =>
       candlesInRange("BTC-USDT", MINUTE, range, NOW).map((c) => c.openTime);
     const base = Math.floor(NOW / MINUTE) * MINUTE - 60 * MINUTE;
@@ -264,7 +264,7 @@ describe("stream", () => {
     expect(listDueMessageTimes(parseTopic("BTC-USDT@trade")!, late, late + 1)).toEqual([]);
   });
 
-  test("requests of clients", () => {
+  test("parses subscriptions and pongs, and ignores invalid client messages", () => {
     expect(parseClientMessage('{"id":"1","reqType":"sub","dataType":"BTC-USDT@trade"}')).toEqual({
       id: "1",
       kind: "sub",

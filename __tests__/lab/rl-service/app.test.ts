@@ -173,7 +173,7 @@ describe("calls of the RL service's double", () => {
     });
   });
 
-  it("evaluate and compare", async () => {
+  it("return evaluations and detect drift", async () => {
     expect((await call(service(), "/evaluations", { pair: "BTC-USDT", ...PERIOD })).body).toMatchObject({
       pair: "BTC-USDT",
       status: "pass",

@@ -176,7 +176,7 @@ describeOnLinux("containment in a container", "root", () => {
     expect(w.messages.some((said) => "dead" in said)).toBe(false);
   });
 
-  (INIT ? test : test.skip)("whom it may not kill, it ends by ending the container", async () => {
+  (INIT ? test : test.skip)("exits to stop the container when it lacks permission to kill a process", async () => {
     const setuid = join(folder.path, "become-root");
     copyFileSync("/usr/bin/setpriv", setuid);
     chmodSync(setuid, 0o4755);

@@ -55,7 +55,7 @@ test.each([
     200,
   ],
   ["deleted with its key", (c: ReturnType<typeof cluster>) => c.consul.deleteKey(), 200],
-] as const)("an immediate acquisition by another session, after the lock was %s", (_, end, expected) => {
+] as const)("applies the lock-delay rules to another session after the lock was %s", (_, end, expected) => {
   const c = cluster();
   const held = c.session();
   c.acquire(held);

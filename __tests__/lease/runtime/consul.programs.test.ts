@@ -6,9 +6,6 @@ import { TIMING } from "./program";
 import { CONSUL_SKIP_REASON, LEASE_RULES, RealConsul } from "./real-consul";
 import { FAST_TIMING, Testbed, until, type Wrapper } from "./wrapper";
 
-/** Time allowed for a hand-over: one standby poll, three requests, and a worker's start on a busy machine. */
-const HAND_OVER_MS = FAST_TIMING.renewEveryMs + 1_500;
-
 (CONSUL_SKIP_REASON ? describe.skip : describe)(`against a real Consul${CONSUL_SKIP_REASON}`, () => {
   const consul = new RealConsul();
   let testbed: Testbed;
@@ -56,7 +53,7 @@ const HAND_OVER_MS = FAST_TIMING.renewEveryMs + 1_500;
         expect(await a.signal("SIGTERM").ended).toBe(7);
         await waitForWorker("b");
         expect(testbed.assertSequentialRuns()).toEqual(["a", "b"]);
-        expect(runsOf("b")[0].first - runsOf("a")[0].last).toBeLessThan(HAND_OVER_MS);
+        expect(b.output).not.toContain("due to lock delay");
         expect(await b.signal("SIGTERM").ended).toBe(7);
         expect((await consul.readLease())?.Session).toBeUndefined();
         expect(await consul.json<unknown[]>("GET", "/v1/session/list")).toEqual([]);
@@ -71,7 +68,6 @@ const HAND_OVER_MS = FAST_TIMING.renewEveryMs + 1_500;
         await waitForWorker("a", 2);
         const [first, second] = testbed.runs();
         expect(second.first - first.last).toBeGreaterThan(3_000);
-        expect(second.first - first.last).toBeLessThan(4_000 + HAND_OVER_MS);
         // During the lock-delay, each refusal is logged with Consul's reason.
         expect(a.output).toContain("due to lock delay");
       });

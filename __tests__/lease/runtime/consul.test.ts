@@ -95,10 +95,15 @@ test("acquiring the lease again succeeds for its holder", async () => {
 test("a renewal counts from before it was sent, however late the response", async () => {
   const { leaseClient } = client();
   const session = await acquireLease(leaseClient);
-  agent.fault = ({ path }) => (path.includes("renew") ? { delayMs: 200 } : undefined);
+  let receivedAt = NaN;
+  agent.fault = ({ path }) => {
+    if (!path.includes("renew")) return undefined;
+    receivedAt = performance.now();
+    return { delayMs: 200 };
+  };
   const before = performance.now();
   const renewed = expectType("renewed", await leaseClient.perform({ type: "renew", session }));
-  expect(renewed.sentAt - before).toBeLessThan(50);
+  expect(renewed.sentAt).toBeLessThanOrEqual(receivedAt);
   expect(performance.now() - before).toBeGreaterThan(190);
 });
 

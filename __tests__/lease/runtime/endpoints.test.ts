@@ -1,4 +1,6 @@
 /** Tests the order in which Consul endpoints are tried, and the failover from endpoints that do not respond. */
+import { setImmediate } from "node:timers/promises";
+import { install } from "@sinonjs/fake-timers";
 import { ConsulDouble, type Endpoint, type Fault, LEASE_KEY, OWNER_KEY } from "./consul-double";
 import { recordingLog, loadWithDefect, program, type Program } from "./program";
 
@@ -12,27 +14,32 @@ const PATH = "/v1/txn?consistent";
 let consul: ConsulDouble;
 let agent: Endpoint;
 let server: Endpoint;
+/** Advances only when a test says so: a request that completes has waited for no other timer. */
+let clock: ReturnType<typeof install>;
 beforeEach(async () => {
   consul = new ConsulDouble();
   agent = await consul.listen();
   server = await consul.listen();
+  clock = install({ toFake: ["setTimeout", "clearTimeout"] });
 });
-afterEach(() => consul.close());
+afterEach(() => {
+  clock.uninstall();
+  return consul.close();
+});
+
+/** Waits for real I/O, without advancing the clock. */
+async function waitForRequests(endpoint: Endpoint, count: number) {
+  while (endpoint.requests.length < count) await setImmediate();
+}
 
 function endpoints({
   urls = [agent.url, server.url],
   modules = program,
-  now = () => performance.now(),
+  now = () => clock.now,
 }: { urls?: string[]; modules?: Program; now?: () => number } = {}) {
   const { log, lines } = recordingLog();
   return { lines, client: new modules.ConsulEndpoints(urls, { now, log }) };
 }
-
-const measureMs = async (work: Promise<unknown>) => {
-  const start = performance.now();
-  await work;
-  return performance.now() - start;
-};
 
 test("queries the agent first, and no other endpoint while it responds", async () => {
   const { client, lines } = endpoints();
@@ -50,18 +57,18 @@ test.each<[string, () => void | Promise<void>]>([
 ])("fails over to the server at once from an agent that %s", async (_, fail) => {
   await fail();
   const { client } = endpoints();
-  const ms = await measureMs(client.send(PATH, READ).then(({ status }) => expect(status).toBe(200)));
-  expect(ms).toBeLessThan(350);
+  expect(await client.send(PATH, READ)).toMatchObject({ status: 200 });
   expect(server.requests).toHaveLength(1);
 });
 
 test("an unresponsive agent adds 400 ms once, not to every request", async () => {
   agent.fault = () => "silent";
   const { client, lines } = endpoints();
-  const first = await measureMs(client.send(PATH, READ));
-  expect(first).toBeGreaterThan(380);
-  expect(first).toBeLessThan(900);
-  for (let i = 0; i < 3; i += 1) expect(await measureMs(client.send(PATH, READ))).toBeLessThan(350);
+  const first = client.send(PATH, READ);
+  await waitForRequests(agent, 1);
+  expect(clock.next()).toBe(400);
+  expect(await first).toMatchObject({ status: 200 });
+  for (let i = 0; i < 3; i += 1) expect(await client.send(PATH, READ)).toMatchObject({ status: 200 });
   expect(agent.requests).toHaveLength(1);
   expect(lines).toEqual([
     expect.objectContaining({
@@ -74,7 +81,7 @@ test("an unresponsive agent adds 400 ms once, not to every request", async () =>
 
 test("a recovered agent is queried first again after ten seconds", async () => {
   let ahead = 0;
-  const { client, lines } = endpoints({ now: () => performance.now() + ahead });
+  const { client, lines } = endpoints({ now: () => ahead });
   agent.fault = () => ({ status: 500 });
   await client.send(PATH, READ);
   agent.fault = undefined;
@@ -89,22 +96,24 @@ test("a recovered agent is queried first again after ten seconds", async () => {
 test("uses a slow agent's response if it arrives before the server's", async () => {
   agent.fault = () => ({ delayMs: 600 });
   server.fault = () => "silent";
-  const { client } = endpoints();
-  expect(await client.send(PATH, READ)).toMatchObject({ status: 200 });
+  const response = endpoints().client.send(PATH, READ);
+  await waitForRequests(agent, 1);
+  clock.tick(400);
+  await waitForRequests(server, 1);
+  clock.tick(200);
+  expect(await response).toMatchObject({ status: 200 });
   expect(server.requests).toHaveLength(1);
 });
 
 test("when no endpoint responds, fails in time and reports each endpoint's error", async () => {
-  agent.fault = () => "silent";
-  server.fault = () => ({ status: 500, body: "No cluster leader" });
-  const { client } = endpoints();
-  const start = performance.now();
-  await expect(client.send(PATH, { ...READ, timeoutMs: 700 })).rejects.toThrow(
-    new RegExp(
-      `${server.url}: answered 500: No cluster leader; ${agent.url}: TIMEOUT: no response within (700|6\\d\\d) ms`,
-    ),
+  agent.fault = () => ({ status: 500, body: "No cluster leader" });
+  server.fault = () => "silent";
+  const response = endpoints().client.send(PATH, { ...READ, timeoutMs: 700 });
+  await waitForRequests(server, 1);
+  clock.tick(700);
+  await expect(response).rejects.toThrow(
+    `${agent.url}: answered 500: No cluster leader; ${server.url}: TIMEOUT: no response within 700 ms`,
   );
-  expect(performance.now() - start).toBeLessThan(1_000);
 });
 
 test("reports the refusal when one endpoint refuses the token and the others are unreachable", async () => {
@@ -152,9 +161,10 @@ describe("the connection", () => {
     const [{ connection }] = agent.requests;
     agent.fault = (request) => (request.connection === connection ? "silent" : undefined);
     const held = client.send(PATH, { ...READ, timeoutMs: 500 });
-    expect(await measureMs(client.send(PATH, READ))).toBeLessThan(350);
+    expect(await client.send(PATH, READ)).toMatchObject({ status: 200 });
+    clock.tick(500);
     await expect(held).rejects.toThrow(/TIMEOUT/);
-    for (let i = 0; i < 3; i += 1) expect(await measureMs(client.send(PATH, READ))).toBeLessThan(350);
+    for (let i = 0; i < 3; i += 1) expect(await client.send(PATH, READ)).toMatchObject({ status: 200 });
   });
 
   test("that stalls adds 400 ms if there is another endpoint", async () => {
@@ -162,7 +172,9 @@ describe("the connection", () => {
     await client.send(PATH, READ);
     const [{ connection }] = agent.requests;
     agent.fault = (request) => (request.connection === connection ? "silent" : undefined);
-    expect(await measureMs(client.send(PATH, READ))).toBeLessThan(900);
+    const response = client.send(PATH, READ);
+    clock.tick(400);
+    expect(await response).toMatchObject({ status: 200 });
   });
 
   test("that the peer has closed causes no failure: the request is retried on a new one", async () => {
@@ -191,11 +203,14 @@ describe("the connection", () => {
   });
 });
 
-test("is closed when its response is no longer needed", async () => {
+test("a connection is closed when its response is no longer needed", async () => {
   agent.fault = () => "silent";
   const { client } = endpoints();
-  await client.send(PATH, READ);
-  await new Promise((resolve) => setTimeout(resolve, 50));
+  const response = client.send(PATH, READ);
+  await waitForRequests(agent, 1);
+  const closed = new Promise((resolve) => agent.requests[0].connection.once("close", resolve));
+  clock.tick(400);
+  await Promise.all([response, closed]);
   expect(agent.requests[0].connection.destroyed).toBe(true);
 });
 
@@ -207,5 +222,8 @@ test("planted: without trying the next endpoint while the first is unresponsive,
   });
   agent.fault = () => "silent";
   const { client } = endpoints({ modules: defect });
-  await expect(client.send(PATH, { ...READ, timeoutMs: 700 })).rejects.toThrow(/TIMEOUT/);
+  const response = client.send(PATH, { ...READ, timeoutMs: 700 });
+  // Without the defect, the first timer would be the request to the next endpoint.
+  expect(clock.next()).toBe(700);
+  await expect(response).rejects.toThrow(/TIMEOUT/);
 });

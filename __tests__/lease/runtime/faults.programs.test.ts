@@ -190,15 +190,13 @@ describeOnLinux("the lease program under faults", "user namespaces", () => {
       });
     });
 
-    test("after a partition that outlasts the deadline but not the session, the worker restarts within about a second", async () => {
+    test("after a partition that outlasts the deadline but not the session, the worker restarts without a lock-delay", async () => {
       const w = await running();
       for (const endpoint of [agent, server]) endpoint.fault = () => "silent";
       await w.waitForPhase("standby");
-      const healed = performance.now();
       for (const endpoint of [agent, server]) endpoint.fault = undefined;
       await w.waitForPhase("active", 2);
-      // Waiting for session expiry and the lock-delay would take 3 s to 8 s.
-      expect(performance.now() - healed).toBeLessThan(2_000);
+      expect(consul.holders.map(({ how }) => how)).toEqual(["lock", "unlock", "lock"]);
       await until(
         () => testbed.runs().length === 2,
         () => "a second run",

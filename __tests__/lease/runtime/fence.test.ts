@@ -118,7 +118,7 @@ test("deadlines are sent as time since boot, and never rounded down", () => {
   expect(writtenDeadlines).toEqual(["1009021\n", "1009020\n"]);
 });
 
-test("counts as armed once the worker confirms it, and no failure is reported", async () => {
+test("the fence is armed once the worker confirms it, and no failure is reported", async () => {
   jest.useFakeTimers();
   const unarmed: string[] = [];
   const { fence, started, sendFromWorker, lines } = createFence();
@@ -130,7 +130,7 @@ test("counts as armed once the worker confirms it, and no failure is reported", 
   expect([fence.state, unarmed, lines.map(({ event }) => event)]).toEqual(["armed", [], ["fence-armed"]]);
 });
 
-test("is reported as unarmed without a confirmation within 30 s, unless the worker has exited", async () => {
+test("the fence is reported as unarmed after 30 s without confirmation, unless the worker has exited", async () => {
   jest.useFakeTimers();
   const unarmed: string[] = [];
   const first = createFence();

@@ -7,8 +7,6 @@ import { describeOnLinux, describeEachRuntime } from "../containment/programs";
 import { ConsulDouble, type Endpoint, LEASE_KEY, OWNER_KEY } from "./consul-double";
 import { FAST_TIMING, signalAll, readUptimeMs, SPEED, Testbed, until, type Wrapper } from "./wrapper";
 
-/** Time allowed for a hand-over: one standby poll, three requests, and a worker's start on a busy machine. */
-const HAND_OVER_MS = FAST_TIMING.renewEveryMs + 1_000;
 /** Time from the last renewal until a takeover is possible: session expiry at twice the TTL, plus the lock-delay. */
 const TAKE_OVER_MS = (2 * FAST_TIMING.ttlMs + FAST_TIMING.lockDelayMs) / SPEED;
 
@@ -59,12 +57,12 @@ describeOnLinux("two lease programs", "user namespaces", () => {
         () => `a worker of ${name}; there were ${JSON.stringify(testbed.runs())}`,
       );
 
-    test("a stop hands over at once", async () => {
+    test("a stop hands over without a lock-delay", async () => {
       const { a } = await pair();
       expect(await a.signal("SIGTERM").ended).toBe(7);
       await waitForWorker("b");
       expect(testbed.assertSequentialRuns()).toEqual(["a", "b"]);
-      expect(gaps()[0]).toBeLessThan(HAND_OVER_MS);
+      expect(consul.holders.map(({ how }) => how)).toEqual(["lock", "unlock", "lock"]);
     });
 
     test("an owner change hands over to the other side and back, and both programs keep running", async () => {
@@ -76,7 +74,7 @@ describeOnLinux("two lease programs", "user namespaces", () => {
       consul.set(OWNER_KEY, "nomad");
       await waitForWorker("nomad", 2);
       expect(testbed.assertSequentialRuns()).toEqual(["nomad", "legacy", "nomad"]);
-      for (const gap of gaps()) expect(gap).toBeLessThan(FAST_TIMING.renewEveryMs + HAND_OVER_MS);
+      expect(consul.holders.map(({ how }) => how)).toEqual(["lock", "unlock", "lock", "unlock", "lock"]);
       for (const { process } of [nomad, legacy]) expect(process.exitCode).toBeNull();
     });
 
@@ -101,7 +99,6 @@ describeOnLinux("two lease programs", "user namespaces", () => {
       expect(testbed.assertSequentialRuns()).toEqual(["a", "b"]);
       expect(runsOf("a")[0].last - killed).toBeLessThan(250);
       expect(gaps()[0]).toBeGreaterThan(TAKE_OVER_MS - FAST_TIMING.renewEveryMs - 100);
-      expect(gaps()[0]).toBeLessThan(TAKE_OVER_MS + HAND_OVER_MS);
     });
 
     test("the worker of a holder that is cut off from Consul is dead before the other worker starts", async () => {

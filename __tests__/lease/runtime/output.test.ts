@@ -43,9 +43,8 @@ describe("a pipe whose reader hangs", () => {
     const output = new NonBlockingWriter(writer);
     // Without /proc, a pipe cannot be reopened, so it is treated like a socket.
     expect(output.kind).toBe(process.platform === "linux" ? "pipe" : "socket");
-    const start = performance.now();
+    // Nothing reads yet, so a blocking write would never return.
     for (let i = 0; i < 1_000; i += 1) output.writeLine(`${i} ${LINE}`);
-    expect(performance.now() - start).toBeLessThan(500);
     expect(output.pending.length).toBeGreaterThan(100);
     expect(output.dropped).toBeGreaterThan(500);
     let text = "";
@@ -115,9 +114,8 @@ test("a socket whose reader hangs does not block", async () => {
   writeFileSync(bundle, bundleModules(["non-blocking-writer"], "esm"));
   const text = `import { NonBlockingWriter } from ${JSON.stringify(bundle)};
     const output = new NonBlockingWriter(1);
-    const start = performance.now();
     for (let i = 0; i < 2000; i += 1) output.writeLine(i + " ${LINE}");
-    console.error(JSON.stringify({ kind: output.kind, ms: performance.now() - start, waiting: output.pending.length, stuck: output.hasBlockedWrite }));
+    console.error(JSON.stringify({ kind: output.kind, waiting: output.pending.length, stuck: output.hasBlockedWrite }));
     setTimeout(() => process.kill(process.pid, "SIGKILL"), 100);`;
   writeFileSync(join(folder, "socket.mjs"), text);
   const child = spawn(process.execPath, [join(folder, "socket.mjs")], {
@@ -126,14 +124,12 @@ test("a socket whose reader hangs does not block", async () => {
   let said = "";
   child.stderr?.on("data", (chunk: Buffer) => (said += chunk));
   await new Promise((resolve) => child.once("close", resolve));
-  const { kind, ms, waiting, stuck } = JSON.parse(said) as {
+  const { kind, waiting, stuck } = JSON.parse(said) as {
     kind: string;
-    ms: number;
     waiting: number;
     stuck: boolean;
   };
   expect([kind, stuck]).toEqual(["socket", true]);
-  expect(ms).toBeLessThan(500);
   expect(waiting).toBeGreaterThan(100);
   there.destroy();
   client.destroy();

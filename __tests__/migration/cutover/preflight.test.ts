@@ -97,7 +97,7 @@ test.each<[string, RegExp, Partial<PreflightOptions>]>([
     { settingDifferences: () => Promise.reject(new Error("unreadable")) },
   ],
   ["consul-rights", /^fail: .*gvfx\/traffic/, { unwritableKeys: async () => ["gvfx/traffic"] }],
-])("planted: what a later step needs is missing: %s %s", async (id, outcome, planted) => {
+])("planted: a missing prerequisite makes the check %s report %s", async (id, outcome, planted) => {
   expect((await checks(undefined, planted))[id]).toMatch(outcome);
 });
 

@@ -110,7 +110,7 @@ test.each<readonly [string, Record<number, string>, number, number | undefined]>
     undefined,
   ],
   ["a restart forgets the verdict", { 0: "pass", 8000: "start" }, 0, 8120],
-])("from second 1000 to 9000: %s", (_, timeline, healthy, breachAt) => {
+])("computes the watch's healthy time: %s", (_, timeline, healthy, breachAt) => {
   const entries = Object.entries(timeline).map(([second, verdict]): GuardianEntry => ({
     at: new Date(Number(second) * 1_000).toISOString(),
     ...(verdict === "start" ? { kind: "start" } : { kind: "trading", verdict }),

@@ -22,7 +22,7 @@ describe("the database of TIMESCALE_URL", () => {
     expect(JSON.stringify([said, state.evidence])).not.toContain("app:pw");
   });
 
-  test("names what only Timescale can run, and keeps the list in the record", async () => {
+  test("records the TimescaleDB-only objects that are not copied", async () => {
     const world = timescaleWorld();
     world.faults.leftBehind = ["continuous aggregate public.hourly"];
     await moved(world);
@@ -172,7 +172,7 @@ describe("the database of TIMESCALE_URL", () => {
   });
 });
 
-test("legacy's switches and the platform's are equal, or nothing is moved", async () => {
+test("the move is refused unless legacy and the platform have the same Timescale flags", async () => {
   const messages = await problems(() => undefined, { switchesOn: TIMESCALE_STORE_FLAGS });
   expect(messages.map((text) => TIMESCALE_STORE_FLAGS.filter((key) => text.includes(key)))).toEqual(
     TIMESCALE_STORE_FLAGS.map((key) => [key]),

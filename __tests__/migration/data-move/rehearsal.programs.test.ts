@@ -339,7 +339,7 @@ describeWithBun("a move between two doubles of Convex", () => {
     expect(await world.source.counts()).toEqual(counts);
   });
 
-  test("and a second move is refused: the data has moved already", async () => {
+  test("a second move is refused, because the data has already moved", async () => {
     const { problems } = await runPreflight({
       world,
       settings,

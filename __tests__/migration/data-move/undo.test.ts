@@ -23,7 +23,7 @@ const changes = (calls: readonly string[]): string[] =>
 test.each([
   ["Nomad's worker", "worker"],
   ["Nomad's API", "traffic"],
-] as const)("nothing is undone beside %s", async (scene, key) => {
+] as const)("an undo changes nothing while %s is active", async (scene, key) => {
   const operator = await moved();
   const { calls, state } = operator.world;
   state.owners[key] = "nomad";

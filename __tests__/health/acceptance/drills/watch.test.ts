@@ -23,11 +23,11 @@ test.each<[string, number]>([
   // No response followed, so the outage is still open.
   ["+--", 2_000],
   ["--", 1_100],
-])("longest time without an answer of %p is %d ms", (marks, ms) =>
+])("the longest outage in the probe sequence %p is %d ms", (marks, ms) =>
   expect(measureLongestOutage(watched(marks))).toBe(ms),
 );
 
-test("a bar for each run of answers and of failures, with what failed", () => {
+test("the timeline has one bar per run of successes or failures, with the failure's reason", () => {
   expect(buildProbeTimelineLane(watched("++--+"))).toEqual({
     label: "API",
     stretches: [
