@@ -1,8 +1,8 @@
 const { availableParallelism } = require("node:os");
 
 /**
- * Quick tests, which need only Node. For tests that start programs, use `npm run test:programs`; for the lab, `npm run
- * test:e2e`.
+ * The tests that need only Node. `npm test` runs the quick ones. For tests that start programs, use
+ * `npm run test:programs`; for the lab, `npm run test:e2e`.
  */
 /** @type {import("jest").Config} */
 module.exports = {

@@ -3,6 +3,19 @@
  * Assigns test files to CI jobs. The assignment is fixed: it does not depend on the clock or on the machine's speed.
  */
 
+/** Tests that need only Node, but are left out of `npm test`. */
+const SLOW = [
+  // Model runs.
+  "lease/model/",
+  "migration/model/",
+  "migration/cutover/procedure.",
+  "migration/data-move/procedure.",
+  // The tooling of the lab and of CI.
+  "build/test-sets.",
+  "drill/",
+  "lab/",
+];
+
 /**
  * Tests that run on a schedule only: they are too slow for every commit, or cover the lab's test doubles and rendered
  * pages.
@@ -40,6 +53,7 @@ module.exports = {
   /** Run by .ci/run. */
   commit: {
     quick: { script: "test" },
+    slow: { script: "test:node", only: SLOW },
     "core-programs": { script: "test:programs", except: [...SCHEDULED_PROGRAMS, ...FIRST_RUN] },
     lifecycle: { script: "test:lifecycle" },
   },

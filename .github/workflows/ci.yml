@@ -43,5 +43,5 @@ jobs:
       - uses: ./.github/actions/set-up
         with: { terraform: "false" }
       - run: npm start
-      - run: npm test
+      - run: npm run test:node
       - run: npm run test:programs -- legacy-systems data-move/host containment/group
