@@ -1,7 +1,4 @@
-/**
- * Registers all gvfx commands. Only this file imports migration/, so that folder can be retired by deleting it and the
- * lines here that name it.
- */
+/** Registers all gvfx commands. No other source file imports migration/. */
 import { Command } from "commander";
 import type { EnvironmentParser } from "../environments/parse";
 import type { Environment } from "../environments/schema";
