@@ -11,7 +11,7 @@ import { callConvex, convexOn, ConvexWriter, insertRow, readFile } from "./conve
 import { growData } from "./data-size";
 import { labMissing, environment, eventually, gvfxData, gvfxLab } from "./lab-fixture";
 import { loseDataNodeAndRecover } from "./runbook-data-node";
-import { check, log, step } from "./sequence";
+import { log, step } from "./sequence";
 
 const GIGABYTES = parsePositiveNumber(process.env.GVFX_E2E_GB ?? "1");
 const RPO_SECONDS = 10;

@@ -4,10 +4,14 @@ import { modelOf } from "./platform";
 
 const model = modelOf(production);
 
-test("draws every participant and every flow", async () => {
+test("draws every participant and the flows of requests and data", async () => {
   const { text } = await renderTopologySvg(model);
   expect(text.match(/class="node /g)).toHaveLength(model.parties.length);
-  expect(text.match(/class="edge"/g)).toHaveLength(model.flows.length);
+  const { edges } = buildTopologyGraph(model);
+  expect(text.match(/class="edge"/g)).toHaveLength(edges!.length);
+  expect(edges).toContainEqual({ tail: "users", head: "gvfx-gateway" });
+  expect(edges).toContainEqual({ tail: "gvfx-convex", head: "gvfx-postgres" });
+  expect(edges!.map(({ tail }) => tail)).not.toContain("gvfx-metrics");
 });
 
 test.each([

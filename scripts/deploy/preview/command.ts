@@ -10,7 +10,6 @@ import { createCommandActionFactory, type CommandContext } from "../../systems/c
 import type { CommandIo } from "../../command/io";
 import { gvfxInvocation } from "../../command/invocation";
 import { checkPrerequisites } from "./prerequisites";
-import { renderPreviewPage } from "./page";
 import { readSynthesizedStacks } from "../../systems/terraform/manifest";
 import { renderPrerequisitesText, renderPreviewText, renderPreviewSummary, type TerminalTextOptions } from "./text";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
@@ -46,9 +45,10 @@ async function runPreview(task: CommandContext, look: TerminalTextOptions, all: 
   // Check the installed programs concurrently with synthesis.
   const pendingReport = checkPrerequisites(environment, task.variables);
   // Imported lazily: loading cdktf takes longer than any other command takes to run.
-  const [{ synthesizeInPlace }, { buildPlatformModel: platformModel }] = await Promise.all([
+  const [{ synthesizeInPlace }, { buildPlatformModel: platformModel }, { renderPreviewPage }] = await Promise.all([
     import("../../../synth"),
     import("./model"),
+    import("./page"),
   ]);
   const model = platformModel(
     environment,

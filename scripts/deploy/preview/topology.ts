@@ -1,22 +1,33 @@
 /** Draws the platform's topology with Graphviz: jobs grouped by the nodes that may run them, and the flows between them. */
-import type { Graph } from "@viz-js/viz" with { "resolution-mode": "import" };
+import { instance, type Graph } from "@viz-js/viz";
 import { groupBy } from "../../command/collections";
+import { JOBS } from "../../../contracts/services";
 import type { PlatformModel } from "./model";
 import { html, rawHtml, type Html } from "./page/html";
+import type { FlowParticipant } from "./model/flows";
 
 /** Graphviz cannot measure the reader's fonts, but all monospaced fonts have about the same width. */
 const FONT = { fontname: "Courier", fontsize: 12 };
 
+/** Control and monitoring reach nearly every job, so their arrows would hide the path of requests and data. */
+const WITHOUT_ARROWS: readonly string[] = ["operators", "nomad", "consul", "vault", JOBS.guardian, JOBS.metrics];
+
+function formatLabel({ id, label, detail }: FlowParticipant, jobs: PlatformModel["jobs"]): string {
+  const job = jobs.find((it) => it.id === id);
+  const ports = job?.ports.map(({ node, to }) => node ?? `any:${to}`).join(" ");
+  return [label, detail, ports, job?.volume && "with a volume"].filter(Boolean).join("\n");
+}
+
 export function buildTopologyGraph({ parties, jobs, flows }: PlatformModel): Graph {
-  const drawn = new Set(parties.map(({ id }) => id));
+  const drawn = new Set(parties.map(({ id }) => id).filter((id) => !WITHOUT_ARROWS.includes(id)));
   return {
     name: "Topology",
-    graphAttributes: { ...FONT, rankdir: "LR", bgcolor: "transparent", nodesep: 0.15, ranksep: 0.45 },
+    graphAttributes: { ...FONT, rankdir: "LR", bgcolor: "transparent", nodesep: 0.25, ranksep: 0.45 },
     nodeAttributes: { ...FONT, shape: "box", style: "rounded" },
     edgeAttributes: { arrowsize: 0.6 },
-    nodes: parties.map(({ id, kind, label, detail }) => ({
-      name: id,
-      attributes: { label: `${label}\n${detail}`, class: kind },
+    nodes: parties.map((party) => ({
+      name: party.id,
+      attributes: { label: formatLabel(party, jobs), class: party.kind },
     })),
     subgraphs: [...groupBy(jobs, ({ nodes }) => nodes.join(", "))].map(([label, placed]) => ({
       name: `cluster ${label}`,
@@ -30,7 +41,7 @@ export function buildTopologyGraph({ parties, jobs, flows }: PlatformModel): Gra
 }
 
 export async function renderTopologySvg(model: PlatformModel): Promise<Html> {
-  const graphviz = await (await import("@viz-js/viz")).instance();
+  const graphviz = await instance();
   const svg = graphviz.renderString(buildTopologyGraph(model), { format: "svg_inline" });
   // Graphviz has escaped the labels.
   return html`<div class="table topology" role="img" aria-label="The jobs and flows that the tables below list">${rawHtml(svg)}</div>`;

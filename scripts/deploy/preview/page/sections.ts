@@ -43,7 +43,8 @@ function renderTopologySection(model: PlatformModel, topology: Html): Html {
   ]);
   return html`<figure>
 ${topology}
-<figcaption>A frame names the nodes that may run its jobs. Arrows run from caller to callee. In the tables, “any” is a dynamic port; \
+<figcaption>A frame names the nodes that may run its jobs. Arrows run from caller to callee; \
+the table of flows adds control and monitoring. “any” is a dynamic port; \
 every port is open on the tailnet only.</figcaption>
 </figure>
 ${renderHtmlTable(
