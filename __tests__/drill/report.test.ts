@@ -272,9 +272,7 @@ describe("JSON output", () => {
 describe("in docs/", () => {
   test("one row per case, with both policies and the cases that were not run", () => {
     const text = renderDrillSummary(summarizeDrillReport(report));
-    expect(text).toContain(
-      "| The worker's client is cut off for 90 s | 0 ms | **86.5 s** | 24.5 s | 0 ms | 0 of 360 orders | 3 of 3 |",
-    );
+    expect(text).toContain("| `partition-90s` | 0 ms | **86.5 s** | 24.5 s | 0 ms | 0 / 360 | 3 / 3 |");
     for (const { title, why } of report.notRun) expect(text).toContain(`- ${title}: ${why}`);
     expect(text).toMatch(/ 26 runs of 9 cases/);
     expect(text).toMatch(/\(100 ms\)[^\n]*double/);

@@ -51,8 +51,7 @@ test("every required runbook exists, and describes the normal state, what to che
       .slice(1)
       .filter((step) => /^\d+\. /.test(step));
     expect(steps.length).toBeGreaterThan(2);
-    for (const step of steps)
-      expect(step).toMatch(/(Verifies: .+|Check:)\n\n```sh\n.+\n[^]*Expected: .+\n\nOtherwise:\n\n1\. /);
+    for (const step of steps) expect(step).toMatch(/\n\n```sh\n.+\n[^]*Expected: .+\n\nOtherwise:(\n\n1\.)? \S/);
   }
 });
 

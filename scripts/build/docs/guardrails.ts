@@ -35,7 +35,7 @@ export function renderGuardrailsPage(): string {
     "",
     "| requirement | enforced | tested in |",
     "|---|---|---|",
-    "| The environment file is valid. All errors are reported together, each with its path and an example " +
+    "| The environment file is valid; each error has its path and an example " +
       "| before synth (environments/parse.ts) | `__tests__/environments/parse.test.ts` |",
     "| A job's environment variables match its contract: none unknown, missing or mistyped, and no plaintext secrets " +
       "| when the job is built (contracts/env.ts) | `__tests__/contracts/env.test.ts` |",

@@ -59,7 +59,7 @@ export function renderContractsPage(env: Environment): string {
     "|---|---|---|",
     ...GATEWAY_SERVICES.map(
       (service) =>
-        `| \`${serviceName(service)}.service.${env.consul.domain}\` | ${publicPort[service]} | the gateway on each app node, in front of \`${serviceName(service)}-alloc\` |`,
+        `| \`${serviceName(service)}.service.${env.consul.domain}\` | ${publicPort[service]} | each gateway, for \`${serviceName(service)}-alloc\` |`,
     ),
     `| \`${serviceName("convex")}.service.${env.consul.domain}\` | ${env.ports.convex} | Convex, and its HTTP actions on ${env.ports.convexSite} |`,
     `| \`${serviceName("postgres")}.service.${env.consul.domain}\` | ${env.ports.postgres} | Postgres |`,
@@ -75,8 +75,10 @@ export function renderContractsPage(env: Environment): string {
       .map((service) => `${WRITES[service].length} routes of ${serviceName(service)}`)
       .join(", ")}). These routes time out after ${LONG_ROUTES[0].timeout.toString()}:`,
     "",
-    ...[...groupBy(LONG_ROUTES, ({ service, method, why }) => `${method} to ${service}, waiting for ${why}`)].map(
-      ([label, routes]) => `- ${label}:\n${routes.map(({ path }) => `  \`${path}\``).join(",\n")}`,
+    "| request | waits for | routes |",
+    "|---|---|---|",
+    ...[...groupBy(LONG_ROUTES, ({ service, method, why }) => `${method} ${service} | ${why}`)].map(
+      ([cells, routes]) => `| ${cells} | ${formatCodeList(routes.map(({ path }) => path))} |`,
     ),
     "",
     "## Consul keys",
@@ -102,29 +104,30 @@ export function renderContractsPage(env: Environment): string {
     "",
     "## Secrets",
     "",
-    `Each path is the Nomad variable \`${secretVariable("<path>")}\`, or with Vault an entry below \`vault.kvMount\`. To set and rotate them: [secrets](../guides/secrets.md).`,
-    ...[
-      ...groupBy(SECRETS, ({ path, readers }) => `\`${path}\`, read by ${readers.join(", ") || "an operator"}:`),
-    ].flatMap(([label, secrets]) => [
-      `\n${label}\n`,
-      ...secrets.map(
-        ({ field, origin, required, purpose }) =>
-          `- \`${field}\` (${origin}${required ? "" : ", optional"})${purpose.endsWith(field) ? "" : `: ${purpose}`}`,
-      ),
-    ]),
+    "Paths are relative to the [secret store](../guides/secrets.md).",
+    "",
+    "| path | read by | field | origin | purpose |",
+    "|---|---|---|---|---|",
+    ...[...groupBy(SECRETS, ({ path, readers }) => `\`${path}\` | ${readers.join(", ") || "an operator"}`)].flatMap(
+      ([cells, secrets]) =>
+        secrets.map(
+          ({ field, origin, required, purpose }, index) =>
+            `| ${index === 0 ? cells : "|"} | \`${field}\` | ${origin}${required ? "" : ", optional"} | ` +
+            `${purpose.endsWith(field) ? "" : purpose} |`,
+        ),
+    ),
     "",
     "## The app's environment",
-    "",
-    "The app's variables, grouped by the services that read them. Each has its type, the app's default if any, and the value that the platform sets, if any.",
     ...[...groupBy(ENV_CONTRACT, ({ services }) => [...services].sort().join(", "))].flatMap(([readers, entries]) => [
       `\n### Read by ${readers}\n`,
+      "| variable | type | app's default | platform's value |",
+      "|---|---|---|---|",
       ...entries.map(({ key, kind, required, secret, services, default: fallback }) => {
-        const traits = [kind, required && "required", secret && "secret", fallback && `default \`${fallback}\``];
-        const sources = [...groupBy(services, (service) => formatValueSource(specs.get(service)![key]))].map(
-          ([source, users]) =>
-            source && `; ${source}${users.length < services.length ? ` for ${users.join(", ")}` : ""}`,
-        );
-        return `- \`${key}\`: ${traits.filter(Boolean).join(", ")}${sources.join("")}`;
+        const type = [kind, required && "required", secret && "secret"].filter(Boolean).join(", ");
+        const sources = [...groupBy(services, (service) => formatValueSource(specs.get(service)![key]))]
+          .filter(([source]) => source !== "")
+          .map(([source, users]) => `${source}${users.length < services.length ? ` for ${users.join(", ")}` : ""}`);
+        return `| \`${key}\` | ${type} | ${fallback ? `\`${fallback}\`` : ""} | ${sources.join("; ")} |`;
       }),
     ]),
     "",
@@ -135,7 +138,7 @@ export function renderContractsPage(env: Environment): string {
 
 function formatValueSource(source: ReturnType<typeof appEnvironment>[string] | undefined): string {
   if (!source || source.from === "secret") return "";
-  return source.from === "variable" ? "from a Nomad variable" : `set to \`${source.value}\``;
+  return source.from === "variable" ? "Nomad variable" : `\`${source.value}\``;
 }
 
 function formatCodeList(values: readonly string[]): string {

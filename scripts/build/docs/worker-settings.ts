@@ -47,14 +47,11 @@ export const WORKER_SETTING_ROWS: readonly SettingRow[] = [
   leaseSettingRow("ttl", "Consul's minimum; the other timings derive from it"),
   leaseSettingRow("lockDelay", "outlasts the old worker; a released lease is free immediately"),
   leaseSettingRow("renewEvery", "allows several attempts before SIGTERM"),
-  leaseSettingRow(
-    "requestTimeout",
-    "covers all endpoints: the agent first, then a server in parallel if the agent is slow",
-  ),
+  leaseSettingRow("requestTimeout", "tries the agent first, then a server in parallel if the agent is slow"),
   leaseSettingRow("terminateAfter", "SIGTERM; longer than any partition that Nomad tolerates"),
   leaseSettingRow("killAfter", "SIGKILL for the worker and its child processes"),
   leaseSettingRow("deadAfter", "all of them are confirmed dead"),
-  leaseSettingRow("stopGrace", "grace period of a planned stop; the app exits immediately"),
+  leaseSettingRow("stopGrace", "for a planned stop; the app exits immediately"),
   {
     name: "lease.fallback",
     where: "environments/",
@@ -92,7 +89,7 @@ export const WORKER_SETTING_ROWS: readonly SettingRow[] = [
   ),
   jobSettingRow(
     "disconnect",
-    "immediate replacement is safe, because the replacement waits for the lease",
+    "the replacement waits for the lease",
     ({ Disconnect: d }) => `replace ${d?.Replace}, ${d?.Reconcile}`,
   ),
   jobSettingRow(

@@ -33,7 +33,7 @@ export function appNodesLostRunbook(env: Environment, gvfx: string): Runbook {
     check: [
       "If the machines can return with their disks, wait: that loses no data. " +
         "Otherwise the only backup is in S3 (`dataPlane.backup.s3`), with an RPO of one `interval` plus one run.",
-      `The witness (${env.witness.name}) still has Nomad's jobs and variables, and without Vault the secrets. ` +
+      "The witness still has Nomad's jobs and variables, and without Vault the secrets. " +
         "Do not reinstall it. If it is lost too: [total-loss.md](total-loss.md).",
     ],
     action: [

@@ -59,21 +59,21 @@ export function renderStep(
   { title, actions, proves, normal, look, otherwise }: RunbookStep,
   index: number,
 ): string[] {
+  const fixes = otherwise.map((fix) => (/^(npm|npx|GVFX_ENV)/.test(fix) ? `\`${fix}\`` : fix));
   return [
     "",
     `### ${index + 1}. ${capitalize(title)}`,
     "",
     ...(actions ? [...actions.map((action, at) => `${at + 1}. ${action}`), ""] : []),
-    proves ? `${lead}Verifies: ${proves}.` : "Check:",
-    "",
+    ...(proves ? [`${lead}Verifies: ${proves}.`, ""] : actions ? ["Check:", ""] : []),
     "```sh",
     ...look,
     "```",
     "",
     `Expected: ${normal}.`,
     "",
-    "Otherwise:",
-    "",
-    ...otherwise.map((what, at) => `${at + 1}. ${/^(npm|npx|GVFX_ENV)/.test(what) ? `\`${what}\`` : what}`),
+    ...(fixes.length === 1
+      ? [`Otherwise: ${fixes[0]}`]
+      : ["Otherwise:", "", ...fixes.map((fix, at) => `${at + 1}. ${fix}`)]),
   ];
 }

@@ -28,8 +28,8 @@ export function restoreFromRecoveryKitStep(gvfx: string): RunbookStep {
   return {
     title: "restore the kit into a fresh clone",
     actions: [
-      "Clone the repository, and install its packages with npm ci.",
-      `Write the states, the environment file, the CA file and the image lock: ${inlineCode(`${gvfx} kit restore KIT`)}.`,
+      "Clone the repository, and run npm ci.",
+      `Write the states and configuration: ${inlineCode(`${gvfx} kit restore KIT`)}.`,
     ],
     normal: "every file is unchanged",
     look: [`${gvfx} kit restore KIT`],
@@ -44,12 +44,10 @@ export function restoreFromS3Step(env: Environment, gvfx: string): RunbookStep {
   return {
     title: "restore the data from S3",
     actions: [
-      `List the recovery points. Later writes are lost: ${inlineCode(`${gvfx} data backups --from s3`)}.`,
-      `Restore the newest recovery point: ${inlineCode(`${gvfx} data restore --in-place --from s3 --confirm ${env.name}`)}.`,
+      `Restore the newest recovery point, losing later writes: ${inlineCode(`${gvfx} data restore --in-place --from s3 --confirm ${env.name}`)}.`,
       `Start Postgres, MinIO, Convex and the backups: ${inlineCode(`${gvfx} deploy data-plane --alone`)}.`,
     ],
-    normal:
-      "the hashes equal those in the restore's report, except for Convex's lease and system tables, which it writes at startup",
+    normal: "the hashes match the restore's report, except for Convex's lease and system tables",
     look: [`${gvfx} data fingerprint`],
     otherwise: [
       "If a job refuses an empty volume, the restore has not run. **Never set `initializeEmptyVolumes`:** an empty database would become the newest recovery point in S3.",

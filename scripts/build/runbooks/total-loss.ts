@@ -80,7 +80,7 @@ export function totalLossRunbook(env: Environment, gvfx: string): Runbook {
         normal: "no failed deployment",
         look: [`${gvfx} why`],
         otherwise: [
-          "Every token but Nomad's management token is new. Give the new ones to pipelines, " +
+          "Every token but Nomad's management token is new. Update pipelines, " +
             "[HCP Terraform](../guides/hcp.md) and a [legacy worker under the lease](../guides/legacy-lease.md).",
         ],
       },

@@ -22,9 +22,9 @@ export function renderDrillSummary(record: SummarizedDrillReport): string {
       `Each figure is the worst of its repetitions, accurate to one tick (${HEARTBEAT_TICK_MS} ms) at either end; ` +
       "the worker is the lab's double.",
     "",
-    "| case | overlap: lease | overlap: plain | longest gap: lease | longest gap: plain | duplicates | passed |",
+    "| case | overlap: lease | overlap: plain | longest gap: lease | longest gap: plain | duplicates / orders | passed / runs |",
     "|---|---|---|---|---|---|---|",
-    ...summary.map(({ title, policies, duplicates, passed, runs: of, measured }) => {
+    ...summary.map(({ caseId, policies, duplicates, passed, runs: of, measured }) => {
       const times = (["overlapMs", "longestGapMs"] as const).flatMap((what) =>
         WORKER_JOB_POLICIES.map((policy: WorkerJobPolicy) =>
           policies ? formatTimeCell(policies[policy][what].worst, what === "overlapMs") : "not measured",
@@ -32,9 +32,9 @@ export function renderDrillSummary(record: SummarizedDrillReport): string {
       );
       const twice = duplicates.orders + duplicates.ordersInOverlap + duplicates.runs + duplicates.rows;
       return (
-        `| ${escapeTableCell(title)} | ${times.join(" | ")} | ` +
-        `${measured > 0 ? `${twice} of ${pluralize(duplicates.ordersSent, "order")}` : "not measured"} | ` +
-        `${passed} of ${of} |`
+        `| \`${caseId}\` | ${times.join(" | ")} | ` +
+        `${measured > 0 ? `${twice} / ${duplicates.ordersSent}` : "not measured"} | ` +
+        `${passed} / ${of} |`
       );
     }),
     ...earlier.flatMap((it) => ["", describeEarlierRuns(it, (name) => `\`${name}\``)]),
@@ -45,8 +45,4 @@ export function renderDrillSummary(record: SummarizedDrillReport): string {
 function formatTimeCell(ms: number, isOverlap: boolean): string {
   const text = formatDurationMs(ms).replaceAll("\u00a0", " ");
   return isOverlap && ms > 0 ? `**${text}**` : text;
-}
-
-function escapeTableCell(text: string): string {
-  return text.replaceAll("|", "\\|");
 }
