@@ -28,7 +28,7 @@ function listFiles(name) {
 /** @param {string} name @param {string} output file for Jest's report @returns {{ ok: boolean, lines: string[] }} */
 function runSet(name, output) {
   const files = listFiles(name);
-  if (files.length === 0) return { ok: false, lines: [`${name}: FAILED, it selects no file`] };
+  if (files.length === 0) return { ok: false, lines: [`${name}: FAILED, no test file matches`] };
   console.log(`\n== tests: ${name}`);
   const began = Date.now();
   const args = ["--ci", "--json", "--outputFile", output, "--runTestsByPath", ...files];

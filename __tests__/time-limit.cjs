@@ -10,7 +10,7 @@ module.exports = class {
 
   onTestFileStart({ path }) {
     const end = () => {
-      process.stderr.write(`${path} goes on after ${LIMIT_MINUTES} minutes: the run is ended.\n`);
+      process.stderr.write(`${path} is still running after ${LIMIT_MINUTES} minutes, so the test run was aborted.\n`);
       process.exit(1);
     };
     this.timers.set(path, setTimeout(end, LIMIT_MINUTES * 60_000));

@@ -58,7 +58,7 @@ export const WORKER_ONLY_KEYS: ReadonlySet<string> = new Set([
 
 /** Variables that no job may receive, each with the reason. */
 export const FORBIDDEN_KEYS: Readonly<Record<string, string>> = {
-  NEXT_PUBLIC_API_TOKEN: "Next.js inlines it into what browsers download; the frontend's server adds API_TOKEN itself",
+  NEXT_PUBLIC_API_TOKEN: "Next.js inlines it into the browser bundle; the frontend's server adds API_TOKEN itself",
 };
 
 /** Environment variables that the app refuses to have enabled when NODE_ENV is production. */
@@ -110,7 +110,7 @@ export function valueError(entry: EnvEntry, value: string): string | undefined {
   const range = ENV_RANGES.find(({ keys }) => keys.includes(entry.key));
   return !range || range.test(value)
     ? undefined
-    : `is "${value}", with which the app does not start; use ${range.expected}`;
+    : `is "${value}", which prevents the app from starting; use ${range.expected}`;
 }
 
 /** Returns all violations of the contract in a service's environment variables, or an empty list. */

@@ -132,7 +132,7 @@ test("an unhealthy lab is not drilled", async () => {
   const lab = new LabDouble(0);
   lab.broken = true;
   await expect(runRecoveryMatrixCell(vault, lab)).rejects.toThrow(
-    /unhealthy, so a fault would show nothing: gvfx-worker/,
+    /unhealthy, so the drill would be inconclusive: gvfx-worker/,
   );
   expect(lab.done).toEqual([]);
 });

@@ -206,7 +206,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     const size = async () => Number((await askApp(`SELECT pg_database_size('${database}')`))[0]);
     const before = await size();
     const { said } = await gvfxData(["move", "undo", "--give-up-new-writes"]);
-    expect(said).not.toMatch(/not erased|keep their space/);
+    expect(said).not.toMatch(/not erased|still use disk space/);
     // The data set has 18 MiB of documents.
     expect(await size()).toBeLessThan(before - 10 * MIB);
   }, 600_000);

@@ -211,7 +211,7 @@ describe("settings from the environment", () => {
     [
       "a lab's file elsewhere",
       { clusterSnapshots: { consul: { permitted: true }, vault: { permitted: true, authority: { file: "x.pem" } } } },
-      /authority\.file: is for a lab/,
+      /authority\.file: is allowed only in a lab/,
     ],
     [
       "a refusal without a reason",

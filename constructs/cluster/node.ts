@@ -56,7 +56,7 @@ export function clusterNodes(
   if (address === undefined || hostKey === undefined) {
     throw new Error(
       `the witness "${env.witness.name}" has no ${address === undefined ? "tailnet address" : "host key"}: ` +
-        `the cluster would be two servers, which stop when one is lost; ` +
+        `the cluster would have only two servers, and lose quorum if one fails; ` +
         `pass the Witness construct's outputs, or name an existing machine in the environment (witness.tailnetAddress, ` +
         `witness.ssh.hostKey)`,
     );

@@ -59,7 +59,7 @@ export function validateBackupSettings({
       findings.push({
         path: `${path}.file`,
         message:
-          "is for a lab: elsewhere synth reads no files, to stay reproducible; set pem to the certificate's text",
+          "is allowed only in a lab: elsewhere synth reads no files, to stay reproducible; set pem to the certificate's text",
       });
     if (authority && !vault.address.startsWith("https:"))
       findings.push({ path, message: `is given, but vault.address ${vault.address} is not https; remove it` });

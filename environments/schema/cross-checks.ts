@@ -407,7 +407,7 @@ const CHECKS: readonly CrossCheck[] = [
           {
             path: `${path}.file`,
             message:
-              "is for a lab: elsewhere synth reads no files, to stay reproducible; set pem to the certificate's text",
+              "is allowed only in a lab: elsewhere synth reads no files, to stay reproducible; set pem to the certificate's text",
           },
         ];
       if (fallback.authority || !consul.address.startsWith("https:")) return [];

@@ -147,9 +147,7 @@ export const nonEmpty = (example: string) => withExample(z.string().min(1), exam
 
 export const semver = (example: string) =>
   withExample(
-    z
-      .string()
-      .regex(/^\d+\.\d+\.\d+$/, "must be an exact version: a range would install different programs on different days"),
+    z.string().regex(/^\d+\.\d+\.\d+$/, "must be an exact version: a range would install different versions over time"),
     example,
   );
 

@@ -31,7 +31,7 @@ export async function assertPlanMatchesStack(
   });
   if (planned !== stackText)
     throw new Error(
-      `${file} is not a plan of ${stack} as it is now, but of another stack, environment or revision. ` +
+      `${file} does not match the current configuration of ${stack}: it was saved for another stack, environment or revision. ` +
         `Nothing was deployed.\nFix: ${gvfx} diff ${stack} --save plans, and review the new plan`,
     );
 }

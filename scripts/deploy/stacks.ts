@@ -194,7 +194,7 @@ async function promptForConfirmation(
   const answer = (
     await ask(
       dangerous
-        ? `This would destroy or lose something. To deploy it anyway, type the stack's name (${stack}): `
+        ? `The destructive changes listed above can cause an outage or permanent data loss. To apply them, type the stack's name (${stack}): `
         : `Deploy ${stack}? [y/N] `,
     )
   )

@@ -55,7 +55,8 @@ async function waitUntilHealthy(stage: CaseSetupContext): Promise<void> {
     HEALTHY_TIMEOUT,
     stage,
     async () => (problems = await stage.problems()).length === 0,
-    () => `the lab is unhealthy, so a case would show nothing: ${problems.join("; ")}; see: npm run gvfx -- lab status`,
+    () =>
+      `the lab is unhealthy, so a case would be inconclusive: ${problems.join("; ")}; see: npm run gvfx -- lab status`,
   );
 }
 

@@ -237,7 +237,7 @@ async function platformProblems(
     ...(deployment === undefined || ["successful", "failed", "cancelled"].includes(deployment)
       ? []
       : [`${JOBS.worker}: its deployment is ${deployment}`]),
-    ...(workers.length === 1 ? [] : [`${workers.length} workers with a lease tick`]),
+    ...(workers.length === 1 ? [] : [`${workers.length} workers with a lease are running`]),
   ];
 }
 

@@ -69,7 +69,7 @@ export function createLabCommand(io: LabCommandDependencies = {}): Command {
 
   command
     .command("down")
-    .description("remove every container, volume, network and state of the lab")
+    .description("permanently delete the lab's containers, volumes, network and Terraform state")
     .option("--stacks", "first destroy the stacks in reverse order, as on real machines", false)
     .action(
       run(async ({ env, write }, { stacks }: { stacks: boolean }) => {

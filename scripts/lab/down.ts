@@ -43,7 +43,7 @@ export async function tearDownLab(
           { title: "synth", run: () => synthesizeLab(environmentSelector(env.name)) },
           ...deployed.flatMap((stack): ProcedureStepSequence => [
             ...(stack === "foundation"
-              ? [{ title: "Nomad's variables that were written at run time", run: () => removeNomadVariables(env) }]
+              ? [{ title: "delete Nomad's variables", run: () => removeNomadVariables(env) }]
               : []),
             { title: `${stack}: destroy`, run: ({ report }) => terraform.destroy(stack, report) },
           ]),
@@ -51,7 +51,7 @@ export async function tearDownLab(
       : [];
   const steps = [
     ...inReverse,
-    { title: "containers, volumes, network, state", run: () => removeLabResources(env, lab) },
+    { title: "delete containers, volumes, network and state", run: () => removeLabResources(env, lab) },
   ];
   const reporter = terminal ? await createListReporter(steps) : createLogReporter(write);
   try {

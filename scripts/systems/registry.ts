@@ -281,13 +281,13 @@ export class RegistryClient {
     const bearer = challenges.find(({ scheme, parameters }) => scheme === "bearer" && parameters.realm)?.parameters;
     if (bearer === undefined) {
       if (challenges.some(({ scheme }) => scheme === "basic")) return basic;
-      throw new UnexpectedResponse(401, `${url.host} (no challenge that is understood)`);
+      throw new UnexpectedResponse(401, `${url.host} (no supported authentication challenge)`);
     }
 
     const realm = new URL(bearer.realm);
     // The server chooses the realm URL, so refuse a downgrade that would send the password without TLS.
     if (url.protocol === "https:" && realm.protocol !== "https:")
-      throw new UnexpectedResponse(401, `${url.host} (its token service ${realm.host} is not reached by TLS)`);
+      throw new UnexpectedResponse(401, `${url.host} (its token service ${realm.host} does not use TLS)`);
     // A mirror may store the repository under another name, so use the scope from its challenge.
     const scope = (url.host !== this.host && bearer.scope) || `repository:${repository}:pull`;
     const wanted = { ...(bearer.service ? { service: bearer.service } : {}), scope };

@@ -166,7 +166,7 @@ async function awaitOrders<State extends { readonly inFlight: number }>(
   { wait, say }: HaltOptions,
 ): Promise<State> {
   if (first.inFlight === 0) return first;
-  say(`Waiting up to ${wait} for what is in flight.`);
+  say(`Waiting up to ${wait} for orders in flight.`);
   return pollUntil(read, ({ inFlight }) => inFlight === 0, { ms: wait.milliseconds, everyMs: POLL_MS });
 }
 

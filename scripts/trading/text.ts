@@ -39,7 +39,7 @@ function formatGateway({ state, inFlight, error }: GatewayHaltState): string {
   return {
     halted: `refuses orders${inFlight > 0 ? `; ${pluralize(inFlight, "request")} in flight` : ""}`,
     open: "passes orders",
-    down: "down; it follows Consul when it returns",
+    down: "down; it reads the halt state from Consul when it restarts",
     unknown: `not checked: ${error}`,
   }[state];
 }
@@ -83,7 +83,7 @@ function adviseOnKillSwitch({ killSwitches }: TradingHaltState): string[] {
         "The kill switch was not set by a halt, so a resume leaves it on.",
         "Fix: turn it off in the app when it is safe to trade",
       ]
-    : ["Not every part was seen to pass orders.", "Fix: gvfx trading resume"];
+    : ["Not every layer is confirmed to accept orders.", "Fix: gvfx trading resume"];
 }
 
 function describeInterruptedOrders({ killSwitches }: TradingHaltState): string[] {
@@ -105,7 +105,7 @@ export function formatHaltResult(state: TradingHaltState): string {
     );
   const orders = hasOrdersInFlight(state)
     ? [
-        "What was in flight before the halt has not finished, and may still reach the exchange.",
+        "Requests that were in flight before the halt have not finished, and may still reach the exchange.",
         "Fix: check the exchange's orders, and repeat this command",
       ]
     : ["No order is in flight."];

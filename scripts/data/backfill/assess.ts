@@ -104,7 +104,7 @@ export function assessFeedCoverage(
 function describeClockSkew({ newest }: SeriesCoverage, now: number): string | undefined {
   const ahead = newest === undefined ? 0 : Date.parse(newest) - now;
   return ahead > MAX_ROW_TIME_IN_FUTURE_MS
-    ? `its newest row is dated ${newest}, ${formatTimeSpan(ahead)} ahead of the clock where Convex runs: one of the clocks is wrong, or the row is`
+    ? `its newest row is dated ${newest}, ${formatTimeSpan(ahead)} ahead of the clock where Convex runs: either a clock or the row's timestamp is wrong`
     : undefined;
 }
 

@@ -190,7 +190,7 @@ async function readAllPages(
       throw new ProblemError(
         "rows-of-one-time",
         { time: toIsoTime(start) },
-        `${rowsPerPage} rows and more have the time ${toIsoTime(start)}, so what follows cannot be listed`,
+        `at least ${rowsPerPage} rows share the timestamp ${toIsoTime(start)}, so later rows cannot be paginated`,
       );
     start = last;
   }

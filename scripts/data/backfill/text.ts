@@ -43,7 +43,7 @@ export function formatCoverage(report: CoverageReport, settings: Environment["co
       ),
     ),
     ...(notPassed.length > 0 ? [""] : []),
-    `${count("pass")} of ${cells.length} pass, ${count("fail")} fail, ${count("inconclusive")} could not be judged: ${VERDICT_LABELS[report.verdict]}`,
+    `${count("pass")} of ${cells.length} pass, ${count("fail")} fail, ${count("inconclusive")} inconclusive: ${VERDICT_LABELS[report.verdict]}`,
   ].join("\n");
 }
 

@@ -107,10 +107,10 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
     );
 
   const importCommand = new Command("import")
-    .description("validate a snapshot, replace all data in Convex with it, and verify the result")
+    .description("validate a snapshot, permanently replace all data in Convex with it, and verify the result")
     .argument("<file>", "the snapshot")
     .addOption(side("--to <side>", "which side's Convex"))
-    .option("--replace-everything", "discard the target's data; required unless it is empty", false)
+    .option("--replace-everything", "permanently delete the target's data; required unless it is empty", false)
     .option("--without-files", "accept a snapshot that was exported without stored files", false)
     .option(
       "--accept-mixed-numbers",
@@ -153,7 +153,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
             throw new UserError(
               `Convex of ${to} at ${instance.access.address} is not empty, and an import replaces everything. ` +
                 `It has ${formatImportTargetContents(contents)}. ` +
-                `Nothing was changed.\nFix: add --replace-everything to discard this data; to keep a copy first: ` +
+                `Nothing was changed.\nFix: add --replace-everything to delete this data permanently; to keep a copy first: ` +
                 `gvfx data export --from ${to}`,
             );
         };
@@ -191,7 +191,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
     );
 
   const closeRuns = new Command("close-runs")
-    .description("mark running ingestion runs as failed; stop the worker first, or its run fails too")
+    .description("mark running ingestion runs as abandoned; stop the worker first, or its current run is marked too")
     .addOption(side("--on <side>", "which side's Convex"))
     .addOption(continueWithoutClaimOption())
     .option("--json", "print the result as JSON", false)

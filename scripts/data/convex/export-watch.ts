@@ -115,7 +115,7 @@ export async function runWatchedExport(
     throw new ProblemError(
       "export-failing",
       { side: access.side, id: ownId },
-      `The export from Convex of ${access.side} ${failure}. Convex retries a failing export forever, so it was given up\n` +
+      `The export from Convex of ${access.side} ${failure}. Convex retries a failing export forever, so this command stopped waiting\n` +
         `Fix: find the cause in ${access.log ?? "its log"}, such as a lost stored file or an object store that is down or full; ` +
         `then repeat the command`,
     );

@@ -76,7 +76,7 @@ const WAL_CHAIN_MESSAGES: Readonly<Record<ImportBackupResult["walChain"], string
   intact: "The WAL chain is intact.",
   broken: "THE WAL CHAIN BROKE during the import: no time between the break and the next base backup can be restored.",
   unknown:
-    "Whether the WAL chain is intact is UNKNOWN: the backup's stream was not seen to pass the end of the import.",
+    "Whether the WAL chain is intact is UNKNOWN: it could not be confirmed that the backup received all of the import's WAL.",
 };
 
 export const formatImportBackup = ({ walChain, baseBackup, reason }: ImportBackupResult): string[] => [

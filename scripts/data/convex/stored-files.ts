@@ -86,7 +86,7 @@ export async function checkStoredFiles(
         findings.add(
           "lost",
           file.id,
-          "its row is there, and its bytes cannot be fetched from " +
+          "its row exists, but its content cannot be fetched from " +
             `${side}${internalId === undefined ? ": the backend reports no URL for it" : ` (${storedFileUrlPath(internalId)} answers 404 or 500)`}`,
         );
         continue;
@@ -160,7 +160,7 @@ const FIXES = {
   missing: "import the snapshot again",
   row: "the file was replaced since; if that is unexpected, import the snapshot again",
   surplus:
-    "it was stored since, or before without --replace-everything; if that is unexpected, find out who writes there",
+    "it was stored after the import, or kept by an import without --replace-everything; if that is unexpected, find out who writes there",
   lost: "the object store is down (check gvfx status), or lacks the file: then restore it from a backup (gvfx data restore), or import the snapshot again",
   content: "the object store changed it: restore it from a backup (gvfx data restore), or import the snapshot again",
 } as const;

@@ -84,7 +84,7 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
       .addOption(
         new Option(
           "--in-place",
-          "also stop the app and the data plane, swap the data in, and start the data plane; the app stays stopped until --start",
+          "also stop the app and the data plane, replace the live data (keeping it for --undo), and start the data plane; the app stays stopped until --start",
         ).conflicts(["beside", "rehearse"]),
       )
       .addOption(
@@ -98,7 +98,7 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
       .addOption(
         new Option(
           "--accept-damage <kinds>",
-          `restore what exists despite this damage, and list it: ${DAMAGE_KINDS.join(",")}`,
+          `restore despite these kinds of damage, and list the damage found: ${DAMAGE_KINDS.join(",")}`,
         )
           .argParser((value: string, earlier: readonly string[] = []) => [...earlier, value])
           .conflicts(["rehearse", "undo", "start", "discardOld"]),
@@ -108,7 +108,7 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
       .addOption(
         new Option(
           "--undo",
-          "revert the last in-place restore, finished or interrupted; the app stays stopped",
+          "revert the last in-place restore, finished or interrupted; the replaced data is kept, and the app stays stopped",
         ).conflicts(["beside", "inPlace", "rehearse"]),
       )
       .addOption(
@@ -120,13 +120,13 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
       .addOption(
         new Option(
           "--discard-old",
-          "delete the old data and the restored folders from the node; with --beside, only the restored folders",
+          "permanently delete the volumes that --in-place and --undo replaced, and all restore folders on the node; with --beside, only the restore folders",
         ).conflicts(["inPlace", "rehearse", "undo", "start"]),
       )
       .addOption(
         new Option(
           "--take-over <run>",
-          "take over the node's lock from this dead run, which the refusal names",
+          "take over the node's restore lock from a run that has exited; the lock error shows its id",
         ).conflicts("start"),
       )
       .option(
@@ -181,7 +181,7 @@ function parseRestoreFlags({ to = [], ...flags }: RestoreFlags, { nodes }: Envir
 }
 
 const RESTORE_HELP = `
-Works over SSH on the nodes, and needs neither Nomad nor Consul unless --in-place is given. See docs/guides/restore.md.`;
+Works over SSH on the nodes, and needs neither Nomad nor Consul except with --in-place, --undo or --start. See docs/guides/restore.md.`;
 
 const CREDENTIALS_HELP = `
 Reads the backup key from the secret store with NOMAD_TOKEN (the operator's) or, with Vault, VAULT_TOKEN and

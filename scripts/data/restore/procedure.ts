@@ -138,7 +138,7 @@ export async function runRestore(
     const override =
       notProven && error.kind
         ? [
-            `to get back what exists despite this, restore with ${formatAcceptOption([error.kind], request.point.accept)}`,
+            `to recover the remaining data despite this damage, restore with ${formatAcceptOption([error.kind], request.point.accept)}`,
           ]
         : [];
     failure = {
@@ -255,7 +255,7 @@ async function performStep(
       if (layout === undefined) return "not checked: Convex's tables are unreadable";
       const dangling = findDanglingReferences(references, objects!.inventory);
       tolerate("missing-objects", dangling);
-      return `${references.length} rows name an object, and ${dangling.length === 0 ? "each is there" : `${dangling.length} of them lack it`}`;
+      return `${references.length} rows reference an object, and ${dangling.length === 0 ? "each is there" : `${dangling.length} of them lack it`}`;
     }
     case "mark-proven":
     case "mark-damaged":
@@ -291,7 +291,7 @@ const STEP_TITLES: Readonly<Record<RestoreStep["kind"], string>> = {
   "check-stream": "check the WAL and the objects since the base backup",
   "prove-database": "start Postgres on them, check every row, page and index",
   "load-objects": "load the objects, read them back",
-  "prove-references": "look up every file that a row names",
+  "prove-references": "check that every referenced file exists",
   "mark-proven": "mark the restore as verified",
   "mark-damaged": "record the accepted damage",
   "stop-backups": "stop any running backup",

@@ -92,7 +92,7 @@ function loadPinnedImages({ images, name }: Environment): ImageLock {
   const file = imageLockPath({ images });
   if (images.lockFile !== undefined && !existsSync(file))
     throw new Error(
-      `${file} is not there: the images of "${name}" are not known, and a restore runs Postgres, MinIO and restic of them; for a lab: npm run lab`,
+      `${file} is missing, so the Postgres, MinIO and restic images of "${name}" are unknown, and a restore needs them. Fix: restore the file from git; for a lab: npm run lab`,
     );
   const lock = readImageLock(file);
   const unpinned = RESTORE_IMAGE_ROLES.filter((role) => lock[role].digest === null);

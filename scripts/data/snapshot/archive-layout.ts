@@ -48,7 +48,7 @@ export async function findZipEndRecordProblems(
   const length = seen.directoryEnd - seen.directoryStart;
   const check = (what: string, value: number, expected: number, unknown: number): void => {
     if (value !== expected && !(zip64 && value === unknown))
-      wrong(`it gives ${value} as ${what}, and it is ${expected}`);
+      wrong(`it records ${value} as ${what}, but the actual value is ${expected}`);
   };
   const locator = await readBytes(handle, Math.max(0, endStart - ZIP64_LOCATOR_BYTES), ZIP64_LOCATOR_BYTES);
   const zip64 =
@@ -78,7 +78,7 @@ export async function findZipEndRecordProblems(
       ] as const;
       for (const [what, at, expected] of values)
         if (end64.readBigUInt64LE(at) !== BigInt(expected))
-          wrong(`it gives ${end64.readBigUInt64LE(at)} as ${what}, and it is ${expected}`);
+          wrong(`it records ${end64.readBigUInt64LE(at)} as ${what}, but the actual value is ${expected}`);
       if (start64 + 12 + Number(end64.readBigUInt64LE(4)) !== endStart - ZIP64_LOCATOR_BYTES)
         wrong("its zip64 record has a wrong length");
       if (end64.readUInt32LE(16) !== 0 || end64.readUInt32LE(20) !== 0)
@@ -91,7 +91,7 @@ export async function findZipEndRecordProblems(
       place: `bytes ${Math.min(seen.directoryEnd, next)} to ${Math.max(seen.directoryEnd, next)} of the file`,
       what:
         seen.directoryEnd < next
-          ? "they belong to nothing: they lie between the archive's directory and its end"
+          ? "unexpected data between the archive's directory and its end"
           : "the archive's directory runs into its end",
       fix: DAMAGED_ARCHIVE_FIX,
     });

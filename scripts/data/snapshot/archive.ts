@@ -80,7 +80,7 @@ export async function openArchive(path: string): Promise<OpenedZipArchive> {
           problems.push({
             place: entry.fileName,
             what,
-            fix: "Export again: what an import would read of it is not certain",
+            fix: "Export again: an import might misread this member",
           });
         if (local instanceof Error) continue;
         spans.push({ entry, local });

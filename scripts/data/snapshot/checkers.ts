@@ -108,7 +108,7 @@ class CheckerThread {
       for (const { reject } of this.waiting.splice(0)) reject(error);
     };
     this.worker.on("error", fail);
-    this.worker.on("exit", () => fail(new ProblemError("thread-ended", {}, "a checking thread ended early")));
+    this.worker.on("exit", () => fail(new ProblemError("thread-ended", {}, "a validation thread exited early")));
   }
 
   request(question: ThreadRequest, transfer: ArrayBuffer[]): Promise<ThreadResponse> {

@@ -103,7 +103,7 @@ class TableDiffer {
     if (added + removed + changed === 0 && !isEqual)
       throw new SnapshotError(this.second.path, {
         place: table,
-        what: "its documents differ from those of the other snapshot in a way that cannot be named",
+        what: "its documents differ from those of the other snapshot, but the difference could not be located",
         fix: `Validate both snapshots first: gvfx data validate ${this.first.path}; gvfx data validate ${this.second.path}`,
       });
     return { table, added, removed, changed, samples };
@@ -146,7 +146,7 @@ class TableDiffer {
 
   private duplicateIdError({ path }: OpenedSnapshot, id: string): SnapshotError {
     const fix = `Validate it first: gvfx data validate ${path}`;
-    return new SnapshotError(path, { place: this.table, what: `the _id ${id} is there twice`, fix });
+    return new SnapshotError(path, { place: this.table, what: `the _id ${id} is duplicated`, fix });
   }
 
   private recordSample(id: () => string, kind: DiffKind): void {

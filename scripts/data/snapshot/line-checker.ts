@@ -60,7 +60,7 @@ export class DocumentLineChecker {
       if (idStart === -1)
         problem(
           line,
-          "the document has no _id, so an import would give it a new one and break what points to it",
+          "the document has no _id, so an import would give it a new one and break references to it",
           "no _id",
         );
       else {

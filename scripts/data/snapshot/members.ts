@@ -47,8 +47,8 @@ export function classifyZipMembers({ members }: OpenedZipArchive): SnapshotZipMe
       if (files.has(file))
         problems.push({
           place: name,
-          what: `the stored file ${file} is there a second time, as ${files.get(file)!.name}`,
-          fix: "Export again: an import would take either",
+          what: `the stored file ${file} is duplicated as ${files.get(file)!.name}`,
+          fix: "Export again: an import could use either copy",
         });
       else files.set(file, member);
     } else
@@ -56,7 +56,7 @@ export function classifyZipMembers({ members }: OpenedZipArchive): SnapshotZipMe
         place: name,
         what: name.includes("_components/")
           ? "it belongs to a Convex component; the app has none, and its data are not checked here"
-          : "no snapshot has such a member, and an import would leave it out or fail on it",
+          : "it is not part of the snapshot format, so an import would skip it or fail",
         fix: "If the file was repacked, use the original export; otherwise export again",
       });
   }
@@ -64,7 +64,7 @@ export function classifyZipMembers({ members }: OpenedZipArchive): SnapshotZipMe
     if (!tables.has(name))
       problems.push({
         place: `${name}/documents.jsonl`,
-        what: "it is missing, and the table's generated_schema.jsonl is there",
+        what: "it is missing, although the table's generated_schema.jsonl exists",
         fix: "Export again: the table's documents are lost from this file",
       });
   return { tables, schemas, list, storage, files, notes, problems };

@@ -240,17 +240,11 @@ export class DocumentScanner {
         if (unit === -1) return this.fail("a \\u in a string is not followed by four hexadecimal digits", at);
         at += 6;
         if (unit >= 0xdc00 && unit <= 0xdfff)
-          return this.fail(
-            "a string has the second half of a surrogate pair alone, which no string of Convex has",
-            at - 6,
-          );
+          return this.fail("a string contains an unpaired low surrogate, which Convex does not allow", at - 6);
         if (unit >= 0xd800 && unit <= 0xdbff) {
           const second = bytes[at] === BACKSLASH && bytes[at + 1] === LOWER_U ? this.parseCodeUnit(at + 2) : -1;
           if (second < 0xdc00 || second > 0xdfff)
-            return this.fail(
-              "a string has the first half of a surrogate pair alone, which no string of Convex has",
-              at - 6,
-            );
+            return this.fail("a string contains an unpaired high surrogate, which Convex does not allow", at - 6);
           at += 6;
         }
       } else return this.fail("a string contains an invalid escape sequence", at);
@@ -284,7 +278,7 @@ export class DocumentScanner {
     const digits = at;
     while (bytes[at] >= ZERO && bytes[at] <= NINE) at++;
     const length = at - digits;
-    if (length === 0 || (length > 1 && bytes[digits] === ZERO)) return bad("a number is not written as JSON writes it");
+    if (length === 0 || (length > 1 && bytes[digits] === ZERO)) return bad("a number is not valid JSON");
     if (bytes[at] !== DOT && bytes[at] !== LOWER_E && bytes[at] !== UPPER_E) {
       if (length >= 19 && !fitsInt64(bytes, start, at))
         return bad("a whole number without a decimal point is not a valid int64: a float that a JSON tool rewrote");

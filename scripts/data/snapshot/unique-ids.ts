@@ -41,8 +41,8 @@ export class DuplicateIdDetector {
           member.name,
           {
             place: place(),
-            what: `the _id ${id()} is there already: ${first}`,
-            fix: "Export again: of two documents with one _id an import keeps one, or fails",
+            what: `the _id ${id()} is duplicated: ${first}`,
+            fix: "Export again: an import would keep only one of the documents, or fail",
           },
           "twice",
         );
@@ -50,7 +50,7 @@ export class DuplicateIdDetector {
     if (this.unlisted > 0)
       reading.problems.add("", {
         place: "all tables",
-        what: `about ${this.unlisted} more ids are there twice, and are not listed`,
+        what: `about ${this.unlisted} more duplicate ids are not listed`,
         fix: "Export again",
       });
   }

@@ -85,7 +85,7 @@ export async function validateDocuments(
     : mergeFieldCounts(totals.map(({ numbers }) => numbers)).filter(isRewrittenByJsonTool)) {
     problems.add(member.name, {
       place: `${member.name}, field ${field}`,
-      what: `${int64} of its numbers are int64 and ${brokenFloats} are floats with a fraction, but none is a whole float such as 1.0: a JSON tool has dropped the dots`,
+      what: `${int64} of its numbers are int64 and ${brokenFloats} are floats with a fraction, but none is a whole float such as 1.0: a JSON tool has dropped the decimal points`,
       fix: "Use the export's own file. If the app does write both kinds to this field: --accept-mixed-numbers",
     });
   }

@@ -14,8 +14,7 @@ import { readMemberOrReportCorruption, validateDocuments, type ValidationContext
 
 /** Number of files read concurrently. Decompression runs in Node's thread pool, which has four threads. */
 const MAX_CONCURRENT_FILES = 3;
-const EXPORT_AGAIN_FIX =
-  "Export again with files; a stored file that is not the one its row names must not be imported";
+const EXPORT_AGAIN_FIX = "Export again with files; a stored file that does not match its row must not be imported";
 
 export async function validateStoredFiles(
   reading: ValidationContext,
@@ -40,7 +39,8 @@ export async function validateStoredFiles(
   }
   const rows = new Map<string, StoredFileRow>();
   let broken = false;
-  if (storage === undefined) report(STORAGE_DOCUMENTS_PATH, `it is missing, and ${files.size} stored files are there`);
+  if (storage === undefined)
+    report(STORAGE_DOCUMENTS_PATH, `it is missing, although the snapshot contains ${files.size} stored files`);
   else {
     const before = problems.all().length;
     await validateDocuments(reading, storage, ids, checkers);
@@ -63,7 +63,7 @@ export async function validateStoredFiles(
     if (row === undefined && !broken && storage !== undefined)
       report(
         member.name,
-        `it is surplus: no row of ${STORAGE_DOCUMENTS_PATH} names it, and an import would take it all the same`,
+        `no row of ${STORAGE_DOCUMENTS_PATH} references it, but an import would still load it`,
         "surplus",
       );
     const hash = createHash("sha256");
@@ -90,10 +90,6 @@ export async function validateStoredFiles(
   );
   for (const { id } of rows.values())
     if (!files.has(id))
-      report(
-        STORAGE_DOCUMENTS_PATH,
-        `the stored file ${id} is missing: its row is there, its bytes are not`,
-        "missing",
-      );
+      report(STORAGE_DOCUMENTS_PATH, `the stored file ${id} is missing, although its row exists`, "missing");
   return { count: files.size, bytes, digest: digest.hex() };
 }

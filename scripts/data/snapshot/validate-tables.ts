@@ -110,8 +110,8 @@ export async function checkSchema(
   reading.problems.add(place, {
     place,
     what: isOld
-      ? "the backend that exported it is older than 10 March 2026, whose documents do not keep the kinds of their numbers"
-      : `it begins with ${JSON.stringify((first ?? "").slice(0, 60))} and not with "uniform": its documents are not in the notation in which numbers keep their kinds`,
+      ? "the backend that exported it is older than 10 March 2026, so the export does not preserve number types"
+      : `it begins with ${JSON.stringify((first ?? "").slice(0, 60))} and not with "uniform": its documents are not in the format that preserves number types`,
     fix: isOld ? UPGRADE_CONVEX_FIX : fix,
   });
 }

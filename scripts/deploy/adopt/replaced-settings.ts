@@ -44,7 +44,7 @@ export function findReplacedSettings(
     if (isSame && path !== "consul.token") return [];
     const isLowered = Object.hasOwn(RESERVED_FIELDS, path) && Number(to) < Number(from);
     const reason = isLowered
-      ? `jobs may then take more; to keep it, raise this node's reserved.${RESERVED_FIELDS[path]}`
+      ? `less is reserved for the host; to keep the reservation, raise this node's reserved.${RESERVED_FIELDS[path]}`
       : reset?.reason;
     return [{ path, from, to: UNSET_VALUES.includes(to) ? "" : to, reason }];
   });

@@ -80,7 +80,7 @@ function ensureParentContainer(file: object, path: EnvironmentFieldOverride["pat
   for (const [i, part] of path.entries()) {
     if (typeof part === "number" ? !Array.isArray(at) || part > at.length : !isNonArrayObject(at))
       throw new UserError(
-        `--set ${formatFieldPath(path)}: ${formatFieldPath(path.slice(0, i))} has no place for "${part}".\n` +
+        `--set ${formatFieldPath(path)}: ${formatFieldPath(path.slice(0, i))} cannot contain "${part}".\n` +
           "Fix: correct the path; docs/reference/environment.md lists the fields",
       );
     if (i < path.length - 1) at = (at as Container)[part] ??= typeof path[i + 1] === "number" ? [] : {};

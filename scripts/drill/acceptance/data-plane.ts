@@ -111,7 +111,7 @@ export async function runDataPlaneDrill(
   });
   checks.push({
     id: "artefact",
-    title: "the artefact from before is fetched, byte for byte",
+    title: "the artefact stored before the restarts is intact",
     outcome:
       (await files.fetch(model)) === artefact
         ? pass(`${artefact.length} characters`)

@@ -99,7 +99,7 @@ export async function runFailoverDrill(
       await clock.wait(GATEWAY_DISCOVERY_MS);
       const gap = await world.longestIngestionGap(since);
       gaps.push({
-        title: `${node} drained: longest time without a row of the worker`,
+        title: `${node} drained: longest time without a write by the worker`,
         value: Math.round(gap),
         unit: "ms",
         atMost: MAX_INGESTION_GAP_MS,

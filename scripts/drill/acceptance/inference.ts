@@ -65,7 +65,11 @@ export async function runInferenceDrill(
   // The first inference request trains a model. That must finish before the two measured training runs start.
   const unable = await catchErrorMessage(world.infer(dataNode));
   if (unable !== undefined)
-    return preconditionFailureOutcome("the RL service infers", unable, `see why: gvfx why ${JOBS.rlService}`);
+    return preconditionFailureOutcome(
+      "the RL service serves inference requests",
+      unable,
+      `see why: gvfx why ${JOBS.rlService}`,
+    );
   // Start one training run on each replica. The gateway picks the replica with fewer requests in flight, so two
   // concurrent runs go to different replicas as long as nothing else is requested.
   const trainings: Promise<string | undefined>[] = [];
@@ -86,7 +90,7 @@ export async function runInferenceDrill(
     const failed = ended.filter((failure) => failure !== undefined);
     checks.push({
       id: "training",
-      title: "of two trainings, the one on the lost node fails where its caller sees it, and the other succeeds",
+      title: "the training run on the lost node returns an error to its caller, and the other run succeeds",
       outcome:
         failed.length === 1
           ? pass(`one succeeded, one failed: ${failed[0]}`)

@@ -80,7 +80,7 @@ export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: Rec
   const before = await waitUntilHealthy(scene, scene.now());
   if (before.wellAt === undefined)
     throw new Error(
-      `the lab is unhealthy, so a fault would show nothing: ${before.problems.join("; ")}.\nFix: see what is wrong: npm run gvfx -- lab status`,
+      `the lab is unhealthy, so the drill would be inconclusive: ${before.problems.join("; ")}.\nFix: see what is wrong: npm run gvfx -- lab status`,
     );
   // Wait for one guardian heartbeat before the fault. Without it, a later gap in the heartbeats cannot be detected.
   await waitUntil(

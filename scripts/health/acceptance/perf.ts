@@ -127,7 +127,7 @@ export function compareWithBaseline(
         ? pass(`${ratio.toFixed(2)} times the baseline's ${before!.p95.toFixed(1)} ms`)
         : fail(
             `${p95.toFixed(1)} ms is ${ratio.toFixed(2)} times the baseline's ${before!.p95.toFixed(1)} ms, and the limit is ${atMostRatio}`,
-            "measure both again while nothing else runs; then see the resources of the job",
+            "measure both again while nothing else runs; then check the job's resources",
           );
     };
     checks.push({ id, title, outcome: outcome() });

@@ -163,7 +163,7 @@ async function checkSectionRoute(
       ? pass("404 from the gateway")
       : fail(
           `/${section} answered ${status} while it must be closed`,
-          "see the key sections in Consul, and whether the gateway has read it",
+          "check the sections key in Consul, and whether the gateway has read it",
         );
   }
   if (status === 404 && SECTION_CLOSED_PATTERN.test(text))

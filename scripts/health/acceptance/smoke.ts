@@ -310,7 +310,7 @@ function checkResponseSchema(
   const [issue] = read.error.issues;
   return fail(
     `${path} answered 200 in an unexpected format: ${issue.path.join(".") || "the body"}: ${issue.message}`,
-    "compare the app's version with contracts/: its callers would take this answer for valid",
+    "compare the app's version with contracts/: its callers would treat this response as valid",
   );
 }
 

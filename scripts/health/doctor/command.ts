@@ -83,7 +83,7 @@ function placeholderChecks(env: Environment, values: ReturnType<typeof findPlace
     run: async () =>
       fail(
         `still a placeholder: ${value.split("\n")[0].replace(/^(.{60}).+$/, "$1…")}`,
-        `fill in yours in ${file} (README, "Your own platform"); until then no other check runs`,
+        `enter your own values in ${file} (README, "Your own platform"); until then no other check runs`,
       ),
   }));
 }

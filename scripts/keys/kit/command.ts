@@ -119,7 +119,9 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
         write(formatKitSummary(env, file, kit));
         const uncommitted = await listUncommittedFiles(kit);
         if (uncommitted.length > 0)
-          logError(`in neither the kit nor its revision: ${uncommitted.join(", ")}.\nFix: commit and push them`);
+          logError(
+            `these files are in neither the kit nor its git revision: ${uncommitted.join(", ")}.\nFix: commit and push them`,
+          );
       }),
     );
 
@@ -194,10 +196,10 @@ async function restoreToCluster(
 function formatKitSummary({ backend }: Environment, file: string, { files, secrets, revision }: RecoveryKit): string {
   const count = Object.values(secrets).flatMap((fields) => Object.keys(fields)).length;
   return [
-    `${file} is written and was read back. It holds:`,
+    `${file} was written and verified. It contains:`,
     ...[...files.keys()].map((path) => `  ${path}`),
     `  ${count} secrets, and the cutover's switches and ledger`,
-    ...(revision ? [`  the name of the git revision, ${revision.slice(0, 12)}`] : []),
+    ...(revision ? [`  the git commit id, ${revision.slice(0, 12)}`] : []),
     ...(backend.kind === "hcp" ? ["The Terraform states are not in it: they stay in HCP Terraform."] : []),
     "Store it off this machine, apart from its passphrase or private key.",
   ].join("\n");

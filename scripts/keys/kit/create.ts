@@ -20,7 +20,7 @@ import { readSecrets } from "./secrets";
 export function requireUnusedOutputPath(file: string): void {
   if (existsSync(file))
     throw new UserError(
-      `${file} exists, and a kit replaces no file.\nFix: choose a new name, such as one with today's date`,
+      `${file} already exists, and was not overwritten.\nFix: choose a new name, such as one with today's date`,
     );
   if (!statSync(dirname(file), { throwIfNoEntry: false })?.isDirectory())
     throw new UserError(`${dirname(file)} is not a folder.\nFix: create it, or mount its disk`);
@@ -41,7 +41,10 @@ export async function collectKitContents(connection: Connection, now: Date): Pro
   // Check that the kit's files have not changed since they were read. Terraform or cdktf, if run directly, bypasses the
   // CLI's lock in Consul and may have modified them.
   if (!isDeepStrictEqual(files, readCompleteFiles(env)))
-    throw incompleteKitError("the files changed while it was collected", "wait for the deploy, and repeat the command");
+    throw incompleteKitError(
+      "the files changed while they were being read",
+      "wait for the deploy, and repeat the command",
+    );
   return {
     environment: env.name,
     createdAt: now.toISOString(),

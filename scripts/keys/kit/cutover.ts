@@ -65,7 +65,7 @@ export async function restoreCutoverRecords(
   const missing = Object.keys(ledger).filter((path) => path.startsWith(`${CUTOVER_VARIABLES}/`) && !present[path]);
   if (missing.length === 0) return lines;
   if (Object.entries(present).some(([path, items]) => !isDeepStrictEqual(items, ledger[path])))
-    return [...lines, "the cutover's ledger has entries that the kit lacks, and stays as it is"];
+    return [...lines, "the cutover's ledger has entries that the kit lacks, so it was not changed"];
   const variables = new NomadVariablesClient(connection.nomad("management"));
   for (const path of missing) await variables.create(path, ledger[path]);
   return [...lines, `created in Nomad: ${missing.length} entries of the cutover's ledger`];

@@ -99,7 +99,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
           requireConfirmation(
             env,
             confirm,
-            `deploys to "${env.name}" and restarts its Nomad agents one at a time`,
+            `permanently replaces the named credentials of "${env.name}", and its deploy may restart the Nomad agents one at a time`,
             `GVFX_ENV=lab npm run gvfx -- rotate ${what.join(" ")}`,
           );
         if (!writeOnly && !io.deployer) await approveNodeSshLogins(env, task.variables);

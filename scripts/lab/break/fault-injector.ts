@@ -315,10 +315,7 @@ export class FaultInjector {
   /** Returns the container of the tailnet's control server. @throws Error when the lab has no tailnet */
   private requireControlContainer(action: string): string {
     const control = this.props.machines.find(({ role }) => role === "control");
-    if (!control)
-      throw new Error(
-        `${action} is a fault of a tailnet, and this lab has a container network in place of one; nothing was done`,
-      );
+    if (!control) throw new Error(`${action} needs a tailnet, but this lab uses a container network; nothing was done`);
     return control.container;
   }
 
@@ -369,7 +366,7 @@ export class FaultInjector {
           `. Jobs can be killed, paused or restarted`,
       );
     if (action !== "kill" && action !== "pause" && action !== "restart")
-      throw new Error(`${action} is done to a machine, and ${job} is a job: name the machine that it runs on`);
+      throw new Error(`${action} applies only to machines, and ${job} is a job: name the machine that it runs on`);
     if (!jobs)
       throw new Error(`the jobs are not deployed, so ${job} cannot be found; bring the lab up with: npm run lab`);
     const tasks = runningTasks(await jobs.allocations(), machines, job);

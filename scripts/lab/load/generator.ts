@@ -63,7 +63,7 @@ export function startLoadTest(options: LoadTestOptions): RunningLoadTest {
   const target = new URL(url);
   if (target.protocol !== "http:")
     throw new Error(
-      `the load goes to the gateway, which speaks http, not ${target.protocol}; for example --url http://127.0.0.1:18787`,
+      `the gateway's URL must use http, not ${target.protocol}; for example --url http://127.0.0.1:18787`,
     );
   if (!(rate > 0) || reads.length === 0)
     throw new Error(

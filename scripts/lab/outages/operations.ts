@@ -38,7 +38,9 @@ export async function createLabOutageOperations(
   const breaker = createLabFaultInjector(env, lab, engine);
   const { nomad } = createLabClients(env, lab, access);
   if (!nomad)
-    throw new Error("the jobs are not deployed, so an outage would show nothing; bring the lab up with: npm run lab");
+    throw new Error(
+      "the jobs are not deployed, so an outage test would be inconclusive; bring the lab up with: npm run lab",
+    );
   // Read the token now: it is unavailable while OpenBao is down.
   const token = await readSecretValue(connect(env), "API_TOKEN");
   const faultsByOutage = new Map<OutageTarget, Awaited<ReturnType<typeof breaker.break>>>();

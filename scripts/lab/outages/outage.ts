@@ -80,11 +80,11 @@ export async function runOutageTest(
   const before = await sources.status();
   if (!isLabHealthy(before))
     throw new Error(
-      `the lab is unhealthy, so an outage would show nothing: ${before.problems.map(({ what }) => what).join("; ")}.\nFix: see what is wrong: npm run gvfx -- lab status`,
+      `the lab is unhealthy, so an outage test would be inconclusive: ${before.problems.map(({ what }) => what).join("; ")}.\nFix: see what is wrong: npm run gvfx -- lab status`,
     );
   const tasks = await sources.tasks();
   if (tasks.length === 0)
-    throw new Error("no task runs, so an outage would show nothing; bring the lab up with: npm run lab");
+    throw new Error("no task runs, so an outage test would be inconclusive; bring the lab up with: npm run lab");
 
   const stop = new AbortController();
   const traffic = sources.traffic(stop.signal);

@@ -137,7 +137,9 @@ function defineStatusCommand(move: Command): Command {
 function defineUndoCommand(move: Command): Command {
   return move
     .command("undo")
-    .description("revert the move and run the legacy processes on legacy's Convex again; loses nothing before the thaw")
+    .description(
+      "revert the move and run the legacy processes on legacy's Convex again; loses nothing until they restart on the platform's Convex (the thaw)",
+    )
     .option(
       "--give-up-new-writes",
       "allow an undo after the thaw; later writes to the platform's Convex (and the TIMESCALE_URL database, if moved) are kept only in a file",
@@ -152,7 +154,7 @@ function defineUndoCommand(move: Command): Command {
     .addHelpText(
       "after",
       "\nSafe to interrupt and rerun. " +
-        "The platform's Convex is erased and gets its previous data back; the app's functions stay deployed.\n" +
+        "The platform's Convex is erased and its previous data is restored; the app's functions stay deployed.\n" +
         "Exit status: 0 when the move is undone, 1 when the undo is refused, 2 when a step fails, 130 when interrupted.",
     );
 }

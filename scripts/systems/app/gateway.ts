@@ -22,7 +22,7 @@ export async function readGatewayTradingState(address: string): Promise<GatewayT
     responseTimeout: TIMEOUT,
   });
   const state = stateSchema.safeParse(parseJson(text));
-  if (!state.success) throw new Error("it is from a release without halts; deploy all stacks");
+  if (!state.success) throw new Error("its version does not support trading halts; deploy all stacks");
   return state.data;
 }
 

@@ -159,7 +159,7 @@ async function waitForImport(
       const status = await pollStatus(instance, importId, logMessage);
       if (!status)
         throw new ImportFailed(
-          `Convex of ${side} does not know import ${importId} any more; see which tables it has (gvfx data validate --against ${side} FILE), and import again`,
+          `Convex of ${side} no longer has a record of import ${importId}; check its tables (gvfx data validate --against ${side} FILE), and import again`,
         );
       if (status.message !== undefined && status.state !== "failed")
         report(status.message, status.state === "in_progress");

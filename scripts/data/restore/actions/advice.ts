@@ -45,7 +45,7 @@ export function describeRestoreFailure(
       ];
     case "swap":
       return [
-        "only some volumes may be in place: start nothing on them; the steps above show which jobs were stopped",
+        "the volumes may be partly swapped: start nothing on them; the steps above show which jobs were stopped",
         `to resume: ${again}`,
         `to revert to the previous data: ${undo}`,
       ];

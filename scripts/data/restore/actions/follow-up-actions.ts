@@ -76,7 +76,9 @@ export async function undoInPlaceRestore(
     refuseIfUnconfirmed(
       context,
       confirm,
-      `This stops the app and the data plane of "${env.name}", puts back the data from before the last restore, and starts the data plane; what was written since is kept aside.`,
+      `This stops the app and the data plane of "${env.name}", replaces the live data with the data from before the ` +
+        "last in-place restore, and starts the data plane. The replaced data, including all writes since that " +
+        "restore, stays on the node until --discard-old deletes it.",
     )
   )
     return 1;
@@ -264,7 +266,10 @@ export async function discardRestoreFolders(
     refuseIfUnconfirmed(
       context,
       confirm,
-      `On ${to}, this permanently removes ${beside ? "" : "the data that restores in place kept aside, and "}the data restored with --beside.`,
+      `On ${to}, this permanently deletes all restore folders, including those of --beside` +
+        (beside
+          ? "."
+          : ", and the old volumes that --in-place and --undo replaced. Earlier restores can then no longer be undone."),
     )
   )
     return 1;
@@ -280,6 +285,6 @@ export async function discardRestoreFolders(
       { variables: access.sshVariables },
     );
   });
-  write(lines.length > 0 ? lines.join("\n") : `Restores left nothing on ${to}.`);
+  write(lines.length > 0 ? lines.join("\n") : `There is no restore data to delete on ${to}.`);
   return 0;
 }

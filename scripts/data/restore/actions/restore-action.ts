@@ -71,7 +71,7 @@ export async function runRestoreCommand(context: RestoreCommandContext, options:
   }
   if (plan.request.mode === "in-place" && options.confirm !== env.name) {
     logError(
-      `This replaces the data of "${env.name}" with that of ${recoveryTargetTime(plan.request.point).toISOString()}. ` +
+      `This replaces the data of "${env.name}" with its backup as of ${recoveryTargetTime(plan.request.point).toISOString()}. The replaced data is kept for --undo. ` +
         `Nothing was changed; to proceed: ` +
         `${inPlaceRestoreCommandLine(gvfx, env.name, plan.request)}${options.takeOver === undefined ? "" : ` --take-over ${options.takeOver}`}`,
     );

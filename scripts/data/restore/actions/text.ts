@@ -122,7 +122,7 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
     ...(convex.length > 0
       ? [
           `  Convex          ${convex.length} tables with ${documents} documents (layout of ` +
-            `${report.layout === "double" ? "the lab's double" : "the backend"}); ${references} rows name an object`,
+            `${report.layout === "double" ? "the lab's double" : "the backend"}); ${references} rows reference an object`,
         ]
       : []),
     // Not truncated: the runbook compares these hashes, and the backend's 34 system tables sort before the app's.

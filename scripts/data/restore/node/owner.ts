@@ -44,7 +44,7 @@ export function lockHeldProblem(node: string, folder: string, owner: RestoreLock
     };
   const { run, host, since } = owner;
   return {
-    what: `run ${run} of ${host} has been restoring on ${node} since ${since}, and two at a time would remove each other's work`,
+    what: `run ${run} of ${host} has been restoring on ${node} since ${since}, and concurrent restores would delete each other's files`,
     fix: `wait for it; if it is dead (its process on ${host} has exited), repeat this command with --take-over ${run}`,
   };
 }

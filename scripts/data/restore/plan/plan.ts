@@ -220,7 +220,7 @@ function inPlaceProblems(
   for (const { path, begun } of target.restored)
     if (begun && path !== folder)
       problems.push({
-        what: `${path} on ${name} is partly in place: its swap was interrupted, and a second one would mix three states`,
+        what: `${path} on ${name} is partly in place: its volume swap was interrupted, and another restore would mix three versions of the data`,
         fix: `revert it first: ${back}`,
       });
   if (target.undoing)

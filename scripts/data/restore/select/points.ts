@@ -100,11 +100,11 @@ export function chooseRestorePoint(
       "no-backups",
       { namespace },
       `the repository has no backup of this platform, so there is nothing to restore; ` +
-        `look at the job: nomad job status -namespace ${namespace} gvfx-backup; an older repository may be at another place: --from`,
+        `check the job: nomad job status -namespace ${namespace} gvfx-backup; to read another repository, use --from`,
     );
   const [newest, oldest] = [bases[0], bases.at(-1)!];
   const extent =
-    `the backups go from ${oldest.time.toISOString()} (${shortSnapshotId(oldest)}) to ${newest.time.toISOString()} ` +
+    `the backups range from ${oldest.time.toISOString()} (${shortSnapshotId(oldest)}) to ${newest.time.toISOString()} ` +
     `(${shortSnapshotId(newest)}); see all: ${list} --all`;
   const spans = listReplaySpans(catalog);
   if (snapshot === undefined) {
@@ -114,7 +114,7 @@ export function chooseRestorePoint(
     throw new ProblemError(
       "no-backup-so-old",
       { oldest, newest },
-      `no backup is as old as ${at?.toISOString()}; ${extent}`,
+      `there is no backup at or before ${at?.toISOString()}; ${extent}`,
     );
   }
   const stored = ({ state: { source } }: WalReplaySpan): string[] => (source.kind === "snapshot" ? [source.id] : []);
@@ -178,7 +178,7 @@ function requireReplayPoint(
           : "is outside the recoverable range",
         before
           ? `${ranges.length > 0 ? "give a time in a range, or " : ""}use --at ${time} for the newest recovery point before it, ${recoveryTargetTime(before).toISOString()}`
-          : `nothing that old is kept here; choose from: ${list} --all`,
+          : `this repository has no earlier recovery point; choose from: ${list} --all`,
       ];
   throw new ProblemError(
     "time-not-recoverable",

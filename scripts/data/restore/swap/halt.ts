@@ -39,7 +39,7 @@ export function requireTradingHalted(state: TradingHaltState, withoutGateways: b
   if (withoutGateways || judgeGatewayHalt(state) === "halted") return;
   const reasons = [state.consul, ...state.gateways].flatMap(({ error }) => error ?? []);
   throw new UserError(
-    `the gateways were not seen to refuse orders (${reasons.join("; ") || "they still pass them"}). The API was not started.\n` +
+    `the trading halt could not be confirmed at the gateways (${reasons.join("; ") || "they still forward orders"}). The API was not started.\n` +
       `Fix: check ${gvfx} trading status, then repeat this command; or add --yes to rely on the kill switch, which is set`,
   );
 }

@@ -179,7 +179,7 @@ export class NomadDataJobControl implements DataJobControl {
       throw new ProblemError(
         "job-removed",
         { id },
-        `Nomad has no job ${id} any more: it was removed meanwhile; deploy it: ${this.gvfx} deploy ${APP_JOBS.includes(id) ? "app" : "data-plane"}`,
+        `the job ${id} is no longer registered in Nomad. Fix: ${this.gvfx} deploy ${APP_JOBS.includes(id) ? "app" : "data-plane"}`,
       );
     const before = new Set((await this.api.allocations(id)).map(({ ID }) => ID));
     if (job.Stop) await this.operator.register(job);

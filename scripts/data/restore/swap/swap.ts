@@ -66,7 +66,7 @@ export function buildListVolumeUsersScript(volumesRoot: string): string {
   return wrapRemoteShellScript(`${VOLUME_USERS_SHELL_FUNCTION}
 for volume in ${QUOTED_VOLUME_NAMES}; do
   users_of ${quoted(volumesRoot)}/$volume | while read -r user; do echo "user $volume $user"; done
-  [ ! -e ${quoted(volumesRoot)}/$volume/pgdata/postmaster.pid ] || echo "note $volume was not stopped cleanly: its postmaster.pid is left"
+  [ ! -e ${quoted(volumesRoot)}/$volume/pgdata/postmaster.pid ] || echo "note $volume was not stopped cleanly: its postmaster.pid still exists"
 done`);
 }
 
@@ -139,7 +139,7 @@ export function buildDiscardOldDataScript(volumesRoot: string, what: "all" | "be
   const aside = `for volume in ${QUOTED_VOLUME_NAMES}; do
   for old in "$root/$volume${BEFORE_RESTORE_INFIX}"* "$root/$volume${UNDONE_VOLUME_INFIX}"*; do
     [ -d "$old" ] || continue
-    [ -d "$root/$volume" ] || fail "$root/$volume is not there, and $old may be the only data: nothing more was removed"
+    [ -d "$root/$volume" ] || fail "$root/$volume is missing, so $old may be the only copy of the data: nothing more was removed"
     rm -rf "$old"
     echo "removed $old"
   done
@@ -147,7 +147,7 @@ done
 `;
   return wrapRemoteShellScript(`root=${quoted(volumesRoot)}
 half=$(${PRINT_UNFINISHED_SWAPS_SHELL.replaceAll("\n", "; ")})
-[ -z "$half" ] || fail "a restore on this node is half in place ($half), and all of its folders may be needed: finish it, or revert it (data restore --undo); nothing was removed"
+[ -z "$half" ] || fail "a restore on this node left the volumes partly swapped ($half), and all of its folders may be needed: finish it, or revert it (data restore --undo); nothing was removed"
 ${what === "all" ? aside : ""}for folder in "$root/${RESTORE_FOLDER_PREFIX}"*; do
   [ -f "$folder/${RESTORE_STATE_FILE}" ] || continue
   rm -rf "$folder"
@@ -159,7 +159,7 @@ done`);
 export function buildRemoveRestoreFolderScript(folder: string): string {
   return wrapRemoteShellScript(
     `[ ! -e ${quoted(folder)} ] || [ -f ${quoted(`${folder}/${RESTORE_STATE_FILE}`)} ] || ` +
-      `fail ${quoted(`${folder} was not made by a restore; it is left alone`)}
+      `fail ${quoted(`${folder} was not created by a restore, so it was not deleted`)}
 rm -rf ${quoted(folder)}`,
   );
 }

@@ -6,7 +6,7 @@
 
 # Removes an empty folder at a volume's path, and fails instead of overwriting data.
 free_place() {
-  [ ! -d "$1" ] || rmdir "$1" 2>/dev/null || fail "$1 was written to while its data was kept aside: inspect it and $2"
+  [ ! -d "$1" ] || rmdir "$1" 2>/dev/null || fail "$1 was written to after its data was moved to $2: inspect both"
 }
 
 if [ -n "$folder" ]; then

@@ -105,7 +105,7 @@ function parsePostgresManifest(text: string): z.infer<typeof postgresManifestSch
     throw new ProblemError(
       "no-postgres-manifest",
       {},
-      "backup_manifest of Postgres is not what pg_basebackup writes: the backup is damaged; choose another restore point",
+      "backup_manifest of Postgres is not in pg_basebackup's format: the backup is damaged; choose another restore point",
     );
   }
 }
@@ -140,7 +140,7 @@ export function findPostgresFileProblems(
       .update(text.slice(0, Math.max(lastLine, 0)))
       .digest("hex")
   )
-    problems.push("backup_manifest does not have the checksum that its last line gives");
+    problems.push("backup_manifest does not match the checksum in its last line");
   const wanted = new Map(
     parsePostgresManifest(text).Files.map((file) => [
       file.Path ?? Buffer.from(file["Encoded-Path"] ?? "", "hex").toString("latin1"),
@@ -157,7 +157,7 @@ export function findPostgresFileProblems(
     const file = wanted.get(path);
     left.delete(path);
     if (NOT_IN_MANIFEST.some((pattern) => pattern.test(path))) continue;
-    if (!file) problems.push(`postgres/${path} is in no manifest`);
+    if (!file) problems.push(`postgres/${path} is not listed in the manifest`);
     else if (file.Size !== size) problems.push(`postgres/${path} has ${size} bytes, not ${file.Size}`);
     else if (file.Checksum !== hash)
       problems.push(`postgres/${path} has the hash ${hash}, not ${file.Checksum ?? "the one that is missing"}`);
@@ -210,7 +210,7 @@ export function findInventoryProblems(
       ];
     return (digests.get(bucket) ?? EMPTY_DIGEST) === expected.digest
       ? []
-      : [`objects.jsonl's lines of ${bucket} do not have the hash that the manifest gives`];
+      : [`objects.jsonl's entries for ${bucket} do not match the hash in the manifest`];
   });
 }
 
@@ -233,7 +233,7 @@ export function findRestoredObjectProblems(
   for (const { path, size, hash } of found.files) {
     const wanted = left.get(path);
     left.delete(path);
-    if (!wanted) problems.push(`${where}/${path} is in no inventory`);
+    if (!wanted) problems.push(`${where}/${path} is not listed in the inventory`);
     else if (wanted.size !== size) problems.push(`${where}/${path} has ${size} bytes, not ${wanted.size}`);
     else if (wanted.sha256 !== hash) problems.push(`${where}/${path} has the SHA-256 ${hash}, not ${wanted.sha256}`);
   }

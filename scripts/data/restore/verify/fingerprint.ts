@@ -86,14 +86,12 @@ export function findRestoredServerProblems(
   const problems: string[] = [];
   if (found.systemIdentifier !== postgres.systemIdentifier)
     problems.push(
-      `the restored server has the system identifier ${found.systemIdentifier}, and the backup is of ${postgres.systemIdentifier}`,
+      `the restored server has the system identifier ${found.systemIdentifier}, but the backup records ${postgres.systemIdentifier}`,
     );
   if (majorVersion(found.version) !== majorVersion(postgres.version))
-    problems.push(`the restored server is Postgres ${found.version}, and the backup is of ${postgres.version}`);
+    problems.push(`the restored server is Postgres ${found.version}, but the backup records ${postgres.version}`);
   if (!found.databases.includes(convexDatabase))
-    problems.push(
-      `there is no database ${convexDatabase}, which is Convex's (there are ${found.databases.join(", ")})`,
-    );
+    problems.push(`Convex's database ${convexDatabase} does not exist (found: ${found.databases.join(", ")})`);
   else if (found.layout === "unknown" || found.layout === undefined)
     problems.push(`the database ${convexDatabase} has no known Convex tables, so its files cannot be verified`);
   else if (found.convex.length === 0) problems.push(`Convex's database ${convexDatabase} has no Convex table`);

@@ -74,7 +74,7 @@ export function createVerifyOperations(
         ...clusterSnapshotProblems(manifest, cluster.files),
         ...(manifest.environment === env.name
           ? []
-          : [`the backup is of "${manifest.environment}", and not of "${env.name}"`]),
+          : [`the backup belongs to "${manifest.environment}", not to "${env.name}"`]),
       ];
       if (problems.length === 0) await runOnTarget(buildMovePgdataScript(folder, run));
       const objectProblems = findRestoredObjectProblems(inventory.lines, objects, "objects");

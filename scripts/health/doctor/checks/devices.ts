@@ -145,7 +145,7 @@ export function checkRequiredDeviceTags(
       expected.id
     ] ?? "set witness.tailnetName";
   return fail(
-    `${without.map(({ device }) => device?.name).join(", ")} does not carry ${missing.join(", ")}: the platform's grants name it by that, and the nodes would not reach it`,
+    `${without.map(({ device }) => device?.name).join(", ")} does not carry ${missing.join(", ")}: the platform's grants refer to that tag, so the nodes would not reach it`,
     `In the admin console (Machines): … > Edit ACL tags, or ${alternative} in the environment file`,
   );
 }

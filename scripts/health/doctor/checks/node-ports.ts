@@ -116,7 +116,7 @@ export function checkRequiredPortsFree(
     return fail(
       detail,
       dns
-        ? `${programs}; a resolver keeps to loopback by DNSStubListener=yes of systemd-resolved, or listen-address=127.0.0.54 and bind-interfaces of dnsmasq`
+        ? `${programs}; to bind a resolver to loopback, set DNSStubListener=yes of systemd-resolved, or listen-address=127.0.0.54 and bind-interfaces of dnsmasq`
         : programs,
     );
   }
@@ -147,7 +147,7 @@ export function legacyPortConflictOutcome(env: Environment, node: ProbedNode): C
     .map(([name, port]) => `${port} (legacy ${name}, and the platform's ${wanted.get(port)})`);
   if (both.length === 0) return pass(`legacy listens on ${Object.values(held).join(", ")}`);
   return fail(
-    `legacy and the platform both want ${both.join(", ")}`,
+    `legacy and the platform both use ${both.join(", ")}`,
     `On ${node.name} give the legacy processes other ports (PORT, RL_SERVICE_PORT and the frontend's), restart them, ` +
       `and write those into legacy.ports (and legacy.convexUrl) of the environment file`,
   );

@@ -37,8 +37,8 @@ export function hostKeyOutcome(
   if (first === undefined || first.includes(`_${pinned}_`))
     return pass(`${pinned}${there.length > 1 ? ", before the others" : ""}`);
   return fail(
-    `${pinned} is pinned, and Terraform would be shown ${first}: a deploy would be refused`,
-    `Pin that one in the environment file (ssh.hostKey of ${name}): ssh ${host} cat ${first}`,
+    `${pinned} is pinned, but the node would present ${first} to Terraform, so a deploy would fail`,
+    `Pin that key in the environment file (ssh.hostKey of ${name}): ssh ${host} cat ${first}`,
   );
 }
 
@@ -135,7 +135,7 @@ export function checkDockerDaemon(
     !docker.insecureRegistries.some((known) => known === host || cidrContainsRegistry(known, host))
   ) {
     return fail(
-      `Docker ${docker.version} would not pull from ${host}, which speaks plain HTTP`,
+      `Docker ${docker.version} would not pull from ${host}, which uses plain HTTP`,
       `Add "insecure-registries": ["${host}"] to /etc/docker/daemon.json; systemctl restart docker`,
     );
   }

@@ -63,8 +63,8 @@ async function checkRegistryReachable({
   const { scheme, open } = await registry.state();
   if (scheme === "http" && credentials.delivery !== "none")
     return fail(
-      "speaks plain HTTP: the nodes would send it their password in the clear",
-      `Give the registry TLS, or make it an open one (images.registry.credentials.delivery "none")`,
+      "uses plain HTTP: the nodes would send it their password in the clear",
+      `Enable TLS on the registry, or allow anonymous pulls (images.registry.credentials.delivery "none")`,
     );
   const authority =
     registryCa === undefined

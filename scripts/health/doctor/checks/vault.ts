@@ -182,7 +182,7 @@ async function checkDeployToken(needed: CapabilitiesByPath, { vault }: DoctorCon
   const own = await vault().ownToken();
   if (!own)
     return fail(
-      "the token has expired, was revoked, or is of another Vault or namespace",
+      "the token has expired, was revoked, or belongs to another Vault or namespace",
       `vault login, or ${SET_TOKEN_FIX}`,
     );
   if (own.ttlSeconds !== undefined && own.ttlSeconds < MIN_TOKEN_LIFETIME.seconds)

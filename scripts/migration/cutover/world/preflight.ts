@@ -94,7 +94,7 @@ export async function runPreflightChecks({
     },
     {
       id: "worker-inspection",
-      title: "every machine shows its workers and their connections",
+      title: "workers and their connections can be listed on every machine",
       outcome: await judgeOrInconclusive(async () => judgeWorkerVisibility(await workers()), `see: ${seeLegacy}`),
     },
     {
@@ -172,7 +172,7 @@ function judgeLegacyAddress(addresses: readonly string[], legacy: string | undef
     ? pass(`${legacy} is one of ${addresses.length}`)
     : fail(
         `legacy trades from ${legacy}, which is not in egress.addresses: the exchange may refuse the first order`,
-        "at the exchange, give the key every address of egress.addresses and legacy's; then add legacy's to the environment file",
+        "at the exchange, add egress.addresses and legacy's address to the API key's allowlist; then add legacy's to the environment file",
       );
 }
 

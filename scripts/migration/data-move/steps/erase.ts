@@ -41,11 +41,11 @@ export function planErasure(
 }
 
 export const NOT_ERASED_NOTICE =
-  "The platform's Convex has variables that legacy's lacks, or was moved to before, so it is not erased: replaced data keeps its disk space.";
+  "The platform's Convex is not erased, because its variables differ from legacy's or an earlier move has completed. The replaced data will still use disk space.";
 
 export const eraseTargetStep: DataMoveStep<"erase"> = {
   id: "erase",
-  title: "Erase what earlier imports left in the platform's Convex",
+  title: "Erase earlier imports from the platform's Convex",
   phase: "prepare",
   undoAfterRestart: true,
   async run(context) {
@@ -75,7 +75,7 @@ export async function undoImport(context: DataMoveStepContext): Promise<void> {
   const kept = fact("keep-target");
   if (!maybe("import") && (await hasRowsOfAnotherClient(context))) {
     say(
-      `the platform's Convex has rows that another client wrote, so it is left as it is. ` +
+      `the platform's Convex has rows that another client wrote, so it was not changed. ` +
         `To discard them and restore its data from before the move: ${settings.commands.import("nomad", kept.file)}`,
     );
     return;
@@ -113,7 +113,7 @@ async function canEraseAndRebuild({ world, say, signal }: DataMoveStepContext): 
   } catch (error) {
     signal.throwIfAborted();
     say(
-      `the platform's Convex is not erased, so the import keeps its disk space until the next move: ${errorMessage(error)}`,
+      `the platform's Convex is not erased, so the imported data still uses disk space until the next move: ${errorMessage(error)}`,
     );
     return false;
   }
@@ -149,7 +149,7 @@ async function eraseTarget(context: DataMoveStepContext): Promise<boolean> {
   }
   await requireUnusedAndBackedUp(context);
   const filesProblem = await world.storage.eraseConvex();
-  if (filesProblem !== undefined) say(`the replaced stored files keep their space in MinIO: ${filesProblem}`);
+  if (filesProblem !== undefined) say(`the replaced stored files still use disk space in MinIO: ${filesProblem}`);
   const findProblem = (): Promise<string | undefined> =>
     Promise.all([world.target.imports(), world.target.counts()]).then(
       ([imports, counts]) => (imports.length + counts.size > 0 ? "it still has data" : undefined),

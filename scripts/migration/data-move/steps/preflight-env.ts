@@ -74,10 +74,10 @@ export function timescaleFlagProblems(
   return TIMESCALE_STORE_FLAGS.filter((key) => platform.includes(key) !== legacy.some((on) => on.key === key)).map(
     (key) =>
       platform.includes(key)
-        ? `${key} is off at the legacy host and on here: the platform's app would look in Postgres for what the move brings to Convex. ` +
+        ? `${key} is off at the legacy host but on in the environment: the platform's app would query Postgres for data that the move imports into Convex. ` +
           `Fix: set ${key} to "false" in tuning.api and tuning.worker of the environment, and deploy app; ` +
           `or switch it on at the legacy host first`
-        : `${key} is on at the legacy host and off here: the platform's app would not look in Postgres, where the move brings that data. ` +
+        : `${key} is on at the legacy host but off in the environment: the platform's app would not query Postgres, where the move copies that data. ` +
           `Fix: remove ${key} from tuning.api and tuning.worker of the environment, and deploy app`,
   );
 }

@@ -66,7 +66,7 @@ async function requireCurrentEvidence(context: DataMoveStepContext): Promise<voi
   const database = fact("preflight").timescale && attempts("switch") === 1;
   if (fact("preflight").timescale && !database)
     say(
-      "legacy's database of TIMESCALE_URL was compared before the evidence, and not again: its address may be changed already",
+      "legacy's TIMESCALE_URL database was validated earlier and is not compared again: the interrupted attempt may already have changed that URL",
     );
   return requireUnchangedSinceExport(context, database);
 }

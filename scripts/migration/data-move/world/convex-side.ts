@@ -87,7 +87,7 @@ export function createConvexAdminClient(
       const { closed, withoutId } = await closeRunningIngestionRuns(instance);
       if (withoutId.length > 0)
         say(
-          `${withoutId.length} runs that are marked as running have no id by which the app could close them, and stay: ${withoutId.slice(0, 3).join(", ")}`,
+          `${withoutId.length} runs stay marked as running, because they have no id by which the app could close them: ${withoutId.slice(0, 3).join(", ")}`,
         );
       return closed;
     },
@@ -115,7 +115,7 @@ export function createConvexAdminClient(
     const running = async (): Promise<boolean> =>
       (await instance.imports()).some(({ state }) => state === "in_progress");
     if (basename(file) === "legacy.zip" || !(await running())) return;
-    const step = progress.step(`wait for an import that runs at ${side} already`);
+    const step = progress.step(`wait for the import in progress at ${side}`);
     while (await running()) await pause(IMPORT_POLL_INTERVAL_MS, undefined, { signal });
     step.done();
   }
