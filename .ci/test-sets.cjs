@@ -5,11 +5,23 @@
 
 /** Tests that need only Node, but are left out of `npm test`. */
 const SLOW = [
-  // Model runs.
+  // Model runs, simulated hours, and procedures that are interrupted at every step.
+  "data/backfill/",
+  "deploy/hcp/init.",
+  "guardian/outages.",
   "lease/model/",
   "migration/model/",
   "migration/cutover/procedure.",
   "migration/data-move/procedure.",
+  "migration/data-move/storage.",
+  // Each case synthesizes the stacks, or starts git or a shell many times.
+  "deploy/diff/changes.",
+  "deploy/init/command.",
+  "deploy/review/offline-diff.",
+  "release/app-source.",
+  "release/command.",
+  "release/commit-review.",
+  "stacks/edits.",
   // The tooling of the lab and of CI.
   "build/test-sets.",
   "drill/",
