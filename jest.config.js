@@ -1,5 +1,8 @@
 const { availableParallelism } = require("node:os");
 
+// The workers inherit this. A larger young generation saves garbage collections during syntheses.
+process.env.NODE_OPTIONS = `--max-semi-space-size=64 ${process.env.NODE_OPTIONS ?? ""}`;
+
 /**
  * The tests that need only Node. `npm test` runs the quick ones. For tests that start programs, use
  * `npm run test:programs`; for the lab, `npm run test:e2e`.
@@ -16,6 +19,6 @@ module.exports = {
   // The time limit applies only in CI. A developer may deliberately request a very long run, such as 100,000
   // iterations.
   reporters: ["default", ...(process.env.CI ? ["<rootDir>/__tests__/time-limit.cjs"] : [])],
-  // Two more workers than cores, because tests spend a third of their time waiting for child processes.
-  maxWorkers: availableParallelism() + 2,
+  // One extra worker fills the time that tests spend waiting. Each worker loads the modules again.
+  maxWorkers: availableParallelism() + 1,
 };

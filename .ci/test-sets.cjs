@@ -7,6 +7,7 @@
 const SLOW = [
   // Model runs, simulated hours, and procedures that are interrupted at every step.
   "data/backfill/",
+  "data/snapshot/damage.",
   "deploy/hcp/init.",
   "guardian/outages.",
   "lease/model/",
@@ -17,11 +18,16 @@ const SLOW = [
   // Each case synthesizes the stacks, or starts git or a shell many times.
   "deploy/diff/changes.",
   "deploy/init/command.",
+  "deploy/preview/command.",
   "deploy/review/offline-diff.",
+  "migration/cutover/plans-synth.",
+  "migration/data-move/app-source.",
   "release/app-source.",
   "release/command.",
   "release/commit-review.",
+  "release/runtime-image.",
   "stacks/edits.",
+  "systems/terraform/synthesized.",
   // The tooling of the lab and of CI.
   "build/test-sets.",
   "drill/",

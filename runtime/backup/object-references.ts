@@ -60,11 +60,11 @@ export function findDanglingReferences(
     ]);
   return references.flatMap(({ table, id, bucket, key, sha256, size }) => {
     const row = `row ${id} of ${table}`;
-    if (key === "") return [`${row} names no object`];
+    if (key === "") return [`${row} refers to no object`];
     const candidates = (byLastPart.get(`${bucket}/${lastPart(key)}`) ?? []).filter(
       (line) => line.key === key || line.key.endsWith(`/${key}`),
     );
-    if (candidates.length === 0) return [`${row} names ${bucket}/${key}, which is not among the objects`];
+    if (candidates.length === 0) return [`${row} names ${bucket}/${key}, which is missing from the backup`];
     const fits = candidates.find(
       (line) => (size === undefined || line.size === size) && (sha256 === undefined || line.sha256 === sha256),
     );

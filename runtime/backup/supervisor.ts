@@ -84,8 +84,8 @@ export class StreamSupervisor {
     const { log } = this.runtime;
     await Promise.all([
       repeatForever("the status cannot be published", () => this.publishStatus(), log),
-      repeatForever("the broken WAL chain cannot be alerted", () => this.alertOnChainBreak(), log),
-      repeatForever("the lag cannot be alerted", () => this.alertOnLag(), log),
+      repeatForever("the alert about the broken WAL chain cannot be sent", () => this.alertOnChainBreak(), log),
+      repeatForever("the alert about the lag cannot be sent", () => this.alertOnLag(), log),
       repeatForever("the base backup cannot be started", () => this.ensureBaseBackup(), log),
     ]);
   }

@@ -76,17 +76,17 @@ export function readSettings(
   const split = argv.indexOf("--");
   const [file, ...more] = split < 0 ? argv : argv.slice(0, split);
   const command = split < 0 ? [] : argv.slice(split + 1);
-  if (command.length === 0) errors.push(`the command line names no worker, so there is nothing to run: ${USAGE}`);
+  if (command.length === 0) errors.push(`no worker command is given: ${USAGE}`);
   if (more.length > 0)
-    errors.push(`the command line has ${JSON.stringify(more[0])} before "--", which nothing reads: ${USAGE}`);
-  if (file === undefined) throw new SettingsError([...errors, `the command line names no settings: ${USAGE}`]);
+    errors.push(`the command line has ${JSON.stringify(more[0])} before "--", which is not a known argument: ${USAGE}`);
+  if (file === undefined) throw new SettingsError([...errors, `no settings file is given: ${USAGE}`]);
   let given: unknown;
   try {
     given = JSON.parse(readFileSync(file, "utf8"));
   } catch (error) {
     throw new SettingsError([
       ...errors,
-      `${file} cannot be read as JSON (${(error as Error).message}), and the lease has no settings of its own: write one JSON object there`,
+      `${file} cannot be read as JSON (${(error as Error).message}). Fix: write the lease's settings there, as one JSON object`,
     ]);
   }
   // If all nodes share one settings file, the node's name comes from the environment.

@@ -194,7 +194,7 @@ describeOnLinux("the lease program", "user namespaces", () => {
           .split("\n")
           .map((line) => (JSON.parse(line) as { message: string }).message),
       ).toEqual([
-        expect.stringMatching(/names no worker/),
+        expect.stringMatching(/no worker command/),
         expect.stringMatching(/nowhere.json cannot be read as JSON/),
       ]);
     });

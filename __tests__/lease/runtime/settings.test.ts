@@ -86,10 +86,10 @@ test("reports all errors at once, each with the problem, the reason and the fix"
 });
 
 test.each([
-  ["no command", [file], /names no worker/],
-  ["an empty command", [file, "--"], /names no worker/],
+  ["no command", [file], /no worker command/],
+  ["an empty command", [file, "--"], /no worker command/],
   ["a word too many", [file, "x", "--", "true"], /has "x" before "--"/],
-  ["no settings", ["--", "true"], /names no settings/],
+  ["no settings", ["--", "true"], /no settings file/],
   ["settings that are not there", [join(folder, "nowhere"), "--", "true"], /cannot be read as JSON \(ENOENT/],
 ])("%s is refused", (_, argv, message) => {
   expect(errorsOf(settingsWith(), { argv })).toEqual([expect.stringMatching(message)]);
