@@ -1,7 +1,6 @@
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { readFileSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command } from "commander";
 import { silentProgress } from "../../../scripts/command/progress";
@@ -155,7 +154,7 @@ test.each<[string, () => string | Buffer]>([
 
 test("validate: exits 2 for an unreadable file", async () => {
   await expectSaid("validate", ["/nowhere.zip"], "no such file");
-  await expectSaid("validate", [tmpdir()], "a folder");
+  await expectSaid("validate", ["/"], "a folder");
 });
 
 test("diff: exits 0 for equal snapshots, 1 with the documents that differ, and 2 when there is nothing to compare with", async () => {
