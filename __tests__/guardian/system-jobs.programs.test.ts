@@ -225,7 +225,7 @@ describe("system job monitoring", () => {
       expect.objectContaining({
         severity: "critical",
         summary: expect.stringContaining(
-          "could not be evaluated in 3 attempts (POST of the evaluation answered 403: " +
+          "could not be evaluated in 3 attempts (Nomad answered 403 to POST /v1/job/gvfx-gateway/evaluate: " +
             "the job's policy lacks this permission; deploy foundation). " +
             "Fix: nomad job eval -namespace gvfx -force-reschedule gvfx-gateway",
         ),
@@ -239,7 +239,7 @@ describe("system job monitoring", () => {
     await runChecksFor(MINUTE);
     expect(log).toEqual([
       "warning gvfx-gateway cannot be checked, so a failed allocation would not be replaced: " +
-        "GET of /v1/job/gvfx-gateway answered 403: the job's policy lacks this permission; deploy foundation",
+        "Nomad answered 403 to GET /v1/job/gvfx-gateway: the job's policy lacks this permission; deploy foundation",
     ]);
     const none = {
       triggers: {},

@@ -39,7 +39,7 @@ export class NomadResponseError extends Error {
     path: string,
   ) {
     super(
-      `Nomad answered ${status} to ${method} ${path}${status === 403 ? ". Fix: deploy foundation, which grants that to the job" : ""}`,
+      `Nomad answered ${status} to ${method} ${path}${status === 403 ? ": the job's policy lacks this permission; deploy foundation" : ""}`,
     );
   }
 }

@@ -160,7 +160,7 @@ test("retries a failed download, and fails on a truncated object", async () => {
   services.failuresByKey.set("a", 1);
   expect(await collect()).toMatchObject({
     status: 0,
-    output: expect.stringContaining("answered 503 (SlowDown: later); again"),
+    output: expect.stringContaining("answered 503 (SlowDown: later); retrying"),
   });
   services.truncatedBytes.set("a", 1);
   const { status, output } = await collect();
