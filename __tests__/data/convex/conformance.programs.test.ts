@@ -27,7 +27,7 @@ jest.setTimeout(300_000);
   test("meets the platform's requirements of a Convex", async () => {
     const all = await run();
     expect(all.filter(({ differs }) => differs !== undefined)).toEqual([]);
-    expect(all).toHaveLength(22);
+    expect(all).toHaveLength(26);
   });
 
   test("a Convex that has data is left alone", async () => {

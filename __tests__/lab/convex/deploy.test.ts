@@ -131,6 +131,7 @@ describe("the push protocol", () => {
     {
       deployments,
       environment: new EnvironmentVariables(facts),
+      findSchemaMismatch: async () => undefined,
       origins: { cloud: "http://c:3210", site: "http://c:3211" },
     },
     (key) => key === "right",
@@ -189,7 +190,7 @@ describe("the push protocol", () => {
       },
       schemaChange: { indexDiffs: { "": { added_indexes: [{ type: "database" }, {}, {}] } } },
     });
-    expect((await call("/api/deploy2/wait_for_schema", {})).answer).toEqual({ type: "complete" });
+    expect((await call("/api/deploy2/wait_for_schema", started as object)).answer).toEqual({ type: "complete" });
     const { answer: finished } = await call("/api/deploy2/finish_push", {
       startPush: started,
       dryRun: false,

@@ -27,6 +27,7 @@ import { DocumentStore } from "./store/store";
 import { ExportService } from "./transfer/export";
 import { ImportFaultInjector } from "./transfer/faults";
 import { ImportQueue } from "./transfer/import-queue";
+import { findSchemaMismatch } from "./deploy/schema-validation";
 
 const VERSION = "convex-double (a double of ghcr.io/get-convex/convex-backend)";
 /**
@@ -120,7 +121,12 @@ async function main(): Promise<void> {
   await system.imports.load();
   const isAdmin = createAdminKeyVerifier(settings);
   const pushes = createDeployRoutes(
-    { deployments, environment, origins: { cloud: settings.cloudOrigin, site: settings.siteOrigin } },
+    {
+      deployments,
+      environment,
+      findSchemaMismatch: (source) => findSchemaMismatch(source, store),
+      origins: { cloud: settings.cloudOrigin, site: settings.siteOrigin },
+    },
     isAdmin,
     (request) => rejectUnlessAdmin(request, isAdmin),
   );

@@ -68,6 +68,8 @@ function hashModule({ source, sourceMap }: PushedModule): string {
 
 export class DeploymentStore {
   private current: ConvexCodeDeployment | undefined;
+  /** Convex creates an index when a push starts, and removes indexes only when one finishes. */
+  private unfinishedIndexes: IndexChange["added"] = [];
   private readonly pending = new Map<string, EvaluatedPush>();
 
   constructor(private readonly store: Pick<DocumentStore, "fact" | "setFact" | "make">) {}
@@ -118,6 +120,15 @@ export class DeploymentStore {
       ...app.unchangedModuleHashes.map(({ path, environment, sha256 }) => ({ path, environment, sha256 })),
     ].sort((a, b) => (a.path < b.path ? -1 : 1));
     const declared = app.schema ? parseSchemaSource(app.schema.source) : NO_SCHEMA;
+    for (const { name, fields } of declared.indexes) {
+      const twin = declared.indexes.find(
+        (other) =>
+          other.name !== name &&
+          other.name.split(".")[0] === name.split(".")[0] &&
+          other.fields.join() === fields.join(),
+      );
+      if (twin) throw new InvalidPushError(`the indexes ${name} and ${twin.name} have the same fields`);
+    }
     const schema = app.schema && { sha256: hashModule(app.schema), source: app.schema.source };
     const next: ConvexCodeDeployment = {
       modules,
@@ -128,14 +139,22 @@ export class DeploymentStore {
       deployedAt: "",
       message: null,
     };
-    return { id: randomUUID(), next, indexes: diffIndexes(this.current?.declared.indexes ?? [], declared.indexes) };
+    const existing = [...(this.current?.declared.indexes ?? []), ...this.unfinishedIndexes];
+    return { id: randomUUID(), next, indexes: diffIndexes(existing, declared.indexes) };
   }
 
   /** Registers a pending push, which takes effect at `finish`. @throws InvalidPushError */
   start(request: PushRequest): EvaluatedPush {
     const push = this.evaluate(request);
     this.pending.set(push.id, push);
+    this.unfinishedIndexes = [...this.unfinishedIndexes, ...push.indexes.added];
     return push;
+  }
+
+  /** Returns the source of a pending push's schema, if the stored documents must match it. */
+  findValidatingSchema(id: string): string | undefined {
+    const next = this.pending.get(id)?.next;
+    return next?.declared.schemaValidation ? next.schema?.source : undefined;
   }
 
   /**
@@ -156,6 +175,7 @@ export class DeploymentStore {
     await this.store.setFact(DEPLOYMENT_METADATA_KEY, JSON.stringify(deployment));
     this.current = deployment;
     this.pending.delete(id);
+    this.unfinishedIndexes = [];
     return { push, before };
   }
 }

@@ -1,4 +1,4 @@
-/** Extracts tables and indexes from a pushed schema's source text, because the double never runs pushed code. */
+/** Extracts tables and indexes from a pushed schema's source text. */
 export interface DeclaredIndex {
   /** `<table>.<index>` */
   readonly name: string;

@@ -8,6 +8,7 @@ import { badAdminKeyResponse, errorResponse, jsonResponse, type HttpRouteHandler
 interface DeployRouteDependencies {
   readonly deployments: DeploymentStore;
   readonly environment: EnvironmentVariables;
+  readonly findSchemaMismatch: (source: string) => Promise<string | undefined>;
   /** Public URLs of the instance. */
   readonly origins: { readonly cloud: string; readonly site: string };
 }
@@ -55,7 +56,7 @@ function pushAnalysisJson({ next }: EvaluatedPush) {
 }
 
 /**
- * Returns a schema in the backend's JSON format. Every document type is "any", because the double ignores validators.
+ * Returns a schema in the backend's JSON format. Every document type is "any".
  */
 export function toSchemaJson(tables: readonly string[], indexes: readonly DeclaredIndex[], schemaValidation: boolean) {
   const indexesOfTable = (table: string) =>
@@ -88,7 +89,7 @@ type Handler = (request: Request) => Promise<Response>;
  * @param checkAuthorization returns an error response if a request lacks a valid Authorization header
  */
 export function createDeployRoutes(
-  { deployments, environment, origins }: DeployRouteDependencies,
+  { deployments, environment, findSchemaMismatch, origins }: DeployRouteDependencies,
   isAdmin: (key: string) => boolean,
   checkAuthorization: (request: Request) => Response | undefined,
 ): HttpRouteHandler {
@@ -146,8 +147,11 @@ export function createDeployRoutes(
       });
     },
     "/api/deploy2/wait_for_schema": async (request) => {
-      const content = await readAuthorizedBody(request);
-      return content instanceof Response ? content : jsonResponse({ type: "complete" });
+      const content = await readAuthorizedBody<{ schemaChange: { schemaIds: { "": string } } }>(request);
+      if (content instanceof Response) return content;
+      const schema = deployments.findValidatingSchema(content.schemaChange.schemaIds[""]);
+      const error = schema && (await findSchemaMismatch(schema));
+      return jsonResponse(error ? { type: "failed", error, componentPath: "", tableName: null } : { type: "complete" });
     },
     "/api/deploy2/finish_push": async (request) => {
       const content = await readAuthorizedBody<{

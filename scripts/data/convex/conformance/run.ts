@@ -14,6 +14,7 @@ import { DATASET_CHECKS } from "./dataset";
 import { FUNCTION_CHECKS } from "./functions";
 import { IMPORT_CHECKS } from "./imports";
 import { createDerivedKeyCheck, PROTOCOL_CHECKS } from "./protocol";
+import { SCHEMA_CHECKS } from "./schemas";
 
 /**
  * Parameters of the generated test data set. It contains every Convex value type, and is large enough that its import
@@ -74,6 +75,7 @@ export async function* runConformanceChecks(
     ...DATASET_CHECKS,
     ...IMPORT_CHECKS,
     ...FUNCTION_CHECKS,
+    ...SCHEMA_CHECKS,
   ])
     yield { what, differs: await run(context).then(() => undefined, errorMessage) };
 }
