@@ -74,17 +74,30 @@ describe("the store", () => {
     expect(printed.join()).not.toContain(SECRET);
   });
 
-  test("on a Mac, the page size comes from ps and the memory from vm_stat", async () => {
+  test.each([
+    [0, 123],
+    [3_200, 223],
+    [1e9, 5_523],
+  ])("a Mac with %i KiB of disk space for swap has %i pages available", async (diskKib, pages) => {
+    write("bin/df", `#!/bin/sh\necho heading; echo /dev/disk3s1s1 9 9 ${diskKib} 9% /`);
     const vmStat = [
       "Mach Virtual Memory Statistics: (page size of 16384 bytes)",
-      ...["free: 100.", "active: 5000.", "inactive: 20.", "speculative: 3."].map((line) => `Pages ${line}`),
+      ...[
+        "free: 100.",
+        "active: 5000.",
+        "inactive: 20.",
+        "speculative: 3.",
+        "wired down: 900.",
+        "occupied by compressor: 400.",
+      ].map((line) => `Pages ${line}`),
     ];
     write("bin/vm_stat", `#!/bin/sh\ncat <<END\n${vmStat.join("\n")}\nEND\n`);
     await startProcess("convex-local-backend", devArguments(), { EXPORT_WORKER_PAGE_SIZE: "500000" });
     expect(await inspectLegacyConvexBackend(runner(MACOS_DOUBLES), url)).toEqual({
       store: "sqlite",
       exportPageSize: 500_000,
-      availableBytes: 123 * 16_384,
+      availableBytes: pages * 16_384,
+      mac: "process",
     });
   });
 
@@ -116,6 +129,7 @@ esac`,
       exportPageSize: 1_000,
       availableBytes: 4_000 * 1_024,
     });
+    expect(await inspectLegacyConvexBackend(runner(MACOS_DOUBLES), url)).toMatchObject({ mac: "container" });
   });
 });
 

@@ -62,6 +62,24 @@ test.each([1e9, undefined])("with %s bytes available, an export needs --accept-l
   expect(instance.read).toEqual([]);
 });
 
+describe("1 GB on a 16 GB Mac", () => {
+  const check = (backend: object) => requireSafeToRead(convex(sqlite(backend), { candles: 2_100_000 }), {});
+
+  test("needs only the restart if 14 GB are not wired", async () => {
+    await expect(check({ mac: "process", availableBytes: 14e9 })).rejects.toThrow(
+      /SIZE=4200000 [^;]* GB. To take the risk/,
+    );
+    await expect(check({ mac: "process", availableBytes: 14e9, exportPageSize: 4_200_000 })).resolves.toBeUndefined();
+  });
+
+  test.each([
+    ["process", /restart.*; also .*startup disk/],
+    ["container", /restart.*; also give Docker's virtual machine/],
+  ])("with 7 GB for the %s, the fix names both steps", async (mac, fix) => {
+    await expect(check({ mac, availableBytes: 7e9 })).rejects.toThrow(fix);
+  });
+});
+
 test("a backend on a database server is not limited, and one that cannot be inspected gets a warning", async () => {
   const say = jest.fn();
   await requireSafeToRead(convex({ store: "server" }, { candles: 1e9 }), { say });

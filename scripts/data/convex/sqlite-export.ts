@@ -47,8 +47,7 @@ export function findSqliteExportProblems(plan: SqliteExportPlan, acceptLowMemory
     problems.push(
       `legacy's Convex is on SQLite, so an export loads all ${largestTable.rows} rows of ${largestTable.name} into memory, ` +
         `about ${formatBytes(neededBytes)}, but ${describeAvailableMemory(availableBytes)}: the backend could be killed. ` +
-        `Fix: ${largestTable.rows > exportPageSize ? `${restart}, which needs a third of that, or ` : ""}` +
-        `free memory or add swap on that host. ` +
+        `Fix: ${describeMemoryFix(plan, restart)}. ` +
         `To take the risk, give \`data move\` or \`data export\` the option --accept-low-memory`,
     );
   const reloadMs = reloadedRows * SQLITE_ROW_LOAD.seconds * 1_000;
@@ -59,6 +58,26 @@ export function findSqliteExportProblems(plan: SqliteExportPlan, acceptLowMemory
         `Fix: ${restart}, such as in front of \`npx convex dev\``,
     );
   return problems;
+}
+
+/** Lists every step that is needed: a restart with one page may not be enough. */
+function describeMemoryFix(
+  { largestTable: { rows }, exportPageSize, availableBytes = 0, mac }: SqliteExportPlan,
+  restart: string,
+): string {
+  const onePageBytes = rows * SQLITE_ROW_LOAD.bytes;
+  const missingBytes = onePageBytes - availableBytes;
+  const provideMemory = {
+    linux: `free ${formatBytes(missingBytes)} of memory on that host, or add as much swap`,
+    process: `quit other applications, and keep ${formatBytes(2 * onePageBytes)} free on the startup disk, to which macOS swaps`,
+    container: `give Docker's virtual machine ${formatBytes(missingBytes)} more memory or swap (Docker Desktop: Settings, Resources)`,
+  }[mac ?? "linux"];
+  return [
+    rows > exportPageSize && `${restart}, which lowers that to ${formatBytes(onePageBytes)}`,
+    missingBytes > 0 && provideMemory,
+  ]
+    .filter(Boolean)
+    .join("; also ");
 }
 
 /**

@@ -1,6 +1,7 @@
 # shellcheck shell=sh
 # Describes the Convex backend on a port of the legacy host. Runs after process-functions.sh, with the login PATH.
-# Prints "store server|sqlite", "page-size ROWS" and "available KIB", or nothing if no backend is visible.
+# Prints "store server|sqlite", "page-size ROWS", "available KIB" and, on a Mac, "mac process|container";
+# or nothing if no backend is visible.
 # The backend's arguments contain its secret and its database password, so they never leave the host.
 print_store() {
   if printf '%s\n' "$1" | grep -qE ' (--db|-d)[ =](postgres|mysql)'; then echo "store server"; else echo "store sqlite"; fi
@@ -9,8 +10,13 @@ print_page_size() { sed -n 's/^@@PAGE_SIZE_VARIABLE@@=/page-size /p'; }
 sum_meminfo() { awk '/^(MemAvailable|SwapFree):/ { kib += $2 } END { if (NR) printf "available %.0f\n", kib }'; }
 print_host_memory() {
   if [ "$(uname -s)" = Linux ]; then sum_meminfo </proc/meminfo; return; fi
-  vm_stat 2>/dev/null | awk '/page size of/ { size = $8 } /^Pages (free|inactive|speculative):/ { pages += $3 }
-    END { if (size) printf "available %.0f\n", pages * size / 1024 }'
+  echo "mac process"
+  # macOS keeps little memory free. It makes room by swapping other programs to files that it creates on demand.
+  disk_kib=$(df -Pk / 2>/dev/null | awk 'NR == 2 { print $4 }')
+  vm_stat 2>/dev/null | awk -v disk="${disk_kib:-0}" '/page size of/ { kib = $8 / 1024 }
+    /^Pages (free|inactive|speculative):/ { free += $NF * kib }
+    /^Pages (active|occupied by compressor):/ { used += $NF * kib }
+    END { if (kib) printf "available %.0f\n", free + (used < disk / 2 ? used : disk / 2) }'
 }
 port_of() { printf '%s\n' "$1" | sed -nE 's/.* (--port|-p)[ =]([0-9]+).*/\2/p' | grep . || echo 3210; }
 
@@ -28,6 +34,7 @@ if [ -n "$found" ]; then printf '%s\n' "$found"; exit 0; fi
 for container in $(docker ps --quiet --filter publish=@@PORT@@ 2>/dev/null </dev/null); do
   args=$(docker top "$container" -o pid,args 2>/dev/null </dev/null | grep convex-local-backend) || continue
   print_store "$args"
+  if [ "$(uname -s)" = Darwin ]; then echo "mac container"; fi
   docker exec "$container" env </dev/null | print_page_size
   docker exec "$container" cat /proc/meminfo </dev/null | sum_meminfo
   break

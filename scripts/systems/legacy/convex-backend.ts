@@ -13,6 +13,8 @@ export interface SqliteConvexBackend {
   readonly exportPageSize: number;
   /** Memory that the backend could still get, including swap; undefined if the host does not report it. */
   readonly availableBytes: number | undefined;
+  /** Set on a Mac, where a container has only the memory of Docker's virtual machine. */
+  readonly mac?: "process" | "container";
 }
 
 /** `server` means Postgres or MySQL; `unknown`, that the SSH user sees neither a process nor a container. */
@@ -33,8 +35,10 @@ export async function inspectLegacyConvexBackend(run: ScriptRunner, url: string)
   const store = field("store");
   if (store !== "sqlite") return { store: store === "server" ? "server" : "unknown" };
   const availableKib = field("available");
+  const mac = field("mac");
   return {
     store,
+    ...((mac === "process" || mac === "container") && { mac }),
     // Convex ignores a value that is not a number.
     exportPageSize: Number(field("page-size")?.match(/^[1-9]\d*$/)?.[0] ?? DEFAULT_EXPORT_PAGE_SIZE),
     availableBytes: availableKib === undefined ? undefined : Number(availableKib) * 1_024,
