@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { AppSource } from "../../scripts/release/app-source";
-import { reviewFunctions } from "../../scripts/release/function-review";
+import { reviewFunctions } from "../../scripts/release/functions";
 import { createGitRunner } from "../../scripts/systems/app/repository";
 import { createConvexCli } from "../../scripts/systems/convex/cli";
 import { ConvexInstance } from "../../scripts/systems/convex/instance";

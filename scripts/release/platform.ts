@@ -25,7 +25,6 @@ import { DATA_MOVE_FUNCTIONS, openReleaseHistory, type AppImages } from "../syst
 import type { CommandContext } from "../systems/command-context";
 import type { NomadRole } from "../systems/connection";
 import { createConvexAccess } from "../systems/convex/access";
-import { createConvexCli } from "../systems/convex/cli";
 import { ConvexInstance } from "../systems/convex/instance";
 import { formatUpdatedLock, imageLockPath, updateImageLock } from "../systems/image-lock";
 import { NomadApi } from "../systems/nomad/api";
@@ -39,7 +38,7 @@ import { isYes } from "../command/terminal";
 import type { AppSource } from "./app-source";
 import { openGateways, runSmokeOnce, waitForImages, waitForSmokeChecks } from "./checks";
 import { measureErrorRates, watchErrorRate } from "./error-rate";
-import { reviewFunctions } from "./function-review";
+import { createFunctionOperations } from "./functions";
 import { ReleaseImages } from "./images";
 import { pullImages } from "./pull";
 import { checkWorkerStable, WORKER_STABLE } from "./worker-checks";
@@ -65,7 +64,7 @@ const toLockEntries = (images: AppImages): Map<ImageRole, LockedImage> =>
   new Map(APP_IMAGE_ROLES.map((role) => [role, images[role]]));
 
 export function createReleaseWorld(context: CommandContext, options: PlatformReleaseOptions): ReleaseWorld {
-  const { env, connection, variables, write, logError, signal } = context;
+  const { env, connection, write, logError, signal } = context;
   const { source, ask } = options;
   const gvfx = gvfxInvocation(env.name);
   const terraform = new Terraform(env);
@@ -127,12 +126,7 @@ export function createReleaseWorld(context: CommandContext, options: PlatformRel
       return app?.from === "folder" ? DATA_MOVE_FUNCTIONS : app?.revision;
     },
     reviewCommit: (wanted, running) => source.review(wanted, running),
-    reviewFunctions: (functions) =>
-      reviewFunctions(
-        createConvexCli(convex, { variables, signal }),
-        new ConvexInstance(convex, { signal }),
-        source.functionsFolder(functions),
-      ),
+    ...createFunctionOperations(convex, source, context),
     prepareImages(commit, serving, report) {
       const images = new ReleaseImages(connection, commit, serving);
       if (options.imageTag !== undefined) return images.findPrebuilt(options.imageTag);
@@ -149,13 +143,6 @@ export function createReleaseWorld(context: CommandContext, options: PlatformRel
       return pullImages(openNomad("operator"), job, { nodes: env.nodes.map(({ name }) => name), report, signal });
     },
     pinImages: (images) => void updateImageLock(imageLockPath(env), toLockEntries(images)),
-    fetchFunctions: (functions) => source.fetchFunctions(functions),
-    listSchemaChanges: (from, to) => source.listSchemaChanges(from, to),
-    async deployFunctions(functions, onLine) {
-      const cli = createConvexCli(convex, { variables, onLine, signal });
-      await cli.deploy(source.functionsFolder(functions), { changeLargeIndexes: true });
-      write(`  Convex runs the functions of ${functions}`);
-    },
     async deployApp(images, { confirm, warnings, beforeApply }) {
       // Plan with a copy of the lock file, so that the real one never names images that have not passed their checks.
       const lockFile = join(releasesFolder(env.name), "candidate.lock.json");

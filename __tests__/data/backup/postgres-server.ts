@@ -49,7 +49,7 @@ export class PostgresServer {
    * Initializes a Postgres cluster and starts it.
    * @param args additional command-line arguments for the server
    */
-  static async create(args: readonly string[] = []): Promise<PostgresServer> {
+  static async create(args: readonly string[] = [], initdbArgs: readonly string[] = []): Promise<PostgresServer> {
     const root = mkdtempSync(join(tmpdir(), "gvfx-postgres-"));
     const owner = process.getuid?.() === 0 ? { uid: postgresAccountId("-u"), gid: postgresAccountId("-g") } : {};
     const server = new PostgresServer(root, join(root, "data"), await freePort(), owner, args);
@@ -69,6 +69,7 @@ export class PostgresServer {
       "-E",
       "UTF8",
       "--no-sync",
+      ...initdbArgs,
     ]);
     await server.start(server.data);
     return server;

@@ -258,12 +258,18 @@ async function runCli(
         new CliFailure(
           `${command} at ${access.side} (${access.address}) ` +
             `${killedBy ? `was killed by ${killedBy}` : `exited with status ${status}`}: ` +
-            `${recentLines.slice(-5).join(" | ") || "no output"}`,
+            describeFailure(recentLines),
           recentLines,
         ),
       );
     });
   });
+}
+
+/** Quotes the last lines, or a schema's refusal from its start: a release's history keeps only the first part. */
+function describeFailure(lines: readonly string[]): string {
+  const marked = lines.findIndex((line) => line.includes("Schema validation failed"));
+  return lines.slice(marked < 0 ? -5 : marked).join(" | ") || "no output";
 }
 
 /**

@@ -1,0 +1,71 @@
+/** Reviews and deploys a release's Convex functions. */
+import { ProblemError } from "../../contracts/problem";
+import { errorMessage } from "../command/format";
+import { type ConvexCli, createConvexCli, CliFailure } from "../systems/convex/cli";
+import { ConvexInstance } from "../systems/convex/instance";
+import type { CommandContext } from "../systems/command-context";
+import type { ConvexAdminAccess } from "../systems/convex/access";
+import type { AppSource } from "./app-source";
+import type { ReleaseWorld } from "./world";
+
+/** The size from which Convex's own CLI asks before it deletes an index. */
+const LARGE_TABLE_DOCUMENTS = 100_000;
+
+export function createFunctionOperations(
+  convex: ConvexAdminAccess,
+  source: AppSource,
+  { variables, write, signal }: CommandContext,
+): Pick<ReleaseWorld, "fetchFunctions" | "listSchemaChanges" | "reviewFunctions" | "deployFunctions"> {
+  return {
+    fetchFunctions: (functions) => source.fetchFunctions(functions),
+    listSchemaChanges: (from, to) => source.listSchemaChanges(from, to),
+    reviewFunctions: (functions) =>
+      reviewFunctions(
+        createConvexCli(convex, { variables, signal }),
+        new ConvexInstance(convex, { signal }),
+        source.functionsFolder(functions),
+      ),
+    async deployFunctions(functions, onLine) {
+      const cli = createConvexCli(convex, { variables, onLine, signal });
+      await cli.deploy(source.functionsFolder(functions), { changeLargeIndexes: true });
+      write(`  Convex runs the functions of ${functions}`);
+    },
+  };
+}
+
+/**
+ * Bundles the functions, and has Convex evaluate them. `convex deploy --dry-run` would submit their schema.
+ * @returns a warning for each index of a large table that would be deleted or built
+ * @throws ProblemError if the functions cannot be deployed
+ */
+export async function reviewFunctions(
+  cli: Pick<ConvexCli, "bundle">,
+  convex: Pick<ConvexInstance, "evaluatePush" | "count">,
+  folder: string,
+): Promise<string[]> {
+  const { added, removed } = await cli
+    .bundle(folder)
+    .then((push) => convex.evaluatePush(push))
+    .catch((error: unknown) => {
+      throw new ProblemError(
+        "functions-not-deployable",
+        { folder },
+        `the Convex functions cannot be deployed: ${errorMessage(error)}\nNothing was changed.\n` +
+          (error instanceof CliFailure
+            ? "Fix: correct them. They may import from their own folder, from packages/, and packages that are installed in the checkout"
+            : "Fix: correct the problem that is reported above, and run the command again"),
+      );
+    });
+  const warnings: string[] = [];
+  for (const index of new Set([...removed, ...added])) {
+    const documents = await convex.count(index.split(".")[0]);
+    if (documents < LARGE_TABLE_DOCUMENTS) continue;
+    const name = `the index ${index} (${documents.toLocaleString("en")} documents)`;
+    warnings.push(
+      added.includes(index)
+        ? `Convex ${removed.includes(index) ? "deletes and rebuilds" : "builds"} ${name}. The deploy waits for that, unless the index is staged`
+        : `Convex deletes ${name}. A later release or rollback that needs it must wait until it is rebuilt`,
+    );
+  }
+  return warnings;
+}
