@@ -1,7 +1,7 @@
 /**
  * Runs the data move from a real backend on SQLite to one on Postgres, up to its evidence. The legacy processes, Consul
  * and the nodes' disks are a double. GVFX_BENCH_GB is the exported size. GVFX_BENCH_SOURCE names a folder that keeps the
- * source's data between runs.
+ * source's data between runs. It runs outside Jest's sandbox, which would slow the snapshot checks.
  */
 import { mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
