@@ -1,10 +1,13 @@
 /** An export that keeps failing is given up and canceled; a slow one, or another client's, is not. */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
 import { silentProgress } from "../../../scripts/command/progress";
 import { ExportFailureDetector, runWatchedExport } from "../../../scripts/data/convex/export-watch";
-import type { CliExportOptions } from "../../../scripts/systems/convex/cli";
+import { type CliExportOptions, CliFailure } from "../../../scripts/systems/convex/cli";
 import { problem } from "../../command/problem";
 
 const repeat = (times: number, ...messages: (string | undefined)[]) =>
@@ -32,6 +35,7 @@ let canceled: string[];
 let cancelStatuses: number[];
 let onPoll: () => object | void;
 const server = createServer((request, response) => {
+  if (request.url === "/api/export/zip/7") return void response.end("snapshot");
   if (request.url !== "/api/query") {
     canceled.push(request.url!);
     return void response.writeHead(cancelStatuses.shift() ?? 200).end();
@@ -85,4 +89,58 @@ test.each<[string, Parameters<typeof run>[0]]>([
 ])("another client's export that %s is not canceled", async (_, atPoll) => {
   await expect(run(atPoll)).rejects.toThrow("interrupted");
   expect(canceled).toEqual([]);
+});
+
+describe("after the CLI's status query has timed out", () => {
+  const folder = mkdtempSync(join(tmpdir(), "gvfx-export-"));
+  afterAll(() => rmSync(folder, { recursive: true }));
+  const completed = { state: "completed", start_ts: 7 };
+
+  async function resume(file: string, signal?: AbortSignal) {
+    const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const exportSnapshot = async (_path: string, { onRequest }: CliExportOptions) => {
+      onRequest!();
+      throw new CliFailure("CLI failed", [
+        "[CONVEX Q(_system/cli/exports:getLatest)] Server Error",
+        "Function execution timed out",
+      ]);
+    };
+    await runWatchedExport(
+      { side: "legacy", address, adminKey: async () => "key", instanceName: async () => "name" },
+      { exportSnapshot },
+      join(folder, file),
+      { includeFiles: true, progress: silentProgress, signal, pollEvery: Duration.ms(1) },
+    );
+    return readFileSync(join(folder, file), "utf8");
+  }
+
+  test("the export is awaited and downloaded", async () => {
+    onPoll = () => (polls > 5 ? completed : undefined);
+    expect([await resume("a.zip"), canceled]).toEqual(["snapshot", []]);
+  });
+
+  test("a failed write fails the export", async () => {
+    onPoll = () => completed;
+    await expect(resume("missing/a.zip")).rejects.toMatchObject({
+      code: "ENOENT",
+      stack: expect.stringContaining("appendFileSync"),
+    });
+  });
+
+  test.each([{ state: "canceled" }, { ...completed, _id: "other" }])("nothing is downloaded for %j", async (latest) => {
+    onPoll = () => (polls > 5 ? latest : undefined);
+    await expect(resume("b.zip")).rejects.toThrow("CLI failed");
+  });
+
+  test("a failing export is still canceled", async () => {
+    await expect(resume("c.zip")).rejects.toThrow(problem("export-failing"));
+    expect(canceled).toEqual(["/api/export/cancel/own"]);
+  });
+
+  test("an interrupt still cancels the export", async () => {
+    const interrupt = new AbortController();
+    onPoll = () => void (polls === 6 && interrupt.abort());
+    await expect(resume("d.zip", interrupt.signal)).rejects.toThrow();
+    expect(canceled).toEqual(["/api/export/cancel/own"]);
+  });
 });

@@ -8,7 +8,7 @@ import { Duration } from "../../../contracts/units";
 import { errorMessage } from "../../command/format";
 import type { ProgressReporter } from "../../command/progress";
 import type { ConvexAdminAccess } from "../../systems/convex/access";
-import type { ConvexCli } from "../../systems/convex/cli";
+import { type ConvexCli, CliFailure } from "../../systems/convex/cli";
 import { ConvexInstance, type ExportStatus } from "../../systems/convex/instance";
 
 const POLL_INTERVAL = Duration.seconds(1);
@@ -27,6 +27,8 @@ const OWNERSHIP_POLLS = 3;
 /** Long enough for a backend on SQLite to finish the page that blocks it. */
 const CANCEL_TIMEOUT = Duration.minutes(2);
 
+/** The CLI exits if one status query exceeds Convex's limit of 1 s, as it can on a busy or swapping host. */
+const STATUS_TIMEOUT_PATTERN = /exports:getLatest.*timed out/;
 const COUNT_PATTERN = /([\d,]+) \/ [\d,]+/;
 /** Older backends report only the name of a table, however long it takes. System tables start with an underscore. */
 const UNCOUNTED_TABLE_PATTERN = /^Backing up [^_][^:]*$/;
@@ -65,6 +67,7 @@ export class ExportFailureDetector {
 interface WatchedExportOptions {
   readonly includeFiles: boolean;
   readonly progress: ProgressReporter;
+  readonly signal?: AbortSignal;
   /** @default 1 s */
   readonly pollEvery?: Duration;
 }
@@ -78,7 +81,7 @@ export async function runWatchedExport(
   access: ConvexAdminAccess,
   cli: Pick<ConvexCli, "exportSnapshot">,
   path: string,
-  { includeFiles, progress, pollEvery = POLL_INTERVAL }: WatchedExportOptions,
+  { includeFiles, progress, signal, pollEvery = POLL_INTERVAL }: WatchedExportOptions,
 ): Promise<void> {
   const [stopCli, stopWatch] = [new AbortController(), new AbortController()];
   let ownId: string | undefined;
@@ -87,8 +90,9 @@ export async function runWatchedExport(
 
   const watch = async (): Promise<void> => {
     const detector = new ExportFailureDetector();
+    const stop = AbortSignal.any([stopWatch.signal, ...(signal ? [signal] : [])]);
     let candidate = { id: "", polls: 0 };
-    for await (const { id, isActive, progress: message } of pollLatestExport(access, pollEvery, stopWatch.signal)) {
+    for await (const { id, isActive, progress: message } of pollLatestExport(access, pollEvery, stop)) {
       if (ownId !== undefined && (id !== ownId || !isActive)) return;
       if (!isActive) continue;
       candidate = { id, polls: id === candidate.id ? candidate.polls + 1 : 1 };
@@ -98,16 +102,31 @@ export async function runWatchedExport(
     }
   };
 
+  /** Takes over from a CLI that exited while its export continues. */
+  const finishWithoutCli = async (error: unknown): Promise<void> => {
+    if (!(error instanceof CliFailure && STATUS_TIMEOUT_PATTERN.test(error.lines.join(" ")))) throw error;
+    const instance = new ConvexInstance(access, { signal });
+    // The CLI reads the status only after Convex has accepted its request.
+    ownId ??= (await instance.latestExport())?.id;
+    await watching;
+    if (failure !== undefined || signal?.aborted) throw error;
+    const latest = await instance.latestExport();
+    if (latest?.id !== ownId || latest?.snapshotTime === undefined) throw error;
+    await instance.downloadExport(latest.snapshotTime, path);
+  };
+
   try {
-    await cli.exportSnapshot(path, {
-      includeFiles,
-      signal: stopCli.signal,
-      onRequest: () => void (watching ??= watch()),
-      onCreated() {
-        stopWatch.abort();
-        ownId = undefined;
-      },
-    });
+    await cli
+      .exportSnapshot(path, {
+        includeFiles,
+        signal: stopCli.signal,
+        onRequest: () => void (watching ??= watch()),
+        onCreated() {
+          stopWatch.abort();
+          ownId = undefined;
+        },
+      })
+      .catch(finishWithoutCli);
   } catch (error) {
     stopWatch.abort();
     if (ownId !== undefined) await cancelExport(access, ownId, progress);

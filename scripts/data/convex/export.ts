@@ -45,7 +45,7 @@ export async function exportSnapshot(
     const step = progress.step(`export from ${instance.access.side} (${instance.access.address})`);
     const watch = watchFileSize(partial, (bytes) => step.advance(bytes));
     try {
-      await runWatchedExport(instance.access, cli, partial, { includeFiles, progress });
+      await runWatchedExport(instance.access, cli, partial, { includeFiles, progress, signal });
       await watch.end();
       const { size } = await stat(partial);
       await flushToDisk(partial);

@@ -1,6 +1,7 @@
 /** Reads a running Convex: tables, counts, documents, imports and stored files. */
 import { createHash } from "node:crypto";
 import type { Value } from "convex/values";
+import { appendFileSync } from "node:fs";
 import { Duration } from "../../../contracts/units";
 import { request } from "../http";
 import { retry } from "../../../runtime/shared/retry";
@@ -37,6 +38,8 @@ export interface ExportStatus {
   readonly isActive: boolean;
   /** The backend's progress message. Older backends report none. */
   readonly progress: string | undefined;
+  /** Identifies the download of a completed export. */
+  readonly snapshotTime?: string;
 }
 
 /** A row of `_storage`. */
@@ -200,7 +203,28 @@ export class ConvexInstance extends ConvexApi {
       state,
       isActive: state === "requested" || state === "in_progress",
       progress: typeof found.progress_message === "string" ? found.progress_message : undefined,
+      ...(state === "completed" && { snapshotTime: String(found.start_ts) }),
     };
+  }
+
+  /** Streams a completed export to a new file. */
+  async downloadExport(snapshotTime: string, path: string): Promise<void> {
+    const { address, side } = this.access;
+    const failedWrite = new AbortController();
+    const { status } = await request(`${address}/api/export/zip/${snapshotTime}`, {
+      headers: { authorization: `Convex ${await this.access.adminKey()}` },
+      signal: AbortSignal.any([failedWrite.signal, ...(this.options.signal ? [this.options.signal] : [])]),
+      responseTimeout: CHUNK_TIMEOUT,
+      onData(chunk) {
+        try {
+          appendFileSync(path, chunk, { mode: 0o600 });
+        } catch (error) {
+          failedWrite.abort(error);
+        }
+      },
+    }).finally(() => failedWrite.signal.throwIfAborted());
+    if (status !== 200)
+      throw new ConvexFailure("refused", `Convex of ${side} answered with status ${status} to the export's download`);
   }
 
   /** @throws ConvexFailure if the export has ended, or with status 404 if the backend is too old to cancel one */
