@@ -5,6 +5,7 @@
  */
 import { mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { silentProgress } from "../../scripts/command/progress";
 import { formatBytes } from "../../scripts/data/convex/size";
 import { planSqliteExport } from "../../scripts/data/convex/sqlite-export";
@@ -37,6 +38,15 @@ const DATASET = {
     { ...APP_TABLES[1], share: 0.05 },
   ],
 };
+
+/** Lets the backend's own workers read the import's log now, so that their memory is not counted as the export's. */
+const CATCH_UP_SETTINGS = {
+  INDEX_RETENTION_DELAY: "10",
+  MAX_REPEATABLE_TIMESTAMP_IDLE_FREQUENCY: "5",
+  RETENTION_CHECKPOINT_PERIOD_SECS: "1",
+  RETENTION_DELETE_FREQUENCY: "1",
+};
+const CATCH_UP_MS = 120_000;
 
 const source = new ConvexBackend(GVFX_BENCH_SOURCE);
 const target = new PlatformBackend();
@@ -108,6 +118,9 @@ step("fill the source", 180, async () => {
     await cli.deploy(APP);
     await importDataset(instance, source.folder, DATASET);
   }
+  await source.kill();
+  await source.start(CATCH_UP_SETTINGS);
+  await sleep(CATCH_UP_MS);
   const { largestTable } = (await planSqliteExport(instance))!;
   log(
     `${largestTable.rows} candles; SQLite file of ${formatBytes(statSync(join(source.folder, "convex_local_backend.sqlite3")).size)}`,
