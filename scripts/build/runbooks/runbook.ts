@@ -4,7 +4,7 @@
 import type { StepRunbookText } from "../../procedure/step";
 
 export interface RunbookStep extends Omit<StepRunbookText, "proves"> {
-  /** What the check verifies, if the title and the expected result do not say so. */
+  /** The verified condition, if the title and the expected result do not state it. */
   readonly proves?: string;
   /** Instructions to follow, in order, before the step's check. Markdown. @default none */
   readonly actions?: readonly string[];
