@@ -70,7 +70,12 @@ describe("the store", () => {
   test("a backend of `convex dev` is on SQLite, and its secret stays on the host", async () => {
     await startProcess("convex-local-backend", devArguments());
     const backend = await inspectLegacyConvexBackend(runner(), url);
-    expect(backend).toEqual({ store: "sqlite", exportPageSize: 1_000, availableBytes: expect.any(Number) });
+    expect(backend).toEqual({
+      store: "sqlite",
+      exportPageSize: 1_000,
+      availableBytes: expect.any(Number),
+      heldBytes: expect.any(Number),
+    });
     expect(printed.join()).not.toContain(SECRET);
   });
 
@@ -92,7 +97,10 @@ describe("the store", () => {
       ].map((line) => `Pages ${line}`),
     ];
     write("bin/vm_stat", `#!/bin/sh\ncat <<END\n${vmStat.join("\n")}\nEND\n`);
-    await startProcess("convex-local-backend", devArguments(), { EXPORT_WORKER_PAGE_SIZE: "500000" });
+    await startProcess("convex-local-backend", devArguments(), {
+      EXPORT_WORKER_PAGE_SIZE: "500000",
+      MALLOC_ARENA_MAX: "1",
+    });
     expect(await inspectLegacyConvexBackend(runner(MACOS_DOUBLES), url)).toEqual({
       store: "sqlite",
       exportPageSize: 500_000,
@@ -120,14 +128,18 @@ describe("the store", () => {
 case "$*" in
   "ps --quiet --filter publish=${port}") echo c1 ;;
   "top c1 "*) printf 'PID COMMAND\\n7 ./convex-local-backend --port 3210 /convex/data/db.sqlite3\\n' ;;
-  "exec c1 env") echo EXPORT_WORKER_PAGE_SIZE=many ;;
-  "exec c1 cat /proc/meminfo") printf 'MemTotal: 9000 kB\\nMemAvailable: 3000 kB\\nSwapFree: 1000 kB\\n' ;;
+  "exec c1 env") echo EXPORT_WORKER_PAGE_SIZE=many; echo MALLOC_ARENA_MAX=1 ;;
+  "exec c1 sh -c cat /proc/meminfo "*)
+    printf 'MemTotal: 9000 kB\\nMemAvailable: 3000 kB\\nSwapFree: 1000 kB\\n'
+    printf 'Name: %s\\nRssAnon: 500 kB\\nRssFile: 70 kB\\nVmSwap: 100 kB\\n' convex-local-ba node ;;
 esac`,
     );
     expect(await inspectLegacyConvexBackend(runner(), url)).toEqual({
       store: "sqlite",
       exportPageSize: 1_000,
       availableBytes: 4_000 * 1_024,
+      heldBytes: 600 * 1_024,
+      singleArena: true,
     });
     expect(await inspectLegacyConvexBackend(runner(MACOS_DOUBLES), url)).toMatchObject({ mac: "container" });
   });

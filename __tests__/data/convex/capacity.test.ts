@@ -51,6 +51,21 @@ test("a risk to the WAL chain is announced for 5 GB, and not for 0.1 GB", async 
   expect([5, 0.1].map((size) => planImportCapacity(candles(size), usage).mayBreakWalChain)).toEqual([true, false]);
 });
 
+test.each([
+  [0.1, 0.78 * GB],
+  [1, 21 * GB],
+])("the WAL of %d GB is predicted at or up to 30 %% above the real Convex's", async (scale, measured) => {
+  const size = {
+    convexBytes: scale * GB,
+    fileBytes: scale * 0.2 * GB,
+    documents: scale * 2.23e6,
+    indexEntries: scale * 6.83e6,
+  };
+  const { walBytes } = planImportCapacity(size, await new StorageDouble().usage());
+  expect(walBytes).toBeGreaterThanOrEqual(measured);
+  expect(walBytes).toBeLessThan(1.3 * measured);
+});
+
 describe("after an import", () => {
   function backUp(storage: StorageDouble) {
     let now = 0;

@@ -66,18 +66,39 @@ describe("1 GB on a 16 GB Mac", () => {
   const check = (backend: object) => requireSafeToRead(convex(sqlite(backend), { candles: 2_100_000 }), {});
 
   test("needs only the restart if 14 GB are not wired", async () => {
-    await expect(check({ mac: "process", availableBytes: 14e9 })).rejects.toThrow(
-      /SIZE=4200000 [^;]* GB. To take the risk/,
-    );
+    await expect(check({ mac: "process", availableBytes: 14e9 })).rejects.toThrow(/SIZE=4200000 [^;]* GB in total\. /);
     await expect(check({ mac: "process", availableBytes: 14e9, exportPageSize: 4_200_000 })).resolves.toBeUndefined();
   });
 
   test.each([
     ["process", /restart.*; also .*startup disk/],
     ["container", /restart.*; also give Docker's virtual machine/],
-  ])("with 7 GB for the %s, the fix names both steps", async (mac, fix) => {
-    await expect(check({ mac, availableBytes: 7e9 })).rejects.toThrow(fix);
+  ])("with 5 GB for the %s, the fix names both steps", async (mac, fix) => {
+    await expect(check({ mac, availableBytes: 5e9 })).rejects.toThrow(fix);
   });
+
+  describe("in Docker's virtual machine of 8 GB", () => {
+    const started = { mac: "container", exportPageSize: 4_200_000, heldBytes: 5.3e9, availableBytes: 2e9 };
+
+    test("the fix is one arena, and no more memory", async () => {
+      await expect(check(started)).rejects.toThrow(/MALLOC_ARENA_MAX=1 [^;]*$/);
+    });
+
+    test("with one arena, the backend's own memory counts as available", async () => {
+      await expect(check({ ...started, singleArena: true })).resolves.toBeUndefined();
+      await expect(check({ ...started, singleArena: true, availableBytes: 0 })).rejects.toThrow(/Fix: give Docker/);
+    });
+  });
+});
+
+test.each([
+  [{}, 15.9e9],
+  [{ singleArena: true }, 5.7e9],
+])("three exports of 1 GB with %j are given the measured memory, and at most 30 %% more", async (backend, measured) => {
+  const instance = convex(sqlite({ exportPageSize: 1e7, ...backend }), { candles: 2_099_177 });
+  const { neededBytes } = (await planSqliteExport(instance, 3))!;
+  expect(neededBytes).toBeGreaterThan(measured);
+  expect(neededBytes).toBeLessThan(1.3 * measured);
 });
 
 test("a backend on a database server is not limited, and one that cannot be inspected gets a warning", async () => {

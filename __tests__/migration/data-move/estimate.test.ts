@@ -60,8 +60,18 @@ test("without a measurement every step has a reference rate, and follows the siz
   expect(large.steps.map(({ step, basis }) => `${step} ${basis}`)).toEqual(
     ["export", "import", "validate", "compare", "evidence"].map((step) => `${step} reference`),
   );
-  expect((large.seconds - large.fixedSeconds) / (small.seconds - small.fixedSeconds)).toBeCloseTo(10, 0);
+  for (const { step, seconds } of large.steps)
+    expect(seconds / stepOf(small, step)!.seconds).toBeCloseTo(step === "import" ? 14.5 : 10, 0);
   expect(estimateTradingHalt(convex(1), Duration.seconds(5), []).seconds).toBe(small.seconds - 70);
+});
+
+test.each([
+  [0.1, 89],
+  [1, 1_347],
+])("the import of %d GB is estimated within 10 %% of the real Convex's %i s", (scale, measured) => {
+  const size = convex(scale, { fileBytes: scale * 0.2 * GB, documents: scale * 2.23e6, indexEntries: scale * 6.83e6 });
+  const { seconds } = stepOf(estimateTradingHalt(size, QUIET, []), "import")!;
+  expect(Math.abs(seconds / measured - 1)).toBeLessThan(0.1);
 });
 
 test("an import takes longer with more documents or indexes, is quicker for files, and never beats the throttle", () => {

@@ -13,10 +13,13 @@ import { formatBytes } from "./size";
 
 /** The longest that one export may spend loading rows again. A restart with a larger page avoids that time entirely. */
 const MAX_RELOAD_TIME = Duration.minutes(5);
+/** Assumed loads of a table that macOS has in memory at once. It swaps out the memory of earlier ones. */
+const MACOS_TABLE_COPIES = 2;
+const START_MEMORY_NOTE = "The backend's start needs about twice its SQLite file's size in memory";
 
 export interface SqliteExportPlan extends SqliteConvexBackend {
   readonly largestTable: { readonly name: string; readonly rows: number };
-  /** Memory that loading the largest table takes. */
+  /** Memory that loading the largest table takes, for all exports together. */
   readonly neededBytes: number;
   /** Rows that one export loads in addition to loading each row once. */
   readonly reloadedRows: number;
@@ -24,8 +27,14 @@ export interface SqliteExportPlan extends SqliteConvexBackend {
 
 type InspectedInstance = Pick<ConvexInstance, "access" | "counts">;
 
-/** Predicts the cost of an export without reading a document. Returns undefined unless the backend is on SQLite. */
-export async function planSqliteExport(instance: InspectedInstance): Promise<SqliteExportPlan | undefined> {
+/**
+ * Predicts the cost of exporting without reading a document. Returns undefined unless the backend is on SQLite.
+ * @param exports number of exports that the command makes
+ */
+export async function planSqliteExport(
+  instance: InspectedInstance,
+  exports = 1,
+): Promise<SqliteExportPlan | undefined> {
   const backend = await instance.access.inspectBackend?.();
   if (backend?.store !== "sqlite") return undefined;
   const counts = await instance.counts();
@@ -34,20 +43,40 @@ export async function planSqliteExport(instance: InspectedInstance): Promise<Sql
     const laterPages = Math.floor(tableRows / backend.exportPageSize);
     return sum + laterPages * tableRows - (backend.exportPageSize * laterPages * (laterPages + 1)) / 2;
   }, 0);
-  const neededBytes = rows * (rows > backend.exportPageSize ? SQLITE_ROW_LOAD.pagedBytes : SQLITE_ROW_LOAD.bytes);
+  const neededBytes =
+    rows > backend.exportPageSize
+      ? rows * SQLITE_ROW_LOAD.pagedBytes
+      : computeOnePageBytes(rows, backend, backend.singleArena ? 1 : exports);
   return { ...backend, largestTable: { name, rows }, neededBytes, reloadedRows };
+}
+
+/** @param copies number of loads of the table whose memory glibc keeps */
+const computeOnePageBytes = (rows: number, { mac }: SqliteConvexBackend, copies: number): number =>
+  rows * SQLITE_ROW_LOAD.bytes * (mac === "process" ? MACOS_TABLE_COPIES : copies);
+
+/** With one arena, an export reuses the memory that the backend's start or an earlier export has freed. */
+const computeUsableBytes = ({ availableBytes = 0, heldBytes = 0, singleArena }: SqliteConvexBackend): number =>
+  availableBytes + (singleArena ? heldBytes : 0);
+
+/** Returns the backend's environment variables with which exports take the least time and memory. */
+export function recommendSqliteSettings({ largestTable, mac }: SqliteExportPlan): Record<string, string> {
+  return {
+    [EXPORT_PAGE_SIZE_VARIABLE]: `${2 * largestTable.rows}`,
+    ...(mac !== "process" && { MALLOC_ARENA_MAX: "1" }),
+  };
 }
 
 /** Returns why an export would endanger the running backend; empty if it would not. */
 export function findSqliteExportProblems(plan: SqliteExportPlan, acceptLowMemory: boolean): string[] {
-  const { largestTable, neededBytes, availableBytes, reloadedRows, exportPageSize } = plan;
+  const { largestTable, neededBytes, reloadedRows, exportPageSize } = plan;
   const problems: string[] = [];
-  const restart = `restart it with ${EXPORT_PAGE_SIZE_VARIABLE}=${2 * largestTable.rows} in its environment`;
-  if (!acceptLowMemory && neededBytes > (availableBytes ?? 0))
+  const settings = Object.entries(recommendSqliteSettings(plan)).map((setting) => setting.join("="));
+  const restart = `restart it with ${settings.join(" ")} in its environment`;
+  if (!acceptLowMemory && neededBytes > computeUsableBytes(plan))
     problems.push(
-      `legacy's Convex is on SQLite, so an export loads all ${largestTable.rows} rows of ${largestTable.name} into memory, ` +
-        `about ${formatBytes(neededBytes)}, but ${describeAvailableMemory(availableBytes)}: the backend could be killed. ` +
-        `Fix: ${describeMemoryFix(plan, restart)}. ` +
+      `legacy's Convex is on SQLite, so each export loads all ${largestTable.rows} rows of ${largestTable.name} into memory. ` +
+        `It needs about ${formatBytes(neededBytes)}, but ${describeAvailableMemory(plan)}: the backend could be killed. ` +
+        `Fix: ${describeMemoryFix(plan, restart)}. ${START_MEMORY_NOTE}. ` +
         `To take the risk, give \`data move\` or \`data export\` the option --accept-low-memory`,
     );
   const reloadMs = reloadedRows * SQLITE_ROW_LOAD.seconds * 1_000;
@@ -55,25 +84,24 @@ export function findSqliteExportProblems(plan: SqliteExportPlan, acceptLowMemory
     problems.push(
       `legacy's Convex is on SQLite and exports ${exportPageSize} rows at a time, loading the rest of the table for each page: ` +
         `every export would block it for about ${formatElapsed(reloadMs)}. ` +
-        `Fix: ${restart}, such as in front of \`npx convex dev\``,
+        `Fix: ${restart}, such as in front of \`npx convex dev\`. ${START_MEMORY_NOTE}`,
     );
   return problems;
 }
 
 /** Lists every step that is needed: a restart with one page may not be enough. */
-function describeMemoryFix(
-  { largestTable: { rows }, exportPageSize, availableBytes = 0, mac }: SqliteExportPlan,
-  restart: string,
-): string {
-  const onePageBytes = rows * SQLITE_ROW_LOAD.bytes;
-  const missingBytes = onePageBytes - availableBytes;
+function describeMemoryFix(plan: SqliteExportPlan, restart: string): string {
+  const { largestTable, exportPageSize, availableBytes = 0, heldBytes = 0, singleArena, mac } = plan;
+  const needsRestart = largestTable.rows > exportPageSize || !(singleArena || mac === "process");
+  const onePageBytes = computeOnePageBytes(largestTable.rows, plan, 1);
+  const missingBytes = onePageBytes - availableBytes - heldBytes;
   const provideMemory = {
     linux: `free ${formatBytes(missingBytes)} of memory on that host, or add as much swap`,
     process: `quit other applications, and keep ${formatBytes(2 * onePageBytes)} free on the startup disk, to which macOS swaps`,
     container: `give Docker's virtual machine ${formatBytes(missingBytes)} more memory or swap (Docker Desktop: Settings, Resources)`,
   }[mac ?? "linux"];
   return [
-    rows > exportPageSize && `${restart}, which lowers that to ${formatBytes(onePageBytes)}`,
+    needsRestart && `${restart}, after which it needs ${formatBytes(onePageBytes)} in total`,
     missingBytes > 0 && provideMemory,
   ]
     .filter(Boolean)
@@ -105,8 +133,10 @@ export const acceptLowMemoryOption = (): Option =>
     "export a legacy Convex on SQLite although its host seems to lack the memory",
   ).default(false);
 
-export const describeSqliteExport = ({ neededBytes, availableBytes }: SqliteExportPlan): string =>
-  `Legacy's Convex is on SQLite: an export needs about ${formatBytes(neededBytes)} of memory, and ${describeAvailableMemory(availableBytes)}.`;
+export const describeSqliteExport = (plan: SqliteExportPlan): string =>
+  `Legacy's Convex is on SQLite: its exports need about ${formatBytes(plan.neededBytes)} of memory, and ${describeAvailableMemory(plan)}.`;
 
-const describeAvailableMemory = (bytes: number | undefined): string =>
-  bytes === undefined ? "the host does not report its free memory" : `the host has ${formatBytes(bytes)} available`;
+const describeAvailableMemory = (backend: SqliteConvexBackend): string =>
+  backend.availableBytes === undefined
+    ? "the host does not report its free memory"
+    : `the host has ${formatBytes(computeUsableBytes(backend))} available`;

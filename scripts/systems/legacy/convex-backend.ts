@@ -13,6 +13,10 @@ export interface SqliteConvexBackend {
   readonly exportPageSize: number;
   /** Memory that the backend could still get, including swap; undefined if the host does not report it. */
   readonly availableBytes: number | undefined;
+  /** Memory that the backend holds now, including swap. Reported by Linux only. */
+  readonly heldBytes?: number;
+  /** Set if glibc's allocator has one arena. By default each thread has its own, and cannot reuse the others' memory. */
+  readonly singleArena?: true;
   /** Set on a Mac, where a container has only the memory of Docker's virtual machine. */
   readonly mac?: "process" | "container";
 }
@@ -35,10 +39,13 @@ export async function inspectLegacyConvexBackend(run: ScriptRunner, url: string)
   const store = field("store");
   if (store !== "sqlite") return { store: store === "server" ? "server" : "unknown" };
   const availableKib = field("available");
+  const heldKib = field("held");
   const mac = field("mac");
   return {
     store,
     ...((mac === "process" || mac === "container") && { mac }),
+    ...(heldKib !== undefined && { heldBytes: Number(heldKib) * 1_024 }),
+    ...(mac !== "process" && field("arenas") === "1" && { singleArena: true }),
     // Convex ignores a value that is not a number.
     exportPageSize: Number(field("page-size")?.match(/^[1-9]\d*$/)?.[0] ?? DEFAULT_EXPORT_PAGE_SIZE),
     availableBytes: availableKib === undefined ? undefined : Number(availableKib) * 1_024,
