@@ -7,8 +7,9 @@ import { mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { silentProgress } from "../../scripts/command/progress";
+import { IMPORT_BYTES, computeCost } from "../../scripts/data/convex/reference-figures";
 import { formatBytes } from "../../scripts/data/convex/size";
-import { planSqliteExport } from "../../scripts/data/convex/sqlite-export";
+import { planSqliteExport, recommendSqliteSettings } from "../../scripts/data/convex/sqlite-export";
 import { APP_TABLES } from "../../scripts/data/dataset/app-tables";
 import { diffSnapshots } from "../../scripts/data/snapshot/diff";
 import { formatImportCosts } from "../../scripts/migration/data-move/bench-usage";
@@ -16,10 +17,10 @@ import type { TradingHaltEstimate } from "../../scripts/migration/data-move/esti
 import type { DataMoveStepResults } from "../../scripts/migration/data-move/facts";
 import { MOVE_STEPS } from "../../scripts/migration/data-move/plan";
 import type { DataMoveStepContext } from "../../scripts/migration/data-move/step";
+import { requireLegacyConvexUnchanged } from "../../scripts/migration/data-move/steps/safety-checks";
 import { createConvexAdminClient } from "../../scripts/migration/data-move/world/convex-side";
 import { createCachingValidator } from "../../scripts/migration/data-move/world/snapshot-validator";
 import { createGitRunner, extractFunctions } from "../../scripts/systems/app/repository";
-import { EXPORT_PAGE_SIZE_VARIABLE } from "../../scripts/systems/legacy/convex-backend";
 import { check, log, step } from "../e2e/sequence";
 import { environment } from "../jobs/worked-example";
 import { FakeWorld, SETTINGS } from "../migration/data-move/fake-world";
@@ -52,7 +53,6 @@ const source = new ConvexBackend(GVFX_BENCH_SOURCE);
 const target = new PlatformBackend();
 const facts = {} as DataMoveStepResults;
 const seconds: Record<string, number> = {};
-let idleBytes: number;
 afterAll(() => Promise.all([GVFX_BENCH_SOURCE ? source.kill() : source.close(), target.close()]));
 
 function createContext(): DataMoveStepContext {
@@ -117,17 +117,17 @@ step("fill the source", 180, async () => {
   if ((await instance.count("bingx_candles")) === 0) {
     await cli.deploy(APP);
     await importDataset(instance, source.folder, DATASET);
+    await source.kill();
+    await source.start(CATCH_UP_SETTINGS);
+    await sleep(CATCH_UP_MS);
   }
-  await source.kill();
-  await source.start(CATCH_UP_SETTINGS);
-  await sleep(CATCH_UP_MS);
-  const { largestTable } = (await planSqliteExport(instance))!;
+  const plan = (await planSqliteExport(instance))!;
   log(
-    `${largestTable.rows} candles; SQLite file of ${formatBytes(statSync(join(source.folder, "convex_local_backend.sqlite3")).size)}`,
+    `${plan.largestTable.rows} candles; SQLite file of ${formatBytes(statSync(join(source.folder, "convex_local_backend.sqlite3")).size)}`,
   );
   // Restart it as the preflight advises.
   await source.kill();
-  await source.start({ [EXPORT_PAGE_SIZE_VARIABLE]: `${2 * largestTable.rows}` });
+  await source.start(recommendSqliteSettings(plan));
 });
 
 step("move the data", 240, async () => {
@@ -141,11 +141,19 @@ step("move the data", 240, async () => {
     seconds[id] = (performance.now() - began) / 1_000;
     const [legacy, nomad] = [source, target].map((it) => formatBytes(it.readPeakBytes()));
     log(`${id}: ${seconds[id].toFixed(0)} s; peak memory: source ${legacy}, target ${nomad}`);
-    if (id === "preflight") idleBytes = source.readPeakBytes();
     if (id === "preflight" || id === "trial") log(JSON.stringify(facts[id].estimate));
   }
   log(formatImportCosts(facts.trial.estimate!.size, seconds.import, before, target.readUsage()).join("\n"));
   expect(await context.world.keys.evidence()).toMatchObject({ verdict: "pass" });
+});
+
+check("an undo after the thaw accepts the source", 10, async () => {
+  await expect(requireLegacyConvexUnchanged(createContext())).resolves.toBeUndefined();
+});
+
+check("the import wrote within 30 % of the predicted WAL", 1, () => {
+  const predicted = computeCost(IMPORT_BYTES.wal, facts.trial.estimate!.size);
+  expect(Math.abs(predicted / target.readUsage().walBytes - 1)).toBeLessThanOrEqual(0.3);
 });
 
 check("the target stayed within production's memory limit", 1, () => {
@@ -154,9 +162,9 @@ check("the target stayed within production's memory limit", 1, () => {
 });
 
 check("the source needed no more memory than the preflight requires", 1, async () => {
-  const { neededBytes } = (await planSqliteExport(createClients(source.access("legacy")).instance))!;
+  const { neededBytes } = (await createContext().world.source.sqliteExport())!;
   log(`required: ${formatBytes(neededBytes)}`);
-  expect(source.readPeakBytes() - idleBytes).toBeLessThan(neededBytes);
+  expect(source.readPeakBytes()).toBeLessThan(neededBytes);
 });
 
 for (const id of ["preflight", "trial"] as const)

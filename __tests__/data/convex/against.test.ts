@@ -1,5 +1,7 @@
 import { createHash } from "node:crypto";
 import { compareSnapshotWithInstance } from "../../../scripts/data/convex/comparison";
+import { formatComparison } from "../../../scripts/data/convex/text";
+import { createConvexAdminClient } from "../../../scripts/migration/data-move/world/convex-side";
 import type { ConvexDocument } from "../../../scripts/systems/convex/values";
 import { ConvexFake } from "./convex-fake";
 import { memorySnapshot } from "./memory-snapshot";
@@ -189,4 +191,33 @@ test("many problems of one kind are counted instead of listed", async () => {
   const { problems } = await w.check();
   expect(problems).toHaveLength(5);
   expect(problems[4].more).toBe(15);
+});
+
+test.each([
+  ["sqlite", 2_100_000, 0],
+  ["unknown", 2_100_000, 0],
+  ["sqlite", 200_000, 1],
+  ["server", 2_100_000, 1],
+])("on the store %s, a table of %i rows is counted, and %i compared", async (store, rows, compared) => {
+  const candles = [{ _id: "c1", _creationTime: 1.5 }];
+  const { snapshot, report } = memorySnapshot({ candles }, []);
+  fake.tables.set("candles", candles);
+  const instance = fake.instance();
+  Object.assign(instance.access, { inspectBackend: async () => ({ store }) });
+  jest.spyOn(instance, "counts").mockResolvedValue(new Map([["candles", rows]]));
+  const result = await compareSnapshotWithInstance(report, snapshot, instance);
+  expect(result).toMatchObject({ tables: [{ compared }], problems: [{ what: expect.stringContaining(`${rows}`) }] });
+  expect(formatComparison(result, "legacy").includes("candles was only counted")).toBe(compared === 0);
+});
+
+test.each([
+  ["legacy", 200_000, "today"],
+  ["legacy", 2_100_000, undefined],
+  ["nomad", 2_100_000, "today"],
+])("the newest of %s's %i ingestion runs is read as %s", async (side, rows, startedAt) => {
+  fake.tables.set("ingestion_runs", [{ _id: "r1", _creationTime: 1.5, started_at: "today" }]);
+  const instance = fake.instance();
+  Object.assign(instance.access, { side });
+  jest.spyOn(instance, "count").mockResolvedValue(rows);
+  expect(await createConvexAdminClient({ instance } as never, {} as never).newestRun()).toBe(startedAt);
 });

@@ -11,6 +11,7 @@ import { ARTIFACT_TABLES, verifyModelArtifact } from "./artifacts";
 import type { ConvexCli } from "../../systems/convex/cli";
 import { exportSnapshot } from "./export";
 import type { ConvexInstance } from "../../systems/convex/instance";
+import { MAX_QUERIED_SQLITE_ROWS } from "./reference-figures";
 import { isRunClosedByImport, INGESTION_RUNS_TABLE } from "./runs";
 import { checkStoredFiles } from "./stored-files";
 import { listDifferingFields, parseExportedDocument, type ConvexDocument } from "../../systems/convex/values";
@@ -40,6 +41,8 @@ interface TableComparison {
   /** Number of documents compared field by field. */
   readonly compared: number;
   readonly critical: boolean;
+  /** Set if no document was compared, because the table is too large to query on SQLite. */
+  readonly countedOnly?: true;
 }
 
 export interface ComparisonReport {
@@ -98,14 +101,20 @@ export async function compareSnapshotWithInstance(
     const [inSnapshot, inInstance] = [expected.get(name) ?? 0, counts.get(name)];
     if (inSnapshot !== (inInstance ?? 0))
       problems.push(countMismatchProblem(name, inSnapshot, inInstance, side, criticalTables.includes(name)));
+    const countedOnly = (inInstance ?? 0) > MAX_QUERIED_SQLITE_ROWS && (await mayBeOnSqlite(instance));
     const sample =
-      inInstance === undefined || inInstance === 0
-        ? new Map<string, ConvexDocument>()
-        : await sampleDocuments(instance, name, samples);
+      !inInstance || countedOnly ? new Map<string, ConvexDocument>() : await sampleDocuments(instance, name, samples);
     const compared = await compareSample(name, sample, snapshot, side);
     closedRuns += compared.closedRuns;
     problems.push(...compared.problems);
-    tables.push({ name, inSnapshot, inInstance, compared: sample.size, critical: criticalTables.includes(name) });
+    tables.push({
+      name,
+      inSnapshot,
+      inInstance,
+      compared: sample.size,
+      critical: criticalTables.includes(name),
+      ...(countedOnly && { countedOnly }),
+    });
     sampling.advance(1);
   }
   sampling.done(`${tables.reduce((sum, { compared }) => sum + compared, 0).toLocaleString("en-US")} documents`);
@@ -134,6 +143,19 @@ export async function compareSnapshotWithInstance(
   const { inSnapshot, inInstance, whole, bytes } = files;
   return { tables, files: { inSnapshot, inInstance, whole, bytes }, artifacts, closedRuns, problems };
 }
+
+async function mayBeOnSqlite({ access }: ConvexInstance): Promise<boolean> {
+  if (!access.inspectBackend) return false;
+  return (await access.inspectBackend().catch(() => undefined))?.store !== "server";
+}
+
+export const describeCountedTables = (tables: readonly TableComparison[], side: string): string[] =>
+  tables
+    .filter(({ countedOnly }) => countedOnly)
+    .map(
+      ({ name }) =>
+        `${name} was only counted: it is too large to query on SQLite. To compare its documents: gvfx data diff <snapshot> --against ${side}`,
+    );
 
 function countMismatchProblem(
   name: string,

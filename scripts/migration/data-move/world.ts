@@ -40,7 +40,7 @@ export interface ConvexAdminClient {
    * instance.
    */
   imports(): Promise<readonly string[]>;
-  /** Returns the start time of the newest ingestion run, or undefined if there is none. */
+  /** Returns the start time of the newest ingestion run; undefined if there is none, or legacy has too many to query. */
   newestRun(): Promise<string | undefined>;
   /** Returns the environment variables of the Convex functions. The values are secrets. */
   environment(): Promise<ReadonlyMap<string, string>>;

@@ -44,7 +44,9 @@ function describeActivityChanges(before: WriteActivity, after: WriteActivity): s
         ? []
         : [`${table}: ${before.counts[table] ?? 0} -> ${after.counts[table] ?? 0} rows`],
     ),
-    ...(before.newestRun === after.newestRun ? [] : [`an ingestion run began at ${after.newestRun}`]),
+    ...(after.newestRun === null || before.newestRun === after.newestRun
+      ? []
+      : [`an ingestion run began at ${after.newestRun}`]),
   ];
 }
 

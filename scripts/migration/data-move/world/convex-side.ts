@@ -4,12 +4,13 @@ import { basename, dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import type { ProgressReporter } from "../../../command/progress";
 import { openSnapshot } from "../../../data/snapshot/open";
-import { compareSnapshotWithInstance } from "../../../data/convex/comparison";
+import { compareSnapshotWithInstance, describeCountedTables } from "../../../data/convex/comparison";
 import { exportSnapshot } from "../../../data/convex/export";
 import { importSnapshot } from "../../../systems/convex/import";
 import { closeRunningIngestionRuns, INGESTION_RUNS_TABLE } from "../../../data/convex/runs";
 import type { ConvexClients } from "../../../data/convex/sides";
 import { estimateDataSize } from "../../../data/convex/size";
+import { MAX_QUERIED_SQLITE_ROWS } from "../../../data/convex/reference-figures";
 import { planSqliteExport } from "../../../data/convex/sqlite-export";
 import { createWriteMarker, findTablesWrittenSince } from "../../../data/convex/write-marker";
 import type { ConvexAdminClient } from "../world";
@@ -19,6 +20,8 @@ import type { SnapshotValidator } from "./snapshot-validator";
  * Poll interval for a running import. Importing a GiB takes minutes, and Convex updates the progress every few seconds.
  */
 const IMPORT_POLL_INTERVAL_MS = 1_000;
+/** A move exports legacy's Convex for its trial, for the copy, and to verify that nothing changed. */
+const LEGACY_EXPORTS = 3;
 
 interface ConvexAdminClientOptions {
   /** Folder that records uploads, so that an interrupted upload can resume. */
@@ -49,13 +52,15 @@ export function createConvexAdminClient(
     },
     counts: async () => new Map([...(await instance.counts())].filter(([, rows]) => rows > 0)),
     size: (counts) => estimateDataSize(instance, counts),
-    sqliteExport: () => planSqliteExport(instance),
+    sqliteExport: () => planSqliteExport(instance, LEGACY_EXPORTS),
     markWrites: () => createWriteMarker(instance, signal).catch(ignoreUnlessInterrupted),
     writtenSince: (marker) => findTablesWrittenSince(instance, marker, signal).catch(ignoreUnlessInterrupted),
     imports: async () =>
       (await instance.imports()).flatMap(({ id, state }) => (state === "completed" ? [id] : [])).sort(),
     async newestRun() {
       if (!(await instance.tables()).includes(INGESTION_RUNS_TABLE)) return undefined;
+      // On SQLite this query would time out. The freeze also compares row counts, which show a new run.
+      if (side === "legacy" && (await instance.count(INGESTION_RUNS_TABLE)) > MAX_QUERIED_SQLITE_ROWS) return undefined;
       for await (const { started_at } of instance.documents(INGESTION_RUNS_TABLE, "desc", 1))
         return typeof started_at === "string" ? started_at : undefined;
       return undefined;
@@ -95,11 +100,12 @@ export function createConvexAdminClient(
       const report = await check(file);
       const snapshot = await openSnapshot(file);
       try {
-        const { problems } = await compareSnapshotWithInstance(report, snapshot, instance, {
+        const { problems, tables } = await compareSnapshotWithInstance(report, snapshot, instance, {
           criticalTables,
           progress,
           signal,
         });
+        for (const line of describeCountedTables(tables, side)) say(line);
         return problems.map(({ place, what, more }) => `${place}: ${what}${more ? `, and ${more} more like it` : ""}`);
       } finally {
         await snapshot.close();
