@@ -93,7 +93,7 @@ describe("1 GB on a 16 GB Mac", () => {
 
 test.each([
   [{}, 15.9e9],
-  [{ singleArena: true }, 5.7e9],
+  [{ singleArena: true }, 5.9e9],
 ])("three exports of 1 GB with %j are given the measured memory, and at most 30 %% more", async (backend, measured) => {
   const instance = convex(sqlite({ exportPageSize: 1e7, ...backend }), { candles: 2_099_177 });
   const { neededBytes } = (await planSqliteExport(instance, 3))!;
