@@ -1,5 +1,6 @@
 // Runs once in each process of the quick tests. A process runs several test files in turn.
 import { createRequire } from "node:module";
+import { Socket } from "node:net";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { register as readRequires } from "tsx/cjs/api";
@@ -10,6 +11,14 @@ const require = createRequire(import.meta.url);
 
 // The quick tests must also run on macOS, so these programs shadow the tools that it lacks.
 process.env.PATH = `${TESTS}/portable/bin:${process.env.PATH}`;
+
+// The example environments name tailnet addresses, which may be someone's machines. No test may connect to them.
+const { connect } = Socket.prototype;
+Socket.prototype.connect = function (...args) {
+  const [options, host = options?.host] = args.flat().filter((arg) => arg && typeof arg !== "function");
+  if (String(host).startsWith("100.")) throw new Error(`a test tried to connect to ${host}. Fix: use a double`);
+  return connect.apply(this, args);
+};
 
 readRequires();
 readImports();
