@@ -1,7 +1,7 @@
 /** Declares and synthesizes the four stacks in dependency order: foundation, data-plane, app and cutover. */
 import { readFileSync, rmSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { App } from "cdktf";
+import { Annotations, App } from "cdktf";
 import { Guardrails, RESOURCE_RULES, secretsInSynthesized } from "./constructs/guardrails/guardrails";
 import { JOB_RULES } from "./constructs/guardrails/rules";
 import { requireSecretsDelivered } from "./constructs/jobs/secret-delivery";
@@ -21,6 +21,7 @@ import { CutoverStack } from "./stacks/cutover";
 import { DataPlaneStack } from "./stacks/data-plane";
 import { FoundationStack } from "./stacks/foundation";
 import { LabStack } from "./stacks/lab";
+import { listEnvironmentWarnings } from "./environments/warnings";
 
 export { authorityOf, imageLock, rotationOf, STACK_IDS };
 
@@ -46,6 +47,8 @@ export function declareStacks(
 
   const application = new AppStack(app, "app", shared);
   application.addDependency(dataPlane);
+  for (const { what, fix } of listEnvironmentWarnings(environment))
+    Annotations.of(application).addWarning(`${what}. Fix: ${fix}`);
 
   const cutover = new CutoverStack(app, "cutover", shared);
   cutover.addDependency(application);

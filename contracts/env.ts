@@ -71,6 +71,13 @@ export const REFUSED_IN_PRODUCTION: readonly string[] = [
 ];
 const FALSE_VALUES = new Set(["", "0", "false", "no", "off"]);
 
+/** Returns why a setting that works on a single host cannot work in a job, or undefined if it can. */
+export function findUnsupportedReason(key: string, value: string): string | undefined {
+  return key === "DATA_LAKE_RAW_ENABLED" && !FALSE_VALUES.has(value)
+    ? "the app would write its raw data into the container, which no backup covers and each restart erases"
+    : undefined;
+}
+
 /** Returns the contract entries of the environment variables that a service reads. */
 export function entriesFor(service: AppService): EnvEntry[] {
   return ENV_CONTRACT.filter((e) => e.services.includes(service));

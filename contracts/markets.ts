@@ -92,6 +92,17 @@ export function allPairs(catalog: MarketCatalog): string[] {
   return [...catalog.gold, ...catalog.crypto];
 }
 
+/** Returns the entries of `pairs` that are a second name for another entry. */
+export function findAliasPairs(pairs: readonly string[]): string[] {
+  return pairs.filter((pair) => (resolvePair(pairs, pair) ?? pair) !== pair);
+}
+
+/** Returns the pairs that the app ingests: the override, or else each symbol of the catalog under one name. */
+export function ingestedPairs(markets: MarketCatalog & { readonly bingxOverride?: readonly string[] }): string[] {
+  const pairs = allPairs(markets);
+  return [...(markets.bingxOverride ?? pairs.filter((pair) => !findAliasPairs(pairs).includes(pair)))];
+}
+
 /** Returns an error message for each pair that is listed twice, within one section or across both. */
 export function catalogErrors(catalog: MarketCatalog): string[] {
   const errors: string[] = [];
@@ -113,13 +124,13 @@ export function catalogErrors(catalog: MarketCatalog): string[] {
 
 /**
  * Returns the environment variables that pass a market catalog to the app.
- * @param override the pairs to ingest from BingX (BINGX_MARKET_DATA_PAIRS); by default, all pairs of the catalog
+ * @param override the pairs to ingest from BingX (BINGX_MARKET_DATA_PAIRS); by default, the catalog's without aliases
  */
 export function catalogEnv(catalog: MarketCatalog, override?: readonly string[]): Record<string, string> {
   return {
     MARKET_GOLD_PAIRS: catalog.gold.join(","),
     MARKET_CRYPTO_PAIRS: catalog.crypto.join(","),
-    BINGX_MARKET_DATA_PAIRS: (override ?? allPairs(catalog)).join(","),
+    BINGX_MARKET_DATA_PAIRS: (override ?? ingestedPairs(catalog)).join(","),
   };
 }
 

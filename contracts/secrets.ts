@@ -4,6 +4,7 @@
  */
 import { ENV_CONTRACT } from "./env";
 import { APP_SERVICE_JOB, JOB_KEYS, JOBS, type AppService, type JobName } from "./services";
+import { TRADINGVIEW_COOKIES } from "./tradingview";
 
 export interface Secret {
   /** Field name in the KV entry. For the app's secrets, this is the name of the environment variable. */
@@ -93,6 +94,14 @@ const ALERT_SECRETS: readonly Secret[] = Object.entries({
 export const ALERT_FIELDS: readonly string[] = ALERT_SECRETS.map(({ field }) => field);
 
 const PLATFORM_SECRETS: readonly Secret[] = [
+  {
+    field: TRADINGVIEW_COOKIES,
+    path: "app/trading",
+    readers: [JOBS.api, JOBS.worker],
+    origin: "operator",
+    required: false,
+    purpose: "JSON of the cookies file for TradingView's browser mode",
+  },
   {
     field: "POSTGRES_PASSWORD",
     path: "data/postgres",

@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from "node:util";
 import { ProblemError } from "../contracts/problem";
 import { isEnvironmentFilePath, readEnvironmentFile, resolveEnvironmentPaths } from "./from-file";
 import { lab, labLegacyOnServer1, labWithEgress, labWithoutTailnet, labWithoutServer1 } from "./lab";
+import { labWithBrowser } from "./lab-browser";
 import { labExistingMachines } from "./lab-existing";
 import { labWithMarketDataInConvex } from "./lab-market-data";
 import { labRebuilt, labWithS3, labWitnessLeft } from "./lab-s3";
@@ -48,6 +49,7 @@ const LAB_VARIANTS: Readonly<Record<string, EnvironmentFile>> = {
   "lab-without-tailnet": labWithoutTailnet,
   "lab-with-egress": labWithEgress,
   "lab-market-data-in-convex": labWithMarketDataInConvex,
+  "lab-with-browser": labWithBrowser,
   "lab-with-s3": labWithS3,
   "lab-rebuilt": labRebuilt,
   "lab-witness-left": labWitnessLeft,

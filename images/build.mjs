@@ -32,7 +32,7 @@ const USAGE = `usage: node images/build.mjs --source <checkout> --tag <tag> [opt
   --api-base-url <URL>        of the API as the frontend reaches it; some of its pages read it where they are built
   --platform <os/arch>        of the nodes, for example linux/amd64; default the engine's own
   --prefix <text>             before the name of an image; default tv-goldviewfx-
-  --build-arg <KEY=value>     another base (BUN_IMAGE, NODE_IMAGE, PYTHON_IMAGE and *_BUILD_IMAGE), TORCH=cpu, FONTS=system, UV_SYNC_ARGS, UV_VERSION; repeatable
+  --build-arg <KEY=value>     another base (BUN_IMAGE, NODE_IMAGE, PYTHON_IMAGE and *_BUILD_IMAGE), TORCH=cpu, FONTS=system, BROWSER=chromium, UV_SYNC_ARGS, UV_VERSION; repeatable
   --ca-file <file>            CA certificates for package downloads behind a TLS-intercepting proxy
   --inputs                    print the hash of each image's inputs as JSON, and build none
   --dry-run                   print the commands, one JSON list a line, and run none`;

@@ -16,7 +16,9 @@ describe("markets", () => {
   });
 
   test("the union keeps its order, and an override replaces it", () => {
-    expect(catalogEnv(DEFAULT_CATALOG).BINGX_MARKET_DATA_PAIRS).toBe(allPairs(DEFAULT_CATALOG).join(","));
+    expect(catalogEnv(DEFAULT_CATALOG).BINGX_MARKET_DATA_PAIRS).toBe(
+      "XAUTUSDT,PAXGUSDT,ALGO-USDT,BTC-USDT,ETH-USDT,SOL-USDT,XRP-USDT,BNB-USDT",
+    );
     expect(catalogEnv(DEFAULT_CATALOG, ["BTC-USDT"]).BINGX_MARKET_DATA_PAIRS).toBe("BTC-USDT");
   });
 

@@ -6,7 +6,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { ENV_CATALOG } from "../../contracts/env-catalog";
-import { allPairs, DEFAULT_CATALOG } from "../../contracts/markets";
+import { ingestedPairs, DEFAULT_CATALOG } from "../../contracts/markets";
 import { TRADING_SYMBOLS } from "../../lab/doubles/exchange/market";
 
 const CATALOG = "contracts/env-catalog.ts";
@@ -74,7 +74,7 @@ test("the pair reaches the app's variables, and the lab's exchange lists it", ()
   );
   const pairs = execFileSync("node_modules/.bin/tsx", ["pairs.ts"], { cwd: copy, encoding: "utf8" }).trim().split(",");
   const added = pairs.pop();
-  expect(pairs).toEqual(allPairs(DEFAULT_CATALOG));
+  expect(pairs).toEqual(ingestedPairs(DEFAULT_CATALOG));
   expect(TRADING_SYMBOLS).toContain(added);
 });
 

@@ -1,6 +1,7 @@
 /** The counters from which a release reads the error rate, on the real HAProxy with doubles of the API and of DNS. */
+import { setTimeout as pause } from "node:timers/promises";
 import { NO_RETRY_HEADER } from "../../contracts/http";
-import { readGatewayRequestCounts } from "../../scripts/systems/app/gateway";
+import { readGatewayRequestCounts, readGatewayTradingState } from "../../scripts/systems/app/gateway";
 import { request } from "../../scripts/systems/http";
 import { BackendDouble } from "./backend-double";
 import { DnsDouble } from "./dns-double";
@@ -41,6 +42,17 @@ describeWithHaproxy("the gateway's request counters", () => {
     expect([await count(`${gateway.api}/error`, probe), backend.received.length]).toEqual([[1, 1], 1]);
     expect(await count(`${gateway.api}/error`, { method: "POST" })).toEqual([1, 1]);
     expect(await count(`${gateway.api}/close`, { method: "POST" })).toEqual([1, 1]);
+  });
+
+  test("an order stays in flight after its caller has gone", async () => {
+    const caller = new AbortController();
+    const countInFlight = async () => (await readGatewayTradingState(gateway.api)).inFlight;
+    backend.received.length = 0;
+    const order = fetch(`${gateway.api}/hang`, { method: "POST", signal: caller.signal }).catch(() => undefined);
+    await until(() => backend.received.length > 0, "the API has the order");
+    caller.abort();
+    await Promise.all([order, pause(1_000)]);
+    expect(await countInFlight()).toBe(1);
   });
 
   test("leave out legacy, other services, and the refusals of a trading halt", async () => {

@@ -31,7 +31,8 @@ describe("write failures", () => {
     expect(findFailedRunIds([failed, run(400, 390), run(200, 190, { feed: "trades" })], at)).toEqual(["failed"]);
     expect(findFailedRunIds([{ ...failed, started_at: ago(600) }], at)).toEqual([]);
     // A run that a data import closed is not a write failure.
-    expect(findFailedRunIds([{ ...failed, error_summary: CLOSED_RUN_ERROR_SUMMARY }], at)).toEqual([]);
+    for (const error_summary of [CLOSED_RUN_ERROR_SUMMARY, "manually cleared hung lock", "timeout"])
+      expect(findFailedRunIds([{ ...failed, error_summary }], at)).toEqual([]);
   });
 
   test("the last failure does not count while a later run is in progress, so a hand-over passes but repeated failures count", () => {

@@ -93,6 +93,7 @@ class GuardianHarness {
       },
       alerts: { destination: `${alerts.url}/alerts`, deadManUrl: `${alerts.url}/alive`, deadManIntervalMs: 400 },
       legacyHealthUrl: legacy.url,
+      appWork: { convex: convex.url, frontend: "http://app", jobs: ["gvfx-api"], hasAgent: true, intervalMs: 15_000 },
       outages: {
         endpoints: [{ id: "service:convex", title: "Convex", url: convex.url }],
         workerJob: "gvfx-worker",

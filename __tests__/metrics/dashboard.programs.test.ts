@@ -52,6 +52,7 @@ beforeEach(() => {
   current = {
     [queries.halt]: [sample(0)],
     [queries.killSwitch]: [],
+    [queries.agent]: [sample(1, { pair: "XAUTUSDT", mode: "paper", status: "running" })],
     [queries.owner]: [sample(1, { worker_owner: "nomad" })],
     [queries.worker]: [sample(1, { node: nodes[0] })],
     [queries.nodes]: nodes.map((node) => sample(1, { node })),
@@ -85,7 +86,7 @@ describeUnless(CHROMIUM_EXECUTABLE ? undefined : "Chromium is not installed", "i
         "Active alerts",
         "Events",
       ]);
-      expect(await page.locator(".level").allTextContents()).toEqual(Array(5).fill("healthy"));
+      expect(await page.locator(".level").allTextContents()).toEqual(Array(6).fill("healthy"));
       expect(Math.abs(Math.max(...graphSpans) - HISTORY_SECONDS)).toBeLessThanOrEqual(15);
       expect(await page.locator("canvas").count()).toBe(definition.sections.flatMap(({ panels }) => panels).length);
 
@@ -93,7 +94,7 @@ describeUnless(CHROMIUM_EXECUTABLE ? undefined : "Chromium is not installed", "i
       await page.getByRole("link", { name: "1h" }).click();
       for (const place of [".card.unknown", "#alerts .critical", "#events .critical"])
         await page.waitForSelector(place);
-      expect(await page.locator(".level").allTextContents()).toEqual(Array(5).fill("unknown"));
+      expect(await page.locator(".level").allTextContents()).toEqual(Array(6).fill("unknown"));
       expect(await page.locator("canvas").count()).toBe(0);
     } finally {
       await browser.close();

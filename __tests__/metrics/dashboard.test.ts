@@ -18,6 +18,7 @@ describe("current state", () => {
   test("without data, every card is unknown", () => {
     expect(buildStatusCards(state, {}).map(({ title, level }) => [title, level])).toEqual([
       ["Trading", "unknown"],
+      ["Agent", "unknown"],
       ["Worker", "unknown"],
       ["Nodes", "unknown"],
       ["Backup lag", "unknown"],
@@ -50,7 +51,7 @@ describe("current state", () => {
     [["nomad", "legacy"], { a: 1 }, "unknown", "Running on a"],
   ])("worker with owner %j and lease %j is %s", (owners, active, level, value) => {
     const owner = owners.map((worker_owner) => sample(1, { worker_owner }));
-    expect(buildStatusCards(state, { owner, worker: byNode(active) })[1]).toMatchObject({ level, value });
+    expect(buildStatusCards(state, { owner, worker: byNode(active) })[2]).toMatchObject({ level, value });
   });
 
   test.each<[up: Record<string, number>, level: string, value: string]>([
@@ -58,7 +59,7 @@ describe("current state", () => {
     [{ "server-1": 1, "server-2": 1, stranger: 1 }, "unknown", "2 of 3 up"],
     [{ "server-1": 1, "server-2": 0 }, "critical", "1 of 3 up"],
   ])("nodes %j are %s", (up, level, value) => {
-    expect(buildStatusCards(state, { nodes: byNode(up) })[2]).toMatchObject({ level, value });
+    expect(buildStatusCards(state, { nodes: byNode(up) })[3]).toMatchObject({ level, value });
   });
 
   test.each([
@@ -67,7 +68,7 @@ describe("current state", () => {
     [state.maxLagSeconds + 1, "critical"],
     [NaN, "unknown"],
   ])("a backup lag of %d s is %s", (lag, level) => {
-    expect(buildStatusCards(state, { backupLag: [sample(lag)] })[3].level).toBe(level);
+    expect(buildStatusCards(state, { backupLag: [sample(lag)] })[4].level).toBe(level);
   });
 
   test.each([
@@ -81,7 +82,7 @@ describe("current state", () => {
       sample(60, { repository: "local", state: "passed" }),
     ];
     const detail = `Last success: local ${formatTime(60)}; s3 ${at ? formatTime(at) : "not yet"}`;
-    expect(buildStatusCards(state, { rehearsals })[4]).toMatchObject({ level, value, detail });
+    expect(buildStatusCards(state, { rehearsals })[5]).toMatchObject({ level, value, detail });
   });
 });
 

@@ -20,6 +20,8 @@ export class AppDouble {
   answer({ method, path, headers, body }: Request): Answer {
     this.requests++;
     if (headers.authorization !== `Bearer ${API_TOKEN}`) return { status: 401 };
+    if (path.endsWith("/runs") && !this.databaseDown)
+      return { status: 200, body: [{ id: "r1", pair: "XAUTUSDT", mode: "live", status: "running" }] };
     if (path === "/trades") return { status: 200, body: { data: this.databaseDown ? [] : this.placed } };
     if (path === "/agent/config") {
       const { enabled, reason } = this.databaseDown ? { enabled: false, reason: null } : this.killSwitch;

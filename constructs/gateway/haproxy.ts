@@ -2,14 +2,7 @@
  * Generates HAProxy's configuration. HAProxy balances across healthy allocations, applies the cutover and trading halt
  * switches, and never retries an order.
  */
-import {
-  BACKFILL_PATH,
-  LONG_ROUTES,
-  LONGEST_CALL,
-  NO_RETRY_HEADER,
-  ORDINARY_TIMEOUT,
-  SAFE_METHODS,
-} from "../../contracts/http";
+import { BACKFILL_PATH, LONG_ROUTES, NO_RETRY_HEADER, SAFE_METHODS } from "../../contracts/http";
 import {
   allocationServiceName,
   DEFAULT_PORTS,
@@ -20,6 +13,8 @@ import {
 import type { Environment } from "../../environments/schema";
 import { haltRules, listKnownWrites, ORDER_COUNTER_SECTION } from "./halt";
 import { FRAME_RULE, originRules } from "./origins";
+import { requestTimeouts } from "../../environments/request-timeouts";
+import type { Duration } from "../../contracts/units";
 
 /** Liveness path that HAProxy itself serves on each gateway port. */
 export const GATEWAY_HEALTH_PATH = "/.gvfx/gateway";
@@ -80,22 +75,27 @@ function upstreams(env: Environment): Upstream[] {
 export function haproxyConfig(env: Environment): string {
   return (
     [
-      globalSection(),
+      globalSection(env),
       resolversSection(),
-      defaultsSection(),
+      defaultsSection(env),
       ...upstreams(env).flatMap((u) => [frontendSection(env, u), nomadBackend(env, u), legacyBackend(env, u)]),
       ORDER_COUNTER_SECTION,
     ].join("\n\n") + "\n"
   );
 }
 
-function globalSection(): string {
+/** HAProxy accepts only one unit in a time. */
+function formatTimeout(time: Duration): string {
+  return /^\d+[a-z]+$/.test(String(time)) ? String(time) : `${time.milliseconds}ms`;
+}
+
+function globalSection(env: Environment): string {
   return `global
   log stdout format raw local0 info
   maxconn 4096
   stats socket ipv4@127.0.0.1:${ADMIN_SOCKET_PORT} level admin
   # A stopping gateway drains for at most the duration of the longest request.
-  hard-stop-after ${LONGEST_CALL}`;
+  hard-stop-after ${formatTimeout(requestTimeouts(env).drain)}`;
 }
 
 function resolversSection(): string {
@@ -115,7 +115,7 @@ function resolversSection(): string {
   hold other 24h`;
 }
 
-function defaultsSection(): string {
+function defaultsSection(env: Environment): string {
   return `defaults
   mode http
   log global
@@ -128,13 +128,15 @@ function defaultsSection(): string {
   # so an idle keep-alive connection would hold it until its kill timeout.
   option http-server-close
   http-reuse never
+  # The app keeps working when its caller gives up, so the request must still count as in flight.
+  no option abortonclose
   timeout connect 2s
   timeout client 60s
   timeout http-request 10s
   timeout http-keep-alive 30s
   timeout queue 5s
   # The default for ordinary requests. Each backend overrides it for its long routes.
-  timeout server ${ORDINARY_TIMEOUT}
+  timeout server ${formatTimeout(requestTimeouts(env).ordinary)}
   timeout tunnel 1h
   retries 3
   # A refused connection carried no request, so it is retried for any method. The other conditions can repeat
@@ -205,10 +207,10 @@ function closedSectionRules(closed: string): string[] {
   ];
 }
 
-function longRouteTimeoutRules(service: GatewayService): string[] {
+function longRouteTimeoutRules(env: Environment, service: GatewayService): string[] {
   return LONG_ROUTES.filter((route) => route.service === service).map(
     (route) =>
-      `  http-request set-timeout server ${route.timeout} if { method ${route.method} } { path -m reg ${route.path} }`,
+      `  http-request set-timeout server ${formatTimeout(requestTimeouts(env).long)} if { method ${route.method} } { path -m reg ${route.path} }`,
   );
 }
 
@@ -222,7 +224,7 @@ function nomadBackend(env: Environment, { service, healthPath, count }: Upstream
     `  option httpchk`,
     `  # Send HTTP/1.1 with a Host header, as clients do. Without it, a service that parses its URL returns 500.`,
     `  http-check send meth GET uri ${healthPath} ver HTTP/1.1 hdr Host ${serviceName(service)}.service.${env.consul.domain}`,
-    ...longRouteTimeoutRules(service),
+    ...longRouteTimeoutRules(env, service),
     sideHeaderRule("nomad"),
     `  server-template ${service} 1-${slots} _${allocationServiceName(service)}._tcp.service.${env.consul.domain}`,
     "",
@@ -248,7 +250,7 @@ function uncheckedBackend(env: Environment, service: GatewayService, slots: numb
 function legacyBackend(env: Environment, { service, legacyPort }: Upstream): string {
   return [
     `backend ${service}_legacy`,
-    ...longRouteTimeoutRules(service),
+    ...longRouteTimeoutRules(env, service),
     sideHeaderRule("legacy"),
     `  server legacy ${env.legacy.host.tailnetAddress}:${legacyPort} no-check`,
   ].join("\n");

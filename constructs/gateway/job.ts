@@ -1,5 +1,4 @@
 /** The gateway job: HAProxy on every app node, which gives the app's services stable names and ports. */
-import { LONGEST_CALL } from "../../contracts/http";
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { DEFAULT_PORTS, JOBS, serviceName, type GatewayService } from "../../contracts/services";
 import { Duration, type Port } from "../../contracts/units";
@@ -17,11 +16,13 @@ import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { Probe, type JobSpec } from "../nomad/spec";
 import { GATEWAY_HEALTH_PATH, haproxyConfig } from "./haproxy";
 import { GATEWAY_SCRIPT, switchesTemplate } from "./switches";
+import { requestTimeouts } from "../../environments/request-timeouts";
 
-/** The gateway's kill timeout: ten seconds above HAProxy's own hard stop, so that it is never killed while draining. */
-const KILL_TIMEOUT = LONGEST_CALL.plus(Duration.seconds(10));
+/** Added to HAProxy's own hard stop, so that it is never killed while draining. */
+const KILL_MARGIN = Duration.seconds(10);
 
 export function gatewayJob(env: Environment, lock: ImageLock): JobSpec {
+  const { drain } = requestTimeouts(env);
   const ports: readonly (readonly [GatewayService, Port, Port])[] = [
     ["frontend", DEFAULT_PORTS.frontend, env.ports.frontend],
     ["api", DEFAULT_PORTS.api, env.ports.api],
@@ -33,8 +34,7 @@ export function gatewayJob(env: Environment, lock: ImageLock): JobSpec {
     datacenter: env.nomad.datacenter,
     namespace: env.nomad.namespace,
     priority: PRIORITY.gateway,
-    rationale:
-      "kill timeout 20 min: draining lasts as long as the longest call; one node at a time, so one gateway always answers",
+    rationale: `kill timeout ${Math.round(drain.seconds / 60)} min: draining lasts as long as the longest call; one node at a time, so one gateway always answers`,
     group: {
       kind: "system",
       name: "gateway",
@@ -69,7 +69,7 @@ export function gatewayJob(env: Environment, lock: ImageLock): JobSpec {
           resources: env.resources.gateway,
           // On SIGUSR1, HAProxy stops accepting connections and lets in-flight requests finish.
           killSignal: "SIGUSR1",
-          killTimeout: KILL_TIMEOUT,
+          killTimeout: drain.plus(KILL_MARGIN),
           dnsServer: NODE_TAILNET_ADDRESS,
         },
       ],

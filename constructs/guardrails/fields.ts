@@ -58,6 +58,7 @@ const DOCKER_CONFIG_FIELDS = fields({
   args: listOf("text"),
   ports: listOf("text"),
   init: "boolean",
+  sysctl: listOf(fields({ "net.ipv4.tcp_retries2": "text" })),
   cpu_hard_limit: "boolean",
 });
 

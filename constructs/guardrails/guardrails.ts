@@ -3,7 +3,7 @@
  */
 import { Aspects, TerraformDataSource, TerraformResource, TerraformStack, type App, type IAspect } from "cdktf";
 import type { IConstruct } from "constructs";
-import { catalogErrors, type MarketCatalog } from "../../contracts/markets";
+import { catalogErrors, ingestedPairs, type MarketCatalog } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import { MARKET_VARIABLE } from "../../contracts/variables";
 import { unescapeTemplates } from "../nomad/job";
@@ -173,9 +173,9 @@ function marketVariableViolations({ items = {} }: ResourceArguments, overridden:
   const list = (key: string) => (items[key] ?? "").split(",").filter(Boolean);
   const catalog: MarketCatalog = { gold: list("MARKET_GOLD_PAIRS"), crypto: list("MARKET_CRYPTO_PAIRS") };
   const messages = catalogErrors(catalog);
-  if (!overridden && items.BINGX_MARKET_DATA_PAIRS !== [...catalog.gold, ...catalog.crypto].join(","))
+  if (!overridden && items.BINGX_MARKET_DATA_PAIRS !== ingestedPairs(catalog).join(","))
     messages.push(
-      "BINGX_MARKET_DATA_PAIRS is not the union of gold and crypto in their order: a displayed pair would not be ingested. " +
+      "BINGX_MARKET_DATA_PAIRS is not the union of gold and crypto in their order, without aliases: a symbol would be ingested twice, or not at all. " +
         "Fix: build the variable from one catalog, or set markets.bingxOverride",
     );
   return messages.map((message) => `[one-catalog] ${MARKET_VARIABLE}: ${message}`);

@@ -3,12 +3,17 @@
  * references.
  */
 import { STORE_SWITCHES } from "../../contracts/app-store";
-import { entriesFor, validateEnv, type EnvSource, type EnvSpec } from "../../contracts/env";
+import { entriesFor, findUnsupportedReason, validateEnv, type EnvSource, type EnvSpec } from "../../contracts/env";
 import { catalogBuildArguments, catalogEnv } from "../../contracts/markets";
 import { secretsFor } from "../../contracts/secrets";
 import { APP_SERVICE_JOB, DEFAULT_PORTS, serviceName, type AppService } from "../../contracts/services";
 import { MARKET_VARIABLE, tuningVariable } from "../../contracts/variables";
 import type { Environment } from "../../environments/schema";
+import { ProblemError } from "../../contracts/problem";
+import { TRADINGVIEW_COOKIES, usesBrowser } from "../../contracts/tradingview";
+
+/** The file into which the API's and the worker's tasks render TradingView's cookies. */
+export const COOKIES_PATH = "secrets/tradingview-cookies.json";
 
 const TUNING_SECTION = { api: "api", worker: "worker", frontend: "frontend", "rl-service": "rlService" } as const;
 
@@ -36,7 +41,17 @@ export function appEnvironment(env: Environment, service: AppService): EnvSpec {
     ...variableSources(MARKET_VARIABLE, marketValues(env, service)),
     ...variableSources(tuningVariable(service), tuningValues(env, service)),
     ...secretSources(service),
+    ...(usesBrowser(tuningValues(env, service)) && literalSources({ TRADINGVIEW_COOKIES_PATH: `/${COOKIES_PATH}` })),
   };
+  for (const [key, value] of Object.entries(tuningValues(env, service))) {
+    const reason = findUnsupportedReason(key, value);
+    if (reason)
+      throw new ProblemError(
+        "setting-unsupported",
+        { service, key },
+        `tuning.${TUNING_SECTION[service]}.${key} is not supported: ${reason}.\nFix: remove it`,
+      );
+  }
   const errors = validateEnv(service, spec);
   if (errors.length > 0)
     throw new Error(
@@ -98,7 +113,9 @@ export const WORKER_METRICS_PORT = 9465;
 
 function secretSources(service: AppService): EnvSpec {
   return Object.fromEntries(
-    secretsFor(APP_SERVICE_JOB[service]).map((s) => [s.field, { from: "secret" } as EnvSource]),
+    secretsFor(APP_SERVICE_JOB[service])
+      .filter(({ field }) => field !== TRADINGVIEW_COOKIES)
+      .map((s) => [s.field, { from: "secret" } as EnvSource]),
   );
 }
 

@@ -1,5 +1,4 @@
 /** Jobs for the app's replicated services: api, frontend and rl-service. */
-import { LONGEST_CALL } from "../../contracts/http";
 import { imageReference, type ImageLock, type ImageRole } from "../../contracts/images";
 import { secretPathsFor } from "../../contracts/secrets";
 import {
@@ -10,7 +9,7 @@ import {
   type GatewayService,
   type JobName,
 } from "../../contracts/services";
-import { Duration, type Port, type Size } from "../../contracts/units";
+import type { Duration, Port, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { NODE_TAILNET_ADDRESS, onAppNodes, onNode } from "../nomad/placement";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
@@ -29,8 +28,11 @@ import {
 import { secretAccess } from "./secret-syntax";
 import { statefulDeadline } from "./stateful";
 import { literalEnv, secretEnvTemplate, secretFields, variableEnvTemplate, variablesHash } from "./templates";
+import { requestTimeouts } from "../../environments/request-timeouts";
+import { backendTask } from "./backend-task";
 
 export function apiJob(env: Environment, lock: ImageLock): JobSpec {
+  const { drain } = requestTimeouts(env);
   return replicatedServiceJob(env, lock, {
     service: "api",
     image: "backend",
@@ -43,13 +45,14 @@ export function apiJob(env: Environment, lock: ImageLock): JobSpec {
     drains: true,
     // The kill timeout lets the API's longest request (a backfill or a training run) finish, and ends the drain after
     // that.
-    killTimeout: LONGEST_CALL,
-    rationale:
-      "kill timeout 20 min: requests in flight finish before the app is stopped, and the longest takes that long; one canary, then one replica at a time",
+    killTimeout: drain,
+    rationale: `kill timeout ${Math.round(drain.seconds / 60)} min: requests in flight finish before the app is stopped, and the longest takes that long; one canary, then one replica at a time`,
   });
 }
 
 export function frontendJob(env: Environment, lock: ImageLock): JobSpec {
+  const { ordinary, drain } = requestTimeouts(env);
+  const killTimeout = ordinary.isLongerThan(drain) ? drain : ordinary;
   return replicatedServiceJob(env, lock, {
     service: "frontend",
     image: "frontend",
@@ -57,13 +60,13 @@ export function frontendJob(env: Environment, lock: ImageLock): JobSpec {
     count: env.replicas.frontend,
     resources: env.resources.frontend,
     healthPath: "/",
-    // The kill timeout covers every in-flight request, because the frontend's proxy times out after 45 s.
-    killTimeout: Duration.seconds(50),
-    rationale: "kill timeout 50 s: the frontend's proxy ends every call after 45 s",
+    killTimeout,
+    rationale: `kill timeout ${killTimeout}: the frontend's proxy ends every call before that`,
   });
 }
 
 export function rlServiceJob(env: Environment, lock: ImageLock): JobSpec {
+  const { drain, long } = requestTimeouts(env);
   return replicatedServiceJob(env, lock, {
     service: "rl-service",
     image: "rlService",
@@ -73,13 +76,12 @@ export function rlServiceJob(env: Environment, lock: ImageLock): JobSpec {
     resources: env.resources.rlService,
     healthPath: "/health",
     // The RL server finishes in-flight requests by itself, so it needs no drain script.
-    killTimeout: LONGEST_CALL,
+    killTimeout: drain,
     // Delay the restart of an unhealthy replica, because it may fail its health checks throughout a training run.
-    hangsAfter: LONGEST_CALL,
+    hangsAfter: long,
     // Allow extra time to become healthy, because importing PyTorch takes over a minute on a busy node.
     healthyDeadline: statefulDeadline(env),
-    rationale:
-      "kill timeout 20 min: a training run takes up to that; health is 503 until the ML parts are loaded, within the deadline of 5 min",
+    rationale: `kill timeout ${Math.round(drain.seconds / 60)} min: a training run takes up to that; health is 503 until the ML parts are loaded, within the deadline of 5 min`,
   });
 }
 
@@ -106,6 +108,29 @@ interface ReplicatedService {
 function replicatedServiceJob(env: Environment, lock: ImageLock, s: ReplicatedService): JobSpec {
   const job = APP_SERVICE_JOB[s.service];
   const variables = appEnvironment(env, s.service);
+  const task: TaskSpec = {
+    name: s.service,
+    image: imageReference(env.images[s.image], lock[s.image]),
+    ...(s.drains && s.command
+      ? { entrypoint: ["/bin/sh", `/${DRAIN_SCRIPT_PATH}`, String(s.to)], ...commandOf(s.command) }
+      : commandOf(s.command)),
+    ports: ["http"],
+    ...appEnv(env, job, variables),
+    ...(s.drains
+      ? {
+          templates: [
+            ...appEnv(env, job, variables).templates,
+            { data: DRAIN_SCRIPT, destination: DRAIN_SCRIPT_PATH, perms: "0755" },
+          ],
+        }
+      : {}),
+    resources: s.resources,
+    killSignal: "SIGTERM",
+    killTimeout: s.killTimeout,
+    ...(s.service === "api" ? toExchange(env) : {}),
+    dnsServer: NODE_TAILNET_ADDRESS,
+    init: true,
+  };
   return {
     id: job,
     region: env.nomad.region,
@@ -134,31 +159,7 @@ function replicatedServiceJob(env: Environment, lock: ImageLock, s: ReplicatedSe
       update: { ...updatePolicy(env), ...(s.healthyDeadline && { healthyDeadline: s.healthyDeadline }) },
       canary: { count: 1, autoPromote: true },
       shutdownDelay: SHUTDOWN_DELAY,
-      tasks: [
-        {
-          name: s.service,
-          image: imageReference(env.images[s.image], lock[s.image]),
-          ...(s.drains && s.command
-            ? { entrypoint: ["/bin/sh", `/${DRAIN_SCRIPT_PATH}`, String(s.to)], ...commandOf(s.command) }
-            : commandOf(s.command)),
-          ports: ["http"],
-          ...appEnv(env, job, variables),
-          ...(s.drains
-            ? {
-                templates: [
-                  ...appEnv(env, job, variables).templates,
-                  { data: DRAIN_SCRIPT, destination: DRAIN_SCRIPT_PATH, perms: "0755" },
-                ],
-              }
-            : {}),
-          resources: s.resources,
-          killSignal: "SIGTERM",
-          killTimeout: s.killTimeout,
-          ...(s.service === "api" ? toExchange(env) : {}),
-          dnsServer: NODE_TAILNET_ADDRESS,
-          init: true,
-        },
-      ],
+      tasks: [s.image === "backend" ? backendTask(env, job, task) : task],
     },
   };
 }

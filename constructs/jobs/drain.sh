@@ -3,7 +3,8 @@
 #
 # The API task's entrypoint. It runs the command, and on SIGTERM waits until the port has no open connections before it
 # forwards the signal. By then the allocation has left service discovery, and the gateway closes its connection after
-# each response, so every open connection is a request in flight. Nomad's kill timeout limits the wait.
+# each response, so every open connection is a request in flight. It also waits for writes whose connection is gone,
+# which runtime/app-preload marks with a file. Nomad's kill timeout limits the wait.
 #
 # Changing anything but a comment line restarts the API at the next deploy.
 set -u
@@ -17,14 +18,13 @@ busy() { cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | grep -Eq "^ *[0-9]+: [0-
 drain() {
   trap '' TERM INT
   echo "drain: waiting for calls in flight" >&2
-  while kill -0 "$child" 2>/dev/null && busy; do sleep 0.2; done
+  while kill -0 "$child" 2>/dev/null && { busy || [ -e "${GVFX_WORK_FOLDER:-}/busy" ]; }; do sleep 0.2; done
   kill -TERM "$child" 2>/dev/null
 }
 trap drain TERM INT
 "$@" &
 child=$!
 # A trapped signal interrupts the first wait. The second then returns the command's exit status.
-@@DEPLOYED_COMMENT@@
 wait "$child"
 status=$?
 if kill -0 "$child" 2>/dev/null; then wait "$child"; status=$?; fi

@@ -7,11 +7,13 @@ import { Duration, type Port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import type { AlertSettings } from "../../runtime/guardian/alerts";
 import type { StreamMonitorSettings } from "../../runtime/guardian/backup-stream-monitor";
-import type { OutageDetectionSettings } from "../../runtime/guardian/config";
+import type { AppWorkSettings, OutageDetectionSettings } from "../../runtime/guardian/config";
 import type { StorageMonitorSettings } from "../../runtime/guardian/storage-monitor";
 import { numericWorkerSetting } from "../../environments/worker-tuning";
 import { outageSettings } from "./guardian-outages";
 import { MONITORED_PERIODIC_JOBS, storageSettings } from "./guardian-storage";
+import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
+import { serviceUrl } from "./app-environment";
 
 interface TriggerSettings {
   readonly windowMs: number;
@@ -39,6 +41,7 @@ export interface GuardianSettings {
   readonly ledger: string;
   readonly alerts: AlertSettings;
   readonly outages: OutageDetectionSettings;
+  readonly appWork: AppWorkSettings;
   /** Legacy's health URL, which must respond before the guardian rolls back. Omitted once legacy is retired. */
   readonly legacyHealthUrl?: string;
   /** The backup's status variable in Nomad, the age at which a backup is late, and whether S3 copies are expected. */
@@ -207,6 +210,13 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
     mode: retired ? "advise" : guardianMode,
     ...(retired ? {} : { legacyHealthUrl: `http://${host.tailnetAddress}:${ports.api}/health` }),
     outages: outageSettings(env),
+    appWork: {
+      convex: serviceUrl(env, "convex"),
+      frontend: serviceUrl(env, "frontend"),
+      jobs: [JOBS.api, JOBS.worker],
+      hasAgent: inPostgres(env.tuning.api, STORE_SWITCHES.trading),
+      intervalMs: READ_INTERVAL.longest.milliseconds,
+    },
     port: places.port,
     sources: {
       api: places.api,

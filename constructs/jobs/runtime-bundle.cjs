@@ -9,6 +9,7 @@ const { compileRuntimeSource } = require("./runtime-compile.cjs");
 /** Each bundle's entry point and output file, relative to runtime/. */
 const BUNDLES = {
   "worker-lease": { entry: "worker-lease/start.ts", output: "worker-lease.mjs" },
+  "app-preload": { entry: "app-preload/main.ts", output: "app-preload.mjs" },
   backup: { entry: "backup/main.ts", output: "backup.mjs" },
   guardian: { entry: "guardian/main.ts", output: "guardian.mjs" },
   dashboard: { entry: "dashboard/main.ts", output: "dashboard.mjs" },

@@ -11,7 +11,10 @@ import { appEnvironment } from "./app-environment";
 import { CHECK_INTERVAL, CHECK_TIMEOUT, HANGS_AFTER, PRIORITY, updatePolicy } from "./policies";
 import { variablesHash } from "./templates";
 import { LEASE_PORT, leasedCommand, leaseTemplates } from "./worker-lease";
+import { backendTask } from "./backend-task";
+import { WORKER_ENTRY_VARIABLE } from "../../runtime/shared/work-report";
 
+const ENTRY_POINT = "src/jobs/worker.ts";
 /**
  * Delay before the worker is restarted. It can be short, because the lease prevents a second active worker, and a
  * restarted one simply waits for the lease. It is not 0, which would retry a broken program in a tight loop.
@@ -71,12 +74,13 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
       // so no data is missed.
       shutdownDelay: Duration.seconds(1),
       tasks: [
-        {
+        backendTask(env, JOBS.worker, {
           name: "worker",
           image: imageReference(env.images.backend, lock.backend),
-          ...commandOf(leasedCommand(["bun", "run", "src/jobs/worker.ts"])),
+          ...commandOf(leasedCommand(["bun", "run", ENTRY_POINT])),
           ports: ["metrics"],
           ...app,
+          env: { ...app.env, [WORKER_ENTRY_VARIABLE]: ENTRY_POINT },
           templates: [...app.templates, ...leaseTemplates(env)],
           // The lease program needs the role's Consul token to write the lease key, create sessions and read the owner
           // key.
@@ -88,7 +92,7 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
           dnsServer: NODE_TAILNET_ADDRESS,
           // The init process reaps the worker's orphans, so that the lease program sees no zombie processes.
           init: true,
-        },
+        }),
       ],
     },
   };

@@ -1,5 +1,5 @@
 /** PromQL expressions shared by the dashboard and the alerts, and the SQL queries of the Postgres exporter. */
-import { allPairs, FEED_NAMES, FEED_RECORDS, mayBeEmpty } from "../../contracts/markets";
+import { ingestedPairs, FEED_NAMES, FEED_RECORDS, mayBeEmpty } from "../../contracts/markets";
 import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
 import type { Environment } from "../../environments/schema";
 
@@ -45,7 +45,7 @@ const sqlLiteral = (text: string): string => `'${text.replaceAll("'", "''")}'`;
  * uses an index.
  */
 export function questions({ markets, coverage, tuning }: Environment): Question[] {
-  const pairs = (markets.bingxOverride ?? allPairs(markets)).filter((pair) => !mayBeEmpty(pair));
+  const pairs = ingestedPairs(markets).filter((pair) => !mayBeEmpty(pair));
   const candles = shortestInterval(coverage.intervals);
   const newest = FEED_NAMES.map((feed) => {
     const { table, time } = FEED_RECORDS[feed];

@@ -27,6 +27,7 @@ export function screen(env: Environment): Screen {
       queries: {
         halt: `max by (since, reason) (${recentSamples("gvfx_guardian_trading_halted")})`,
         killSwitch: `max(${recentSamples('gvfx_guardian_outage{finding="kill-switch"}')})`,
+        agent: `max by (pair, mode, status, paused_by) (${recentSamples("gvfx_guardian_agent_run")})`,
         owner: `max by (worker_owner) (${recentSamples("gvfx_guardian_switches")})`,
         worker: `max by (node) (${recentSamples('gvfx_worker_lease_phase{phase="active"}')})`,
         nodes: `min by (node) (${recentSamples('up{job="nomad"}')})`,
@@ -47,6 +48,12 @@ export function screen(env: Environment): Screen {
         what: "Trading halted:",
         expr: "max by (reason) (gvfx_guardian_trading_halted == 1)",
         by: "reason",
+        when: "lasts",
+      },
+      {
+        what: "Agent paused:",
+        expr: 'max by (pair) (gvfx_guardian_agent_run{status="paused"})',
+        by: "pair",
         when: "lasts",
       },
       { what: "Node unreachable:", expr: `up{job="nomad"} == 0`, by: "node", when: "lasts" },

@@ -247,6 +247,7 @@ function renderTask(task: TaskSpec): ApiTask {
       ...(task.args ? { args: task.args } : {}),
       ...(task.ports ? { ports: task.ports } : {}),
       ...(task.cpuHardLimit ? { cpu_hard_limit: true } : {}),
+      ...(task.sysctl ? { sysctl: [task.sysctl] } : {}),
       ...(task.init ? { init: true } : {}),
     },
     ...(task.env ? { Env: task.env } : {}),

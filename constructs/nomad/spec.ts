@@ -243,6 +243,8 @@ export interface TaskSpec {
   readonly network?: string;
   /** The task's DNS server: the address of the node's Consul agent. */
   readonly dnsServer: string;
+  /** Kernel settings of the container's network namespace. @default the kernel's */
+  readonly sysctl?: Readonly<Record<string, string>>;
   /** Whether to run an init process as PID 1, which reaps orphaned processes. */
   readonly init?: boolean;
 }

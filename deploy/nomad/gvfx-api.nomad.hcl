@@ -11,7 +11,7 @@ job "gvfx-api" {
 
   meta {
     rationale = "kill timeout 20 min: requests in flight finish before the app is stopped, and the longest takes that long; one canary, then one replica at a time"
-    variables = "ba1f3106cec7847a"
+    variables = "36957f486373c12d"
   }
 
   group "api" {
@@ -103,11 +103,14 @@ job "gvfx-api" {
         image       = "registry.example.com/tv-goldviewfx-backend@${try(coalesce(jsondecode(file("images.lock.json")).backend.digest), "sha256:0000000000000000000000000000000000000000000000000000000000000000")}"
         init        = true
         ports       = ["http"]
+        sysctl      = [{ "net.ipv4.tcp_retries2" = "6" }]
       }
 
       env {
+        BUN_OPTIONS                   = "--preload=/local/app-preload.mjs"
         CONVEX_URL                    = "http://gvfx-convex.service.consul:3210"
         DISABLE_TEST_DATA_IN_DB       = "true"
+        GVFX_WORK_FOLDER              = "/secrets/work"
         NODE_ENV                      = "production"
         PORT                          = "8787"
         RL_SERVICE_URL                = "http://gvfx-rl-service.service.consul:9101"
@@ -188,17 +191,37 @@ job "gvfx-api" {
           drain() {
             trap '' TERM INT
             echo "drain: waiting for calls in flight" >&2
-            while kill -0 "$child" 2>/dev/null && busy; do sleep 0.2; done
+            while kill -0 "$child" 2>/dev/null && { busy || [ -e "$${GVFX_WORK_FOLDER:-}/busy" ]; }; do sleep 0.2; done
             kill -TERM "$child" 2>/dev/null
           }
           trap drain TERM INT
           "$@" &
           child=$!
-          # The first wait ends when a signal was handled; the second has the command's own status.
           wait "$child"
           status=$?
           if kill -0 "$child" 2>/dev/null; then wait "$child"; status=$?; fi
           exit "$status"
+        EOT
+      }
+
+      template {
+        destination          = "local/app-preload.mjs"
+        data                 = file("runtime/app-preload.mjs")
+        env                  = false
+        perms                = "0644"
+        change_mode          = "noop"
+        error_on_missing_key = true
+      }
+
+      template {
+        destination          = "secrets/tradingview-cookies.json"
+        env                  = false
+        perms                = "0644"
+        change_mode          = "noop"
+        error_on_missing_key = true
+
+        data = <<-EOT
+          {{ with nomadVar "secrets/app/trading" }}{{ if (index . "TRADINGVIEW_COOKIES").Value }}{{ (index . "TRADINGVIEW_COOKIES").Value }}{{ else }}[]{{ end }}{{ end }}
         EOT
       }
     }

@@ -181,6 +181,8 @@ job "gvfx-gateway" {
             # so an idle keep-alive connection would hold it until its kill timeout.
             option http-server-close
             http-reuse never
+            # The app keeps working when its caller gives up, so the request must still count as in flight.
+            no option abortonclose
             timeout connect 2s
             timeout client 60s
             timeout http-request 10s

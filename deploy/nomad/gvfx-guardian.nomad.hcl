@@ -156,6 +156,16 @@ job "gvfx-guardian" {
               "deadManUrl": "https://alerts.example.com/heartbeat/gvfx",
               "destination": "https://alerts.example.com/hooks/gvfx"
             },
+            "appWork": {
+              "convex": "http://gvfx-convex.service.consul:3210",
+              "frontend": "http://gvfx-frontend.service.consul:3000",
+              "hasAgent": true,
+              "intervalMs": 15000,
+              "jobs": [
+                "gvfx-api",
+                "gvfx-worker"
+              ]
+            },
             "backup": {
               "copies": true,
               "lateAfterMs": 1800000,

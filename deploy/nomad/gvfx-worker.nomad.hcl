@@ -13,7 +13,7 @@ job "gvfx-worker" {
 
   meta {
     rationale = "restarted after 1s, and rescheduled without limit after 5 failures in a minute: the lease keeps it a singleton, and a minute without ingestion is a gap; kill timeout 28s: the worker's 20s, the kill and releasing the lease; shutdown delay 1 s: nobody calls it; no stop_on_client_after, no lost_after: both measured worse"
-    variables = "e3a5b3b61b45a91c"
+    variables = "de3774aa8b3153b0"
   }
 
   group "worker" {
@@ -110,12 +110,16 @@ job "gvfx-worker" {
         image       = "registry.example.com/tv-goldviewfx-backend@${try(coalesce(jsondecode(file("images.lock.json")).backend.digest), "sha256:0000000000000000000000000000000000000000000000000000000000000000")}"
         init        = true
         ports       = ["metrics"]
+        sysctl      = [{ "net.ipv4.tcp_retries2" = "6" }]
       }
 
       env {
         BINGX_WS_ENABLED              = "true"
+        BUN_OPTIONS                   = "--preload=/local/app-preload.mjs"
         CONVEX_URL                    = "http://gvfx-convex.service.consul:3210"
         DISABLE_TEST_DATA_IN_DB       = "true"
+        GVFX_WORKER_ENTRY             = "src/jobs/worker.ts"
+        GVFX_WORK_FOLDER              = "/secrets/work"
         METRICS_PORT                  = "9465"
         NODE_ENV                      = "production"
         RL_SERVICE_URL                = "http://gvfx-rl-service.service.consul:9101"
@@ -242,6 +246,27 @@ job "gvfx-worker" {
 
         data = <<-EOT
           {{ env `CONSUL_HTTP_TOKEN` }}
+        EOT
+      }
+
+      template {
+        destination          = "local/app-preload.mjs"
+        data                 = file("runtime/app-preload.mjs")
+        env                  = false
+        perms                = "0644"
+        change_mode          = "noop"
+        error_on_missing_key = true
+      }
+
+      template {
+        destination          = "secrets/tradingview-cookies.json"
+        env                  = false
+        perms                = "0644"
+        change_mode          = "noop"
+        error_on_missing_key = true
+
+        data = <<-EOT
+          {{ with nomadVar "secrets/app/trading" }}{{ if (index . "TRADINGVIEW_COOKIES").Value }}{{ (index . "TRADINGVIEW_COOKIES").Value }}{{ else }}[]{{ end }}{{ end }}
         EOT
       }
     }

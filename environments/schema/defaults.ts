@@ -5,6 +5,7 @@
 import { CLUSTER_PORTS, DEFAULT_PORTS } from "../../contracts/services";
 import { LEGACY_PID_FILES, legacyCommands } from "./legacy-commands";
 import { formatFieldPath, valueAtFieldPath, type FieldPath } from "./paths";
+import { DEFAULT_CANDLE_INTERVALS } from "../../contracts/candle-interval";
 
 /** Resources that an app node withholds from jobs. */
 export const DEFAULT_RESERVED = { cpuMhz: 1000, memory: "1GiB", disk: "10GiB" } as const;
@@ -156,8 +157,7 @@ export function defaultsFor(file: unknown) {
     coverage: {
       // Matches the lookback of the app's own gap monitor (DATA_GAP_LOOKBACK_DAYS).
       history: "30d",
-      // The intervals that the app ingests when BINGX_MARKET_DATA_INTERVALS is not set.
-      intervals: ["1m", "3m", "5m", "15m", "30m", "1h", "2h", "4h", "6h", "12h", "1d", "3d", "1w", "1M"],
+      intervals: [...DEFAULT_CANDLE_INTERVALS],
       // An ingestion cycle over all pairs and intervals takes minutes, so 15 minutes cover several cycles.
       live: "15m",
       // Two to three times the app's staleness thresholds (60 s to 120 s), because a REST cycle may take longer.

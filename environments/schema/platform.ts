@@ -138,7 +138,7 @@ export const marketsSchema = z.strictObject({
   gold: pairListSchema(["Gold-USDT", "XAUTUSDT", "PAXGUSDT"]),
   /** Trading pairs of the crypto section. A pair belongs to one section only. */
   crypto: pairListSchema(["BTC-USDT", "ETH-USDT"]),
-  /** Pairs to ingest from BingX. If omitted, those of both sections. */
+  /** Pairs to ingest from BingX. If omitted, those of both sections except Gold-USDT, an alias of XAUTUSDT. */
   bingxOverride: pairListSchema(["BTC-USDT"]).optional(),
 });
 

@@ -1,7 +1,7 @@
 /** Validates `tuning`. Rejects variables that would keep a service from starting, or would run a scheduler twice. */
 import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
 import { ENV_CONTRACT, entriesFor, FORBIDDEN_KEYS, valueError, WORKER_ONLY_KEYS } from "../../contracts/env";
-import { allPairs, hasPair } from "../../contracts/markets";
+import { ingestedPairs, hasPair } from "../../contracts/markets";
 import type { AppService } from "../../contracts/services";
 import type { Environment } from "../schema";
 import type { ValidationFinding } from "./cross-checks";
@@ -68,7 +68,7 @@ export function validateOnlineLearningPair({
   markets,
   tuning,
 }: Pick<Environment, "markets" | "tuning">): ValidationFinding[] {
-  const ingested = markets.bingxOverride ?? allPairs(markets);
+  const ingested = ingestedPairs(markets);
   return (["api", "worker"] as const).flatMap((section) => {
     const pair = tuning[section][LEARNING_PAIR] ?? appDefaultValue(LEARNING_PAIR);
     return hasPair(ingested, pair)

@@ -29,6 +29,10 @@ COPY backend/src /source/app/src
 RUN chmod -R u=rwX,go=rX /source && find /source -exec touch --no-dereference --date=2020-01-01T00:00:00Z {} +
 
 FROM ${BUN_IMAGE}
+# "chromium" adds the browser of TradingView's browser mode. gvfx sets it from the environment's tuning.
+ARG BROWSER=none
+RUN case "$BROWSER" in none) exit 0 ;; chromium) ;; *) echo "BROWSER is $BROWSER. Fix: use none or chromium" >&2; exit 1 ;; esac \
+    && apt-get update -q && apt-get install -y -q --no-install-recommends chromium && rm -rf /var/lib/apt/lists/*
 # Bun and the app's clients write caches to HOME, and /tmp is the user's only writable directory.
 ENV NODE_ENV=production HOME=/tmp
 # Module resolution searches /app/node_modules before /node_modules, so the backend's own versions take precedence.

@@ -23,6 +23,7 @@ export function buildStatusCards(
   {
     halt = [],
     killSwitch = [],
+    agent = [],
     owner = [],
     worker = [],
     nodes = [],
@@ -32,6 +33,7 @@ export function buildStatusCards(
 ): StatusCard[] {
   return [
     { title: "Trading", ...tradingStatus(halt, killSwitch) },
+    { title: "Agent", ...agentStatus(agent) },
     { title: "Worker", ...workerStatus(owner, worker) },
     { title: "Nodes", ...nodesStatus(state.nodes, nodes) },
     { title: "Backup lag", ...backupLagStatus(state.maxLagSeconds, backupLag) },
@@ -56,6 +58,25 @@ function tradingStatus(
     return { level: "warning", value: "Kill switch is on", detail: "Set in the app, not by gvfx trading halt" };
   if (halts.length === 0) return { level: "unknown", value: "No data", detail: "Run gvfx trading status" };
   return { level: "healthy", value: "Not halted", detail: "To stop orders: gvfx trading halt" };
+}
+
+function agentStatus(samples: readonly PrometheusInstantSample[]): CardStatus {
+  if (samples.length === 0) return { level: "unknown", value: "No data", detail: "Run gvfx trading status" };
+  const runs = samples.filter(({ value }) => Number(value[1]) > 0).map(({ metric }) => metric);
+  if (runs.length === 0) return { level: "healthy", value: "No run", detail: "None was started in the app" };
+  const detail = runs
+    .map(({ pair, mode, status, paused_by = "unknown" }) => {
+      return `${pair} (${mode}) ${status}${paused_by === "unknown" ? "" : ` by the ${paused_by}`}`;
+    })
+    .sort()
+    .join("; ");
+  const paused = runs.filter(({ status }) => status === "paused");
+  if (paused.length === 0) return { level: "healthy", value: "Running", detail };
+  return {
+    level: paused.every((run) => run.paused_by === "operator") ? "warning" : "critical",
+    value: "Paused",
+    detail,
+  };
 }
 
 function workerStatus(

@@ -10,6 +10,7 @@ import type { SamplerSettings } from "./sampler";
 import type { StorageMonitorSettings } from "./storage-monitor";
 import type { SystemJobSettings } from "./system-jobs";
 import type { RollbackTriggerRule } from "./verdict";
+import type { LockReaperSettings } from "./lock-reaper";
 
 export type RollbackTriggerName =
   "duplicateIngestionRuns" | "unresolvedConvexWriteFailures" | "apiErrorRatio" | "rlErrorRatio";
@@ -43,6 +44,7 @@ export interface GuardianConfig {
   legacyHealthUrl?: string;
   alerts: AlertSettings;
   outages: OutageDetectionSettings;
+  appWork: AppWorkSettings;
   backup: BackupMonitorSettings;
   backupStream: StreamMonitorSettings;
   storage: StorageMonitorSettings;
@@ -57,6 +59,14 @@ export interface GuardianConfig {
   readIntervalMs: number;
   /** Interval between summary entries in the ledger. */
   summaryIntervalMs: number;
+}
+
+export interface AppWorkSettings extends LockReaperSettings {
+  /** Base URL of the frontend, where the operator resumes a run. */
+  frontend: string;
+  /** False if the app's settings disable the agent's store. */
+  hasAgent: boolean;
+  intervalMs: number;
 }
 
 export interface GuardianCredentials {

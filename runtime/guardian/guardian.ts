@@ -29,6 +29,7 @@ import { TradingHaltEnforcer } from "./trading-halt";
 import { TriggerEvaluator } from "./trigger-evaluator";
 import { TriggerSampleCollector } from "./trigger-samples";
 import type { TriggerVerdict } from "./verdict";
+import { AppWorkMonitor } from "./app-work";
 
 export class Guardian {
   private readonly samples: TriggerSampleCollector;
@@ -42,6 +43,7 @@ export class Guardian {
   private readonly observer: HealthObserver;
   readonly tradingHalt: TradingHaltEnforcer;
   private readonly outages: OutageMonitor;
+  readonly appWork: AppWorkMonitor;
   private readonly backupStream: BackupStreamMonitor;
   private readonly storage: StorageMonitor;
   private readonly runs: PeriodicRunMonitor;
@@ -100,6 +102,7 @@ export class Guardian {
     };
     this.tradingHalt = new TradingHaltEnforcer(haltSettings, switches, runtime, notify);
     this.outages = new OutageMonitor(this.observer, runtime, notify, this.ledger, this.tradingHalt);
+    this.appWork = new AppWorkMonitor(settings.appWork, this.outages, runtime, (...alert) => this.alert(...alert));
     const silenceExplained = () =>
       this.claims.isInDowntime() || this.outages.findings.some(({ id }) => id === "nomad" || id.startsWith("node:"));
     this.backupStream = new BackupStreamMonitor(
@@ -297,6 +300,7 @@ export class Guardian {
       ...this.jobRepairs.collectMetrics(),
       procedures: [...new Set(this.claims.listLive().map(({ kind }) => kind))],
       outages: this.outages.listReportedFindings(),
+      agentRuns: this.appWork.runs,
       tradingHalt: this.tradingHalt.halt ?? (this.tradingHalt.hasReadRecord ? null : undefined),
       gauges: {
         last_round_timestamp_seconds: Number.isNaN(this.lastRoundAt) ? 0 : this.lastRoundAt / 1000,

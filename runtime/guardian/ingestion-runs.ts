@@ -2,6 +2,7 @@
  * Pure functions that assess the worker from ingestion runs, the retry queue and data source status, as the app's API
  * returns them.
  */
+import { CLEARED_BY_SCRIPT } from "../shared/ingest-locks";
 
 export interface IngestionRun {
   id: string;
@@ -23,10 +24,10 @@ export interface RetryQueueItem {
 }
 
 /**
- * Error summary that a data import sets on the unfinished ingestion runs that it closes (scripts/data/convex/runs.ts).
- * Such runs do not count as write failures.
+ * Error summaries of runs that were failed only to release their lock: by a data import (scripts/data/convex/runs.ts),
+ * by the app's script, or by the app's lock timeout. They are not write failures.
  */
-const CLOSED_BY_IMPORT_SUMMARY = "closed by data import";
+const RELEASE_SUMMARIES = ["closed by data import", CLEARED_BY_SCRIPT, "timeout"];
 
 const sourceFeedKey = (run: IngestionRun): string => `${run.source_type}/${run.source_id ?? "-"}/${run.feed ?? "-"}`;
 
@@ -58,7 +59,7 @@ export function findFailedRunIds(
 ): string[] {
   return [...groupRunsBySource(runs).values()].flatMap((group) => {
     const lastSuccess = group.map((run) => run.status).lastIndexOf("succeeded");
-    const since = group.slice(lastSuccess + 1).filter((run) => run.error_summary !== CLOSED_BY_IMPORT_SUMMARY);
+    const since = group.slice(lastSuccess + 1).filter((run) => !RELEASE_SUMMARIES.includes(run.error_summary ?? ""));
     const last = since.at(-1);
     const underWay = last?.status === "running" && now - Date.parse(last.started_at) < timeoutMs;
     const failed = since.filter((run) => run.status === "failed");

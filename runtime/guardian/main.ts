@@ -67,7 +67,10 @@ async function main(): Promise<void> {
   }
 
   void guardian.checkOutages();
-  const checking = setInterval(() => void guardian.checkOutages(), settings.outages.checkIntervalMs);
+  const checking = setInterval(() => {
+    void guardian.checkOutages();
+    void guardian.appWork.check();
+  }, settings.outages.checkIntervalMs);
   const checkingHalt = setInterval(() => void guardian.tradingHalt.check(), HALT_CHECK_INTERVAL_MS);
 
   while (!stopping) {

@@ -3,6 +3,7 @@ import { createServer, type Server } from "node:http";
 import type { TradingHalt } from "./halt-record";
 import type { PrometheusAlertForwarder } from "./prometheus-alerts";
 import type { TriggerResult } from "./verdict";
+import type { AgentRun } from "./agent-runs";
 
 /** Help texts of the backup metrics. Timestamps are in seconds since the Unix epoch. */
 const BACKUP_HELP: Readonly<Record<string, string>> = {
@@ -43,13 +44,21 @@ export interface MetricsSnapshot {
   procedures: readonly string[];
   /** IDs of the reported outage causes and symptoms. */
   outages?: readonly string[];
+  /** The agent's runs that are not stopped. Absent while they cannot be read. */
+  agentRuns?: readonly AgentRun[];
   /** The active halt. Null if trading is not halted, and absent if that is not known yet. */
   tradingHalt?: TradingHalt | null;
 }
 
+const quote = (text: string): string => `"${text.replace(/["\\]/g, "\\$&").replace(/\s/g, " ")}"`;
+
+function agentRunSample({ id, pair, mode, status, pause }: AgentRun): [string, number] {
+  const labels = Object.entries({ run: id, pair, mode, status, paused_by: pause?.by ?? "" });
+  return [labels.map(([name, value]) => `${name}=${quote(value)}`).join(","), 1];
+}
+
 function tradingHaltSamples(halt: MetricsSnapshot["tradingHalt"]): [string, number][] {
   if (!halt) return halt === null ? [["", 0]] : [];
-  const quote = (text: string) => `"${text.replace(/["\\]/g, "\\$&").replace(/\s/g, " ")}"`;
   return [[`since=${quote(halt.since)},reason=${quote(halt.reason)}`, 1]];
 }
 
@@ -140,6 +149,12 @@ export function formatMetrics(snapshot: MetricsSnapshot): string {
       "gauge",
       "1 during a trading halt, with its time and reason; absent while unknown",
       tradingHaltSamples(snapshot.tradingHalt),
+    ),
+    ...family(
+      "agent_run",
+      "gauge",
+      "1 for each run of the agent that is not stopped, or 0 if there is none; absent while unknown",
+      snapshot.agentRuns?.length === 0 ? [["", 0]] : (snapshot.agentRuns ?? []).map(agentRunSample),
     ),
     ...Object.entries(snapshot.gauges).flatMap(([name, value]) =>
       family(name, "gauge", name.replaceAll("_", " "), [["", value]]),

@@ -162,7 +162,7 @@ export class HealthObserver {
     this.latest.killSwitch = config.kill_switch ? config.kill_switch_reason || "no reason given" : undefined;
   }
 
-  private async readApi<T>(path: string): Promise<T> {
+  async readApi<T>(path: string): Promise<T> {
     const { sources, outages } = this.settings;
     const headers = {
       authorization: `Bearer ${this.apiToken}`,

@@ -10,12 +10,14 @@ import type { HealthCheckResults, HealthObserver } from "./observer";
 import type { OutageDetectionSettings } from "./config";
 import type { HaltAnnouncement, TradingHaltEnforcer } from "./trading-halt";
 import type { ClockAndLogger } from "./clock-and-logger";
+import type { HandledPauses } from "./agent-pauses";
 
 interface StoredIncidentState {
   outage?: OpenIncident;
   halt?: OpenIncident;
   legacy?: { lease: boolean; data: boolean };
   announced?: HaltAnnouncement;
+  pauses?: HandledPauses;
 }
 
 /** How long after an outage high error ratios are attributed to it. The ratios cover a five-minute window. */
@@ -45,6 +47,8 @@ export class OutageMonitor {
    */
   private legacy = { lease: false, data: false };
   findings: OutageFinding[] = [];
+  /** Stored with the incidents, so that a pause of the agent pages once. */
+  readonly handledPauses: HandledPauses = {};
   trading: ReturnType<typeof judgeNomadWorkerHealth> | undefined;
   private dataExpectedSince: number;
   private legacyUnleasedSince: number;
@@ -94,7 +98,7 @@ export class OutageMonitor {
     this.outage.update(this.findings, state);
     // Announce a trading halt only after the previous guardian's last announcement has been read from Nomad, or that
     // read has failed, so that the alert is not sent twice.
-    if (this.stored !== undefined || this.syncError) this.tradingHalt.announce();
+    if (this.hasTriedToLoad()) this.tradingHalt.announce();
     // A halt that the operator ordered has its own alert.
     const ordered = this.tradingHalt.halt !== undefined;
     this.halt.update(
@@ -138,6 +142,11 @@ export class OutageMonitor {
       lease: owns && !runsWithoutLease && (this.legacy.lease || leaseHeld || missed),
       data: owns && (this.legacy.data || fresh),
     };
+  }
+
+  /** Returns whether the previous guardian's incidents have been read, or that read has failed. */
+  hasTriedToLoad(): boolean {
+    return this.stored !== undefined || this.syncError !== "";
   }
 
   /** Returns whether a reported or planned outage explains high error ratios and stale feeds. */
@@ -184,13 +193,15 @@ export class OutageMonitor {
         halt: this.halt.open,
         legacy: this.legacy,
         announced: this.tradingHalt.announced,
+        pauses: this.handledPauses,
       });
       if (this.stored === undefined) {
         this.stored = String((await nomad.readVariable(path))?.Items?.state ?? "{}");
-        const { outage, halt, legacy = this.legacy, announced }: StoredIncidentState = JSON.parse(this.stored);
+        const { outage, halt, legacy = this.legacy, announced, pauses }: StoredIncidentState = JSON.parse(this.stored);
         this.outage.resume(outage);
         this.halt.resume(halt);
         this.legacy = legacy;
+        Object.assign(this.handledPauses, pauses);
         this.tradingHalt.announced ??= announced;
       } else if (delivered && state !== this.stored) {
         await nomad.writeVariable(path, { state });

@@ -78,3 +78,11 @@ export interface NomadVariable {
   Items?: Record<string, string>;
   ModifyIndex?: number;
 }
+
+/** An entry of Nomad's allocation list, requested with its resources. */
+export interface AllocationWithPorts {
+  ID: string;
+  ClientStatus: string;
+  TaskStates?: Record<string, TaskState> | null;
+  AllocatedResources?: { Shared: { Ports: { HostIP: string; Value: number }[] | null } } | null;
+}

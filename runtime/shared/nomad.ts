@@ -1,7 +1,16 @@
 /** The Nomad API client of the guardian and the backup. It authenticates with the task's workload identity. */
 import { requireEnvVariable } from "./environment";
 import { sendHttpRequest, tryParseJson, type HttpResponse } from "./http";
-import type { Allocation, Deployment, Job, JobVersion, Node, NomadJobListEntry, NomadVariable } from "./nomad-types";
+import type {
+  Allocation,
+  AllocationWithPorts,
+  Deployment,
+  Job,
+  JobVersion,
+  Node,
+  NomadJobListEntry,
+  NomadVariable,
+} from "./nomad-types";
 
 const DEFAULT_TIMEOUT_MS = 10_000;
 
@@ -90,6 +99,15 @@ export class NomadClient {
     return (
       (await this.get(`/v1/allocations?filter=${encodeURIComponent(`JobID matches "^(${ids.join("|")})/"`)}`)) ?? []
     );
+  }
+
+  /** Returns the jobs' allocations whose tasks are not known to have ended. */
+  async listAllocationsWithPorts(ids: readonly string[]): Promise<AllocationWithPorts[]> {
+    const filter = `JobID matches "^(${ids.join("|")})$" and ClientStatus not matches "complete|failed"`;
+    const path = `/v1/allocations?resources=true&filter=${encodeURIComponent(filter)}`;
+    const allocations = await this.get<AllocationWithPorts[]>(path);
+    if (!allocations) throw new NomadResponseError(404, "GET", path);
+    return allocations;
   }
 
   async listNodes(): Promise<Node[]> {

@@ -7,26 +7,10 @@
  */
 import { connect } from "node:net";
 import type { ProtocolEventWithoutTimestamp, LeaseClient } from "./consul";
-import { sendHttpRequest, tryParseJson } from "../shared/http";
+import { sendHttpRequest } from "../shared/http";
 import type { LeaseLogger } from "./log";
 import { describeError } from "../shared/errors";
-
-interface ConvexResponse<Value> {
-  status?: string;
-  errorMessage?: string;
-  value: Value;
-}
-
-/** A row of the app's `ingestion_runs` table in Convex. */
-interface IngestionRun {
-  id: string;
-  status: string;
-  trigger: string;
-  started_at: string;
-  new_count?: number;
-  updated_count?: number;
-  error_count?: number;
-}
+import { abandonRun, listRecentRuns, WORKER_TRIGGERS } from "../shared/ingest-locks";
 
 const STORE_TIMEOUT_MS = 1_000;
 /** Values that the app interprets as false in an environment flag. */
@@ -35,18 +19,11 @@ const DISABLED_VALUES = ["", "0", "false", "no", "off"];
 const [POSTGRES_PROTOCOL_VERSION, STARTUP_PARAMETERS] = [3 << 16, "user\0gvfx\0\0"];
 /** Error field of SQLSTATE 57P03, which means that Postgres is starting, recovering or shutting down. */
 const CANNOT_CONNECT_NOW = "C57P03\0";
-/** The app's maximum page size for listing ingestion runs. */
-const RUNS_PAGE_SIZE = 250;
 /**
  * Clock skew tolerance. An ingestion run whose start time is further in the future is attributed to a previous worker
  * with a wrong clock, not to the new worker.
  */
 const MAX_CLOCK_SKEW_MS = 300_000;
-/**
- * Status given to the ingestion runs of a dead worker. It is not "failed", because after a failed run the app sends no
- * requests to the exchange for five minutes.
- */
-const CLOSED_RUN_STATUS = "abandoned";
 const CLOSED_RUN_SUMMARY = "ended by the worker's lease: its worker is gone";
 
 /** Wraps a lease client so that it waits for the data stores before acquiring, and closes abandoned ingestion runs. */
@@ -149,41 +126,15 @@ function findPostgresProblem(url: string): Promise<string | undefined> {
 }
 
 /**
- * Closes the scheduled ingestion runs of dead workers: those that started before `now`, or far in the future. Returns
+ * Closes the ingestion runs of dead workers: those that started before `now`, or far in the future. Returns
  * the number of closed runs.
  */
 async function closeAbandonedRuns(convex: string, now: number): Promise<number> {
-  const callConvex = async <Value>(kind: "query" | "mutation", path: string, args: object) => {
-    const body = JSON.stringify({ path, args, format: "json" });
-    const { status, text } = await sendHttpRequest(`${convex}/api/${kind}`, {
-      method: "POST",
-      body,
-      timeoutMs: 5 * STORE_TIMEOUT_MS,
-    });
-    const answer = tryParseJson<ConvexResponse<Value>>(text);
-    if (status !== 200 || answer?.status !== "success")
-      throw new Error(`${path}: ${answer?.errorMessage ?? `status ${status}`}`);
-    return answer.value;
-  };
-  const { data } = await callConvex<{ data: IngestionRun[] }>("query", "ingestion_runs:list", {
-    source_type: "bingx",
-    page_size: RUNS_PAGE_SIZE,
-  });
+  const data = await listRecentRuns(convex, { source_type: "bingx" });
   const mayBeNew = (startedAt: number) => !(startedAt < now || startedAt > now + MAX_CLOCK_SKEW_MS);
   const abandoned = data.filter(
-    (run) => run.status === "running" && run.trigger === "schedule" && !mayBeNew(Date.parse(run.started_at)),
+    (run) => run.status === "running" && WORKER_TRIGGERS.includes(run.trigger) && !mayBeNew(Date.parse(run.started_at)),
   );
-  await Promise.all(
-    abandoned.map((run) =>
-      callConvex("mutation", "ingestion_runs:complete", {
-        id: run.id,
-        status: CLOSED_RUN_STATUS,
-        new_count: run.new_count ?? 0,
-        updated_count: run.updated_count ?? 0,
-        error_count: run.error_count ?? 0,
-        error_summary: CLOSED_RUN_SUMMARY,
-      }),
-    ),
-  );
+  await Promise.all(abandoned.map((run) => abandonRun(convex, run, CLOSED_RUN_SUMMARY)));
   return abandoned.length;
 }

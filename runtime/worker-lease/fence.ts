@@ -69,11 +69,11 @@ export class KillTimerFence {
     return '/proc/uptime cannot be read, so no deadline could be set in the kernel. Mount /proc. macOS has no such timer: there, set fence to "none" (docs/guides/legacy-lease.md)';
   }
 
-  /** Returns the worker's environment, extended so that Bun preloads the fence. */
+  /** Returns the worker's environment, extended so that Bun preloads the fence before any other module. */
   environment(environment: Readonly<Record<string, string>>): Record<string, string> {
     return {
       ...environment,
-      BUN_OPTIONS: [environment.BUN_OPTIONS, bunPreloadOption(this.program)].filter(Boolean).join(" "),
+      BUN_OPTIONS: [bunPreloadOption(this.program), environment.BUN_OPTIONS].filter(Boolean).join(" "),
       [FENCE_ENV_VARIABLE]: String(DEADLINE_CHANNEL_FD),
     };
   }

@@ -1,4 +1,4 @@
-/** The lease program's HTTP server for /healthz, /state and /metrics. */
+/** The lease program's HTTP server for /healthz, /state, /metrics and, on Nomad, the task's work report. */
 import { createServer, type Server } from "node:http";
 import type { LeaseLoop } from "./loop";
 import { msUntilKillDeadline } from "./protocol";
@@ -6,6 +6,7 @@ import { collectMetrics, type MetricsSnapshot } from "./metrics";
 import type { LeaseSettings } from "./settings";
 import type { FailureLog } from "./failure-log";
 import { VERSION } from "../shared/version";
+import { readWorkReport, WORK_FOLDER_VARIABLE, WORK_REPORT_PATH } from "../shared/work-report";
 
 function buildStateResponse(
   { owner, node }: LeaseSettings,
@@ -51,6 +52,7 @@ function buildMetricsSnapshot(
 /** Starts the server. Resolves once it is listening, and rejects if it cannot listen. */
 export function startStatusServer(settings: LeaseSettings, loop: LeaseLoop, failureLog: FailureLog): Promise<Server> {
   const json = (value: unknown) => ({ type: "application/json", text: `${JSON.stringify(value)}\n` });
+  const workFolder = process.env[WORK_FOLDER_VARIABLE];
   const pages: Map<string, () => Promise<{ status: number; type: string; text: string }>> = new Map(
     Object.entries({
       "/healthz": async () => {
@@ -58,6 +60,7 @@ export function startStatusServer(settings: LeaseSettings, loop: LeaseLoop, fail
         return { status: ok ? 200 : 503, ...json({ status: ok ? "ok" : "ill", detail }) };
       },
       "/state": async () => ({ status: 200, ...json(buildStateResponse(settings, loop)) }),
+      ...(workFolder && { [WORK_REPORT_PATH]: async () => ({ status: 200, ...json(readWorkReport(workFolder)) }) }),
       "/metrics": async () => ({
         status: 200,
         type: "text/plain; version=0.0.4",

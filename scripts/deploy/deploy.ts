@@ -10,6 +10,7 @@ import { saveTradingCommand } from "../trading/emergency/save";
 import type { LockedApplyRunner } from "./claim";
 import { followDeployments } from "./deployment-progress";
 import { stopReplacedSystemJobs } from "./replaced-jobs";
+import { listEnvironmentWarnings } from "../../environments/warnings";
 
 interface DeployOptions {
   readonly terraform: Pick<Terraform, "plan" | "show" | "applyPlan">;
@@ -58,7 +59,8 @@ async function planAndApply(
   stack: PlatformOrLabStackId,
   options: DeployOptions,
 ): Promise<DeployOutcome> {
-  const { terraform, reviewed, say, notify } = options;
+  const { terraform, reviewed, say, notify, warn = say } = options;
+  if (stack === "app") for (const { what, fix } of listEnvironmentWarnings(env)) warn(`Warning: ${what}.\nFix: ${fix}`);
   if (reviewed !== undefined)
     return confirmAndApply(env, stack, await terraform.show(stack, reviewed), reviewed, options);
   return withTemporaryPlanFolder(env, async (folder) => {

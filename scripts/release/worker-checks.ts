@@ -14,7 +14,7 @@ export const WORKER_WRITES = "worker-writes";
 const POLLED_FEEDS: readonly Feed[] = ["open_interest", "mark_index"];
 const BASELINE_WINDOW = Duration.minutes(15);
 const LOG_HINT = "gvfx logs gvfx-worker --since 15m";
-const LOCK_HINT = "wait until the lock expires";
+const LOCK_HINT = "wait until the lock is released";
 
 /** Returns the ids of the checks that cannot pass while the app's ingest lock holds the polled feeds back. */
 export function listChecksHeldByLock(checks: readonly { readonly outcome: CheckOutcome }[]): string[] {
@@ -68,9 +68,6 @@ export async function checkWorkerWrites(
   const detail = `no row of ${silent.join(", ")} since it started`;
   const [lock] = silent.every((feed) => POLLED_FEEDS.includes(feed)) ? await options.data.lockRuns() : [];
   return lock && !lock.finished && (lock.startedAt < started || lock.trigger === "manual")
-    ? inconclusive(
-        `${detail}: an earlier worker or a backfill holds the app's ingest lock, for up to INGESTION_RUN_TIMEOUT_MIN`,
-        LOCK_HINT,
-      )
+    ? inconclusive(`${detail}: an earlier worker or a backfill holds the app's ingest lock`, LOCK_HINT)
     : fail(detail, LOG_HINT);
 }

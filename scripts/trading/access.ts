@@ -19,6 +19,7 @@ import { connectToPlatformDatabase } from "../systems/platform-postgres";
 import { readSecretValue } from "../systems/secrets";
 import type { CutoverSide } from "../systems/sides";
 import { createConsulHaltStore, type HaltStore } from "./halt-store";
+import { readAgentStatus, type AgentStatus } from "./agent";
 
 const API_TOKEN = "API_TOKEN";
 
@@ -41,6 +42,7 @@ export interface TradingHaltClients {
   listDatabases(dataMoved: boolean): readonly KillSwitchDatabase[];
   /** Describes the unfinished procedures during which trading must not resume. */
   listBlockers(): Promise<readonly string[]>;
+  readAgent(): Promise<AgentStatus>;
 }
 
 export function createTradingHaltClients(connection: Connection): TradingHaltClients {
@@ -77,6 +79,7 @@ export function createTradingHaltClients(connection: Connection): TradingHaltCli
       if (dataMoved) return [{ name, clients: [...viaGateways(), ...viaSql, ...viaLegacy] }];
       return [platform, { name: "legacy", clients: viaLegacy }];
     },
+    readAgent: () => readAgentStatus(connection),
     async listBlockers() {
       const claims = await openStoredClaims(connection).all();
       const blocking = claims.filter(({ kind }) => kind === "data-move" || kind === "restore");

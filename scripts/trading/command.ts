@@ -11,6 +11,7 @@ import { saveTradingCommand } from "./emergency/save";
 import { haltTrading, readTradingState, resumeTrading, type HaltTimeouts } from "./operations";
 import { haltExitCode, judgeTradingHalt, resumeExitCode, statusExitCode, type TradingHaltState } from "./state";
 import { formatHaltResult, formatResumeResult, formatTradingStatus } from "./text";
+import { formatAgentStatus, type AgentStatus } from "./agent";
 
 interface TradingDependencies extends CommandIo {
   /** Creates the clients for the gateways and kill switches. @default the environment's real clients */
@@ -42,8 +43,16 @@ function parseWait(text: string, warn: (text: string) => void): Duration {
 export function createTradingCommand(environment: () => Environment, io: TradingDependencies = {}): Command {
   const { access = createTradingHaltClients, timeouts } = io;
   const run = createCommandActionFactory(environment, io);
-  const print = ({ env, printResult }: CommandContext, state: TradingHaltState, text: string): void =>
-    printResult({ environment: env.name, verdict: judgeTradingHalt(state), ...state }, text);
+  const print = (
+    { env, printResult }: CommandContext,
+    state: TradingHaltState,
+    text: string,
+    agent?: AgentStatus,
+  ): void =>
+    printResult(
+      { environment: env.name, verdict: judgeTradingHalt(state), ...state, agent },
+      [text, ...(agent ? formatAgentStatus(agent) : [])].join("\n"),
+    );
   const command = new Command("trading").description("halt or resume orders").addHelpText("after", CREDENTIALS_HELP);
   const add = (name: string, description: string, meanings: string): Command =>
     declareExitCodes(command.command(name), { meanings })
@@ -76,20 +85,22 @@ export function createTradingCommand(environment: () => Environment, io: Trading
     "0 both layers pass orders, 4 one still stops them, 3 one could not be checked, 1 refused",
   ).action(
     run(async (context) => {
-      const state = await resumeTrading(access(context.connection), context.now(), timeouts);
-      print(context, state, formatResumeResult(state));
+      const clients = access(context.connection);
+      const state = await resumeTrading(clients, context.now(), timeouts);
+      print(context, state, formatResumeResult(state), await clients.readAgent());
       return resumeExitCode(state);
     }),
   );
 
   add(
     "status",
-    "show whether trading is halted, since when and why",
+    "show whether trading is halted, since when and why, and the agent's runs",
     "0 both layers agree, halted or not, 4 only a part stops orders, 3 a part could not be checked",
   ).action(
     run(async (context) => {
-      const state = await readTradingState(access(context.connection));
-      print(context, state, formatTradingStatus(state));
+      const clients = access(context.connection);
+      const [state, agent] = await Promise.all([readTradingState(clients), clients.readAgent()]);
+      print(context, state, formatTradingStatus(state), agent);
       if (statusExitCode(state) === EXIT_CODE.ok) saveTradingCommand(context.env, context.logError);
       return statusExitCode(state);
     }),

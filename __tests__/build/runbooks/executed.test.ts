@@ -22,7 +22,10 @@ test("a lost data node is restored before any deploy, and trading resumes before
   ]);
   const markers = ["`dataPlane.node", "--in-place", "deploy data-plane", "(resume-trading.md)", "`CONVEX_URL`"];
   expect(markers.map((marker) => stepsWith("data-node-lost", marker))).toEqual([[2], [3], [4], [5], [8]]);
-  expect(commandsIn(section("data-node-lost", "Verification"))).toEqual([`${GVFX} lease status`]);
+  expect(commandsIn(section("data-node-lost", "Verification"))).toEqual([
+    `${GVFX} lease status`,
+    `${GVFX} trading status`,
+  ]);
 });
 
 test("after a restore, trading resumes only after the comparison with the exchange", () => {

@@ -148,7 +148,16 @@ test("runs are read with their outcomes", async () => {
   });
   expect(await createConvexMarketDataReader(convex).lockRuns()).toEqual([
     { id: "1", trigger: "manual", status: "running", startedAt: BEGIN, finished: false, rows: 7, error: undefined },
-    { id: "2", trigger: "manual", status: "failed", startedAt: BEGIN, finished: true, rows: 7, error: "timeout" },
+    {
+      id: "2",
+      trigger: "manual",
+      status: "failed",
+      startedAt: BEGIN,
+      finished: true,
+      finishedAt: BEGIN,
+      rows: 7,
+      error: "timeout",
+    },
   ]);
 });
 

@@ -1,5 +1,5 @@
 import fc from "../../properties";
-import { intervalMs } from "../../../scripts/data/backfill/interval";
+import { intervalMs } from "../../../contracts/candle-interval";
 import {
   analyzeCandleSeries,
   formatTimeSpan,

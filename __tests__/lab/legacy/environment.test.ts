@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
+import { ingestedPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
 import { formatEnvFile, buildLegacyEnvironment } from "../../../lab/doubles/legacy/environment";
 
 const SECRET = "ab".repeat(32);
@@ -10,7 +10,7 @@ describe("env files of the legacy host's double", () => {
     expect(backend).toMatchObject({
       CONVEX_URL: "http://127.0.0.1:3210",
       RL_SERVICE_URL: "http://127.0.0.1:9101",
-      BINGX_MARKET_DATA_PAIRS: allPairs(DEFAULT_CATALOG).join(","),
+      BINGX_MARKET_DATA_PAIRS: ingestedPairs(DEFAULT_CATALOG).join(","),
     });
     expect(
       Object.entries(backend)

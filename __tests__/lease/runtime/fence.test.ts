@@ -151,7 +151,7 @@ test("keeps existing BUN_OPTIONS when it adds the preload", () => {
   const { fence } = createFence();
   expect(fence.environment({ A: "1", BUN_OPTIONS: "--smol" })).toEqual({
     A: "1",
-    BUN_OPTIONS: "--smol --preload=/local/worker-lease.mjs",
+    BUN_OPTIONS: "--preload=/local/worker-lease.mjs --smol",
     WORKER_LEASE_FENCE: "3",
   });
   expect(fence.environment({})).toEqual({ BUN_OPTIONS: "--preload=/local/worker-lease.mjs", WORKER_LEASE_FENCE: "3" });

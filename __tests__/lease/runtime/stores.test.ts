@@ -120,7 +120,7 @@ test("releasing the lease first closes its own worker's runs, but a refused sess
   expect(runs[0].status).toBe("running");
   runs = [];
   await lease.perform(ACQUIRE);
-  runs = [run("ours")];
+  runs = [run("ours", { trigger: "retry" })];
   await lease.perform({ type: "release", session: "a" });
   expect(runs[0].status).toBe("abandoned");
 });

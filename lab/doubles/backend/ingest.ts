@@ -27,6 +27,8 @@ interface IngestOptions {
   readonly batches: number;
   readonly runTimeoutMinutes: number;
   readonly instance: string;
+  /** Trigger of the lock's run. @default "manual" */
+  readonly trigger?: string;
 }
 
 /** A pair and the number of rows written per feed, under the app's keys, such as "openInterestInserted". */
@@ -37,7 +39,7 @@ const insertedCountKey = (feed: Feed): string =>
 
 interface StartIfIdleResult {
   readonly created: boolean;
-  readonly run: { readonly id: string } | null;
+  readonly run: { readonly id: string; readonly started_at: string } | null;
 }
 
 /**
@@ -55,7 +57,7 @@ export async function ingestMarketData(
     source_type: "bingx",
     source_id: null,
     feed: LOCK_FEED,
-    trigger: "manual",
+    trigger: options.trigger ?? "manual",
     timeout_minutes: options.runTimeoutMinutes,
   });
   if (!created || !lock) return [];
@@ -84,6 +86,7 @@ export async function ingestMarketData(
         feed,
         trigger: "manual",
         status: "running",
+        started_at: lock.started_at,
       });
       runs.push({ feed, id: run.id });
       await updateRows(store, "ingestion_runs", [equalsFilter("id", run.id)], { instance: options.instance });

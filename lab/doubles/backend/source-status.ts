@@ -1,6 +1,6 @@
 /** Tracks when each pair's data was last received, in the app's table data_source_status. */
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
-import { queryRows, upsertRows, type StoredRow, type BackendStore } from "./store";
+import { equalsFilter, queryRows, updateRows, upsertRows, type StoredRow, type BackendStore } from "./store";
 
 /** Returns the app's `source_type` values for a feed. */
 const sourceTypesForFeed = (feed: Feed): readonly string[] =>
@@ -40,8 +40,8 @@ export async function recordSourcesLastSeen(
 }
 
 /**
- * Runs one pass of the app's data source monitor, for the source `trades` only: updates `updated_at` but not
- * `last_seen_at`.
+ * Runs one pass of the app's data source monitor, which pauses the agent's runs on a pair with a stale source, and
+ * audits nothing. For the source `trades` only, it updates `updated_at` but not `last_seen_at`.
  */
 export async function runDataSourceMonitor(
   store: BackendStore,
@@ -51,6 +51,11 @@ export async function runDataSourceMonitor(
   const updated_at = new Date(nowMs).toISOString();
   const touched = pairs.map((pair) => ({ pair, source_type: "trades", updated_at }));
   await upsertRows(store, "data_source_status", touched, ["pair", "source_type"]);
+  for (const run of await queryRows(store, "agent_runs", { filters: [equalsFilter("status", "running")] })) {
+    const sources = await loadSourceStatuses(store, [String(run.pair)], nowMs);
+    if (sources.some(({ enabled, status }) => enabled && status !== "ok"))
+      await updateRows(store, "agent_runs", [equalsFilter("id", run.id)], { status: "paused", updated_at });
+  }
 }
 
 function freshnessStatus(lastSeenAt: string | null, seconds: number, nowMs: number): "ok" | "stale" | "unavailable" {

@@ -4,6 +4,7 @@ import { RequestIdCounter, RequestCounts } from "./request-counts";
 import { OrderEndpoints } from "./orders";
 import { TRADINGVIEW_PROFILE_PATH, renderTradingViewProfile } from "./profile";
 import { handleMarketDataRequest } from "./rest";
+import { setTimeout as sleep } from "node:timers/promises";
 
 const DOUBLE_HEADERS = { "x-gvfx-double": "exchange" };
 const ORDER_PATH = "/openApi/swap/v2/trade/order";
@@ -25,6 +26,8 @@ export class ExchangeDouble {
   private workerOrdersEnabled = true;
   /** Open time of the oldest candle, if the history was shortened. The app's worker needs hours for all of it. */
   private candlesFromMs: number | undefined;
+  /** Delay of the responses for one candle interval, which makes a backfill of that interval long. */
+  private slowCandles: { interval?: string; ms: number } = { ms: 0 };
 
   /**
    * @param connections returns the open WebSockets
@@ -47,7 +50,10 @@ export class ExchangeDouble {
       request.method === "GET"
         ? handleMarketDataRequest(url.pathname, url.searchParams, nowMs, this.candlesFromMs)
         : undefined;
-    if (market) return jsonResponse(market);
+    if (market) {
+      if (url.searchParams.get("interval") === this.slowCandles.interval) await sleep(this.slowCandles.ms);
+      return jsonResponse(market);
+    }
     if (url.pathname === ORDER_PATH || url.pathname === OPEN_ORDERS_PATH) {
       const signed = {
         method: request.method,
@@ -66,7 +72,7 @@ export class ExchangeDouble {
     // Returns the caller's address, like a public IP lookup service.
     if (url.pathname === "/ip") return new Response(source, { headers: DOUBLE_HEADERS });
     if (url.pathname === TRADINGVIEW_PROFILE_PATH)
-      return new Response(renderTradingViewProfile(url, nowMs), {
+      return new Response(renderTradingViewProfile(url, nowMs, request.headers.get("cookie")), {
         headers: { ...DOUBLE_HEADERS, "content-type": "text/html" },
       });
     return this.handleLabRoute(request, url, source, nowMs);
@@ -92,6 +98,9 @@ export class ExchangeDouble {
       case "PUT /lab/candle-history":
         this.candlesFromMs = parseOptionalNumber(searchParams.get("from"));
         return jsonResponse({ from: this.candlesFromMs ?? null });
+      case "PUT /lab/slow-candles":
+        this.slowCandles = { interval: searchParams.get("interval") ?? undefined, ms: Number(searchParams.get("ms")) };
+        return jsonResponse(this.slowCandles);
       case "GET /lab/connections":
         return jsonResponse({
           connections: this.connections(),

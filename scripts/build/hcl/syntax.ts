@@ -52,9 +52,16 @@ export function formatValue(value: unknown): string {
     throw new Error(
       `${JSON.stringify(value)} has no HCL form\nOnly scalars and lists do.\nFix: extend scripts/build/hcl/syntax.ts`,
     );
-  const elements = value.map(formatValue);
+  const elements = value.map(formatElement);
   const line = `[${elements.join(", ")}]`;
   return line.length <= WIDTH ? line : ["[", ...elements.map((element) => indent(`${element},`)), "]"].join("\n");
+}
+
+/** Nomad parses a map in a driver's settings as a list with one object, so objects are written only in lists. */
+function formatElement(value: unknown): string {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return formatValue(value);
+  const entries = Object.entries(value).map(([key, item]) => `${quoteHclString(key)} = ${formatValue(item)}`);
+  return `{ ${entries.join(", ")} }`;
 }
 
 export function quoteHclString(text: string): string {

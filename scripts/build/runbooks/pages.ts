@@ -46,6 +46,8 @@ function runbookPage(runbook: Runbook): string {
       `## ${capitalize(section)}`,
       ...runbook[section].flatMap(renderBlock),
     ]),
+    "",
+    "Last, `npm run gvfx -- trading status` names any run of the agent that is [paused](../guides/app.md#the-agent).",
     ...GENERATED_PAGE_FOOTER,
   ].join("\n");
 }

@@ -3,7 +3,7 @@ import { FEED_RECORDS, FEEDS, type Feed } from "../../../contracts/markets";
 import type { Environment } from "../../../environments/schema";
 import { pluralize } from "../../command/format";
 import { worstVerdict } from "../../command/verdict";
-import { intervalMs } from "./interval";
+import { intervalMs } from "../../../contracts/candle-interval";
 import { type PairFeedCoverage, type CoverageVerdict, type SeriesCoverage } from "./report";
 import { analyzeCandleSeries, formatTimeSpan, analyzeTimeSeries, type CoverageTimeWindow } from "./series";
 

@@ -1,7 +1,7 @@
 /** Connects the operator's machine to the app's API and market data, for a backfill or a coverage check. */
 import { inPostgres, STORE_SWITCHES } from "../../../contracts/app-store";
 import { entriesFor } from "../../../contracts/env";
-import { allPairs } from "../../../contracts/markets";
+import { ingestedPairs } from "../../../contracts/markets";
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
@@ -44,7 +44,7 @@ export function createBackfillConnections(
   const inConvex = createConvexMarketDataReader(createConvexQueryClient(convex.address, signal), () =>
     convex.adminKey(),
   );
-  const pairs = markets.bingxOverride ?? allPairs(markets);
+  const pairs = ingestedPairs(markets);
   const stored = inPostgres(tuning.worker, STORE_SWITCHES.marketData)
     ? createPostgresMarketDataReader(marketDataDatabase(connection, side, signal), pairs, inConvex)
     : inConvex;

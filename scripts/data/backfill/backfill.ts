@@ -8,7 +8,7 @@ import { pluralize } from "../../command/format";
 import { coverageWindow, type CoverageSettings } from "./assess";
 import { ingestWhenLockIsFree, type BackfillClients } from "./ingest-call";
 import { waitForIngestOutcome, type PollingOptions } from "./run-polling";
-import { intervalMs } from "./interval";
+import { intervalMs } from "../../../contracts/candle-interval";
 import type { PairBackfillOutcome, PairBackfillResult } from "./journal";
 import type { CandleTimeRange, MarketDataReader } from "./market-data";
 

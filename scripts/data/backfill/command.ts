@@ -21,6 +21,7 @@ import { measureCoverage } from "./measure";
 import type { CoverageReport, CoverageVerdict } from "./report";
 import { selectPairs } from "./select-pairs";
 import { describeMarketDataStore, formatCoverage } from "./text";
+import { numericWorkerSetting } from "../../../environments/worker-tuning";
 
 /**
  * Default limit on batches per ingest call. It matches the app's limit for filling a gap (DATA_GAP_HEAL_MAX_BATCHES).
@@ -134,6 +135,7 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
               maxBatches,
               maxCalls,
               runTimeout: ingestionRunTimeout(env),
+              workerInterval: Duration.minutes(numericWorkerSetting(env, "BINGX_MARKET_DATA_INTERVAL_MIN")),
               progress,
               say,
               clock,

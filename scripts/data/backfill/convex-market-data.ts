@@ -164,6 +164,7 @@ export function createConvexMarketDataReader(
         status: run.status,
         startedAt: parseRowTime(run.started_at, "ingestion_runs", "started_at"),
         finished: Boolean(run.finished_at) || run.status !== "running",
+        ...(run.finished_at && { finishedAt: parseRowTime(run.finished_at, "ingestion_runs", "finished_at") }),
         rows: (run.new_count ?? 0) + (run.updated_count ?? 0),
         error: run.error_summary ?? undefined,
       }));

@@ -15,6 +15,7 @@ export interface IngestionRun {
   /** Start time, in epoch milliseconds. */
   readonly startedAt: number;
   readonly finished: boolean;
+  readonly finishedAt?: number;
   readonly rows: number;
   readonly error: string | undefined;
 }
@@ -56,7 +57,7 @@ export interface MarketDataReader {
 
 /**
  * Wraps a market data reader so that a query for a pair's alias reads the rows stored under the pair's canonical name,
- * which the app's API serves and backfills. The few rows that the worker stores under the alias Gold-USDT are thus
+ * which the app's API serves and backfills. Any rows under the alias Gold-USDT are thus
  * ignored, because no backfill can close their gaps.
  */
 export function withPairAliasesResolved(data: MarketDataReader, pairs: readonly string[]): MarketDataReader {

@@ -5,6 +5,7 @@
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import type { IngestionRun, MarketDataReader } from "./market-data";
+import { isWorkersTurn } from "./worker-turn";
 
 /** Interval for polling an ingestion run's status. Each poll costs Convex one small query. */
 const RUN_POLL_INTERVAL = Duration.seconds(2);
@@ -21,6 +22,8 @@ const RUN_START_TIMEOUT = Duration.seconds(30);
 export interface PollingOptions {
   /** Age at which the app treats a run as dead (INGESTION_RUN_TIMEOUT_MIN). */
   readonly runTimeout: Duration;
+  /** Interval of the worker's scheduler (BINGX_MARKET_DATA_INTERVAL_MIN). @default calls do not wait for its polls */
+  readonly workerInterval?: Duration;
   readonly wait: (time: Duration) => Promise<void>;
   /** Monotonic clock, in milliseconds. */
   readonly clock: () => number;
@@ -80,21 +83,29 @@ export async function waitForIngestOutcome(
 
 /**
  * Waits until the run that holds the app's ingest lock ends, because a call made meanwhile would be skipped. A run
- * older than the app's run timeout is ignored: the next ingest takes over its lock.
+ * older than the app's run timeout is ignored: the next ingest takes over its lock. Also waits for a poll of
+ * the worker that is about to be due.
  * @param now returns the database's time. It must not block: the lock may be free for only a few seconds
  * @returns the recent runs once the lock is free, or undefined if another run has already taken it
  */
 export async function waitForIngestLock(
   data: MarketDataReader,
   now: () => number,
-  { runTimeout, wait, clock, say }: PollingOptions,
+  { runTimeout, workerInterval, wait, clock, say }: PollingOptions,
 ): Promise<readonly IngestionRun[] | undefined> {
   const began = clock();
   let awaited: string | undefined;
+  let isYielding = false;
   for (;;) {
     const runs = await data.lockRuns();
     const running = runs.find((run) => !run.finished && now() - run.startedAt <= runTimeout.milliseconds);
-    if (!running) return runs;
+    if (!running) {
+      if (!workerInterval || !isWorkersTurn(runs, now(), workerInterval)) return runs;
+      if (!isYielding) say("waiting for the worker's next poll, which keeps the agent's feeds fresh");
+      isYielding = true;
+      await wait(RUN_POLL_INTERVAL);
+      continue;
+    }
     if (awaited === undefined)
       say(`waiting for the app's own ingest to finish (run ${running.id}, ${running.trigger})`);
     else if (awaited !== running.id) return undefined;

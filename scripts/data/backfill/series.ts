@@ -1,5 +1,5 @@
 /** Pure functions that find gaps in row timestamps, given in epoch milliseconds. */
-import { DAY_MS, intervalMs } from "./interval";
+import { DAY_MS, intervalMs } from "../../../contracts/candle-interval";
 import type { CoverageGap, SeriesCoverage } from "./report";
 
 /** Maximum number of gaps listed per series, to keep the report readable. */

@@ -5,6 +5,7 @@ import { APP_IMAGE_ROLES, nodePlatform, type AppImageRole } from "../../../contr
 import type { Environment } from "../../../environments/schema";
 import { resolveSourceFile } from "../../command/invocation";
 import { run } from "../../systems/run";
+import { usesBrowser } from "../../../contracts/tradingview";
 
 /** Maps each of the app's image roles to its name in images/build.mjs. */
 const APP_IMAGE_NAMES: Readonly<Record<AppImageRole, string>> = {
@@ -36,6 +37,11 @@ export function localImageName(role: AppImageRole, tag: string): string {
   return `tv-goldviewfx-${APP_IMAGE_NAMES[role]}:${tag}`;
 }
 
+/** Returns the arguments that add Chromium to the backend image, if the app's settings need it. */
+export function listBrowserArguments({ tuning }: Environment): string[] {
+  return [tuning.api, tuning.worker].some(usesBrowser) ? ["--build-arg", "BROWSER=chromium"] : [];
+}
+
 export function listBuildArguments(
   env: Environment,
   { folder, tag, only, caFile, buildArg = [] }: ImageBuild,
@@ -46,6 +52,7 @@ export function listBuildArguments(
     ...["--source", folder, "--tag", tag, "--only", names, "--catalog", catalog],
     ...["--api-base-url", serviceUrl(env, "api"), "--platform", nodePlatform(env)],
     ...(caFile === undefined ? [] : ["--ca-file", caFile]),
+    ...listBrowserArguments(env),
     ...buildArg.flatMap((arg) => ["--build-arg", arg]),
   ];
 }

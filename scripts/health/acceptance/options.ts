@@ -5,7 +5,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { JOBS } from "../../../contracts/services";
 import { kvPaths } from "../../../contracts/kv";
-import { allPairs } from "../../../contracts/markets";
+import { ingestedPairs } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
 import { apiAddresses, readApiToken, createBackfillConnections } from "../../data/backfill/backfill-access";
 import { findWorkersWithoutLease } from "../../systems/legacy/connect";
@@ -48,7 +48,7 @@ export async function resolveSmokeOptions(
     frontends: frontendAddresses(connection, side),
     rlServices: rlServiceAddresses(connection, side),
     token,
-    pairs: env.markets.bingxOverride ?? allPairs(env.markets),
+    pairs: ingestedPairs(env.markets),
     data,
     maxSilence: env.coverage.maxSilence,
     interval: env.coverage.intervals[0],

@@ -3,7 +3,7 @@
  * of the market catalog, and load their candles.
  */
 import { z } from "zod";
-import { hasPair, mayBeEmpty, SECTIONS, type MarketCatalog, type Section } from "../../../contracts/markets";
+import { hasPair, ingestedPairs, SECTIONS, type MarketCatalog, type Section } from "../../../contracts/markets";
 import { FRONTEND_PROXY_PREFIX } from "../../../contracts/http";
 import { Duration } from "../../../contracts/units";
 import { parseJsonBody, type HttpResponse } from "../../systems/http";
@@ -24,7 +24,7 @@ export interface MarketSectionCheckOptions {
   readonly apis: readonly string[];
   readonly token: string | undefined;
   readonly catalog: MarketCatalog;
-  /** Pairs that the worker ingests. @default all of the catalog */
+  /** Pairs that the worker ingests. @default the catalog's, without aliases */
   readonly ingested?: readonly string[];
   /** Candle interval to load. @default "1m", the charts' initial interval */
   readonly interval?: string;
@@ -38,7 +38,7 @@ const pairsSchema = z.object({ data: z.array(z.object({ pair: z.string(), sectio
 const candlesSchema = z.object({ data: z.array(z.object({ open_time: z.string(), close: z.coerce.number() })) });
 
 export function marketSectionChecks(options: MarketSectionCheckOptions): AcceptanceCheck[] {
-  const { expected, frontends, apis, token, catalog } = options;
+  const { expected, frontends, apis, token, catalog, ingested = ingestedPairs(catalog) } = options;
   return SECTIONS.flatMap((section): AcceptanceCheck[] => [
     {
       id: `${section}-route`,
@@ -56,7 +56,7 @@ export function marketSectionChecks(options: MarketSectionCheckOptions): Accepta
           checkPairList(
             await requestNomadSide(`${url}/bingx/market-data/pairs?section=${section}`, token, signal),
             section,
-            catalog[section],
+            ingested.filter((pair) => catalog[section].includes(pair)),
           ),
         ),
     },
@@ -88,9 +88,7 @@ function candlesCheck(
     const candles = candlesSchema.safeParse(parseJsonBody(answer, `the candles of ${pair}`));
     if (!candles.success) return { pair, fault: "answered in an unknown format" };
     if (candles.data.data.length > 0) return { pair };
-    return mayBeEmpty(pair) || (ingested && !hasPair(ingested, pair))
-      ? { pair, empty: true }
-      : { pair, fault: `has no ${interval} candle` };
+    return ingested && !hasPair(ingested, pair) ? { pair, empty: true } : { pair, fault: `has no ${interval} candle` };
   };
   return {
     id: `${section}-candles`,

@@ -30,6 +30,7 @@ import { listSkippedChecks } from "./not-checked";
 import { SILENT_PROGRESS_DISPLAY, startTerminalProgress } from "./progress";
 import { EXIT_CODES, formatJsonReport, redactSecrets, formatTextReport } from "./report";
 import { createTimeoutSignal, runChecks } from "./runner";
+import { settingChecks } from "./checks/settings";
 
 /**
  * Time limit for all checks: enough for a node with a slow login and a slow disk, and short enough for an operator to
@@ -58,6 +59,7 @@ export function allChecks(env: Environment, scope: DoctorCheckSelection = {}): D
     ...nodeChecks(env),
     memoryCheck(env),
     convexMemoryCheck(env),
+    ...settingChecks(env),
     ...(scope.forDeploy ? nomadClusterAdoptionChecks(env) : []),
     ...consulChecks(env),
     ...vaultChecks(env),

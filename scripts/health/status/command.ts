@@ -27,7 +27,7 @@ import {
   formatRecoverySection,
   formatHealthVerdict,
 } from "./text";
-import { formatTradingHalt } from "./trading";
+import { formatAgentSection, formatTradingHalt } from "./trading";
 
 /** Pause between refreshes with `--watch`. Collecting the status takes one to two seconds. */
 const WATCH_INTERVAL = Duration.seconds(5);
@@ -51,7 +51,7 @@ export function statusCommand(environment: () => Environment, io: StatusDependen
   const { readAlerts: alsoTold = readAlertHistory } = io;
   return new Command("status")
     .description(
-      "check the platform's health (quorum, running commit, jobs, worker, trading halt, claims, feeds, backups, disks, recovery kit, certificates) and print a fix for each problem",
+      "check the platform's health (quorum, running commit, jobs, worker, agent, trading halt, claims, feeds, backups, disks, recovery kit, certificates) and print a fix for each problem",
     )
     .option("--watch", "refresh until Ctrl-C", false)
     .addOption(
@@ -125,6 +125,7 @@ export function formatPlatformStatus(status: PlatformStatus): string {
     "",
     ...formatClusterSection(status, vaultName),
     ...formatReleaseSection(status.release),
+    ...formatAgentSection(status.agent),
     ...formatClaimsSection(status.claims),
     ...formatJobsSection(jobs),
     ...(kills.length === 0 ? [] : ["", ...kills]),

@@ -1,7 +1,7 @@
 /** Collects the age of backups and feeds, and the expiry dates of certificates. */
 import { X509Certificate } from "node:crypto";
 import { BACKUP_STATUS_VARIABLE, type BackupStatus } from "../../../contracts/backup";
-import { allPairs, mayBeEmpty } from "../../../contracts/markets";
+import { ingestedPairs, mayBeEmpty } from "../../../contracts/markets";
 import { JOBS } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { CLOCK_FIX, isInFuture } from "../../../runtime/shared/clock-skew";
@@ -46,7 +46,7 @@ export async function measureFeedAges(
   data: MarketDataReader,
   help: CommandHints,
 ): Promise<DataFreshness[]> {
-  const pairs = env.markets.bingxOverride ?? allPairs(env.markets);
+  const pairs = ingestedPairs(env.markets);
   const pair = pairs.find((one) => !mayBeEmpty(one)) ?? pairs[0];
   const { maxSilence, intervals } = env.coverage;
   const [interval] = intervals;

@@ -38,7 +38,8 @@ import {
 import { findReleaseProblems, readReleaseStatus, type ObservedRelease, type ReleaseStatus } from "./release";
 import { createPlatformStatusClients } from "./sources";
 import { findStorageProblems, listUnmeasuredDisks, readStorageStatus, type StorageStatus } from "./storage";
-import { findTradingHaltProblems } from "./trading";
+import { assessAgent, findTradingHaltProblems } from "./trading";
+import { readAgentStatus, type AgentStatus } from "../../trading/agent";
 
 export interface PlatformStatus extends ObservedPlatform {
   readonly environment: string;
@@ -56,6 +57,7 @@ export interface PlatformStatus extends ObservedPlatform {
    * problem, because the operator ordered it.
    */
   readonly trading?: TradingHaltState;
+  readonly agent?: AgentStatus;
   /** The commit of the app that runs. Absent if Nomad cannot be read, or the app is not deployed. */
   readonly release?: ReleaseStatus;
   readonly problems: readonly StatusProblem[];
@@ -70,7 +72,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
   const { env } = connection;
   const help = createCommandHints(env);
   const sources = createPlatformStatusClients(connection);
-  const [platform, backup, reports, storage, ends, claims, kit, trading, release, feedAges] = await Promise.all([
+  const [platform, backup, reports, storage, ends, claims, kit, trading, agent, release, feedAges] = await Promise.all([
     observePlatform(sources),
     tryQuery(async () => [await backupAge(env, sources.nomad(), help)]),
     tryQuery(() => readBackupReports(sources.nomad())),
@@ -79,6 +81,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
     readClaims(connection),
     readKitStatus(connection),
     readTradingStateIfHalted(createTradingHaltClients(connection)),
+    readAgentStatus(connection),
     readReleaseStatus(connection),
     // This is the slowest query, so it does not wait for the lease's full verdict.
     tryQuery(async () => {
@@ -99,6 +102,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
     storage,
     kit,
     trading,
+    agent,
     ...release,
     feeds,
     ends,
@@ -139,6 +143,7 @@ interface StatusQueryResults extends ObservedProcedureClaims, ObservedRelease {
   readonly storage: QueryResult<StorageStatus>;
   readonly kit: KitFreshnessStatus;
   readonly trading?: TradingHaltState;
+  readonly agent?: AgentStatus;
   readonly feeds: QueryResult<readonly DataFreshness[]>;
   readonly ends: QueryResult<readonly ExpiringItem[]>;
 }
@@ -151,7 +156,7 @@ export function assembleStatus(
   at: Date,
   results: StatusQueryResults,
 ): PlatformStatus {
-  const { backup, continuousBackup, storage, kit, trading, release, feeds, ends, claims } = results;
+  const { backup, continuousBackup, storage, kit, trading, agent, release, feeds, ends, claims } = results;
   const { ledgerError, appImagesError, releaseHistoryError } = results;
   const jobs = assessJobs(platform);
   const known = <T>(of: QueryResult<readonly T[]>): readonly T[] => ("value" in of ? of.value : []);
@@ -178,6 +183,7 @@ export function assembleStatus(
   const unasked = [
     ...parts.flatMap((part) => ("error" in part && part.unasked ? [part.error] : [])),
     ...listUnverifiedWorkerReasons(platform),
+    ...assessAgent(agent).unchecked,
     ...("value" in storage ? listUnmeasuredDisks(storage.value, help) : []),
     ...unreadCertificates.map((name) => `${name} could not be read`),
     ...(nomadAnswers && ledgerError ? [ledgerError] : []),
@@ -197,10 +203,12 @@ export function assembleStatus(
     storage,
     kit,
     ...(trading && { trading }),
+    ...(agent && { agent }),
     ...(release && { release }),
     problems: [
       ...findTradingHaltProblems(trading),
       ...platformProblems(platform, jobs, help),
+      ...assessAgent(agent).problems,
       ...findClaimProblems(claims, help),
       ...findReleaseProblems(release, claims),
       ...(nomadAnswers ? failed("the newest backup", backup, help.job("gvfx-backup")) : []),

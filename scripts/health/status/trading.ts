@@ -1,7 +1,9 @@
-/** Evaluates and formats a trading halt for `gvfx status`. */
+/** Evaluates and formats a trading halt and the agent's runs for `gvfx status`. */
 import { judgeTradingHalt, type TradingHaltState } from "../../trading/state";
 import { formatHaltHeadline, listUnconfirmedHaltLayers } from "../../trading/text";
 import type { StatusProblem } from "./report";
+import { describeAgentRun } from "../../../runtime/guardian/agent-runs";
+import type { AgentStatus } from "../../trading/agent";
 
 export function findTradingHaltProblems(trading: TradingHaltState | undefined): StatusProblem[] {
   if (!trading?.halt || judgeTradingHalt(trading) === "halted") return [];
@@ -11,4 +13,20 @@ export function findTradingHaltProblems(trading: TradingHaltState | undefined): 
 
 export function formatTradingHalt(trading: TradingHaltState | undefined): string[] {
   return trading && ["halted", "partial"].includes(judgeTradingHalt(trading)) ? [formatHaltHeadline(trading)] : [];
+}
+
+/** A pause by the app is a problem, and the operator's own is not. */
+export function assessAgent(agent: AgentStatus = { runs: [] }): { problems: StatusProblem[]; unchecked: string[] } {
+  if ("error" in agent) return { problems: [], unchecked: [agent.error] };
+  const listPauses = (by: string): StatusProblem[] =>
+    agent.runs
+      .filter(({ pause }) => pause?.by === by)
+      .map((run) => ({ what: `the agent's ${describeAgentRun(run)}`, help: run.resume! }));
+  return { problems: listPauses("app"), unchecked: listPauses("unknown").map(({ what }) => what) };
+}
+
+export function formatAgentSection(agent: AgentStatus | undefined): string[] {
+  if (!agent || "error" in agent) return [];
+  const lines = agent.runs.length > 0 ? agent.runs.map(describeAgentRun) : ["no run"];
+  return ["", "Agent", ...lines.map((line) => `  ${line}`)];
 }

@@ -5,6 +5,10 @@ import { decoded } from "../../../contracts/text-file";
 import { readStandardInput } from "../../command/standard-input";
 import type { ProcessEnvVariables } from "../../command/io";
 import { VaultClient } from "../../systems/vault";
+import { z } from "zod";
+import { ProblemError } from "../../../contracts/problem";
+import { TRADINGVIEW_COOKIES } from "../../../contracts/tradingview";
+import { parseJson } from "../../command/json";
 
 export interface ValueSourceDependencies {
   readonly readFile?: (path: string) => string;
@@ -65,7 +69,7 @@ export class SecretValueSource {
           ? await this.readFromOtherVault(fromVault, from!, field)
           : await this.promptFor(field);
     if (text.trim() === "") throw new Error(`${field} would be empty; nothing was written`);
-    return text;
+    return field === TRADINGVIEW_COOKIES ? parseCookiesFile(text) : text;
   }
 
   private async promptFor(field: string): Promise<string> {
@@ -87,6 +91,19 @@ export class SecretValueSource {
     if (value === undefined) throw new Error(`${address} has no ${name} in ${path}; nothing was written`);
     return value;
   }
+}
+
+/** Returns the cookies of a file as compact JSON. Local storage is dropped, because a Nomad variable holds 64 KiB. */
+function parseCookiesFile(text: string): string {
+  const cookies = z.array(z.looseObject({ name: z.string(), value: z.string() }));
+  const { data } = z.union([cookies, z.object({ cookies })]).safeParse(parseJson(text));
+  if (data) return JSON.stringify(data);
+  throw new ProblemError(
+    "cookies-invalid",
+    {},
+    `the value of ${TRADINGVIEW_COOKIES} is not JSON with a list of cookies, so every sync would fail. Nothing was written.\n` +
+      "Fix: pass --file with the file that the app's scripts/tradingview-login.ts saves",
+  );
 }
 
 /** Returns a path for use in messages, showing "-" as "standard input". */

@@ -53,6 +53,8 @@ import { Terraform } from "../../systems/terraform/terraform";
 import { runPreflightChecks } from "./world/preflight";
 import { gatewayUrls, checkTraffic } from "./world/traffic";
 import { createWorkerLease } from "./world/worker-lease";
+import { inPostgres, STORE_SWITCHES } from "../../../contracts/app-store";
+import { createAppReader } from "../../systems/app/reader";
 
 /**
  * Matches the doctor checks that test a lab's host machine: disk speed and public DNS. A lab skips them, so that a
@@ -167,6 +169,7 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
           appNodes: env.nodes.map(({ name }) => name),
           legacy: legacyHost,
           settingDifferences: async () => compareSettings(await legacyHost.readSettings(dataMove.envFiles), env),
+          ...(inPostgres(env.tuning.api, STORE_SWITCHES.trading) && { readApp: createAppReader(connection, "nomad") }),
           workers,
           ...(env.nomad.adopt ? { requireNoForeignApp } : {}),
           unwritableKeys: () =>

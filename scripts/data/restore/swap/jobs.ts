@@ -10,7 +10,7 @@ import { NomadApi, type NomadEndpoint } from "../../../systems/nomad/api";
 import { NomadOperatorClient, type RegisteredJob } from "../../../systems/nomad/operator";
 import type { Environment } from "../../../../environments/schema";
 import { workerKillTimeout } from "../../../../contracts/singleton";
-import { LONGEST_CALL } from "../../../../contracts/http";
+import { requestTimeouts } from "../../../../environments/request-timeouts";
 import { APP_JOBS, type JobFacts } from "../types";
 import type { AllocationListEntry } from "../../../systems/nomad/schemas";
 
@@ -21,9 +21,13 @@ export const DATA_PLANE_JOBS: readonly string[] = [JOBS.postgres, JOBS.objectsto
 const TIMEOUT_MARGIN = Duration.seconds(60);
 
 /** Returns the maximum time that a job takes to stop: its kill timeout plus a margin. */
-export function jobStopTimeout(env: Pick<Environment, "dataPlane" | "lease">, id: string): Duration {
+export function jobStopTimeout(env: Pick<Environment, "dataPlane" | "lease" | "tuning">, id: string): Duration {
   const kill =
-    id === JOBS.worker ? workerKillTimeout(env.lease) : id === JOBS.api ? LONGEST_CALL : env.dataPlane.killTimeout;
+    id === JOBS.worker
+      ? workerKillTimeout(env.lease)
+      : id === JOBS.api
+        ? requestTimeouts(env).drain
+        : env.dataPlane.killTimeout;
   return kill.plus(TIMEOUT_MARGIN);
 }
 
@@ -51,7 +55,7 @@ const API_EXIT_GRACE = Duration.seconds(3);
 /** Groups of jobs in start order. Jobs in the same tier do not depend on each other. */
 const START_TIERS: readonly (readonly string[])[] = [[JOBS.postgres, JOBS.objectstore], [JOBS.convex], APP_JOBS];
 
-type JobTimeoutSettings = Pick<Environment, "dataPlane" | "lease" | "rollout">;
+type JobTimeoutSettings = Pick<Environment, "dataPlane" | "lease" | "tuning" | "rollout">;
 
 /**
  * Stops jobs in reverse start order, so that writers stop first.

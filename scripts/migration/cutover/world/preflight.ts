@@ -9,6 +9,8 @@ import type { SettingDifference } from "../../../systems/legacy/settings/compare
 import { formatDifferences } from "../../../systems/legacy/settings/report";
 import type { LegacyProcessControl, WorkerInventory } from "../world";
 import type { ClientNode } from "../../../systems/nomad/schemas";
+import type { AppReader } from "../../../../runtime/guardian/agent-runs";
+import { checkModelStorage } from "./models";
 
 export interface PreflightOptions {
   readonly nomad: NomadApi;
@@ -18,6 +20,8 @@ export interface PreflightOptions {
   readonly legacy: Pick<LegacyProcessControl, "worker"> & { checkReadiness(): Promise<readonly string[]> };
   /** Differences between legacy's settings and the platform's that the operator has not accepted. */
   readonly settingDifferences: () => Promise<readonly SettingDifference[]>;
+  /** Reads the app's API. Omitted if the app's settings disable the agent's store. */
+  readonly readApp?: AppReader;
   readonly workers: () => Promise<WorkerInventory>;
   /** Returns the Consul keys that a cutover or rollback sets but the token may not write. */
   readonly unwritableKeys: () => Promise<readonly string[]>;
@@ -41,6 +45,7 @@ export async function runPreflightChecks({
   appNodes,
   legacy,
   settingDifferences,
+  readApp,
   workers,
   unwritableKeys,
   requireNoForeignApp,
@@ -107,6 +112,15 @@ export async function runPreflightChecks({
           : fail(`the token may not write ${keys.join(", ")}`, "set CONSUL_HTTP_TOKEN to a token that may");
       }, "check CONSUL_HTTP_TOKEN, and that Consul has a leader"),
     },
+    ...(readApp
+      ? [
+          {
+            id: "legacy-models",
+            title: "legacy: no model in use is a file on its host",
+            outcome: await judgeOrInconclusive(() => checkModelStorage(readApp), "see: gvfx logs api"),
+          },
+        ]
+      : []),
     ...(requireNoForeignApp
       ? [
           {

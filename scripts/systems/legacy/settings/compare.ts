@@ -1,8 +1,14 @@
 /** Compares the settings in legacy's env files with those that the platform gives the app. Performs no I/O. */
 import { inPostgres, STORE_SWITCHES } from "../../../../contracts/app-store";
-import { ENV_CONTRACT, REFUSED_IN_PRODUCTION, valueError, type EnvEntry } from "../../../../contracts/env";
+import {
+  ENV_CONTRACT,
+  findUnsupportedReason,
+  REFUSED_IN_PRODUCTION,
+  valueError,
+  type EnvEntry,
+} from "../../../../contracts/env";
 import { ENV_RANGES } from "../../../../contracts/env-ranges";
-import { catalogErrors, spelled } from "../../../../contracts/markets";
+import { catalogErrors, ingestedPairs, spelled } from "../../../../contracts/markets";
 import { SECRETS } from "../../../../contracts/secrets";
 import type { AppService } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
@@ -18,7 +24,7 @@ type TuningSection = keyof Environment["tuning"];
 
 /** Why legacy's value cannot be copied to the environment file. */
 export type UncopyableSettingReason =
-  "unknown" | "secret" | "ambiguous" | "invalid" | "file" | "fixed" | "derived" | "unset";
+  "unknown" | "secret" | "ambiguous" | "invalid" | "file" | "cookies" | "unsupported" | "fixed" | "derived" | "unset";
 
 /**
  * A setting that differs between legacy and the platform. Safe to print and store: values that look like secrets are
@@ -132,6 +138,8 @@ function findObstacle(entry: EnvEntry, service: AppService, value: string | null
   if (valueError(entry, value)) return "invalid";
   if (REFUSED_IN_PRODUCTION.includes(entry.key) && value !== "false") return "fixed";
   if (findTuningError(service, entry.key, value)) return "fixed";
+  if (findUnsupportedReason(entry.key, value)) return "unsupported";
+  if (entry.key === "TRADINGVIEW_COOKIES_PATH") return "cookies";
   return FILE_KEY.test(entry.key) ? "file" : undefined;
 }
 
@@ -159,12 +167,19 @@ function compareMarkets(legacy: AppEnvVariables, { markets }: PlatformSettings):
   // reported under MARKET_GOLD_PAIRS and MARKET_CRYPTO_PAIRS.
   const sections = [...gold, ...crypto];
   const ingested = readPairs(legacy.BINGX_MARKET_DATA_PAIRS) ?? sections;
+  // Never advise ingesting one symbol under two names.
+  const omitAliases = (pairs: readonly string[]): string[] => ingestedPairs({ gold: pairs, crypto: [] });
   const shown = (key: string, section: "gold" | "crypto"): SettingDifference[] =>
     compare(key, section, readPairs(legacy[key]), markets[section], "derived");
   return [
     ...compare("MARKET_GOLD_PAIRS", "gold", gold, markets.gold, overlap),
     ...compare("MARKET_CRYPTO_PAIRS", "crypto", crypto, markets.crypto, overlap),
-    ...compare("BINGX_MARKET_DATA_PAIRS", "bingxOverride", ingested, markets.bingxOverride ?? sections),
+    ...compare(
+      "BINGX_MARKET_DATA_PAIRS",
+      "bingxOverride",
+      omitAliases(ingested),
+      omitAliases(markets.bingxOverride ?? sections),
+    ),
     ...shown("NEXT_PUBLIC_MARKET_GOLD_PAIRS", "gold"),
     ...shown("NEXT_PUBLIC_MARKET_CRYPTO_PAIRS", "crypto"),
   ];

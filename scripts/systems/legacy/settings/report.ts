@@ -11,6 +11,9 @@ const ADVICE_BY_OBSTACLE: Readonly<Record<UncopyableSettingReason, string>> = {
   ambiguous: "Its value has a variable, a stray quote or an unusual character. Copy the intended value yourself",
   invalid: "Legacy's value is not valid for this setting. Correct it there",
   file: "It names a path on the legacy host, which the platform's containers do not have",
+  cookies:
+    "Set TRADINGVIEW_USE_BROWSER, store the file with `gvfx secrets put TRADINGVIEW_COOKIES --file FILE`, and accept this difference",
+  unsupported: "It cannot work on the platform (docs/guides/app.md)",
   fixed: "The platform does not allow legacy's value",
   derived: "The platform derives it from markets, like the backend's list",
   unset: "To match legacy, remove it from tuning",

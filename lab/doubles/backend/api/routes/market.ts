@@ -107,6 +107,8 @@ async function runIngestion(
       batches: Number(batches ?? defaultBatches),
       runTimeoutMinutes: settings.runTimeoutMinutes,
       instance,
+      // As in the app, only the routes below /ingestion and /ops say that a request started the ingest.
+      trigger: action.startsWith("ingestion.") ? "manual" : "schedule",
     },
     now,
   );

@@ -1,5 +1,8 @@
 /** Parses candle intervals in the notation of the app and the exchange: "1m", "4h", "1d", "1w", "1M". */
 
+/** The intervals that the app ingests when BINGX_MARKET_DATA_INTERVALS is not set. */
+export const DEFAULT_CANDLE_INTERVALS: readonly string[] = "1m 3m 5m 15m 30m 1h 2h 4h 6h 12h 1d 3d 1w 1M".split(" ");
+
 export const DAY_MS = 86_400_000;
 /**
  * Length of a "1M" candle interval: the mean Gregorian month. Dividing a time span by it and rounding gives the number

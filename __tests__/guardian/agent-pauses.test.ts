@@ -1,0 +1,98 @@
+/** The agent's pauses, from a double of the app's responses to the operator's alerts. */
+import { AgentPauseTracker, type HandledPauses } from "../../runtime/guardian/agent-pauses";
+import { readAgentRuns } from "../../runtime/guardian/agent-runs";
+
+let now: number;
+let app: Record<"runs" | "audit" | "status" | "alerts", Record<string, unknown>[]>;
+let alerts: string[];
+let handled: HandledPauses;
+let tracker: AgentPauseTracker;
+
+const iso = () => new Date(now).toISOString();
+const audit = (action: string) =>
+  app.audit.unshift({ action: `rl_agent.${action}`, resource_id: "r1", created_at: iso() });
+const setStatus = (status: string) => Object.assign(app.runs[0], { status, updated_at: iso() });
+const read = () =>
+  readAgentRuns(async (path) => {
+    const name = /(\w+)(\?|$)/.exec(path)![1] as keyof typeof app;
+    return name === "audit" ? { data: app.audit } : app[name];
+  });
+const restart = () =>
+  (tracker = new AgentPauseTracker(
+    "http://app",
+    () => now,
+    (severity, text) => alerts.push(`${severity} ${text}`),
+  ));
+async function advance(seconds: number) {
+  for (const end = now + seconds * 1_000; now < end; now += 16_000) tracker.update(await read(), handled);
+}
+
+beforeEach(() => {
+  [now, alerts, handled] = [Date.UTC(2027, 0), [], {}];
+  app = {
+    runs: [{ id: "r1", pair: "XAUTUSDT", mode: "paper", status: "running" }],
+    audit: [],
+    status: [{ pair: "XAUTUSDT", source_type: "bingx_open_interest", enabled: true, status: "ok" }],
+    alerts: [],
+  };
+  audit("start");
+  now += 60_000;
+  restart();
+});
+
+test("the app's pause pages once, with its cause, even after the feed has recovered and the guardian has restarted", async () => {
+  app.alerts = [{ metric: "ingestion_lag_seconds", created_at: iso(), metadata: app.status[0] }];
+  setStatus("paused");
+  await advance(32);
+  expect(alerts).toEqual([
+    "critical The agent's paper run r1 on XAUTUSDT was paused by the app at 2027-01-01 00:01:00 UTC: stale feeds (bingx_open_interest). " +
+      "It makes no decisions until you resume it. Fix: when it is safe to trade, press Resume at http://app/rl-agent",
+  ]);
+  restart();
+  await advance(3_600);
+  setStatus("running");
+  await advance(32);
+  expect(alerts.slice(1)).toEqual(["info Resolved: the agent's paper run r1 on XAUTUSDT is running."]);
+});
+
+test("the operator's pause pages nobody, although it is audited late and later leaves the log", async () => {
+  setStatus("paused");
+  await advance(1);
+  audit("pause");
+  await advance(60);
+  expect(await read()).toMatchObject([{ pause: { by: "operator" } }]);
+  app.audit = [];
+  await advance(600);
+  setStatus("stopped");
+  await advance(32);
+  expect([alerts, handled]).toEqual([[], {}]);
+});
+
+test("a run that a decision pauses right after the operator's resume pages", async () => {
+  setStatus("paused");
+  audit("pause");
+  await advance(32);
+  audit("resume");
+  setStatus("paused");
+  audit("decision");
+  await advance(600);
+  expect(alerts).toEqual([expect.stringContaining("a decision failed a check")]);
+});
+
+test("a pause pages within two minutes while the audit log is unreadable", async () => {
+  app.audit = [];
+  setStatus("paused");
+  await advance(100);
+  expect(alerts).toEqual([expect.stringContaining("does not show who paused it")]);
+});
+
+test("the advice for an older run names the run that the app would resume instead", async () => {
+  setStatus("paused");
+  app.runs.unshift({ id: "r2", pair: "BTC-USDT", mode: "live", status: "running" });
+  await advance(32);
+  expect(alerts).toEqual([expect.stringContaining("first stop that on BTC-USDT")]);
+});
+
+test("an unexpected response is an error, not an agent without runs", async () => {
+  await expect(readAgentRuns(async () => ({ error: "no" }))).rejects.toThrow("without a list");
+});

@@ -1,0 +1,90 @@
+/** Settings that worked on legacy either work on the platform, or are refused by name. */
+import { haproxyConfig } from "../../constructs/gateway/haproxy";
+import { appEnvironment, marketVariableItems } from "../../constructs/jobs/app-environment";
+import { requestTimeouts } from "../../environments/request-timeouts";
+import { listEnvironmentWarnings } from "../../environments/warnings";
+import { findMissingFiles } from "../../runtime/app-preload/missing-files";
+import { listBrowserArguments } from "../../scripts/deploy/images/build";
+import { SecretValueSource } from "../../scripts/keys/secrets/value-source";
+import { checkModelStorage } from "../../scripts/migration/cutover/world/models";
+import { compareSettings } from "../../scripts/systems/legacy/settings/compare";
+import { problem } from "../command/problem";
+import { environment } from "./worked-example";
+
+const tuned = (tuning: Partial<typeof environment.tuning>) => ({
+  ...environment,
+  tuning: { ...environment.tuning, ...tuning },
+});
+const compare = (legacy: Record<string, string>) => compareSettings(legacy, environment, { partial: true });
+
+test("Gold-USDT is shown, and ingested only by an override, with a warning", () => {
+  const { MARKET_GOLD_PAIRS, BINGX_MARKET_DATA_PAIRS } = marketVariableItems(environment);
+  expect([MARKET_GOLD_PAIRS, BINGX_MARKET_DATA_PAIRS].map((pairs) => pairs.includes("Gold-USDT"))).toEqual([
+    true,
+    false,
+  ]);
+  expect(compare({ MARKET_GOLD_PAIRS, BINGX_MARKET_DATA_PAIRS: `Gold-USDT,${BINGX_MARKET_DATA_PAIRS}` })).toEqual([]);
+  const restored = { ...environment, markets: { ...environment.markets, bingxOverride: ["Gold-USDT", "XAUTUSDT"] } };
+  expect(marketVariableItems(restored).BINGX_MARKET_DATA_PAIRS).toBe("Gold-USDT,XAUTUSDT");
+  expect([environment, restored].map((env) => listEnvironmentWarnings(env).length)).toEqual([0, 1]);
+});
+
+test("the gateway's timeouts follow the app's, and the drain stays within Nomad's limit", () => {
+  const env = tuned({ frontend: { BACKEND_PROXY_TIMEOUT_MS: "90500" }, worker: { RL_SERVICE_TIMEOUT_MS: "5400000" } });
+  expect(haproxyConfig(env)).toContain("  timeout server 95500ms\n");
+  expect(haproxyConfig(env)).toContain(
+    "set-timeout server 5400000ms if { method POST } { path -m reg ^/training/run$ }",
+  );
+  expect(String(requestTimeouts(env).drain)).toBe("29m");
+});
+
+test("the raw data lake is refused, and not recommended", () => {
+  const worker = { DATA_LAKE_RAW_ENABLED: "true" };
+  expect(() => appEnvironment(tuned({ worker }), "worker")).toThrow(
+    problem("setting-unsupported", { key: "DATA_LAKE_RAW_ENABLED" }),
+  );
+  expect(compare(worker)).toMatchObject([{ obstacle: "unsupported" }]);
+});
+
+test.each<Record<string, string>>([{ TRADINGVIEW_USE_BROWSER: "true" }, { TRADINGVIEW_COOKIES_PATH: "cookies.json" }])(
+  "%j adds the browser and the cookies, and an image without a browser is reported",
+  (worker) => {
+    expect([environment, tuned({ worker })].map(listBrowserArguments)).toEqual([
+      [],
+      ["--build-arg", "BROWSER=chromium"],
+    ]);
+    expect(appEnvironment(tuned({ worker }), "worker").TRADINGVIEW_COOKIES_PATH).toEqual({
+      from: "value",
+      value: "/secrets/tradingview-cookies.json",
+    });
+    expect(appEnvironment(environment, "worker")).not.toHaveProperty("TRADINGVIEW_COOKIES_PATH");
+    expect([true, false].map((exists) => Object.keys(findMissingFiles(worker, () => exists)))).toEqual([
+      [],
+      ["TRADINGVIEW_USE_BROWSER"],
+    ]);
+  },
+);
+
+test("a cookies file is stored without its local storage, and any other text is refused", async () => {
+  const read = (text: string) =>
+    new SecretValueSource({ readFile: () => text }, {}).value("TRADINGVIEW_COOKIES", { file: "f" });
+  const cookies = [{ name: "sessionid", value: "v", domain: "example.com" }];
+  expect(await read(JSON.stringify({ cookies, origins: [{}] }, null, 2))).toBe(JSON.stringify({ cookies }));
+  expect(await read(JSON.stringify(cookies))).toBe(JSON.stringify(cookies));
+  await expect(read("sessionid=v")).rejects.toThrow(problem("cookies-invalid"));
+});
+
+test.each([
+  ["promoted", "stopped", "fail"],
+  ["retired", "paused", "fail"],
+  ["retired", "stopped", "pass"],
+])("a %s file:// model with a %s run: %s", async (status, run, verdict) => {
+  const versions = [
+    { id: "new", status: "draft" },
+    { id: "old", status, artifact_uri: "file:///models/a.zip" },
+  ];
+  const outcome = await checkModelStorage(async (path) =>
+    path.endsWith("runs") ? [{ status: run, agent_version_id: "old" }] : versions,
+  );
+  expect(outcome).toMatchObject({ verdict, detail: expect.stringContaining("file:///models/a.zip") });
+});

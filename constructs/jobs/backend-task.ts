@@ -1,0 +1,45 @@
+/** The additions to a task that runs the app's API or worker. */
+import { secretFor } from "../../contracts/secrets";
+import type { JobName } from "../../contracts/services";
+import { TRADINGVIEW_COOKIES } from "../../contracts/tradingview";
+import type { Environment } from "../../environments/schema";
+import { WORK_FOLDER_VARIABLE } from "../../runtime/shared/work-report";
+import type { TaskSpec, TemplateSpec } from "../nomad/spec";
+import { COOKIES_PATH } from "./app-environment";
+import { programText } from "./program";
+import { secretSyntax } from "./secret-syntax";
+
+const PRELOAD_PATH = "local/app-preload.mjs";
+/** The task's secrets folder is a tmpfs, so it is writable on a full disk. It also outlasts a restart of the task. */
+const WORK_FOLDER = "/secrets/work";
+/**
+ * Fails a connection whose data is not acknowledged within about 25 s. With Linux's backoff, a write to a rebooted data
+ * node hangs for up to two minutes after the node is back, and one to a lost node for 15 minutes.
+ */
+const TCP_SETTINGS = { "net.ipv4.tcp_retries2": "6" };
+
+/** Adds runtime/app-preload, TradingView's cookies and the TCP timeout to a task. */
+export function backendTask(env: Environment, job: JobName, task: TaskSpec): TaskSpec {
+  return {
+    ...task,
+    env: { ...task.env, BUN_OPTIONS: `--preload=/${PRELOAD_PATH}`, [WORK_FOLDER_VARIABLE]: WORK_FOLDER },
+    templates: [
+      ...(task.templates ?? []),
+      { data: programText("app-preload.mjs"), destination: PRELOAD_PATH },
+      cookiesTemplate(env, job),
+    ],
+    sysctl: TCP_SETTINGS,
+  };
+}
+
+/** Without the secret, the file holds an empty list. Root owns it, and the image's user must read it. */
+function cookiesTemplate(env: Environment, job: JobName): TemplateSpec {
+  const syntax = secretSyntax(env);
+  const value = syntax.optional(TRADINGVIEW_COOKIES);
+  const body = `{{ if ${value} }}{{ ${value} }}{{ else }}[]{{ end }}`;
+  return {
+    data: `${syntax.block(secretFor(job, TRADINGVIEW_COOKIES).path, body)}\n`,
+    destination: COOKIES_PATH,
+    perms: "0644",
+  };
+}

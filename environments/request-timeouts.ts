@@ -1,0 +1,32 @@
+/** Derives the gateway's timeouts from the app's, so that the gateway never ends a call that the app still waits for. */
+import { LONGEST_CALL, ORDINARY_TIMEOUT } from "../contracts/http";
+import { MAX_KILL_TIMEOUT } from "../contracts/singleton";
+import { Duration } from "../contracts/units";
+import type { Environment } from "./schema";
+
+export interface RequestTimeouts {
+  readonly ordinary: Duration;
+  /** Timeout of the routes in `LONG_ROUTES`. */
+  readonly long: Duration;
+  /** How long a stopping task waits for its requests. */
+  readonly drain: Duration;
+}
+
+/** Lets the frontend's proxy time out first, because its error names the request. */
+const PROXY_MARGIN_MS = 5_000;
+/** Nomad caps a kill timeout, and the gateway needs time to exit after its drain. */
+const MAX_DRAIN_MS = MAX_KILL_TIMEOUT.milliseconds - 60_000;
+/** HAProxy rejects a timeout above 24.8 days. */
+const MAX_TIMEOUT_MS = Duration.days(24).milliseconds;
+
+export function requestTimeouts({ tuning: { api, worker, frontend } }: Pick<Environment, "tuning">): RequestTimeouts {
+  const proxy = Number(frontend.BACKEND_PROXY_TIMEOUT_MS ?? frontend.API_PROXY_TIMEOUT_MS ?? 0);
+  const ordinary = Math.max(ORDINARY_TIMEOUT.milliseconds, proxy + PROXY_MARGIN_MS);
+  const training = [api, worker].map((settings) => Number(settings.RL_SERVICE_TIMEOUT_MS ?? 0));
+  const long = Math.max(LONGEST_CALL.milliseconds, ordinary, ...training);
+  return {
+    ordinary: Duration.ms(Math.min(ordinary, MAX_TIMEOUT_MS)),
+    long: Duration.ms(Math.min(long, MAX_TIMEOUT_MS)),
+    drain: Duration.ms(Math.min(long, MAX_DRAIN_MS)),
+  };
+}

@@ -1,0 +1,35 @@
+/**
+ * Bun preloads this module into each process of the API's and the worker's tasks, including a script that the operator
+ * starts there. See docs/decisions/0032-app-preload.md.
+ */
+import { resolve } from "node:path";
+import { isMainThread } from "node:worker_threads";
+import { WORK_FOLDER_VARIABLE, WORKER_ENTRY_VARIABLE, writeWorkRecord, type WorkReport } from "../shared/work-report";
+import { wrapApiHandler, type RequestHandler } from "./api-handler";
+import { LockTracker } from "./lock-tracker";
+import { findMissingFiles } from "./missing-files";
+import { runWorkerUpkeep } from "./worker-upkeep";
+
+declare const Bun: { main: string; serve: (options: { fetch?: RequestHandler }) => unknown };
+
+function install(folder: string): void {
+  const isApi = Bun.main.endsWith("/src/api/server.ts");
+  const isWorker = Bun.main === resolve(process.env[WORKER_ENTRY_VARIABLE] ?? "");
+  const record: WorkReport = { held: [], dropped: [], acquiring: [], problems: {} };
+  const save = (change: Partial<WorkReport>): void => writeWorkRecord(folder, Object.assign(record, change));
+
+  globalThis.fetch = Object.assign(new LockTracker(isWorker, save).wrap(fetch), fetch);
+  if (!isApi && !isWorker) return;
+
+  const problems = findMissingFiles(process.env);
+  save({ problems });
+  if (isWorker)
+    void runWorkerUpkeep(Bun.main, (candles) => save({ problems: { ...problems, ...(candles && { candles }) } }));
+  else {
+    const { serve } = Bun;
+    Bun.serve = (options) => serve({ ...options, fetch: options.fetch && wrapApiHandler(options.fetch, folder) });
+  }
+}
+
+const workFolder = process.env[WORK_FOLDER_VARIABLE];
+if (isMainThread && workFolder) install(workFolder);

@@ -1,0 +1,129 @@
+/** Reads the trading agent's runs from the app's API, and works out who paused each, and why. Shared with the CLI. */
+
+/** The app has one agent, and ignores the ID in its routes. */
+export const AGENT_PATH = "/agents/gold-rl-agent";
+
+/** Returns the JSON of a GET request to the app's API. */
+export type AppReader = (path: string) => Promise<unknown>;
+
+export interface AgentRun {
+  id: string;
+  pair: string;
+  mode: string;
+  status: string;
+  pause?: AgentPause;
+}
+
+export interface AgentPause {
+  /** "unknown" if the app's audit log is unreadable, or does not reach back to the pause. */
+  by: "app" | "operator" | "unknown";
+  since: string;
+  cause: string;
+  /** When the operator last resumed the run, if the audit log still has that event. */
+  resumedAt?: string;
+  /** Pair of a newer run. The app's routes act only on the newest run that is not stopped. */
+  behind?: string;
+}
+
+interface RunRow extends Omit<AgentRun, "pause"> {
+  updated_at: string;
+}
+
+interface AuditEvent {
+  action: string;
+  resource_id: string | null;
+  created_at: string;
+}
+
+interface SourceStatus {
+  pair: string;
+  source_type: string;
+  enabled: boolean;
+  status: string;
+}
+
+interface OpsAlert {
+  metric: string;
+  created_at: string;
+  metadata?: Partial<SourceStatus> | null;
+}
+
+/** The most audit events that the app returns. */
+const PAGE_SIZE = 500;
+/** Longest time between a pause and the record of its cause. */
+const CAUSE_WINDOW_MS = 60_000;
+
+async function readRows<Row>(read: AppReader, path: string): Promise<Row[]> {
+  const body = await read(path);
+  const rows = (body as { data?: unknown } | undefined)?.data ?? body;
+  if (!Array.isArray(rows)) throw new Error(`GET ${path} answered without a list`);
+  return rows;
+}
+
+/** Returns the runs that are not stopped, newest first. @throws Error if they cannot be read */
+export async function readAgentRuns(read: AppReader): Promise<AgentRun[]> {
+  const rows = (await readRows<RunRow>(read, `${AGENT_PATH}/runs`)).filter(({ status }) => status !== "stopped");
+  // A pause must be reported even if its cause cannot be read.
+  const readEvidence = async <Row>(path: string): Promise<Row[]> =>
+    rows.some(({ status }) => status === "paused") ? readRows<Row>(read, path).catch(() => []) : [];
+  const [audit, sources, alerts] = await Promise.all([
+    readEvidence<AuditEvent>(`/ops/audit?limit=${PAGE_SIZE}`),
+    readEvidence<SourceStatus>("/data-sources/status"),
+    readEvidence<OpsAlert>(`/ops/alerts?limit=${PAGE_SIZE}`),
+  ]);
+  return rows.map((row, at) => {
+    const { id, pair, mode, status } = row;
+    if (status !== "paused") return { id, pair, mode, status };
+    const pause = { ...explainPause(row, audit, sources, alerts), ...(at > 0 && { behind: rows[0].pair }) };
+    return { id, pair, mode, status, pause };
+  });
+}
+
+function explainPause(
+  { id, pair, updated_at: since }: RunRow,
+  audit: readonly AuditEvent[],
+  sources: readonly SourceStatus[],
+  alerts: readonly OpsAlert[],
+): AgentPause {
+  const offset = ({ created_at }: { created_at: string }): number => Date.parse(created_at) - Date.parse(since);
+  const events = audit.filter(({ resource_id }) => resource_id === id);
+  // The app audits the operator's pauses, and not its own.
+  const last = events.find(({ action }) => /^rl_agent\.(start|pause|resume)$/.test(action));
+  if (last?.action === "rl_agent.pause")
+    return { by: "operator", since: last.created_at, cause: "requested in the app" };
+  const resumed = last?.action === "rl_agent.resume" && { resumedAt: last.created_at };
+  if (!last && !audit.some((event) => offset(event) < 0))
+    return { by: "unknown", since, cause: "the app's audit log does not show who paused it" };
+
+  const enabled = sources.filter((source) => source.pair === pair && source.enabled);
+  const lagging = alerts
+    .filter((alert) => alert.metric === "ingestion_lag_seconds" && Math.abs(offset(alert)) <= CAUSE_WINDOW_MS)
+    .flatMap(({ metadata }) => (metadata?.pair === pair ? [metadata.source_type] : []));
+  const stale = enabled.filter(({ source_type, status }) => status !== "ok" || lagging.includes(source_type));
+  const isAfterDecision = events.some(
+    (event) => event.action === "rl_agent.decision" && offset(event) >= 0 && offset(event) <= CAUSE_WINDOW_MS,
+  );
+  const causes = [
+    ...(isAfterDecision ? ["a decision failed a check of risk limits, volatility, data or the model"] : []),
+    ...(stale.length > 0 ? [`stale feeds (${stale.map(({ source_type }) => source_type).join(", ")})`] : []),
+  ];
+  const cause = causes.join("; ") || "no recorded cause, but see gvfx logs worker --grep Paused";
+  return { by: "app", since, cause, ...resumed };
+}
+
+export function nameAgentRun({ mode, pair, id }: AgentRun): string {
+  return `${mode} run ${id.slice(0, 8)} on ${pair}`;
+}
+
+export function describeAgentRun(run: AgentRun): string {
+  if (!run.pause) return `${nameAgentRun(run)} is ${run.status}`;
+  const { by, since, cause } = run.pause;
+  const time = `${since.slice(0, 19).replace("T", " ")} UTC`;
+  return `${nameAgentRun(run)} was paused${by === "unknown" ? "" : ` by the ${by}`} at ${time}: ${cause}`;
+}
+
+/** @param frontend Base URL of the app's frontend. */
+export function adviseOnResume({ pause }: AgentRun, frontend: string): string {
+  const obstacle = pause?.behind ? ` (the app resumes only its newest run, so first stop that on ${pause.behind})` : "";
+  return `when it is safe to trade${obstacle}, press Resume at ${frontend}/rl-agent`;
+}

@@ -1,0 +1,92 @@
+/**
+ * Releases the ingest locks of dead holders, which would otherwise stop the polled feeds for 30 minutes. It asks each
+ * API and worker allocation which locks it holds. One that does not answer keeps its locks while Nomad says that it runs.
+ */
+import { sendHttpRequest, tryParseJson } from "../shared/http";
+import { abandonRun, CLEARED_BY_SCRIPT, listRecentRuns, type IngestLock } from "../shared/ingest-locks";
+import type { NomadClient } from "../shared/nomad";
+import type { AllocationWithPorts } from "../shared/nomad-types";
+import { identifyIngest, WORK_REPORT_PATH, type WorkReport } from "../shared/work-report";
+
+export interface LockReaperSettings {
+  /** Base URL of Convex. */
+  convex: string;
+  /** The jobs whose processes take ingest locks. */
+  jobs: readonly string[];
+}
+
+const REPORT_TIMEOUT_MS = 5_000;
+const RELEASED_SUMMARY = "released by the guardian: its holder is dead";
+
+export class IngestLockReaper {
+  /** The allocation that last reported each unfinished ingest. */
+  private readonly holders = new Map<string, string>();
+  /** IDs of the runs that had no live holder in the previous check. */
+  private suspects = new Set<string>();
+  /** The problems that the app's processes reported in the last check, by ID. */
+  problems: Record<string, string> = {};
+
+  /** @param mayLegacyHoldLocks Legacy's processes share Convex after the data move, and report nothing. */
+  constructor(
+    private readonly settings: LockReaperSettings,
+    private readonly nomad: Pick<NomadClient, "listAllocationsWithPorts">,
+    private readonly mayLegacyHoldLocks: () => Promise<boolean>,
+  ) {}
+
+  /** @returns the runs that it released */
+  async check(): Promise<IngestLock[]> {
+    const { convex } = this.settings;
+    // Read the runs before the reports, so that the holder of each has already recorded its request.
+    const runs = await listRecentRuns(convex);
+    const dead = await this.findDead(runs.filter(({ status }) => status === "running"));
+    // A run may have finished between the two reads, so only one that is still open in the next check is released.
+    const released = dead.filter(({ id }) => this.suspects.has(id));
+    this.suspects = new Set(dead.map(({ id }) => id));
+    for (const run of released) await abandonRun(convex, run, RELEASED_SUMMARY);
+    // End the five-minute backoff that follows the app's own script.
+    for (const run of runs)
+      if (run.status === "failed" && run.error_summary === CLEARED_BY_SCRIPT)
+        await abandonRun(convex, run, CLEARED_BY_SCRIPT);
+    return released;
+  }
+
+  private async findDead(open: readonly IngestLock[]): Promise<IngestLock[]> {
+    const reports: WorkReport[] = [];
+    const silent = new Set<string>();
+    const allocations = await this.nomad.listAllocationsWithPorts(this.settings.jobs);
+    await Promise.all(
+      allocations.map(async (allocation) => {
+        const report = await requestReport(allocation);
+        if (report) {
+          reports.push(report);
+          for (const ingest of [...report.held, ...report.dropped]) this.holders.set(ingest, allocation.ID);
+        } else if (isRunning(allocation)) silent.add(allocation.ID);
+      }),
+    );
+    this.problems = Object.assign(silent.size > 0 ? this.problems : {}, ...reports.map(({ problems }) => problems));
+    const openIngests = new Set(open.map(identifyIngest));
+    for (const ingest of this.holders.keys()) if (!openIngests.has(ingest)) this.holders.delete(ingest);
+
+    const unclaimed = open.filter((run) => !reports.some(({ held }) => held.includes(identifyIngest(run))));
+    const haveAllAnswered = unclaimed.length > 0 && silent.size === 0 && !(await this.mayLegacyHoldLocks());
+    return unclaimed.filter((run) => {
+      const holder = this.holders.get(identifyIngest(run));
+      if (holder) return !silent.has(holder);
+      return haveAllAnswered && !reports.some(({ acquiring }) => acquiring.includes(run.source_type));
+    });
+  }
+}
+
+function isRunning({ ClientStatus, TaskStates }: AllocationWithPorts): boolean {
+  return ClientStatus === "running" && Object.values(TaskStates ?? {}).some(({ State }) => State === "running");
+}
+
+/** A lost allocation is asked too, because a task outlives its Nomad agent. */
+async function requestReport({ AllocatedResources }: AllocationWithPorts): Promise<WorkReport | undefined> {
+  const [port] = AllocatedResources?.Shared.Ports ?? [];
+  if (!port) return undefined;
+  const url = `http://${port.HostIP}:${port.Value}${WORK_REPORT_PATH}`;
+  const response = await sendHttpRequest(url, { timeoutMs: REPORT_TIMEOUT_MS }).catch(() => undefined);
+  const report = tryParseJson<WorkReport>(response?.text ?? "");
+  return Array.isArray(report?.held) ? report : undefined;
+}

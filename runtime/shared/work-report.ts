@@ -1,0 +1,67 @@
+/**
+ * The work of the app's processes in one task. Each process keeps a record in a file (runtime/app-preload), and the task
+ * serves all of them to the guardian.
+ */
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+
+export const WORK_REPORT_PATH = "/.gvfx/work";
+/** Environment variable that names the folder of the records. */
+export const WORK_FOLDER_VARIABLE = "GVFX_WORK_FOLDER";
+/** Environment variable that names the worker's entry point. Only the worker's job may contain that path. */
+export const WORKER_ENTRY_VARIABLE = "GVFX_WORKER_ENTRY";
+/** How long a dead process's record is kept. By then, the app has expired its locks. */
+const DEAD_RECORD_RETENTION_MS = 3_600_000;
+
+export interface WorkReport {
+  /** The ingests that are in progress, as named by `identifyIngest`. */
+  held: string[];
+  /** The ingests that ended without releasing their locks. */
+  dropped: string[];
+  /** Source types whose lock was requested, and may already be granted. */
+  acquiring: string[];
+  /** Messages for the operator, by problem ID. */
+  problems: Record<string, string>;
+}
+
+/** Names the ingest that a run belongs to. One ingest takes a lock per feed, all with the same start time. */
+export function identifyIngest(run: { source_type: string; started_at: string }): string {
+  return `${run.source_type}/${run.started_at}`;
+}
+
+/** Returns a live process's file name. It includes the start time, because a restarted container reuses PIDs. */
+function findRecordName(pid: number): string | undefined {
+  try {
+    const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)!.split(" ");
+    return fields[0] === "Z" ? undefined : `${pid}-${fields[19]}.json`;
+  } catch (error) {
+    if (["ENOENT", "ESRCH"].includes(String((error as NodeJS.ErrnoException).code))) return undefined;
+    throw error;
+  }
+}
+
+export function writeWorkRecord(folder: string, record: WorkReport): void {
+  const file = join(folder, findRecordName(process.pid)!);
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(`${file}.tmp`, JSON.stringify(record));
+  renameSync(`${file}.tmp`, file);
+}
+
+/** Merges the records of a task's processes. The locks of a dead process count as dropped. */
+export function readWorkReport(folder: string): WorkReport {
+  const report: WorkReport = { held: [], dropped: [], acquiring: [], problems: {} };
+  mkdirSync(folder, { recursive: true });
+  for (const name of readdirSync(folder).filter((it) => it.endsWith(".json"))) {
+    const file = join(folder, name);
+    const isAlive = findRecordName(Number.parseInt(name, 10)) === name;
+    const { held, dropped, acquiring, problems }: WorkReport = JSON.parse(readFileSync(file, "utf8"));
+    report.dropped.push(...dropped, ...(isAlive ? [] : held));
+    if (isAlive) {
+      report.held.push(...held);
+      report.acquiring.push(...acquiring);
+      Object.assign(report.problems, problems);
+    } else if (held.length + dropped.length === 0 || Date.now() - statSync(file).mtimeMs > DEAD_RECORD_RETENTION_MS)
+      rmSync(file);
+  }
+  return report;
+}

@@ -1,0 +1,35 @@
+/** Reads the API of the app that trades, by whichever route works. */
+import { FRONTEND_PROXY_PREFIX } from "../../../contracts/http";
+import { Duration } from "../../../contracts/units";
+import type { AppReader } from "../../../runtime/guardian/agent-runs";
+import type { Connection } from "../connection";
+import { readSecretValue } from "../secrets";
+import type { CutoverSide } from "../sides";
+import { sendAppRequest } from "./request";
+
+const TIMEOUTS = { connectTimeout: Duration.seconds(2), responseTimeout: Duration.seconds(8) };
+
+/**
+ * The reader tries the frontend's proxy first, which adds its side's own token, and then the API with the stored one.
+ * @param side @default the side that serves user traffic
+ */
+export function createAppReader(connection: Connection, side?: CutoverSide): AppReader {
+  const { nodes, ports } = connection.env;
+  const readFromAnyNode = async (port: number, path: string, token?: string): Promise<unknown> => {
+    const answered = new AbortController();
+    const requests = nodes.map(async ({ name, tailnetAddress: address }): Promise<unknown> => {
+      const [url] = connection.urls("the app", [{ name, address, port }]);
+      const { status, text } = await sendAppRequest(url + path, { side, token, signal: answered.signal, ...TIMEOUTS });
+      if (status !== 200) throw new Error(`GET ${path} answered ${status}`);
+      return JSON.parse(text);
+    });
+    return Promise.any(requests)
+      .catch(() => requests[0])
+      .finally(() => answered.abort());
+  };
+  return (path) =>
+    readFromAnyNode(ports.frontend, FRONTEND_PROXY_PREFIX + path).catch(async (error: unknown) => {
+      const token = await readSecretValue(connection, "API_TOKEN").catch(() => Promise.reject(error));
+      return readFromAnyNode(ports.api, path, token);
+    });
+}

@@ -1,0 +1,69 @@
+/** Reads and formats the state of the trading agent's runs. No command resumes one: that is the operator's decision. */
+import type { Command } from "commander";
+import { serviceUrl } from "../../constructs/jobs/app-environment";
+import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
+import type { Environment } from "../../environments/schema";
+import { adviseOnResume, describeAgentRun, readAgentRuns, type AgentRun } from "../../runtime/guardian/agent-runs";
+import { writeStderr } from "../command/output";
+import { createAppReader } from "../systems/app/reader";
+import { connect } from "../systems/connect";
+import type { Connection } from "../systems/connection";
+import { createWorkerLeaseClients } from "../worker/lease-access";
+import { fullSubcommandName } from "../command/invocation";
+import { refuseExampleEnvironment } from "../systems/example-guard";
+
+/** The runs that are not stopped, and how to resume each paused one. */
+export type AgentStatus =
+  { readonly runs: readonly (AgentRun & { readonly resume?: string })[] } | { readonly error: string };
+
+/** Never rejects. Reads Nomad's API once Nomad owns the worker, as the guardian does. */
+export async function readAgentStatus(connection: Connection): Promise<AgentStatus> {
+  const { env } = connection;
+  if (!inPostgres(env.tuning.api, STORE_SWITCHES.trading)) return { runs: [] };
+  const owner = await readWorkerOwner(connection).catch(() => undefined);
+  try {
+    const runs = await readAgentRuns(createAppReader(connection, owner === "nomad" ? owner : undefined));
+    const frontend = serviceUrl(env, "frontend");
+    return { runs: runs.map((run) => (run.pause ? { ...run, resume: adviseOnResume(run, frontend) } : run)) };
+  } catch (error) {
+    return { error: `the agent's runs could not be read: ${(error as Error).message}` };
+  }
+}
+
+async function readWorkerOwner(connection: Connection): Promise<string | undefined> {
+  return (await createWorkerLeaseClients(connection).sources.readKeys()).owner?.value;
+}
+
+export function formatAgentStatus(agent: AgentStatus): string[] {
+  if ("error" in agent) return [`A run may be paused: ${agent.error}`];
+  if (agent.runs.length === 0) return ["The agent has no run."];
+  return agent.runs.flatMap((run) => [
+    `The agent's ${describeAgentRun(run)}.`,
+    ...(run.resume ? [`To resume it: ${run.resume}`] : []),
+  ]);
+}
+
+/** The commands that interrupt the worker. A restore is not among them, because it ends with `trading resume`. */
+const REPORTING_COMMANDS = [
+  "release",
+  "release roll-back",
+  "data move",
+  "data move undo",
+  "cutover run",
+  "cutover roll-back",
+  "lease give",
+  "secrets restart",
+];
+
+/** Makes those commands end by naming each paused run, on standard error. Their exit status does not change. */
+export function reportPausedRunsAfterProcedures(
+  program: Command,
+  environment: () => Environment,
+  { read = readAgentStatus, write = writeStderr } = {},
+): void {
+  program.hook("postAction", async (_, command) => {
+    if (!REPORTING_COMMANDS.includes(fullSubcommandName(command)) || command.opts().dryRun) return;
+    const agent = await read(connect(refuseExampleEnvironment(command, environment())));
+    if ("error" in agent || agent.runs.some(({ pause }) => pause)) write(formatAgentStatus(agent).join("\n"));
+  });
+}
