@@ -97,6 +97,7 @@ module.exports = {
     "app-functions": { script: "test:programs", only: APP_PROGRAMS },
     "app-images": labSet("real-app", "real-app-browser", "trading-halt"),
     release: labSet("release"),
+    "app-work": { script: "test:app-work" },
     "real-convex": { script: "test:real-convex" },
   },
 };

@@ -31,6 +31,8 @@ import { awaitAlert, readAlerts, type ReceivedAlert } from "./received-alerts";
 import { loseDataNodeAndRecover, replaceDataNode } from "./runbook-data-node";
 import { check, log, step } from "./sequence";
 import { enableLegacyTicks, sideOf, WorkerTicks } from "./worker-ticks";
+import { AGENT_PATH } from "../../runtime/guardian/agent-runs";
+import { callApp, expectPauseReported, killHolderAndExpectRelease, readRun, startLongBackfill } from "./app-work";
 
 const PAGE_WITHIN_S = 60;
 /** Longer than the limit, so that a late page is reported with its time. */
@@ -155,6 +157,22 @@ describeUnless(labMissing(), "lifecycle", () => {
     expect(await listLegacyProcesses()).toEqual([]);
     await expectNoClaim();
     await expectOneWorker("nomad");
+  });
+
+  step("the app's pause of its agent pages, and a lock is released only after its holder's death", 8, async () => {
+    const requireNews = (enabled: boolean) =>
+      callApp("PATCH", "/data-sources/config", {
+        sources: [{ sourceType: "news", enabled, freshnessThresholdSeconds: 60 }],
+      });
+    const lock = await startLongBackfill(4_000);
+    await callApp("POST", `${AGENT_PATH}/start`, { mode: "paper", pair: "XAUTUSDT" });
+    await requireNews(true);
+    await eventually(RECOVER_WITHIN_S, async () => expect((await readRun()).status).toBe("paused"));
+    await expectPauseReported();
+    await killHolderAndExpectRelease(lock);
+    await awaitHealthy();
+    await requireNews(false);
+    await callApp("POST", `${AGENT_PATH}/stop`);
   });
 
   step("halt: blocks orders despite a stale dashboard, the breaker, a gateway restart and a deploy", 10, async () => {

@@ -1,0 +1,274 @@
+/**
+ * The real app keeps its paper agent running, on correct candles, through routine operations. Convex and the exchange
+ * are doubles. Run it with `GVFX_APP_SOURCE=CHECKOUT npm run test:app-work`.
+ */
+import { execFileSync } from "node:child_process";
+import { appendFileSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { DEFAULT_CANDLE_INTERVALS, intervalMs } from "../../contracts/candle-interval";
+import { kvPaths } from "../../contracts/kv";
+import { ingestedPairs } from "../../contracts/markets";
+import { JOBS } from "../../contracts/services";
+import { exchangeSymbol } from "../../lab/doubles/backend/pairs";
+import { AGENT_PATH } from "../../runtime/guardian/agent-runs";
+import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
+import { request } from "../../scripts/systems/http";
+import { describeUnless } from "../systems/terraform/terraform";
+import {
+  callApp,
+  delayBackfill,
+  EXCHANGE,
+  expectPauseReported,
+  findHolder,
+  isAgentPage,
+  killHolderAndExpectRelease,
+  listOpenLocks,
+  readLockStatus,
+  readRun,
+  startLongBackfill,
+  WITHIN_S,
+} from "./app-work";
+import { awaitHealthy, gvfx, interruptCommands } from "./lab-cli";
+import {
+  allocations,
+  askApp,
+  askConsul,
+  environment,
+  eventually,
+  inTask,
+  labMissing,
+  namespace,
+  onLegacy,
+} from "./lab-fixture";
+import { readAlerts } from "./received-alerts";
+import { check, log, secondsSince, step } from "./sequence";
+
+const MINUTE_MS = 60_000;
+const PAIR = "XAUTUSDT";
+const KEYS = kvPaths(namespace);
+const source = readAppCheckoutSettings(process.env);
+const missing = source && !source.only ? undefined : "GVFX_APP_SOURCE does not give all three images";
+
+describeUnless(labMissing() ?? missing, "the real app's work", () => {
+  const began = new Date();
+  let app: string;
+  let recoveredAt = Date.now();
+
+  function release(onLine?: (line: string) => void): Promise<string> {
+    appendFileSync(join(app, "backend/src/api/server.ts"), `// ${Date.now()}\n`);
+    execFileSync("git", [
+      "-C",
+      app,
+      "-c",
+      "user.name=test",
+      "-c",
+      "user.email=test@example.com",
+      "commit",
+      "-qam",
+      "Edit",
+    ]);
+    const ca = source!.caFile ? ` --ca-file ${source!.caFile}` : "";
+    return gvfx(`release --yes --source ${app} --build-arg TORCH=cpu FONTS=system${ca}`, { onLine });
+  }
+
+  beforeAll(() => {
+    app = mkdtempSync(join(tmpdir(), "gvfx-app-"));
+    execFileSync("git", ["clone", "--quiet", source!.checkout, app]);
+  });
+  afterAll(() => {
+    interruptCommands();
+    rmSync(app, { recursive: true, force: true });
+  });
+
+  step("deploy: Nomad runs the app, and legacy is stopped", 40, async () => {
+    await gvfx("lab up --owner legacy");
+    // The worker would backfill years of candles.
+    await request(`${EXCHANGE}/lab/candle-history?from=${Date.now() - 1_500 * MINUTE_MS}`, { method: "PUT" });
+    await onLegacy("scripts/one-process.sh stop worker", "scripts/one-process.sh stop api");
+    await askConsul(`/v1/kv/${KEYS.traffic}`, { method: "PUT", body: "nomad" });
+    await askConsul(`/v1/kv/${KEYS.sections}`, { method: "PUT", body: "open" });
+    await gvfx("lease give nomad --legacy-worker-stopped");
+  });
+
+  step("start: a paper agent runs with the app's default thresholds", 8, async () => {
+    const limits = { maxPositionSize: 1, leverageCap: 1, maxDailyLoss: 100, maxDrawdown: 100, maxOpenPositions: 1 };
+    const { id: riskLimitSetId } = await callApp("POST", "/risk-limits", { name: "lab", ...limits });
+    // A run needs a model version. This one makes no decision, so it is not trained.
+    await askApp("INSERT INTO agent_versions (id, name) VALUES (gen_random_uuid(), 'untrained')");
+    await awaitFreshFeeds();
+    await callApp("POST", `${AGENT_PATH}/start`, { mode: "paper", pair: PAIR, riskLimitSetId, learningEnabled: false });
+    expect(await gvfx("trading status")).toContain(`on ${PAIR} is running`);
+    const cookies = [{ name: "sessionid", value: "lab", url: environment.tuning.api.TRADINGVIEW_PROFILE_URL }];
+    await gvfx("secrets put TRADINGVIEW_COOKIES --overwrite --file -", { input: JSON.stringify(cookies) });
+  });
+
+  check("plain release: pauses nothing", 20, async () => {
+    await release();
+    expect(await settle()).toBe("running");
+  });
+
+  check(
+    "browser: a script-rendered profile yields all of its ideas, also that which needs the cookies",
+    3,
+    async () => {
+      await callApp("POST", "/ingestion/tradingview/sync", { full_content: false });
+      const { data } = await callApp("GET", "/ideas?page_size=50&include_duplicates=true");
+      expect(data).toHaveLength(11);
+    },
+  );
+
+  check("own backfill: pauses nothing, and Gold-USDT charts without rows of its own", 15, async () => {
+    await gvfx("data backfill --gold --fresh --wait 4m");
+    await gvfx("sections");
+    expect(await askApp("SELECT count(*) FROM bingx_candles WHERE pair = 'Gold-USDT'")).toEqual(["0"]);
+    expect(await settle()).toBe("running");
+  });
+
+  check("drain: a release waits for a backfill whose caller has gone", 25, async () => {
+    let backfill: Promise<unknown> | undefined;
+    await release((line) => {
+      if (/Deploy .*\.\.\./.test(line)) backfill ??= backfillThroughDrain().catch((error: unknown) => error);
+    });
+    expect(await backfill).toEqual(["running", "succeeded"]);
+    await settle();
+  });
+
+  check("kill: a dead API's lock is released", 10, async () => {
+    await killHolderAndExpectRelease(await startLongBackfill(5_000));
+    await awaitHealthy();
+    await settle();
+  });
+
+  check("handover: no worker runs across a minute's end", 10, async () => {
+    await pause(MINUTE_MS - ((Date.now() + 20_000) % MINUTE_MS));
+    await gvfx("lease give nobody");
+    await pause(MINUTE_MS + 3_000 - (Date.now() % MINUTE_MS));
+    const { wrong } = await compareCandles(began.getTime(), Date.now());
+    await gvfx("lease give nomad --legacy-worker-stopped");
+    log(`  the handover truncated ${wrong.length} candles`);
+    expect(wrong).not.toEqual([]);
+    await settle();
+  });
+
+  check("reboot: the data node is down for 100 s", 15, async () => {
+    await gvfx(`lab break kill ${environment.dataPlane.node} --for 100s`);
+    recoveredAt = Date.now();
+    await awaitHealthy();
+    await settle();
+  });
+
+  check("candles: every closed one equals the exchange's within 15 minutes, and so does a dataset", 18, async () => {
+    const [from, to] = [began.getTime() - 60 * MINUTE_MS, Date.now()];
+    await eventually(900 - (to - recoveredAt) / 1_000, async () => {
+      await pause(15_000);
+      const { wrong, count } = await compareCandles(from, to);
+      expect(wrong).toEqual([]);
+      expect(count).toBeGreaterThan(500);
+      log(`  ${count} candles are equal, ${secondsSince(recoveredAt)} s after the boot`);
+    });
+    const range = { startAt: new Date(from), endAt: new Date(to - MINUTE_MS) };
+    const input = JSON.stringify({ pair: PAIR, interval: "1m", ...range });
+    const script = `const app = await import("/app/src/services/dataset_service.ts");
+      const { features } = await app.buildDatasetFeaturesWithProvenance(${input});
+      console.log(JSON.stringify(features.map((f) => [Date.parse(f.timestamp), f.open, f.high, f.low, f.close, f.volume].join())));
+      process.exit(0);`;
+    const { output } = await inTask(JOBS.api, "api", "bun", "-e", script);
+    expect(JSON.parse(output.trim().split("\n").at(-1)!)).toEqual(await fetchClosedCandles(PAIR, "1m", from, to));
+  });
+
+  check("rest: the agent runs for 15 minutes", 18, async () => {
+    const { updated_at } = await readRun();
+    await pause(Math.max(Date.parse(updated_at), settledAt) + 15 * MINUTE_MS - Date.now());
+    expect(await readRun()).toMatchObject({ status: "running", updated_at });
+  });
+
+  check("operator: neither a pause nor the app's own lock script pages", 5, async () => {
+    const since = new Date();
+    await callApp("POST", `${AGENT_PATH}/pause`);
+    const lock = await startLongBackfill(5_000);
+    await gvfx("exec gvfx-api -- bun run scripts/fix_locks.ts");
+    await pause(75_000);
+    expect(await readLockStatus(lock)).toBe("abandoned");
+    await delayBackfill(0);
+    expect(await gvfx("trading status")).toContain("paused by the operator");
+    expect((await readAlerts(since)).filter((alert) => isAgentPage(alert) || alert.kind === "verdict")).toEqual([]);
+  });
+});
+
+/** Starts a backfill, and lets it finish a minute into its API's drain. Returns its status before and after. */
+async function backfillThroughDrain() {
+  const lock = await startLongBackfill(5_000);
+  const { ID } = await findHolder(lock);
+  await eventually(420, async () =>
+    expect(await allocations(JOBS.api)).toContainEqual(expect.objectContaining({ ID, DesiredStatus: "stop" })),
+  );
+  await pause(MINUTE_MS);
+  const during = await readLockStatus(lock);
+  await delayBackfill(0);
+  await eventually(WITHIN_S, async () => expect(await readLockStatus(lock)).not.toBe("running"));
+  return [during, await readLockStatus(lock)];
+}
+
+async function awaitFreshFeeds(): Promise<void> {
+  await eventually(420, async () => {
+    await pause(2_000);
+    const sources: { enabled: boolean; status: string; last_seen_at: string | null }[] = await callApp(
+      "GET",
+      `/data-sources/status?pair=${PAIR}`,
+    );
+    expect(sources.filter((it) => it.enabled && (it.status !== "ok" || !it.last_seen_at))).toEqual([]);
+  });
+}
+
+let settledAt = 0;
+
+/** Asserts that no dead lock remains, and that the agent runs or its pause was reported. Then resumes it. */
+async function settle(): Promise<string> {
+  const now = new Date().toISOString();
+  await eventually(WITHIN_S, async () =>
+    expect((await listOpenLocks()).filter(({ started_at }) => started_at < now)).toEqual([]),
+  );
+  await awaitFreshFeeds();
+  // The app's monitor, which pauses runs, touches this source.
+  await eventually(WITHIN_S, async () => {
+    await pause(2_000);
+    const sources: Record<string, string>[] = await callApp("GET", `/data-sources/status?pair=${PAIR}`);
+    expect(sources.find(({ source_type }) => source_type === "trades")!.updated_at > now).toBe(true);
+  });
+  await pause(5_000);
+  const { status } = await readRun();
+  log(`  the agent is ${status}`);
+  if (status === "paused") {
+    await expectPauseReported();
+    await awaitFreshFeeds();
+    await callApp("POST", `${AGENT_PATH}/resume`);
+  }
+  settledAt = Date.now();
+  return status;
+}
+
+async function fetchClosedCandles(pair: string, interval: string, from: number, to: number): Promise<string[]> {
+  const query = `symbol=${exchangeSymbol(pair)}&interval=${interval}&startTime=${from}&limit=1000`;
+  const { data } = JSON.parse((await request(`${EXCHANGE}/openApi/swap/v3/quote/klines?${query}`)).text);
+  return (data as Record<string, number>[])
+    .filter(({ time }) => time >= from && time + intervalMs(interval) <= to)
+    .map(({ time, open, high, low, close, volume }) => [time, open, high, low, close, volume].map(Number).join())
+    .sort();
+}
+
+/** Returns the exchange's closed candles that are missing or different in the app's database. */
+async function compareCandles(from: number, to: number) {
+  const columns = "pair, interval, (extract(epoch FROM open_time) * 1000)::bigint, open, high, low, close, volume";
+  const stored = new Set(
+    await askApp(
+      `SELECT concat_ws(',', ${columns}) FROM bingx_candles WHERE open_time >= to_timestamp(${from / 1_000})`,
+    ),
+  );
+  const expected: string[] = [];
+  for (const pair of ingestedPairs(environment.markets))
+    for (const interval of DEFAULT_CANDLE_INTERVALS.filter((it) => intervalMs(it) <= to - from))
+      expected.push(...(await fetchClosedCandles(pair, interval, from, to)).map((row) => `${pair},${interval},${row}`));
+  return { count: expected.length, wrong: expected.filter((row) => !stored.has(row)) };
+}
