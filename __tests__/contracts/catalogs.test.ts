@@ -1,7 +1,7 @@
 import fc from "../properties";
 import { ENV_CONTRACT } from "../../contracts/env";
 import { IMAGE_ROLES, imageReference, parseImageLock, UNPINNED_DIGEST } from "../../contracts/images";
-import { allPairs, catalogEnv, catalogErrors, DEFAULT_CATALOG } from "../../contracts/markets";
+import { catalogEnv, catalogErrors, DEFAULT_CATALOG } from "../../contracts/markets";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { renderJob } from "../../constructs/nomad/render";
 import { pathsThatMustExist, secretFor, secretPathsFor, SECRETS } from "../../contracts/secrets";
