@@ -12,6 +12,7 @@ import { kvPaths } from "../../contracts/kv";
 import { ingestedPairs } from "../../contracts/markets";
 import { JOBS } from "../../contracts/services";
 import { exchangeSymbol } from "../../lab/doubles/backend/pairs";
+import { FUNDING_INTERVAL_MS, HISTORY_START_MS } from "../../lab/doubles/exchange/market";
 import { AGENT_PATH } from "../../runtime/guardian/agent-runs";
 import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
 import { request } from "../../scripts/systems/http";
@@ -27,6 +28,7 @@ import {
   listOpenLocks,
   readLockStatus,
   readRun,
+  readTradingStatus,
   startLongBackfill,
   WITHIN_S,
 } from "./app-work";
@@ -97,9 +99,15 @@ describeUnless(labMissing() ?? missing, "the real app's work", () => {
     const { id: riskLimitSetId } = await callApp("POST", "/risk-limits", { name: "lab", ...limits });
     // A run needs a model version. This one makes no decision, so it is not trained.
     await askApp("INSERT INTO agent_versions (id, name) VALUES (gen_random_uuid(), 'untrained')");
+    // While the worker fetches old funding rates, the app reports that feed as stale.
+    await eventually(420, async () => {
+      await pause(2_000);
+      const oldest = `SELECT extract(epoch FROM min(funding_time)) * 1000 FROM bingx_funding_rates WHERE pair = '${PAIR}'`;
+      expect(Number((await askApp(oldest))[0] || Infinity)).toBeLessThanOrEqual(HISTORY_START_MS + FUNDING_INTERVAL_MS);
+    });
     await awaitFreshFeeds();
     await callApp("POST", `${AGENT_PATH}/start`, { mode: "paper", pair: PAIR, riskLimitSetId, learningEnabled: false });
-    expect(await gvfx("trading status")).toContain(`on ${PAIR} is running`);
+    expect(await readTradingStatus()).toContain(`on ${PAIR} is running`);
     const cookies = [{ name: "sessionid", value: "lab", url: environment.tuning.api.TRADINGVIEW_PROFILE_URL }];
     await gvfx("secrets put TRADINGVIEW_COOKIES --overwrite --file -", { input: JSON.stringify(cookies) });
   });
@@ -192,7 +200,7 @@ describeUnless(labMissing() ?? missing, "the real app's work", () => {
     await pause(75_000);
     expect(await readLockStatus(lock)).toBe("abandoned");
     await delayBackfill(0);
-    expect(await gvfx("trading status")).toContain("paused by the operator");
+    expect(await readTradingStatus()).toContain("paused by the operator");
     expect((await readAlerts(since)).filter((alert) => isAgentPage(alert) || alert.kind === "verdict")).toEqual([]);
   });
 });

@@ -32,13 +32,15 @@ export async function callApp(method: string, path: string, body?: object, timeo
 
 export const readRun = async (): Promise<{ status: string; updated_at: string }> =>
   (await callApp("GET", `${AGENT_PATH}/runs`))[0];
+/** The exit status is 3 if legacy's API was stopped without a cutover. */
+export const readTradingStatus = () => gvfx("trading status", { accept: [0, 3] });
 export const isAgentPage = ({ kind, severity }: ReceivedAlert) => kind === "agent" && severity === "critical";
 
 /** Asserts that the app's current pause has paged once and in time, and that both status commands name it. */
 export async function expectPauseReported(): Promise<void> {
   const pausedAt = new Date((await readRun()).updated_at);
   await awaitAlert(pausedAt, WITHIN_S, isAgentPage);
-  expect(await gvfx("trading status")).toMatch(/was paused by the app .*\nTo resume it: /);
+  expect(await readTradingStatus()).toMatch(/was paused by the app .*\nTo resume it: /);
   const { problems } = JSON.parse((await runCli("status --json", { accept: [1] })).output);
   expect(problems).toContainEqual({ what: expect.stringContaining("paused by the app"), help: expect.any(String) });
   const pages = (await readAlerts(pausedAt)).filter(isAgentPage);

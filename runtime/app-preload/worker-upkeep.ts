@@ -4,16 +4,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { DEFAULT_CANDLE_INTERVALS } from "../../contracts/candle-interval";
 import { describeError } from "../shared/errors";
 import { CandleRepair, type CandleFunctions } from "./candle-repair";
+import { pollWhenDue } from "./due-polls";
 
 interface AppFunctions extends CandleFunctions {
-  runBingxMarketDataIngest(options: { backfill: boolean; trigger: string }): Promise<unknown>;
+  runBingxMarketDataIngest(options: { trigger: string }): Promise<unknown[]>;
 }
 
-/**
- * Pauses before the two extra polls of a new worker. Its scheduler first polls after a minute, by which time the polled
- * feeds would be stale. The app skips a poll that is not due.
- */
-const FIRST_POLL_PAUSES_MS = [3_000, 30_000];
+const START_PAUSE_MS = 3_000;
+const FIRST_REPAIR_PAUSE_MS = 30_000;
 const REPAIR_PAUSE_MS = 240_000;
 /** The operator is alerted once no repair has succeeded for this long. */
 const REPAIR_DEADLINE_MS = 900_000;
@@ -41,12 +39,13 @@ export async function runWorkerUpkeep(entry: string, report: (problem: string | 
     REPAIR_DEADLINE_MS,
   ).unref();
 
-  for (const ms of FIRST_POLL_PAUSES_MS) {
-    await pause(ms);
-    importAppFunctions(entry)
-      .then((app) => app.runBingxMarketDataIngest({ backfill: false, trigger: "schedule" }))
-      .catch((error: unknown) => console.error(`gvfx: the first poll failed: ${describeError(error)}`));
-  }
+  await pause(START_PAUSE_MS);
+  void pollWhenDue(
+    async () => (await importAppFunctions(entry)).runBingxMarketDataIngest({ trigger: "schedule" }),
+    Number(process.env.BINGX_MARKET_DATA_INTERVAL_MIN ?? 1) * 60_000,
+    pause,
+  );
+  await pause(FIRST_REPAIR_PAUSE_MS);
 
   const series = (readList("BINGX_MARKET_DATA_INTERVALS") ?? DEFAULT_CANDLE_INTERVALS).flatMap((interval) =>
     (readList("BINGX_MARKET_DATA_PAIRS") ?? []).map((pair) => ({ pair, interval })),
