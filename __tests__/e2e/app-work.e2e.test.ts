@@ -151,7 +151,7 @@ describeUnless(labMissing() ?? missing, "the real app's work", () => {
 
   check("handover: no worker runs across a minute's end", 10, async () => {
     await pause(MINUTE_MS - ((Date.now() + 20_000) % MINUTE_MS));
-    await gvfx("lease give nobody");
+    await askConsul(`/v1/kv/${KEYS.workerOwner}`, { method: "PUT", body: "nobody" });
     await pause(MINUTE_MS + 3_000 - (Date.now() % MINUTE_MS));
     const { wrong } = await compareCandles(began.getTime(), Date.now());
     await gvfx("lease give nomad --legacy-worker-stopped");
