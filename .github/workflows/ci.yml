@@ -44,4 +44,4 @@ jobs:
         with: { terraform: "false" }
       - run: npm start
       - run: npm run test:node
-      - run: npm run test:programs -- legacy-systems data-move/host containment/group
+      - run: npm run test:programs -- migration/legacy- migration/data-move/ containment/group

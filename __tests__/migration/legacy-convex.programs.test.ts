@@ -9,6 +9,7 @@ import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { inspectLegacyConvexBackend } from "../../scripts/systems/legacy/convex-backend";
 import { readConvexDevAdminKey } from "../../scripts/systems/legacy/convex-dev-key";
+import { MACOS_TOOLS } from "./macos-tools";
 
 const MACOS_DOUBLES = resolve("lab/doubles/legacy/files/usr/local/lib/legacy/macos");
 const SECRET = "ab".repeat(32);
@@ -28,7 +29,7 @@ function write(file: string, content: string | Buffer) {
 const runner =
   (...path: string[]) =>
   async (script: string) => {
-    const PATH = [join(home, "bin"), ...path, "/usr/bin", "/bin"].join(":");
+    const PATH = [join(home, "bin"), ...path, MACOS_TOOLS, "/usr/bin", "/bin"].join(":");
     write(".profile", `PATH='${PATH}'`);
     const shell = promisify(execFile)("sh", ["-s"], {
       cwd: join(home, "app"),

@@ -24,6 +24,7 @@ import { formatDifferences } from "../../scripts/systems/legacy/settings/report"
 import { KEPT_LINE } from "./data-move/fake-state";
 import { FakeWorld } from "./data-move/fake-world";
 import { Operator } from "./data-move/operator";
+import { MACOS_PATH } from "./macos-tools";
 
 const BACKEND = ["tuning.api", "tuning.worker"];
 const OPENROUTER = "https://openrouter.ai/api/v1";
@@ -153,7 +154,7 @@ describe("the env files of a checkout", () => {
       writeFileSync(join(checkout, path), content);
     }
     const run = async (input: string): Promise<string[]> =>
-      execFileSync("sh", ["-s"], { input, encoding: "utf8" }).split("\n");
+      execFileSync("sh", ["-s"], { input, encoding: "utf8", env: { ...process.env, PATH: MACOS_PATH } }).split("\n");
     return readLegacySettings(
       createLegacyHostClient({ ...buildLegacyProcessSettings(of), checkout }, run),
       of.dataMove.envFiles,

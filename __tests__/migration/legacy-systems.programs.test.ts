@@ -12,6 +12,7 @@ import { Duration, port } from "../../contracts/units";
 import { parseWorkerList, buildListWorkersScript } from "../../scripts/migration/cutover/world/worker-list";
 import { createLegacyHostClient } from "../../scripts/systems/legacy/host";
 import { runScript } from "../../scripts/systems/ssh";
+import { MACOS_TOOLS } from "./macos-tools";
 
 const DOUBLES = resolve("lab/doubles/legacy/files/usr/local/lib/legacy/macos");
 const TARGET = { name: "legacy", user: "trader", host: "127.0.0.1", port: port(22), hostKey: "ssh-ed25519 AAAA" };
@@ -32,7 +33,7 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
     /** Runs a script as sshd does: with the user's shell, in the home directory, with the system's PATH. */
     const run = (script: string): Promise<string[]> => {
       write("planted/ssh", `#!/bin/sh\n# A double of ssh.\ncd && exec "$SHELL" -c "sh -s"\n`);
-      const PATH = [join(home, "planted"), ...path, "/usr/bin", "/bin"].join(":");
+      const PATH = [join(home, "planted"), ...path, MACOS_TOOLS, "/usr/bin", "/bin"].join(":");
       return runScript(TARGET, script, { variables: { HOME: home, SHELL: shell, PATH } });
     };
     const host = (worker = "./start.sh") =>

@@ -3,6 +3,7 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildRunAsLoginUserScript } from "../../../scripts/systems/convex/access";
+import { MACOS_PATH } from "../../migration/macos-tools";
 
 let folder: string;
 beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "gvfx it's "))));
@@ -11,7 +12,7 @@ afterEach(() => rmSync(folder, { recursive: true }));
 const run = (script: string, variables: Record<string, string> = {}) =>
   execFileSync("sh", ["-s"], {
     input: script,
-    env: { PATH: process.env.PATH, HOME: folder, SHELL: "/bin/sh", ...variables },
+    env: { PATH: MACOS_PATH, HOME: folder, SHELL: "/bin/sh", ...variables },
     encoding: "utf8",
   });
 
@@ -27,7 +28,7 @@ test("under sudo, the command runs as the login user", () => {
   writeFileSync(join(folder, "bin", "id"), "#!/bin/sh\necho 0", { mode: 0o755 });
   expect(
     run(buildRunAsLoginUserScript(folder, "echo here"), {
-      PATH: `${join(folder, "bin")}:${process.env.PATH}`,
+      PATH: `${join(folder, "bin")}:${MACOS_PATH}`,
       SUDO_USER: "trader",
     }),
   ).toBe("sudo -n -H -u trader\nhere\n");

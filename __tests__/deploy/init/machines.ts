@@ -7,6 +7,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { DiscoverySources } from "../../../scripts/deploy/init/discover";
+import { MACOS_PATH } from "../../migration/macos-tools";
 
 export const TOKEN = "11111111-2222-3333-4444-555555555555";
 export const CHECKSUM = "5a".repeat(32);
@@ -126,7 +127,7 @@ export function sourcesFor(machines: readonly Machine[], home: string, logins: s
         write(join(bin, url.replace(/[^a-z0-9]/g, "_")), JSON.stringify(answer));
       write(join(bin, "meminfo"), `MemTotal:       ${memoryMib * 1_024} kB\nMemFree:         1024 kB\n`);
       const input = script.replace("/proc/meminfo", `'${join(bin, "meminfo")}'`);
-      const env = { HOME: home, PATH: `${bin}:${process.env.PATH}` };
+      const env = { HOME: home, PATH: `${bin}:${MACOS_PATH}` };
       return execFileSync("sh", ["-s"], { input, cwd: home, env, encoding: "utf8" }).split("\n");
     },
     download: async (url) =>

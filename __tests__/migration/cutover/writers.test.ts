@@ -5,6 +5,7 @@ import { createServer, type AddressInfo, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseWorkerList, buildListWorkersScript } from "../../../scripts/migration/cutover/world/worker-list";
+import { MACOS_PATH } from "../macos-tools";
 
 describe("on this machine", () => {
   let folder: string;
@@ -53,7 +54,11 @@ describe("on this machine", () => {
   }
   /** Returns only the workers that these tests started. Others may be running on this machine. */
   function seen(hosts: readonly string[] = ["127.0.0.1"]) {
-    const { stdout, status } = spawnSync("sh", ["-s"], { input: buildListWorkersScript(hosts), encoding: "utf8" });
+    const { stdout, status } = spawnSync("sh", ["-s"], {
+      input: buildListWorkersScript(hosts),
+      encoding: "utf8",
+      env: { ...process.env, PATH: MACOS_PATH },
+    });
     expect(status).toBe(0);
     const pids = new Set(running.map(({ pid }) => pid));
     const parents = new Map([...stdout.matchAll(/^process (\d+) (\d+)$/gm)].map(([, pid, parent]) => [pid, parent]));

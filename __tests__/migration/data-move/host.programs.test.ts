@@ -20,6 +20,7 @@ import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
 import { createRemoteConvexImportLister } from "../../../scripts/migration/data-move/world/host-convex";
 import { createLegacyHostClient, type LegacyProcessSettings } from "../../../scripts/systems/legacy/host";
+import { MACOS_PATH } from "../macos-tools";
 
 // Starting a shell can take a second on a busy machine.
 
@@ -31,7 +32,7 @@ let children: ChildProcess[];
 const run = async (script: string): Promise<string[]> => {
   const { status, stdout, stderr } = await new Promise<{ status: number | null; stdout: string; stderr: string }>(
     (done) => {
-      const sh = spawn("sh", ["-s"]);
+      const sh = spawn("sh", ["-s"], { env: { ...process.env, PATH: MACOS_PATH } });
       let [stdout, stderr] = ["", ""];
       sh.stdout.on("data", (chunk: Buffer) => (stdout += chunk.toString()));
       sh.stderr.on("data", (chunk: Buffer) => (stderr += chunk.toString()));

@@ -33,6 +33,7 @@ import { StorageDouble } from "../../data/convex/storage-double";
 import { environment as example } from "../../jobs/worked-example";
 import { describeWithBun, Process, until } from "../../lab/convex/processes";
 import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
+import { MACOS_PATH } from "../macos-tools";
 
 jest.setTimeout(300_000);
 
@@ -52,7 +53,7 @@ const runAt =
   (home: string) =>
   (script: string): Promise<string[]> =>
     new Promise((done, fail) => {
-      const sh = spawn("sh", ["-s"], { env: { ...process.env, HOME: home } });
+      const sh = spawn("sh", ["-s"], { env: { ...process.env, HOME: home, PATH: MACOS_PATH } });
       let [out, complaint] = ["", ""];
       sh.stdout.on("data", (chunk: Buffer) => (out += chunk.toString()));
       sh.stderr.on("data", (chunk: Buffer) => (complaint += chunk.toString()));
@@ -132,7 +133,7 @@ describeWithBun("a move between two doubles of Convex", () => {
     const apiPort = await freePort();
     exchange = await serveExchange();
     const { port: exchangePort } = exchange.address() as AddressInfo;
-    writeFileSync(join(folder, ".bash_profile"), `export PATH=${JSON.stringify(process.env.PATH)}\n`);
+    writeFileSync(join(folder, ".bash_profile"), `export PATH=${JSON.stringify(MACOS_PATH)}\n`);
     mkdirSync(join(checkout, "backend/src/api"), { recursive: true });
     mkdirSync(join(checkout, "backend/src/jobs"), { recursive: true });
     cpSync(join(ROOT, "lab/doubles/legacy/files/checkout/scripts"), join(checkout, "scripts"), { recursive: true });

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { port } from "../../../contracts/units";
 import { createTimescaleMover } from "../../../scripts/migration/data-move/world/timescale";
 import { libpqVariables } from "../../../scripts/systems/legacy/psql";
+import { MACOS_PATH } from "../macos-tools";
 
 const versions = existsSync("/usr/lib/postgresql") ? readdirSync("/usr/lib/postgresql") : [];
 /** A Postgres on the PATH comes first: it may have TimescaleDB. */
@@ -47,7 +48,7 @@ described("with a Postgres of this machine", () => {
     const { status, stdout, stderr } = spawnSync("sh", ["-s"], {
       input: script,
       encoding: "utf8",
-      env: { PATH: process.env.PATH, HOME: folder, SHELL: "/bin/sh" },
+      env: { PATH: MACOS_PATH, HOME: folder, SHELL: "/bin/sh" },
     });
     if (status !== 0) throw new Error(stderr.trim().split("\n").at(-1));
     return stdout.split("\n").filter(Boolean);

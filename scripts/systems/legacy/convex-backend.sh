@@ -26,15 +26,19 @@ print_host_memory() {
 }
 port_of() { printf '%s\n' "$1" | sed -nE 's/.* (--port|-p)[ =]([0-9]+).*/\2/p' | grep . || echo 3210; }
 
-found=$(matching convex-local-backend | while read -r pid args; do
-  # A container's port is not the host's. Shells and editors that only mention the program are not backends.
-  if in_container "$pid" 2>/dev/null || [ "$(port_of "$args")" != @@PORT@@ ]; then continue; fi
-  case "$(ps -o comm= -p "$pid")" in *convex-local-ba*) ;; *) continue ;; esac
-  print_store "$args"
-  environment_of "$pid" 2>/dev/null | print_settings
-  print_host_memory "$pid"
-  break
-done)
+# A function, because bash 3.2, which is sh on macOS, cannot parse `case` inside a command substitution.
+describe_process() {
+  matching convex-local-backend | while read -r pid args; do
+    # A container's port is not the host's. Shells and editors that only mention the program are not backends.
+    if in_container "$pid" 2>/dev/null || [ "$(port_of "$args")" != @@PORT@@ ]; then continue; fi
+    case "$(ps -o comm= -p "$pid")" in *convex-local-ba*) ;; *) continue ;; esac
+    print_store "$args"
+    environment_of "$pid" 2>/dev/null | print_settings
+    print_host_memory "$pid"
+    break
+  done
+}
+found=$(describe_process)
 if [ -n "$found" ]; then printf '%s\n' "$found"; exit 0; fi
 
 for container in $(docker ps --quiet --filter publish=@@PORT@@ 2>/dev/null </dev/null); do
