@@ -8,6 +8,7 @@ import { expectTranscript, type Said } from "../command/transcript";
 import { environment } from "../jobs/worked-example";
 import { AppRepository, GIT_VARIABLES } from "./app-repository";
 import { imagesOf, PlatformDouble, type Defect } from "./platform-double";
+import { NotObserved } from "../../scripts/procedure/observe";
 
 let app: AppRepository;
 let [first, second, third]: string[] = [];
@@ -362,4 +363,29 @@ test("release list shows every kind and state", async () => {
   revive();
   await scene("release list", "an unfinished release", []);
   expect(JSON.parse((await gvfx(["list", "--json"])).written)).toEqual(JSON.parse(platform.history!));
+});
+
+describe("a computer that sleeps during the watch", () => {
+  const releaseWith = (during: () => Promise<unknown>) =>
+    gvfx([second, "--source", app.folder, "--yes"], {
+      createWorld: () => {
+        const world = platform.world();
+        return { ...world, watchErrorRate: (...args) => world.watchErrorRate(...args).finally(during) };
+      },
+    });
+
+  test.each(["passes", "fails"])("leaves a newer release in place, even without a claim, if it %s", async (result) => {
+    if (result === "fails") platform.defects.set(second, "fails requests");
+    const { status, complained } = await releaseWith(() => release(third));
+    expect([status, complained]).toEqual([2, expect.stringContaining("another process has changed")]);
+    expect(complained).not.toContain("unfinished");
+    serves(third);
+  });
+
+  test("rolls nothing back without evidence, and can resume", async () => {
+    const { status, complained } = await releaseWith(() => Promise.reject(new NotObserved("offline")));
+    expect([status, complained, platform.jobs]).toEqual([2, expect.stringContaining("unfinished"), imagesOf(second)]);
+    await release(second);
+    serves(second);
+  });
 });

@@ -1,6 +1,7 @@
 /** The watch of the error rate, with doubles of the gateways and of the clock. */
 import { Duration } from "../../contracts/units";
 import { measureErrorRates, watchErrorRate, type WatchedGateway } from "../../scripts/release/error-rate";
+import { NotObserved } from "../../scripts/procedure/observe";
 
 let now: number;
 const clock = { now: () => now, wait: async (ms: number) => void (now += ms) };
@@ -84,8 +85,6 @@ test("a gateway's restart neither hides nor invents failures", async () => {
 
 test.each([
   ["no request reaches the API", () => [gateway({ attempts: () => 0 })], "fail"],
-  ["no gateway can be read", () => [gateway({ down: () => true })], "fail"],
-  ["the gateways become unreadable", () => [gateway({ down: (at) => at > 60 })], "fail"],
   ["one of two gateways cannot be read", () => [gateway(), gateway({ down: () => true })], "inconclusive"],
   ["a gateway misses one read", () => [gateway({ down: (at) => at === 10 })], "pass"],
 ])("missing evidence is never a pass: %s", async (_, gateways, verdict) => {
@@ -100,4 +99,22 @@ test("the baseline is the rate during its own measurement, and needs a gateway",
     "rl-service": 0,
   });
   await expect(measureErrorRates({ ...options, gateways: [gateway({ down: () => true })] })).rejects.toThrow("Fix:");
+});
+
+test.each([0, 60])("gateways that stay unreadable from %d s give no verdict", async (from) => {
+  await expect(watch([gateway({ down: (at) => at >= from })])).rejects.toThrow(NotObserved);
+});
+
+test("time offline is added to the watch", async () => {
+  expect([await watch([gateway({ down: (at) => at > 88 && at <= 124 })]), now]).toEqual(["pass", 156_000]);
+});
+
+test.each([
+  [0, "pass"],
+  [50, "fail"],
+])("after an hour's sleep and a late network, the watch goes on: %d failures %s", async (failures, verdict) => {
+  const real = gateway({ down: (at) => at > 10 && at < 3_630, failures: (at) => (at > 3_700 ? failures : 0) });
+  const probe = () => ((now += now === 10_000 ? 3_600_000 : 0), real.probe());
+  expect(await watch([{ ...real, probe }])).toBe(verdict);
+  expect(now).toBeGreaterThan(3_700_000);
 });

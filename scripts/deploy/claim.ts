@@ -4,6 +4,7 @@ import { blocksDeploy, type HeldClaim } from "../procedure/claims";
 import { restartCausesDowntime, RESTART_DOWNTIME } from "../procedure/downtime";
 import { withLocks } from "../procedure/lock-lifetime";
 import type { Connection } from "../systems/connection";
+import { currentFence } from "../command/fence";
 
 /**
  * Runs `apply` while holding the deploy's claim (its lock against conflicting procedures). `apply` passes each line of
@@ -17,13 +18,14 @@ export type LockedApplyRunner = (
 export function createLockedApplyRunner(task: ClaimingCommandContext): LockedApplyRunner {
   return (stack, apply) =>
     withLocks({ claim: () => claimForDeploy(task, [stack]) }, ({ claim }) => {
-      // If the claim is lost, only warn: stopping Terraform would leave a half-applied stack, and this deploy may be
-      // restoring Consul.
-      claim?.lost.addEventListener("abort", () =>
-        task.logError(
-          "the deploy's claim could not be renewed. Terraform continues: start no other procedure meanwhile",
-        ),
-      );
+      const fence = currentFence();
+      // Only a revoked claim stops Terraform. While Consul is unreachable, this deploy may be restoring it.
+      claim?.lost.addEventListener("abort", () => {
+        if (!fence?.revoked.aborted)
+          task.logError(
+            "the deploy's claim could not be renewed. Terraform continues: start no other procedure meanwhile",
+          );
+      });
       return apply(claim ? createDowntimeTracker(claim) : () => undefined);
     });
 }

@@ -122,7 +122,7 @@ export class ProcedureClaimClient {
       const all = await this.all();
       const found = all.filter((claim) => claim.id !== id);
       const undecided: ProcedureClaim[] = [];
-      const dead = new Set<string>();
+      const silent = new Map<string, number | null>();
       for (const claim of locked ? [] : all.filter((one) => one.id === id)) {
         const running = isRunning(claim);
         if (running) throw new UserError(`${formatClaim(claim)} is running. Nothing was done; wait for it`);
@@ -141,16 +141,19 @@ export class ProcedureClaimClient {
           );
         if (running) throw this.refusal(claim);
         if (running === undefined) undecided.push(claim);
-        else if (!resumable) dead.add(claim.run);
+        else silent.set(claim.run, claim.beat);
       }
       if (undecided.length === 0) {
         let previous: ProcedureClaim | undefined;
         const taken = await updateClaims(this.options, (claims) => {
-          // Start over if another client has added a claim since the check for conflicts.
+          // Start over if another client has added or renewed a claim since the check for conflicts.
           if (claims.some((claim) => claim.id !== id && !found.some(({ run }) => run === claim.run))) return undefined;
+          if (claims.some(({ run, beat }) => silent.has(run) && beat !== null && beat !== silent.get(run)))
+            return undefined;
           previous = claims.find((claim) => claim.id === id && claim.run !== own.run) ?? previous;
           const since = claims.find((claim) => claim.id === id)?.since ?? this.clock.now().toISOString();
-          return [...claims.filter((claim) => claim.id !== id && !dead.has(claim.run)), { ...own, since }];
+          const others = claims.filter((claim) => claim.id !== id);
+          return [...others.flatMap((claim) => (silent.has(claim.run) ? revoke(claim) : [claim])), { ...own, since }];
         });
         if (taken)
           return holdClaim(this.options, this.clock, own.run, CLAIM_RULES[kind].resume !== undefined, previous);
@@ -188,6 +191,11 @@ export class ProcedureClaimClient {
       ].join("\n"),
     );
   }
+}
+
+/** Suspends a resumable claim, and removes any other. If its process is only asleep, it stops when it wakes. */
+function revoke(claim: ProcedureClaim): ProcedureClaim[] {
+  return CLAIM_RULES[claim.kind].resume ? [{ ...claim, beat: null, downtime: undefined }] : [];
 }
 
 /**

@@ -1,6 +1,8 @@
 /** Renews and ends a claim that this process has taken. */
 import { Duration } from "../../contracts/units";
 import { updateClaims, type ProcedureClaim, type ClaimStore } from "./claim-store";
+import { withoutFence, type Fence } from "../command/fence";
+import { ClaimFence } from "./claim-fence";
 
 const HEARTBEAT_INTERVAL = Duration.seconds(4);
 /** Time without a heartbeat after which a claim's process counts as dead: three heartbeats, plus one slow response. */
@@ -12,6 +14,7 @@ export interface HeldClaim {
    * Aborted when the claim is lost: it was removed, or another client could have taken it while Consul was unreachable.
    */
   readonly lost: AbortSignal;
+  readonly fence?: Fence;
   /** Removes the claim, because the work is complete or never began. */
   release(): Promise<void>;
   /**
@@ -45,23 +48,33 @@ export function holdClaim(
   let beat = 0;
   let writing = Promise.resolve();
   const patchOwn = (next: Partial<ProcedureClaim>) => (claims: readonly ProcedureClaim[]) =>
-    claims.some((claim) => claim.run === run)
+    claims.some((claim) => claim.run === run && claim.beat !== null)
       ? claims.map((claim) => (claim.run === run ? { ...claim, ...next } : claim))
       : undefined;
   let downtime: ProcedureClaim["downtime"];
   let stopped = false;
+  let isQueued = false;
+  const write = async (): Promise<void> => {
+    isQueued = false;
+    fence.tick();
+    const [began, wallTime] = [clock.now().getTime(), Date.now()];
+    if (await updateClaims(store, patchOwn({ beat: ++beat, downtime }))) {
+      beatAt = began;
+      return fence.recordRenewal(wallTime);
+    }
+    fence.revoke("this command lost its claim, as when another one starts while this computer is asleep or offline");
+    lost.abort();
+  };
+  // At most one write waits, so that no queue builds up while Consul is unreachable.
   const renew = (): Promise<void> => {
-    if (stopped) return writing;
-    const began = clock.now().getTime();
-    writing = writing
-      .then(async () => {
-        if (await updateClaims(store, patchOwn({ beat: ++beat, downtime }))) beatAt = began;
-        else lost.abort();
-      })
-      .catch(() => undefined);
+    if (stopped || isQueued) return writing;
+    isQueued = true;
+    writing = writing.then(() => withoutFence(write)).catch(() => fence.recordFailure());
     return writing;
   };
+  const fence = new ClaimFence(renew, CLAIM_HEARTBEAT_TIMEOUT.milliseconds);
   const timer = setInterval(() => {
+    fence.tick();
     void renew();
     if (!resumable && clock.now().getTime() - beatAt >= CLAIM_HEARTBEAT_TIMEOUT.milliseconds) lost.abort();
   }, HEARTBEAT_INTERVAL.milliseconds);
@@ -73,6 +86,7 @@ export function holdClaim(
   };
   return {
     lost: lost.signal,
+    fence,
     release: async () => {
       await stop();
       await updateClaims(store, (claims) => claims.filter((claim) => claim.run !== run));

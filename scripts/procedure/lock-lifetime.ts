@@ -1,6 +1,7 @@
 /** Acquires a procedure's mutex and claim, and releases them when the procedure ends. */
 import { setMaxListeners } from "node:events";
 import type { Claim, HeldClaim } from "./claims";
+import { withFence } from "../command/fence";
 
 export interface HeldMutex {
   /** Aborted when another process may have taken the mutex. */
@@ -29,7 +30,7 @@ export interface ProcedureLockOptions {
   readonly claim?: () => Promise<HeldClaim | undefined>;
   /** Defers the claim until the first call of `takeClaim`. @default false */
   readonly deferClaim?: boolean;
-  /** Treats a lost claim as an interrupt. @default false: stopping midway would do more harm than continuing */
+  /** Also stops while the claim cannot be renewed. @default false: only a revoked claim stops the work */
   readonly stopOnLostClaim?: boolean;
   /** Determines the state that the run leaves behind. If it throws, the work counts as half done. @default done */
   readonly endState?: (failed: boolean) => ProcedureEndState | Promise<ProcedureEndState>;
@@ -66,18 +67,26 @@ export async function withLocks<T>(
     async takeClaim() {
       if (claim) return claim;
       claim = await locks.claim?.();
+      claim?.fence?.revoked.addEventListener("abort", () => claimLost.abort());
       if (locks.stopOnLostClaim) claim?.lost.addEventListener("abort", () => claimLost.abort());
       return claim;
     },
   };
   let failed = true;
+  let isEnded = false;
   try {
     await locks.preconditions?.();
     if (!locks.deferClaim) await scope.takeClaim();
-    const result = await work(scope);
+    const result = await withFence(
+      () => (isEnded ? undefined : claim?.fence),
+      () => work(scope),
+    );
     failed = false;
     return result;
+  } catch (error) {
+    throw claim?.fence?.revoked.reason ?? error;
   } finally {
+    isEnded = true;
     try {
       if (claim) await endClaim(claim, await readEndState(locks, failed));
     } finally {

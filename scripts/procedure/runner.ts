@@ -6,6 +6,7 @@ import type { StepJournal } from "./journal";
 import { withLocks, type ProcedureLockOptions, type LockedWorkContext } from "./lock-lifetime";
 import type { StepReporter } from "./reporter";
 import type { PlannedDowntime, RunnableProcedureStep, ProcedureStepSequence } from "./step";
+import { currentFence } from "../command/fence";
 
 /**
  * A procedure's steps, locks and hooks. All hooks run under the locks, and stop the procedure by throwing. Their `step`
@@ -18,7 +19,7 @@ export interface Procedure<Result = unknown> extends ProcedureLockOptions {
   readonly beforeStep?: (step: string, scope: LockedWorkContext) => Promise<void>;
   /** Runs after the step's result is recorded. */
   readonly afterStep?: (step: string, result: Result) => Promise<void>;
-  /** Cleans up after a step that failed or was interrupted. May throw a more helpful error. */
+  /** Cleans up after a step that failed or was interrupted, unless the claim was revoked. May throw a more helpful error. */
   readonly onFailure?: (step: string, error: Error) => void | Promise<void>;
   readonly onSuccess?: (scope: LockedWorkContext) => Promise<void>;
   /** Message of the error after an interrupt between two steps. @default "interrupted" */
@@ -70,6 +71,7 @@ async function runSteps<Result>(
   const timings: StepTiming[] = [];
   let downtime: PlannedDowntime | undefined;
   await runSequence(procedure.steps);
+  await currentFence()?.check();
   await procedure.onSuccess?.(scope);
   return timings;
 
@@ -83,12 +85,14 @@ async function runSteps<Result>(
 
   async function runStep(step: RunnableProcedureStep<Result>, id: string): Promise<void> {
     if (journal?.isDone?.(id)) return;
+    await currentFence()?.check();
     try {
       if (signal.aborted && !step.uninterruptible) throw new CommandInterrupted(procedure.interruptMessage);
       await procedure.beforeStep?.(id, scope);
       const result = await runAndRecord(step, id);
       await procedure.afterStep?.(id, result);
     } catch (error) {
+      await currentFence()?.check();
       await procedure.onFailure?.(id, toError(error));
       throw error;
     }

@@ -25,6 +25,8 @@ import {
   WORKER_STABLE,
   WORKER_WRITES,
 } from "./worker-checks";
+import { errorMessage } from "../command/format";
+import { NotObserved } from "../procedure/observe";
 
 /** Longer than Nomad's own deadlines let a deployment run, if its replicas do not drain for long. */
 const DEPLOYMENT_TIMEOUT = Duration.hours(1);
@@ -45,11 +47,15 @@ export async function waitForImages(
   images: AppImages,
   polling: Polling,
 ): Promise<string> {
+  const read = (): Promise<readonly AppJobImages[]> =>
+    readJobs().catch((cause: unknown) => {
+      throw new NotObserved(`the app's jobs cannot be read: ${errorMessage(cause)}`, { cause });
+    });
   const poll = (
     timeout: Duration,
     isDone: (jobs: readonly AppJobImages[]) => boolean,
   ): Promise<readonly AppJobImages[]> =>
-    pollUntil(readJobs, (jobs) => jobs.some(isReverted) || isDone(jobs), {
+    pollUntil(read, (jobs) => jobs.some(isReverted) || isDone(jobs), {
       ...polling,
       ms: timeout.milliseconds,
       everyMs: POLL_INTERVAL.milliseconds,

@@ -6,6 +6,7 @@ import { fail, inconclusive, pass, type CheckOutcome } from "../command/outcome"
 import { pollUntil, type PollOptions } from "../command/poll";
 import type { RequestCounts, RequestCountsByService } from "../systems/app/gateway";
 import type { Report } from "./world";
+import { NotObserved } from "../procedure/observe";
 
 const SERVICES: readonly GatewayService[] = ["api", "frontend", "rl-service"];
 const SAMPLE_INTERVAL = Duration.seconds(2);
@@ -20,6 +21,10 @@ const MIN_FAILING_ROUNDS = 5;
 const MAX_INHERITED_LIMIT = 0.5;
 /** Fewer requests are no evidence that a service works. */
 const MIN_ATTEMPTS = 10;
+/** A longer time between two rounds means that this computer slept. */
+const MAX_ROUND = Duration.seconds(30);
+/** A watch gives up once no gateway could be read for this long. */
+const MAX_OFFLINE = Duration.minutes(5);
 
 export interface WatchedGateway {
   readonly name: string;
@@ -43,22 +48,36 @@ interface Sample extends RequestCounts {
 class RequestSampler {
   private readonly samples: Sample[] = [];
   private round = 0;
+  /** The time for which a gateway was observed. Samples and windows use it in place of the clock. */
+  private observedMs = 0;
+  private offlineMs = 0;
   private readonly latest = new Map<WatchedGateway, RequestCountsByService>();
   /** Why the last read of a gateway failed, by its name. */
-  readonly errors = new Map<string, string>();
+  private readonly errors = new Map<string, string>();
 
   constructor(private readonly options: ErrorRateOptions) {}
 
-  /** Samples the gateways until the duration has passed, or `findFailure` returns a failure. */
+  /** Samples the gateways until they were observed for the duration, or `findFailure` returns a failure. */
   async run(findFailure?: () => Promise<string | undefined>): Promise<string | undefined> {
     const { gateways, duration, signal, clock } = this.options;
+    const patience = findFailure ? MAX_OFFLINE : duration;
+    let roundAt = this.now();
     const sampleAll = async (): Promise<string | undefined> => {
       this.round++;
       await Promise.all(gateways.map((gateway) => this.sample(gateway)));
+      const elapsed = this.now() - roundAt;
+      roundAt += elapsed;
+      const awake = elapsed > MAX_ROUND.milliseconds ? SAMPLE_INTERVAL.milliseconds : elapsed;
+      if (this.isOffline()) this.offlineMs += awake;
+      else [this.observedMs, this.offlineMs] = [this.observedMs + awake, 0];
       return findFailure?.();
     };
-    const poll = ({ milliseconds: ms }: Duration): Promise<string | undefined> =>
-      pollUntil(sampleAll, Boolean, { ms, everyMs: SAMPLE_INTERVAL.milliseconds, signal, clock });
+    const poll = ({ milliseconds: ms }: Duration): Promise<string | undefined> => {
+      const end = this.observedMs + ms;
+      const isDone = (failure: string | undefined): boolean =>
+        Boolean(failure) || this.observedMs >= end || this.offlineMs >= patience.milliseconds;
+      return pollUntil(sampleAll, isDone, { ms: Infinity, everyMs: SAMPLE_INTERVAL.milliseconds, signal, clock });
+    };
     const failure = await poll(duration);
     // Failures in the last round may be the start of a fault, so give them the time to count.
     const isFailing = this.samples.some(({ round, failures }) => round === this.round && failures > 0);
@@ -67,11 +86,15 @@ class RequestSampler {
 
   /** Sums a service's requests over the recent `window`, by default over all samples. */
   total(service: GatewayService, window?: Duration): RequestCounts & { readonly failingRounds: number } {
-    const since = window ? this.now() - window.milliseconds : -Infinity;
+    const since = window ? this.observedMs - window.milliseconds : -Infinity;
     const samples = this.samples.filter((sample) => sample.service === service && sample.at >= since);
     const sum = (field: keyof RequestCounts): number => samples.reduce((total, sample) => total + sample[field], 0);
     const failingRounds = new Set(samples.flatMap(({ round, failures }) => (failures > 0 ? [round] : []))).size;
     return { attempts: sum("attempts"), failures: sum("failures"), failingRounds };
+  }
+
+  isOffline(): boolean {
+    return this.errors.size === this.options.gateways.length;
   }
 
   formatErrors(): string {
@@ -87,7 +110,7 @@ class RequestSampler {
       if (before)
         this.samples.push(
           ...SERVICES.map((service) => ({
-            at: this.now(),
+            at: this.observedMs,
             round: this.round,
             service,
             ...subtract(counts[service], before[service]),
@@ -119,7 +142,7 @@ const percent = (share: number): string => `${Number((share * 100).toFixed(1))} 
 export async function measureErrorRates(options: ErrorRateOptions): Promise<Record<string, number>> {
   const sampler = new RequestSampler(options);
   await sampler.run();
-  if (sampler.errors.size === options.gateways.length)
+  if (sampler.isOffline())
     throw new Error(
       `${sampler.formatErrors()}\nA bad release would go unnoticed. Nothing was changed.\nFix: see which gateways run with gvfx status`,
     );
@@ -134,7 +157,10 @@ interface ErrorRateLimits {
   readonly findOtherFailure?: () => Promise<string | undefined>;
 }
 
-/** Fails as soon as a service exceeds its limit, and at the end if a service was not observed. */
+/**
+ * Fails as soon as a service exceeds its limit, and at the end if a service did not respond.
+ * @throws NotObserved if the gateways stay unreadable
+ */
 export async function watchErrorRate(
   options: ErrorRateOptions,
   { maxErrorRate, before, findOtherFailure }: ErrorRateLimits,
@@ -163,6 +189,7 @@ export async function watchErrorRate(
     return findExcess(inheritedLimit) ?? findOtherFailure?.();
   });
   if (regression) return fail(regression, logs);
+  if (sampler.isOffline()) throw new NotObserved(`the release could not be watched: ${sampler.formatErrors()}`);
   const unobserved = SERVICES.filter(
     (service) => sampler.total(service).attempts < MIN_ATTEMPTS || sampler.total(service, RECENT_WINDOW).attempts === 0,
   );

@@ -43,6 +43,7 @@ import { ReleaseImages } from "./images";
 import { pullImages } from "./pull";
 import { checkWorkerStable, WORKER_STABLE } from "./worker-checks";
 import type { ReleaseWorld } from "./world";
+import { observe } from "../procedure/observe";
 
 /** Gives each service 16 probes on an idle platform. */
 const BASELINE_DURATION = Duration.seconds(15);
@@ -194,7 +195,7 @@ export function createReleaseWorld(context: CommandContext, options: PlatformRel
     },
     async watchErrorRate({ errorRates: before, failingChecks }, report) {
       const { watch: duration, maxErrorRate } = env.rollout;
-      const gateways = await openGateways(connection);
+      const gateways = await observe(() => openGateways(connection), 2);
       const findOtherFailure = async (): Promise<string | undefined> => {
         // The smoke checks read the same events, so a failed read here loses nothing.
         const { verdict, detail } = checkWorkerStable(await readWorkers().catch(() => []), Date.now(), deployBegan);

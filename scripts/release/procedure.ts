@@ -29,9 +29,14 @@ import {
 } from "./history";
 import { listChecksHeldByLock } from "./worker-checks";
 import type { AppCommit, ReleaseWorld, Report } from "./world";
+import { ProblemError } from "../../contracts/problem";
+import { currentFence } from "../command/fence";
+import { NotObserved, observe } from "../procedure/observe";
 
 /** Length at which the reason for a rollback is cut in the history. */
 const MAX_FAILURE_LENGTH = 300;
+/** A check that failed while this computer was asleep or offline runs once more. */
+const CHECK_ATTEMPTS = 2;
 const HEALTHY_BASELINE: ReleaseBaseline = { errorRates: {}, failingChecks: [] };
 
 interface ReleaseContext {
@@ -134,20 +139,25 @@ export class ReleaseProcedure {
     const { world, context } = this;
     let warnings: string[];
     try {
-      if (!(await this.deploy(release))) return { outcome: "declined" };
+      if (!(await observe(() => this.deploy(release)))) return { outcome: "declined" };
       warnings = await this.verify(release, release.baseline!);
     } catch (error) {
       // Before the approval, a rollback would apply a plan that nobody has seen.
-      if (context.signal.aborted || !this.began) throw error;
+      if (context.signal.aborted || !this.began || error instanceof NotObserved) throw error;
+      await currentFence()?.check();
       context.write(
         `${formatRelease(release)} failed: ${errorMessage(error)}\nRolling back to ${formatRelease(serving)}`,
       );
       const failure = errorMessage(error).split("\n")[0].slice(0, MAX_FAILURE_LENGTH);
       // Record the failure first, so that a resumed run continues the rollback. Roll back even if Consul is down.
       const failed = { ...release, failure };
-      await this.save(beginRelease(this.history, failed)).catch(() => undefined);
+      await this.save(beginRelease(this.history, failed)).catch((cause: unknown) => {
+        if (isOvertaken(cause)) throw cause;
+      });
       return this.restore(failed, serving, false);
     }
+    // Without a claim, only this write shows that no newer release has pinned its images.
+    await this.save(this.history);
     world.pinImages(release.images);
     await this.save(finishRelease(this.history, "deployed"));
     return { outcome: "released", serving: findServingRelease(this.history)!, warnings };
@@ -171,23 +181,24 @@ export class ReleaseProcedure {
   private async verify({ images }: Release, baseline: ReleaseBaseline): Promise<string[]> {
     const { world } = this;
     const warnings: string[] = [];
-    await this.step("Check the allocations", () => world.waitForImages(images));
+    await observe(() => this.step("Check the allocations", () => world.waitForImages(images)), CHECK_ATTEMPTS);
     await this.step("Watch the error rate and the worker", async (report) => {
       const { verdict, detail } = await world.watchErrorRate(baseline, report);
       if (verdict === "fail") throw new Error(detail);
       if (verdict === "inconclusive") warnings.push(detail);
       return detail;
     });
+    return [...warnings, ...(await observe(() => this.verifySmoke(baseline), CHECK_ATTEMPTS))];
+  }
+
+  private async verifySmoke(baseline: ReleaseBaseline): Promise<string[]> {
     const failing = await this.smoke(baseline, "release");
     const failedBefore = ({ id }: CheckResult): boolean => baseline.failingChecks.includes(id);
     const regressions = failing.filter(
       (check) => !failedBefore(check) && !listChecksHeldByLock(failing).includes(check.id),
     );
     if (regressions.length > 0) throw new Error(`smoke checks failed: ${regressions.map(formatCheck).join("; ")}`);
-    return [
-      ...warnings,
-      ...failing.map((check) => formatCheck(check) + (failedBefore(check) ? " (as before the release)" : "")),
-    ];
+    return failing.map((check) => formatCheck(check) + (failedBefore(check) ? " (as before the release)" : ""));
   }
 
   /**
@@ -204,6 +215,7 @@ export class ReleaseProcedure {
         warnings: this.warnings,
         beforeApply: async () => {
           if (confirm) await this.begin(pending);
+          await currentFence()?.check();
           world.pinImages(target.images);
         },
       }),
@@ -292,6 +304,7 @@ export class ReleaseProcedure {
         if (pending) write(pending);
         return result;
       } catch (error) {
+        if (isOvertaken(error)) throw error;
         const pending = describePending();
         if (signal.aborted)
           throw new CommandInterrupted(`interrupted: ${pending ?? "nothing was changed"}`, { cause: error });
@@ -335,3 +348,5 @@ export class ReleaseProcedure {
 }
 
 const formatCheck = ({ title, outcome }: CheckResult): string => `${title}: ${outcome.detail}`;
+const isOvertaken = (error: unknown): boolean =>
+  error instanceof ProblemError && error.id === "release-history-changed";

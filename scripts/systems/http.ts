@@ -9,6 +9,7 @@ import { HttpsProxyAgent } from "https-proxy-agent";
 import { Duration } from "../../contracts/units";
 import { refuseExampleHost } from "./example-hosts";
 import { findProxy } from "./proxy";
+import { fenced } from "../command/fence";
 
 /**
  * Default connection timeout. A direct tailnet connection opens in milliseconds, and a relayed one within two seconds.
@@ -118,6 +119,10 @@ export interface ClockOffset {
 
 /** Sends one HTTP request. @throws Unreachable when there is no HTTP response */
 export function request(url: string, options: RequestOptions = {}): Promise<HttpResponse> {
+  return (options.method ?? "GET") === "GET" ? sendRequest(url, options) : fenced(() => sendRequest(url, options));
+}
+
+function sendRequest(url: string, options: RequestOptions): Promise<HttpResponse> {
   const { protocol, host } = new URL(url);
   const secure = protocol === "https:";
   const {

@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { createInterface } from "node:readline";
+import { fenced, untilRevoked } from "../command/fence";
 
 export interface RunOptions {
   readonly cwd?: string;
@@ -49,7 +50,11 @@ export class RunFailed extends Error {
  * @throws RunFailed when the status is not one of `accept`
  * @throws Error when the program is not installed
  */
-export async function run(program: string, args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
+export function run(program: string, args: readonly string[], options: RunOptions = {}): Promise<RunResult> {
+  return fenced(() => runProgram(program, args, { ...options, signal: untilRevoked(options.signal) }));
+}
+
+async function runProgram(program: string, args: readonly string[], options: RunOptions): Promise<RunResult> {
   const { accept = [0], log, onLine } = options;
   if (log) {
     mkdirSync(dirname(log), { recursive: true });

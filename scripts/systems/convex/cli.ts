@@ -11,6 +11,8 @@ import { readText } from "../../../contracts/text-file";
 import type { ProcessEnvVariables } from "../../command/io";
 import { FUNCTION_SUPPORT_PATHS } from "../app/repository";
 import type { ConvexAdminAccess } from "./access";
+import { currentFence, untilRevoked } from "../../command/fence";
+import { isPrivateUrl } from "../proxy";
 
 /** The Convex CLI version, pinned in package.json, that this code was written for and tested with. */
 const CLI_VERSION = "1.48.0";
@@ -198,12 +200,17 @@ async function runCli(
   access: ConvexAdminAccess,
   args: readonly string[],
   { folder }: TemporaryProject,
-  { variables, signal, onLine = () => undefined, packageFolder = CONVEX_PACKAGE_FOLDER }: CliDependencies,
+  { variables, signal: interrupt, onLine = () => undefined, packageFolder = CONVEX_PACKAGE_FOLDER }: CliDependencies,
   input = "",
 ): Promise<void> {
   const key = await access.adminKey();
+  await currentFence()?.check();
+  const signal = untilRevoked(interrupt);
+  const isDirect = isPrivateUrl(new URL(access.address));
   const kept = Object.fromEntries(
-    INHERITED_VARIABLES.flatMap((name) => (variables[name] === undefined ? [] : [[name, variables[name]]])),
+    INHERITED_VARIABLES.filter((name) => !(isDirect && /_proxy$/i.test(name))).flatMap((name) =>
+      variables[name] === undefined ? [] : [[name, variables[name]]],
+    ),
   );
   const command = `convex ${args[0]}${args[0] === "env" ? ` ${args[1]}` : ""}`;
   return new Promise((done, fail) => {

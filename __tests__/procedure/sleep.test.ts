@@ -1,0 +1,102 @@
+/** A procedure whose computer sleeps or goes offline, with doubles of Consul and the clock. */
+import { ClaimRevoked } from "../../scripts/command/fence";
+import type { ClaimKind } from "../../scripts/procedure/claims";
+import { NotObserved, observe } from "../../scripts/procedure/observe";
+import { runProcedure } from "../../scripts/procedure/runner";
+import { request } from "../../scripts/systems/http";
+import { run } from "../../scripts/systems/run";
+import { claimsIn, MemoryKv } from "./memory-kv";
+
+let kv: MemoryKv;
+let now: number;
+let isOffline: () => boolean;
+let changes: string[];
+beforeEach(() => {
+  [kv, now, isOffline, changes] = [new MemoryKv(), Date.now(), () => false, []];
+  jest.spyOn(Date, "now").mockImplementation(() => now);
+});
+afterEach(() => jest.restoreAllMocks());
+
+const sleep = () => void (now += 3_600_000);
+const overtake = async (kind: ClaimKind, id?: string) => (await claimsIn(kv, "other").take(kind, id)).release();
+
+function start(kind: ClaimKind, first: () => Promise<unknown>) {
+  const read = () => (isOffline() ? Promise.reject(new Error("offline")) : kv.read());
+  return runProcedure({
+    claim: () => claimsIn({ read, write: kv.write, remove: kv.remove }).take(kind, "work"),
+    steps: [
+      { title: "first", run: first },
+      { title: "second", uninterruptible: true, run: async () => changes.push("second") },
+    ],
+    onFailure: () => void changes.push("cleanup"),
+    endState: () => ({ state: "half-done" }),
+  });
+}
+
+// A release and a rotation hold a deploy's claim.
+describe.each<[ClaimKind, ClaimKind, string?]>([
+  ["deploy", "deploy"],
+  ["deploy", "restore"],
+  ["restart", "deploy"],
+  ["restore", "restore", "work"],
+  ["restore", "deploy"],
+  ["data-move", "deploy"],
+  ["cutover", "restore"],
+  ["cutover", "roll-back", "work"],
+])("%s, overtaken by %s", (...[kind, newer, id]) => {
+  test.each(["passes", "fails"])("changes nothing after a step that %s", async (result) => {
+    const woken = start(kind, async () => {
+      sleep();
+      await overtake(newer, id);
+      if (result === "fails") throw new Error("timeout");
+    });
+    await expect(woken).rejects.toThrow(ClaimRevoked);
+    expect(changes).toEqual([]);
+  });
+});
+
+test("within its step, an overtaken procedure sends no write and starts no program", async () => {
+  let results: unknown;
+  await start("deploy", async () => {
+    sleep();
+    await overtake("deploy");
+    results = await Promise.allSettled([request("http://127.0.0.1:0/", { method: "PUT" }), run("true", [])]);
+  }).catch(() => undefined);
+  expect(results).toEqual(Array(2).fill({ status: "rejected", reason: expect.any(ClaimRevoked) }));
+});
+
+test("a procedure that was not overtaken continues once its network is back", async () => {
+  await start("deploy", async () => {
+    sleep();
+    let reads = 0;
+    isOffline = () => reads++ === 0;
+  });
+  expect(changes).toEqual(["second"]);
+});
+
+test("a woken procedure that cannot confirm its claim stops", async () => {
+  const woken = start("restore", async () => {
+    sleep();
+    let reads = 0;
+    isOffline = () => ((now += reads++ === 1 ? 61_000 : 0), true);
+  });
+  await expect(woken).rejects.toThrow("cannot reach Consul to confirm its claim");
+  expect(changes).toEqual([]);
+});
+
+test("a failure counts only if it was observed", async () => {
+  const failing = (during: () => unknown) => () => observe(async () => (during(), Promise.reject(new Error("down"))));
+  await expect(
+    start(
+      "deploy",
+      failing(() => undefined),
+    ),
+  ).rejects.toThrow(/^down$/);
+  await expect(start("deploy", failing(sleep))).rejects.toThrow(NotObserved);
+  await expect(
+    start(
+      "deploy",
+      failing(() => (isOffline = () => true)),
+    ),
+  ).rejects.toThrow(NotObserved);
+});

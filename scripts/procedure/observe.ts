@@ -1,0 +1,26 @@
+/** Separates a failure of the platform from a failure of this computer to observe it. */
+import { currentFence } from "../command/fence";
+import { errorMessage } from "../command/format";
+
+/** Neither a pass nor a failure. The procedure stops and can be resumed. */
+export class NotObserved extends Error {}
+
+/**
+ * Runs `work`, whose failure counts only if this computer was awake and could reach Consul throughout.
+ * @param attempts more than 1 only for work that changes nothing
+ * @throws NotObserved in place of a failure that does not count
+ */
+export async function observe<T>(work: () => Promise<T>, attempts = 1): Promise<T> {
+  const fence = currentFence();
+  const lapses = await fence?.countLapses();
+  try {
+    return await work();
+  } catch (error) {
+    if ((await fence?.countLapses()) === lapses) throw error;
+    if (attempts > 1) return observe(work, attempts - 1);
+    throw new NotObserved(
+      `${errorMessage(error)}\nThis computer slept or could not reach Consul meanwhile, so the result is unknown.`,
+      { cause: error },
+    );
+  }
+}
