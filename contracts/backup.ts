@@ -215,6 +215,8 @@ export interface BackupStatus {
   readonly firstSuccess?: string;
   /** The same for the first copy to S3, and the first off-site rehearsal. */
   readonly firstCopy?: string;
+  /** Estimate of the bytes that an unfinished off-site copy has yet to upload. */
+  readonly backlogBytes?: string;
 }
 
 /**

@@ -74,6 +74,8 @@ check_s3() {
       cat "$steps/repair-errors" >>"$errors"
       warn check-failed "the off-site repository was not repaired"
     fi
+  elif [ -s "$steps/backlog-bytes" ]; then
+    echo "restic: the off-site check waits for the unfinished copy"
   elif [ -s "$damaged-s3" ] || [ ! -e "$damaged-s3" ]; then
     check -s3 28 "the off-site repository"
   fi
@@ -107,7 +109,7 @@ copy_again() {
   list "$steps/s3" || return
   [ -n "$(twins s3 local)" ] || return 0
   retried limited tag --add @@RECOPIED_TAG@@ $(twins s3 local) && list "$steps/originals" &&
-    retried limited copy --from-repo "$local" --from-password-file "$run_key" $(twins local s3) &&
+    upload $(twins local s3) &&
     list "$steps/s3" || return
   set -- $(twins s3 local | grep -vF "$(cut -d ' ' -f 1 "$steps/originals")")
   { [ $# = 0 ] || retried limited forget --quiet "$@"; } && list "$steps/s3"

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Functions of the backup job's restic task that open, list and copy the repositories.
+# Functions of the backup job's restic task that open, list and maintain the repositories.
 # Every command works on RESTIC_REPOSITORY and stops at $deadline.
 # $steps/local and $steps/s3 are snapshot tables, in the format of backup-table.awk.
 # shellcheck disable=SC2034,SC2154 # Variables are shared with the other fragments.
@@ -8,6 +8,7 @@
 limited() {
   left=$((deadline - $(date +%s)))
   [ "$left" -gt 0 ] || { echo "no time is left in this run" >&2; return 124; }
+  [ -z "${upload_kib:-}" ] || set -- "$@" --limit-upload "$upload_kib"
   ${launch:-} timeout -s INT "$left" restic "$cache" "$@"
 }
 
@@ -99,6 +100,7 @@ in_s3() (
   [ -n "$AWS_ACCESS_KEY_ID" ] && [ -n "$AWS_SECRET_ACCESS_KEY" ] ||
     { echo "BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY are not set (ops/backup-access)" >&2; exit 1; }
   export RESTIC_REPOSITORY="$S3_REPOSITORY"
+  upload_kib=${S3_UPLOAD_KIB:-}
   [ -n "$(find "$BACKUP_MOUNT/s3-in-use" -mmin -90 2>/dev/null)" ] || alone=no
   touch "$BACKUP_MOUNT/s3-in-use"
   "$@"
@@ -126,38 +128,6 @@ list() {
   awk '@@TABLE_PROGRAM@@' "$1.json" >"$1.new" && newest_first <"$1.new" >"$1"
 }
 
-# copy_rows FILE: copies the snapshots listed in FILE to S3. restic restarts an interrupted copy from the beginning,
-# so a copy that includes a base backup gets a full step timeout, unless a new base backup is waiting.
-copy_rows() {
-  [ -s "$1" ] || return 0
-  if [ "$patient" = yes ] && grep -q '^[^ ]* [^ ]* base ' "$1"; then deadline=$(($(date +%s) + STEP_SECONDS)); fi
-  # shellcheck disable=SC2046 # One argument per snapshot ID.
-  retried limited copy --from-repo "$local" --from-password-file "$run_key" $(cut -d ' ' -f 1 "$1") &&
-    list "$steps/s3"
-}
-
-# Copies the snapshots that S3 lacks and that its retention would keep. A copied snapshot has a different ID but the
-# same time. The newest base backup and its stream go first, so that a backlog does not delay them.
-copy() {
-  if ! open_repository /dev/null; then
-    if grep -q "retrying after\|wrong password\|no answer" "$steps/probe"; then return 1; fi
-    probe init --from-repo "$local" --from-password-file "$run_key" --copy-chunker-params || return
-  fi
-  # shellcheck disable=SC2031 # This runs inside the subshell of in_s3.
-  [ "$alone" = no ] || limited unlock --remove-all || return
-  list "$steps/s3" || return
-  : >"$steps/newest"
-  : >"$steps/backlog"
-  awk '!seen[$2 " " $3]++' "$steps/s3" "$steps/local" | newest_first >"$steps/both"
-  kept "$steps/both" >"$steps/wanted" || return
-  awk -v steps="$steps" -v now="$(horizon)" 'FILENAME != ARGV[2] { there[$1]; next } $3 == "base" && $2 <= now { bases++ }
-    !($1 in there) { print >(steps (bases > 1 ? "/backlog" : "/newest")) }' "$steps/s3" "$steps/wanted"
-  copy_rows "$steps/newest" && record_copy && copy_rows "$steps/backlog" && record_copy
-}
-
-# Tells the report task what S3 holds, unless it is damaged: new snapshots may reuse the damaged data.
-record_copy() { [ -e "$damaged-s3" ] || cp "$steps/s3" "$steps/copied"; }
-
 # new_step [COUNT]: sets the deadline to COUNT step timeouts from now (default 1).
 new_step() { deadline=$(($(date +%s) + ${1:-1} * STEP_SECONDS)); }
 
@@ -167,14 +137,6 @@ within_interval() {
   spent=$(($(date +%s) - began))
   left=$(((RUN_SECONDS - (spent > 0 ? spent : 0)) / ${1:-1}))
   deadline=$(($(date +%s) + (left > 120 ? left : 120)))
-}
-
-# copy_off_site yes|no: copies to S3, if that is configured. Pass no while a base backup is waiting.
-copy_off_site() {
-  patient=$1
-  rm -f "$steps/copy-failed" "$steps/s3"
-  within_interval
-  [ -z "${S3_REPOSITORY:-}" ] || in_s3 copy 2>"$errors" || warn copy-failed "no off-site copy in S3"
 }
 
 # maintain yes|no: applies retention, and then checks the repositories, so that a slow check delays nothing else. Pass no

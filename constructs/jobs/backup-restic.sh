@@ -89,8 +89,13 @@ if [ ! -e "$steps/plan" ]; then
     # Copy to S3 and apply retention now, because Nomad stops this task if the base backup fails. If the previous one
     # failed, this may go on for days, so the rest of the maintenance cannot wait either.
     if [ -s "$steps/local" ]; then
-      copy_off_site no
-      if [ -e "$BACKUP_MOUNT/base-unfinished" ]; then maintain yes; else maintain no; fi
+      if [ -e "$BACKUP_MOUNT/base-unfinished" ]; then
+        copy_off_site 120
+        maintain yes
+      else
+        [ -e "$unfinished" ] || copy_off_site 120
+        maintain no
+      fi
     fi
     touch "$BACKUP_MOUNT/base-unfinished"
     current=$(current_stream)
@@ -112,7 +117,7 @@ if [ ! -e "$steps/stored" ]; then
     if elapsed "$steps/refreshed" "$RUN_SECONDS" && ! grep -qs "^collect:" "$steps/failed"; then
       date +%s >"$steps/refreshed"
       new_step
-      [ -z "$(base_of "$(current_stream)")" ] || { store_rest "$(current_stream)" && copy_off_site no; }
+      [ -z "$(base_of "$(current_stream)")" ] || { store_rest "$(current_stream)" && copy_off_site; }
     fi
     # Allow one step timeout each for copying Postgres, verifying the copy, and copying the objects. A restart of this
     # task does not extend that.
@@ -130,7 +135,7 @@ fi
 rm -f "$BACKUP_MOUNT/accept-repository"
 
 touch "$steps/maintaining"
-copy_off_site yes
+copy_off_site
 maintain yes
 keep_ballast
 rm -f "$steps/maintaining"

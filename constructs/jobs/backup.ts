@@ -262,6 +262,7 @@ function resticTask(env: Environment, lock: ImageLock): TaskSpec {
       RESERVE_MIB,
       RUN_SECONDS: String(interval.seconds - RUN_MARGIN.seconds),
       ...(s3 ? { S3_REPOSITORY: s3.repository, S3_REGION: s3.region } : {}),
+      ...(s3?.uploadPerSecond ? { S3_UPLOAD_KIB: String(Math.floor(s3.uploadPerSecond.bytes / 1_024)) } : {}),
     },
     templates: [
       backupKeyTemplate(env),

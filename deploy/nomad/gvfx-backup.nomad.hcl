@@ -462,6 +462,7 @@ job "gvfx-backup" {
           limited() {
             left=$((deadline - $(date +%s)))
             [ "$left" -gt 0 ] || { echo "no time is left in this run" >&2; return 124; }
+            [ -z "$${upload_kib:-}" ] || set -- "$@" --limit-upload "$upload_kib"
             $${launch:-} timeout -s INT "$left" restic "$cache" "$@"
           }
 
@@ -540,6 +541,7 @@ job "gvfx-backup" {
             [ -n "$AWS_ACCESS_KEY_ID" ] && [ -n "$AWS_SECRET_ACCESS_KEY" ] ||
               { echo "BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY are not set (ops/backup-access)" >&2; exit 1; }
             export RESTIC_REPOSITORY="$S3_REPOSITORY"
+            upload_kib=$${S3_UPLOAD_KIB:-}
             [ -n "$(find "$BACKUP_MOUNT/s3-in-use" -mmin -90 2>/dev/null)" ] || alone=no
             touch "$BACKUP_MOUNT/s3-in-use"
             "$@"
@@ -602,11 +604,58 @@ job "gvfx-backup" {
           ' "$1.json" >"$1.new" && newest_first <"$1.new" >"$1"
           }
 
-          copy_rows() {
-            [ -s "$1" ] || return 0
-            if [ "$patient" = yes ] && grep -q '^[^ ]* [^ ]* base ' "$1"; then deadline=$(($(date +%s) + STEP_SECONDS)); fi
-            retried limited copy --from-repo "$local" --from-password-file "$run_key" $(cut -d ' ' -f 1 "$1") &&
-              list "$steps/s3"
+          new_step() { deadline=$(($(date +%s) + $${1:-1} * STEP_SECONDS)); }
+
+          within_interval() {
+            spent=$(($(date +%s) - began))
+            left=$(((RUN_SECONDS - (spent > 0 ? spent : 0)) / $${1:-1}))
+            deadline=$(($(date +%s) + (left > 120 ? left : 120)))
+          }
+
+          maintain() {
+            rm -f "$steps/check-failed"
+            expire "$1"
+            if [ "$1" = yes ]; then
+              suspended=$(ls "$damaged" 2>/dev/null)
+              within_interval 2
+              check "" 7 "the repository"
+              [ -z "$suspended" ] || expire yes
+              within_interval
+              [ ! -e "$steps/s3" ] || in_s3 check_s3
+            fi
+            report_damage
+          }
+          unfinished=$BACKUP_MOUNT/s3-unfinished
+          pack_mib=4
+          measure_seconds=30
+
+          upload() {
+            retried limited copy --from-repo "$local" --from-password-file "$run_key" --pack-size "$pack_mib" \
+              --option s3.connections=2 "$@"
+          }
+
+          copy_rows() { [ ! -s "$1" ] || { upload $(cut -d ' ' -f 1 "$1") && list "$steps/s3"; }; }
+
+          count_packs() { limited --no-lock list packs >"$steps/packs" && wc -l <"$steps/packs"; }
+
+          begin_copy() {
+            if [ -e "$unfinished" ]; then retried limited repair index --quiet; return; fi
+            count_packs >"$unfinished-packs"
+            cp "$steps/s3" "$unfinished" || true
+          }
+
+          stored_bytes() {
+            limited --repo "$local" --no-lock stats --mode raw-data --json "$@" | sed -n 's/.*"total_size":\([0-9]*\).*/\1/p' | grep .
+          }
+
+          measure_backlog() {
+            deadline=$(($(date +%s) + measure_seconds))
+            cp "$unfinished" "$steps/before" && read -r packs_before <"$unfinished-packs" || return
+            total=$(stored_bytes) && packs=$(count_packs) || return
+            set -- $(twins local before)
+            if [ $# = 0 ]; then present=0; else present=$(stored_bytes "$@") || return; fi
+            rest=$((total - present - (packs - packs_before) * pack_mib * 1048576))
+            echo $((rest > 0 ? rest : 1))
           }
 
           copy() {
@@ -622,38 +671,23 @@ job "gvfx-backup" {
             kept "$steps/both" >"$steps/wanted" || return
             awk -v steps="$steps" -v now="$(horizon)" 'FILENAME != ARGV[2] { there[$1]; next } $3 == "base" && $2 <= now { bases++ }
               !($1 in there) { print >(steps (bases > 1 ? "/backlog" : "/newest")) }' "$steps/s3" "$steps/wanted"
-            copy_rows "$steps/newest" && record_copy && copy_rows "$steps/backlog" && record_copy
+            [ ! -s "$steps/newest" ] && [ ! -s "$steps/backlog" ] || begin_copy || return
+            if copy_rows "$steps/newest" && record_copy && copy_rows "$steps/backlog" && record_copy; then
+              rm -f "$unfinished" "$unfinished-packs"
+              return 0
+            fi
+            [ "$(date +%s)" -lt "$deadline" ] || echo "the upload needs more than one run, and the next continues it" >&2
+            measure_backlog >"$steps/backlog-bytes" 2>/dev/null
+            return 1
           }
 
           record_copy() { [ -e "$damaged-s3" ] || cp "$steps/s3" "$steps/copied"; }
 
-          new_step() { deadline=$(($(date +%s) + $${1:-1} * STEP_SECONDS)); }
-
-          within_interval() {
-            spent=$(($(date +%s) - began))
-            left=$(((RUN_SECONDS - (spent > 0 ? spent : 0)) / $${1:-1}))
-            deadline=$(($(date +%s) + (left > 120 ? left : 120)))
-          }
-
           copy_off_site() {
-            patient=$1
-            rm -f "$steps/copy-failed" "$steps/s3"
+            rm -f "$steps/copy-failed" "$steps/s3" "$steps/backlog-bytes"
             within_interval
+            if [ $# = 0 ]; then deadline=$((deadline - measure_seconds)); else deadline=$(($(date +%s) + $1)); fi
             [ -z "$${S3_REPOSITORY:-}" ] || in_s3 copy 2>"$errors" || warn copy-failed "no off-site copy in S3"
-          }
-
-          maintain() {
-            rm -f "$steps/check-failed"
-            expire "$1"
-            if [ "$1" = yes ]; then
-              suspended=$(ls "$damaged" 2>/dev/null)
-              within_interval 2
-              check "" 7 "the repository"
-              [ -z "$suspended" ] || expire yes
-              within_interval
-              [ ! -e "$steps/s3" ] || in_s3 check_s3
-            fi
-            report_damage
           }
 
           verified() { tr -cd '0-9A-Za-z-' 2>/dev/null <"$BACKUP_MOUNT/verified-$1"; }
@@ -863,6 +897,8 @@ job "gvfx-backup" {
                 cat "$steps/repair-errors" >>"$errors"
                 warn check-failed "the off-site repository was not repaired"
               fi
+            elif [ -s "$steps/backlog-bytes" ]; then
+              echo "restic: the off-site check waits for the unfinished copy"
             elif [ -s "$damaged-s3" ] || [ ! -e "$damaged-s3" ]; then
               check -s3 28 "the off-site repository"
             fi
@@ -890,7 +926,7 @@ job "gvfx-backup" {
             list "$steps/s3" || return
             [ -n "$(twins s3 local)" ] || return 0
             retried limited tag --add gvfx-recopied $(twins s3 local) && list "$steps/originals" &&
-              retried limited copy --from-repo "$local" --from-password-file "$run_key" $(twins local s3) &&
+              upload $(twins local s3) &&
               list "$steps/s3" || return
             set -- $(twins s3 local | grep -vF "$(cut -d ' ' -f 1 "$steps/originals")")
             { [ $# = 0 ] || retried limited forget --quiet "$@"; } && list "$steps/s3"
@@ -1196,8 +1232,13 @@ job "gvfx-backup" {
             else
               [ -z "$current" ] || store_rest "$current"
               if [ -s "$steps/local" ]; then
-                copy_off_site no
-                if [ -e "$BACKUP_MOUNT/base-unfinished" ]; then maintain yes; else maintain no; fi
+                if [ -e "$BACKUP_MOUNT/base-unfinished" ]; then
+                  copy_off_site 120
+                  maintain yes
+                else
+                  [ -e "$unfinished" ] || copy_off_site 120
+                  maintain no
+                fi
               fi
               touch "$BACKUP_MOUNT/base-unfinished"
               current=$(current_stream)
@@ -1215,7 +1256,7 @@ job "gvfx-backup" {
               if elapsed "$steps/refreshed" "$RUN_SECONDS" && ! grep -qs "^collect:" "$steps/failed"; then
                 date +%s >"$steps/refreshed"
                 new_step
-                [ -z "$(base_of "$(current_stream)")" ] || { store_rest "$(current_stream)" && copy_off_site no; }
+                [ -z "$(base_of "$(current_stream)")" ] || { store_rest "$(current_stream)" && copy_off_site; }
               fi
               deadline=$(($(cat "$steps/waiting") + 3 * STEP_SECONDS))
               in_time "the base backup was not collected in time: see the logs of the tasks database and collect"
@@ -1231,7 +1272,7 @@ job "gvfx-backup" {
           rm -f "$BACKUP_MOUNT/accept-repository"
 
           touch "$steps/maintaining"
-          copy_off_site yes
+          copy_off_site
           maintain yes
           keep_ballast
           rm -f "$steps/maintaining"

@@ -66,6 +66,10 @@ export const backupSchema = z.strictObject({
       ),
       /** Region of the bucket. */
       region: withExample(z.string().regex(/^[a-z0-9-]+$/, "must be the name of a region"), "us-east-1"),
+      /** Limit of the upload rate, which leaves room for orders on the same link. At least 256KiB. If omitted, there is none. */
+      uploadPerSecond: size("1MiB")
+        .refine(({ bytes }) => bytes >= 256 * 1_024, "must be at least 256KiB, or a short run uploads nothing")
+        .optional(),
     })
     .optional(),
   /** Dead man's switch, requested after each successful run. If omitted, no heartbeat is sent. */

@@ -52,6 +52,8 @@ function computeRunOutcome(
   const expected = expectedRepositories(before, dataNode, backupNode);
   const mismatch = repositoryMismatchMessage(run, expected[node], repository);
   const copied = copies ? (newestRecoveryPoint(table("copied")) ?? before.copied) : undefined;
+  const isCopied = !copies || (run.read("copied") !== undefined && run.read("copy-failed") === undefined);
+  const backlogBytes = isCopied ? undefined : line("backlog-bytes") || before.backlogBytes;
   const storageWarnings = [
     run.read("check-failed"),
     run.read("stream-warning"),
@@ -67,7 +69,16 @@ function computeRunOutcome(
     const warning = joinWarnings(storageWarnings) ?? before.warning;
     // The failure has already paged, so a warning alerts only when it appears, not whenever its figures change.
     return {
-      items: omitUndefined({ ...before, recoveryPoint, copied, checked, warning, lastFailure: at, failure }),
+      items: omitUndefined({
+        ...before,
+        recoveryPoint,
+        copied,
+        backlogBytes,
+        checked,
+        warning,
+        lastFailure: at,
+        failure,
+      }),
       failure,
       warning: before.warning === undefined ? warning : undefined,
     };
@@ -106,6 +117,7 @@ function computeRunOutcome(
     recoverableFrom: stream && findGapFreeRecoveryStart(snapshots, stream),
     warning,
     copied,
+    backlogBytes,
     checked,
     firstSuccess: before.firstSuccess ?? at,
     firstCopy: copied && (before.firstCopy ?? at),

@@ -32,6 +32,8 @@ export interface ContinuousBackupStatus {
   readonly range?: { readonly from: Date; readonly until: Date };
   /** Age of the newest recovery point; absent when there is none. */
   readonly lagSeconds?: number;
+  /** Estimate of what an unfinished off-site copy has yet to upload. */
+  readonly offSiteBacklogBytes?: number;
   /** Set while the backup node is down, in which case backups are stored on the data node. */
   readonly singleNode?: { readonly node: string; readonly offSite: boolean };
   readonly problem?: StatusProblem;
@@ -104,6 +106,7 @@ export function assessContinuousBackup(
       runs.stream === stream.stream &&
       from <= until && { range: { from: new Date(from), until: new Date(until) } }),
     ...(lags.length > 0 && { lagSeconds: Math.max(0, Math.min(...lags)) / 1_000 }),
+    ...(runs.backlogBytes && { offSiteBacklogBytes: Number(runs.backlogBytes) }),
     ...(isUp(env.dataPlane.node) &&
       !isUp(nodeWithoutData(env).name) && { singleNode: { node: env.dataPlane.node, offSite: s3 !== undefined } }),
     ...(what && { problem: { what: `continuous backup: ${what}`, help: futureTime ? CLOCK_FIX : help.job(job) } }),
@@ -115,6 +118,7 @@ export function formatContinuousBackupRows({
   state,
   range,
   lagSeconds,
+  offSiteBacklogBytes: backlog,
   singleNode,
 }: ContinuousBackupStatus): string[][] {
   const withoutRange =
@@ -124,6 +128,7 @@ export function formatContinuousBackupRows({
   const rows = [
     ["recoverable", range ? formatRange(range) : withoutRange],
     ["lag", lagSeconds === undefined ? "no recovery point yet" : formatTimeSpan(lagSeconds * 1_000)],
+    ...(backlog ? [["off-site backlog", `about ${Math.ceil(backlog / 2 ** 20)} MiB`]] : []),
   ];
   if (!singleNode) return rows;
   const copy = singleNode.offSite ? "and copied to S3" : "AND NOWHERE ELSE: set dataPlane.backup.s3";
