@@ -41,6 +41,8 @@ RUN case "$TORCH" in locked | cpu) ;; *) echo "TORCH is $TORCH. Fix: use locked 
     && find /opt/torch -type f -size +50M -printf '%s %p\n' | sort -rn | while read -r size file; do \
       smallest=$(du -sb 1 2 3 4 5 6 | sort -n | head -n 1 | cut -f 2) \
       && mkdir -p "$smallest${file%/*}" && mv "0$file" "$smallest$file" || exit 1; done \
+    # Docker's legacy builder fails after a COPY that changes nothing.
+    && for layer in 1 2 3 4 5 6; do [ -d $layer/opt ] || mkdir -p $layer/opt/torch/.layer-$layer; done \
     # Use fixed timestamps, so that identical packages always produce an identical layer.
     && find /layers -exec touch --no-dereference --date=2020-01-01T00:00:00Z {} +
 

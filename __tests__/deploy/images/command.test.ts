@@ -171,7 +171,7 @@ test("the build gets the environment's pairs, and builds only the requested imag
 
 test("a tag that names another image in the registry is never moved, and nothing is pinned", async () => {
   await built();
-  world.remote.set(`${BACKEND}:${COMMIT}`, digestOf(5));
+  world.remote.set(`${BACKEND}:${COMMIT}`, digestOf(5)).set(`${BACKEND}:gvfx-${COMMIT}`, digestOf(6));
   await pushes("another image there");
   expect(() => lock()).toThrow(/ENOENT/);
 });

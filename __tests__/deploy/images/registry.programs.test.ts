@@ -28,7 +28,7 @@ describeWithEngine("gvfx images against a registry", ["registry:3"], () => {
   }, 120_000);
   afterAll(async () => {
     await engine.call(["rm", "--force", "--volumes", NAME]);
-    for (const tag of ["one", "two"])
+    for (const tag of ["one", "two", "three"])
       await engine.call(["image", "rm", "--force", `${BUILT}:${tag}-${NAME}`, `${host}/backend:${tag}-${NAME}`]);
     rmSync(folder, { recursive: true, force: true });
   });
@@ -68,6 +68,20 @@ describeWithEngine("gvfx images against a registry", ["registry:3"], () => {
     const before = lock();
     await images(["push"], tag);
     expect(lock()).toEqual(before);
+  }, 120_000);
+
+  test("a tag that the app's CI has taken stays, and the image is pinned under another", async () => {
+    const tag = `three-${NAME}`;
+    await images(["build"], tag, "built by CI");
+    await engine.text(["push", `${host}/backend:${tag}`]);
+    const client = new RegistryClient(host);
+    const theirs = await client.digest("backend", tag);
+    await images(["build"], tag);
+    await images(["push"], tag);
+    await engine.call(["image", "rm", `${host}/backend:gvfx-${tag}`]);
+    expect(lock()).toEqual({ source: `gvfx-${tag}`, digest: await client.digest("backend", `gvfx-${tag}`) });
+    expect(lock().digest).not.toBe(theirs);
+    expect(await client.digest("backend", tag)).toBe(theirs);
   }, 120_000);
 
   test("another image under the same tag is refused, and the registry keeps the original", async () => {

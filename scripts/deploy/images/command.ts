@@ -14,7 +14,7 @@ import {
   type LockedImage,
 } from "../../../contracts/images";
 import { CONTAINER_KEYS, containerOf } from "../../../contracts/services";
-import { readImageLock } from "../../../environments/files";
+import { imageLock, readImageLock } from "../../../environments/files";
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
@@ -26,7 +26,7 @@ import { openRegistry } from "../../systems/registry-access";
 import { imageLockPath, updateImageLock } from "../../systems/image-lock";
 import { addBuildOptions, listBuildArguments, localImageName, runImageBuild, type BuildFlags } from "./build";
 import { requireImageForNodeArchitecture } from "./platform";
-import { pushImage, type PushOptions } from "./push";
+import { pushBuiltImages, pushImage, type PushOptions } from "./push";
 import { parseImageLocation } from "./reference";
 import { deriveImageTagFromCommit, findBuiltImage } from "./revision";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
@@ -130,10 +130,10 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
       run(async (task, { source, only = APP_IMAGE_ROLES, allowDirty }: SourceFlags) => {
         const options = push(task);
         const tag = tagOf(absolute(source!), { allowDirty, now: task.now() });
-        const entries = new Map<ImageRole, LockedImage>();
-        for (const role of only)
-          entries.set(role, await pushImage(await findBuiltImage(engine, task.env.images[role], tag), options));
-        pin(task, entries);
+        const built = new Map<ImageRole, string>();
+        for (const role of only) built.set(role, await findBuiltImage(engine, task.env.images[role], tag));
+        const isPinned = (digest: unknown): boolean => only.some((role) => imageLock(task.env)[role].digest === digest);
+        pin(task, await pushBuiltImages(built, isPinned, options));
       }),
     );
 

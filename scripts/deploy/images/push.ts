@@ -2,7 +2,7 @@
  * Pushes images to a registry. Never moves a tag to another image, retries a failed push, and verifies the digest in
  * the registry.
  */
-import type { LockedImage } from "../../../contracts/images";
+import type { ImageRole, LockedImage } from "../../../contracts/images";
 import { ProblemError } from "../../../contracts/problem";
 import type { RegistryClient } from "../../systems/registry";
 import type { DockerClient } from "../../systems/docker";
@@ -30,6 +30,32 @@ function splitTaggedReference(reference: string): readonly [repository: string, 
 }
 
 /**
+ * Pushes one commit's images. The app's own CI also tags by commit, so if a tag belongs to an image that the platform has
+ * not pinned, all of them go under `gvfx-TAG`.
+ */
+export async function pushBuiltImages(
+  references: ReadonlyMap<ImageRole, string>,
+  isPinned: (digest: unknown) => boolean,
+  options: PushOptions,
+): Promise<Map<ImageRole, LockedImage>> {
+  const entries = new Map<ImageRole, LockedImage>();
+  try {
+    for (const [role, reference] of references) entries.set(role, await pushImage(reference, options));
+  } catch (error) {
+    if (!(error instanceof ProblemError) || error.id !== "tag-of-another-image" || isPinned(error.data.digest))
+      throw error;
+    options.say(`another build has this tag, so the images are pushed as gvfx-${String(error.data.tag)}`);
+    for (const [role, reference] of references) {
+      const own = splitTaggedReference(reference).join(":gvfx-");
+      const { status, stderr } = await options.engine.call(["tag", reference, own]);
+      if (status !== 0) throw new Error(`${reference} could not be tagged: ${stderr.trim()}`, { cause: error });
+      entries.set(role, await pushImage(own, options));
+    }
+  }
+  return entries;
+}
+
+/**
  * Pushes a local image under a new tag, unless the registry already has the same image under that tag.
  * @param reference `repository:tag` of the image in the local Docker daemon
  * @returns the entry for the lock file
@@ -46,7 +72,7 @@ export async function pushImage(
   const own = await readRepoDigests(engine, reference, repository);
   if (own === undefined)
     throw new Error(
-      `${reference} is not in the local Docker daemon; build it first: gvfx images build --source <checkout>`,
+      `${reference} is not in the local Docker daemon; build it first: gvfx images build --source CHECKOUT`,
     );
   // Check the image's CPU platform before pushing, because a pushed tag cannot be reused. Docker's containerd image
   // store may report no platform, so the registry is checked too.
@@ -66,10 +92,10 @@ export async function pushImage(
     }
     throw new ProblemError(
       "tag-of-another-image",
-      { repository, tag },
+      { repository, tag, digest: existingDigest },
       `${reference} is a different image in the registry (${existingDigest.slice(0, 19)}…). ` +
         `A tag is never moved, because jobs that use it would change unnoticed. ` +
-        `Build from a new commit, or pin the registry's image: gvfx images resolve <role>=${tag}`,
+        "Fix: build from a new commit",
     );
   }
   const pushed = await pushWithRetries(reference, { engine, say, wait });

@@ -122,7 +122,8 @@ export function formatImageSource(tag: string | undefined, commit: string): stri
  * `gvfx-<commit>-<image id>` that release 67f78c0f wrote.
  */
 export function parseTagCommit(source: string | null): string | null {
-  const [, released, pushed] = /(?:^| )(?:gvfx-([0-9a-f]{40})-[0-9a-f]{12}|([0-9a-f]{40}))$/.exec(source ?? "") ?? [];
+  const [, released, pushed] =
+    /(?:^| )(?:gvfx-([0-9a-f]{40})(?:-[0-9a-f]{12})?|([0-9a-f]{40}))$/.exec(source ?? "") ?? [];
   return released ?? pushed ?? null;
 }
 
