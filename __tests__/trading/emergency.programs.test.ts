@@ -132,6 +132,11 @@ describe("with a saved copy", () => {
     expect([platform.record(), platform.app.requests]).toEqual([undefined, 0]);
   });
 
+  test("it is found from another folder, and beside a duplicate of its own", async () => {
+    await checkout.run("cp -R .gvfx/live '.gvfx/live 2'");
+    await expectHalt("cd scripts && node gvfx.mjs trading halt bad fills");
+  });
+
   test("a file that is selected by its path must still name the saved environment", async () => {
     checkout.delete(FILE);
     checkout.variables.GVFX_ENV = "current.json";

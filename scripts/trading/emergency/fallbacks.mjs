@@ -77,8 +77,11 @@ function runSavedCopy(selector, attempt) {
       return "";
     }
   };
-  const copies = (existsSync(".gvfx") ? readdirSync(".gvfx") : []).flatMap((name) => {
-    const file = join(".gvfx", name, "trading.cjs");
+  const folder = findStateFolder();
+  // A file synchronizer's duplicate, such as "production 2", is no environment.
+  const names = (folder ? readdirSync(folder) : []).filter((name) => /^[a-z0-9-]+$/.test(name));
+  const copies = names.flatMap((name) => {
+    const file = join(folder, name, "trading.cjs");
     if (!read(file).startsWith(`// ${JSON.stringify(selector)} `)) return [];
     // A file that is selected by its path may describe another environment by now.
     if (!selector.includes("/") || new RegExp(`\\bname["']?: *["']${name}["']`).test(read(selector))) return [file];
@@ -88,6 +91,22 @@ function runSavedCopy(selector, attempt) {
     return [];
   });
   return copies.length === 1 ? attempt(copies) : undefined;
+}
+
+/** Returns the nearest .gvfx with a saved copy at or above the working directory, else the checkout's, else "". @returns {string} */
+function findStateFolder() {
+  const parents = process
+    .cwd()
+    .split("/")
+    .map((_, depth) => "../".repeat(depth));
+  return (
+    [...parents, ROOT]
+      .map((parent) => join(parent, ".gvfx"))
+      .find(
+        (folder) =>
+          existsSync(folder) && readdirSync(folder).some((name) => existsSync(join(folder, name, "trading.cjs"))),
+      ) ?? ""
+  );
 }
 
 /** Runs an export of HEAD, with links to the checkout's state and packages. @param {string} selector @param {Attempt} attempt @returns {number | undefined} */
