@@ -15,7 +15,7 @@ const MIN_MEMORY = Size.mebibytes(3_584);
 const RESPONSE_TIMEOUT = Duration.seconds(20);
 const LOCAL_ENDPOINT = /^(unix:|npipe:|tcp:\/\/(localhost|127\.[\d.]+|\[::1\])(:|$))/;
 const USE_SUPPORTED_ENGINE =
-  "select Docker Desktop, Colima or a Docker Engine that runs as root on this machine: docker context ls, then docker context use <name>";
+  "select Docker Desktop, Colima or a Docker Engine that runs as root on this machine: docker context ls, then docker context use NAME";
 
 const infoSchema = z.object({
   ServerVersion: z.string().min(1),

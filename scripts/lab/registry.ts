@@ -99,8 +99,8 @@ export class LabRegistry {
     if (missing.length > 0)
       throw new Error(
         `${missing.length} image${missing.length === 1 ? " is" : "s are"} neither in the Docker daemon nor ` +
-          `available from a registry: ${missing.join(", ")}\nOn a machine that reaches them: docker pull <image> && ` +
-          `docker save <image> -o image.tar; here: docker load -i image.tar. Other names: lab.sources ` +
+          `available from a registry: ${missing.join(", ")}\nOn a machine that reaches them: docker pull IMAGE && ` +
+          `docker save IMAGE -o image.tar; here: docker load -i image.tar. Other names: lab.sources ` +
           `and lab.images in environments/lab.ts`,
       );
   }

@@ -34,6 +34,7 @@ import { createWorkerLeaseClients, leaseCommandHints } from "../worker/lease-acc
 import type { CutoverSide } from "../systems/sides";
 import { connectToLegacyHost, findWorkersWithoutLease } from "../systems/legacy/connect";
 import { openProcedureClaims } from "../procedure/open-claims";
+import { refuseCrashLoops } from "./crash-loops";
 
 interface LabDeployOptions {
   /** Checkout of the app whose images run in place of the doubles. @default the doubles */
@@ -66,7 +67,14 @@ export async function deployLab(
   const warn = terminal ? showNotice : write;
   const deploy = (stack: PlatformOrLabStackId, title: string): RunnableProcedureStep => ({
     title: `${stack}: ${title}`,
-    run: ({ report }) => deployStack(env, stack, { terraform, say: report, notify: write, warn }).then(() => undefined),
+    run: async ({ report }) => {
+      // The lab stack may be the fix.
+      if (stack !== "lab") await refuseCrashLoops();
+      await deployStack(env, stack, { terraform, say: report, notify: write, warn }).catch(async (error: unknown) => {
+        await refuseCrashLoops().catch((crash: Error) => warn(crash.message));
+        throw error;
+      });
+    },
   });
 
   const realConvex = appSource?.convex;
@@ -147,6 +155,11 @@ export async function deployLab(
     allImages,
     synth,
     ...dataPlane,
+    // An init rewrites providers in the shared cache, which fails while another stack runs them.
+    ...(["app", "cutover"] as const).map((stack) => ({
+      title: `${stack}: providers`,
+      run: ({ report }: StepContext) => terraform.init(stack, { say: report }),
+    })),
     // Deploy the app and cutover stacks in parallel: they do not depend on each other until the next step assigns the
     // worker's owner.
     {

@@ -37,7 +37,7 @@ const faultRecordSchema = z.object({
   /** Name of the affected machine or job. */
   name: z.string(),
   /**
-   * Name of the target group, such as "consul", if the fault was injected into a group. `gvfx lab heal <group>` then
+   * Name of the target group, such as "consul", if the fault was injected into a group. `gvfx lab heal GROUP` then
    * reverts this fault too.
    */
   group: z.string().optional(),

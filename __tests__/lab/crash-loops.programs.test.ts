@@ -1,0 +1,23 @@
+import { refuseCrashLoops } from "../../scripts/lab/crash-loops";
+import { run } from "../../scripts/systems/run";
+import { waitUntil } from "../wait";
+import { describeWithEngine } from "./frontend/double-container";
+
+describeWithEngine("a container that crashes in a loop", ["registry:3"], () => {
+  const name = `gvfx-crash-test-${process.pid}`;
+  afterAll(() => run("docker", ["rm", "--force", "--volumes", name]));
+
+  test("is named, with its log", async () => {
+    await expect(refuseCrashLoops(name)).resolves.toBeUndefined();
+    const options = ["--detach", "--name", name, "--network=none", "--restart=always", "--entrypoint=sh"];
+    await run("docker", ["run", ...options, "registry:3", "-c", "echo bad setting >&2; exit 1"]);
+    let message = "";
+    const check = () =>
+      refuseCrashLoops(name).then(
+        () => false,
+        (error: Error) => Boolean((message = error.message)),
+      );
+    await waitUntil(check, "it restarts", { ms: 60_000, everyMs: 500 });
+    expect(message).toContain(`${name} keeps crashing:\n  bad setting`);
+  });
+});
