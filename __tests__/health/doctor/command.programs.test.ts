@@ -72,6 +72,7 @@ beforeAll(async () => {
     doubledEnvironment({ consul: consulDouble.url, vault: vaultDouble.url, registry: host, files }),
   );
   env = { ...doubled, tailnet: { ...doubled.tailnet, oauthClientTag: "tag:automation" } };
+  network.install("ssh-add", "echo a key");
   for (const binary of ["terraform", "tofu"]) network.install(binary, `echo '{"terraform_version": "1.11.0"}'`);
   apis = { tailscale: tailscaleDouble.url, vultr: vultrDouble.url };
   routes = { "100.100.100.100 53": resolver.port };

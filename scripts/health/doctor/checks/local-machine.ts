@@ -11,8 +11,25 @@ import { compareVersions } from "../versions";
 const GIB = 2 ** 30;
 
 export function localMachineChecks(env: Environment, { forDeploy }: DoctorCheckSelection = {}): DoctorCheck[] {
-  return [...(forDeploy ? [TERRAFORM_CHECK] : []), ...diskSpaceChecks(env)];
+  const deployChecks = [TERRAFORM_CHECK, ...(env.lab ? [] : [SSH_AGENT_CHECK])];
+  return [...(forDeploy ? deployChecks : []), ...diskSpaceChecks(env)];
 }
+
+const SSH_AGENT_CHECK: DoctorCheck = {
+  id: "here.ssh-agent",
+  target: "this machine",
+  title: "SSH agent",
+  needs: [],
+  run: ({ programOptions: { signal, variables } }) =>
+    run("ssh-add", ["-l"], { env: variables, signal }).then(
+      () => pass("it offers a key"),
+      () =>
+        fail(
+          "no agent offers a key, and Terraform reads no key file, unlike ssh",
+          'Add the key for the nodes: ssh-add. If no agent runs, first: eval "$(ssh-agent)"',
+        ),
+    ),
+};
 
 const TERRAFORM_CHECK: DoctorCheck = {
   id: "here.terraform",

@@ -110,7 +110,7 @@ function unreadableAgentOutcome(
     case "denied":
       return inconclusive(
         "not checked: the agent shows its settings only to a valid token with agent:read",
-        "export CONSUL_HTTP_TOKEN=<management token>; if there is none yet, on a Consul server: consul acl bootstrap",
+        "export CONSUL_HTTP_TOKEN=MANAGEMENT_TOKEN; if there is none yet, on a Consul server: consul acl bootstrap",
       );
   }
 }

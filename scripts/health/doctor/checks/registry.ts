@@ -11,7 +11,7 @@ export const REGISTRY_CREDENTIALS_HINT = "docker login, or REGISTRY_USERNAME and
 export function missingLoginOutcome(host: string): CheckOutcome {
   return inconclusive(
     `not checked: this machine has no login for ${host}`,
-    `docker login ${host}, or export REGISTRY_USERNAME=<name> REGISTRY_PASSWORD=<password>`,
+    `docker login ${host}, or export REGISTRY_USERNAME=NAME REGISTRY_PASSWORD=PASSWORD`,
   );
 }
 

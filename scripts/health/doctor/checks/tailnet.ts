@@ -29,7 +29,7 @@ const TAILSCALE_CREDENTIALS_HINT = "TAILSCALE_API_KEY, or TAILSCALE_OAUTH_CLIENT
 
 function setCredentialsFix(env: TailnetEnvironment): string {
   return (
-    "export TAILSCALE_API_KEY=<key of an administrator>, " +
+    "export TAILSCALE_API_KEY=ADMINISTRATOR_KEY, " +
     `or TAILSCALE_OAUTH_CLIENT_ID and TAILSCALE_OAUTH_CLIENT_SECRET of a client with the scopes ${requiredScopes(env).join(", ")}`
   );
 }

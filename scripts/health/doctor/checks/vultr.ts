@@ -69,7 +69,7 @@ async function checkApiKey({ vultr, credentials }: DoctorContext): Promise<Check
   if (!credentials.vultrKey)
     return inconclusive(
       `not checked: ${API_KEY_VARIABLE} is not set`,
-      `export ${API_KEY_VARIABLE}=<key of the account that pays for the witness>`,
+      `export ${API_KEY_VARIABLE}=KEY_OF_THE_PAYING_ACCOUNT`,
     );
   return (await vultr.keyAccepted())
     ? pass("accepted")

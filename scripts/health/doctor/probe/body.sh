@@ -66,6 +66,12 @@ docker_engine() {
   if version=$(bounded docker version --format '{{.Server.Version}}' 2>"$work/docker"); then
     say docker "answers|$(printf '%s' "$version" | flat)"
     docker_root=$(bounded docker info --format '{{.DockerRootDir}}' 2>/dev/null | flat)
+    # The containerd store, the default since Docker 29, keeps images outside Docker's own folder.
+    if [ ! -d "$docker_root/containerd/daemon" ] &&
+      bounded docker info --format '{{json .DriverStatus}}' 2>/dev/null | grep -q io.containerd.snapshotter; then
+      docker_root=$(bounded containerd config dump 2>/dev/null | sed -n 's/^root = .\(.*\).$/\1/p' | flat)
+      docker_root=${docker_root:-/var/lib/containerd}
+    fi
     say docker_registries "$(bounded docker info --format '{{json .RegistryConfig}}' 2>/dev/null | flat)"
   else
     say docker "silent|$(flat <"$work/docker" | cut -c 1-300)"
