@@ -21,6 +21,7 @@ ufw allow @@TAILSCALE_PORT@@/udp
 ufw --force enable
 # Some images start SSH through socket activation, which ignores the configured port.
 systemctl disable --now ssh.socket 2>/dev/null || true
+systemctl enable ssh || systemctl enable sshd
 systemctl restart ssh || systemctl restart sshd
 
 . /etc/os-release

@@ -165,7 +165,9 @@ export class Terraform {
   /** Keeps a resource whose creation failed, instead of replacing it. */
   async untaint(stack: PlatformOrLabStackId, address: string): Promise<void> {
     await this.init(stack);
-    await this.change(stack, ["untaint", "-no-color", LOCK_TIMEOUT_FLAG, address], { finish: true });
+    await this.change(stack, ["untaint", "-no-color", "-ignore-remote-version", LOCK_TIMEOUT_FLAG, address], {
+      finish: true,
+    });
   }
 
   async destroy(stack: PlatformOrLabStackId, say?: (line: string) => void): Promise<void> {
