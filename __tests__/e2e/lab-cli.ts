@@ -51,9 +51,9 @@ export async function listLegacyProcesses(): Promise<string[]> {
   return names.filter((name) => output.includes(`${name} running`));
 }
 
-/** The gvfx commands in the runbook's code blocks, each once, without the alternative that gives up the data. */
+/** The gvfx commands in the runbook's code blocks, each once. */
 export function readRollbackCommands(): string[] {
   const page = readFileSync("docs/runbooks/roll-back.md", "utf8");
   const commands = [...page.matchAll(/^npm run gvfx -- ([^#\n]+)/gm)].map(([, command]) => command.trim());
-  return [...new Set(commands)].filter((command) => !command.includes("--data"));
+  return [...new Set(commands)];
 }

@@ -112,8 +112,8 @@ function unpinnedImagePrecondition(
       errorMessage:
         `${job} cannot be deployed: ${unpinned.join(", ")} ${unpinned.length === 1 ? "has" : "have"} no digest in images.lock.json. ` +
         `A tag can be moved to another image, so only digests are deployed. ` +
-        `Pin what your registry has: gvfx images push --source <checkout> for images that you built, ` +
-        `gvfx images resolve <role>=<tag> for existing images; review images.lock.json, and deploy again.`,
+        `Pin what your registry has: gvfx images push --source CHECKOUT for images that you built, ` +
+        `gvfx images resolve ROLE=TAG for existing images; review images.lock.json, and deploy again.`,
     },
   ];
 }

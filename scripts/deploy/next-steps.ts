@@ -18,15 +18,15 @@ export function stepsAfterFirstDeploy({ name, dataPlane }: Environment, stack: S
   const gvfx = gvfxInvocation(name);
   switch (stack) {
     case "foundation":
-      return [`${gvfx} deploy    # the rest: CA file, secrets, image digests, volumes and the other stacks`];
+      return [`for the CA file, secrets, image digests, volumes and the other stacks: ${gvfx} deploy`];
     case "data-plane":
       return dataPlane.initializeEmptyVolumes ? [DISABLE_VOLUME_INIT_INSTRUCTION] : [];
     case "app":
       return [];
     case "cutover":
       return [
-        `${gvfx} smoke           # check that the platform works`,
-        `${gvfx} cutover plan    # show the steps that move the live system`,
+        `check that the platform works: ${gvfx} smoke`,
+        `show the steps that move the live system: ${gvfx} cutover plan`,
       ];
   }
 }

@@ -181,7 +181,7 @@ function readAgent<Self, Cluster>(
     const [status = "nothing", body = ""] = fields.get(`${name}-${key}`) ?? [];
     if (status === "403" || status === "401")
       throw new UserError(
-        `${title} denied a request from ${node}, so its configuration is unknown.\nFix: export ${TOKEN_VARIABLES[name]}=<a management token>`,
+        `${title} denied a request from ${node}, so its configuration is unknown.\nFix: export ${TOKEN_VARIABLES[name]}=MANAGEMENT_TOKEN`,
       );
     const { data } = schema.safeParse(parseJson(Buffer.from(body, "base64").toString("utf8")));
     if (status === "200" && data !== undefined) return data;

@@ -10,7 +10,7 @@ test("the first deploy has the commands that test:existing runs, in its order", 
       "images build --source ../tv-goldviewfx",
       "images push --source ../tv-goldviewfx",
       "doctor",
-      "deploy --dotenv ../tv-goldviewfx/.env",
+      "deploy --dotenv ../tv-goldviewfx/backend/.env",
       "status",
     ].map(gvfx),
   );

@@ -154,7 +154,7 @@ export const describeCountedTables = (tables: readonly TableComparison[], side: 
     .filter(({ countedOnly }) => countedOnly)
     .map(
       ({ name }) =>
-        `${name} was only counted: it is too large to query on SQLite. To compare its documents: gvfx data diff <snapshot> --against ${side}`,
+        `${name} was only counted: it is too large to query on SQLite. To compare its documents: gvfx data diff SNAPSHOT --against ${side}`,
     );
 
 function countMismatchProblem(
@@ -214,7 +214,7 @@ async function compareSample(
         report({
           place: `${table} ${id}`,
           what: `differs between the snapshot and ${side} in ${fields.join(", ")}`,
-          fix: `another client wrote since, or the import changed it; see every difference with: gvfx data diff <snapshot> --against ${side}`,
+          fix: `another client wrote since, or the import changed it; see every difference with: gvfx data diff SNAPSHOT --against ${side}`,
         });
       if (left.size === 0) break;
     }

@@ -16,9 +16,9 @@ import type { StackPlanner } from "./planner";
 export function createSavedPlanReader(folder: string): StackPlanner {
   const files = listPlanFolder(folder);
   const names = STACK_IDS.map((stack) => `${stack}.json`);
-  const write = (stack: string): string => `terraform show -json <plan> > ${join(folder, `${stack}.json`)}`;
+  const write = (stack: string): string => `terraform show -json PLAN > ${join(folder, `${stack}.json`)}`;
   if (files.length > 0 && !files.some((file) => /\.tfplan$/.test(file) || names.includes(file)))
-    throw new Error(`${folder} holds no plan: none of ${names.join(", ")}.\nFix: ${write("<stack>")}`);
+    throw new Error(`${folder} holds no plan: none of ${names.join(", ")}.\nFix: ${write("STACK")}`);
   return async (stack) => {
     const file = join(folder, `${stack}.json`);
     if (!files.includes(`${stack}.json`)) {
@@ -43,7 +43,7 @@ function listPlanFolder(folder: string): string[] {
     if (code !== "ENOENT" && code !== "ENOTDIR") throw error;
     throw new Error(
       `${folder} ${code === "ENOENT" ? "does not exist" : "is not a folder"}, so no plan was read.\n` +
-        `Fix: name the folder of <stack>.json, as \`terraform show -json <plan>\` prints it`,
+        `Fix: name the folder of <stack>.json, as \`terraform show -json PLAN\` prints it`,
       { cause: error },
     );
   }

@@ -143,10 +143,10 @@ export function readPlan(stack: string, json: unknown): StackPlan {
   const parsed = planSchema.safeParse(json);
   if (!parsed.success)
     throw new Error(
-      `the plan of ${stack} is not output of \`terraform show -json <plan>\`: ${z.prettifyError(parsed.error)}`,
+      `the plan of ${stack} is not output of \`terraform show -json PLAN\`: ${z.prettifyError(parsed.error)}`,
     );
   if (!PLAN_ONLY_KEYS.some((key) => key in (json as object)))
-    throw new Error(`the plan of ${stack} is a state, or empty.\nFix: name the plan file: terraform show -json <plan>`);
+    throw new Error(`the plan of ${stack} is a state, or empty.\nFix: name the plan file: terraform show -json PLAN`);
   const {
     resource_changes: resources,
     resource_drift: drift,
@@ -184,7 +184,7 @@ export function readPlan(stack: string, json: unknown): StackPlan {
     changes.push(...drift.map((resource) => toPlannedChange(resource, "record")));
   if (applyable && changes.length + outputs.length === 0)
     throw new Error(
-      `the plan of ${stack} contains an unsupported action\nFix: read it with Terraform: terraform show <plan>`,
+      `the plan of ${stack} contains an unsupported action\nFix: read it with Terraform: terraform show PLAN`,
     );
   const versions = output_changes[IMAGE_VERSIONS_OUTPUT];
   return {

@@ -36,7 +36,7 @@ export function lacksAppImages(lock: ImageLock): boolean {
 
 /** Returns the command line that builds, pushes and pins the app's images. @param gvfx the command that runs gvfx */
 export function formatImageBuildCommands(gvfx: string): string {
-  return `${gvfx} images build --source <checkout> && ${gvfx} images push --source <checkout>`;
+  return `${gvfx} images build --source CHECKOUT && ${gvfx} images push --source CHECKOUT`;
 }
 
 /**
@@ -77,7 +77,7 @@ export async function pinMissingImages(env: Environment, openRegistry: RegistryC
         "these images cannot be pinned, so their jobs could not start. Nothing was changed.",
         ...failed.map((role) => `  ${role}: ${failures.get(role)}`),
         `Fix: for the app's images, ${formatImageBuildCommands(gvfx)}`,
-        `For another tag: ${gvfx} images resolve <role>=<tag>`,
+        `For another tag: ${gvfx} images resolve ROLE=TAG`,
       ].join("\n"),
     );
   }

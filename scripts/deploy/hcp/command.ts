@@ -122,14 +122,14 @@ export function hcpCommand(environment: () => Environment, io: HcpCommandDepende
           client: client(backend, token),
           workspacePrefix: backend.workspacePrefix,
           states,
-          init: `${gvfx} hcp init --agent-pool <name>`,
+          init: `${gvfx} hcp init --agent-pool NAME`,
           say: write,
         }).catch(createAuthErrorHandler(backend));
         if (states.length === 0) write("no local state files are left to move");
         const left = findLeftoverStateFiles(env, from);
         if (left.length > 0)
           write(
-            `Next:\n  ${gvfx} diff\n  shred -u ${left.join(" ")}\n` +
+            `Next:\n  ${gvfx} diff\n  rm ${left.join(" ")}\n` +
               `The old files hold every secret of the platform: destroy them, and copies elsewhere, once diff shows what you expect.`,
           );
       }),

@@ -85,7 +85,7 @@ export async function planManagementTokenRotation({
     const removed = await world.deleteOtherTokens(after);
     if (after !== before && (await world.isManagementToken(before)))
       throw new Error(
-        "the new management token works, but so does the old one, which the platform did not create: delete it manually (nomad acl token list; nomad acl token delete <accessor>)",
+        "the new management token works, but so does the old one, which the platform did not create: delete it manually (nomad acl token list; nomad acl token delete ACCESSOR)",
       );
     say(
       `${removed} old management token${removed === 1 ? "" : "s"} removed; ` +

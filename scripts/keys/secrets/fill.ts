@@ -152,7 +152,7 @@ function refuseDeleted(deleted: readonly (readonly [path: string, undelete: stri
     `nothing was written: ${paths.join(", ")} ${paths.length === 1 ? "is" : "are"} deleted in Vault and can be restored.\n` +
       `New values would replace secrets that backups, databases or jobs may still need.\n` +
       `Fix: ${deleted.map(([, undelete]) => undelete).join(" && ")}\n` +
-      `To replace a value on purpose: gvfx secrets put <field>`,
+      `To replace a value on purpose: gvfx secrets put FIELD`,
   );
 }
 

@@ -212,6 +212,6 @@ function judgeAppNodes(all: readonly ClientNode[], wanted: readonly string[]): C
     ? pass(wanted.join(", "))
     : fail(
         problems.join("; "),
-        "see docs/runbooks/node-loss.md; make a drained node eligible again: nomad node eligibility -enable <node>",
+        "see docs/runbooks/node-loss.md; make a drained node eligible again: nomad node eligibility -enable NODE",
       );
 }
