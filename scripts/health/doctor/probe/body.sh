@@ -70,7 +70,7 @@ docker_engine() {
     if [ ! -d "$docker_root/containerd/daemon" ] &&
       bounded docker info --format '{{json .DriverStatus}}' 2>/dev/null | grep -q io.containerd.snapshotter; then
       docker_root=$(bounded containerd config dump 2>/dev/null | sed -n 's/^root = .\(.*\).$/\1/p' | flat)
-      docker_root=${docker_root:-/var/lib/containerd}
+      [ -n "$docker_root" ] || docker_root=/var/lib/containerd
     fi
     say docker_registries "$(bounded docker info --format '{{json .RegistryConfig}}' 2>/dev/null | flat)"
   else
