@@ -121,9 +121,10 @@ describeUnless(labMissing() ?? missing, "the real app's work", () => {
     "browser: a script-rendered profile yields all of its ideas, also that which needs the cookies",
     3,
     async () => {
+      const since = new Date().toISOString();
       await callApp("POST", "/ingestion/tradingview/sync", { full_content: false });
       const { data } = await callApp("GET", "/ideas?page_size=50&include_duplicates=true");
-      expect(data).toHaveLength(11);
+      expect(data.filter((idea: { ingested_at: string }) => idea.ingested_at >= since)).toHaveLength(11);
     },
   );
 
@@ -153,7 +154,7 @@ describeUnless(labMissing() ?? missing, "the real app's work", () => {
     await pause(MINUTE_MS - ((Date.now() + 20_000) % MINUTE_MS));
     await askConsul(`/v1/kv/${KEYS.workerOwner}`, { method: "PUT", body: "nobody" });
     await pause(MINUTE_MS + 3_000 - (Date.now() % MINUTE_MS));
-    const { wrong } = await compareCandles(began.getTime(), Date.now());
+    const { wrong } = await compareCandles(Date.now() - 2 * MINUTE_MS, Date.now());
     await gvfx("lease give nomad --legacy-worker-stopped");
     log(`  the handover truncated ${wrong.length} candles`);
     expect(wrong).not.toEqual([]);

@@ -330,6 +330,7 @@ export class Api {
         status: 200,
         body: { data: this.storeFails || request.query.get("page") !== "1" ? [] : this.runs, total: 0 },
       };
+    if (request.path === "/agents/gold-rl-agent/runs") return { status: 200, body: [] };
     if (request.path === "/ops/retry-queue") return { status: 200, body: this.storeFails ? [] : this.retries };
     return { status: 404 };
   };

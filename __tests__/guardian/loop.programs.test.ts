@@ -56,7 +56,7 @@ class GuardianHarness {
     const api = await serve(this.api.answer);
     const rl = await serve(() => ({ status: 200, body: { status: "ok" } }));
     const legacy = await serve(() => ({ status: this.legacyStatus }));
-    const convex = await serve(() => ({ status: this.convexStatus }));
+    const convex = await serve(() => ({ status: this.convexStatus, body: { status: "success", value: { data: [] } } }));
     const consul = await serve(this.kv.answer);
     const nomad = await serve((request) =>
       request.path.startsWith("/v1/var/") ? this.nomad.answer(request) : this.gateway.answer(request),
