@@ -77,8 +77,9 @@ describeUnless(CHROMIUM_EXECUTABLE ? undefined : "Chromium is not installed", "i
       await page.goto(`${address}/user/`);
       await page.waitForSelector('main[aria-busy="false"]');
       const headings = await page.locator("h2").allTextContents();
-      expect(headings.slice(0, 7)).toEqual([
+      expect(headings.slice(0, 8)).toEqual([
         "Trading",
+        "Agent",
         "Worker",
         "Nodes",
         "Backup lag",
@@ -86,7 +87,7 @@ describeUnless(CHROMIUM_EXECUTABLE ? undefined : "Chromium is not installed", "i
         "Active alerts",
         "Events",
       ]);
-      expect(await page.locator(".level").allTextContents()).toEqual(Array(6).fill("healthy"));
+      expect(await page.locator(".level").allTextContents()).toEqual(Array(7).fill("healthy"));
       expect(Math.abs(Math.max(...graphSpans) - HISTORY_SECONDS)).toBeLessThanOrEqual(15);
       expect(await page.locator("canvas").count()).toBe(definition.sections.flatMap(({ panels }) => panels).length);
 
@@ -94,7 +95,7 @@ describeUnless(CHROMIUM_EXECUTABLE ? undefined : "Chromium is not installed", "i
       await page.getByRole("link", { name: "1h" }).click();
       for (const place of [".card.unknown", "#alerts .critical", "#events .critical"])
         await page.waitForSelector(place);
-      expect(await page.locator(".level").allTextContents()).toEqual(Array(6).fill("unknown"));
+      expect(await page.locator(".level").allTextContents()).toEqual(Array(7).fill("unknown"));
       expect(await page.locator("canvas").count()).toBe(0);
     } finally {
       await browser.close();
