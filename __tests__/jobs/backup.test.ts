@@ -174,6 +174,12 @@ describe("settings from the environment", () => {
     });
   });
 
+  test("the environment's upload limit reaches restic", () => {
+    const s3 = { repository: "s3:https://s3.example.com/backups", region: "us-east-1", uploadPerSecond: "2MiB" };
+    expect(other({ s3 }).find(({ Name }) => Name === "restic")!.Env).toMatchObject({ S3_UPLOAD_KIB: "2048" });
+    expect(() => other({ s3: { ...s3, uploadPerSecond: "8KiB" } })).toThrow("at least 256KiB");
+  });
+
   test("only the task that takes Vault's snapshot gets a Vault token, and only if the environment permits it", () => {
     expect(group.Tasks.filter(({ Vault }) => Vault?.Env).map(({ Name }) => Name)).toEqual([]);
     const tasks = other({

@@ -98,3 +98,8 @@ test("says when only the data node is left", () => {
   expect(formatContinuousBackupRows(found).at(-1)).toEqual(["one app node left", expect.stringContaining("server-1")]);
   expect(assess(stale, { down: "server-1" }).singleNode).toBeUndefined();
 });
+
+test("an off-site backlog is shown with its size", () => {
+  const status = assess(STREAM, { runs: { ...RUNS, backlogBytes: String(230 * 2 ** 20) } });
+  expect(formatContinuousBackupRows(status)).toContainEqual(["off-site backlog", "about 230 MiB"]);
+});
