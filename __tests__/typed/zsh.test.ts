@@ -43,3 +43,8 @@ test("commands in sentences and messages have no comment, and no placeholder tha
   const texts = everyText().filter(({ place }) => !place.startsWith("docs/reference/cli.md"));
   expect(texts.filter(({ text }) => unsafe.test(text))).toEqual([]);
 });
+
+test("no fix that a command prints has a placeholder that redirects", () => {
+  const lines = String(execFileSync("grep", ["-rhE", "Fix: |Next: |npm run gvfx", "__tests__/command/transcripts"]));
+  expect(lines.split("\n").filter((line) => RULES.placeholder.test(line))).toEqual([]);
+});

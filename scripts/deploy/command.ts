@@ -90,7 +90,7 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
           await refuseDuringRestore(connection, stacks);
           if (reviewed !== undefined && names.length !== 1)
             throw new Error(
-              `--plan takes the plan of one stack: name that stack.\nFix: ${GVFX_BASE_COMMAND} deploy <stack> --plan ${reviewed}`,
+              `--plan takes the plan of one stack: name that stack.\nFix: ${GVFX_BASE_COMMAND} deploy STACK --plan ${reviewed}`,
             );
           if (dotenv !== undefined && names.length > 0)
             throw new Error(
@@ -100,7 +100,7 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
           const silent = yes || reviewed !== undefined;
           if (!silent && !ask)
             throw new Error(
-              "there is no terminal to ask for confirmation, so nothing was deployed.\nFix: add --yes, or --plan <file> with a reviewed plan",
+              "there is no terminal to ask for confirmation, so nothing was deployed.\nFix: add --yes, or --plan FILE with a reviewed plan",
             );
           const deployer = terraform(env);
           const { volumes = (to: Connection) => createFirstBootClients(to, deployer) } = io;

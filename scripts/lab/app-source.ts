@@ -47,7 +47,7 @@ export function readAppCheckoutSettings(
         "convex-without-app",
         {},
         "GVFX_LAB_CONVEX selects the real Convex, which has no functions of its own\n" +
-          "Nothing was started.\nFix: also name a checkout of the app to take the functions from: GVFX_APP_SOURCE=<checkout>",
+          "Nothing was started.\nFix: also name a checkout of the app to take the functions from: GVFX_APP_SOURCE=CHECKOUT",
       );
     return undefined;
   }

@@ -44,7 +44,7 @@ export function createLabCommand(io: LabCommandDependencies = {}): Command {
     )
     .addHelpText(
       "after",
-      "\nGVFX_APP_SOURCE=<checkout of the app> builds and runs the real app in place of its doubles;\n" +
+      "\nGVFX_APP_SOURCE=CHECKOUT builds and runs the real app in place of its doubles;\n" +
         "GVFX_APP_IMAGES=backend,frontend limits it to some of its images (the RL service downloads 4 GB).\n" +
         "GVFX_LAB_CONVEX=official (or an image) runs the real Convex on both sides, with the checkout's functions;\n" +
         "an empty GVFX_APP_IMAGES then keeps the app's doubles.",

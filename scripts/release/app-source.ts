@@ -43,7 +43,7 @@ export class AppSource {
       throw new ProblemError(
         "no-checkout",
         {},
-        "no checkout of the app is given, so there is nothing to build\nFix: add --source <checkout>, or export GVFX_APP_SOURCE",
+        "no checkout of the app is given, so there is nothing to build\nFix: add --source CHECKOUT, or export GVFX_APP_SOURCE",
       );
     const name = revision ?? "HEAD";
     const commit = await this.git("rev-parse", "--verify", "--end-of-options", `${name}^{commit}`).catch(

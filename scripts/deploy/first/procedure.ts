@@ -174,7 +174,7 @@ function createSteps(env: Environment, options: FirstDeployOptions): RunnablePro
         if (env.backend.kind === "local") delete process.env.NOMAD_TOKEN;
         else
           write(
-            `The other workspaces need foundation's tokens: ${gvfxInvocation(env.name)} hcp init --agent-pool <name>`,
+            `The other workspaces need foundation's tokens: ${gvfxInvocation(env.name)} hcp init --agent-pool NAME`,
           );
         return `${env.nomad.authorityFile}: ${changed ? "written" : "no change"}`;
       },
@@ -188,7 +188,7 @@ function createSteps(env: Environment, options: FirstDeployOptions): RunnablePro
         );
         if (unset.length > 0)
           report(
-            `the app starts without ${unset.join(", ")}. To set one: ${gvfxInvocation(env.name)} secrets put <field>`,
+            `the app starts without ${unset.join(", ")}. To set one: ${gvfxInvocation(env.name)} secrets put FIELD`,
           );
       },
     },

@@ -46,7 +46,7 @@ export async function collectSecrets(
     [
       "jobs cannot start without these secrets, so nothing was deployed:",
       ...missing.map(({ field, purpose }) => `  ${field}: ${purpose}`),
-      `Fix: write them as KEY=value lines to a file, such as a copy of the app's .env, and run ${gvfxInvocation(env.name)} deploy --dotenv <file>`,
+      `Fix: write them as KEY=value lines to a file, such as a copy of the app's .env, and run ${gvfxInvocation(env.name)} deploy --dotenv FILE`,
     ].join("\n"),
   );
 }

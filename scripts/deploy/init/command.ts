@@ -136,7 +136,7 @@ function validate(name: string, file: EnvironmentFile): Environment {
   const refuse = (lines: readonly string[]): never => {
     throw new UserError(
       `The environment is not valid, so nothing was written:\n${lines.map((line) => `  ${line}`).join("\n")}\n` +
-        "Fix: correct the answer, or give the field with --set <path>=<value>",
+        "Fix: correct the answer, or give the field with --set PATH=VALUE",
       { problems: lines },
     );
   };

@@ -169,7 +169,7 @@ async function runDiscoveryScript({ script }: DiscoveryContext, target: SshTarge
     const { name, user, host, port } = target;
     throw new UserError(
       `SSH to ${name} failed: ${error.message}\n` +
-        `Fix: make \`ssh -p ${port} ${user}@${host}\` work without a password (ssh-add), or name another user: <user>@${name}`,
+        `Fix: make \`ssh -p ${port} ${user}@${host}\` work without a password (ssh-add), or name another user: USER@${name}`,
       { cause: error },
     );
   }

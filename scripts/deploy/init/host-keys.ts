@@ -46,7 +46,7 @@ export function formatHostKeys(targets: readonly SshTarget[]): string {
   const width = Math.max(...targets.map(({ name }) => name.length));
   return [
     "Host keys. Terraform compares one key per machine: ECDSA, else RSA, else Ed25519.",
-    "Verify each on its machine with ssh-keygen -lf <file>:",
+    "Verify each on its machine with ssh-keygen -lf FILE:",
     ...targets.map(({ name, hostKey }) => {
       const file = KEY_FILES[hostKey.split(" ")[0] as keyof typeof KEY_FILES];
       return `  ${name.padEnd(width)}  ${hostKeyFingerprint(hostKey)}  /etc/ssh/${file}`;

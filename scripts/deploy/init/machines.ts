@@ -37,7 +37,7 @@ export async function chooseMachines(
   };
   const chosen = parseList(await interview.ask("nodes")).map(parse);
   if (chosen.length !== 2)
-    throw new UserError(`The platform has two app nodes, not ${chosen.length}.\nFix: --nodes <first>,<second>`);
+    throw new UserError(`The platform has two app nodes, not ${chosen.length}.\nFix: --nodes FIRST,SECOND`);
   chosen.push(parse(await interview.ask("witness")));
   if (new Set(chosen.map(({ device }) => device)).size < 3)
     throw new UserError("The nodes and the witness are Nomad's three voters.\nFix: name three different machines");

@@ -35,7 +35,7 @@ export async function fetchReleaseChecksum(
   const refuse = (reason: string): never => {
     throw new UserError(
       `The checksum of ${file} is unknown: ${reason}. Nodes install no archive without one.\n` +
-        `Fix: name a mirror with --releases <url>, or add --set versions.${program}.sha256=<checksum>`,
+        `Fix: name a mirror with --releases URL, or add --set versions.${program}.sha256=CHECKSUM`,
     );
   };
   const text = await get(url).catch((error: Error) => refuse(`${url} could not be read (${error.message})`));

@@ -81,7 +81,7 @@ export async function restoreSecrets(
         ? [`kept, although the kit has other values: ${different.join(", ")}`]
         : [
             `replaced, with the former values in the store's history: ${different.join(", ")}`,
-            `Running jobs keep their values until: ${gvfxInvocation(env.name)} secrets restart <job>`,
+            `Running jobs keep their values until: ${gvfxInvocation(env.name)} secrets restart JOB`,
           ]),
   ];
 }

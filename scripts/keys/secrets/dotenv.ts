@@ -77,7 +77,7 @@ export function requireSecretAbsentFromDotenv(
   throw new Error(
     `${field} is not in ${file}, but ${where}: if that is this secret, a new one would be generated, ` +
       `and callers with the old one would be refused; ` +
-      `nothing was done.\nFix: write ${field}=<value> there, or put # before the line if it is something else`,
+      `nothing was done.\nFix: write ${field}=VALUE there, or put # before the line if it is something else`,
   );
 }
 

@@ -32,7 +32,7 @@ async function recordSamples({ for: duration, every, wait }: GrowthOptions): Pro
   if (wait && Object.entries(tasks).some(([task, { isDouble }]) => task.startsWith("worker") && isDouble))
     throw new Error(
       "the lab runs the worker's double, whose writes differ from the app's.\n" +
-        "Fix: GVFX_APP_SOURCE=<checkout of the app> npm run lab, or measure the double with --no-wait",
+        "Fix: GVFX_APP_SOURCE=CHECKOUT npm run lab, or measure the double with --no-wait",
     );
   await shortenExchangeHistory(env);
   if (wait) await waitForCatchUp(convex, say);

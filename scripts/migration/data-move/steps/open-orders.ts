@@ -54,7 +54,7 @@ async function describeOpenOrders(
     `${checked} order${checked === 1 ? " is" : "s are"} still open after ` +
     `${waited}${errors > 0 ? `, ${errors} of which could not be queried at the exchange` : ""}: ` +
     `the other Convex would miss the outcome. Trading is halted; no process was stopped. ` +
-    `Fix: settle or cancel them (POST /trades/<id>/cancel, or at the exchange) ` +
+    `Fix: settle or cancel them (POST /trades/ID/cancel, or at the exchange) ` +
     `and ${next}.${list || "\n      (the API lists none of them: look in trade_executions for status submitted or partial)"}`
   );
 }
