@@ -87,7 +87,7 @@ describeUnless(CHROMIUM_EXECUTABLE ? undefined : "Chromium is not installed", "i
         "Active alerts",
         "Events",
       ]);
-      expect(await page.locator(".level").allTextContents()).toEqual(Array(7).fill("healthy"));
+      expect(await page.locator(".level").allTextContents()).toEqual(Array(6).fill("healthy"));
       expect(Math.abs(Math.max(...graphSpans) - HISTORY_SECONDS)).toBeLessThanOrEqual(15);
       expect(await page.locator("canvas").count()).toBe(definition.sections.flatMap(({ panels }) => panels).length);
 
@@ -95,7 +95,7 @@ describeUnless(CHROMIUM_EXECUTABLE ? undefined : "Chromium is not installed", "i
       await page.getByRole("link", { name: "1h" }).click();
       for (const place of [".card.unknown", "#alerts .critical", "#events .critical"])
         await page.waitForSelector(place);
-      expect(await page.locator(".level").allTextContents()).toEqual(Array(7).fill("unknown"));
+      expect(await page.locator(".level").allTextContents()).toEqual(Array(6).fill("unknown"));
       expect(await page.locator("canvas").count()).toBe(0);
     } finally {
       await browser.close();
