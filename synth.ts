@@ -7,6 +7,7 @@ import { JOB_RULES } from "./constructs/guardrails/rules";
 import { requireSecretsDelivered } from "./constructs/jobs/secret-delivery";
 import { recordImageVersions } from "./constructs/nomad/image-versions";
 import { NomadJob } from "./constructs/nomad/job";
+import { secretsOf } from "./contracts/secrets";
 import { STACK_IDS } from "./contracts/stacks";
 import { authorityOf, imageLock, rotationOf } from "./environments/files";
 import { otherEnvironmentsTerraformBackends } from "./environments/load";
@@ -62,6 +63,7 @@ export function declareStacks(
 
   Guardrails.on(app, {
     protect: environment.protect,
+    secrets: secretsOf(environment),
     pairsOverridden: environment.markets.bingxOverride !== undefined,
   });
 }

@@ -6,5 +6,4 @@
  */
 export const BINANCE_BACKFILLS = ["candles", "agg-trades", "funding-rates", "special-klines", "sentiment"] as const;
 
-/** Postgres connection pool size of each Binance process, as in the app's own deployment. */
-export const BINANCE_POOL = 2;
+export { BACKEND_JOB_POOL as BINANCE_POOL } from "./postgres";

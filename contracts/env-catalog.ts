@@ -1,5 +1,5 @@
 /**
- * The app's environment variables, one record per line. Edit this file to add one (CONTRIBUTING.md, "Add a secret").
+ * The app's environment variables, one record per line. An environment's `app` section adds further ones.
  * A variable is optional, has no default and is not a secret unless its record says so. `EnvEntry` documents the
  * fields.
  */

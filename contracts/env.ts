@@ -4,7 +4,7 @@
  */
 import { ENV_CATALOG } from "./env-catalog";
 import { ENV_RANGES } from "./env-ranges";
-import type { AppService } from "./services";
+import { APP_SERVICES, type AppService } from "./services";
 
 /** Value type of an environment variable in the app's contract. */
 export type EnvKind = "string" | "url" | "int" | "number" | "boolean" | "csv" | "enum";
@@ -26,6 +26,27 @@ export interface EnvEntry {
 }
 
 export const ENV_CONTRACT: readonly EnvEntry[] = ENV_CATALOG;
+
+/** The part of an environment that adds variables to the contract. */
+export interface EnvDeclarations {
+  readonly app?: {
+    readonly settings?: Readonly<Record<string, EnvKind>>;
+    readonly secrets?: Readonly<Record<string, object>>;
+  };
+}
+
+/** Returns the contract with an environment's `app.settings` and `app.secrets`. The catalog's own entries win. */
+export function contractOf({ app }: EnvDeclarations): readonly EnvEntry[] {
+  const declare = (key: string, kind: EnvKind, secret: boolean): EnvEntry => {
+    const services = APP_SERVICES.filter((service) => !entriesFor(service).some((entry) => entry.key === key));
+    return { key, kind, secret, services, required: false, default: null };
+  };
+  return [
+    ...ENV_CONTRACT,
+    ...Object.keys(app?.secrets ?? {}).map((key) => declare(key, "string", true)),
+    ...Object.entries(app?.settings ?? {}).map(([key, kind]) => declare(key, kind, false)),
+  ];
+}
 
 /** Allowed values of each `enum` variable (backend/src/config/env.ts in the app). */
 const ENUM_VALUES: Readonly<Record<string, readonly string[]>> = {
@@ -79,8 +100,8 @@ export function findUnsupportedReason(key: string, value: string): string | unde
 }
 
 /** Returns the contract entries of the environment variables that a service reads. */
-export function entriesFor(service: AppService): EnvEntry[] {
-  return ENV_CONTRACT.filter((e) => e.services.includes(service));
+export function entriesFor(service: AppService, contract: readonly EnvEntry[] = ENV_CONTRACT): EnvEntry[] {
+  return contract.filter((e) => e.services.includes(service));
 }
 
 const KIND_VALIDATORS: Readonly<Record<EnvKind, { readonly test: (v: string) => boolean; readonly expected: string }>> =
@@ -121,8 +142,8 @@ export function valueError(entry: EnvEntry, value: string): string | undefined {
 }
 
 /** Returns all violations of the contract in a service's environment variables, or an empty list. */
-export function validateEnv(service: AppService, env: EnvSpec): string[] {
-  const entries = new Map(entriesFor(service).map((e) => [e.key, e]));
+export function validateEnv(service: AppService, env: EnvSpec, contract: readonly EnvEntry[] = ENV_CONTRACT): string[] {
+  const entries = new Map(entriesFor(service, contract).map((e) => [e.key, e]));
   const errors: string[] = [];
   for (const [key, source] of Object.entries(env)) {
     const entry = entries.get(key);

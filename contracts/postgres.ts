@@ -16,3 +16,6 @@ export const STALE_COLLATIONS_QUERY =
 
 export const UPGRADE_GUIDE = "docs/guides/postgres.md#another-major-or-collation-version";
 export const REINDEX_GUIDE = "docs/guides/postgres.md#rebuild-the-indexes";
+
+/** Connection pool size of each backend job's process, as in the app's own deployment. */
+export const BACKEND_JOB_POOL = 2;

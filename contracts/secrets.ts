@@ -1,9 +1,18 @@
 /**
  * The secrets catalog: each secret's path in the secret store, its readers and its origin. Policies grant access by
- * path, so all secrets at one path have the same readers.
+ * path, so all secrets at one path have the same readers, except that a declared job receives only those that it names.
  */
 import { ENV_CONTRACT } from "./env";
-import { APP_SERVICE_JOB, JOB_KEYS, JOBS, type AppService, type JobName } from "./services";
+import {
+  APP_SERVICE_JOB,
+  type AppService,
+  declaredJobId,
+  JOB_RECORDS,
+  type JobName,
+  type JobRecord,
+  JOBS,
+  listDeclaredJobs,
+} from "./services";
 import { TRADINGVIEW_COOKIES } from "./tradingview";
 
 export interface Secret {
@@ -26,8 +35,6 @@ export interface Secret {
 /** Secrets of the app that this platform requires although the app's contract does not. */
 const REQUIRED_BY_PLATFORM: ReadonlySet<string> = new Set(["API_TOKEN", "TIMESCALE_URL"]);
 
-/** Platform jobs (not part of the app) that call the API's authenticated routes, and therefore read API_TOKEN. */
-const API_CALLERS: readonly JobName[] = [JOBS.guardian];
 /** Path of API_TOKEN, which both the API and its callers read. */
 const API_TOKEN_PATH = "app/api-token";
 
@@ -39,6 +46,10 @@ function appSecretPath(key: string, sortedReaders: readonly AppService[]): strin
   if (key === "API_TOKEN") return API_TOKEN_PATH;
   const name = sortedReaders.join("-");
   return name === "api-worker" ? "app/trading" : `app/${name}`;
+}
+
+function findReaders(records: readonly JobRecord[], path: string): JobName[] {
+  return records.filter(({ reads }) => reads.includes(path)).map(({ job }) => job);
 }
 
 function appSecrets(): Secret[] {
@@ -54,10 +65,7 @@ function appSecrets(): Secret[] {
     return {
       field: key,
       path,
-      readers: [
-        ...sorted.map((service): JobName => APP_SERVICE_JOB[service]),
-        ...(path === API_TOKEN_PATH ? API_CALLERS : []),
-      ],
+      readers: [...new Set([...sorted.map((service) => APP_SERVICE_JOB[service]), ...findReaders(JOB_RECORDS, path)])],
       origin: key === "API_TOKEN" ? "generated" : key === "TIMESCALE_URL" ? "derived" : "operator",
       required: REQUIRED_BY_PLATFORM.has(key) || ENV_CONTRACT.some((e) => e.key === key && e.required),
       purpose: `the app's ${key}`,
@@ -77,7 +85,7 @@ export const BACKUP_KEY_BEFORE = "BACKUP_KEY_BEFORE";
 export const BACKUP_KEYS_KEPT = 5;
 
 /** Secrets for sending alerts. An environment's `alerts` section determines which of them it needs. */
-const ALERT_SECRETS: readonly Secret[] = Object.entries({
+const ALERT_SECRETS: readonly Omit<Secret, "readers">[] = Object.entries({
   ALERT_TOKEN: "bearer token for a JSON or ntfy alert destination",
   ALERT_URL: "alerts.destination, if the URL contains a secret",
   DEAD_MAN_URL: "alerts.deadManUrl, if the URL contains a secret",
@@ -85,7 +93,6 @@ const ALERT_SECRETS: readonly Secret[] = Object.entries({
 }).map(([field, purpose]) => ({
   field,
   path: "ops/alert",
-  readers: [JOBS.guardian, JOBS.backup, JOBS.backupStream, JOBS.backupRehearsal],
   origin: "operator",
   required: false,
   purpose,
@@ -93,11 +100,10 @@ const ALERT_SECRETS: readonly Secret[] = Object.entries({
 /** Field names of the secrets for sending alerts. */
 export const ALERT_FIELDS: readonly string[] = ALERT_SECRETS.map(({ field }) => field);
 
-const PLATFORM_SECRETS: readonly Secret[] = [
+const PLATFORM_SECRETS: readonly Omit<Secret, "readers">[] = [
   {
     field: TRADINGVIEW_COOKIES,
     path: "app/trading",
-    readers: [JOBS.api, JOBS.worker],
     origin: "operator",
     required: false,
     purpose: "JSON of the cookies file for TradingView's browser mode",
@@ -105,7 +111,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "POSTGRES_PASSWORD",
     path: "data/postgres",
-    readers: [JOBS.postgres],
     origin: "generated",
     required: true,
     purpose: "Postgres superuser",
@@ -113,7 +118,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "BACKUP_DB_PASSWORD",
     path: "data/postgres-backup",
-    readers: [JOBS.postgres, JOBS.backup, JOBS.backupStream],
     origin: "generated",
     required: true,
     purpose: "Postgres role limited to replication",
@@ -121,7 +125,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "CONVEX_DB_PASSWORD",
     path: "data/postgres-convex",
-    readers: [JOBS.postgres, JOBS.convex],
     origin: "generated",
     required: true,
     purpose: "Convex's Postgres role",
@@ -129,7 +132,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "APP_DB_PASSWORD",
     path: "data/postgres-app",
-    readers: [JOBS.postgres, JOBS.binance, JOBS.binanceBackfill, JOBS.metrics, JOBS.trim],
     origin: "generated",
     required: true,
     purpose: "the app's Postgres role; part of TIMESCALE_URL",
@@ -137,7 +139,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "MINIO_ROOT_USER",
     path: "data/objectstore",
-    readers: [JOBS.objectstore],
     origin: "generated",
     required: true,
     purpose: "MinIO administrator",
@@ -145,7 +146,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "MINIO_ROOT_PASSWORD",
     path: "data/objectstore",
-    readers: [JOBS.objectstore],
     origin: "generated",
     required: true,
     purpose: "MinIO administrator",
@@ -153,7 +153,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "AWS_ACCESS_KEY_ID",
     path: "data/objectstore-convex",
-    readers: [JOBS.objectstore, JOBS.convex],
     origin: "generated",
     required: true,
     purpose: "Convex's MinIO access key, limited to its five buckets",
@@ -161,7 +160,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "AWS_SECRET_ACCESS_KEY",
     path: "data/objectstore-convex",
-    readers: [JOBS.objectstore, JOBS.convex],
     origin: "generated",
     required: true,
     purpose: "Convex's MinIO secret key",
@@ -169,7 +167,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "BACKUP_STORE_KEY_ID",
     path: "data/objectstore-backup",
-    readers: [JOBS.objectstore, JOBS.backup, JOBS.backupStream],
     origin: "generated",
     required: true,
     purpose: "the backup's MinIO access key: reads the five buckets and their versions",
@@ -177,7 +174,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "BACKUP_STORE_SECRET",
     path: "data/objectstore-backup",
-    readers: [JOBS.objectstore, JOBS.backup, JOBS.backupStream],
     origin: "generated",
     required: true,
     purpose: "the backup's MinIO secret key",
@@ -185,7 +181,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "INSTANCE_SECRET",
     path: "data/convex",
-    readers: [JOBS.convex],
     origin: "generated",
     required: true,
     purpose: "Convex instance secret: 32 bytes of hex; changing it invalidates admin keys",
@@ -193,7 +188,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "CONVEX_ADMIN_KEY",
     path: "data/convex-admin",
-    readers: [],
     origin: "derived",
     required: true,
     purpose: "Convex admin key, for the operator's data moves",
@@ -201,7 +195,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "REGISTRY_USERNAME",
     path: "ops/registry",
-    readers: [],
     origin: "operator",
     required: false,
     purpose: "pulls images; placed on the nodes, read by no job",
@@ -209,7 +202,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "REGISTRY_PASSWORD",
     path: "ops/registry",
-    readers: [],
     origin: "operator",
     required: false,
     purpose: "pulls images; placed on the nodes, read by no job",
@@ -217,7 +209,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "BACKUP_KEY",
     path: "ops/backup",
-    readers: [JOBS.backup, JOBS.backupRehearsal],
     origin: "generated",
     required: true,
     purpose: "encrypts backups; required to restore them",
@@ -225,7 +216,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "BACKUP_S3_KEY_ID",
     path: "ops/backup-access",
-    readers: [JOBS.backup, JOBS.backupRehearsal],
     origin: "operator",
     required: false,
     purpose: "access key for the off-site backup (dataPlane.backup.s3)",
@@ -233,7 +223,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "BACKUP_S3_SECRET_KEY",
     path: "ops/backup-access",
-    readers: [JOBS.backup, JOBS.backupRehearsal],
     origin: "operator",
     required: false,
     purpose: "secret key for the off-site backup",
@@ -241,7 +230,6 @@ const PLATFORM_SECRETS: readonly Secret[] = [
   {
     field: "CONSUL_SNAPSHOT_TOKEN",
     path: "ops/backup-access",
-    readers: [JOBS.backup, JOBS.backupRehearsal],
     origin: "operator",
     required: false,
     purpose: "token with ACL write access, for Consul snapshots (dataPlane.backup.clusterSnapshots.consul)",
@@ -250,41 +238,86 @@ const PLATFORM_SECRETS: readonly Secret[] = [
 ];
 
 /** Every secret of the platform, the app's first. */
-export const SECRETS: readonly Secret[] = [...appSecrets(), ...PLATFORM_SECRETS];
+export const SECRETS: readonly Secret[] = [
+  ...appSecrets(),
+  ...PLATFORM_SECRETS.map((secret) => ({ ...secret, readers: findReaders(JOB_RECORDS, secret.path) })),
+];
+
+/** The part of an environment that adds secrets and readers. */
+export interface SecretDeclarations {
+  readonly app?: {
+    readonly secrets?: Readonly<
+      Record<string, { readonly services?: readonly AppService[]; readonly required: boolean }>
+    >;
+    readonly jobs?: Readonly<
+      Record<string, { readonly secrets?: readonly string[]; readonly onFailure?: "critical" | "warning" }>
+    >;
+  };
+}
+
+/**
+ * Returns an environment's catalog: SECRETS with its `app.secrets`, and its `app.jobs` as readers. Each declared secret
+ * has its own path, so that it stays in place when its readers change.
+ */
+export function secretsOf({ app }: SecretDeclarations): readonly Secret[] {
+  if (!app) return SECRETS;
+  const declared = Object.entries(app.secrets ?? {}).map(([field, { services = [], required }]): Secret => ({
+    field,
+    path: `app/declared/${field}`,
+    readers: services.map((service) => APP_SERVICE_JOB[service]),
+    origin: "operator",
+    required,
+    purpose: `the app's ${field}`,
+  }));
+  return [...SECRETS, ...declared].map((secret) => ({
+    ...secret,
+    readers: [
+      ...secret.readers,
+      ...findReaders(listDeclaredJobs({ app }), secret.path),
+      ...Object.entries(app.jobs ?? {}).flatMap(([name, { secrets }]) =>
+        secrets?.includes(secret.field) ? [declaredJobId(name)] : [],
+      ),
+    ],
+  }));
+}
+
+/** Matches names that imply a secret even though no catalog lists them, such as PGPASSWORD or SMTP_TOKEN. */
+export const SECRET_NAME = /(PASSWORD|PASSPHRASE|SECRET|TOKEN|API_KEY|PRIVATE_KEY)$/;
 
 /**
  * Returns the paths that must exist in Vault, even if empty, before their readers can start. A Nomad template waits
  * indefinitely for a missing path.
  */
-export function pathsThatMustExist(): string[] {
-  return [...new Set(SECRETS.filter((secret) => secret.readers.length > 0).map((secret) => secret.path))].sort();
+export function pathsThatMustExist(catalog: readonly Secret[] = SECRETS): string[] {
+  return [...new Set(catalog.filter((secret) => secret.readers.length > 0).map((secret) => secret.path))].sort();
 }
 
 /** Returns the secrets that a job may read. */
-export function secretsFor(job: JobName): Secret[] {
-  return SECRETS.filter((secret) => secret.readers.includes(job));
+export function secretsFor(job: JobName, catalog: readonly Secret[] = SECRETS): Secret[] {
+  return catalog.filter((secret) => secret.readers.includes(job));
 }
 
 /** Returns the distinct secret paths that a job may read, sorted. */
-export function secretPathsFor(job: JobName): string[] {
-  return [...new Set(secretsFor(job).map((secret) => secret.path))].sort();
+export function secretPathsFor(job: JobName, catalog: readonly Secret[] = SECRETS): string[] {
+  return [...new Set(secretsFor(job, catalog).map((secret) => secret.path))].sort();
 }
 
 /** Returns the jobs that read at least one secret. Other jobs get no policy in the secret store. */
-export function jobsWithSecrets(): JobName[] {
-  return JOB_KEYS.map((key) => JOBS[key]).filter((job) => secretPathsFor(job).length > 0);
+export function jobsWithSecrets(catalog: readonly Secret[] = SECRETS): JobName[] {
+  const readers = catalog.flatMap((secret) => secret.readers);
+  return [...new Set([...Object.values(JOBS).filter((job) => readers.includes(job)), ...readers])];
 }
 
 /**
  * Looks up a secret by its field name, and checks that the job may read it.
  * @throws Error if the secret is unknown or the job is not among its readers
  */
-export function secretFor(job: JobName, field: string): Secret {
-  const secret = SECRETS.find((s) => s.field === field);
+export function secretFor(job: JobName, field: string, catalog: readonly Secret[] = SECRETS): Secret {
+  const secret = catalog.find((s) => s.field === field);
   if (!secret) throw new Error(`there is no secret ${field}: add it to contracts/secrets.ts`);
   if (!secret.readers.includes(job))
     throw new Error(
-      `${job} may not read ${field}: its policy does not grant ${secret.path}; add the job to the secret's readers in contracts/secrets.ts`,
+      `${job} may not read ${field}: its policy does not grant ${secret.path}; add that path to the job's reads in contracts/services.ts`,
     );
   return secret;
 }

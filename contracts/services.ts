@@ -32,18 +32,31 @@ interface OptionalSections {
   readonly binance?: object;
   readonly metrics?: object;
   readonly marketDataRetention?: object | string;
+  readonly app?: { readonly jobs?: Readonly<Record<string, { readonly onFailure?: "critical" | "warning" }>> };
 }
 
+/** The one declaration of a job. Monitoring, restores, rotation, releases and access derive from it. */
 interface ServiceRecord {
   /** Id and name of the Nomad job. */
   readonly job: `gvfx-${string}`;
   /** Consul services that only this job may register. */
   readonly registers: readonly string[];
+  /** A system job has one allocation on each node that meets its constraints, which Nomad does not reschedule. */
+  readonly runs: "replicated" | "single" | "system" | "periodic";
+  /** The app's image, with which it follows releases; null if it runs another. */
+  readonly appImage: "backend" | "frontend" | "rlService" | null;
+  /** Paths in the secret store. The app's own secrets name their readers in its contract. */
+  readonly reads: readonly string[];
   /**
-   * Marks a system job: one allocation on each node that meets its constraints. Nomad does not reschedule a failed
-   * allocation.
+   * What it changes of the data that a restore replaces. The restore stops a job that writes the `app-data` until
+   * `--start`, and restarts the `stores`.
    */
-  readonly system?: true;
+  readonly writes: "stores" | "app-data" | "nothing";
+  /**
+   * The severity of the alert for a failed run. With `recovery`, the guardian retries a service and alerts if that
+   * fails. With `next-run`, a failure is harmless and is not reported.
+   */
+  readonly onFailure: "critical" | "warning" | "recovery" | "next-run";
   /** Environment section that must be present for the job to be deployed. */
   readonly onlyWith?: keyof OptionalSections;
   /**
@@ -56,43 +69,175 @@ interface ServiceRecord {
   readonly container?: Container;
 }
 
-/** The platform's services. Each runs as one Nomad job. */
+/**
+ * The platform's jobs, in restart order: servers precede their clients, so that a client with a new password finds a
+ * server that accepts it.
+ */
 const SERVICES = {
   postgres: {
     job: "gvfx-postgres",
     registers: ["gvfx-postgres"],
+    runs: "single",
+    appImage: null,
+    reads: ["data/postgres", "data/postgres-backup", "data/postgres-convex", "data/postgres-app"],
+    writes: "stores",
+    onFailure: "recovery",
     // Postgres has no metrics endpoint, so the metrics job runs an exporter for it.
     metrics: ["gvfx-metrics-postgres", "/metrics"],
   },
-  objectstore: { job: "gvfx-objectstore", registers: ["gvfx-objectstore"] },
-  convex: { job: "gvfx-convex", registers: ["gvfx-convex", "gvfx-convex-site"] },
-  api: { job: "gvfx-api", registers: ["gvfx-api-alloc"], metrics: ["gvfx-api", "/metrics"] },
-  frontend: { job: "gvfx-frontend", registers: ["gvfx-frontend-alloc"] },
+  objectstore: {
+    job: "gvfx-objectstore",
+    registers: ["gvfx-objectstore"],
+    runs: "single",
+    appImage: null,
+    reads: ["data/objectstore", "data/objectstore-convex", "data/objectstore-backup"],
+    writes: "stores",
+    onFailure: "recovery",
+  },
+  convex: {
+    job: "gvfx-convex",
+    registers: ["gvfx-convex", "gvfx-convex-site"],
+    runs: "single",
+    appImage: null,
+    reads: ["data/postgres-convex", "data/objectstore-convex", "data/convex"],
+    writes: "stores",
+    onFailure: "recovery",
+  },
+  api: {
+    job: "gvfx-api",
+    registers: ["gvfx-api-alloc"],
+    runs: "replicated",
+    appImage: "backend",
+    reads: ["app/trading"],
+    writes: "app-data",
+    onFailure: "recovery",
+    metrics: ["gvfx-api", "/metrics"],
+  },
+  frontend: {
+    job: "gvfx-frontend",
+    registers: ["gvfx-frontend-alloc"],
+    runs: "replicated",
+    appImage: "frontend",
+    reads: [],
+    writes: "nothing",
+    onFailure: "recovery",
+  },
   rlService: {
     job: "gvfx-rl-service",
     registers: ["gvfx-rl-service-alloc"],
+    runs: "replicated",
+    appImage: "rlService",
+    reads: [],
+    writes: "nothing",
+    onFailure: "recovery",
     metrics: ["gvfx-rl-service", "/metrics"],
   },
-  worker: { job: "gvfx-worker", registers: ["gvfx-worker"], metrics: ["gvfx-worker", "/metrics"] },
+  worker: {
+    job: "gvfx-worker",
+    registers: ["gvfx-worker"],
+    runs: "single",
+    appImage: "backend",
+    reads: ["app/trading"],
+    writes: "app-data",
+    onFailure: "recovery",
+    metrics: ["gvfx-worker", "/metrics"],
+  },
   gateway: {
     job: "gvfx-gateway",
     registers: ["gvfx-frontend", "gvfx-api", "gvfx-rl-service"],
-    system: true,
+    runs: "system",
+    appImage: null,
+    reads: [],
+    writes: "nothing",
+    onFailure: "recovery",
     // The gateway serves its own metrics on its listener for the RL service, the only one that the app's users cannot
     // reach.
     metrics: ["gvfx-rl-service", "/.gvfx/metrics"],
   },
-  guardian: { job: "gvfx-guardian", registers: ["gvfx-guardian"], metrics: ["gvfx-guardian", "/metrics"] },
-  backup: { job: "gvfx-backup", registers: [] },
-  backupStream: { job: "gvfx-backup-stream", registers: [], system: true },
-  backupRehearsal: { job: REHEARSAL_JOB, registers: [] },
-  images: { job: "gvfx-images", registers: [] },
-  trim: { job: "gvfx-trim", registers: [], onlyWith: "marketDataRetention" },
-  binance: { job: "gvfx-binance", registers: ["gvfx-binance"], onlyWith: "binance" },
-  binanceBackfill: { job: "gvfx-binance-backfill", registers: [], onlyWith: "binance" },
+  guardian: {
+    job: "gvfx-guardian",
+    registers: ["gvfx-guardian"],
+    runs: "single",
+    appImage: null,
+    reads: ["app/api-token", "ops/alert"],
+    writes: "nothing",
+    onFailure: "recovery",
+    metrics: ["gvfx-guardian", "/metrics"],
+  },
+  backup: {
+    job: "gvfx-backup",
+    registers: [],
+    runs: "periodic",
+    appImage: null,
+    reads: ["data/postgres-backup", "data/objectstore-backup", "ops/backup", "ops/backup-access", "ops/alert"],
+    writes: "nothing",
+    onFailure: "critical",
+  },
+  backupStream: {
+    job: "gvfx-backup-stream",
+    registers: [],
+    runs: "system",
+    appImage: null,
+    reads: ["data/postgres-backup", "data/objectstore-backup", "ops/alert"],
+    writes: "nothing",
+    onFailure: "recovery",
+  },
+  backupRehearsal: {
+    job: REHEARSAL_JOB,
+    registers: [],
+    runs: "periodic",
+    appImage: null,
+    reads: ["ops/backup", "ops/backup-access", "ops/alert"],
+    writes: "nothing",
+    onFailure: "critical",
+  },
+  images: {
+    job: "gvfx-images",
+    registers: [],
+    runs: "periodic",
+    appImage: null,
+    reads: [],
+    writes: "nothing",
+    onFailure: "next-run",
+  },
+  trim: {
+    job: "gvfx-trim",
+    registers: [],
+    runs: "periodic",
+    appImage: null,
+    reads: ["data/postgres-app"],
+    writes: "app-data",
+    onFailure: "warning",
+    onlyWith: "marketDataRetention",
+  },
+  binance: {
+    job: "gvfx-binance",
+    registers: ["gvfx-binance"],
+    runs: "single",
+    appImage: "backend",
+    reads: ["data/postgres-app"],
+    writes: "app-data",
+    onFailure: "recovery",
+    onlyWith: "binance",
+  },
+  binanceBackfill: {
+    job: "gvfx-binance-backfill",
+    registers: [],
+    runs: "periodic",
+    appImage: "backend",
+    reads: ["data/postgres-app"],
+    writes: "app-data",
+    onFailure: "warning",
+    onlyWith: "binance",
+  },
   metrics: {
     job: "gvfx-metrics",
     registers: ["gvfx-metrics", "gvfx-metrics-postgres"],
+    runs: "single",
+    appImage: null,
+    reads: ["data/postgres-app"],
+    writes: "nothing",
+    onFailure: "recovery",
     onlyWith: "metrics",
     metrics: ["gvfx-metrics", "/metrics"],
   },
@@ -106,27 +251,70 @@ const getServiceRecord = (key: JobKey): ServiceRecord => SERVICES[key];
 export const JOBS = Object.fromEntries(JOB_KEYS.map((key) => [key, SERVICES[key].job])) as {
   readonly [Key in JobKey]: (typeof SERVICES)[Key]["job"];
 };
-export type JobName = (typeof JOBS)[JobKey];
 
-/** Returns the jobs that an environment deploys. */
-export function jobsOf(environment: OptionalSections): readonly JobName[] {
-  return JOB_KEYS.filter((key) => {
-    const { onlyWith } = getServiceRecord(key);
-    return onlyWith === undefined || environment[onlyWith] !== undefined;
-  }).map((key) => JOBS[key]);
+/** The prefix keeps an environment's own jobs apart from those that a later release adds. */
+export const DECLARED_JOB_PREFIX = "gvfx-job-";
+export type JobName = (typeof JOBS)[JobKey] | `${typeof DECLARED_JOB_PREFIX}${string}`;
+export type JobRecord = ServiceRecord & { readonly job: JobName };
+
+/** Returns the Nomad job of a key of the environment's `app.jobs`. */
+export const declaredJobId = (name: string): JobName => `${DECLARED_JOB_PREFIX}${name}`;
+
+/** The records of the platform's own jobs, including the optional ones. */
+export const JOB_RECORDS: readonly JobRecord[] = Object.values(SERVICES);
+
+/** Returns the records of the environment's `app.jobs`. */
+export function listDeclaredJobs({ app }: OptionalSections): JobRecord[] {
+  return Object.entries(app?.jobs ?? {}).map(([name, { onFailure = "warning" }]) => ({
+    job: declaredJobId(name),
+    registers: [],
+    runs: "periodic",
+    appImage: "backend",
+    reads: ["data/postgres-app"],
+    writes: "app-data",
+    onFailure,
+  }));
+}
+
+/** Returns the records of the jobs that an environment deploys. */
+export function listJobRecords(environment: OptionalSections): JobRecord[] {
+  const enabled = JOB_RECORDS.filter(({ onlyWith }) => onlyWith === undefined || environment[onlyWith] !== undefined);
+  return [...enabled, ...listDeclaredJobs(environment)];
+}
+
+/** Returns the jobs that an environment deploys, or those of them whose record matches. */
+export function jobsOf(
+  environment: OptionalSections,
+  matches: (record: JobRecord) => boolean = () => true,
+): readonly JobName[] {
+  return listJobRecords(environment)
+    .filter(matches)
+    .map(({ job }) => job);
 }
 
 /**
  * Nomad system jobs, whose failed allocations Nomad does not replace. The backup stream job runs on one app node, and
  * the other system jobs on both.
  */
-export const SYSTEM_JOBS: readonly JobName[] = JOB_KEYS.filter((key) => getServiceRecord(key).system).map(
-  (key) => JOBS[key],
+export const SYSTEM_JOBS: readonly JobName[] = jobsOf({}, ({ runs }) => runs === "system");
+
+/** The stores that a restore replaces, in start order. */
+export const DATA_PLANE_JOBS: readonly string[] = jobsOf({}, ({ writes }) => writes === "stores");
+
+/** The jobs that every environment needs, that write, and that have no second replica. */
+export const ESSENTIAL_JOBS: readonly string[] = jobsOf(
+  {},
+  ({ runs, writes }) => runs === "single" && writes !== "nothing",
 );
+
+/** Returns the jobs that a restore stops until `--start`. */
+export function listAppWriters(environment: OptionalSections): readonly string[] {
+  return jobsOf(environment, ({ writes }) => writes === "app-data");
+}
 
 /** Returns the Consul services that only this job may register. */
 export function servicesOf(job: JobName): readonly string[] {
-  return getServiceRecord(JOB_KEYS.find((key) => JOBS[key] === job)!).registers;
+  return JOB_RECORDS.find((record) => record.job === job)?.registers ?? [];
 }
 /** Every Consul service that a job of the platform registers. */
 export const PLATFORM_SERVICES: readonly string[] = JOB_KEYS.flatMap((key) => getServiceRecord(key).registers);

@@ -66,6 +66,7 @@ function issueToFindings(issue: z.core.$ZodIssue, input: unknown): ValidationFin
       message: `is not a field of the environment; remove it or correct the name${known.length ? ` (fields here: ${known.join(", ")})` : ""}`,
     }));
   }
+  if (issue.code === "invalid_key") return [{ path: formatFieldPath(issue.path), message: issue.issues[0].message }];
   const missing = valueAtFieldPath(input, issue.path) === undefined;
   return [
     {

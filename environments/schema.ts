@@ -1,5 +1,6 @@
 /** Schema of an environment, which holds every setting that an operator controls. */
 import * as z from "zod";
+import { appSchema } from "./schema/app";
 import {
   appNodeSchema,
   consulSchema,
@@ -87,6 +88,8 @@ export const environmentSchema = z.strictObject({
   coverage: marketDataCoverageSchema,
   /** Extra environment variables for `<key>`, validated against the app's contract. */
   tuning: tuningSchema,
+  /** Settings, secrets and jobs that the app has gained. If omitted, it has only those of the contract. */
+  app: appSchema.optional(),
   dataPlane: dataPlaneSchema,
   /** Enables Prometheus, the dashboard and metric alerts. If omitted, no metrics are collected. */
   metrics: metricsSchema.optional(),

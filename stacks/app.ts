@@ -3,6 +3,7 @@
  * them.
  */
 import type { Construct } from "constructs";
+import { declaredJobs } from "../constructs/jobs/declared";
 import type { ImageLock } from "../contracts/images";
 import { ADDED_KEYS, JOBS, jobsOf } from "../contracts/services";
 import type { Environment } from "../environments/schema";
@@ -49,10 +50,11 @@ export class AppStack extends PlatformStack {
       preventDestroy: environment.protect,
     });
     const deployed = jobsOf(environment);
-    for (const key of ADDED_KEYS.filter((one) => deployed.includes(JOBS[one]))) {
-      const job = JOB_BUILDERS[key](environment, images);
+    const added = ADDED_KEYS.filter((key) => deployed.includes(JOBS[key])).map((key) =>
+      JOB_BUILDERS[key](environment, images),
+    );
+    for (const job of [...added, ...declaredJobs(environment, images)])
       new NomadJob(this, job.id.replace("gvfx-", ""), { job, preventDestroy: false, requireImageDigests });
-    }
     // The gateway does not depend on the services: it routes to each one as soon as that is registered in Consul.
     new NomadJob(this, "gateway", { job: gatewayJob(environment, images), preventDestroy: false, requireImageDigests });
   }

@@ -2,6 +2,8 @@
 import { TerraformOutput, type ITerraformDependable } from "cdktf";
 import type { Construct } from "constructs";
 import type { Rotation } from "../contracts/rotation";
+import { secretsOf } from "../contracts/secrets";
+import { listDeclaredJobs } from "../contracts/services";
 import { hasExistingConsul, type Environment } from "../environments/schema";
 import { NomadAccess } from "../constructs/access/nomad-access";
 import { AclBootstrap } from "../constructs/cluster/acl-bootstrap";
@@ -126,16 +128,19 @@ export class FoundationStack extends PlatformStack {
     });
     nomadProvider(this, { environment, caPem: pki.establishedCaPem, token: acl.managementToken });
 
+    const secrets = secretsOf(environment);
     const access = new NomadAccess(this, "access", {
       namespace,
       protect,
       secretVariables: !vault,
+      secrets,
       dependsOn: [acl.done],
     });
     const workloads = { namespace, jwksCaPem: pki.caCertPem, protect, dependsOn: [acl.done] };
     if (vault)
       new VaultWorkloads(this, "vault-workloads", {
         ...workloads,
+        secrets,
         kvMount: vault.kvMount,
         existingKvMount: vault.existingKvMount,
         authPath: vault.authPath,
@@ -143,12 +148,13 @@ export class FoundationStack extends PlatformStack {
         consulDomain: consul.domain,
         raftSnapshots: environment.dataPlane.backup.clusterSnapshots.vault?.permitted ?? false,
       });
-    else new VariableWorkloads(this, "variable-workloads", { namespace, dependsOn: [access.namespace] });
+    else new VariableWorkloads(this, "variable-workloads", { namespace, secrets, dependsOn: [access.namespace] });
     const { authMethod } = new ConsulWorkloads(this, "consul-workloads", {
       ...workloads,
       domain: consul.domain,
       jwksUrl: consulJwksUrl(environment),
       appNodes,
+      declaredJobs: listDeclaredJobs(environment).map(({ job }) => job),
       // Once the legacy host is retired, the guardian cannot roll back to it, and so needs no write access to the
       // cutover's Consul keys.
       guardianMode: environment.legacy.retired ? "advise" : environment.cutover.guardianMode,

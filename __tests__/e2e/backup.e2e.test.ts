@@ -4,11 +4,10 @@
  */
 import { AwsClient } from "aws4fetch";
 import { kvPaths } from "../../contracts/kv";
-import { CONVEX_BUCKETS, JOBS, serviceName } from "../../contracts/services";
+import { CONVEX_BUCKETS, JOBS, listAppWriters, serviceName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { request } from "../../scripts/systems/http";
 import type { RestoreReport } from "../../scripts/data/restore/actions/report";
-import { APP_JOBS } from "../../scripts/data/restore/types";
 import { describeUnless } from "../systems/terraform/terraform";
 import { A_BACKUP, awaitStream, backup, baseBackup, streamStatus, type Fingerprint } from "./backups";
 import { callConvex, readFile } from "./convex-writer";
@@ -213,7 +212,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
     // The trading jobs stay stopped until the operator starts them.
     const appIsStopped = async () =>
       Promise.all(
-        APP_JOBS.map(
+        listAppWriters({}).map(
           async (id) => (await nomadJson<{ readonly Stop: boolean }>(`/v1/job/${id}?namespace=${namespace}`)).Stop,
         ),
       );

@@ -7,6 +7,7 @@ import { SchedulerConfig } from "@cdktf/provider-nomad/lib/scheduler-config";
 import type { ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import { NOMAD_ROLES, nomadRole, type NomadRole } from "../../contracts/identity";
+import type { Secret } from "../../contracts/secrets";
 import { APP_SERVICE_JOB, JOBS } from "../../contracts/services";
 import { TUNED_SERVICES } from "../../contracts/variables";
 import {
@@ -31,6 +32,8 @@ export interface NomadAccessProps {
   readonly protect: boolean;
   /** Whether secrets are stored in Nomad Variables, in which case the operator role may manage them. @default false */
   readonly secretVariables?: boolean;
+  /** The environment's secret catalog. @default the platform's own */
+  readonly secrets?: readonly Secret[];
   /** Resources that must exist before Nomad's API is usable: the ACL bootstrap. @default none */
   readonly dependsOn?: ITerraformDependable[];
 }
@@ -142,7 +145,9 @@ export class NomadAccess extends Construct {
     const policy = new AclPolicy(this, `policy-${role}`, {
       name,
       description,
-      rulesHcl: nomadPolicyText(rules(namespace, props.secretVariables ? secretVariables() : [])),
+      rulesHcl: nomadPolicyText(
+        rules(namespace, props.secretVariables ? secretVariables(undefined, props.secrets) : []),
+      ),
       dependsOn,
     });
     const aclRole = new AclRole(this, `role-${role}`, { name, description, policy: [{ name: policy.name }] });

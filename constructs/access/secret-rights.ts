@@ -1,5 +1,5 @@
 /** Paths of the Nomad variables that hold secrets in an environment without Vault. */
-import { ALERT_FIELDS, SECRETS, secretVariable } from "../../contracts/secrets";
+import { ALERT_FIELDS, type Secret, SECRETS, secretVariable } from "../../contracts/secrets";
 import type { Environment } from "../../environments/schema";
 
 const HISTORY_PREFIX = "secret-history";
@@ -18,8 +18,8 @@ export function secretHistoryVariable(path: string, version: number): string {
 /**
  * Returns the paths of the Nomad variables that hold the given secret fields, or all secrets if `fields` is omitted.
  */
-export function secretVariables(fields?: readonly string[]): string[] {
-  const secrets = SECRETS.filter(({ field }) => fields?.includes(field) ?? true);
+export function secretVariables(fields?: readonly string[], catalog: readonly Secret[] = SECRETS): string[] {
+  const secrets = catalog.filter(({ field }) => fields?.includes(field) ?? true);
   return [...new Set(secrets.map(({ path }) => secretVariable(path)))];
 }
 

@@ -4,7 +4,7 @@
  */
 import { NOMAD_CLIENT_SERVICE, NOMAD_SERVER_SERVICE, PLATFORM_SERVICES, servicesOf } from "../../contracts/identity";
 import { kvPaths } from "../../contracts/kv";
-import { JOB_KEYS, JOBS, type JobName } from "../../contracts/services";
+import { DECLARED_JOB_PREFIX, JOB_KEYS, type JobName, JOBS } from "../../contracts/services";
 import { policyText } from "../access/policy-text";
 
 type Access = { readonly policy: "read" | "write" | "deny" };
@@ -29,7 +29,7 @@ function grantToEach(names: readonly string[], access: Access): Rules {
   return Object.fromEntries(names.map((name) => [name, access]));
 }
 
-/** Returns the jobs that register a Consul service. Other jobs get no role, so they cannot log in to Consul. */
+/** Returns the jobs that register a Consul service. The platform's other jobs get no role, and cannot log in. */
 export function jobsOfConsul(): JobName[] {
   return JOB_KEYS.map((key) => JOBS[key]).filter((job) => servicesOf(job).length > 0);
 }
@@ -69,7 +69,7 @@ export function jobRules(namespace: string, job: JobName, { leaseNodes, guardian
       // Prometheus needs agent read access to scrape the Consul agent's metrics.
       return { service, agent: grantToEach(leaseNodes, READ) };
     default:
-      return { service };
+      return job.startsWith(DECLARED_JOB_PREFIX) ? { key: { [workerOwner]: READ } } : { service };
   }
 }
 

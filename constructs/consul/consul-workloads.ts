@@ -6,6 +6,7 @@ import { AclAuthMethod } from "@cdktf/provider-consul/lib/acl-auth-method";
 import { Fn, type ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import { CONSUL_AUDIENCE, consulAuthMethod, consulRole, nomadJwksUrl } from "../../contracts/identity";
+import type { JobName } from "../../contracts/services";
 import { jobRules, jobsOfConsul } from "./consul-rules";
 import { WorkloadRole } from "./workload-role";
 
@@ -27,6 +28,8 @@ export interface ConsulWorkloadsProps {
    * @default the Consul DNS name of the healthy Nomad servers
    */
   readonly jwksUrl?: string;
+  /** The environment's `app.jobs`, which read who owns the worker. @default none */
+  readonly declaredJobs?: readonly JobName[];
   /** Resources that must exist first: Nomad's servers. @default none */
   readonly dependsOn?: ITerraformDependable[];
 }
@@ -63,7 +66,7 @@ export class ConsulWorkloads extends Construct {
       dependsOn: props.dependsOn,
     });
 
-    for (const job of jobsOfConsul()) {
+    for (const job of [...jobsOfConsul(), ...(props.declaredJobs ?? [])]) {
       new WorkloadRole(this, job, {
         authMethod: this.authMethod.name,
         namespace,

@@ -4,6 +4,7 @@
 import { Aspects, TerraformDataSource, TerraformResource, TerraformStack, type App, type IAspect } from "cdktf";
 import type { IConstruct } from "constructs";
 import { catalogErrors, ingestedPairs, type MarketCatalog } from "../../contracts/markets";
+import type { Secret } from "../../contracts/secrets";
 import { Duration } from "../../contracts/units";
 import { MARKET_VARIABLE } from "../../contracts/variables";
 import { unescapeTemplates } from "../nomad/job";
@@ -21,6 +22,8 @@ export interface GuardrailsProps {
    * the guardrails accept the difference.
    */
   readonly pairsOverridden: boolean;
+  /** The environment's secret catalog. @default the platform's own */
+  readonly secrets?: readonly Secret[];
 }
 
 /** A resource's synthesized arguments, including overrides. */
@@ -65,7 +68,12 @@ export class Guardrails implements IAspect {
   private violations(node: IConstruct): string[] {
     if (!isResourceOrDataSource(node)) return [];
     return [
-      ...secretStoreViolations(node.terraformResourceType, node.node.path, () => synthesizedArguments(node)),
+      ...secretStoreViolations(
+        node.terraformResourceType,
+        node.node.path,
+        () => synthesizedArguments(node),
+        this.props.secrets,
+      ),
       ...(TerraformResource.isTerraformResource(node) ? this.resourceViolations(node) : []),
     ];
   }
@@ -93,7 +101,7 @@ export class Guardrails implements IAspect {
         `[readable-jobs] ${where}: jobspec is not a JSON job: the guardrails cannot check it. Fix: create the job with NomadJob`,
       ];
     return [
-      ...jobViolations(job),
+      ...jobViolations(job, this.props.secrets),
       ...healthWaitViolations(job, block),
       ...this.protectionViolations("nomad_job", where, block, job.ID),
       ...(block.lifecycle?.create_before_destroy

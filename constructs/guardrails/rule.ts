@@ -1,4 +1,5 @@
 /** The type of a guardrail rule, and functions for traversing a job that has not been validated yet. */
+import type { Secret } from "../../contracts/secrets";
 import type { ApiJob } from "../nomad/api";
 
 /** A deeply optional version of `T`, for parsed job JSON in which any field may be missing. */
@@ -27,7 +28,7 @@ export interface JobRule {
   /** Names of the deliberate defects that the rule's test inserts into a job, and that the rule must detect. */
   readonly defects: readonly string[];
   /** Returns one message per violation, stating what is wrong, why it matters and how to fix it. */
-  check(job: ReadJob): string[];
+  check(job: ReadJob, secrets?: readonly Secret[]): string[];
 }
 
 /**

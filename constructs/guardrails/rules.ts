@@ -1,4 +1,5 @@
 /** The guardrails that apply to every job. They check the rendered JSON, not the construct that produced it. */
+import type { Secret } from "../../contracts/secrets";
 import { EGRESS_NETWORK, HOST_NETWORK, JOBS, NODE_CLASS } from "../../contracts/services";
 import { knownFields, Misshapen } from "./fields";
 import { leasedWorker } from "./lease";
@@ -162,9 +163,9 @@ export const JOB_RULES: readonly JobRule[] = [
  * Returns a job's violations of all rules, each prefixed with the rule's ID. If a field has the wrong type, only that
  * violation is returned.
  */
-export function jobViolations(job: ReadJob): string[] {
+export function jobViolations(job: ReadJob, secrets?: readonly Secret[]): string[] {
   const violationsOf = (rule: JobRule): string[] =>
-    rule.check(job).map((message) => `[${rule.id}] ${job.ID}: ${message}`);
+    rule.check(job, secrets).map((message) => `[${rule.id}] ${job.ID}: ${message}`);
   try {
     return JOB_RULES.flatMap(violationsOf);
   } catch (error) {

@@ -1,5 +1,5 @@
 /** Guardrails for the secret store: Terraform never handles a secret value, and no policy grants excess access. */
-import { SECRETS, secretVariable } from "../../contracts/secrets";
+import { type Secret, SECRETS, secretVariable } from "../../contracts/secrets";
 
 /** The arguments of a Terraform resource or data source that the secret store guardrails read. */
 export interface StoreBlock {
@@ -22,24 +22,32 @@ const SECRET_FOLDERS = /^\/?secret(s|-history)\//;
  * Returns the violations of a resource that handles a secret value or grants excess access to secrets.
  * @param block returns the resource's arguments; called only for resource types that have a rule
  */
-export function secretStoreViolations(type: string, where: string, block: () => StoreBlock | undefined): string[] {
+export function secretStoreViolations(
+  type: string,
+  where: string,
+  block: () => StoreBlock | undefined,
+  catalog: readonly Secret[] = SECRETS,
+): string[] {
   if (VAULT_VALUE_TYPES.has(type) || (type === "nomad_variable" && SECRET_FOLDERS.test(String(block()?.path))))
     return [
       `[no-secret-in-state] ${where} (${type}): reads or writes a secret, so its value would be in Terraform's state and plans. ` +
         "Fix: write it with gvfx secrets put, and read it in a template",
     ];
-  return type === "nomad_acl_policy" ? policyViolations(block() ?? {}) : [];
+  return type === "nomad_acl_policy" ? policyViolations(block() ?? {}, catalog) : [];
 }
 
-function policyViolations({ name = "", rules_hcl: rules = "", job_acl: workload }: StoreBlock): string[] {
+function policyViolations(
+  { name = "", rules_hcl: rules = "", job_acl: workload }: StoreBlock,
+  catalog: readonly Secret[],
+): string[] {
   if (!workload && !name.endsWith("-reader")) return [];
-  const own = SECRETS.filter(({ readers }) => readers.some((reader) => reader === workload?.job_id));
+  const own = catalog.filter(({ readers }) => readers.some((reader) => reader === workload?.job_id));
   return [...rules.matchAll(/\bpath\s+"([^"]+)"\s*\{([^}]*)\}/g)].flatMap(([, pattern, body]) => {
     const allowed = own.some(({ path }) => secretVariable(path) === pattern) ? ["list", "read"] : ["list"];
     const excess = [...body.matchAll(/"([\w-]+)"/g)]
       .map(([, capability]) => capability)
       .filter((capability) => capability !== "deny" && !allowed.includes(capability));
-    if (excess.length === 0 || !matchesSecretPaths(pattern)) return [];
+    if (excess.length === 0 || !matchesSecretPaths(pattern, catalog)) return [];
     return [
       `[own-secrets] policy ${name}: grants ${excess.join(", ")} on ${pattern}, which covers secrets: ` +
         "a job may only read its own, and the reader token none. Fix: name exact paths",
@@ -47,10 +55,10 @@ function policyViolations({ name = "", rules_hcl: rules = "", job_acl: workload 
   });
 }
 
-function matchesSecretPaths(pattern: string): boolean {
+function matchesSecretPaths(pattern: string, catalog: readonly Secret[]): boolean {
   const glob = new RegExp(`^${pattern.replace(/[^\w*]/g, "\\$&").replaceAll("*", ".*")}$`);
   return (
     SECRET_FOLDERS.test(pattern) ||
-    SECRETS.some(({ path }) => glob.test(secretVariable(path)) || glob.test(`secret-history/${path}/1`))
+    catalog.some(({ path }) => glob.test(secretVariable(path)) || glob.test(`secret-history/${path}/1`))
   );
 }

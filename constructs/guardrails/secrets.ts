@@ -1,6 +1,6 @@
 /** The guardrail that a job contains only references to secrets, never their values. */
 import { ENV_CONTRACT, FORBIDDEN_KEYS } from "../../contracts/env";
-import { jobsWithSecrets, SECRETS } from "../../contracts/secrets";
+import { jobsWithSecrets, type Secret, SECRET_NAME, SECRETS } from "../../contracts/secrets";
 import { JOBS } from "../../contracts/services";
 import { groups, keysNamedIn, tasks, texts, type JobRule, type ReadTask } from "./rule";
 import { plainlyAssigned } from "./templates";
@@ -34,8 +34,6 @@ export function detectSecrets(text: string): string[] {
   return SECRET_DETECTORS.filter(([, pattern]) => pattern.test(text)).map(([what]) => what);
 }
 
-/** Matches names that imply a secret even though no catalog lists them, such as PGPASSWORD or SMTP_TOKEN. */
-const SECRET_NAME = /(PASSWORD|PASSPHRASE|SECRET|TOKEN|API_KEY|PRIVATE_KEY)$/;
 const isSecret = (key: string): boolean => SECRET_KEYS.has(key) || SECRET_NAME.test(key);
 
 /** Returns the names of the secret environment variables that a text assigns, as in `API_TOKEN=plain`. */
@@ -79,7 +77,7 @@ const NOMAD_API_TASKS: ReadonlySet<string> = new Set([
   `${JOBS.backupRehearsal}/report`,
 ]);
 
-function taskViolations(job: string | undefined, task: ReadTask): (string | false)[] {
+function taskViolations(job: string | undefined, task: ReadTask, catalog: readonly Secret[]): (string | false)[] {
   const callsVault = job === VAULT_API_TASK.job && task.Name === VAULT_API_TASK.task;
   return [
     ...exposedSecretMessages("plain environment", findSecretKeysInMap(task.Env)),
@@ -100,7 +98,7 @@ function taskViolations(job: string | undefined, task: ReadTask): (string | fals
       task.Vault.DisableFile !== true &&
       "gets its Vault token as a file (Vault.DisableFile is not true): any process in the task could read its secrets with it. Fix: set DisableFile to true",
     (task.Identity?.Env === true || task.Identity?.File === true) &&
-      jobsWithSecrets().some((reader) => reader === job) &&
+      jobsWithSecrets(catalog).some((reader) => reader === job) &&
       !NOMAD_API_TASKS.has(`${job}/${task.Name}`) &&
       "gets its Nomad token (Identity.Env or Identity.File): any process in the task could read all of its job's secret variables with it. Fix: remove callsNomad",
   ];
@@ -153,7 +151,7 @@ export const secretsFromVault: JobRule = {
     "a private key in a template",
     "a password in a URL",
   ],
-  check: (job) => {
+  check: (job, catalog = SECRETS) => {
     const named = keysNamedIn(job);
     const text = JSON.stringify(job);
     return [
@@ -174,7 +172,7 @@ export const secretsFromVault: JobRule = {
           ),
         ]),
       ]),
-      ...tasks(job, (task) => taskViolations(job.ID, task)),
+      ...tasks(job, (task) => taskViolations(job.ID, task, catalog)),
     ];
   },
 };

@@ -1,7 +1,7 @@
 /** Guardrails that keep the worker a singleton, and prevent other jobs from starting the worker's background tasks. */
 import { WORKER_ONLY_KEYS } from "../../contracts/env";
 import { SECRETS, secretVariable } from "../../contracts/secrets";
-import { APP_SERVICE_JOB, APP_SERVICES, JOBS } from "../../contracts/services";
+import { APP_SERVICE_JOB, APP_SERVICES, JOBS, jobsOf } from "../../contracts/services";
 import { variablesFor } from "../../contracts/variables";
 import { groups, keysNamedIn, tasks, texts, type JobRule, type ReadGroup, type ReadJob, type ReadTask } from "./rule";
 import { variablesRead } from "./templates";
@@ -111,7 +111,7 @@ export const singleWorker: JobRule = {
  * The only jobs that may set the BINANCE_ environment variables, which start Binance ingestion. The worker's program
  * reads none of these variables.
  */
-const BINANCE_JOBS: readonly (string | undefined)[] = [JOBS.binance, JOBS.binanceBackfill];
+const BINANCE_JOBS: readonly (string | undefined)[] = jobsOf({ binance: {} }, ({ onlyWith }) => onlyWith === "binance");
 
 /** Guardrail: only the worker sets the environment variables that start schedulers and market data sockets. */
 export const workerOnlyEnv: JobRule = {
@@ -156,9 +156,9 @@ export const ownVariables: JobRule = {
     "another job's secrets",
     "a check for another job's secrets",
   ],
-  check: (job) => {
+  check: (job, catalog = SECRETS) => {
     const service = APP_SERVICES.find((name) => APP_SERVICE_JOB[name] === job.ID);
-    const secrets = SECRETS.filter(({ readers }) => readers.some((reader) => reader === job.ID));
+    const secrets = catalog.filter(({ readers }) => readers.some((reader) => reader === job.ID));
     const own = [
       ...(service ? variablesFor(service) : []),
       ...new Set(secrets.map(({ path }) => secretVariable(path))),

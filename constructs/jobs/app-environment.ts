@@ -3,9 +3,17 @@
  * references.
  */
 import { STORE_SWITCHES } from "../../contracts/app-store";
-import { entriesFor, findUnsupportedReason, validateEnv, type EnvSource, type EnvSpec } from "../../contracts/env";
+import {
+  contractOf,
+  entriesFor,
+  type EnvSource,
+  type EnvSpec,
+  findUnsupportedReason,
+  validateEnv,
+  WORKER_ONLY_KEYS,
+} from "../../contracts/env";
 import { catalogBuildArguments, catalogEnv } from "../../contracts/markets";
-import { secretsFor } from "../../contracts/secrets";
+import { secretsFor, secretsOf } from "../../contracts/secrets";
 import { APP_SERVICE_JOB, DEFAULT_PORTS, serviceName, type AppService } from "../../contracts/services";
 import { MARKET_VARIABLE, tuningVariable } from "../../contracts/variables";
 import type { Environment } from "../../environments/schema";
@@ -40,7 +48,7 @@ export function appEnvironment(env: Environment, service: AppService): EnvSpec {
     ...platformValues(env, service),
     ...variableSources(MARKET_VARIABLE, marketValues(env, service)),
     ...variableSources(tuningVariable(service), tuningValues(env, service)),
-    ...secretSources(service),
+    ...secretSources(env, service),
     ...(usesBrowser(tuningValues(env, service)) && literalSources({ TRADINGVIEW_COOKIES_PATH: `/${COOKIES_PATH}` })),
   };
   for (const [key, value] of Object.entries(tuningValues(env, service))) {
@@ -52,7 +60,7 @@ export function appEnvironment(env: Environment, service: AppService): EnvSpec {
         `tuning.${TUNING_SECTION[service]}.${key} is not supported: ${reason}.\nFix: remove it`,
       );
   }
-  const errors = validateEnv(service, spec);
+  const errors = validateEnv(service, spec, contractOf(env));
   if (errors.length > 0)
     throw new Error(
       `the environment of ${service} breaks the app's contract:\n${errors.map((e) => `  ${e}`).join("\n")}`,
@@ -78,8 +86,14 @@ function marketValues(env: Environment, service: AppService): Record<string, str
   return Object.fromEntries(Object.entries(marketVariableItems(env)).filter(([key]) => read.has(key)));
 }
 
-function platformValues(env: Environment, service: AppService): EnvSpec {
-  const backend = {
+/** Returns the settings that a backend job inherits: the API's and the worker's, except those that start a scheduler. */
+export function inheritedSettings(env: Environment): Record<string, string> {
+  const all = { ...backendValues(env), ...marketValues(env, "worker"), ...env.tuning.api, ...env.tuning.worker };
+  return Object.fromEntries(Object.entries(all).filter(([key]) => !WORKER_ONLY_KEYS.has(key)));
+}
+
+function backendValues(env: Environment): Record<string, string> {
+  return {
     NODE_ENV: "production",
     // The app refuses to start in production without DISABLE_TEST_DATA_IN_DB.
     DISABLE_TEST_DATA_IN_DB: "true",
@@ -88,6 +102,10 @@ function platformValues(env: Environment, service: AppService): EnvSpec {
     TIMESCALE_POOL_MAX: String(env.dataPlane.postgres.appPool),
     ...Object.fromEntries(Object.values(STORE_SWITCHES).map((key) => [key, "true"])),
   };
+}
+
+function platformValues(env: Environment, service: AppService): EnvSpec {
+  const backend = backendValues(env);
   switch (service) {
     case "api":
       return literalSources({ ...backend, PORT: String(DEFAULT_PORTS.api) });
@@ -111,9 +129,9 @@ function platformValues(env: Environment, service: AppService): EnvSpec {
  */
 export const WORKER_METRICS_PORT = 9465;
 
-function secretSources(service: AppService): EnvSpec {
+function secretSources(env: Environment, service: AppService): EnvSpec {
   return Object.fromEntries(
-    secretsFor(APP_SERVICE_JOB[service])
+    secretsFor(APP_SERVICE_JOB[service], secretsOf(env))
       .filter(({ field }) => field !== TRADINGVIEW_COOKIES)
       .map((s) => [s.field, { from: "secret" } as EnvSource]),
   );

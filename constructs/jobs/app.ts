@@ -1,6 +1,6 @@
 /** Jobs for the app's replicated services: api, frontend and rl-service. */
 import { imageReference, type ImageLock, type ImageRole } from "../../contracts/images";
-import { secretPathsFor } from "../../contracts/secrets";
+import { secretPathsFor, secretsOf } from "../../contracts/secrets";
 import {
   allocationServiceName,
   APP_SERVICE_JOB,
@@ -191,6 +191,6 @@ export function appEnv(
       ...(reads ? [variableEnvTemplate(variables)] : []),
       ...(secrets.length ? [secretEnvTemplate(env, job, secrets)] : []),
     ],
-    ...(secretPathsFor(job).length ? secretAccess(env, job) : {}),
+    ...(secretPathsFor(job, secretsOf(env)).length ? secretAccess(env, job) : {}),
   };
 }

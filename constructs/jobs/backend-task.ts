@@ -18,18 +18,19 @@ const WORK_FOLDER = "/secrets/work";
  */
 const TCP_SETTINGS = { "net.ipv4.tcp_retries2": "6" };
 
-/** Adds runtime/app-preload, TradingView's cookies and the TCP timeout to a task. */
-export function backendTask(env: Environment, job: JobName, task: TaskSpec): TaskSpec {
+/** Adds runtime/app-preload to a task. */
+export function withPreload<Task extends Pick<TaskSpec, "env" | "templates">>(task: Task): Task {
   return {
     ...task,
     env: { ...task.env, BUN_OPTIONS: `--preload=/${PRELOAD_PATH}`, [WORK_FOLDER_VARIABLE]: WORK_FOLDER },
-    templates: [
-      ...(task.templates ?? []),
-      { data: programText("app-preload.mjs"), destination: PRELOAD_PATH },
-      cookiesTemplate(env, job),
-    ],
-    sysctl: TCP_SETTINGS,
+    templates: [...(task.templates ?? []), { data: programText("app-preload.mjs"), destination: PRELOAD_PATH }],
   };
+}
+
+/** Adds the preload, TradingView's cookies and the TCP timeout to a task. */
+export function backendTask(env: Environment, job: JobName, task: TaskSpec): TaskSpec {
+  const { templates = [], ...preloaded } = withPreload(task);
+  return { ...preloaded, templates: [...templates, cookiesTemplate(env, job)], sysctl: TCP_SETTINGS };
 }
 
 /** Without the secret, the file holds an empty list. Root owns it, and the image's user must read it. */

@@ -3,7 +3,7 @@
  * contracts/services.ts defines it completely.
  */
 import type { ImageLock } from "../../contracts/images";
-import { byContainer, type JobKey } from "../../contracts/services";
+import { byContainer, ESSENTIAL_JOBS, JOB_KEYS, type JobKey, JOBS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import { gatewayJob } from "../gateway/job";
 import { metricsJob } from "../metrics/job";
@@ -44,4 +44,4 @@ export const JOB_BUILDERS: Readonly<Record<JobKey, (env: Environment, lock: Imag
 };
 
 /** Jobs that hold data or must be singletons. If the environment sets `protect`, Terraform refuses to destroy them. */
-export const PROTECTED_JOBS: readonly JobKey[] = ["postgres", "objectstore", "convex", "worker"];
+export const PROTECTED_JOBS: readonly JobKey[] = JOB_KEYS.filter((key) => ESSENTIAL_JOBS.includes(JOBS[key]));

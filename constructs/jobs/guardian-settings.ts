@@ -2,7 +2,7 @@
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { STREAM_STATUS_VARIABLE } from "../../contracts/backup-stream";
 import type { KvPaths } from "../../contracts/kv";
-import { JOBS, jobsOf, SYSTEM_JOBS, type JobName } from "../../contracts/services";
+import { type JobName, JOBS, jobsOf, listDeclaredJobs, listJobRecords, SYSTEM_JOBS } from "../../contracts/services";
 import { Duration, type Port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import type { AlertSettings } from "../../runtime/guardian/alerts";
@@ -11,7 +11,7 @@ import type { AppWorkSettings, OutageDetectionSettings } from "../../runtime/gua
 import type { StorageMonitorSettings } from "../../runtime/guardian/storage-monitor";
 import { numericWorkerSetting } from "../../environments/worker-tuning";
 import { outageSettings } from "./guardian-outages";
-import { MONITORED_PERIODIC_JOBS, storageSettings } from "./guardian-storage";
+import { selectMonitoredJobs, storageSettings } from "./guardian-storage";
 import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
 import { serviceUrl } from "./app-environment";
 
@@ -165,11 +165,6 @@ const REVERT_BACKOFF = { first: Duration.seconds(15), longest: Duration.minutes(
  */
 const ALERT_AFTER_REVERTS = 3;
 
-const REPLICATED_JOBS = [
-  ["api", JOBS.api],
-  ["frontend", JOBS.frontend],
-  ["rlService", JOBS.rlService],
-] as const;
 const REBALANCE_POLL_INTERVAL = Duration.seconds(5);
 /** How long the guardian waits before it moves replicas back to a recovered node, which may fail again. */
 const REBALANCE_DELAY = Duration.seconds(15);
@@ -213,7 +208,7 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
     appWork: {
       convex: serviceUrl(env, "convex"),
       frontend: serviceUrl(env, "frontend"),
-      jobs: [JOBS.api, JOBS.worker],
+      jobs: [JOBS.api, JOBS.worker, ...listDeclaredJobs(env).map(({ job }) => job)],
       hasAgent: inPostgres(env.tuning.api, STORE_SWITCHES.trading),
       intervalMs: READ_INTERVAL.longest.milliseconds,
     },
@@ -253,7 +248,7 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
     },
     storage: storageSettings(env),
     ...(env.egress && { addressCheckingJob: JOBS.worker }),
-    periodicJobs: MONITORED_PERIODIC_JOBS,
+    periodicJobs: selectMonitoredJobs(listJobRecords(env)),
     ledgerRetentionMs: env.cutover.watch.plus(LEDGER_MARGIN).milliseconds,
     systemJobs: {
       ...appNodeFilter(env),
@@ -272,8 +267,9 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
     },
     spread: {
       ...appNodeFilter(env),
-      ids: REPLICATED_JOBS.filter(([copies]) => env.replicas[copies] > 1)
-        .map(([, job]) => job)
+      ids: (Object.keys(env.replicas) as (keyof Environment["replicas"])[])
+        .filter((key) => env.replicas[key] > 1)
+        .map((key) => JOBS[key])
         .filter((job) => job !== JOBS.rlService || env.rlServiceNode === undefined),
       lookIntervalMs: REBALANCE_POLL_INTERVAL.milliseconds,
       settledMs: REBALANCE_DELAY.milliseconds,

@@ -1,6 +1,6 @@
 /** Limits for restore rehearsals and disk space, which the guardian and `gvfx status` both apply. */
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
-import { JOBS } from "../../contracts/services";
+import { JOB_RECORDS, type JobRecord } from "../../contracts/services";
 import { BACKUP_DISK_RESERVE } from "../../contracts/volumes";
 import type { Environment } from "../../environments/schema";
 import type { StorageMonitorSettings } from "../../runtime/guardian/storage-monitor";
@@ -19,9 +19,16 @@ export function storageSettings(env: Environment): StorageMonitorSettings {
   };
 }
 
-/** The periodic jobs whose failed runs are reported, with the alert's severity. */
-export const MONITORED_PERIODIC_JOBS: Readonly<Record<string, "critical" | "warning">> = {
-  [JOBS.backup]: "critical",
-  [JOBS.backupRehearsal]: "critical",
-  [JOBS.trim]: "warning",
-};
+type Severities = Readonly<Record<string, "critical" | "warning">>;
+
+/** Returns the periodic jobs whose failed runs are reported, with the alert's severity. */
+export function selectMonitoredJobs(records: readonly JobRecord[]): Severities {
+  return Object.fromEntries(
+    records.flatMap(({ job, onFailure }) =>
+      onFailure === "critical" || onFailure === "warning" ? [[job, onFailure]] : [],
+    ),
+  );
+}
+
+/** The monitored jobs of the platform itself. */
+export const MONITORED_PERIODIC_JOBS: Severities = selectMonitoredJobs(JOB_RECORDS);

@@ -8,7 +8,7 @@ import {
   STALE_COLLATIONS_QUERY,
   UPGRADE_GUIDE,
 } from "../../contracts/postgres";
-import { secretFor } from "../../contracts/secrets";
+import { secretFor, secretsOf } from "../../contracts/secrets";
 import { DEFAULT_PORTS, JOBS, serviceName, type JobName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
@@ -52,7 +52,7 @@ export function appDatabaseUrl(env: Environment, password: string): string {
  * @param options query string for the client, such as "?sslmode=disable"
  */
 export function appDatabaseTemplate(env: Environment, job: JobName, variable: string, options = ""): TemplateSpec {
-  const { path, field } = secretFor(job, "APP_DB_PASSWORD");
+  const { path, field } = secretFor(job, "APP_DB_PASSWORD", secretsOf(env));
   const syntax = secretSyntax(env);
   const url = appDatabaseUrl(env, `{{ ${syntax.required(field)} | urlquery }}`);
   return {

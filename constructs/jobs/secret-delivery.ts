@@ -1,6 +1,6 @@
 /** Checks that each job receives every secret that the catalog declares for it. */
 import { ProblemError } from "../../contracts/problem";
-import { SECRETS, type Secret } from "../../contracts/secrets";
+import { type Secret, secretsOf } from "../../contracts/secrets";
 import { JOBS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import type { JobSpec } from "../nomad/spec";
@@ -14,9 +14,8 @@ export function requireSecretsDelivered(env: Environment, jobs: readonly JobSpec
   const undelivered = jobs.flatMap((job) => {
     const withheld = withheldSecrets(env, job);
     const blocks = secretBlocks(job);
-    return SECRETS.filter(
-      ({ readers, field }) => readers.some((reader) => reader === job.id) && !withheld.includes(field),
-    )
+    return secretsOf(env)
+      .filter(({ readers, field }) => readers.some((reader) => reader === job.id) && !withheld.includes(field))
       .filter((secret) => !readsSecret(blocks, secretSyntax(env), secret))
       .map(({ field }) => ({ job: job.id, field }));
   });
@@ -26,7 +25,7 @@ export function requireSecretsDelivered(env: Environment, jobs: readonly JobSpec
     { undelivered },
     `secrets are declared for jobs that would start without them:\n` +
       undelivered.map(({ job, field }) => `  ${job}: no template reads ${field}\n`).join("") +
-      `Fix: add the field to the job's secretEnvTemplate, or remove the job from its readers in contracts/secrets.ts`,
+      `Fix: add the field to the job's secretEnvTemplate, or remove its path from the job's reads in contracts/services.ts`,
   );
 }
 

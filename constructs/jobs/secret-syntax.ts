@@ -1,6 +1,6 @@
 /** Template syntax for reading secrets from Vault, or from Nomad Variables in an environment without Vault. */
 import { vaultRole } from "../../contracts/identity";
-import { SECRETS, secretVariable } from "../../contracts/secrets";
+import { type Secret, secretsOf, secretVariable } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import type { TaskSpec } from "../nomad/spec";
@@ -24,8 +24,8 @@ export interface SecretSyntax {
 }
 
 /** Returns the template syntax of the environment's secret store. */
-export function secretSyntax({ vault }: Pick<Environment, "vault">): SecretSyntax {
-  return vault ? vaultSyntax(vault.kvMount) : VARIABLE_SYNTAX;
+export function secretSyntax({ vault, app }: Pick<Environment, "vault" | "app">): SecretSyntax {
+  return vault ? vaultSyntax(vault.kvMount) : variableSyntax(secretsOf({ app }));
 }
 
 /**
@@ -44,7 +44,7 @@ export function vaultSyntax(mount: string): SecretSyntax {
   };
 }
 
-const VARIABLE_SYNTAX: SecretSyntax = {
+const variableSyntax = (catalog: readonly Secret[]): SecretSyntax => ({
   store: "Nomad Variables",
   envFile: "secrets/secrets.env",
   open: (path) => `{{ with nomadVar "${secretVariable(path)}" }}`,
@@ -52,14 +52,14 @@ const VARIABLE_SYNTAX: SecretSyntax = {
     const block = `${this.open(path)}${body}{{ end }}`;
     // Guard with nomadVarExists if all of a variable's secrets are optional. Nomad stores no empty variable, so it may
     // never exist, and nomadVar would block forever.
-    const mayBeAbsent = !SECRETS.some((secret) => secret.path === path && secret.required);
+    const mayBeAbsent = !catalog.some((secret) => secret.path === path && secret.required);
     return mayBeAbsent ? `{{ if nomadVarExists "${secretVariable(path)}" }}${block}{{ end }}` : block;
   },
   // Use .Value, because an item is a struct: it is always true in an `if`, and toJSON would quote it with Go's escapes
   // instead of JSON's.
   required: (field) => `.${field}.Value`,
   optional: (field) => `(index . "${field}").Value`,
-};
+});
 
 /**
  * Returns the Vault role with which a task reads its job's secrets. Nomad Variables need no role, because they use the

@@ -1,7 +1,7 @@
 /** Nomad templates that render secrets and Nomad variables into a task's environment, using its workload identity. */
 import { createHash } from "node:crypto";
 import type { EnvSpec } from "../../contracts/env";
-import { secretFor, type Secret } from "../../contracts/secrets";
+import { type Secret, secretFor, secretsOf } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import type { TemplateSpec } from "../nomad/spec";
@@ -14,15 +14,16 @@ import { secretSyntax, vaultSyntax, type SecretSyntax } from "./secret-syntax";
  * @param store the environment, whose `vault` setting selects the secret store, or the path of a Vault mount
  */
 export function secretEnvTemplate(
-  store: Pick<Environment, "vault"> | string,
+  store: Pick<Environment, "vault" | "app"> | string,
   job: JobName,
   fields: readonly string[],
   destination?: string,
 ): TemplateSpec {
   const syntax = typeof store === "string" ? vaultSyntax(store) : secretSyntax(store);
+  const catalog = secretsOf(typeof store === "string" ? {} : store);
   const byPath = new Map<string, Secret[]>();
   for (const field of [...fields].sort()) {
-    const secret = secretFor(job, field);
+    const secret = secretFor(job, field, catalog);
     byPath.set(secret.path, [...(byPath.get(secret.path) ?? []), secret]);
   }
   const blocks = [...byPath].map(([path, secrets]) =>

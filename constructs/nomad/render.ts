@@ -4,11 +4,12 @@ import { cronEvery } from "../../contracts/schedule";
 import type { Duration } from "../../contracts/units";
 import type { ApiGroup, ApiJob, ApiPort, ApiService, ApiTask, ApiTemplate } from "./api";
 import {
-  runsAtTimes,
   type DisconnectPolicy,
   type GroupSpec,
   type JobSpec,
+  type PeriodicGroup,
   type PortSpec,
+  runsAtTimes,
   type ServiceSpec,
   type TaskSpec,
   type TemplateSpec,
@@ -36,14 +37,26 @@ function jobType(group: GroupSpec): Pick<ApiJob, "Type" | "Periodic"> {
     case "system":
       return { Type: "system" };
     case "periodic":
-      return { Type: "batch", Periodic: renderPeriodic(group.interval) };
+      return { Type: "batch", Periodic: renderPeriodic(group) };
     case "sysbatch":
-      return { Type: "sysbatch", Periodic: renderPeriodic(group.interval) };
+      return { Type: "sysbatch", Periodic: renderPeriodic(group) };
   }
 }
 
-function renderPeriodic(interval: Duration): NonNullable<ApiJob["Periodic"]> {
-  return { Enabled: true, Specs: [cronEvery(interval)], SpecType: "cron", ProhibitOverlap: true, TimeZone: "UTC" };
+/** Nomad cannot force a disabled schedule, so an on-demand job is scheduled for the last day that cron can name. */
+const NEVER = "0 0 0 31 12 * 2099";
+
+function renderPeriodic({
+  interval,
+  onDemand,
+}: Pick<PeriodicGroup, "interval" | "onDemand">): NonNullable<ApiJob["Periodic"]> {
+  return {
+    Enabled: true,
+    Specs: [onDemand ? NEVER : cronEvery(interval)],
+    SpecType: "cron",
+    ProhibitOverlap: true,
+    TimeZone: "UTC",
+  };
 }
 
 /**

@@ -81,12 +81,14 @@ export interface PeriodicGroup extends GroupBase {
   readonly kind: "periodic";
   /** Time between runs, counted from midnight UTC. It must divide an hour or a day evenly. */
   readonly interval: Duration;
+  /** Suspends the schedule, so that only `nomad job periodic force` starts a run. @default scheduled */
+  readonly onDemand?: boolean;
   /**
    * Runs the tasks independently, so that one failure does not stop the others.
    * @default the tasks share one allocation and fail together
    */
   readonly parallel?: true;
-  readonly ports: readonly [];
+  readonly ports: readonly PortSpec[];
   readonly services: readonly [];
 }
 

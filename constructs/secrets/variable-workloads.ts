@@ -5,25 +5,27 @@
 import { AclPolicy } from "@cdktf/provider-nomad/lib/acl-policy";
 import type { ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
-import { jobsWithSecrets, secretPathsFor, secretVariable } from "../../contracts/secrets";
+import { jobsWithSecrets, type Secret, secretPathsFor, SECRETS, secretVariable } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
 import { nomadPolicyText, type NomadRules } from "../access/nomad-rules";
 
 export interface VariableWorkloadsProps {
   /** Nomad namespace of the jobs and of their secrets. */
   readonly namespace: string;
+  /** The environment's secret catalog. @default the platform's own */
+  readonly secrets?: readonly Secret[];
   /** Resources that must exist first: the namespace. @default none */
   readonly dependsOn?: ITerraformDependable[];
 }
 
 export class VariableWorkloads extends Construct {
-  constructor(scope: Construct, id: string, { namespace, dependsOn }: VariableWorkloadsProps) {
+  constructor(scope: Construct, id: string, { namespace, secrets, dependsOn }: VariableWorkloadsProps) {
     super(scope, id);
-    for (const jobId of jobsWithSecrets())
+    for (const jobId of jobsWithSecrets(secrets))
       new AclPolicy(this, `policy-${jobId}`, {
         name: `${namespace}-secrets-${jobId}`,
         description: `Secrets that ${jobId} reads`,
-        rulesHcl: nomadPolicyText(secretReaderRules(namespace, jobId)),
+        rulesHcl: nomadPolicyText(secretReaderRules(namespace, jobId, secrets)),
         // Attaching the policy to the parent job suffices: Nomad gives each run of a periodic or dispatched job the
         // policies of its parent.
         jobAcl: { namespace, jobId },
@@ -33,7 +35,7 @@ export class VariableWorkloads extends Construct {
 }
 
 /** Returns Nomad ACL rules that let a job read its own secret variables, by exact path and without globs. */
-export function secretReaderRules(namespace: string, job: JobName): NomadRules {
-  const paths = secretPathsFor(job).map((path) => [secretVariable(path), { capabilities: ["read"] }] as const);
+export function secretReaderRules(namespace: string, job: JobName, catalog: readonly Secret[] = SECRETS): NomadRules {
+  const paths = secretPathsFor(job, catalog).map((path) => [secretVariable(path), { capabilities: ["read"] }] as const);
   return { namespace: { [namespace]: { variables: { path: Object.fromEntries(paths) } } } };
 }

@@ -1,5 +1,5 @@
 /** Vault policies for the jobs and the operator. They use exact paths, without wildcards. */
-import { SECRETS, secretPathsFor } from "../../contracts/secrets";
+import { type Secret, secretPathsFor, SECRETS } from "../../contracts/secrets";
 import { JOBS, type JobName } from "../../contracts/services";
 import { policyText } from "../access/policy-text";
 
@@ -24,10 +24,10 @@ export const RAFT_SNAPSHOT_PATH = "sys/storage/raft/snapshot";
 export function jobRules(
   mount: string,
   job: JobName,
-  { raftSnapshots }: { readonly raftSnapshots: boolean },
+  { raftSnapshots, secrets }: { readonly raftSnapshots: boolean; readonly secrets?: readonly Secret[] },
 ): VaultRules {
   const paths = [
-    ...secretPathsFor(job).map((path) => `${mount}/data/${path}`),
+    ...secretPathsFor(job, secrets).map((path) => `${mount}/data/${path}`),
     ...(job === JOBS.backup && raftSnapshots ? [RAFT_SNAPSHOT_PATH] : []),
   ];
   return { path: Object.fromEntries(paths.map((path) => [path, { capabilities: ["read"] as const }])) };
@@ -37,8 +37,8 @@ export function jobRules(
  * Returns the operator's policy: read and write every secret in the catalog, and read its version history. Delete is
  * not granted, because a missing secret stops the jobs that read it.
  */
-export function operatorRules(mount: string): VaultRules {
-  const paths = [...new Set(SECRETS.map((secret) => secret.path))];
+export function operatorRules(mount: string, catalog: readonly Secret[] = SECRETS): VaultRules {
+  const paths = [...new Set(catalog.map((secret) => secret.path))];
   const folders = [...new Set(paths.map((path) => path.slice(0, path.lastIndexOf("/") + 1)))];
   return {
     path: {

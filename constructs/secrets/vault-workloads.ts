@@ -9,6 +9,7 @@ import { Policy } from "@cdktf/provider-vault/lib/policy";
 import type { ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import { nomadJwksUrl, VAULT_AUDIENCE, vaultOperatorPolicy, vaultRole } from "../../contracts/identity";
+import type { Secret } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
 import type { Duration } from "../../contracts/units";
 import { jobRules, jobsWithSecrets, operatorRules, vaultPolicyText } from "./vault-rules";
@@ -40,6 +41,8 @@ export interface VaultWorkloadsProps {
    * @default the Consul DNS name of the healthy Nomad servers
    */
   readonly jwksUrl?: string;
+  /** The environment's secret catalog. @default the platform's own */
+  readonly secrets?: readonly Secret[];
   /** Resources that must exist first: Nomad's servers. @default none */
   readonly dependsOn?: ITerraformDependable[];
 }
@@ -73,11 +76,11 @@ export class VaultWorkloads extends Construct {
       dependsOn: props.dependsOn,
     });
 
-    for (const job of jobsWithSecrets()) this.createJobRole(login, job, props);
+    for (const job of jobsWithSecrets(props.secrets)) this.createJobRole(login, job, props);
 
     new Policy(this, "operator", {
       name: vaultOperatorPolicy(props.namespace),
-      policy: vaultPolicyText(operatorRules(props.kvMount)),
+      policy: vaultPolicyText(operatorRules(props.kvMount, props.secrets)),
     });
   }
 

@@ -5,10 +5,12 @@
 import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
 import { catalogErrors } from "../../contracts/markets";
 import { BINANCE_BACKFILLS, BINANCE_POOL } from "../../contracts/binance";
+import { BACKEND_JOB_POOL } from "../../contracts/postgres";
 import { cronEvery } from "../../contracts/schedule";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../schema";
+import { validateAppDeclarations } from "./app-checks";
 import { validateDataMoveSettings } from "./data-move-checks";
 import { validateLeaseTimings } from "../singleton/inequalities";
 import { validateBackupSettings } from "./backup-checks";
@@ -32,7 +34,9 @@ interface CrossCheck {
  * Returns the number of concurrent connections that Postgres must allow. The API counts twice, because a canary
  * deployment runs both versions.
  */
-export function requiredPostgresConnections(env: Pick<Environment, "dataPlane" | "replicas" | "binance" | "metrics">): {
+export function requiredPostgresConnections(
+  env: Pick<Environment, "dataPlane" | "replicas" | "binance" | "metrics" | "app">,
+): {
   readonly total: number;
   readonly parts: Readonly<Record<string, number>>;
 } {
@@ -42,6 +46,8 @@ export function requiredPostgresConnections(env: Pick<Environment, "dataPlane" |
     api: appPool * env.replicas.api * 2,
     worker: appPool,
     ...(env.binance ? { binance: BINANCE_POOL * (1 + BINANCE_BACKFILLS.length) } : {}),
+    // Each run also holds its lock on a connection.
+    ...(env.app?.jobs ? { jobs: (BACKEND_JOB_POOL + 1) * Object.keys(env.app.jobs).length } : {}),
     ...(env.metrics ? { metrics: 1 } : {}),
     backup: backupConnections,
     reserve,
@@ -63,7 +69,8 @@ const CHECKS: readonly CrossCheck[] = [
       })),
   },
   { needs: ["markets", "tuning"], check: validateOnlineLearningPair },
-  { needs: ["tuning"], check: validateTuning },
+  { needs: ["tuning", "app"], check: validateTuning },
+  { needs: ["app"], check: validateAppDeclarations },
   { needs: ["tuning"], check: validateDatabaseSwitches },
   {
     needs: ["nodes", "witness"],

@@ -157,8 +157,10 @@ export const metricsSchema = z.strictObject({
   keep: duration("30d"),
 });
 
-const envVariablesSchema = (example: Record<string, string>) =>
-  withExample(z.record(z.string().regex(/^[A-Z][A-Z0-9_]*$/, "must be an environment key"), z.string()), example);
+export const envKeySchema = z.string().regex(/^[A-Z][A-Z0-9_]*$/, "must be an environment key");
+
+export const envVariablesSchema = (example: Record<string, string>) =>
+  withExample(z.record(envKeySchema, z.string()), example);
 
 /** Environment keys beyond what the platform sets itself, by service; each is checked against the app's contract. */
 export const tuningSchema = z.strictObject({

@@ -1,6 +1,14 @@
 /** Validates `tuning`. Rejects variables that would keep a service from starting, or would run a scheduler twice. */
 import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
-import { ENV_CONTRACT, entriesFor, FORBIDDEN_KEYS, valueError, WORKER_ONLY_KEYS } from "../../contracts/env";
+import {
+  contractOf,
+  entriesFor,
+  ENV_CONTRACT,
+  type EnvEntry,
+  FORBIDDEN_KEYS,
+  valueError,
+  WORKER_ONLY_KEYS,
+} from "../../contracts/env";
 import { ingestedPairs, hasPair } from "../../contracts/markets";
 import type { AppService } from "../../contracts/services";
 import type { Environment } from "../schema";
@@ -46,14 +54,19 @@ export const SERVICE_BY_TUNING_SECTION = {
 } as const;
 
 /** Returns why `tuning` may not give this value to the service, or undefined if it may. */
-export function findTuningError(service: AppService, key: string, value: string): string | undefined {
+export function findTuningError(
+  service: AppService,
+  key: string,
+  value: string,
+  contract: readonly EnvEntry[] = ENV_CONTRACT,
+): string | undefined {
   if (Object.hasOwn(FORBIDDEN_KEYS, key)) return `is forbidden: ${FORBIDDEN_KEYS[key]}`;
-  const entry = entriesFor(service).find((e) => e.key === key);
+  const entry = entriesFor(service, contract).find((e) => e.key === key);
   if (!entry) {
     const others = [...new Set(ENV_CONTRACT.filter((e) => e.key === key).flatMap((e) => e.services))];
     return others.length > 0
       ? `is not read by ${service}, only by ${others.join(" and ")}; move it there`
-      : `is in no service's contract; correct the name (contracts/env-catalog.ts lists them)`;
+      : `is in no service's contract; correct the name (contracts/env-catalog.ts lists them), or declare a new setting: app: { settings: { ${key}: "string" } }`;
   }
   if (entry.secret) return "is a secret: store it with `gvfx secrets put`, never in an environment file";
   if (PLATFORM_KEYS[service].includes(key))
@@ -102,10 +115,10 @@ export function validateDatabaseSwitches({
   );
 }
 
-export function validateTuning({ tuning }: Pick<Environment, "tuning">): ValidationFinding[] {
+export function validateTuning({ tuning, app }: Pick<Environment, "tuning" | "app">): ValidationFinding[] {
   return Object.entries(SERVICE_BY_TUNING_SECTION).flatMap(([section, service]) =>
     Object.entries(tuning[section as keyof typeof SERVICE_BY_TUNING_SECTION]).flatMap(([key, value]) => {
-      const message = findTuningError(service, key, value);
+      const message = findTuningError(service, key, value, contractOf({ app }));
       const example = entriesFor(service).find((e) => e.key === key)?.default ?? undefined;
       return message ? [{ path: `tuning.${section}.${key}`, message, example }] : [];
     }),

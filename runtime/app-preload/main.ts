@@ -1,5 +1,5 @@
 /**
- * Bun preloads this module into each process of the API's and the worker's tasks, including a script that the operator
+ * Bun preloads this module into each process of the API, the worker and declared jobs, including a script that the operator
  * starts there. See docs/decisions/0032-app-preload.md.
  */
 import { resolve } from "node:path";
@@ -8,6 +8,7 @@ import { WORK_FOLDER_VARIABLE, WORKER_ENTRY_VARIABLE, writeWorkRecord, type Work
 import { wrapApiHandler, type RequestHandler } from "./api-handler";
 import { LockTracker } from "./lock-tracker";
 import { findMissingFiles } from "./missing-files";
+import { refuseWorkerEntry } from "./worker-guard";
 import { runWorkerUpkeep } from "./worker-upkeep";
 
 declare const Bun: { main: string; serve: (options: { fetch?: RequestHandler }) => unknown };
@@ -33,3 +34,4 @@ function install(folder: string): void {
 
 const workFolder = process.env[WORK_FOLDER_VARIABLE];
 if (isMainThread && workFolder) install(workFolder);
+if (process.env.GVFX_JOB) refuseWorkerEntry();

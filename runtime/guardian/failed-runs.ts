@@ -27,10 +27,15 @@ export interface EndedRun {
 /** Returns the newest ended run of each job that has one. A run on a lost node is left to that node's alert. */
 export function findLastRuns(allocations: readonly RunAllocation[], jobs: readonly string[]): EndedRun[] {
   return jobs.flatMap((job) => {
-    const [newest] = allocations
-      .filter(({ JobID, ClientStatus }) => JobID.startsWith(`${job}/`) && ["complete", "failed"].includes(ClientStatus))
+    const own = allocations.filter(({ JobID }) => JobID.startsWith(`${job}/`));
+    // A run with several groups has failed once one has, and has completed only once all have.
+    const isOpen = (run: string): boolean =>
+      own.some(({ JobID, ClientStatus }) => JobID === run && ["pending", "running"].includes(ClientStatus));
+    const ended = own
+      .filter(({ JobID, ClientStatus }) => ClientStatus === "failed" || (ClientStatus === "complete" && !isOpen(JobID)))
       .sort((a, b) => b.CreateIndex - a.CreateIndex);
-    return newest ? [assessRun(job, newest)] : [];
+    const failed = ended.find(({ JobID, ClientStatus }) => JobID === ended[0].JobID && ClientStatus === "failed");
+    return ended.length > 0 ? [assessRun(job, failed ?? ended[0])] : [];
   });
 }
 

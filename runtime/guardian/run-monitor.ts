@@ -1,11 +1,14 @@
 /** Alerts on a failed run of a periodic job, unless the run has reported the failure and its cause itself. */
+import type { NomadJobListEntry } from "../shared/nomad-types";
 import type { ClockAndLogger } from "./clock-and-logger";
-import { findLastRuns, type RunAllocation } from "./failed-runs";
+import { type EndedRun, findLastRuns, type RunAllocation } from "./failed-runs";
 import { describeError } from "../shared/errors";
 import type { NomadClient } from "../shared/nomad";
 
 /** Leaves most of the two minutes in which a failed backup must page. */
 const CHECK_INTERVAL_MS = 30_000;
+/** Outlasts a deploy, whose canaries may hold the memory that a run needs. */
+const PLACEMENT_TIMEOUT_MS = 600_000;
 
 export class PeriodicRunMonitor {
   /** Severity of the alert that was sent, by job. */
@@ -29,10 +32,25 @@ export class PeriodicRunMonitor {
     );
   }
 
+  /** An unplaced run has no allocation, and blocks all later runs. The backup's own monitors cover that for its jobs. */
+  private async findUnplaced(ids: readonly string[]): Promise<EndedRun[]> {
+    const isOverdue = ({ ID, Status }: NomadJobListEntry): boolean =>
+      Status === "pending" && this.runtime.now() - Number(ID.split("/periodic-")[1]) * 1_000 > PLACEMENT_TIMEOUT_MS;
+    const unplaced: EndedRun[] = [];
+    for (const job of ids.filter((id) => !id.startsWith("gvfx-backup"))) {
+      const problem = `a run of ${job} has not started for 10 minutes, because no node has room for it`;
+      if ((await this.nomad.listJobs(`${job}/`)).some(isOverdue))
+        unplaced.push({ job, problem, isReported: false, hasOwnError: false });
+    }
+    return unplaced;
+  }
+
   private async updateAlerts(): Promise<void> {
     const ids = Object.keys(this.jobs);
     const allocations = await this.nomad.listPeriodicAllocations<RunAllocation>(ids);
-    for (const { job, problem, isReported, hasOwnError } of findLastRuns(allocations, ids)) {
+    const unplaced = await this.findUnplaced(ids);
+    const placed = ids.filter((id) => !unplaced.some(({ job }) => job === id));
+    for (const { job, problem, isReported, hasOwnError } of [...unplaced, ...findLastRuns(allocations, placed)]) {
       const severity = isReported ? "warning" : this.jobs[job];
       if (problem === undefined) {
         if (this.alerted.delete(job)) this.alert("info", `Resolved: a run of ${job} has completed`, { job });

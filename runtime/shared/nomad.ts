@@ -103,7 +103,7 @@ export class NomadClient {
 
   /** Returns the jobs' allocations whose tasks are not known to have ended. */
   async listAllocationsWithPorts(ids: readonly string[]): Promise<AllocationWithPorts[]> {
-    const filter = `JobID matches "^(${ids.join("|")})$" and ClientStatus not matches "complete|failed"`;
+    const filter = `JobID matches "^(${ids.join("|")})(/|$)" and ClientStatus not matches "complete|failed"`;
     const path = `/v1/allocations?resources=true&filter=${encodeURIComponent(filter)}`;
     const allocations = await this.get<AllocationWithPorts[]>(path);
     if (!allocations) throw new NomadResponseError(404, "GET", path);

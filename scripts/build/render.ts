@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
+import { declaredJobs } from "../../constructs/jobs/declared";
 import type { ImageLock } from "../../contracts/images";
 import { jobsOf } from "../../contracts/services";
 import type { ApiJob } from "../../constructs/nomad/api";
@@ -25,6 +26,7 @@ function renderJobs(environment: Environment, lock: ImageLock): ApiJob[] {
   return Object.values(JOB_BUILDERS)
     .map((build) => build(environment, lock))
     .filter(({ id }) => deployed.includes(id))
+    .concat(declaredJobs(environment, lock))
     .map(renderJob);
 }
 

@@ -130,7 +130,7 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
               ...io,
               volumes,
               stacks: options,
-              secrets: readSecretInput(new SecretValueSource(io, variables), dotenv, logError),
+              secrets: readSecretInput(new SecretValueSource(io, variables), dotenv, logError, env),
             });
             return EXIT_CODE.ok;
           }

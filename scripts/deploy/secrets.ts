@@ -18,8 +18,12 @@ import { MissingCredential } from "../systems/credentials";
 export async function describeMissingSecrets(connection: Connection, jobs: readonly string[]): Promise<string[]> {
   const paths = jobs.length === 0 ? undefined : await readPathsIfCredentialed(connection);
   if (!paths) return [];
-  return missingSecretsByJob(computeSecretsState(connection.env, paths)).flatMap(({ job, lacks }) => {
-    const fields = lacks.flatMap(({ secret, state }) => (state === "missing" ? [secret.field] : []));
+  return missingSecretsByJob(computeSecretsState(connection.env, paths)).flatMap(({ job, lacks, without }) => {
+    // With Vault, a template also waits for the path of an optional secret.
+    const awaited = without.filter(
+      ({ secret }) => connection.env.vault && connection.env.app?.secrets?.[secret.field] && !paths.get(secret.path),
+    );
+    const fields = [...lacks, ...awaited].flatMap(({ secret, state }) => (state === "missing" ? [secret.field] : []));
     return jobs.includes(job) && fields.length > 0 ? [`${job} lacks ${fields.join(", ")}`] : [];
   });
 }
@@ -32,7 +36,7 @@ async function readPathsIfCredentialed(
   connection: Connection,
 ): Promise<ReadonlyMap<string, SecretPathReadResult> | undefined> {
   try {
-    return await readSecretPaths(connection.secrets("read secrets"));
+    return await readSecretPaths(connection.secrets("read secrets"), connection.env);
   } catch (error) {
     if (error instanceof MissingCredential) return undefined;
     throw error;

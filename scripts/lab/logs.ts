@@ -43,7 +43,7 @@ export async function printLabLogs(
   const machines = listLabMachines(env, lab);
   const machine = machines.find((candidate) => candidate.name === name);
   if (machine) return writeMachineLogs(machine, options, engine, write);
-  const job = resolveJobName(name);
+  const job = resolveJobName(name, env);
   if (!job)
     throw new Error(
       `nothing in the lab is named ${name}; machines: ${machines.map((it) => it.name).join(", ")}; jobs are named gvfx-..., see: npm run gvfx -- lab status`,

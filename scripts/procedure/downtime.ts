@@ -1,5 +1,5 @@
 /** Defines which job restarts count as planned downtime, and how long they may take before the guardian pages. */
-import { JOBS } from "../../contracts/services";
+import { ESSENTIAL_JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 
 /**
@@ -8,9 +8,7 @@ import { Duration } from "../../contracts/units";
  */
 export const RESTART_DOWNTIME = Duration.minutes(3);
 
-const SINGLE_REPLICA_JOBS: readonly string[] = [JOBS.worker, JOBS.postgres, JOBS.objectstore, JOBS.convex];
-
 /** Returns whether restarting a job causes downtime. The worker and the data plane have no second replica. */
 export function restartCausesDowntime(job: string): boolean {
-  return SINGLE_REPLICA_JOBS.includes(job);
+  return ESSENTIAL_JOBS.includes(job);
 }

@@ -126,7 +126,7 @@ await_whole() {
       [ "$now" -lt "$deadline" ] ||
         fail "for $settle_wait s: $problem. No further node was touched. On this node: journalctl -u nomad -n 50; \
 nomad server members (with NOMAD_ADDR=https://$address:$http_port NOMAD_CACERT=$ca_file and an operator's token). \
-Remove a permanently lost server with: nomad operator raft remove-peer -peer-id=<id>. Then deploy foundation again"
+Remove a permanently lost server with: nomad operator raft remove-peer -peer-id=PEER_ID. Then deploy foundation again"
       notice "waits: $problem"
     fi
     sleep "$poll"

@@ -1,8 +1,6 @@
 /** Runbook for the loss of both app nodes and their disks, when only the witness is left. */
-import { JOBS, jobsOf, servicesOf, SYSTEM_JOBS } from "../../../contracts/services";
+import { DATA_PLANE_JOBS, JOBS, jobsOf, listAppWriters, servicesOf, SYSTEM_JOBS } from "../../../contracts/services";
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
-import { DATA_PLANE_JOBS } from "../../data/restore/swap/jobs";
-import { APP_JOBS } from "../../data/restore/types";
 import {
   firstDeployCredentialsInstruction,
   restoreFromS3Step,
@@ -18,7 +16,7 @@ import { inlineCode } from "./shell";
  * the deployment that Nomad started on the replacement machines.
  */
 function listUnrestoredJobs(env: Environment): string[] {
-  const excluded = [...DATA_PLANE_JOBS, ...APP_JOBS, ...SYSTEM_JOBS];
+  const excluded = [...DATA_PLANE_JOBS, ...listAppWriters(env), ...SYSTEM_JOBS];
   return jobsOf(env).filter((job) => servicesOf(job).length > 0 && !excluded.includes(job));
 }
 

@@ -1,7 +1,8 @@
 /** Gives a restore access to the nodes, the backup key, the pinned images and Nomad from the operator's machine. */
 import { existsSync } from "node:fs";
 import { imageReference, type ImageLock, type ImageRole } from "../../../contracts/images";
-import { SECRETS } from "../../../contracts/secrets";
+import { secretsOf } from "../../../contracts/secrets";
+import { listAppWriters } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import type { Connection } from "../../systems/connection";
 import { readSecretValue } from "../../systems/secrets";
@@ -77,11 +78,11 @@ export function createRestoreClients(connection: Connection): RestoreClients {
       rootUser: await secret("MINIO_ROOT_USER"),
       rootPassword: await secret("MINIO_ROOT_PASSWORD"),
     }),
-    jobs: () => new NomadDataJobControl(connection.nomad("operator"), gvfxInvocation(env.name)),
+    jobs: () => new NomadDataJobControl(connection.nomad("operator"), gvfxInvocation(env.name), listAppWriters(env)),
     haltTrading: (now) => haltRestoredApp(connection, now),
     sshVariables: Object.fromEntries(
       Object.entries(omitCredentialVariables(connection.variables)).filter(
-        ([name]) => !SECRETS.some(({ field }) => field === name),
+        ([name]) => !secretsOf(env).some(({ field }) => field === name),
       ),
     ),
   };

@@ -1,6 +1,5 @@
 /** The types of a restore: recovery points, facts about nodes and jobs, requests and plans. */
 import type { BackupManifest } from "../../../contracts/backup";
-import { JOBS } from "../../../contracts/services";
 import { hostVolume, STATEFUL_JOBS } from "../../../contracts/volumes";
 import { formatAcceptOption, type Damage, type DamageKind } from "./verify/damage";
 
@@ -135,12 +134,6 @@ export interface UnreachableNode {
   /** The error that prevented the node's inspection. */
   readonly silent: string;
 }
-
-/**
- * The app jobs that write to the databases, in start order. An in-place restore stops them, and only `--start` restarts
- * them.
- */
-export const APP_JOBS: readonly string[] = [JOBS.api, JOBS.worker];
 
 /** The state of a data-plane or app job in Nomad. */
 export interface JobFacts {

@@ -125,10 +125,10 @@ function createSteps(env: Environment, options: FirstDeployOptions): RunnablePro
    * foundation leaves Nomad unreachable.
    */
   const readStored = async (): Promise<ReadonlyMap<string, SecretPathReadResult> | undefined> => {
-    if (env.vault) return readSecretPaths(connection.secrets(SECRET_STORE_PERMISSIONS));
+    if (env.vault) return readSecretPaths(connection.secrets(SECRET_STORE_PERMISSIONS), env);
     const manager = await connectWithManagementToken();
     try {
-      return manager ? await readSecretPaths(manager.secrets(SECRET_STORE_PERMISSIONS)) : new Map();
+      return manager ? await readSecretPaths(manager.secrets(SECRET_STORE_PERMISSIONS), env) : new Map();
     } catch {
       return undefined;
     }

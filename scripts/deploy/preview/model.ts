@@ -1,4 +1,5 @@
 /** Builds the model of what would be deployed, from which both the terminal preview and the HTML page are rendered. */
+import { declaredJobs } from "../../../constructs/jobs/declared";
 import type { ImageLock } from "../../../contracts/images";
 import { JOB_KEYS } from "../../../contracts/services";
 import { RESOURCE_RULES } from "../../../constructs/guardrails/guardrails";
@@ -41,12 +42,12 @@ export function buildPlatformModel(
   stacks: Readonly<Record<string, SynthesizedStack>>,
 ): PlatformModel {
   const specs = buildAllJobSpecs(environment, lock);
-  const deployed = SORTED_JOB_KEYS.flatMap((key) => {
-    const stack = findStackOfJob(specs[key].id, stacks);
-    return stack ? [{ key, spec: specs[key], stack }] : [];
+  const deployed = [...SORTED_JOB_KEYS.map((key) => specs[key]), ...declaredJobs(environment, lock)].flatMap((spec) => {
+    const stack = findStackOfJob(spec.id, stacks);
+    return stack ? [{ spec, stack }] : [];
   });
   const ordered = deployed.map(({ spec }) => spec);
-  const jobs = deployed.map(({ key, spec, stack }) => buildJobModel(environment, key, spec, stack));
+  const jobs = deployed.map(({ spec, stack }) => buildJobModel(environment, spec, stack));
   const jobParties = jobs.map((job): FlowParticipant => ({
     id: job.id,
     kind: "job",

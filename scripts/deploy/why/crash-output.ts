@@ -1,6 +1,6 @@
 /** Reads the last output of a crashed task, without secrets. A deploy's output may end up in a CI log. */
 import { stripVTControlCharacters } from "node:util";
-import { SECRETS } from "../../../contracts/secrets";
+import { secretsOf } from "../../../contracts/secrets";
 import { readSecretPaths, secretValuesByField } from "../../keys/secrets/state";
 import type { Connection } from "../../systems/connection";
 import { NomadClient } from "../../systems/nomad/client";
@@ -37,12 +37,15 @@ export async function readCrashOutput(
 }
 
 async function readSecretValues(connection: Connection, job: string): Promise<string[]> {
-  const own = SECRETS.filter(({ readers }) => readers.some((reader) => reader === job));
+  const own = secretsOf(connection.env).filter(({ readers }) => readers.some((reader) => reader === job));
   if (own.length === 0) return [];
-  const paths = await readSecretPaths(connection.secrets("read the secrets, to remove them from a task's output"));
+  const paths = await readSecretPaths(
+    connection.secrets("read the secrets, to remove them from a task's output"),
+    connection.env,
+  );
   if (own.some(({ path }) => paths.get(path) === "unreadable"))
     throw new Error("this token cannot read the secrets that must be removed from it");
-  return Object.values(secretValuesByField(paths));
+  return Object.values(secretValuesByField(paths, connection.env));
 }
 
 /** Removes the given values, in the encodings in which programs log them, and anything else that looks like a secret. */

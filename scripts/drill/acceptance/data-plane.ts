@@ -2,7 +2,7 @@
  * `gvfx drill data-plane`: restarts Postgres, MinIO and Convex in turn under read and write load, and checks that no
  * acknowledged write is lost.
  */
-import { JOBS } from "../../../contracts/services";
+import { jobsOf } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import type { HeldClaim } from "../../procedure/claims";
 import { fail, pass } from "../../command/outcome";
@@ -11,7 +11,7 @@ import { waitUntilNoProblems, type DrillOutcome } from "./failover";
 import { startProbing, buildOutageMeasurements, buildProbeTimelineLane, type ProbeTarget } from "./availability-probes";
 import type { DrillCluster } from "./cluster";
 
-const RESTARTED_JOBS = [JOBS.postgres, JOBS.objectstore, JOBS.convex] as const;
+const RESTARTED_JOBS = jobsOf({}, ({ writes }) => writes === "stores");
 /** Time allowed for a restart. Covers Postgres's WAL recovery, MinIO, and Convex, which waits for both. */
 const RESTART_TIMEOUT_MS = 120_000;
 /** Time under load before the first restart and between restarts, to show that requests succeed. */

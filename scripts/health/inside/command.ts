@@ -187,7 +187,7 @@ wait $it; status=$?; kill $watch; exit $status; }
 /** Resolves a name to an app node or a job. @throws Error listing the nodes if it is neither */
 function resolveNodeOrJob(env: Environment, name: string): { readonly node: string } | { readonly job: string } {
   if (env.nodes.some((node) => node.name === name)) return { node: name };
-  const job = resolveJobName(name);
+  const job = resolveJobName(name, env);
   if (job) return { job };
   const nodes = env.nodes.map((node) => node.name).join(", ");
   throw new Error(

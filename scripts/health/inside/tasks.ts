@@ -1,5 +1,6 @@
 /** Locates a job's running tasks: their nodes and Docker containers. */
-import { JOBS, type JobName } from "../../../contracts/services";
+import { JOB_RECORDS, type JobName, listDeclaredJobs } from "../../../contracts/services";
+import type { Environment } from "../../../environments/schema";
 import type { NomadAllocation } from "../../systems/nomad/client";
 
 interface NamedNode {
@@ -55,8 +56,10 @@ function taskSortKey({ job, node, task, allocation }: RunningTask): string {
 }
 
 /** Resolves a full or short job name, such as "gvfx-api" or "api". Returns undefined for an unknown name. */
-export function resolveJobName(name: string): JobName | undefined {
-  return Object.values(JOBS).find((job) => job === name || job === `gvfx-${name}`);
+export function resolveJobName(name: string, env: Pick<Environment, "app"> = {}): JobName | undefined {
+  return [...JOB_RECORDS, ...listDeclaredJobs(env)]
+    .map(({ job }) => job)
+    .find((job) => job === name || job === `gvfx-${name}`);
 }
 
 /** Returns the first task that matches the --node and --task options. @throws Error listing the valid choices */

@@ -2,10 +2,10 @@
  * Failed runs, restore rehearsals and disk forecasts for `gvfx status`. They are not part of `platformProblems`,
  * because deploys and recoveries wait for those to clear.
  */
-import { MONITORED_PERIODIC_JOBS, storageSettings } from "../../../constructs/jobs/guardian-storage";
+import { selectMonitoredJobs, storageSettings } from "../../../constructs/jobs/guardian-storage";
 import { REHEARSAL_STATUS_VARIABLE } from "../../../contracts/backup-rehearsal";
 import { DISK_USAGE_VARIABLE } from "../../../contracts/disk-usage";
-import { JOBS } from "../../../contracts/services";
+import { JOBS, listJobRecords } from "../../../contracts/services";
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
 import { parsePastTime } from "../../../runtime/shared/clock-skew";
 import {
@@ -49,7 +49,7 @@ export async function readStorageStatus(
     data: { ...disks.data, node: env.dataPlane.node },
     backup: { ...disks.backup, node: nodeWithoutData(env).name },
   };
-  const failures = (await nomad.lastRuns(Object.keys(MONITORED_PERIODIC_JOBS))).flatMap(
+  const failures = (await nomad.lastRuns(Object.keys(selectMonitoredJobs(listJobRecords(env))))).flatMap(
     ({ job, problem, isReported, hasOwnError }) => (problem && !(isReported && hasOwnError) ? [{ job, problem }] : []),
   );
   if ((runs.lastFailure ?? "") > (runs.lastSuccess ?? ""))

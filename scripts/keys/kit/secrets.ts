@@ -1,6 +1,6 @@
 /** Copies the secret store's contents into a recovery kit, and back. */
 import { ProblemError } from "../../../contracts/problem";
-import { SECRETS } from "../../../contracts/secrets";
+import { secretsOf } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
@@ -9,10 +9,10 @@ import { missingSecretsByJob, computeSecretsState } from "../secrets/state";
 import type { KitSecrets } from "./archive";
 import { conflictError, type KitConflictPolicy } from "./conflict";
 
-const SECRET_PATHS = [...new Set(SECRETS.map(({ path }) => path))].sort();
+const listSecretPaths = (env: Environment): string[] => [...new Set(secretsOf(env).map(({ path }) => path))].sort();
 
-const readAllSecretPaths = async (store: SecretStore) =>
-  new Map(await Promise.all(SECRET_PATHS.map(async (path) => [path, await store.read(path)] as const)));
+const readAllSecretPaths = async (env: Environment, store: SecretStore) =>
+  new Map(await Promise.all(listSecretPaths(env).map(async (path) => [path, await store.read(path)] as const)));
 
 /**
  * Reads every field of every secret path, including fields outside the catalog, such as former backup keys.
@@ -23,7 +23,7 @@ export async function readSecrets(
   env: Environment,
   store: SecretStore,
 ): Promise<{ readonly secrets: KitSecrets; readonly lacking: readonly string[] }> {
-  const stored = await readAllSecretPaths(store);
+  const stored = await readAllSecretPaths(env, store);
   const state = computeSecretsState(env, stored);
   const needed = missingSecretsByJob(state).flatMap(({ job, lacks }) => (job === "operator" ? [] : lacks));
   const missing = needed.flatMap(({ secret, state: found }) => (found === "missing" ? secret.field : []));
@@ -43,13 +43,13 @@ export async function restoreSecrets(
   secrets: KitSecrets,
   onConflict: KitConflictPolicy,
 ): Promise<string[]> {
-  const unknown = Object.keys(secrets).filter((path) => !SECRET_PATHS.includes(path));
+  const unknown = Object.keys(secrets).filter((path) => !listSecretPaths(env).includes(path));
   if (unknown.length > 0)
     throw new UserError(
-      `the kit has secrets in ${unknown.join(", ")}, which this release does not know. Nothing was written.\n` +
+      `the kit has secrets in ${unknown.join(", ")}, which neither this release nor app.secrets declares. Nothing was written.\n` +
         `Fix: check out the revision that created the kit`,
     );
-  const stored = await readAllSecretPaths(store);
+  const stored = await readAllSecretPaths(env, store);
   const plans = Object.entries(secrets).map(([path, fields]) => {
     const before = stored.get(path);
     const changed = Object.keys(fields).filter((field) => before?.fields[field] !== fields[field]);

@@ -1,6 +1,6 @@
 /** `gvfx secrets`: checks, generates, stores and rotates the platform's secrets. No value is ever printed. */
 import { Command } from "commander";
-import { SECRETS, type Secret } from "../../../contracts/secrets";
+import { type Secret, secretsOf } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
@@ -52,7 +52,9 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
     .option("--json", "print the result as JSON", false)
     .addHelpText("after", "\nExit status: 0 all required secrets exist, 1 some are missing, 2 error.")
     .action(
-      run(async (task) => report(task, computeSecretsState(task.env, await readSecretPaths(storeOf(task.connection))))),
+      run(async (task) =>
+        report(task, computeSecretsState(task.env, await readSecretPaths(storeOf(task.connection), task.env))),
+      ),
     );
 
   command
@@ -71,7 +73,7 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
     .action(
       run(async (task, { dotenv }: { readonly dotenv?: string }) => {
         const { env, connection, logError } = task;
-        const input = readSecretInput(given, dotenv, logError);
+        const input = readSecretInput(given, dotenv, logError, env);
         for (const line of describeDotenvSettingDifferences(env, input)) logError(line);
         return report(task, await initSecrets(env, storeOf(connection), input, logError));
       }),
@@ -102,9 +104,9 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
           field: string,
           flags: ValueSourceFlags & { readonly overwrite: boolean },
         ) => {
-          const secret = requireSettableSecret(field);
+          const secret = requireSettableSecret(env, field);
           const store = storeOf(connection);
-          const { secrets, deletedPaths } = computeSecretsState(env, await readSecretPaths(store));
+          const { secrets, deletedPaths } = computeSecretsState(env, await readSecretPaths(store, env));
           const { state } = secrets.find((one) => one.secret.field === field)!;
           if (state === "present" && !flags.overwrite)
             throw new Error(
@@ -134,9 +136,16 @@ function openStore(connection: Connection): SecretStore {
   return connection.secrets(`read, create and update ${secretDisplayPath(connection.env, "*")}`);
 }
 
-function requireSettableSecret(field: string): Secret {
-  const secret = SECRETS.find((one) => one.field === field);
-  if (!secret) throw new Error(`unknown secret ${field}; choose from ${SECRETS.map((one) => one.field).join(", ")}`);
+function requireSettableSecret(env: Environment, field: string): Secret {
+  const secret = secretsOf(env).find((one) => one.field === field);
+  if (!secret)
+    throw new Error(
+      `unknown secret ${field}; choose from ${secretsOf(env)
+        .map((one) => one.field)
+        .join(
+          ", ",
+        )}\nFix: correct the name, or declare a new secret: app: { secrets: { ${field}: { services: ["api"], required: true } } }`,
+    );
   if (secret.origin === "derived")
     throw new Error(`${field} is derived from other secrets, and cannot be set.\nFix: gvfx secrets init`);
   return secret;

@@ -1,5 +1,5 @@
 /** Extracts the platform's secrets from a .env file. */
-import { SECRETS, type Secret } from "../../../contracts/secrets";
+import { type Secret, type SecretDeclarations, secretsOf } from "../../../contracts/secrets";
 import type { Assignment, ParsedDotenvFile } from "../../systems/dotenv";
 
 /**
@@ -13,9 +13,10 @@ export function extractSecrets(
   { assignments, unparsedLines: strays }: ParsedDotenvFile,
   file: string,
   say: (line: string) => void,
+  env: SecretDeclarations = {},
 ): ReadonlyMap<string, string> {
   const ours = assignments.filter(({ key }) =>
-    SECRETS.some((secret) => secret.field === key && isImportableFromDotenv(secret)),
+    secretsOf(env).some((secret) => secret.field === key && isImportableFromDotenv(secret)),
   );
   const taken = new Map(ours.map(({ key, value }) => [key, value] as const));
   for (const [key, value] of taken) if (value.trim() === "") taken.delete(key);

@@ -2,7 +2,7 @@
  * Writes generated and operator-supplied secrets to the secret store. Existing values are overwritten only on request.
  */
 import { ProblemError } from "../../../contracts/problem";
-import { BACKUP_KEY_BEFORE, BACKUP_KEYS_KEPT, SECRETS, type Secret } from "../../../contracts/secrets";
+import { BACKUP_KEY_BEFORE, BACKUP_KEYS_KEPT, type Secret, secretsOf } from "../../../contracts/secrets";
 import { JOBS, jobsOf } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import {
@@ -38,10 +38,10 @@ export async function fillMissingSecrets(
   store: SecretStore,
   ask: MissingSecretSupplier,
 ): Promise<FillSecretsResult> {
-  const paths = await readSecretPaths(store);
+  const paths = await readSecretPaths(store, env);
   const state = computeSecretsState(env, paths);
   refuseDeleted([...state.deletedPaths]);
-  const values: Record<string, string> = { ...secretValuesByField(paths) };
+  const values: Record<string, string> = { ...secretValuesByField(paths, env) };
   const fresh = new Map<string, Record<string, string>>();
   const add = ({ path, field }: Secret, value: string): void => {
     values[field] = value;
@@ -65,7 +65,7 @@ export async function fillMissingSecrets(
   for (const [path, fields] of fresh) await store.write(path, fields, requireReadable(env, path, paths.get(path)));
   const written = new Set([...fresh.values()].flatMap((fields) => Object.keys(fields)));
   return {
-    written: SECRETS.flatMap(({ field }) => (written.has(field) ? [field] : [])),
+    written: secretsOf(env).flatMap(({ field }) => (written.has(field) ? [field] : [])),
     emptyPaths: [...fresh].flatMap(([path, fields]) => (Object.keys(fields).length === 0 ? [path] : [])),
   };
 }
@@ -80,17 +80,17 @@ export async function putSecrets(
   given: ReadonlyMap<Secret, string>,
 ): Promise<readonly string[]> {
   for (const [secret, value] of given) refuseSpaceInUrl(env, secret, value);
-  const paths = await readSecretPaths(store);
-  const before = secretValuesByField(paths);
+  const paths = await readSecretPaths(store, env);
+  const before = secretValuesByField(paths, env);
   const fresh: Record<string, string> = Object.fromEntries([...given].map(([{ field }, value]) => [field, value]));
   const values = { ...before, ...fresh };
-  for (const secret of SECRETS)
+  for (const secret of secretsOf(env))
     if (
       secret.origin === "derived" &&
       requireSecretDerivationRule(secret).of.some((field) => Object.hasOwn(fresh, field))
     )
       fresh[secret.field] = requireSecretDerivationRule(secret).make(env, values);
-  const written = SECRETS.filter(({ field }) => Object.hasOwn(fresh, field));
+  const written = secretsOf(env).filter(({ field }) => Object.hasOwn(fresh, field));
   const derivedOnly = (path: string): boolean =>
     written.some((secret) => secret.path === path) && ![...given.keys()].some((secret) => secret.path === path);
   refuseDeleted([...computeSecretsState(env, paths).deletedPaths].filter(([path]) => derivedOnly(path)));

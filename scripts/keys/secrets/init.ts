@@ -1,4 +1,5 @@
 /** Implements `gvfx secrets init`, which also runs as part of a first deploy. */
+import type { SecretDeclarations } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
 import { dotenvVariables, parseDotenv, type ParsedDotenvFile } from "../../systems/dotenv";
 import { compareSettings } from "../../systems/legacy/settings/compare";
@@ -32,10 +33,11 @@ export function readSecretInput(
   given: SecretValueSource,
   dotenv: string | undefined,
   log: (line: string) => void,
+  env: SecretDeclarations,
 ): OperatorSuppliedSecrets {
   const read = dotenv === undefined ? undefined : parseDotenv(given.readText(dotenv));
   const file = inputDisplayName(dotenv ?? "");
-  const inFile = read ? extractSecrets(read, file, log) : new Map<string, string>();
+  const inFile = read ? extractSecrets(read, file, log, env) : new Map<string, string>();
   return { file, fieldsInFile: [...inFile.keys()], values: inFile, dotenv: read, prompt: given.prompt };
 }
 
@@ -88,5 +90,5 @@ export async function initSecrets(
       `BACKUP_KEY encrypts every backup, and is only in ${name}. Keep a copy elsewhere, or the backups are lost with it: ` +
         kitCreateCommandLine(env),
     );
-  return computeSecretsState(env, await readSecretPaths(store));
+  return computeSecretsState(env, await readSecretPaths(store, env));
 }

@@ -1,7 +1,7 @@
 /** Defines `gvfx secrets rotate` and `gvfx secrets restart`. */
 import type { Command } from "commander";
-import type { Secret } from "../../../contracts/secrets";
-import { JOBS, type JobName } from "../../../contracts/services";
+import type { Secret, SecretDeclarations } from "../../../contracts/secrets";
+import { JOB_RECORDS, type JobName, listDeclaredJobs } from "../../../contracts/services";
 import type { CommandActionFactory } from "../../systems/command-context";
 import { EXIT_CODE } from "../../command/exit-codes";
 import { takeClaimOrConfirmSkip, continueWithoutClaimOption } from "../../procedure/open-claims";
@@ -42,7 +42,7 @@ Exit status: 0 done, 2 refused or failed, ${EXIT_CODE.interrupted} interrupted.`
     .action(
       run(async (task, fields: readonly string[], flags: RotateFlags) => {
         const { env, connection, logError } = task;
-        const values = await createNewValueReader(fields, flags, given, logError);
+        const values = await createNewValueReader(env, fields, flags, given, logError);
         const { restarted, scheduled } = await rotateSecrets(fields, {
           env,
           store: store(connection),
@@ -73,12 +73,13 @@ interface RotateFlags {
  * @throws Error for invalid input, before anything is changed
  */
 async function createNewValueReader(
+  env: SecretDeclarations,
   fields: readonly string[],
   { file, dotenv }: RotateFlags,
   given: SecretValueSource,
   logError: (line: string) => void,
 ): Promise<(secret: Secret) => Promise<string | undefined>> {
-  const named = requireRotatableSecrets(fields);
+  const named = requireRotatableSecrets(fields, env);
   if (file !== undefined && dotenv !== undefined) throw new Error("--file cannot be used with --dotenv");
   if (file !== undefined && fields.length > 1)
     throw new Error("--file holds a single secret.\nFix: name one secret; for several, use --dotenv or the prompts");
@@ -94,7 +95,7 @@ async function createNewValueReader(
         `so the value in ${inputDisplayName(file ?? dotenv!)} would be ignored. Nothing was changed.\n` +
         "Fix: remove it from the input",
     );
-  const inFile = read && extractSecrets(read, inputDisplayName(dotenv!), logError);
+  const inFile = read && extractSecrets(read, inputDisplayName(dotenv!), logError, env);
   // Read the value before the procedure traps interrupts, so that Ctrl-C still ends the command while it waits for
   // input.
   const fromFile = file === undefined ? undefined : await given.value(fields[0], { file });
@@ -124,10 +125,11 @@ export function addRestartCommand(
     .action(
       run(async (task, jobs: readonly string[], { yes }: { readonly yes: boolean }) => {
         const { connection, logError } = task;
-        const unknown = jobs.filter((job) => !(Object.values(JOBS) as readonly string[]).includes(job));
+        const known: string[] = [...JOB_RECORDS, ...listDeclaredJobs(task.env)].map(({ job }) => job);
+        const unknown = jobs.filter((job) => !known.includes(job));
         if (unknown.length > 0)
           throw new Error(
-            `${unknown.join(", ")} ${unknown.length === 1 ? "is not a job" : "are not jobs"} of the platform; choose from ${Object.values(JOBS).join(", ")}`,
+            `${unknown.join(", ")} ${unknown.length === 1 ? "is not a job" : "are not jobs"} of the platform; choose from ${known.join(", ")}`,
           );
         const restarted = await restartJobs(jobs as readonly JobName[], {
           restarter: restarter(connection),

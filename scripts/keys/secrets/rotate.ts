@@ -1,6 +1,6 @@
 /** Replaces secrets, and restarts exactly the jobs that read them, one replica at a time. */
-import { SECRETS, type Secret } from "../../../contracts/secrets";
-import { JOBS, jobsOf, type JobName } from "../../../contracts/services";
+import { type Secret, type SecretDeclarations, SECRETS, secretsOf } from "../../../contracts/secrets";
+import { JOB_RECORDS, type JobName, JOBS, jobsOf } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { CommandInterrupted } from "../../command/errors";
 import { pollUntil } from "../../command/poll";
@@ -38,31 +38,13 @@ export interface JobRestarter {
 }
 
 /**
- * Restart order. Servers precede their clients, so that a client restarted with a new password finds a server that
- * accepts it. The worker is last, so that its handover finds a healthy API and data plane. Periodic jobs are omitted:
- * they read their secrets at every run.
+ * The worker is last, so that its handover finds a healthy API and data plane. Periodic jobs are omitted: they read
+ * their secrets at every run.
  */
-const RESTART_ORDER: readonly JobName[] = [
-  JOBS.postgres,
-  JOBS.objectstore,
-  JOBS.convex,
-  JOBS.backupStream,
-  JOBS.binance,
-  JOBS.rlService,
-  JOBS.api,
-  JOBS.frontend,
-  JOBS.gateway,
-  JOBS.guardian,
-  JOBS.metrics,
-  JOBS.worker,
-];
-const PERIODIC_JOBS: readonly JobName[] = [
-  JOBS.backup,
-  JOBS.backupRehearsal,
-  JOBS.images,
-  JOBS.binanceBackfill,
-  JOBS.trim,
-];
+const RESTART_ORDER: readonly JobName[] = JOB_RECORDS.filter(({ runs }) => runs !== "periodic")
+  .map(({ job }) => job)
+  .sort((a, b) => Number(a === JOBS.worker) - Number(b === JOBS.worker));
+const isPeriodic = (job: JobName): boolean => !RESTART_ORDER.includes(job);
 
 /**
  * Maps each user name or key id to its password. Names are not rotated: a new one would create a second user and leave
@@ -106,10 +88,15 @@ interface RotationResult {
  * Resolves field names to secrets that can be rotated.
  * @throws Error that lists every unknown or non-rotatable field
  */
-export function requireRotatableSecrets(fields: readonly string[]): readonly Secret[] {
+export function requireRotatableSecrets(fields: readonly string[], env: SecretDeclarations = {}): readonly Secret[] {
   const problems = fields.flatMap((field) => {
-    const secret = SECRETS.find((one) => one.field === field);
-    if (!secret) return [`unknown secret ${field}; choose from ${SECRETS.map((one) => one.field).join(", ")}`];
+    const secret = secretsOf(env).find((one) => one.field === field);
+    if (!secret)
+      return [
+        `unknown secret ${field}; choose from ${secretsOf(env)
+          .map((one) => one.field)
+          .join(", ")}`,
+      ];
     if (secret.origin === "derived")
       return [
         `${field} is derived from other secrets: rotate ${field === "TIMESCALE_URL" ? "APP_DB_PASSWORD" : "INSTANCE_SECRET"} instead`,
@@ -120,7 +107,7 @@ export function requireRotatableSecrets(fields: readonly string[]): readonly Sec
   });
   if (problems.length > 0)
     throw new Error(`nothing was done:\n${problems.map((problem) => `  ${problem}`).join("\n")}`);
-  return [...new Set(fields)].map((field) => SECRETS.find((one) => one.field === field)!);
+  return [...new Set(fields)].map((field) => secretsOf(env).find((one) => one.field === field)!);
 }
 
 /**
@@ -140,7 +127,7 @@ export async function rotateSecrets(fields: readonly string[], options: RotateOp
     say(`written: ${written.join(", ")}`);
     readers = jobsReadingSecrets(
       env,
-      SECRETS.filter(({ field }) => written.includes(field)),
+      secretsOf(env).filter(({ field }) => written.includes(field)),
     );
     backupPending = written.includes("BACKUP_KEY");
   };
@@ -164,7 +151,7 @@ export async function rotateSecrets(fields: readonly string[], options: RotateOp
       error.message += `\n${JOBS.backup} changes the key of its repositories at its next run; to run it now: nomad job periodic force ${JOBS.backup}`;
     throw error;
   });
-  return { written, restarted, scheduled: PERIODIC_JOBS.filter((job) => readers.includes(job)) };
+  return { written, restarted, scheduled: readers.filter(isPeriodic) };
 }
 
 /**
@@ -175,15 +162,17 @@ async function prepareValues(
   fields: readonly string[],
   { env, store, restarter, given }: RotateOptions,
 ): Promise<Map<Secret, string>> {
-  const secrets = requireRotatableSecrets(fields);
-  const state = computeSecretsState(env, await readSecretPaths(store));
-  const absent = secrets.filter((secret) => state.secrets.find((one) => one.secret === secret)!.state !== "present");
+  const secrets = requireRotatableSecrets(fields, env);
+  const state = computeSecretsState(env, await readSecretPaths(store, env));
+  const absent = secrets.filter(
+    (secret) => state.secrets.find((one) => one.secret.field === secret.field)!.state !== "present",
+  );
   if (absent.length > 0)
     throw new Error(
       `${absent.map(({ field }) => field).join(", ")} ${absent.length === 1 ? "is" : "are"} not in ${secretStoreName(env)} yet, or not readable, ` +
         `so there is nothing to rotate, and nothing was done: gvfx secrets check`,
     );
-  const following = SECRETS.filter(
+  const following = secretsOf(env).filter(
     (other) =>
       other.origin === "derived" &&
       requireSecretDerivationRule(other).of.some((field) => secrets.some((secret) => secret.field === field)),
@@ -195,12 +184,9 @@ async function prepareValues(
   return values;
 }
 
-/** Returns the jobs that read any of the secrets, in restart order. */
+/** Returns the jobs that read any of the secrets. */
 function jobsReadingSecrets(env: Environment, secrets: readonly Secret[]): readonly JobName[] {
-  const deployed = jobsOf(env);
-  return [...RESTART_ORDER, ...PERIODIC_JOBS].filter(
-    (job) => deployed.includes(job) && secrets.some(({ readers }) => readers.includes(job)),
-  );
+  return jobsOf(env, ({ job }) => secrets.some(({ readers }) => readers.includes(job)));
 }
 
 /**
@@ -209,9 +195,9 @@ function jobsReadingSecrets(env: Environment, secrets: readonly Secret[]): reado
  */
 async function requireHealthy(jobs: readonly JobName[], restarter: JobRestarter): Promise<void> {
   const unhealthy: string[] = [];
-  for (const job of jobs.filter((one) => !PERIODIC_JOBS.includes(one)))
+  for (const job of jobs.filter((one) => !isPeriodic(one)))
     if (!(await restarter.listReplicas(job)).every(({ healthy: well }) => well)) unhealthy.push(job);
-  for (const job of jobs.filter((one) => PERIODIC_JOBS.includes(one)))
+  for (const job of jobs.filter(isPeriodic))
     if (await restarter.isRunInProgress(job))
       throw new Error(
         `a run of ${job} is in progress, and its secrets would change mid-run; nothing was done. Wait for it to finish: nomad job status ${job}`,

@@ -2,7 +2,7 @@
  * Determines which secrets the store has, and which jobs are affected by the missing ones. The resulting state holds no
  * secret values.
  */
-import { SECRETS, type Secret } from "../../../contracts/secrets";
+import { type Secret, type SecretDeclarations, secretsOf } from "../../../contracts/secrets";
 import { jobsOf, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { needsAlertToken } from "../../../runtime/shared/alert-destination";
@@ -54,8 +54,11 @@ const isMissingOrDeleted = (at: SecretPathReadResult): boolean =>
   at === undefined || (at !== "unreadable" && at.deleted === true);
 
 /** Reads every path in the secret catalog from the store. */
-export async function readSecretPaths(store: SecretStore): Promise<ReadonlyMap<string, SecretPathReadResult>> {
-  const paths = [...new Set(SECRETS.map(({ path }) => path))].sort();
+export async function readSecretPaths(
+  store: SecretStore,
+  env: SecretDeclarations,
+): Promise<ReadonlyMap<string, SecretPathReadResult>> {
+  const paths = [...new Set(secretsOf(env).map(({ path }) => path))].sort();
   const read = await Promise.all(
     paths.map(async (path): Promise<readonly [string, SecretPathReadResult]> => {
       try {
@@ -74,7 +77,7 @@ export function computeSecretsState(
   paths: ReadonlyMap<string, SecretPathReadResult>,
 ): SecretStoreState {
   const needed = secretsRequiredByFeatures(env);
-  const values = secretValuesByField(paths);
+  const values = secretValuesByField(paths, env);
   const fieldState = (secret: Secret): SecretFieldStatus => {
     const at = paths.get(secret.path);
     if (at === "unreadable") return "unreadable";
@@ -85,7 +88,7 @@ export function computeSecretsState(
     return of.some((field) => values[field] === undefined) || fits(value, env, values) ? "present" : "stale";
   };
   return {
-    secrets: SECRETS.map((secret) => ({
+    secrets: secretsOf(env).map((secret) => ({
       secret,
       state: fieldState(secret),
       required: secret.required || needed.has(secret.field),
@@ -99,9 +102,9 @@ export function computeSecretsState(
     ),
     missingPaths: [
       ...new Set(
-        SECRETS.filter(({ readers, path }) => readers.length > 0 && isMissingOrDeleted(paths.get(path))).map(
-          ({ path }) => path,
-        ),
+        secretsOf(env)
+          .filter(({ readers, path }) => readers.length > 0 && isMissingOrDeleted(paths.get(path)))
+          .map(({ path }) => path),
       ),
     ],
   };
@@ -110,9 +113,10 @@ export function computeSecretsState(
 /** Returns the readable, non-empty secret values by field. */
 export function secretValuesByField(
   paths: ReadonlyMap<string, SecretPathReadResult>,
+  env: SecretDeclarations,
 ): Readonly<Record<string, string>> {
   return Object.fromEntries(
-    SECRETS.flatMap(({ path, field }) => {
+    secretsOf(env).flatMap(({ path, field }) => {
       const at = paths.get(path);
       const value = at === undefined || at === "unreadable" ? undefined : at.fields[field];
       return value === undefined || value === "" ? [] : [[field, value] as const];

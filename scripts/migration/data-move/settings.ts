@@ -17,7 +17,7 @@ export function moveSettings(env: Environment): MoveSettings {
     hostAddress: legacy.host.tailnetAddress,
     apiStartsAlone: legacy.commands.startApi !== undefined,
     switchesOn: TIMESCALE_STORE_FLAGS.filter((key) => inPostgres(tuning.worker, key)),
-    platform: { tuning, markets, legacy },
+    platform: { tuning, markets, legacy, app: env.app },
     commands: {
       move: `${gvfx} data move`,
       resume: `${gvfx} data move --resume`,

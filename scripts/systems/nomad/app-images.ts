@@ -1,15 +1,13 @@
 /** Reads which images the app's jobs are registered with, and which ones their allocations run. */
 import { z } from "zod";
 import type { AppImageRole } from "../../../contracts/images";
-import { JOBS } from "../../../contracts/services";
+import { listJobRecords } from "../../../contracts/services";
 import type { NomadApi } from "./api";
 
-const ROLE_BY_JOB: Readonly<Record<string, AppImageRole>> = {
-  [JOBS.api]: "backend",
-  [JOBS.worker]: "backend",
-  [JOBS.frontend]: "frontend",
-  [JOBS.rlService]: "rlService",
-};
+/** The services that every environment has. A periodic job takes a release's image at its next run. */
+const ROLE_BY_JOB: Readonly<Record<string, AppImageRole>> = Object.fromEntries(
+  listJobRecords({}).flatMap(({ job, appImage, runs }) => (appImage && runs !== "periodic" ? [[job, appImage]] : [])),
+);
 const FINISHED_DEPLOYMENT_STATUSES = ["successful", "failed", "cancelled"];
 
 export interface AppJobImages {

@@ -5,6 +5,7 @@ import { writeStderr } from "../../command/output";
 
 /** Sections that have defaults, and that hold no address or credential of the halt's layers. */
 const UNUSED_SECTIONS: readonly (keyof Environment)[] = [
+  "app",
   "binance",
   "coverage",
   "cutover",
@@ -30,6 +31,8 @@ export function parseForTrading(label: string, file: unknown): Environment {
     const paths = error.findings.map(({ path }) => path);
     const invalid: string[] = UNUSED_SECTIONS.filter((section) => paths.some((path) => path.split(".")[0] === section));
     if (invalid.length === 0) throw error;
+    // `tuning` may set what `app` declares.
+    if (invalid.includes("app")) invalid.push("tuning");
     const env = parseEnvironment(
       label,
       Object.fromEntries(Object.entries(file as object).filter(([section]) => !invalid.includes(section))),

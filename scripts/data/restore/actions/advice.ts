@@ -1,19 +1,13 @@
 /** Tells the operator what state a restore left, and which command to run next. */
 import { LEGACY_WRITERS_WARNING } from "../plan/plan";
-import {
-  APP_JOBS,
-  discardOldDataCommandLine,
-  inPlaceRestoreCommandLine,
-  type RestorePlan,
-  type RestoreStep,
-} from "../types";
+import { discardOldDataCommandLine, inPlaceRestoreCommandLine, type RestorePlan, type RestoreStep } from "../types";
 
 export const STEPS_BEFORE_VOLUME_SWAP: readonly RestoreStep["kind"][] = ["stop-backups", "stop-jobs", "prove-idle"];
 
 /** Returns the ordered steps that the operator must take before trading resumes on restored data. */
 export function listStepsBeforeTrading(environment: string, gvfx: string): string[] {
   return [
-    `${APP_JOBS.join(" and ")} stay stopped. ` +
+    "the API, the worker and any other job that writes stay stopped. " +
       `Kill switches are restored too: one set after the restore point is off again. ` +
       `Later orders exist only at the exchange`,
     LEGACY_WRITERS_WARNING,

@@ -11,7 +11,6 @@ import type { RestoreCommandContext } from "../context";
 import { listStepsBeforeTrading } from "./advice";
 import { END_STATE_WITH_CONSISTENT_VOLUMES, RESTORE_CLAIM_ID } from "../procedure";
 import {
-  DATA_PLANE_JOBS,
   maxRestoreDowntime,
   startJobsInDependencyOrder,
   stopJobsInDependencyOrder,
@@ -28,8 +27,7 @@ import {
   buildUndoPrecheckScript,
   buildUndoSwapScript,
 } from "../swap/swap";
-import { APP_JOBS } from "../types";
-import { JOBS } from "../../../../contracts/services";
+import { DATA_PLANE_JOBS, JOBS } from "../../../../contracts/services";
 
 interface ConfirmedActionFlags {
   readonly confirm?: string;
@@ -105,7 +103,7 @@ function defineUndo(context: RestoreCommandContext, takeOver: string | undefined
       await on(buildUndoPrecheckScript(volumesRoot));
       jobs = access.jobs();
       ran = (await jobs.facts())
-        .filter(({ id, state }) => APP_JOBS.includes(id) && state === "running")
+        .filter(({ id, state }) => !DATA_PLANE_JOBS.includes(id) && state === "running")
         .map(({ id }) => id);
     },
     claim: () => takeClaimOrConfirmSkip(context, "restore", RESTORE_CLAIM_ID),
@@ -211,7 +209,7 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
         `Fix: ${gvfx} deploy data-plane --alone, then repeat this command`,
     );
   const stopped = facts.filter(({ state }) => state === "stopped").map(({ id }) => id);
-  const appJobs = APP_JOBS.filter((id) => stopped.includes(id));
+  const appJobs = stopped.filter((id) => !DATA_PLANE_JOBS.includes(id));
   const ids = [...DATA_PLANE_JOBS, ...appJobs];
   // Halt trading unless the API is already running. Halt even if the API job is not registered, as after the loss of
   // the whole cluster, because the next deploy starts the API.
@@ -247,6 +245,8 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
   };
   await runProcedure(procedure, { reporter: createProgressBarReporter(context.progress) });
   write(`"${env.name}" runs: ${ids.join(", ")} are healthy.`);
+  const absent = facts.filter(({ state }) => state === "absent").map(({ id }) => id);
+  if (absent.length > 0) write(`Not registered in Nomad: ${absent.join(", ")}. Fix: ${gvfx} deploy app`);
   if (halts) write(`Trading is halted. Reconcile with the exchange, and then resume: ${gvfx} trading resume`);
   return 0;
 }

@@ -1,12 +1,12 @@
 /** Collects facts from the nodes and, if needed, from Nomad before a restore is planned. */
+import { DATA_PLANE_JOBS } from "../../../../contracts/services";
 import { Duration } from "../../../../contracts/units";
 import type { Environment } from "../../../../environments/schema";
 import { runScript } from "../../../systems/ssh";
 import { retry } from "../../../../runtime/shared/retry";
 import type { RestoreClients } from "../restore-access";
-import { DATA_PLANE_JOBS } from "../swap/jobs";
 import { buildInspectNodeScript, parseNodeFacts } from "./node-facts";
-import { type NodeFacts, type RestoreFacts, type UnreachableNode } from "../types";
+import type { NodeFacts, RestoreFacts, UnreachableNode } from "../types";
 
 /** Matches a Nomad server's error for a failed RPC to its leader, but not an ACL denial by the leader. */
 const LEADER_UNREACHABLE = /^rpc error(?!.*(?:permission denied|acl token))/is;

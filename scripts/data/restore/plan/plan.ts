@@ -3,10 +3,9 @@
  * restored and verified alongside the live data. An in-place restore then stops the jobs, swaps each volume with two
  * renames, and restarts them. A backup that cannot be restored therefore causes no downtime.
  */
-import { JOBS } from "../../../../contracts/services";
+import { DATA_PLANE_JOBS, JOBS } from "../../../../contracts/services";
 import { restoreLockFolder, lockHeldProblem } from "../node/owner";
 import {
-  APP_JOBS,
   discardOldDataCommandLine,
   inPlaceRestoreCommandLine,
   isUnreachableNode,
@@ -21,8 +20,6 @@ import {
   type RestoreStep,
 } from "../types";
 
-/** Order in which jobs are stopped: the writers before the stores that they write to. */
-const STOP_ORDER: readonly string[] = [JOBS.worker, JOBS.api, JOBS.convex, JOBS.objectstore, JOBS.postgres];
 /** Disk space margin for the WAL that recovery writes, and for file system overhead. */
 const DISK_SPACE_FACTOR = 1.1;
 
@@ -96,7 +93,7 @@ function fetchAndVerifySteps({ from, point }: RestoreRequest, target: NodeFacts)
  * kill switch.
  */
 function swapSteps(jobs: readonly string[], lostNode: string | undefined): RestoreStep[] {
-  const started = jobs.filter((id) => !APP_JOBS.includes(id)).reverse();
+  const started = jobs.filter((id) => DATA_PLANE_JOBS.includes(id)).reverse();
   return [
     { kind: "stop-backups" },
     ...(jobs.length > 0 ? [{ kind: "stop-jobs", jobs, ...(lostNode && { lostNode }) } as const] : []),
@@ -114,10 +111,14 @@ function jobsToStop({ jobs }: RestoreFacts, target: string): readonly string[] {
   if (jobs === undefined || "unknown" in jobs) return [];
   const here = jobs
     .filter(({ id, state, node }) =>
-      APP_JOBS.includes(id) ? state === "running" : state !== "absent" && node === target,
+      !DATA_PLANE_JOBS.includes(id) ? state === "running" : state !== "absent" && node === target,
     )
     .map(({ id }) => id);
-  return STOP_ORDER.filter((id) => here.includes(id));
+  // The writers stop before their stores.
+  return [
+    ...DATA_PLANE_JOBS.filter((id) => here.includes(id)),
+    ...here.filter((id) => !DATA_PLANE_JOBS.includes(id)),
+  ].reverse();
 }
 
 /** Returns the node to which Postgres is still pinned, if that node is unreachable and is not the restore's target. */
@@ -318,10 +319,10 @@ function planNotes(
     "writes after the restore point are not restored: later orders exist only at the exchange; reconcile them before trading resumes (docs/runbooks/resume-trading.md)",
   );
   list.push(LEGACY_WRITERS_WARNING);
-  if (!stopped.some((id) => !APP_JOBS.includes(id)) && Array.isArray(jobs))
+  if (!stopped.some((id) => DATA_PLANE_JOBS.includes(id)) && Array.isArray(jobs))
     list.push(
       `no data-plane job is pinned to ${target.name} yet (${jobs
-        .filter(({ id }) => !APP_JOBS.includes(id))
+        .filter(({ id }) => DATA_PLANE_JOBS.includes(id))
         .map(describeJobPlacement)
         .join(", ")}); deploy it next: ${gvfx} deploy data-plane --alone`,
     );

@@ -4,12 +4,11 @@
  */
 import { COLLATION_VERSION_COMMAND, type BackupManifest } from "../../../../contracts/backup";
 import { imageReference } from "../../../../contracts/images";
-import { JOBS } from "../../../../contracts/services";
+import { DATA_PLANE_JOBS, JOBS } from "../../../../contracts/services";
 import { quoted } from "../../../../contracts/shell";
 import { imageLockPath } from "../../../systems/image-lock";
 import { runScript } from "../../../systems/ssh";
 import type { RestoreCommandContext } from "../context";
-import { DATA_PLANE_JOBS } from "../swap/jobs";
 import { buildPullImageCommand, wrapRemoteShellScript } from "../node/shell";
 import type { RestoreFacts, RestorePlan, RestoreProblem } from "../types";
 

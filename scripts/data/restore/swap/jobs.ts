@@ -1,7 +1,7 @@
 /** Stops the Nomad jobs while a restore swaps their volumes, and restarts them with their registered specifications. */
 import { z } from "zod";
 import { ProblemError } from "../../../../contracts/problem";
-import { JOBS } from "../../../../contracts/services";
+import { DATA_PLANE_JOBS, JOBS, listAppWriters } from "../../../../contracts/services";
 import { Duration } from "../../../../contracts/units";
 import { statefulDeadline } from "../../../../constructs/jobs/stateful";
 import { pollUntil } from "../../../command/poll";
@@ -11,11 +11,8 @@ import { NomadOperatorClient, type RegisteredJob } from "../../../systems/nomad/
 import type { Environment } from "../../../../environments/schema";
 import { workerKillTimeout } from "../../../../contracts/singleton";
 import { requestTimeouts } from "../../../../environments/request-timeouts";
-import { APP_JOBS, type JobFacts } from "../types";
+import type { JobFacts } from "../types";
 import type { AllocationListEntry } from "../../../systems/nomad/schemas";
-
-/** The data-plane jobs, which use the restored volumes directly or indirectly. */
-export const DATA_PLANE_JOBS: readonly string[] = [JOBS.postgres, JOBS.objectstore, JOBS.convex];
 
 /** Margin added to a job's kill timeout or health deadline. */
 const TIMEOUT_MARGIN = Duration.seconds(60);
@@ -52,8 +49,11 @@ const POLL_INTERVAL = Duration.ms(500);
 /** Time that the API gets to exit before it is killed, when the data node is lost. Enough for an idle API. */
 const API_EXIT_GRACE = Duration.seconds(3);
 
-/** Groups of jobs in start order. Jobs in the same tier do not depend on each other. */
-const START_TIERS: readonly (readonly string[])[] = [[JOBS.postgres, JOBS.objectstore], [JOBS.convex], APP_JOBS];
+/** Groups jobs in start order. Jobs in the same tier do not depend on each other. */
+function groupIntoTiers(ids: readonly string[]): string[][] {
+  const findTier = (id: string): number => (!DATA_PLANE_JOBS.includes(id) ? 2 : id === JOBS.convex ? 1 : 0);
+  return [0, 1, 2].map((tier) => ids.filter((id) => findTier(id) === tier));
+}
 
 type JobTimeoutSettings = Pick<Environment, "dataPlane" | "lease" | "tuning" | "rollout">;
 
@@ -67,7 +67,7 @@ export function stopJobsInDependencyOrder(
   ids: readonly string[],
   lostNode?: string,
 ): Promise<void> {
-  return runTiers([...START_TIERS].reverse(), ids, (id) => jobs.stop(id, jobStopTimeout(env, id), lostNode));
+  return runTiers(groupIntoTiers(ids).reverse(), (id) => jobs.stop(id, jobStopTimeout(env, id), lostNode));
 }
 
 export function startJobsInDependencyOrder(
@@ -75,15 +75,11 @@ export function startJobsInDependencyOrder(
   env: JobTimeoutSettings,
   ids: readonly string[],
 ): Promise<void> {
-  return runTiers(START_TIERS, ids, (id) => jobs.start(id, jobStartTimeout(env)));
+  return runTiers(groupIntoTiers(ids), (id) => jobs.start(id, jobStartTimeout(env)));
 }
 
-async function runTiers(
-  tiers: typeof START_TIERS,
-  ids: readonly string[],
-  change: (id: string) => Promise<void>,
-): Promise<void> {
-  for (const tier of tiers) await settleAll(ids.filter((id) => tier.includes(id)).map(change));
+async function runTiers(tiers: readonly string[][], change: (id: string) => Promise<void>): Promise<void> {
+  for (const tier of tiers) await settleAll(tier.map(change));
 }
 
 /** The Nomad job operations that a restore needs. */
@@ -135,6 +131,7 @@ export class NomadDataJobControl implements DataJobControl {
   constructor(
     endpoint: NomadEndpoint,
     private readonly gvfx: string,
+    private readonly writers: readonly string[] = listAppWriters({}),
   ) {
     this.api = new NomadApi(endpoint);
     this.operator = new NomadOperatorClient(endpoint);
@@ -143,10 +140,17 @@ export class NomadDataJobControl implements DataJobControl {
 
   facts(): Promise<readonly JobFacts[]> {
     return Promise.all(
-      [...DATA_PLANE_JOBS, ...APP_JOBS].map(async (id): Promise<JobFacts> => {
+      [...DATA_PLANE_JOBS, ...this.writers].map(async (id): Promise<JobFacts> => {
         const job = await this.operator.job(id);
         const image = job && id === JOBS.postgres ? postgresImage(job) : undefined;
-        return { id, state: !job ? "absent" : job.Stop ? "stopped" : "running", node: job && pinnedNode(job), image };
+        // Stopping a periodic job leaves its runs.
+        const hasRun = Boolean(job?.Periodic) && (await this.api.activeRuns(id, id)).length > 0;
+        return {
+          id,
+          state: !job ? "absent" : job.Stop && !hasRun ? "stopped" : "running",
+          node: job && pinnedNode(job),
+          image,
+        };
       }),
     );
   }
@@ -166,13 +170,23 @@ export class NomadDataJobControl implements DataJobControl {
       await Promise.allSettled(left.map(({ ID }) => this.operator.signalAllocation(ID, "SIGKILL")));
     }
     await this.awaitStop(id, within, isLeft);
+    if ((await this.operator.job(id))?.Periodic) await this.stopRuns(id, within, isLeft);
   }
 
-  async stopBackups(within: Duration): Promise<readonly string[]> {
-    const running = await this.api.activeRuns(JOBS.backup, "the backup");
-    for (const id of running) {
+  stopBackups(within: Duration): Promise<readonly string[]> {
+    return this.stopRuns(JOBS.backup, within, (allocation) => !hasEnded(allocation) && !isOnlyReporting(allocation));
+  }
+
+  private async stopRuns(
+    job: string,
+    within: Duration,
+    isLeft: (allocation: AllocationListEntry) => boolean,
+  ): Promise<readonly string[]> {
+    const running = await this.api.activeRuns(job, job);
+    // The newest first, because it may be waiting for the lock of an older one.
+    for (const id of running.toReversed()) {
       await this.operator.deregister(id, false);
-      await this.awaitStop(id, within, (allocation) => !hasEnded(allocation) && !isOnlyReporting(allocation));
+      await this.awaitStop(id, within, isLeft);
     }
     return running;
   }
@@ -183,10 +197,11 @@ export class NomadDataJobControl implements DataJobControl {
       throw new ProblemError(
         "job-removed",
         { id },
-        `the job ${id} is no longer registered in Nomad. Fix: ${this.gvfx} deploy ${APP_JOBS.includes(id) ? "app" : "data-plane"}`,
+        `the job ${id} is no longer registered in Nomad. Fix: ${this.gvfx} deploy ${this.writers.includes(id) ? "app" : "data-plane"}`,
       );
     const before = new Set((await this.api.allocations(id)).map(({ ID }) => ID));
     if (job.Stop) await this.operator.register(job);
+    if (job.Periodic) return;
     const counts = ({ ID }: AllocationListEntry): boolean => !job.Stop || !before.has(ID);
     const deploys = job.TaskGroups.some(({ Update }) => Update != null);
     await this.waitForAllocations(

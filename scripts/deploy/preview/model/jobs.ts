@@ -1,7 +1,7 @@
 /** The preview's model of each job: count, placement, health checks and update strategy. */
 import type { ImageLock } from "../../../../contracts/images";
-import { JOB_KEYS, type JobKey, type JobName } from "../../../../contracts/services";
-import { JOB_BUILDERS, PROTECTED_JOBS } from "../../../../constructs/jobs/catalog";
+import { ESSENTIAL_JOBS, JOB_KEYS, type JobKey, type JobName } from "../../../../contracts/services";
+import { JOB_BUILDERS } from "../../../../constructs/jobs/catalog";
 import { runsAtTimes, type GroupSpec, type JobSpec, type Probe } from "../../../../constructs/nomad/spec";
 import type { Environment } from "../../../../environments/schema";
 
@@ -46,7 +46,7 @@ export function buildAllJobSpecs(env: Environment, lock: ImageLock): Record<JobK
   return Object.fromEntries(JOB_KEYS.map((key) => [key, JOB_BUILDERS[key](env, lock)])) as Record<JobKey, JobSpec>;
 }
 
-export function buildJobModel(env: Environment, key: JobKey, spec: JobSpec, stack: string): JobModel {
+export function buildJobModel(env: Environment, spec: JobSpec, stack: string): JobModel {
   const { group } = spec;
   const nodes = env.nodes.map((node) => node.name).filter((name) => mayRunOn(group, name));
   return {
@@ -65,7 +65,7 @@ export function buildJobModel(env: Environment, key: JobKey, spec: JobSpec, stac
     ports: group.ports.map((p) => ({ label: p.label, to: p.to, node: p.static })),
     volume: group.volume?.source,
     resources: resourcesText(group),
-    kept: env.protect && PROTECTED_JOBS.includes(key),
+    kept: env.protect && ESSENTIAL_JOBS.includes(spec.id),
     why: spec.rationale,
   };
 }
@@ -99,7 +99,7 @@ function describeCount(group: GroupSpec): string {
       return group.nodes === 1 ? "1" : "1 per node";
     case "periodic":
     case "sysbatch":
-      return `1, every ${group.interval}`;
+      return group.onDemand ? "1, on demand" : `1, every ${group.interval}`;
   }
 }
 

@@ -1,5 +1,5 @@
 /** The preview's model of the secrets: which are required, their paths, and who provides them. */
-import { pathsThatMustExist, SECRETS, secretVariable, type Secret } from "../../../../contracts/secrets";
+import { pathsThatMustExist, type Secret, secretsOf, secretVariable } from "../../../../contracts/secrets";
 import { jobsOf } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import { groupBy } from "../../../command/collections";
@@ -24,13 +24,13 @@ export function buildSecretPathModels(env: Environment): SecretPathModel[] {
       job === "operator" ? [] : lacks.map(({ secret }) => secret.field),
     ),
   );
-  const waitedFor = new Set(pathsThatMustExist());
-  return [...groupBy(SECRETS, ({ path }) => path)]
+  const waitedFor = new Set(pathsThatMustExist(secretsOf(env)));
+  return [...groupBy(secretsOf(env), ({ path }) => path)]
     .sort(([a], [b]) => (a < b ? -1 : 1))
     .map(([path, secrets]) => ({
       path: env.vault ? `${env.vault.kvMount}/${path}` : secretVariable(path),
       mustExist: waitedFor.has(path),
-      readers: secrets[0].readers.filter((job) => deployed.includes(job)),
+      readers: [...new Set(secrets.flatMap(({ readers }) => readers))].filter((job) => deployed.includes(job)),
       fields: secrets.map(({ field, origin, required, purpose }) => ({
         field,
         origin,

@@ -1,11 +1,12 @@
 /** Compares the settings in legacy's env files with those that the platform gives the app. Performs no I/O. */
 import { inPostgres, STORE_SWITCHES } from "../../../../contracts/app-store";
 import {
+  contractOf,
   ENV_CONTRACT,
+  type EnvEntry,
   findUnsupportedReason,
   REFUSED_IN_PRODUCTION,
   valueError,
-  type EnvEntry,
 } from "../../../../contracts/env";
 import { ENV_RANGES } from "../../../../contracts/env-ranges";
 import { catalogErrors, ingestedPairs, spelled } from "../../../../contracts/markets";
@@ -17,7 +18,7 @@ import { SERVICE_BY_TUNING_SECTION, findTuningError } from "../../../../environm
 import { looksSecret } from "./secret-values";
 
 export type AppEnvVariables = Readonly<Record<string, string>>;
-export type PlatformSettings = Pick<Environment, "tuning" | "markets"> & {
+export type PlatformSettings = Pick<Environment, "tuning" | "markets" | "app"> & {
   readonly legacy: Pick<Environment["legacy"], "acceptedDifferences">;
 };
 type TuningSection = keyof Environment["tuning"];
@@ -90,19 +91,22 @@ export function compareSettings(
   { partial = false }: { readonly partial?: boolean } = {},
 ): SettingDifference[] {
   const accepted = platform.legacy.acceptedDifferences ?? [];
-  return [...compareTuning(legacy, platform), ...compareMarkets(legacy, platform), ...findUnknownKeys(legacy)]
+  return [...compareTuning(legacy, platform), ...compareMarkets(legacy, platform), ...findUnknownKeys(legacy, platform)]
     .filter(({ key }) => !accepted.includes(key) && (!partial || key in legacy))
     .map((difference) => withholdValues(difference, legacy));
 }
 
-function compareTuning(legacy: AppEnvVariables, { tuning }: PlatformSettings): SettingDifference[] {
+function compareTuning(legacy: AppEnvVariables, { tuning, app }: PlatformSettings): SettingDifference[] {
   const differences = new Map<string, SettingDifference>();
-  for (const entry of ENV_CONTRACT) {
+  for (const entry of contractOf({ app })) {
     const { key } = entry;
     if (entry.secret || REPLACED_KEYS.has(key) || MARKET_KEY.test(key)) continue;
     if (OPTIONAL_KEYS.has(key) && !(key in legacy)) continue;
     for (const [section, service] of Object.entries(SERVICE_BY_TUNING_SECTION) as [TuningSection, AppService][]) {
       if (!entry.services.includes(service)) continue;
+      // Only the operator knows which services read a declared setting.
+      const isSetElsewhere = !(key in tuning[section]) && Object.values(tuning).some((values) => key in values);
+      if (!ENV_CONTRACT.includes(entry) && isSetElsewhere) continue;
       const store = STORE_SWITCH_KEYS.find((name) => name === key);
       const before = effectiveValue(entry, legacy[key]);
       const after = effectiveValue(entry, store ? String(inPostgres(tuning[section], store)) : tuning[section][key]);
@@ -137,7 +141,7 @@ function findObstacle(entry: EnvEntry, service: AppService, value: string | null
   if (AMBIGUOUS_VALUE_PATTERN.test(value)) return "ambiguous";
   if (valueError(entry, value)) return "invalid";
   if (REFUSED_IN_PRODUCTION.includes(entry.key) && value !== "false") return "fixed";
-  if (findTuningError(service, entry.key, value)) return "fixed";
+  if (findTuningError(service, entry.key, value, [entry])) return "fixed";
   if (findUnsupportedReason(entry.key, value)) return "unsupported";
   if (entry.key === "TRADINGVIEW_COOKIES_PATH") return "cookies";
   return FILE_KEY.test(entry.key) ? "file" : undefined;
@@ -189,8 +193,8 @@ function compareMarkets(legacy: AppEnvVariables, { markets }: PlatformSettings):
  * Reports legacy's environment variables that are not in the app's env catalog. A newer release of the app, or its
  * runtime, may read them (TZ, HTTPS_PROXY).
  */
-function findUnknownKeys(legacy: AppEnvVariables): SettingDifference[] {
-  const known = new Set([...ENV_CONTRACT.map(({ key }) => key), ...SECRETS.map(({ field }) => field)]);
+function findUnknownKeys(legacy: AppEnvVariables, platform: PlatformSettings): SettingDifference[] {
+  const known = new Set([...contractOf(platform).map(({ key }) => key), ...SECRETS.map(({ field }) => field)]);
   return (
     Object.keys(legacy)
       // Skip keys whose value is empty or only "=": the last line of a multi-line base64 secret parses as such a key.

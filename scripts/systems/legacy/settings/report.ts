@@ -5,9 +5,9 @@
 import type { UncopyableSettingReason, SettingDifference } from "./compare";
 
 const ADVICE_BY_OBSTACLE: Readonly<Record<UncopyableSettingReason, string>> = {
-  unknown: "If the app needs it, add it to contracts/env-catalog.ts",
+  unknown: "If the app needs it, declare it in app.settings or app.secrets",
   secret:
-    'It looks like a secret. If it is one, store it as one (CONTRIBUTING.md, "Add a secret"); otherwise copy it yourself',
+    "It looks like a secret. If it is one, store it as one (docs/guides/change-the-app.md); otherwise copy it yourself",
   ambiguous: "Its value has a variable, a stray quote or an unusual character. Copy the intended value yourself",
   invalid: "Legacy's value is not valid for this setting. Correct it there",
   file: "It names a path on the legacy host, which the platform's containers do not have",

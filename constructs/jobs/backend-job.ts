@@ -1,0 +1,55 @@
+/** Jobs that run one of the app's programs from the backend image, with the app's settings and database. */
+import { imageReference, type ImageLock } from "../../contracts/images";
+import { BACKEND_JOB_POOL } from "../../contracts/postgres";
+import type { JobName } from "../../contracts/services";
+import { Duration } from "../../contracts/units";
+import type { Environment } from "../../environments/schema";
+import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
+import type { JobSpec, PeriodicGroup, SingletonGroup, TaskSpec } from "../nomad/spec";
+import { toExchange } from "./app";
+import { inheritedSettings } from "./app-environment";
+import { PRIORITY } from "./policies";
+import { appDatabaseTemplate } from "./postgres";
+import { secretAccess } from "./secret-syntax";
+
+/** The fields in which the tasks of backend jobs differ. Their program is Bun. */
+export type BackendJobTask = Pick<
+  TaskSpec,
+  "name" | "args" | "env" | "resources" | "ports" | "templates" | "readsConsul"
+>;
+
+export interface BackendJobProps {
+  readonly id: JobName;
+  readonly rationale: string;
+  readonly group: Omit<PeriodicGroup, "tasks" | "constraints"> | Omit<SingletonGroup, "tasks" | "constraints">;
+  readonly tasks: readonly BackendJobTask[];
+}
+
+export function backendJob(
+  env: Environment,
+  lock: ImageLock,
+  { id, rationale, group, tasks }: BackendJobProps,
+): JobSpec {
+  const [first, ...others] = tasks.map((task): TaskSpec => ({
+    ...task,
+    image: imageReference(env.images.backend, lock.backend),
+    command: "bun",
+    env: { ...inheritedSettings(env), TIMESCALE_POOL_MAX: String(BACKEND_JOB_POOL), ...task.env },
+    templates: [appDatabaseTemplate(env, id, "TIMESCALE_URL"), ...(task.templates ?? [])],
+    ...secretAccess(env, id),
+    killSignal: "SIGTERM",
+    killTimeout: Duration.seconds(10),
+    ...toExchange(env),
+    dnsServer: NODE_TAILNET_ADDRESS,
+    init: true,
+  }));
+  return {
+    id,
+    region: env.nomad.region,
+    datacenter: env.nomad.datacenter,
+    namespace: env.nomad.namespace,
+    priority: group.kind === "periodic" ? PRIORITY.backup : PRIORITY.app,
+    rationale,
+    group: { ...group, constraints: onAppNodes(env), tasks: [first, ...others] },
+  };
+}

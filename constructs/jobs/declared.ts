@@ -1,0 +1,65 @@
+/** The jobs of the environment's `app.jobs`. See docs/decisions/0033-declared-jobs.md. */
+import type { ImageLock } from "../../contracts/images";
+import { kvPaths } from "../../contracts/kv";
+import { declaredJobId } from "../../contracts/services";
+import { Duration, port } from "../../contracts/units";
+import type { Environment } from "../../environments/schema";
+import type { DeclaredJob } from "../../environments/schema/app";
+import type { JobSpec, TemplateSpec } from "../nomad/spec";
+import { backendJob, type BackendJobTask } from "./backend-job";
+import { withPreload } from "./backend-task";
+import { RESTART_BEFORE_NEXT_RUN } from "./policies";
+import { programText } from "./program";
+import { secretEnvTemplate } from "./templates";
+
+const RUNNER_PATH = "local/job-runner.mjs";
+/** Port inside the container on which the runner reports ingest locks to the guardian. */
+const REPORT_PORT = port(9466);
+
+export function declaredJobs(env: Environment, lock: ImageLock): JobSpec[] {
+  return Object.entries(env.app?.jobs ?? {}).map(([name, job]) =>
+    backendJob(env, lock, {
+      id: declaredJobId(name),
+      rationale: `${job.every ? `every ${job.every}` : "on demand"}, one run at a time, for at most ${job.timeout}; no retry: the command may not be idempotent`,
+      group: {
+        kind: "periodic",
+        name,
+        interval: job.every ?? Duration.days(1),
+        onDemand: !job.every,
+        ports: [{ label: "report", to: REPORT_PORT }],
+        services: [],
+        restart: { ...RESTART_BEFORE_NEXT_RUN, attempts: 0 },
+      },
+      tasks: [withPreload(runnerTask(env, name, job))],
+    }),
+  );
+}
+
+function runnerTask(env: Environment, name: string, job: DeclaredJob): BackendJobTask {
+  const id = declaredJobId(name);
+  const secrets = [...new Set(job.secrets)];
+  const owner: TemplateSpec = {
+    data: `GVFX_JOB_OWNER={{ keyOrDefault "${kvPaths(env.nomad.namespace).workerOwner}" "legacy" }}\n`,
+    destination: "local/owner.env",
+    asEnv: true,
+  };
+  return {
+    name: "run",
+    args: ["run", `/${RUNNER_PATH}`, ...job.command],
+    env: {
+      ...job.tuning,
+      GVFX_JOB: id,
+      GVFX_JOB_PORT: String(REPORT_PORT),
+      GVFX_JOB_SCHEDULED: String(job.every !== undefined),
+      GVFX_JOB_TIMEOUT_MS: String(job.timeout.milliseconds),
+    },
+    templates: [
+      ...(secrets.length > 0 ? [secretEnvTemplate(env, id, secrets, "secrets/job.env")] : []),
+      ...(env.legacy.retired ? [] : [owner]),
+      { data: programText("job-runner.mjs"), destination: RUNNER_PATH },
+    ],
+    ...(!env.legacy.retired && { readsConsul: true }),
+    ports: ["report"],
+    resources: { cpuMhz: job.cpuMhz, memory: job.memory },
+  };
+}

@@ -1,0 +1,47 @@
+/** Schema of the settings, secrets and jobs that the app has gained: docs/guides/change-the-app.md. */
+import * as z from "zod";
+import { APP_SERVICES } from "../../contracts/services";
+import { count, dnsLabel, duration, size, withExample } from "./fields";
+import { envKeySchema, envVariablesSchema } from "./platform";
+
+const secretSchema = z.strictObject({
+  /** Services that receive the secret. If omitted, only the jobs that name it do. */
+  services: withExample(z.array(z.enum(APP_SERVICES)), ["api"]).optional(),
+  /** Whether a deploy of its readers is refused until it is stored. */
+  required: z.boolean(),
+});
+
+const jobSchema = z.strictObject({
+  /** Program and arguments. They run in the backend's folder, without a shell. */
+  command: withExample(z.array(z.string()).min(1), ["bun", "run", "scripts/bingx-full-backfill.ts"]),
+  /** Memory reservation and limit. */
+  memory: size("1GiB"),
+  /** CPU reservation, in MHz. */
+  cpuMhz: count(200).prefault(200),
+  /** Time between runs, from midnight UTC. Must divide an hour or a day. If omitted, the job runs only on demand. */
+  every: duration("6h").optional(),
+  /** Time after which a run is stopped, and fails. */
+  timeout: duration("24h").prefault("24h"),
+  /** The app's secrets that the job receives. It always has `TIMESCALE_URL`. */
+  secrets: withExample(z.array(z.string()), ["OPENAI_API_KEY"]).optional(),
+  /** Settings of this job alone. */
+  tuning: envVariablesSchema({ BINGX_FULL_BACKFILL_ENABLED: "true" }).optional(),
+  /** Severity of the alert for a failed run. */
+  onFailure: withExample(z.enum(["warning", "critical"]), "warning").prefault("warning"),
+});
+export type DeclaredJob = z.output<typeof jobSchema>;
+
+export const appSchema = z.strictObject({
+  /** The kind of each new setting. Its value goes in `tuning`. */
+  settings: withExample(z.record(envKeySchema, z.enum(["string", "url", "int", "number", "boolean", "csv"])), {
+    SIGNAL_MAX_AGE_MIN: "int",
+  }).optional(),
+  /** New secrets, by name. */
+  secrets: withExample(z.record(envKeySchema, secretSchema), {
+    WEBHOOK_SIGNING_KEY: { services: ["api"], required: true },
+  }).optional(),
+  /** Jobs from the backend image, by name. Each runs as `gvfx-job-NAME`. */
+  jobs: withExample(z.record(dnsLabel("backfill"), jobSchema), {
+    report: { command: ["bun", "run", "scripts/report.ts"], memory: "512MiB" },
+  }).optional(),
+});

@@ -1,0 +1,16 @@
+/** Keeps a declared job from becoming a second worker, whether through a package script, a shell or an import. */
+
+interface PluginBuilder {
+  onLoad(options: { filter: RegExp }, load: () => never): void;
+}
+declare const Bun: { plugin(plugin: { name: string; setup(builder: PluginBuilder): void }): void };
+
+export function refuseWorkerEntry(): void {
+  Bun.plugin({
+    name: "gvfx-worker-guard",
+    setup: (builder) =>
+      builder.onLoad({ filter: /\/src\/jobs\/worker\.ts$/ }, () => {
+        throw new Error("a job may not start the worker, of which only one may run. Fix: call a service from a script");
+      }),
+  });
+}
