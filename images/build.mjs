@@ -9,6 +9,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { isolateGit } from "./git.cjs";
 import { hashInputs, INPUTS_LABEL } from "./inputs.cjs";
+import { findUnsupportedInputs } from "./unsupported.cjs";
 
 const here = dirname(fileURLToPath(import.meta.url));
 /** BuildKit's attestations would give identical builds different digests. */
@@ -168,6 +169,13 @@ async function hashImageInputs(options, report) {
         identifyFiles(paths) {
           const { status, stdout, stderr } = git(options.source, "ls-tree", "-rz", buildArgs.REVISION, "--", ...paths);
           if (status !== 0 || stdout === "") throw new Error(`git lists no files of ${name}: ${stderr}`);
+          const problems = findUnsupportedInputs(
+            options.source,
+            paths,
+            (...args) => git(options.source, ...args).stdout,
+          );
+          if (problems.length > 0)
+            throw new Error(`cannot build ${name} from this commit:\n  ${problems.join("\n  ")}`);
           return stdout;
         },
       });

@@ -30,9 +30,15 @@ async function hashInputs(dockerfile, { buildArgs, identifyFiles, identifyBase }
   values.delete("REVISION");
   for (const name of new Set([...text.matchAll(/^FROM \$\{(\w+)\}/gm)].map((match) => match[1])))
     values.set(name, await identifyBase(values.get(name)));
-  const paths = [...text.matchAll(/^COPY (?!--from=)(.+) \S+$/gm)].flatMap(([, sources]) => sources.trim().split(/ +/));
+  const paths = [...text.matchAll(/^COPY (?!--from=)(.+) \S+$/gm)].flatMap(([, sources]) =>
+    sources.replace(/[[\]]/g, "").trim().split(/ +/),
+  );
+  // Git's attributes decide how a file is checked out, such as its line endings.
+  const attributes = paths.flatMap((path) =>
+    path.split("/").map((_, depth, parts) => [...parts.slice(0, depth), ".gitattributes"].join("/")),
+  );
   return createHash("sha256")
-    .update(JSON.stringify([text, [...values], identifyFiles([".dockerignore", ...paths])]))
+    .update(JSON.stringify([text, [...values], identifyFiles([".dockerignore", ...paths, ...new Set(attributes)])]))
     .digest("hex")
     .slice(0, 32);
 }

@@ -1,7 +1,18 @@
 /** Reading commits, functions and schemas from a real Git repository. */
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, utimesSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { findUnsupportedInputs } from "../../images/unsupported.cjs";
 import { AppSource } from "../../scripts/release/app-source";
 import { createGitRunner } from "../../scripts/systems/app/repository";
 import { problem } from "../command/problem";
@@ -98,4 +109,58 @@ test.each([
   const [source, second] = [open(app.folder), app.commit("Change", files)];
   for (const commit of [first, second]) await source.fetchFunctions(commit);
   expect(source.listSchemaChanges(second, first)).toEqual(expected.map((pattern) => expect.stringMatching(pattern)));
+});
+
+test("a branch that exists only at origin is found", async () => {
+  app.git("update-ref", "refs/remotes/origin/fix", first);
+  expect(await open(app.folder).resolveCommit("fix")).toMatchObject({ commit: first, name: "origin/fix" });
+});
+
+test("export-ignore drops no function, and a failing LFS filter blocks nothing", async () => {
+  const commit = app.commit("Attributes", {
+    ".gitattributes": "*.bin filter=lfs\nschema.ts export-ignore\n",
+    "convex/.gitattributes": "data.ts export-ignore\n",
+    "packages/model.bin": "pointer",
+  });
+  app.write({ gitconfig: '[filter "lfs"]\nprocess = false\nsmudge = false\nrequired = true\n' });
+  const source = open(app.folder, { GIT_CONFIG_GLOBAL: join(app.folder, "gitconfig") });
+  await source.fetchFunctions(commit);
+  expect(readdirSync(join(store, commit, "convex"))).toEqual([".gitattributes", "data.ts", "schema.ts"]);
+  expect(await source.withCheckout(commit, async (folder) => existsSync(join(folder, TABLES)))).toBe(true);
+});
+
+test("functions of 1.0.0 lose their link to the checkout, once that has the locked version", async () => {
+  const commit = app.commit("Import", { "convex/data.ts": 'import "fees";', "bun.lock": '["fees@1.0.0"]' });
+  const install = (version: string) =>
+    app.write({ "node_modules/fees/package.json": JSON.stringify({ name: "fees", version }) });
+  cpSync(join(app.folder, "convex"), join(store, commit, "convex"), { recursive: true });
+  symlinkSync(join(app.folder, "node_modules"), join(store, commit, "node_modules"));
+  install("2.0.0");
+  await expect(open(undefined).fetchFunctions(commit)).rejects.toThrow(problem("package-not-locked"));
+  install("1.0.0");
+  await open(undefined).fetchFunctions(commit);
+  install("2.0.0");
+  expect(readFileSync(join(store, commit, "node_modules/fees/package.json"), "utf8")).toContain("1.0.0");
+});
+
+test.each<[string, Record<string, string>, string[]]>([
+  ["a workspace import", { "backend/src/a.ts": 'import "../../packages/a";', "packages/a/index.ts": "" }, []],
+  ["an imported type", { "backend/src/a.ts": 'import type { A } from "../../convex/data";' }, []],
+  ["LFS elsewhere", { ".gitattributes": "convex/* filter=lfs" }, []],
+  ["LFS", { ".gitattributes": "tables.ts filter=lfs" }, ["filter lfs"]],
+  [
+    "an outside import",
+    { "backend/src/a.ts": '\uFEFFimport {\r\n a,\r\n} from "../../convex/data";' },
+    ["convex/data.ts"],
+  ],
+  ["a workspace", { "package.json": '{"workspaces":["./backend","packages/*","libs/a"]}' }, ["libs/a"]],
+  ["a local dependency", { "package.json": '{"dependencies":{"a":"file:../a"}}' }, ["local path"]],
+  ["an unbuilt package", { "packages/a/package.json": '{"main":"dist/index.js"}' }, ["dist/index.js"]],
+])("an image's unsupported inputs: %s", async (_, files, expected) => {
+  const found = await open(app.folder).withCheckout(app.commit("Change", files), async (folder) =>
+    findUnsupportedInputs(folder, ["package.json", "backend/src", "packages"], (...args) =>
+      app.git("-C", folder, ...args),
+    ),
+  );
+  expect(found).toEqual(expected.map((text) => expect.stringContaining(text)));
 });

@@ -59,6 +59,24 @@ describeUnless(HAS_BUN ? undefined : "Bun is not installed", "the review of Conv
     expect(await review(deployed)).toEqual([]);
   }, 120_000);
 
+  test("bundles the released packages, whatever the checkout holds later", async () => {
+    const folder = await commit({
+      ".gitignore": "node_modules",
+      "bun.lock": '["fees@1.0.0"] ["rates@1.0.0"]',
+      "convex/data.ts": 'export * from "@app/shared";',
+      "packages/shared/package.json": '{"name":"@app/shared","main":"index.ts"}',
+      "packages/shared/index.ts":
+        'export * from "fees"; export { v } from "convex/values"; export const a = "old workspace";',
+      "node_modules/fees/package.json": '{"name":"fees","version":"1.0.0","dependencies":{"rates":"1"}}',
+      "node_modules/fees/index.js": 'export * from "rates";',
+      "node_modules/rates/package.json": '{"name":"rates","version":"1.0.0"}',
+      "node_modules/rates/index.js": 'export const b = "old package";',
+    });
+    app.write({ "packages/shared/index.ts": "", "node_modules/rates/index.js": "" });
+    const bundle = JSON.stringify(await cli().bundle(folder));
+    for (const text of ["old workspace", "old package"]) expect(bundle).toContain(text);
+  });
+
   test("refuses functions that do not bundle, and names the import", async () => {
     const folder = await commit({ "convex/data.ts": 'export { limit } from "../backend/limit";' });
     await expect(review(folder)).rejects.toThrow(/cannot be deployed.*\.\.\/backend\/limit/);

@@ -5,24 +5,32 @@ ARG BUN_IMAGE=oven/bun:1-debian
 # Base image of the download stages. `build.mjs --ca-file` substitutes one that trusts a proxy's CA.
 ARG BUN_BUILD_IMAGE=oven/bun:1-debian
 
+# The files that the install reads, so that a source change reuses the cached package layer.
+# A path that ends in [x] is optional.
+FROM ${BUN_BUILD_IMAGE} AS manifests
+COPY package.json bun.lock bunfig.tom[l] /manifests/
+COPY backend/package.json /manifests/backend/
+COPY frontend/package.json /manifests/frontend/
+COPY packages /manifests/packages
+COPY bun.lock patche[s] /manifests/patches/
+RUN find /manifests/packages ! -type d ! -name package.json -delete && find /manifests -type d -empty -delete
+
 FROM ${BUN_BUILD_IMAGE} AS dependencies
 WORKDIR /workspace
-# Copy the manifests first, so that a source change reuses the cached package layer.
-COPY package.json bun.lock ./
-COPY backend/package.json backend/
-COPY frontend/package.json frontend/
-COPY packages/shared/package.json packages/shared/
-# The lock file covers the whole workspace, but only the backend's dependencies are installed.
-RUN bun install --frozen-lockfile --production --ignore-scripts --linker hoisted --filter tv-goldviewfx-backend \
+COPY --from=manifests /manifests/ ./
+# The frontend's dependencies are omitted. Install scripts run only if the app declares that it needs some.
+RUN bun install --frozen-lockfile --production --linker hoisted --filter tv-goldviewfx-backend --filter './packages/**' \
+      $(grep -q '"trustedDependencies"' bun.lock || echo --ignore-scripts) \
     # backend/node_modules holds the packages whose version differs from the rest of the workspace.
     && mkdir -p backend/node_modules /packages/app \
-    && mv node_modules /packages/node_modules && mv backend/node_modules /packages/app/node_modules \
+    && mv node_modules packages /packages/ && mv backend/node_modules /packages/app/node_modules \
     # Use fixed timestamps, so that identical packages always produce an identical layer.
     && find /packages -exec touch --no-dereference --date=2020-01-01T00:00:00Z {} +
 
 FROM ${BUN_BUILD_IMAGE} AS source
 COPY tsconfig.base.json /source/
-COPY backend/package.json backend/tsconfig.json /source/app/
+COPY backend/package.json backend/tsconfig.json backend/bunfig.tom[l] /source/app/
+COPY packages /source/packages
 COPY backend/scripts /source/app/scripts
 COPY backend/src /source/app/src
 # Normalize timestamps and permissions, which differ between checkouts (clone time, umask).

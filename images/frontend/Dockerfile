@@ -8,21 +8,29 @@ ARG NODE_IMAGE=node:22-bookworm-slim
 ARG BUN_BUILD_IMAGE=oven/bun:1-debian
 ARG NODE_BUILD_IMAGE=node:22-bookworm-slim
 
+# The files that the install reads, so that a source change reuses the cached package layer.
+# A path that ends in [x] is optional.
+FROM ${BUN_BUILD_IMAGE} AS manifests
+COPY package.json bun.lock bunfig.tom[l] /manifests/
+COPY backend/package.json /manifests/backend/
+COPY frontend/package.json /manifests/frontend/
+COPY packages /manifests/packages
+COPY bun.lock patche[s] /manifests/patches/
+RUN find /manifests/packages ! -type d ! -name package.json -delete && find /manifests -type d -empty -delete
+
 FROM ${BUN_BUILD_IMAGE} AS dependencies
 WORKDIR /workspace
-# Copy the manifests first, so that a source change reuses the cached package layer.
-COPY package.json bun.lock ./
-COPY backend/package.json backend/
-COPY frontend/package.json frontend/
-COPY packages/shared/package.json packages/shared/
+COPY --from=manifests /manifests/ ./
 # The app depends on "latest" for Next.js and React, so only the lock file pins their versions.
-RUN bun install --frozen-lockfile --linker hoisted --filter tv-goldviewfx-frontend \
+RUN bun install --frozen-lockfile --linker hoisted --filter tv-goldviewfx-frontend --filter './packages/**' \
     && mkdir -p frontend/node_modules
 
 FROM ${NODE_BUILD_IMAGE} AS build
 WORKDIR /workspace
 COPY --from=dependencies /workspace/node_modules ./node_modules
 COPY --from=dependencies /workspace/frontend/node_modules ./frontend/node_modules
+COPY --from=dependencies /workspace/packages ./packages
+COPY packages ./packages
 COPY package.json bun.lock tsconfig.base.json ./
 COPY frontend ./frontend
 ARG NEXT_PUBLIC_MARKET_GOLD_PAIRS

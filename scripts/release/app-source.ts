@@ -3,9 +3,10 @@
  * functions, so that a rollback needs no checkout.
  */
 import { existsSync, readFileSync } from "node:fs";
-import { mkdtemp, rename, rm, symlink, writeFile } from "node:fs/promises";
+import { mkdtemp, readlink, rename, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
+import type { EnvDeclarations } from "../../contracts/env";
 import { ProblemError } from "../../contracts/problem";
 import { pluralize } from "../command/format";
 import { abbreviateCommit, DATA_MOVE_FUNCTIONS } from "../systems/app/release-history";
@@ -13,6 +14,7 @@ import { extractFunctions, type GitRunner } from "../systems/app/repository";
 import { readFunctionsFolderName } from "../systems/convex/cli";
 import { reviewCommit } from "./commit-review";
 import { reviewContracts, REVIEWED_FOLDERS, type SourceFiles } from "./contract-review";
+import { copyFunctionPackages } from "./function-packages";
 import type { AppCommit } from "./world";
 
 /** File beside a commit's functions with the SQL statements that define the backend's Postgres schema. */
@@ -28,6 +30,8 @@ interface AppSourceOptions {
   /** The folder that the environment's `dataMove.app` names, if any. */
   readonly dataMoveFolder: string | undefined;
   readonly git: GitRunner;
+  /** The settings and secrets that the environment declares. @default none */
+  readonly declared?: EnvDeclarations;
 }
 
 export class AppSource {
@@ -45,16 +49,18 @@ export class AppSource {
         {},
         "no checkout of the app is given, so there is nothing to build\nFix: add --source CHECKOUT, or export GVFX_APP_SOURCE",
       );
-    const name = revision ?? "HEAD";
-    const commit = await this.git("rev-parse", "--verify", "--end-of-options", `${name}^{commit}`).catch(
-      (error: Error) => {
-        throw new ProblemError(
-          "unknown-commit",
-          { checkout, revision: name },
-          `${checkout} has no commit ${name} (${error.message})\nNothing was changed.\nFix: name a checkout of the app with --source, and run git fetch there`,
-        );
-      },
-    );
+    const parse = (text: string): Promise<string> =>
+      this.git("rev-parse", "--verify", "--end-of-options", `${text}^{commit}`);
+    const exists = (text: string): Promise<boolean> => parse(text).then(Boolean, () => false);
+    const isOnlyRemote = revision !== undefined && !(await exists(revision)) && (await exists(`origin/${revision}`));
+    const name = isOnlyRemote ? `origin/${revision}` : (revision ?? "HEAD");
+    const commit = await parse(name).catch((error: Error) => {
+      throw new ProblemError(
+        "unknown-commit",
+        { checkout, revision: name },
+        `${checkout} has no commit ${name} (${error.message})\nNothing was changed.\nFix: name a checkout of the app with --source, and run git fetch there`,
+      );
+    });
     const status = revision === undefined ? await this.git("status", "--porcelain", "--untracked-files=no") : "";
     const changes = status.split("\n").filter(Boolean);
     if (changes.length > 0)
@@ -75,7 +81,7 @@ export class AppSource {
     const before = running ? await this.readSource(running).catch(() => none) : none;
     return [
       ...(await reviewCommit((...args) => this.git(...args), wanted, running)),
-      ...reviewContracts(await this.readSource(wanted.commit), before),
+      ...reviewContracts(await this.readSource(wanted.commit), before, this.options.declared),
     ];
   }
 
@@ -99,6 +105,8 @@ export class AppSource {
       for (const setting of [
         ["core.hooksPath", "/dev/null"],
         ["core.autocrlf", "false"],
+        // This checkout has no LFS objects. The build refuses an LFS file only if an image needs it.
+        ...["process", "smudge", "clean", "required"].map((key) => [`filter.lfs.${key}`, ""]),
       ])
         await git(["-C", folder, "config", ...setting]);
       await git(["-C", folder, "checkout", "--quiet", "--detach", commit]);
@@ -118,7 +126,14 @@ export class AppSource {
   async fetchFunctions(functions: string): Promise<void> {
     const { git, checkout } = this.options;
     const folder = this.functionsFolder(functions);
-    if (existsSync(folder)) return;
+    if (existsSync(folder)) {
+      // Version 1.0.0 kept a link to the checkout's packages.
+      const modules =
+        functions === DATA_MOVE_FUNCTIONS
+          ? undefined
+          : await readlink(join(folder, "node_modules")).catch(() => undefined);
+      return modules === undefined ? undefined : this.keepPackages(folder, dirname(modules), functions);
+    }
     const hasCommit = (): Promise<boolean> =>
       this.git("cat-file", "-e", `${functions}^{commit}`).then(
         () => true,
@@ -135,8 +150,7 @@ export class AppSource {
     const partial = `${folder}.partial`;
     await extractFunctions(git, checkout, functions, partial);
     await writeFile(join(partial, SQL_SCHEMA_FILE), await this.readSqlSchema(functions));
-    // The functions' imports, other than Convex itself, are resolved from the checkout's packages.
-    await symlink(resolve(checkout, "node_modules"), join(partial, "node_modules"));
+    await this.keepPackages(partial, resolve(checkout), functions);
     await rename(partial, folder);
   }
 
@@ -154,6 +168,11 @@ export class AppSource {
         sql[0] !== sql[1] &&
         "the backend's SQL for the Postgres schema differs. A rollback leaves tables and columns as the newer release made them",
     ].filter((change) => change !== false);
+  }
+
+  private async keepPackages(folder: string, checkout: string, commit: string): Promise<void> {
+    const lock = await this.options.git(["-C", checkout, "show", `${commit}:bun.lock`]).catch(() => undefined);
+    copyFunctionPackages(folder, { checkout, commit, lock });
   }
 
   /** Reads the text files of a commit's services with one process. */

@@ -59,6 +59,7 @@ export function releaseCommand(environment: () => Environment, io: ReleaseComman
       checkout: findCheckout(context, flags),
       store: releasesFolder(env.name),
       dataMoveFolder: app?.from === "folder" ? app.folder : undefined,
+      declared: env,
       git: createGitRunner(variables, signal),
     });
     if (!flags.yes && !terminal)

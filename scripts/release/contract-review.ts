@@ -2,7 +2,7 @@
  * Finds variables and write routes in the app's source that contracts/ does not list. It matches the app's idioms as
  * text, so it misses names that are computed.
  */
-import { ENV_CONTRACT } from "../../contracts/env";
+import { contractOf, type EnvDeclarations } from "../../contracts/env";
 import { FRONTEND_PROXY_PREFIX, WRITES } from "../../contracts/http";
 import type { GatewayService } from "../../contracts/services";
 
@@ -23,8 +23,8 @@ const NEXT_HANDLER = /export (?:async function|function|const) (POST|PUT|PATCH|D
  * @param running the source of the serving release. Its variables are not reported again, since it runs without them
  * @returns warnings
  */
-export function reviewContracts(files: SourceFiles, running: SourceFiles): string[] {
-  const known = new Set([...ENV_CONTRACT.map(({ key }) => key), ...listVariables(running)]);
+export function reviewContracts(files: SourceFiles, running: SourceFiles, declared: EnvDeclarations = {}): string[] {
+  const known = new Set([...contractOf(declared).map(({ key }) => key), ...listVariables(running)]);
   const variables = [...new Set(listVariables(files))].filter((key) => !known.has(key));
   const describeRoutes = (service: GatewayService, routes: readonly string[], effect: string): string | false => {
     const listed = WRITES[service].map(({ method, path }) => omitParameterNames(`${method} ${path}`));
@@ -35,7 +35,7 @@ export function reviewContracts(files: SourceFiles, running: SourceFiles): strin
   };
   return [
     variables.length > 0 &&
-      `contracts/env-catalog.ts lacks new variables, so no job sets them: ${variables.join(", ")}`,
+      `no job sets these new variables until app.settings or app.secrets declares them: ${variables.join(", ")}`,
     describeRoutes("api", listRoutes(files, "backend/src/api/"), "a halt cannot tell whether they place orders"),
     describeRoutes("frontend", listFrontendRoutes(files), "a halt refuses them"),
     describeRoutes("rl-service", listRoutes(files, "backend/rl-service/src/"), "they get the ordinary timeout"),

@@ -77,7 +77,17 @@ export async function extractFunctions(
   await rm(to, { recursive: true, force: true });
   await mkdir(to, { recursive: true, mode: 0o700 });
   const archive = join(to, "source.tar");
-  await git(["-C", repository, "archive", "--format=tar", `--output=${resolve(archive)}`, revision, "--", ...paths]);
+  const gitFolder = await git(["-C", repository, "rev-parse", "--absolute-git-dir"]);
+  // Take the attributes from the empty folder: the commit's export-ignore would drop functions, and its filters may fail.
+  const withoutAttributes = [
+    "-C",
+    resolve(to),
+    `--git-dir=${gitFolder}`,
+    "--work-tree=.",
+    "archive",
+    "--worktree-attributes",
+  ];
+  await git([...withoutAttributes, "--format=tar", `--output=${resolve(archive)}`, revision, "--", ...paths]);
   await promisify(execFile)("tar", ["-xf", archive, "-C", to]);
   await rm(archive);
 }

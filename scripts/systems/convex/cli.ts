@@ -17,6 +17,8 @@ import { isPrivateUrl } from "../proxy";
 /** The Convex CLI version, pinned in package.json, that this code was written for and tested with. */
 const CLI_VERSION = "1.48.0";
 const CONVEX_PACKAGE_FOLDER = "node_modules/convex";
+/** Marks a node_modules that holds only what a release's functions import. */
+export const KEPT_PACKAGES_MARKER = ".gvfx-kept";
 /**
  * The only environment variables that the Convex CLI inherits. Excludes credentials, CONVEX_DEPLOYMENT (which crashes
  * the CLI), and variables from which the CLI would detect that it runs under automation.
@@ -189,6 +191,9 @@ async function copyFunctions(source: string, { folder }: TemporaryProject): Prom
     await cp(join(source, path), join(folder, path), { recursive: true });
   const modules = join(source, "node_modules");
   if (!existsSync(modules)) return;
+  // Kept packages are copied, so that their own imports of Convex resolve in this project.
+  if (existsSync(join(modules, KEPT_PACKAGES_MARKER)))
+    return cp(modules, join(folder, "node_modules"), { recursive: true, verbatimSymlinks: true });
   // Resolve the functions' other imports from the app's node_modules.
   for (const name of await readdir(modules))
     if (name !== "convex" && !name.startsWith("."))
