@@ -79,14 +79,14 @@ export function backupRehearsalJob(env: Environment, lock: ImageLock): JobSpec {
 
 function scriptPrelude(task: string): string {
   return [
-    loadShellScript("constructs/jobs/backup-prelude.sh", { TASK: task }),
-    loadShellScript("constructs/jobs/rehearsal-prelude.sh", { TASK: task }),
+    loadShellScript("constructs/jobs/backup/prelude.sh", { TASK: task }),
+    loadShellScript("constructs/jobs/rehearsal/prelude.sh", { TASK: task }),
   ].join("");
 }
 
 function fetchTask(env: Environment, lock: ImageLock): TaskSpec {
   const { s3, baseEvery, rehearseS3Every } = env.dataPlane.backup;
-  const script = loadShellScript("constructs/jobs/rehearsal-fetch.sh", {
+  const script = loadShellScript("constructs/jobs/rehearsal/fetch.sh", {
     TABLE_PROGRAM,
     REHEARSAL_DUE_FILE,
     REHEARSED_FILE_PREFIX,
@@ -134,7 +134,7 @@ function databaseTask(env: Environment, lock: ImageLock): TaskSpec {
     entrypoint: ["/bin/bash", "/local/database.sh"],
     env: { ...SCRIPT_ENV, CONVEX_DATABASE: convexDatabase(env.dataPlane.convexInstance) },
     templates: [
-      scriptTemplate("database", scriptPrelude("database") + loadShellScript("constructs/jobs/rehearsal-database.sh")),
+      scriptTemplate("database", scriptPrelude("database") + loadShellScript("constructs/jobs/rehearsal/database.sh")),
       scriptTemplate("check-relations", CHECK_RELATIONS_SCRIPT),
       scriptTemplate("check-pages", CHECK_PAGES_SCRIPT),
       { data: CONVEX_FINGERPRINT_SQL, destination: "local/convex.sql" },

@@ -41,10 +41,10 @@ export const TAG_PLACEHOLDERS: Readonly<Record<string, string>> = {
 /** An awk program that converts `restic snapshots --json` into a table with one row per snapshot. */
 export const TABLE_PROGRAM: string =
   AWK_EPOCH_FUNCTION +
-  loadShellScript("constructs/jobs/backup-table.awk", {
+  loadShellScript("constructs/jobs/backup/table.awk", {
     ...TAG_PLACEHOLDERS,
     RECOPIED_TAG,
   });
 
 /** An awk program that reads the snapshot table, newest first, and prints the rows that the retention policy keeps. */
-export const RETENTION_PROGRAM: string = AWK_EPOCH_FUNCTION + loadShellScript("constructs/jobs/backup-retention.awk");
+export const RETENTION_PROGRAM: string = AWK_EPOCH_FUNCTION + loadShellScript("constructs/jobs/backup/retention.awk");

@@ -6,14 +6,14 @@ import { SNAPSHOT_FUNCTIONS } from "./backup-snapshots";
 
 /** Returns the paths, error handling and disk space checks with which both scripts start. */
 function scriptPrelude(task: string): string {
-  return loadShellScript("constructs/jobs/backup-prelude.sh", { TASK: task });
+  return loadShellScript("constructs/jobs/backup/prelude.sh", { TASK: task });
 }
 
 /** Script of the `database` task, which takes a base backup of Postgres and verifies it. */
 export const DATABASE_SCRIPT: string = [
   "#!/bin/bash\n",
   scriptPrelude("database"),
-  loadShellScript("constructs/jobs/backup-database.sh", { COLLATION_VERSION_COMMAND }),
+  loadShellScript("constructs/jobs/backup/database.sh", { COLLATION_VERSION_COMMAND }),
 ].join("");
 
 /** Script of the `restic` task, which coordinates a backup run, stores its snapshots and maintains the repositories. */
@@ -22,5 +22,5 @@ export const RESTIC_SCRIPT: string = [
   scriptPrelude("restic"),
   REPOSITORY_FUNCTIONS,
   SNAPSHOT_FUNCTIONS,
-  loadShellScript("constructs/jobs/backup-restic.sh"),
+  loadShellScript("constructs/jobs/backup/restic.sh"),
 ].join("");

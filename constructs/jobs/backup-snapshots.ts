@@ -6,7 +6,7 @@ import { TAG_PLACEHOLDERS } from "./backup-retention";
  * Shell functions of the backup job's `restic` task that store base backups and WAL streams as restic snapshots, and
  * link them with tags.
  */
-export const SNAPSHOT_FUNCTIONS: string = loadShellScript("constructs/jobs/backup-snapshots.sh", {
+export const SNAPSHOT_FUNCTIONS: string = loadShellScript("constructs/jobs/backup/snapshots.sh", {
   STREAMS_FOLDER,
   CURRENT_STREAM_FILE,
   IDENTITY_FILE: STREAM_FILES.identity,

@@ -25,7 +25,7 @@ function refusalCommands(program: string, volume: string): string {
  * Shell fragment that refuses to start Postgres on an empty volume, or runs initdb atomically if a first boot is
  * permitted. Requires bash and root.
  */
-export const POSTGRES_VOLUME_GUARD = loadShellScript("constructs/jobs/first-boot-postgres.sh", {
+export const POSTGRES_VOLUME_GUARD = loadShellScript("constructs/jobs/postgres/first-boot.sh", {
   FIRST_BOOT_PERMIT,
   PERMITTED: VALID_PERMIT_CONDITION,
   REFUSE_TO_START: refusalCommands("postgres", "$PGDATA"),

@@ -207,7 +207,7 @@ exec ${OBJECT_SERVER} server /data
 `;
 
 /** The poststart script that creates or updates MinIO's buckets, users and policies. */
-export const BUCKETS = loadShellScript("constructs/jobs/objectstore-buckets.sh", {
+export const BUCKETS = loadShellScript("constructs/jobs/objectstore/buckets.sh", {
   BACKED_UP_BUCKETS: BACKED_UP_BUCKETS.join(" "),
   EXPIRING_BUCKETS: EXPIRING_BUCKETS.join(" "),
   MARKER_BUCKET,

@@ -8,7 +8,7 @@ import { loadShellScript } from "../shell-script";
  * Checks every table and B-tree index of a running, writable server with pg_amcheck, as the role `postgres`. Its
  * arguments go to pg_amcheck, such as `--heapallindexed`.
  */
-export const CHECK_RELATIONS_SCRIPT: string = loadShellScript("constructs/jobs/postgres-integrity.sh");
+export const CHECK_RELATIONS_SCRIPT: string = loadShellScript("constructs/jobs/postgres/integrity.sh");
 
 /** Line with which CHECK_PAGES_SCRIPT passes a cluster that it cannot check. */
 export const NO_CHECKSUMS_NOTE = "the cluster has no data checksums, so its pages were not checked";

@@ -184,7 +184,7 @@ host replication ${BACKUP_ROLE} all scram-sha-256
  * @param store name of the secret store, for messages
  */
 const startScript = (store: string): string =>
-  loadShellScript("constructs/jobs/postgres-start.sh", {
+  loadShellScript("constructs/jobs/postgres/start.sh", {
     VOLUME_GUARD: POSTGRES_VOLUME_GUARD,
     STORE: store,
     MAJOR_VERSION_COMMAND,
@@ -207,7 +207,7 @@ SELECT 'CREATE EVENT TRIGGER gvfx_serialize_ddl ON ddl_command_start WHEN TAG IN
   WHERE NOT EXISTS (SELECT FROM pg_event_trigger WHERE evtname = 'gvfx_serialize_ddl') \\gexec`;
 
 /** The poststart script that creates the roles and databases, and sets the roles' passwords to the stored ones. */
-export const ROLES = loadShellScript("constructs/jobs/postgres-roles.sh", {
+export const ROLES = loadShellScript("constructs/jobs/postgres/roles.sh", {
   CONVEX_ROLE,
   APP_ROLE,
   BACKUP_ROLE,

@@ -57,7 +57,7 @@ function trimTask(env: Environment, lock: ImageLock): TaskSpec {
     },
     templates: [
       secretEnvTemplate(env, JOBS.trim, ["APP_DB_PASSWORD"]),
-      { data: loadShellScript("constructs/jobs/trim.sh"), destination: "local/trim.sh", perms: "0755" },
+      { data: loadShellScript("constructs/jobs/postgres/trim.sh"), destination: "local/trim.sh", perms: "0755" },
     ],
     ...secretAccess(env, JOBS.trim),
     resources: { cpuMhz: 50, memory: Size.mebibytes(64) },

@@ -1,6 +1,6 @@
 /**
  * Computes the recovery points of a restic repository from the snapshot table that the `restic` task writes. See
- * constructs/jobs/backup-table.awk for the table's format.
+ * constructs/jobs/backup/table.awk for the table's format.
  */
 
 /** A row of the snapshot table: a base backup or a stream snapshot. Times are ISO 8601. */

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Start of the rehearsal's fetch and database scripts, after backup-prelude.sh.
+# Start of the rehearsal's fetch and database scripts, after backup/prelude.sh.
 # shellcheck disable=SC2034,SC2154 # Variables are shared with the other fragments.
 
 restored=$data/restored

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# The backup job's database task, which runs in the Postgres image after backup-prelude.sh.
+# The backup job's database task, which runs in the Postgres image after backup/prelude.sh.
 # It copies the entire Postgres cluster over the replication protocol, with the WAL that makes the copy consistent,
 # and verifies every file. It aborts before free disk space drops below RESERVE_MIB.
-# shellcheck disable=SC2154 # backup-prelude.sh sets data, steps and errors.
+# shellcheck disable=SC2154 # backup/prelude.sh sets data, steps and errors.
 
 export PGPASSWORD="$BACKUP_DB_PASSWORD"
 folder=$data/postgres
@@ -10,7 +10,7 @@ folder=$data/postgres
 if [ -n "${AWAIT_PLAN:-}" ]; then
   until [ -e "$steps/plan" ]; do sleep 0.5; done
   grep -qx backup=base "$steps/plan" || { echo "database: no base backup is due"; exit 0; }
-  # shellcheck disable=SC2034 # Read by room in backup-prelude.sh.
+  # shellcheck disable=SC2034 # Read by room in backup/prelude.sh.
   RESERVE_MIB=$(sed -n 's/^reserveMib=//p' "$steps/plan")
 fi
 rm -rf "$folder" "$steps/dumped" "$steps/failed"

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# The backup job's main task, which runs in the restic image after backup-prelude.sh and the files of its functions. It
+# The backup job's main task, which runs in the restic image after backup/prelude.sh and the files of its functions. It
 # stores the streams, writes the plan that the database and collect tasks wait for, stores a base backup if one is due,
 # and then maintains the repositories.
 # shellcheck disable=SC2034,SC2154 # Variables are shared with the other fragments.

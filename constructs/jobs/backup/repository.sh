@@ -1,7 +1,7 @@
 # shellcheck shell=sh
 # Functions of the backup job's restic task that open, list and maintain the repositories.
 # Every command works on RESTIC_REPOSITORY and stops at $deadline.
-# $steps/local and $steps/s3 are snapshot tables, in the format of backup-table.awk.
+# $steps/local and $steps/s3 are snapshot tables, in the format of backup/table.awk.
 # shellcheck disable=SC2034,SC2154 # Variables are shared with the other fragments.
 
 # limited ARGUMENT...: runs restic until the deadline. It is stopped with SIGINT, so that it removes its lock.
