@@ -31,7 +31,7 @@ export function upgradeRunbook(env: Environment, gvfx: string): Runbook {
         proves: "your current versions upgrade to the lab's under load",
         normal: "no failed request, at least two servers up, and no overlap of workers",
         look: [
-          "GVFX_UPGRADE_FROM_NOMAD=CURRENT_VERSION GVFX_UPGRADE_FROM_CONSUL=CURRENT_VERSION npx jest --config jest.e2e.config.js upgrade",
+          "GVFX_UPGRADE_FROM_NOMAD=CURRENT_VERSION GVFX_UPGRADE_FROM_CONSUL=CURRENT_VERSION npm run test:e2e -- upgrade",
         ],
         otherwise: [`Read the node's logs: ${inlineCode(`${gvfx} lab logs witness`)}.`],
       },

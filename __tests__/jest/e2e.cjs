@@ -3,7 +3,7 @@
  */
 /** @type {import("jest").Config} */
 module.exports = {
-  ...require("./jest.programs.config.js"),
+  ...require("./programs.cjs"),
   // Each excluded test needs a separate lab, and has its own npm script.
   testMatch: [
     "**/*.e2e.test.ts",

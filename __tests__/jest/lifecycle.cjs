@@ -1,7 +1,7 @@
 /** The lifecycle test. It deploys a lab of its own, because it starts before the cutover and destroys the data node. */
 /** @type {import("jest").Config} */
 module.exports = {
-  ...require("./jest.e2e.config.js"),
+  ...require("./e2e.cjs"),
   testMatch: ["**/lifecycle.e2e.test.ts"],
   globalSetup: "<rootDir>/__tests__/e2e/lifecycle-setup.ts",
   verbose: true,

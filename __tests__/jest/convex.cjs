@@ -1,7 +1,7 @@
 /** Checks and benchmarks of a real Convex binary, without a lab: docs/guides/convex-binary.md. */
 /** @type {import("jest").Config} */
 module.exports = {
-  ...require("./jest.programs.config.js"),
+  ...require("./programs.cjs"),
   testMatch: ["**/convex-binary/*.check.ts"],
   globalSetup: "<rootDir>/__tests__/convex-binary/inputs.ts",
   maxWorkers: 1,

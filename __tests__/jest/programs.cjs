@@ -4,6 +4,7 @@
  */
 /** @type {import("jest").Config} */
 module.exports = {
+  rootDir: "../..",
   roots: ["<rootDir>/__tests__"],
   testMatch: ["**/*.programs.test.ts"],
   transform: {
