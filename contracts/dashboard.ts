@@ -1,6 +1,6 @@
-/** The dashboard's definition: constructs/metrics writes it, and runtime/dashboard draws it. */
+/** The metrics page's definition: constructs/metrics writes it, and runtime/dashboard draws it. */
 
-/** One graph of the dashboard, with its PromQL query. */
+/** One graph of the metrics page, with its PromQL query. */
 export interface Panel {
   readonly title: string;
   readonly expr: string;
@@ -11,7 +11,7 @@ export interface Panel {
   readonly limit?: number;
 }
 
-/** A titled group of dashboard panels. */
+/** A titled group of metrics page panels. */
 export interface Section {
   readonly title: string;
   readonly panels: readonly Panel[];
@@ -29,7 +29,7 @@ export interface Mark {
   readonly when: "changes" | "appears" | "lasts" | "missing";
 }
 
-/** Settings and queries for the status summary at the top of the dashboard. */
+/** Settings and queries for the status summary at the top of the metrics page. */
 export interface CurrentState {
   readonly nodes: readonly string[];
   readonly maxLagSeconds: number;
@@ -38,7 +38,7 @@ export interface CurrentState {
   >;
 }
 
-/** The dashboard's definition, which its page loads as JSON. */
+/** The metrics page's definition, which its page loads as JSON. */
 export interface Screen {
   readonly environment: string;
   readonly state: CurrentState;

@@ -62,7 +62,7 @@ export const environmentSchema = z.strictObject({
   images: imagesSchema,
   /** Tailnet port of `<key>`. */
   ports: portsSchema,
-  /** If omitted, only the dashboard's built-in origins may write. */
+  /** If omitted, only the frontend's built-in origins may write. */
   gateway: gatewaySchema.optional(),
   /** Number of `<key>` allocations. */
   replicas: replicasSchema,
@@ -91,7 +91,7 @@ export const environmentSchema = z.strictObject({
   /** Settings, secrets and jobs that the app has gained. If omitted, it has only those of the contract. */
   app: appSchema.optional(),
   dataPlane: dataPlaneSchema,
-  /** Enables Prometheus, the dashboard and metric alerts. If omitted, no metrics are collected. */
+  /** Enables Prometheus, the metrics page and metric alerts. If omitted, no metrics are collected. */
   metrics: metricsSchema.optional(),
   backend: terraformBackendSchema,
   alerts: alertsSchema,

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { parse } from "yaml";
 import { run } from "../../scripts/systems/run";
 import { check, step } from "../e2e/sequence";
+import { DECLARATIONS } from "../jobs/guide-example";
 import { FIRST_DEPLOY_FILES } from "./docs/readme-commands";
 
 const folder = realpathSync(mkdtempSync(join(tmpdir(), "gvfx-first-run-")));
@@ -53,10 +54,11 @@ step("the README's commands write the files to commit", 10, async () => {
   await commit();
 });
 
-step("a release and a hand-edited setting are committed", 1, async () => {
+step("a release, a hand-edited setting and a declared job are committed", 1, async () => {
   const edit = (file: string, from: RegExp, to: string) =>
     writeFileSync(join(laptop, file), readFileSync(join(laptop, file), "utf8").replace(from, to));
   edit("images.lock.json", /sha256:\w{8}/, "sha256:12345678");
+  edit("gvfx.production.ts", /^\} satisfies/m, `${DECLARATIONS}$&`);
   edit("gvfx.production.ts", /^\} satisfies/m, "resources: {api:{memory:'1536MiB'}},  replicas: {frontend:1}\n$&");
   await commit();
 });

@@ -1,5 +1,5 @@
 /**
- * Adds a pair, a secret, a service and a feed to a copy of the sources, using the exact lines that CONTRIBUTING shows.
+ * Adds a pair, a secret, a service and a feed to a copy of the sources, using the exact lines that the manual shows.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -8,6 +8,7 @@ import { dirname, join, resolve } from "node:path";
 import { ENV_CATALOG } from "../../contracts/env-catalog";
 import { ingestedPairs, DEFAULT_CATALOG } from "../../contracts/markets";
 import { TRADING_SYMBOLS } from "../../lab/doubles/exchange/market";
+import { MARKETS } from "../jobs/guide-example";
 
 const CATALOG = "contracts/env-catalog.ts";
 const root = resolve(__dirname, "../..");
@@ -41,10 +42,14 @@ beforeAll(() => {
     }
   }
   symlinkSync(join(root, "node_modules"), join(copy, "node_modules"));
-  add("contracts/services.ts", '  images: { job: "gvfx-images", registers: [] },\n', shown("Add a service"));
+  add("contracts/services.ts", "const SERVICES = {\n", shown("Add a service"));
   add("contracts/markets.ts", '  ticker: { table: "bingx_tickers", ...CAPTURED },\n', shown("Add a feed"));
-  add("environments/lab.ts", '  name: "lab",\n', shown("Add a pair"));
-  add(CATALOG, "  // API server\n", shown("Add a secret"));
+  add("environments/lab.ts", '  name: "lab",\n', MARKETS);
+  add(
+    CATALOG,
+    "  // API server\n",
+    '  { key: "WEBHOOK_SIGNING_KEY", kind: "string", services: ["api"], secret: true },\n',
+  );
   add(
     CATALOG,
     "  // Frontend\n",

@@ -1,3 +1,4 @@
+import { nonEmpty } from "../non-empty";
 import fc from "../properties";
 import { estimateTextWidth } from "../../scripts/drill/report/text-width";
 import {
@@ -68,7 +69,7 @@ test("labels of events do not overlap, at the narrowest width and at any greater
 test("the earlier of two close events is placed higher, so no line crosses a label", () => {
   const placed = placeEventLabels([0.3, 0.302, 0.304].map((share, index) => ({ share, text: `event ${index}` })));
   expect(placed.map(({ row }) => row)).toEqual([2, 1, 0]);
-  expect(placed.every(({ anchor }) => anchor === "start")).toBe(true);
+  expect(nonEmpty(placed).every(({ anchor }) => anchor === "start")).toBe(true);
 });
 
 test("a label is not placed in a row where a later event's line would cross it", () => {

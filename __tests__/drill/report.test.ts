@@ -10,6 +10,7 @@ import { renderDrillReportPage } from "../../scripts/drill/report/page";
 import { timelineHtml } from "../../scripts/drill/report/timeline";
 import { formatDurationMs } from "../../scripts/drill/report/format";
 import type { DrillCaseRun, DrillReport } from "../../scripts/drill/result";
+import { nonEmpty } from "../non-empty";
 import { exampleReport } from "./report-example";
 
 const report = exampleReport();
@@ -32,7 +33,7 @@ describe("the page", () => {
 
   test("loads nothing, runs nothing, and has only internal links", () => {
     expect(page).not.toMatch(/<(script|img|link|iframe|object|embed|image|use)\b|@import|\bon\w+=/i);
-    expect([...page.matchAll(/url\(([^)]*)\)/g)].every(([, target]) => target === "#stripes")).toBe(true);
+    expect(nonEmpty([...page.matchAll(/url\(([^)]*)\)/g)]).every(([, target]) => target === "#stripes")).toBe(true);
     expect(page).toContain("default-src 'none'");
     for (const [, target] of page.matchAll(/href="([^"]*)"/g)) {
       expect(target[0]).toBe("#");

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DeliveryQueue } from "../../runtime/guardian/delivery-queue";
 import { CutoverLedgerWriter } from "../../runtime/guardian/ledger";
+import { nonEmpty } from "../non-empty";
 import { double, NomadVariables, TOKENS, type Double } from "./doubles";
 
 const FOLDER = "gvfx/cutover/guardian";
@@ -101,7 +102,7 @@ test("retries with backoff during an outage, and entries arrive in order", async
   now += 4_000;
   await book.backlog.flush();
   expect([...variables.entries.values()].map((items) => items.kind)).toEqual(["first", "second"]);
-  expect(logged.every((line) => line.includes("the ledger cannot be written"))).toBe(true);
+  expect(nonEmpty(logged).every((line) => line.includes("the ledger cannot be written"))).toBe(true);
 });
 
 test("the task API's Unix socket takes precedence over an address", async () => {

@@ -3,6 +3,7 @@ import {
   CutoverSwitches,
   type CutoverSwitchChange,
 } from "../../runtime/guardian/cutover-switches";
+import { nonEmpty } from "../non-empty";
 import { double, KEYS, TOKENS, type Double } from "./doubles";
 import { ConsulKvDouble } from "../consul/kv-double";
 
@@ -29,7 +30,9 @@ test("moves the owner and then traffic, each by check-and-set with its own token
   ]);
   expect(await rollBack()).toBe("nothing to do");
   expect(kv.writes).toHaveLength(2);
-  expect(consul.requests.every((request) => request.headers["x-consul-token"] === TOKENS.CONSUL_HTTP_TOKEN)).toBe(true);
+  expect(
+    nonEmpty(consul.requests).every((request) => request.headers["x-consul-token"] === TOKENS.CONSUL_HTTP_TOKEN),
+  ).toBe(true);
   expect(
     consul.requests.filter((request) => request.method === "GET").every((request) => request.query.has("consistent")),
   ).toBe(true);

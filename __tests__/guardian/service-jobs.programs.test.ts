@@ -3,6 +3,7 @@
  */
 import { FailedDeploymentReverter } from "../../runtime/guardian/failed-deployments";
 import { ReplicaRebalancer } from "../../runtime/guardian/rebalancer";
+import { nonEmpty } from "../non-empty";
 import { double, NomadServiceJob, type Double } from "./doubles";
 
 const SECOND = 1_000;
@@ -60,7 +61,7 @@ describe("a job whose deployment and automatic revert failed", () => {
     expect([nomad.deployment.Status, nomad.versions[0].spec]).toEqual(["successful", "old"]);
     // Each attempt creates a job version, so attempts must back off instead of repeating every ten seconds.
     expect(nomad.actions.length).toBeLessThanOrEqual(13);
-    expect(nomad.versions.every(({ tag }) => tag === undefined)).toBe(true);
+    expect(nonEmpty(nomad.versions).every(({ tag }) => tag === undefined)).toBe(true);
     await runChecksFor(watch, 10 * SECOND);
     expect(alerts).toEqual([
       expect.stringMatching(

@@ -5,6 +5,7 @@ import { JOB_KEYS, SYSTEM_JOBS } from "../../contracts/services";
 import { formatMetrics } from "../../runtime/guardian/metrics";
 import { SystemJobRescheduler } from "../../runtime/guardian/system-jobs";
 import { environment, pinned } from "../jobs/worked-example";
+import { nonEmpty } from "../non-empty";
 import { double, NomadSystemJob, type Double } from "./doubles";
 
 const SECOND = 1_000;
@@ -71,7 +72,7 @@ describe("system job monitoring", () => {
       ),
     ]);
     expect(alerts).toEqual([]);
-    expect(server.requests.every(({ headers }) => headers["x-nomad-token"] === "nomad-token")).toBe(true);
+    expect(nonEmpty(server.requests).every(({ headers }) => headers["x-nomad-token"] === "nomad-token")).toBe(true);
   });
 
   test("a client that is not one of the app nodes needs no allocation", async () => {

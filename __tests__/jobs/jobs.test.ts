@@ -246,7 +246,7 @@ describe("environment of the app", () => {
       (key) =>
         renderJobJson(JOB_BUILDERS[key](other, pinned)) !== renderJobJson(JOB_BUILDERS[key](environment, pinned)),
     );
-    expect(changed).toEqual(["api", "frontend", "worker", "metrics"]);
+    expect(changed).toEqual(["api", "frontend", "worker", "binance", "binanceBackfill", "metrics"]);
     expect(variablesHash(appEnvironment(other, "api"))).not.toBe(variablesHash(appEnvironment(environment, "api")));
   });
 });

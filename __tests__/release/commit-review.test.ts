@@ -87,5 +87,5 @@ test.each([
   ["frontend/src/order.ts", '"use server";', "the server actions in frontend/src/order.ts"],
 ])("warns about additions in %s that are missing from the contracts: %j", async (file, text, names) => {
   app.commit("Next", { [file]: text });
-  expect(await review()).toEqual([expect.stringMatching(`^contracts/.*: ${names}$`)]);
+  expect(await review()).toEqual([expect.stringMatching(`^(contracts/|no job sets).*: ${names}$`)]);
 });

@@ -35,7 +35,7 @@ export function allowedOrigins({ consul, nodes, ports, lab, gateway }: Environme
 const REFUSAL_BODY = JSON.stringify({
   error:
     "The gateway refuses writes from this page, because its origin is not on the list. " +
-    "Fix: if it is your dashboard, add its origin to gateway.allowedOrigins in the environment file, and deploy app.",
+    "Fix: if it is your frontend, add its origin to gateway.allowedOrigins in the environment file, and deploy app.",
 });
 
 /**

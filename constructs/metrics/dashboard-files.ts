@@ -1,11 +1,11 @@
-/** The static files of the dashboard, which Prometheus serves. */
+/** The static files of the metrics page, which Prometheus serves. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { SOURCE_ROOT } from "../../environments/source-root";
 import { programText } from "../jobs/program";
 import { BUNDLES, bundleFile, type BundleName } from "../jobs/runtime-bundle.cjs";
 
-/** Maps the dashboard's HTML, CSS and script file names to the bundles that provide their content. */
+/** Maps the metrics page's HTML, CSS and script file names to the bundles that provide their content. */
 const DASHBOARD_BUNDLES: Readonly<Record<string, BundleName>> = {
   "index.html": "dashboard-page",
   "screen.css": "dashboard-style",
@@ -24,7 +24,7 @@ export function chartLibraryFiles(): Readonly<Record<string, string>> {
 }
 
 /**
- * Returns the contents of the dashboard's HTML, CSS, script and chart library, keyed by the file names under which they
+ * Returns the contents of the metrics page's HTML, CSS, script and chart library, keyed by the file names under which they
  * are served.
  */
 export function dashboardFiles(): Readonly<Record<string, string>> {
@@ -37,7 +37,7 @@ export function dashboardFiles(): Readonly<Record<string, string>> {
 }
 
 /**
- * Returns the local paths of the dashboard's static files ({@link dashboardFiles}). Requires a writable runtime/
+ * Returns the local paths of the metrics page's static files ({@link dashboardFiles}). Requires a writable runtime/
  * folder.
  */
 export function screenSources(): Readonly<Record<string, string>> {

@@ -1,4 +1,4 @@
-/** The metrics job: Prometheus with a month of history, the dashboard that it serves, and a Postgres exporter. */
+/** The metrics job: Prometheus with a month of history, the metrics page that it serves, and a Postgres exporter. */
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { JOBS, serviceName } from "../../contracts/services";
 import { Duration, port, Size } from "../../contracts/units";

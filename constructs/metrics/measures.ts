@@ -1,4 +1,4 @@
-/** PromQL expressions shared by the dashboard and the alerts, and the SQL queries of the Postgres exporter. */
+/** PromQL expressions shared by the metrics page and the alerts, and the SQL queries of the Postgres exporter. */
 import { ingestedPairs, FEED_NAMES, FEED_RECORDS, mayBeEmpty } from "../../contracts/markets";
 import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
 import type { Environment } from "../../environments/schema";

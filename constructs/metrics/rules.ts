@@ -47,7 +47,7 @@ export function alertRules(env: Environment): AlertRule[] {
   const errors = env.cutover.rollback.apiErrorRatio.threshold;
   return [
     {
-      // The Outage alert is only for the dashboard. The guardian has already paged the operator for the outage, and
+      // The Outage alert is only for the metrics page. The guardian has already paged the operator for the outage, and
       // does not forward this alert.
       alert: "Outage",
       expr: OUTAGES,

@@ -1,5 +1,5 @@
 /**
- * Defines the dashboard. Its panels are generated from the contracts, so a new feed or service appears automatically.
+ * Defines the metrics page. Its panels are generated from the contracts, so a new feed or service appears automatically.
  */
 import { FEED_NAMES } from "../../contracts/markets";
 import type { Environment } from "../../environments/schema";
@@ -15,7 +15,7 @@ export type * from "../../contracts/dashboard";
  */
 const recentSamples = (selector: string): string => `${selector} and time() - timestamp(${selector}) < 45`;
 
-/** Returns the dashboard's definition for an environment. */
+/** Returns the metrics page's definition for an environment. */
 export function screen(env: Environment): Screen {
   const queryNames = questions(env).map(({ name }) => name);
   const { lateAfter, maxLag } = env.dataPlane.backup;

@@ -204,7 +204,7 @@ function appGrants(environment: TailnetEnvironment, tags: TailnetTags): AccessGr
   ];
 }
 
-/** Returns the metrics dashboard's port as a list, which is empty if metrics are disabled. */
+/** Returns the metrics page's port as a list, which is empty if metrics are disabled. */
 export const metricsPort = ({ metrics }: TailnetEnvironment): number[] => (metrics ? [metrics.port] : []);
 
 /** Returns the ports of the legacy processes, grouped by who must reach them. */

@@ -220,7 +220,7 @@ job "gvfx-gateway" {
             acl has_origin req.fhdr_cnt(origin) gt 0
             http-request set-var(txn.foreign) bool(1) if has_origin !listed_origin || { req.fhdr_cnt(origin) gt 1 }
             acl foreign_origin var(txn.foreign) -m found
-            http-request return status 403 content-type application/json string '{"error":"The gateway refuses writes from this page, because its origin is not on the list. Fix: if it is your dashboard, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if foreign_origin !safe_method
+            http-request return status 403 content-type application/json string '{"error":"The gateway refuses writes from this page, because its origin is not on the list. Fix: if it is your frontend, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if foreign_origin !safe_method
             # The app allows any origin to read its responses, and its frontend adds the API token.
             http-response del-header access-control-allow-origin if foreign_origin
             http-request set-var(txn.trading) str(trading),map(/local/switches.map,halted)
@@ -348,7 +348,7 @@ job "gvfx-gateway" {
             acl has_origin req.fhdr_cnt(origin) gt 0
             http-request set-var(txn.foreign) bool(1) if has_origin !listed_origin || { req.fhdr_cnt(origin) gt 1 }
             acl foreign_origin var(txn.foreign) -m found
-            http-request return status 403 content-type application/json string '{"error":"The gateway refuses writes from this page, because its origin is not on the list. Fix: if it is your dashboard, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if foreign_origin !safe_method
+            http-request return status 403 content-type application/json string '{"error":"The gateway refuses writes from this page, because its origin is not on the list. Fix: if it is your frontend, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if foreign_origin !safe_method
             # The app allows any origin to read its responses, and its frontend adds the API token.
             http-response del-header access-control-allow-origin if foreign_origin
             http-request set-var(txn.trading) str(trading),map(/local/switches.map,halted)
@@ -512,7 +512,7 @@ job "gvfx-gateway" {
             acl has_origin req.fhdr_cnt(origin) gt 0
             http-request set-var(txn.foreign) bool(1) if has_origin !listed_origin || { req.fhdr_cnt(origin) gt 1 }
             acl foreign_origin var(txn.foreign) -m found
-            http-request return status 403 content-type application/json string '{"error":"The gateway refuses writes from this page, because its origin is not on the list. Fix: if it is your dashboard, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if foreign_origin !safe_method
+            http-request return status 403 content-type application/json string '{"error":"The gateway refuses writes from this page, because its origin is not on the list. Fix: if it is your frontend, add its origin to gateway.allowedOrigins in the environment file, and deploy app."}' if foreign_origin !safe_method
             # The app allows any origin to read its responses, and its frontend adds the API token.
             http-response del-header access-control-allow-origin if foreign_origin
             http-request set-var(txn.traffic) str(traffic),map(/local/switches.map,legacy)

@@ -265,8 +265,7 @@ job "gvfx-guardian" {
             },
             "periodicJobs": {
               "gvfx-backup": "critical",
-              "gvfx-backup-rehearsal": "critical",
-              "gvfx-trim": "warning"
+              "gvfx-backup-rehearsal": "critical"
             },
             "port": 9465,
             "probeIntervalMs": 10000,

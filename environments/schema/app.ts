@@ -32,15 +32,15 @@ const jobSchema = z.strictObject({
 export type DeclaredJob = z.output<typeof jobSchema>;
 
 export const appSchema = z.strictObject({
-  /** The kind of each new setting. Its value goes in `tuning`. */
+  /** The kind of each new setting. Its value goes in `tuning`. If omitted, none. */
   settings: withExample(z.record(envKeySchema, z.enum(["string", "url", "int", "number", "boolean", "csv"])), {
     SIGNAL_MAX_AGE_MIN: "int",
   }).optional(),
-  /** New secrets, by name. */
+  /** New secrets, by name. If omitted, none. */
   secrets: withExample(z.record(envKeySchema, secretSchema), {
     WEBHOOK_SIGNING_KEY: { services: ["api"], required: true },
   }).optional(),
-  /** Jobs from the backend image, by name. Each runs as `gvfx-job-NAME`. */
+  /** Jobs from the backend image, by name. Each runs as `gvfx-job-NAME`. If omitted, none. */
   jobs: withExample(z.record(dnsLabel("backfill"), jobSchema), {
     report: { command: ["bun", "run", "scripts/report.ts"], memory: "512MiB" },
   }).optional(),

@@ -38,7 +38,7 @@ export function validateBackupSettings({
   if (backup.objectRetention.milliseconds === 0 || backup.objectRetention.milliseconds % DAY.milliseconds !== 0)
     findings.push({
       path: `${BACKUP_FIELD_PATH}.objectRetention`,
-      message: `${backup.objectRetention} is not a whole number of days, which MinIO requires`,
+      message: `${backup.objectRetention} is not a whole number of days, which the object store requires`,
       example: "30d",
     });
   if (backup.interval.isLongerThan(backup.checkEvery))

@@ -36,7 +36,7 @@ export const backupSchema = z.strictObject({
   keepDaily: count(14),
   /** Weekly base backups to keep. */
   keepWeekly: count(8),
-  /** How long MinIO keeps deleted objects, in whole days, for slow backups and for undoing a deletion. */
+  /** How long the object store keeps deleted objects, in whole days, for slow backups and for undoing a deletion. */
   objectRetention: duration("30d"),
   /** Time between repository integrity checks. Each reads part of the data. */
   checkEvery: duration("24h"),

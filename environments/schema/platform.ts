@@ -54,7 +54,7 @@ export const imagesSchema = z.strictObject({
   convex: repository("ghcr.io/get-convex/convex-backend"),
   postgres: repository("postgres"),
   minio: repository("pgsty/silo"),
-  /** Image repository for the MinIO client. */
+  /** Image repository for the object store client. */
   minioClient: repository("pgsty/silo"),
   haproxy: repository("haproxy"),
   restic: repository("restic/restic"),
@@ -74,7 +74,7 @@ export const portsSchema = z.strictObject({
   /** Tailnet port of Convex's HTTP actions. */
   convexSite: portNumber(DEFAULT_PORTS.convexSite),
   postgres: portNumber(DEFAULT_PORTS.postgres),
-  /** Tailnet port of MinIO. */
+  /** Tailnet port of the object store. */
   objectstore: portNumber(DEFAULT_PORTS.objectstore),
 });
 
@@ -104,7 +104,7 @@ export const resourcesSchema = z.strictObject({
 export const rolloutSchema = z.strictObject({
   /**
    * Time for an allocation to become healthy, image pull included, before the deployment fails and reverts.
-   * Must exceed 30s. Postgres, MinIO, Convex, the backup stream, Prometheus and the RL service get at least 5m.
+   * Must exceed 30s. Postgres, the object store, Convex, the backup stream, Prometheus and the RL service get at least 5m.
    */
   healthyDeadline: duration("5m"),
   /** How long `gvfx release` watches the gateways' error rate after the deploy. At least 30s. */
@@ -151,7 +151,7 @@ export const binanceSchema = z.strictObject({
 });
 
 export const metricsSchema = z.strictObject({
-  /** Dashboard port, on the app node that is not the data node. Operators only. */
+  /** Port of the metrics page, on the app node that is not the data node. Operators only. */
   port: portNumber(9090),
   /** Metrics retention. */
   keep: duration("30d"),
@@ -171,7 +171,7 @@ export const tuningSchema = z.strictObject({
 });
 
 export const dataPlaneSchema = z.strictObject({
-  /** The data node: the app node that holds the Postgres and MinIO volumes. */
+  /** The data node: the app node that holds the Postgres and the object store volumes. */
   node: machineName("server-1"),
   /**
    * Disables the guard against empty volumes, which usually indicate the wrong disk. Set it for one deploy
@@ -199,7 +199,7 @@ export const dataPlaneSchema = z.strictObject({
     /** Postgres's `shared_buffers`. */
     sharedBuffers: size("512MiB"),
   }),
-  /** Time for Postgres and MinIO to shut down cleanly. */
+  /** Time for Postgres and the object store to shut down cleanly. */
   killTimeout: duration("60s"),
   backup: backupSchema,
 });

@@ -1,4 +1,4 @@
-/** Formats values and times for the dashboard. */
+/** Formats values and times for the metrics page. */
 import type { Panel } from "../../contracts/dashboard";
 
 const DURATION_UNITS: readonly (readonly [string, number])[] = [

@@ -1,4 +1,4 @@
-/** Draws a dashboard panel's graph with uPlot. */
+/** Draws a metrics page panel's graph with uPlot. */
 import type { Panel } from "../../contracts/dashboard";
 import { FORMATTERS_BY_UNIT, formatTimeAxisLabels } from "./format";
 import type { PrometheusRangeSeries, TimelineEvent, TimeWindow } from "./timeline";

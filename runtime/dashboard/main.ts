@@ -1,4 +1,4 @@
-/** Entry point of the dashboard page: runs the Prometheus queries defined in screen.json and renders the results. */
+/** Entry point of the metrics page page: runs the Prometheus queries defined in screen.json and renders the results. */
 import type { Screen } from "../../contracts/dashboard";
 import { formatDuration, formatTime } from "./format";
 import { drawGraph } from "./graph";

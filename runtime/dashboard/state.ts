@@ -1,4 +1,4 @@
-/** Computes the dashboard's status cards. Missing data is shown as unknown, never as healthy. */
+/** Computes the metrics page's status cards. Missing data is shown as unknown, never as healthy. */
 import type { CurrentState } from "../../contracts/dashboard";
 import { formatDuration, formatTime } from "./format";
 

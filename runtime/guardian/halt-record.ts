@@ -83,7 +83,7 @@ export function parseKillSwitchReason(text: string | null | undefined): TradingH
 
 /**
  * Returns the active trading halt, from the Consul record or else from a kill switch reason, where a halt is stored
- * while Consul is down. The reason counts even if the switch is off, because an outdated page of the app's dashboard
+ * while Consul is down. The reason counts even if the switch is off, because an outdated page of the app's frontend
  * can clear the switch but leaves the reason.
  */
 export function findActiveHalt(

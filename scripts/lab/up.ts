@@ -147,7 +147,11 @@ export async function deployLab(
         seedExistingCluster(env, readLabAccess(env).consul.token, `${env.images.haproxy}:${TESTED_TAGS.haproxy}`),
     },
   ];
-  const dataPlane = [...functions("legacy"), deploy("data-plane", "Postgres, MinIO, Convex"), ...functions("nomad")];
+  const dataPlane = [
+    ...functions("legacy"),
+    deploy("data-plane", "Postgres, the object store, Convex"),
+    ...functions("nomad"),
+  ];
   const platform: ProcedureStepSequence = [
     { parallel: [machines, [firstImages]] },
     // Transfer all images before any job is registered. On two cores, a transfer can cost Nomad its leader, and a job
@@ -224,7 +228,7 @@ export function formatLabComponentsTable(lab: Lab, appSource?: AppCheckoutSettin
     ],
     ["SSH, systemd, node bundles", "real"],
     ["Vault", `OpenBao (${lab.images.openbao}), which speaks Vault's API`],
-    ["Postgres, MinIO, HAProxy, registry, restic", "real"],
+    ["Postgres, object store, HAProxy, registry, restic", "real"],
     [
       "tailnet",
       lab.tailnet
@@ -236,7 +240,7 @@ export function formatLabComponentsTable(lab: Lab, appSource?: AppCheckoutSettin
       "Convex",
       appSource?.convex
         ? `real (${appSource.convex}), with the functions of ${appSource.checkout}`
-        : "double: its protocol, with data in the real Postgres and files in the real MinIO",
+        : "double: its protocol, with data in the real Postgres and files in the real object store",
     ],
     ...(appSource && real.length > 0 ? [[real.join(", "), `real, built from ${appSource.checkout}`] as const] : []),
     ...(doubles.length > 0

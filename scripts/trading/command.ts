@@ -65,7 +65,7 @@ export function createTradingCommand(environment: () => Environment, io: Trading
     "stop all orders that could open a position, at the gateways and by the app's kill switch",
     "0 both layers were observed and no order is in flight, 4 a layer is missing, 3 orders are still in flight, 1 neither layer was set",
   )
-    .argument("[reason...]", "shown in status, the dashboard and the alert; quotes are optional")
+    .argument("[reason...]", "shown in status, the metrics page and the alert; quotes are optional")
     .option("--reason <text>", "the same as the argument")
     .option("--wait <duration>", "how long to wait for orders in flight", DEFAULT_WAIT.toString())
     .action(

@@ -35,7 +35,7 @@ test.each([
   ["recreate, regenerate", /\banew\b/i],
   ["resume, continue", /\bgo(es)? on\b/i],
   ["rollback", /\bthe way back\b/i],
-  ["dashboard", /\bthe screen\b/i],
+  ["frontend, metrics page", /\bthe screen\b| dashboard\b/i],
   ["egress", /\bway out\b/i],
   ["prompts without echo", /\basks unseen\b/i],
 ])("no text uses an informal substitute for: %s", (_term, substitute) => {

@@ -14,6 +14,7 @@ import { createConvexQueryClient } from "../../../scripts/systems/convex/queries
 import { createConvexMarketDataReader } from "../../../scripts/data/backfill/convex-market-data";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { silentProgress } from "../../../scripts/command/progress";
+import { nonEmpty } from "../../non-empty";
 import { startPlatform, TOKEN, type Platform } from "./platform";
 
 const MINUTE = 60_000;
@@ -231,7 +232,7 @@ describe("backfill", () => {
       expect.arrayContaining(["orderbook", "ticker"]),
     );
     expect(process.exitCode).toBe(1);
-    expect(output.every((text) => text.startsWith("{"))).toBe(true);
+    expect(nonEmpty(output).every((text) => text.startsWith("{"))).toBe(true);
   });
 
   test("reports the outcome of calls whose responses were lost", async () => {

@@ -33,7 +33,7 @@ test("in place: the data is verified, then swapped between stop and start, and t
     outcome: "done",
     problems: [],
     next: [
-      expect.stringMatching(/gvfx-api.*gvfx-worker/),
+      expect.stringMatching(/the API, the worker and any other job/),
       LEGACY_WRITERS_WARNING,
       expect.stringMatching(/data restore --start$/),
       expect.stringMatching(/docs\/runbooks\/resume-trading.md/),

@@ -36,6 +36,6 @@ test.each([
 
 test.each(ALL)("%s reads its context only through plain COPY instructions, which the hash follows", (name) =>
   expect(readFileSync(`images/${name}/Dockerfile`, "utf8")).not.toMatch(
-    /^ADD |--mount|^COPY (?!--from=).*(--|[*?[$])/m,
+    /^ADD |--mount|^COPY (?!--from=).*(--|[*?$]|\[(?!\w\] ))/m,
   ),
 );

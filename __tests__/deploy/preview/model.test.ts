@@ -6,6 +6,7 @@ import { production } from "../../../environments/example";
 import { buildStackModels } from "../../../scripts/deploy/preview/model/stacks";
 import type { SynthesizedStack } from "../../../scripts/systems/terraform/manifest";
 import { STACK_IDS } from "../../../synth";
+import { nonEmpty } from "../../non-empty";
 import { LONG_NAMES, modelOf } from "./platform";
 
 // Some tests synthesize all four stacks again, beside other suites on few cores.
@@ -235,5 +236,5 @@ test("images say whether they are pinned and who runs them", () => {
   expect(model.images.find(({ role }) => role === "backend")?.jobs).toEqual(
     expect.arrayContaining([JOBS.api, JOBS.worker]),
   );
-  expect(model.images.every(({ jobs }) => jobs.length > 0)).toBe(true);
+  expect(nonEmpty(model.images).every(({ jobs }) => jobs.length > 0)).toBe(true);
 });

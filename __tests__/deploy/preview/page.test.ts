@@ -1,6 +1,7 @@
 import { production } from "../../../environments/example";
 import { html } from "../../../scripts/deploy/preview/page/html";
 import { renderPreviewPage } from "../../../scripts/deploy/preview/page";
+import { nonEmpty } from "../../non-empty";
 import { modelOf, TAILNET } from "./platform";
 
 // Some tests synthesize all four stacks again, beside other suites on few cores.
@@ -42,7 +43,7 @@ test("loads nothing: no script, no image, no style sheet, no font, and a policy 
   expect(page).not.toMatch(/<(script|img|link|iframe|object|embed|image|use)\b/i);
   expect(page).not.toMatch(/\b(src|srcset|action|formaction|xlink:href)=/i);
   expect([...page.matchAll(/href="([^"]*)"/g)].map(([, target]) => target[0])).toEqual(expect.arrayContaining(["#"]));
-  expect([...page.matchAll(/href="([^"]*)"/g)].every(([, target]) => target.startsWith("#"))).toBe(true);
+  expect(nonEmpty([...page.matchAll(/href="([^"]*)"/g)]).every(([, target]) => target.startsWith("#"))).toBe(true);
   expect(page).not.toMatch(/url\(|@import/);
   expect(page).toContain("default-src 'none'");
 });

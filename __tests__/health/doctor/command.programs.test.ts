@@ -10,6 +10,7 @@ import { allChecks, doctorCommand, type DoctorDependencies } from "../../../scri
 import type { CheckVerdict } from "../../../scripts/command/outcome";
 import { expectTranscript } from "../../command/transcript";
 import { pinned } from "../../jobs/worked-example";
+import { nonEmpty } from "../../non-empty";
 import { makeCertificates } from "./doubles/certificates";
 import { doubledEnvironment } from "./doubles/environment";
 import { FakeNetwork, fakeNodeState, OTHER_HOST_KEY, type FakeNodeState } from "./doubles/node";
@@ -347,9 +348,9 @@ describe("nodes that cannot be logged in to", () => {
       expect.arrayContaining(["inconclusive"]),
     );
     expect(report.checks.some((check) => check.target === "server-1" && check.verdict === "pass")).toBe(false);
-    expect(report.checks.filter((check) => check.target === "Consul").every((check) => check.verdict === "pass")).toBe(
-      true,
-    );
+    expect(
+      nonEmpty(report.checks.filter((check) => check.target === "Consul")).every((check) => check.verdict === "pass"),
+    ).toBe(true);
     expect(report.status).toBe(3);
   });
 

@@ -23,6 +23,7 @@ import {
   buildProbeScript,
   SYNC_WRITE_SAMPLES,
 } from "../../../scripts/health/doctor/probe/script";
+import { nonEmpty } from "../../non-empty";
 import { doubledEnvironment, productionEnvironment } from "./doubles/environment";
 import { FakeNetwork, fakeNodeState, NODE_HOST_KEY, OTHER_HOST_KEY, type FakeNodeState } from "./doubles/node";
 import { startResolver } from "./doubles/resolver";
@@ -151,7 +152,7 @@ test("times each of a hundred synchronous writes, in the nearest folder that exi
   expect(folder).toBe(files);
   expect(seconds.length).toBeGreaterThan(0);
   expect(seconds.length).toBeLessThanOrEqual(SYNC_WRITE_SAMPLES);
-  expect(seconds.every((s) => s > 0 && s < 10)).toBe(true);
+  expect(nonEmpty(seconds).every((s) => s > 0 && s < 10)).toBe(true);
   expect(readdirSync(files).filter((name) => name.includes("doctor"))).toEqual([]);
 });
 

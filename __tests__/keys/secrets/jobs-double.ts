@@ -16,7 +16,7 @@ export class JobsDouble implements JobRestarter {
   readonly fewest = new Map<JobName, number>();
 
   constructor(counts: Partial<Record<JobName, number>>) {
-    for (const [job, count] of Object.entries(counts))
+    for (const [job, count = 0] of Object.entries(counts))
       this.copiesOf.set(
         job as JobName,
         Array.from({ length: count }, () => ({ id: this.nextId(job), healthyAt: 0 })),

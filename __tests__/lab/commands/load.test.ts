@@ -1,6 +1,7 @@
 import http from "node:http";
 import { Command, InvalidArgumentError } from "commander";
 import type { AddressInfo } from "node:net";
+import { nonEmpty } from "../../non-empty";
 import fc from "../../properties";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
@@ -154,7 +155,7 @@ describe("against a server", () => {
     expect(result.seconds).toBeGreaterThan(0.9);
     expect(seen).toHaveLength(200);
     expect(new Set(seen.map(({ id }) => id)).size).toBe(200);
-    expect(seen.every(({ authorization }) => authorization === "Bearer secret")).toBe(true);
+    expect(nonEmpty(seen).every(({ authorization }) => authorization === "Bearer secret")).toBe(true);
     expect(
       seen
         .filter(({ method }) => method === "POST")

@@ -9,6 +9,7 @@ ARG LAB_FAULT=none
 RUN case "$LAB_FAULT" in none|crash|unhealthy|half) ;; *) echo "LAB_FAULT is $LAB_FAULT: use none, crash, unhealthy or half" >&2; exit 1 ;; esac
 ENV NODE_ENV=production HOME=/tmp LAB_VERSION=$LAB_VERSION LAB_FAULT=$LAB_FAULT
 WORKDIR /app
+COPY scripts ./scripts
 COPY src ./src
 USER 1000:1000
 EXPOSE 8787

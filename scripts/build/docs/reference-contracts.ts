@@ -63,7 +63,7 @@ export function renderContractsPage(env: Environment): string {
     ),
     `| \`${serviceName("convex")}.service.${env.consul.domain}\` | ${env.ports.convex} | Convex, and its HTTP actions on ${env.ports.convexSite} |`,
     `| \`${serviceName("postgres")}.service.${env.consul.domain}\` | ${env.ports.postgres} | Postgres |`,
-    `| \`${serviceName("objectstore")}.service.${env.consul.domain}\` | ${env.ports.objectstore} | MinIO |`,
+    `| \`${serviceName("objectstore")}.service.${env.consul.domain}\` | ${env.ports.objectstore} | the object store |`,
     "",
     `Cluster ports: ${Object.entries(CLUSTER_PORTS)
       .map(([name, port]) => `${name} ${port}`)

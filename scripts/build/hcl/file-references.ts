@@ -1,4 +1,4 @@
-/** Builds the HCL `file()` expressions with which job files load bundled programs and dashboard assets. */
+/** Builds the HCL `file()` expressions with which job files load bundled programs and metrics page assets. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { BUNDLES, loadBundle, type BundleName } from "../../../constructs/jobs/runtime-bundle.cjs";
@@ -14,7 +14,7 @@ import { quoteHclString } from "./syntax";
 const fileCall = (path: string): string => `file(${quoteHclString(relative(process.cwd(), path))})`;
 
 /**
- * Maps the text of each bundled program and dashboard asset to the HCL expression that loads it.
+ * Maps the text of each bundled program and metrics page asset to the HCL expression that loads it.
  * @param out the folder to write the bundles to if the platform's own folder is read-only
  */
 export function collectFileReferences(out: string): FileReferences {

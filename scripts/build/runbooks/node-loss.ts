@@ -18,7 +18,7 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
         "- If the node ran the worker, ingestion stops until failover, and the API can still trade on old data. " +
           "Failover needs Nomad's and Consul's quorums, and Vault if used. " +
           "A Consul leader election restarts the lease's TTL and delays failover.",
-        `- Postgres, MinIO and Convex are down while ${dataPlane.node} is. The witness (${witness.name}) runs no jobs.`,
+        `- Postgres, the object store and Convex are down while ${dataPlane.node} is. The witness (${witness.name}) runs no jobs.`,
         "- With one app node, continuous backup stops. Each run takes a base backup and copies it to S3, if configured.",
       ].join("\n"),
       "**Do not restart another node, or its Consul server, until this one is back:** one more loss [costs the quorum](quorum-loss.md).",

@@ -45,7 +45,7 @@ export function restoreFromS3Step(env: Environment, gvfx: string): RunbookStep {
     title: "restore the data from S3",
     actions: [
       `Restore the newest recovery point, losing later writes: ${inlineCode(`${gvfx} data restore --in-place --from s3 --confirm ${env.name}`)}.`,
-      `Start Postgres, MinIO, Convex and the backups: ${inlineCode(`${gvfx} deploy data-plane --alone`)}.`,
+      `Start Postgres, the object store, Convex and the backups: ${inlineCode(`${gvfx} deploy data-plane --alone`)}.`,
     ],
     normal: "the hashes match the restore's report, except for Convex's lease and system tables",
     look: [`${gvfx} data fingerprint`],

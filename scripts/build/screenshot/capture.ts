@@ -1,4 +1,4 @@
-/** Captures the top of the dashboard as a PNG. */
+/** Captures the top of the metrics page as a PNG. */
 import { ProblemError } from "../../../contracts/problem";
 import { queryRange } from "../../systems/prometheus";
 import { launchChromium } from "./chromium";
@@ -6,11 +6,11 @@ import { launchChromium } from "./chromium";
 const WIDTH = 1280;
 /** Size limit of the PNG. The file is committed, so every clone contains every version of it. */
 const MAX_BYTES = 200_000;
-/** Minimum span of metrics that the dashboard needs to draw a graph. */
+/** Minimum span of metrics that the metrics page needs to draw a graph. */
 const MIN_HISTORY_SECONDS = 120;
 const LAB_STATUS_COMMAND = "npm run gvfx -- lab status";
 
-/** @param address base URL of the lab's Prometheus, which serves the dashboard */
+/** @param address base URL of the lab's Prometheus, which serves the metrics page */
 export async function captureDashboard(address: string): Promise<Buffer> {
   await requireMetricsHistory(address);
   const browser = await launchChromium().catch((error: Error) => {
@@ -27,7 +27,7 @@ export async function captureDashboard(address: string): Promise<Buffer> {
       throw new ProblemError(
         "no-dashboard",
         { address },
-        `the dashboard at ${address}/user/ did not load; the lab may run an older version\nFix: npm run lab`,
+        `the metrics page at ${address}/user/ did not load; the lab may run an older version\nFix: npm run lab`,
       );
     });
     const unknown = await page.locator(".card.unknown h2").allTextContents();
@@ -35,7 +35,7 @@ export async function captureDashboard(address: string): Promise<Buffer> {
       throw new ProblemError(
         "no-data",
         { unknown },
-        `the dashboard has no data for: ${unknown.join(", ")}\nFix: wait a minute and retry; if it persists: ${LAB_STATUS_COMMAND}`,
+        `the metrics page has no data for: ${unknown.join(", ")}\nFix: wait a minute and retry; if it persists: ${LAB_STATUS_COMMAND}`,
       );
     // Crop the image below the first row of graphs in the second section.
     const last = (await page.locator(".panels").nth(1).locator(".panel").first().boundingBox())!;

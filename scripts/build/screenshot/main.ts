@@ -1,4 +1,4 @@
-/** `npm run screenshot`: writes the manual's picture of the dashboard, from the running lab. */
+/** `npm run screenshot`: writes the manual's picture of the metrics page, from the running lab. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { loadEnvironment } from "../../../environments/load";

@@ -93,7 +93,7 @@ function loadPinnedImages({ images, name }: Environment): ImageLock {
   const file = imageLockPath({ images });
   if (images.lockFile !== undefined && !existsSync(file))
     throw new Error(
-      `${file} is missing, so the Postgres, MinIO and restic images of "${name}" are unknown, and a restore needs them. Fix: restore the file from git; for a lab: npm run lab`,
+      `${file} is missing, so the Postgres, object store and restic images of "${name}" are unknown, and a restore needs them. Fix: restore the file from git; for a lab: npm run lab`,
     );
   const lock = readImageLock(file);
   const unpinned = RESTORE_IMAGE_ROLES.filter((role) => lock[role].digest === null);

@@ -45,7 +45,8 @@ const DRILLS: readonly Drill[] = [
   },
   {
     name: "data-plane",
-    description: "restart Postgres, MinIO and Convex under load, and check that no acknowledged write is lost",
+    description:
+      "restart Postgres, the object store and Convex under load, and check that no acknowledged write is lost",
     run: (world, say, signal, held) =>
       runDataPlaneDrill(world, randomBytes(ARTEFACT_BYTES / 2).toString("hex"), say, signal, held),
   },

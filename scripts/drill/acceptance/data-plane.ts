@@ -106,7 +106,7 @@ export async function runDataPlaneDrill(
             stored.size === 0
               ? "nothing was written at all"
               : `${lost.length} of ${stored.size}: ${lost.slice(0, 5).join("; ")}`,
-            "restore from the newest backup (docs/guides/restore.md), and see Postgres' and MinIO's logs",
+            "restore from the newest backup (docs/guides/restore.md), and see Postgres' and the object store's logs",
           ),
   });
   checks.push({

@@ -1,7 +1,7 @@
 /** The recovery drill's matrix: the faults, and the operations during which they are injected. */
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
-import { type Environment, type Lab } from "../../../environments/schema";
+import type { Environment, Lab } from "../../../environments/schema";
 import { SeededRandom } from "../../data/dataset/random";
 import type { FaultAction } from "../../lab/break/fault-injector";
 import { CONSUL_SERVERS_TARGET, NOMAD_SERVERS_TARGET } from "../../lab/break/targets";
@@ -39,7 +39,7 @@ export const RECOVERY_FAULTS: readonly RecoveryFault[] = [
     stopsNomad: true,
   },
   { id: "postgres", title: "Postgres", action: "pause", at: [JOBS.postgres] },
-  { id: "minio", title: "MinIO", action: "pause", at: [JOBS.objectstore] },
+  { id: "minio", title: "Object store", action: "pause", at: [JOBS.objectstore] },
   { id: "convex", title: "Convex", action: "pause", at: [JOBS.convex] },
   { id: "registry", title: "the registry", action: "stop", at: ["registry"] },
   { id: "exchange", title: "the exchange", action: "stop", at: ["exchange"], stopsReceiver: true },

@@ -35,7 +35,7 @@ export function addRotateCommand(
       "after",
       `\nGenerates what it can, and prompts without echo for the rest. The worker is restarted with a handover.
 Needs NOMAD_TOKEN (the operator's), CONSUL_HTTP_TOKEN (the cutover operator's) and, with Vault, VAULT_TOKEN.
-While old and new replicas overlap, each rejects the other's API_TOKEN. A new Postgres or MinIO password interrupts
+While old and new replicas overlap, each rejects the other's API_TOKEN. A new Postgres or object store password interrupts
 the data plane for a restart. Ctrl-C stops after the current restart, and prints the command to resume.
 Exit status: 0 done, 2 refused or failed, ${EXIT_CODE.interrupted} interrupted.`,
     )

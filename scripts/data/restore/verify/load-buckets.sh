@@ -6,7 +6,7 @@ tries=0
 until printf '%s\n%s\n' "$MINIO_ROOT_USER" "$MINIO_ROOT_PASSWORD" | mc --quiet alias set gvfx http://127.0.0.1:9000 --api S3v4 >/dev/null 2>&1; do
   tries=$((tries + 1))
   # shellcheck disable=SC2170 # the placeholder is a number
-  [ "$tries" -lt @@MAX_TRIES@@ ] || { echo "MinIO did not accept the root credentials within @@START_TIMEOUT_SECONDS@@ s" >&2; exit 1; }
+  [ "$tries" -lt @@MAX_TRIES@@ ] || { echo "the object store did not accept the root credentials within @@START_TIMEOUT_SECONDS@@ s" >&2; exit 1; }
   sleep 0.2
 done
 for bucket in $BUCKETS; do

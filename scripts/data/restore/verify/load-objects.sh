@@ -15,7 +15,7 @@ if ! output=$(docker run --rm --name "$client" @@RUN_LABEL@@ --log-driver json-f
   --env-file "$secrets/env" --env BUCKETS=@@BUCKETS@@ --env MC_CONFIG_DIR=/tmp/mc \
   --volume @@SOURCE_FOLDER@@:/from:ro --volume @@READ_BACK_FOLDER@@:/back \
   --entrypoint /bin/sh @@CLIENT_IMAGE@@ -c @@CLIENT_SCRIPT@@ 2>&1); then
-  fail "the objects could not be loaded into MinIO: $(printf %s "$output" | tail -n 2 | tr '\n' ' '); MinIO: $(docker logs --tail 2 "$server" 2>&1 | tr '\n' ' ')"
+  fail "the objects could not be loaded into the object store: $(printf %s "$output" | tail -n 2 | tr '\n' ' '); the object store: $(docker logs --tail 2 "$server" 2>&1 | tr '\n' ' ')"
 fi
 printf '%s\n' "$output"
 

@@ -162,7 +162,7 @@ export function checkVolumesFolder(node: ProbedNode, root: string, { files }: No
   if (!facts || facts.state === "hidden") return inconclusive(`${root} could not be inspected`, GRANT_SUDO_FIX);
   if (facts.state === "absent")
     return fail(
-      `${root} does not exist: ${node.holdsData ? "Postgres and MinIO keep everything" : "backups are kept"} below it`,
+      `${root} does not exist: ${node.holdsData ? "Postgres and the object store keep everything" : "backups are kept"} below it`,
       `On ${node.name}: mount the disk there (/etc/fstab), or: sudo install -d -m 0755 ${root}`,
     );
   return facts.isFolder

@@ -149,7 +149,8 @@ async function eraseTarget(context: DataMoveStepContext): Promise<boolean> {
   }
   await requireUnusedAndBackedUp(context);
   const filesProblem = await world.storage.eraseConvex();
-  if (filesProblem !== undefined) say(`the replaced stored files still use disk space in MinIO: ${filesProblem}`);
+  if (filesProblem !== undefined)
+    say(`the replaced stored files still use disk space in the object store: ${filesProblem}`);
   const findProblem = (): Promise<string | undefined> =>
     Promise.all([world.target.imports(), world.target.counts()]).then(
       ([imports, counts]) => (imports.length + counts.size > 0 ? "it still has data" : undefined),

@@ -13,7 +13,9 @@ link() { # DIRECTORY PROGRAM...
 
 link $system awk base64 basename bash cat chmod cp curl cut date df dirname env find grep head id kill ln ls lsof \
   mkdir mktemp mv nohup readlink rm sed seq sleep sort sync tail tee touch tr uniq wc xargs zsh
-ln -sf /bin/bash $system/sh
+# A test may have installed the versions that macOS has.
+for shell in sh bash; do ln -sf "$(command -v bash-3.2 || echo /bin/bash)" $system/$shell; done
+ln -sf "$(command -v original-awk || command -v awk)" $system/awk
 ln -sf /usr/local/lib/legacy/macos/* $system/
 link /opt/homebrew/bin psql pg_dump pg_restore uv
 link "$home/.bun/bin" bun
