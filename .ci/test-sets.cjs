@@ -98,6 +98,7 @@ module.exports = {
     "app-images": labSet("real-app", "real-app-browser", "trading-halt"),
     release: labSet("release"),
     "app-work": { script: "test:app-work" },
+    changes: { script: "test:changes" },
     "real-convex": { script: "test:real-convex" },
   },
 };

@@ -2,6 +2,7 @@
  * The two environment variables that make the app store data in the Postgres database at TIMESCALE_URL. Both are on, as
  * in the app's own deployment, unless an environment's `tuning` turns them off.
  */
+import { FEEDS } from "./markets";
 
 export const STORE_SWITCHES = {
   /** Stores market data in Postgres. When off, market data is stored in Convex. */
@@ -26,3 +27,35 @@ export const isOn = (value: string | undefined): boolean => !FALSE_VALUES.includ
  */
 export const inPostgres = (tuning: Readonly<Record<string, string>>, key: StoreSwitch): boolean =>
   isOn(tuning[key] ?? "true");
+
+/** The Convex tables that the app no longer reads while each switch is on. Nothing copies their rows to Postgres. */
+export const TABLES_REPLACED_BY: Readonly<Record<StoreSwitch, readonly string[]>> = {
+  [STORE_SWITCHES.marketData]: Object.values(FEEDS),
+  // Only the frontend's statistics still read Convex's `trades`.
+  [STORE_SWITCHES.trading]: [
+    "account_risk_policies",
+    "account_risk_state",
+    "agent_configurations",
+    "agent_runs",
+    "agent_versions",
+    "data_gap_events",
+    "data_source_configs",
+    "data_source_status",
+    "dataset_lineage",
+    "dataset_versions",
+    "evaluation_reports",
+    "feature_set_versions",
+    "learning_updates",
+    "market_input_snapshots",
+    "model_artifacts",
+    "ops_alerts",
+    "ops_audit_events",
+    "retry_queue",
+    "risk_limit_sets",
+    "source_policies",
+    "trade_decisions",
+    "trade_executions",
+    "trade_state_events",
+    "trades",
+  ],
+};

@@ -138,3 +138,6 @@ export interface StreamStatus {
   readonly brokenAt?: string;
   readonly broken?: string;
 }
+
+/** File in the streams folder with the Unix time until which an import explains the stream's lag. */
+export const IMPORT_UNTIL_FILE = "import-until";

@@ -19,3 +19,9 @@ export const REINDEX_GUIDE = "docs/guides/postgres.md#rebuild-the-indexes";
 
 /** Connection pool size of each backend job's process, as in the app's own deployment. */
 export const BACKEND_JOB_POOL = 2;
+
+/**
+ * `max_wal_size` during an import: with fewer checkpoints, Postgres logs far fewer whole pages. The odd value tells it
+ * from an operator's own setting.
+ */
+export const IMPORT_MAX_WAL_MIB = 8191;

@@ -12,6 +12,7 @@ import { formatBytes } from "../../scripts/data/convex/size";
 import { planSqliteExport, recommendSqliteSettings } from "../../scripts/data/convex/sqlite-export";
 import { APP_TABLES } from "../../scripts/data/dataset/app-tables";
 import { diffSnapshots } from "../../scripts/data/snapshot/diff";
+import { reduceSnapshot } from "../../scripts/data/snapshot/reduce";
 import { formatImportCosts } from "../../scripts/migration/data-move/bench-usage";
 import type { TradingHaltEstimate } from "../../scripts/migration/data-move/estimate";
 import type { DataMoveStepResults } from "../../scripts/migration/data-move/facts";
@@ -74,11 +75,13 @@ function createContext(): DataMoveStepContext {
       ...double,
       source: legacy,
       target: nomad,
+      storage: Object.assign(double.nodes, { setImportMode: async (on: boolean) => target.setImportMode(on) }),
       announce: async () => undefined,
       importsFromHost: () => nomad.imports(),
       snapshots: {
         ...double.snapshots,
         validate,
+        reduce: reduceSnapshot,
         diff: async (a, b) =>
           (await diffSnapshots(a, b)).filter(({ added, removed, changed }) => added + removed + changed > 0),
       },

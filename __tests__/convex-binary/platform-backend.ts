@@ -2,6 +2,7 @@
 import { convexJob } from "../../constructs/jobs/convex";
 import { APP_DATABASE, APP_ROLE, CONVEX_ROLE, convexDatabase, walArguments } from "../../constructs/jobs/postgres";
 import { UNPINNED_IMAGES } from "../../contracts/images";
+import { IMPORT_MAX_WAL_MIB } from "../../contracts/postgres";
 import { MINIO_KEYS, MinioServer } from "../data/backup/minio-server";
 import { PostgresServer } from "../data/backup/postgres-server";
 import { environment } from "../jobs/worked-example";
@@ -39,6 +40,11 @@ export class PlatformBackend extends ConvexBackend {
       },
       ["--s3-storage", "--do-not-require-ssl", "--db", "postgres-v5", this.postgresUrl(CONVEX_ROLE)],
     );
+  }
+
+  setImportMode(on: boolean): void {
+    this.postgres!.sql(`ALTER SYSTEM SET max_wal_size = ${on ? IMPORT_MAX_WAL_MIB : "DEFAULT"}`);
+    this.postgres!.sql("SELECT pg_reload_conf()");
   }
 
   private postgresUrl(role: string): string {

@@ -12,7 +12,7 @@ import { eventually, labMissing } from "./lab-fixture";
 import { check, log, step } from "./sequence";
 import { readVerifiedModels, storeModel, type StoredModel } from "./stored-models";
 
-const RELEASE = process.env.GVFX_E2E_RELEASE ?? "67f78c0f";
+const RELEASE = process.env.GVFX_E2E_RELEASE ?? "28dc2425";
 const ENVIRONMENT_FILE = "environments/lab.ts";
 const LOCK_FILE = ".gvfx/lab/images.lock.json";
 

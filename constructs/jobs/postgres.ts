@@ -3,6 +3,7 @@ import { COLLATION_VERSION_COMMAND } from "../../contracts/backup";
 import { imageReference, type ImageLock } from "../../contracts/images";
 import {
   COLLATION_FILE,
+  IMPORT_MAX_WAL_MIB,
   MAJOR_VERSION_COMMAND,
   REINDEX_GUIDE,
   STALE_COLLATIONS_QUERY,
@@ -76,9 +77,9 @@ export function walArguments(maxSlotWal: Size): string[] {
     `max_slot_wal_keep_size=${maxSlotWal.mib}MB`,
     // Compress full-page images, the part of the WAL that grows with the database's size instead of the write volume.
     "-c",
-    "wal_compression=on",
+    "wal_compression=lz4",
     // The first change to a page after a checkpoint logs the whole page, so fewer checkpoints mean less WAL to back up.
-    // max_wal_size keeps its default of 1 GiB: it bounds crash recovery, and how far a slot can exceed its limit.
+    // Outside an import, max_wal_size is 1 GiB: it bounds crash recovery, and how far a slot can exceed its limit.
     "-c",
     "checkpoint_timeout=30min",
   ];
@@ -185,6 +186,7 @@ host replication ${BACKUP_ROLE} all scram-sha-256
  */
 const startScript = (store: string): string =>
   loadShellScript("constructs/jobs/postgres/start.sh", {
+    IMPORT_MAX_WAL_MIB,
     VOLUME_GUARD: POSTGRES_VOLUME_GUARD,
     STORE: store,
     MAJOR_VERSION_COMMAND,

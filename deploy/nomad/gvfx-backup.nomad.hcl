@@ -965,10 +965,12 @@ job "gvfx-backup" {
 
           live_bases() { for file in "$streams"/*/base; do printf '%s ' "$(cat "$file" 2>/dev/null)"; done; }
 
+          importing() { [ ! -s "$streams/problem" ] && [ "$(cat "$streams/import-until")" -gt "$(date +%s)" ]; } 2>/dev/null
+
           healthy() {
             [ -n "$1" ] && [ "$NODE" != "$DATA_NODE" ] && [ ! -e "$streams/$1/ended" ] || return 1
             marked=$(seconds "$(field time "$streams/$1/mark.json" 2>/dev/null)") &&
-              [ $(($(date +%s) - marked)) -le "$MAX_LAG_SECONDS" ] && [ "$marked" -le "$(horizon)" ]
+              { [ $(($(date +%s) - marked)) -le "$MAX_LAG_SECONDS" ] || importing; } && [ "$marked" -le "$(horizon)" ]
           }
 
           base_column() { awk -v run="$(base_of "$1")" -v n="$2" '$3 == "base" && $4 == run { print $n; exit }' "$steps/local"; }

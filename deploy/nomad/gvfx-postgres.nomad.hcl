@@ -125,7 +125,7 @@ job "gvfx-postgres" {
           "-c",
           "max_slot_wal_keep_size=4096MB",
           "-c",
-          "wal_compression=on",
+          "wal_compression=lz4",
           "-c",
           "checkpoint_timeout=30min",
         ]
@@ -219,6 +219,9 @@ job "gvfx-postgres" {
           \set superuser_password `printf %s "$POSTGRES_PASSWORD"`
           ALTER ROLE postgres PASSWORD :'superuser_password';
           SQL
+            if [ "$(sql -c 'SHOW max_wal_size')" = 8191MB ]; then
+              sql -c 'ALTER SYSTEM RESET max_wal_size' -c 'SELECT pg_reload_conf()' >/dev/null
+            fi
             stale=$(sql -c "SELECT string_agg(datname, ', ' ORDER BY datname) FROM pg_database WHERE datallowconn AND datcollversion IS DISTINCT FROM pg_database_collation_actual_version(oid)")
             if [ -n "$stale" ]; then
               echo "postgres: the indexes of $stale were built with another collation version. Fix: docs/guides/postgres.md#rebuild-the-indexes" >&2

@@ -11,7 +11,7 @@ import { CLUSTER_PORTS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../schema";
 import { validateAppDeclarations } from "./app-checks";
-import { validateDataMoveSettings } from "./data-move-checks";
+import { validateDataMoveSettings, validateMarketDataArchive } from "./data-move-checks";
 import { validateLeaseTimings } from "../singleton/inequalities";
 import { validateBackupSettings } from "./backup-checks";
 import { validateCoverageWindows } from "./coverage-checks";
@@ -70,6 +70,7 @@ const CHECKS: readonly CrossCheck[] = [
   },
   { needs: ["markets", "tuning"], check: validateOnlineLearningPair },
   { needs: ["tuning", "app"], check: validateTuning },
+  { needs: ["dataMove", "tuning"], check: validateMarketDataArchive },
   { needs: ["app"], check: validateAppDeclarations },
   { needs: ["tuning"], check: validateDatabaseSwitches },
   {

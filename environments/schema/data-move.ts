@@ -61,6 +61,11 @@ export const dataMoveSchema = z.strictObject({
     ["trades", "model_artifacts"],
   ),
   /**
+   * Archives Convex's `bingx_*` tables on the app nodes instead of importing them, which shortens the halt. Requires
+   * market data in Postgres. If omitted, everything is imported.
+   */
+  archiveMarketData: z.boolean().optional(),
+  /**
    * Legacy's Postgres for trading or market data. If omitted, the move is refused while a `TIMESCALE_*` switch
    * is on.
    */

@@ -7,7 +7,7 @@ declare const Bun: { plugin(plugin: { name: string; setup(builder: PluginBuilder
 
 export function refuseWorkerEntry(): void {
   Bun.plugin({
-    name: "gvfx-worker-guard",
+    name: "refuse-worker",
     setup: (builder) =>
       builder.onLoad({ filter: /\/src\/jobs\/worker\.ts$/ }, () => {
         throw new Error("a job may not start the worker, of which only one may run. Fix: call a service from a script");

@@ -159,7 +159,7 @@ export class StreamSupervisor {
       return this.#recordSentAlert({ late: false });
     }
     if (now - this.#lagStart <= Math.min(STALL_THRESHOLD_MS, maxLagMs)) return;
-    if (await this.#isDataPlaneDown()) this.#lagStart = now;
+    if (this.#isImporting() || (await this.#isDataPlaneDown())) this.#lagStart = now;
     if (now - this.#lagStart <= maxLagMs) return;
     const age =
       status.until === undefined
@@ -213,6 +213,14 @@ export class StreamSupervisor {
     const down = async (id: string) =>
       !(await this.#nomad.listJobs(id)).some(({ ID, Status, Stop }) => ID === id && Status === "running" && !Stop);
     return (await Promise.all(this.settings.dataJobs.map((id) => down(id).catch(() => false)))).includes(true);
+  }
+
+  /** An import explains lag, but not a receiver or mirror that reports a failure. */
+  #isImporting(): boolean {
+    const read = (name: string): string | undefined => readTrimmedFile(this.settings.streamsFolder, name);
+    return (
+      Number(read("import-until")) * 1_000 > this.runtime.now() && !read("problem") && !this.runtime.mirrorProblem()
+    );
   }
 
   #readSentAlerts(): SentAlerts {

@@ -11,6 +11,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import {
   CURRENT_STREAM_FILE,
+  IMPORT_UNTIL_FILE,
   STREAM_FILES,
   STREAM_REPORT_SECONDS,
   STREAM_STATUS_VARIABLE,
@@ -151,6 +152,19 @@ describe("a broken chain", () => {
 
 describe("the lag", () => {
   const tick = () => supervisor.alertOnLag();
+
+  test.each([
+    ["its window ends", 900, () => {}],
+    ["the receiver fails", 500, () => write("problem", "the disk is full")],
+  ])("of an import pages only once %s", async (_, until, change) => {
+    writeMark();
+    write(IMPORT_UNTIL_FILE, String(Date.parse(iso()) / 1_000 + 600));
+    await tickUntil(300, 20, tick);
+    expect(world.alerts).toEqual([]);
+    change();
+    await tickUntil(until, 20, tick);
+    expect(world.alerts).toEqual(["critical"]);
+  });
 
   test.each([
     ["a mark that stays in the future", () => {}, /in the future/],

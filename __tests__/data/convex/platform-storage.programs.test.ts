@@ -1,4 +1,5 @@
 /** Runs the nodes' scripts on this machine, against a real Postgres and MinIO, with doubles of ssh and docker. */
+import { hash } from "node:crypto";
 import {
   chmodSync,
   copyFileSync,
@@ -6,11 +7,13 @@ import {
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  readFileSync,
   rmSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { STREAMS_FOLDER } from "../../../contracts/backup-stream";
 import { connectToPlatformStorage, type PlatformStorage } from "../../../scripts/data/convex/platform-storage";
 import type { Connection } from "../../../scripts/systems/connection";
 import { environment as example } from "../../jobs/worked-example";
@@ -118,6 +121,33 @@ describeUnless(missing, "the platform's storage", () => {
       "scheduled",
       true,
     ]);
+  });
+
+  test("import mode raises max_wal_size and resets it, but leaves the operator's own value", async () => {
+    write(`gvfx-backup/${STREAMS_FOLDER}/file`, "");
+    const cycle = async () => {
+      const values = [];
+      for (const on of [true, true, false]) {
+        await storage.setImportMode(on);
+        values.push(postgres.sql("SHOW max_wal_size"));
+      }
+      return values;
+    };
+    expect(await cycle()).toEqual(["8191MB", "8191MB", "1GB"]);
+    postgres.sql("ALTER SYSTEM SET max_wal_size = '2GB'");
+    expect(await cycle()).toEqual(["2GB", "2GB", "2GB"]);
+  });
+
+  test("an archive's upload resumes, and a damaged one is discarded", async () => {
+    const text = "rows ".repeat(2e6);
+    write("export.zip", text);
+    const keep = () => storage.keepArchive({ file: join(root, "export.zip"), sha256: hash("sha256", text) }, "m1.zip");
+    write("gvfx-archive/m1.zip.partial", "other");
+    await expect(keep()).rejects.toThrow("damaged");
+    expect(readdirSync(join(root, "gvfx-archive"))).toEqual([]);
+    write("gvfx-archive/m1.zip.partial", "rows ro");
+    expect(await keep()).toHaveLength(2);
+    expect(readFileSync(join(root, "gvfx-archive/m1.zip"), "utf8") === text).toBe(true);
   });
 
   test("erases nothing unless the platform's Convex runs on the node", async () => {

@@ -7,6 +7,8 @@ export class StorageDouble implements PlatformStorage {
   /** Free bytes per node. Each node has one file system. */
   free = { data: 1e12, backup: 1e12 };
   convexDatabaseBytes = 10e6;
+  importMode = false;
+  archived: string | undefined;
   /** If set, every call fails with this message. */
   failure: string | undefined;
   backup: BackupState = { now: NOW, stream: "s1", recoveryPoint: NOW, newestBase: "2026-02-01T03:00:00Z" };
@@ -14,6 +16,17 @@ export class StorageDouble implements PlatformStorage {
   run: "stores" | "fails" | "hangs" | "forbidden" = "stores";
 
   constructor(private readonly erase: () => void | Promise<void> = () => undefined) {}
+
+  async setImportMode(on: boolean): Promise<void> {
+    this.requireReachable();
+    this.importMode = on;
+  }
+
+  async keepArchive({ file }: { file: string }, name: string): Promise<string[]> {
+    this.requireReachable();
+    this.archived = file;
+    return [`data:${name}`, `backup:${name}`];
+  }
 
   async usage(): Promise<StorageUsage> {
     this.requireReachable();

@@ -56,6 +56,7 @@ const ABSENT: readonly (readonly [Id, string, Plant, RegExp, Id?])[] = [
 
 /** Steps that are not gates, each with the reason. */
 const NOT_GATES: Partial<Record<Id, string>> = {
+  archive: "does nothing by default; archive.test.ts has its case",
   functions: "without the functions the worker cannot begin the run that `writing` requires",
   announce: "the move does not depend on the alert receiver",
   "close-runs": "there may be no run to close; `writing` requires a new one",

@@ -179,3 +179,22 @@ test("an announcement has the format of an alert; an unreachable receiver gives 
   expect(await say(`${address}/other`, "secret")).toContain("404");
   expect(await say("http://127.0.0.1:9/", "secret")).toMatch(/127\.0\.0\.1:9/);
 });
+
+test("live positions come from every page, without the closed ones", async () => {
+  const trade = { instrument: "X", side: "long", status: "filled", mode: "live", quantity: 3 };
+  const page = (status: string, number: number) =>
+    `GET /trades?mode=live&status=${status}&page=${number}&page_size=100`;
+  const { address } = await serve({
+    [page("placed", 1)]: { data: [], total: 0 },
+    [page("partial", 1)]: { data: [], total: 0 },
+    [page("filled", 1)]: {
+      data: [
+        { ...trade, id: "a", closed_at: "2026-01-01" },
+        { ...trade, id: "b", position_size: 0 },
+      ],
+      total: 3,
+    },
+    [page("filled", 2)]: { data: [{ ...trade, id: "c", position_size: null }], total: 3 },
+  });
+  expect(await api(address).livePositions()).toEqual([{ id: "c", instrument: "X", side: "long", size: 3 }]);
+});

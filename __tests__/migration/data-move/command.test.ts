@@ -33,7 +33,7 @@ test("a dry run shows the plan and its blockers, and changes nothing", async () 
   world.faults.stranger = "worker";
   expect((await typed("move", "--dry-run")).code).toBe(1);
   const json = JSON.parse((await typed("move", "--dry-run", "--json")).out) as { problems: string[]; steps: object[] };
-  expect([json.problems.length, json.steps.length]).toEqual([2, 26]);
+  expect([json.problems.length, json.steps.length]).toEqual([2, 27]);
 });
 
 test("a move that stops reports how long legacy has been down, and how to resume or undo", async () => {

@@ -7,7 +7,11 @@ import { TIMESCALE_URL_VARIABLE, TIMESCALE_STORE_FLAGS } from "../../../scripts/
 import { hasAssignment } from "../../../scripts/migration/data-move/env-file";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
 import type { Clock, ConvexAdminClient, DataMoveClients } from "../../../scripts/migration/data-move/world";
-import { TradingStoreUnavailable, type KillSwitchSetting } from "../../../scripts/systems/app/trading";
+import {
+  type KillSwitchSetting,
+  type LivePosition,
+  TradingStoreUnavailable,
+} from "../../../scripts/systems/app/trading";
 import type { DatabaseWriterProcess } from "../../../scripts/systems/legacy/types";
 import type { SnapshotValidationReport, TableDiff } from "../../../scripts/data/snapshot/types";
 import { Duration, Size } from "../../../contracts/units";
@@ -82,6 +86,7 @@ export class FakeWorld implements DataMoveClients {
   } = {};
   free = 2 ** 40;
   reachable = true;
+  positions: LivePosition[] = [];
   hasChangeLog = false;
   /** Set to put legacy's Convex on SQLite. */
   sqlite: SqliteExportPlan | undefined;
@@ -162,6 +167,7 @@ export class FakeWorld implements DataMoveClients {
         if (!this.faults.ordersStay) state.openOrders = 0;
         return { checked, errors: 0 };
       },
+      livePositions: async () => this.positions,
       openTrades: async () => [
         { id: "trade-9", instrument: "XAUTUSDT", side: "long", status: "partial", mode: "live" },
       ],
@@ -171,6 +177,11 @@ export class FakeWorld implements DataMoveClients {
     this.snapshots = this.mortal("snapshots", {
       validate: async (file) => this.report(file),
       diff: async (a, b) => diff(this.disk.get(a)!, this.disk.get(b)!),
+      reduce: async (from, to, emptied) =>
+        void this.disk.set(
+          to,
+          Object.fromEntries(Object.entries(this.disk.get(from)!).filter(([table]) => !emptied.includes(table))),
+        ),
       freeBytes: async () => this.free,
     });
     const consul = new MemoryKv({

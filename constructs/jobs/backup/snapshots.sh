@@ -30,11 +30,14 @@ base_of() { cat "$streams/$1/@@BASE_FILE@@" 2>/dev/null; }
 # Prints the run IDs of the base backups that the streams on this volume depend on.
 live_bases() { for file in "$streams"/*/@@BASE_FILE@@; do printf '%s ' "$(cat "$file" 2>/dev/null)"; done; }
 
-# healthy STREAM: succeeds if this is not the data node, the stream has not ended, and its mark is recent.
+# Succeeds if an import explains the stream's lag. A base backup would compete with the stream for the link.
+importing() { [ ! -s "$streams/problem" ] && [ "$(cat "$streams/@@IMPORT_UNTIL_FILE@@")" -gt "$(date +%s)" ]; } 2>/dev/null
+
+# healthy STREAM: succeeds if this is not the data node, the stream has not ended, and its mark is as recent as expected.
 healthy() {
   [ -n "$1" ] && [ "$NODE" != "$DATA_NODE" ] && [ ! -e "$streams/$1/@@ENDED_FILE@@" ] || return 1
   marked=$(seconds "$(field time "$streams/$1/@@MARK_FILE@@" 2>/dev/null)") &&
-    [ $(($(date +%s) - marked)) -le "$MAX_LAG_SECONDS" ] && [ "$marked" -le "$(horizon)" ]
+    { [ $(($(date +%s) - marked)) -le "$MAX_LAG_SECONDS" ] || importing; } && [ "$marked" -le "$(horizon)" ]
 }
 
 # base_column STREAM COLUMN: prints a column of the row of a stream's base backup.

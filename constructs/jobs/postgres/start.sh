@@ -36,6 +36,10 @@ sql() { psql -U postgres -d postgres -qAt -v ON_ERROR_STOP=1 "$@"; }
 \set superuser_password `printf %s "$POSTGRES_PASSWORD"`
 ALTER ROLE postgres PASSWORD :'superuser_password';
 SQL
+  # A killed import, or a backup that was taken during one, leaves the import's setting.
+  if [ "$(sql -c 'SHOW max_wal_size')" = @@IMPORT_MAX_WAL_MIB@@MB ]; then
+    sql -c 'ALTER SYSTEM RESET max_wal_size' -c 'SELECT pg_reload_conf()' >/dev/null
+  fi
   # Record the collation version once Postgres confirms that the data was written with it.
   stale=$(sql -c "@@STALE_COLLATIONS_QUERY@@")
   if [ -n "$stale" ]; then

@@ -1,17 +1,20 @@
 /** Checks whether the data node and the backup node have the disk space for an import. Performs no I/O. */
+import { IMPORT_MAX_WAL_MIB } from "../../../contracts/postgres";
 import { BACKUP_DISK_RESERVE } from "../../../contracts/volumes";
 import type { Disk, StorageUsage } from "./platform-storage";
 import { BACKUP_COMPRESSION, IMPORT_BYTES, POSTGRES_COPY_BYTES, computeCost } from "./reference-figures";
 import { formatBytes, type ConvexDataSize } from "./size";
 
-/** WAL that Postgres keeps between checkpoints, in addition to what the slot retains: its default `max_wal_size`. */
-const CHECKPOINT_WAL_BYTES = 2 ** 30;
+/** WAL that Postgres keeps between checkpoints, in addition to what the slot retains. */
+const CHECKPOINT_WAL_BYTES = IMPORT_MAX_WAL_MIB * 2 ** 20;
 /** Snapshots in MinIO: the upload, the verifying export, and the export of the previous data or of an undo. None is backed up. */
 const STORED_SNAPSHOTS = 3;
 
 interface ImportSize extends ConvexDataSize {
   /** Size of the app's Postgres tables that are copied too. @default 0 */
   readonly postgresBytes?: number;
+  /** The part that is imported, if both nodes keep the whole snapshot as an archive. @default all of it */
+  readonly imported?: ConvexDataSize;
 }
 
 interface FileSystemDemand {
@@ -31,7 +34,9 @@ export interface ImportCapacity {
 }
 
 /** @param erasesConvex whether Convex's database is emptied first, which frees its space */
-export function planImportCapacity(size: ImportSize, usage: StorageUsage, erasesConvex = false): ImportCapacity {
+export function planImportCapacity(whole: ImportSize, usage: StorageUsage, erasesConvex = false): ImportCapacity {
+  const size = { ...whole, ...whole.imported };
+  const archive = whole.imported ? computeCost(IMPORT_BYTES.snapshot, whole) : 0;
   const { disks, maxSlotWalBytes } = usage;
   const written = (what: "database" | "wal"): number =>
     computeCost(IMPORT_BYTES[what], size) + POSTGRES_COPY_BYTES[what] * (size.postgresBytes ?? 0);
@@ -44,8 +49,8 @@ export function planImportCapacity(size: ImportSize, usage: StorageUsage, erases
   const repository = BACKUP_COMPRESSION * (wal + postgresAfter) + fileBytes;
   const fileSystems = sumByFileSystem([
     [disks.postgres, growth + Math.min(wal, maxSlotWalBytes + CHECKPOINT_WAL_BYTES)],
-    [disks.objectstore, fileBytes + STORED_SNAPSHOTS * computeCost(IMPORT_BYTES.snapshot, size)],
-    [disks.backup, stream + repository],
+    [disks.objectstore, archive + fileBytes + STORED_SNAPSHOTS * computeCost(IMPORT_BYTES.snapshot, size)],
+    [disks.backup, archive + stream + repository],
     [disks.allocations, postgresAfter + usage.objectBytes + fileBytes],
   ]);
   return { fileSystems, walBytes: Math.round(wal), mayBreakWalChain: wal > maxSlotWalBytes };

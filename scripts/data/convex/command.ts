@@ -19,6 +19,7 @@ import { explainConvexError } from "./error-hints";
 import { exportSnapshot } from "./export";
 import { backUpAfterImport, formatImportBackup } from "./import-backup";
 import { requireImportCapacity } from "./import-guard";
+import { withImportMode } from "./import-mode";
 import { connectToPlatformStorage, type PlatformStorage } from "./platform-storage";
 import { importSnapshotWithCli, importSnapshot, type ImportTargetContents } from "../../systems/convex/import";
 import { CLOSED_RUN_ERROR_SUMMARY, closeRunningIngestionRuns, type ClosedIngestionRuns } from "./runs";
@@ -160,10 +161,13 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
         const storage = to === "nomad" ? openStorage(connection, signal) : undefined;
         const stream = storage && (await requireImportCapacity(storage, instance, report, { yes, say }));
         const recordFolder = localDataPath(env, "imports");
+        const load = <T>(work: () => Promise<T>): Promise<T> => (storage ? withImportMode(storage, say, work) : work());
         const { imported, runs } = await withClaim({ ...task, yes }, "import", async (ended) => ({
           imported: options.byCli
-            ? await importSnapshotWithCli(instance, cli, file, { mayReplace, progress })
-            : await importSnapshot(instance, report, { mayReplace, progress, signal: ended, recordFolder, log: say }),
+            ? await load(() => importSnapshotWithCli(instance, cli, file, { mayReplace, progress }))
+            : await load(() =>
+                importSnapshot(instance, report, { mayReplace, progress, signal: ended, recordFolder, log: say }),
+              ),
           runs: options.leaveRuns ? undefined : await closeRunningIngestionRuns(instance),
         }));
         const against = await compareSnapshotWithConvex(connection, report, to, { ...convexOf(task), progress });

@@ -11,7 +11,7 @@ import { ARTIFACT_TABLES, verifyModelArtifact } from "./artifacts";
 import type { ConvexCli } from "../../systems/convex/cli";
 import { exportSnapshot } from "./export";
 import type { ConvexInstance } from "../../systems/convex/instance";
-import { MAX_QUERIED_SQLITE_ROWS } from "./reference-figures";
+import { isTooLargeToQuery } from "./query-limit";
 import { isRunClosedByImport, INGESTION_RUNS_TABLE } from "./runs";
 import { checkStoredFiles } from "./stored-files";
 import { listDifferingFields, parseExportedDocument, type ConvexDocument } from "../../systems/convex/values";
@@ -101,7 +101,7 @@ export async function compareSnapshotWithInstance(
     const [inSnapshot, inInstance] = [expected.get(name) ?? 0, counts.get(name)];
     if (inSnapshot !== (inInstance ?? 0))
       problems.push(countMismatchProblem(name, inSnapshot, inInstance, side, criticalTables.includes(name)));
-    const countedOnly = (inInstance ?? 0) > MAX_QUERIED_SQLITE_ROWS && (await mayBeOnSqlite(instance));
+    const countedOnly = await isTooLargeToQuery(instance, inInstance ?? 0, "verification");
     const sample =
       !inInstance || countedOnly ? new Map<string, ConvexDocument>() : await sampleDocuments(instance, name, samples);
     const compared = await compareSample(name, sample, snapshot, side);
@@ -142,11 +142,6 @@ export async function compareSnapshotWithInstance(
   }
   const { inSnapshot, inInstance, whole, bytes } = files;
   return { tables, files: { inSnapshot, inInstance, whole, bytes }, artifacts, closedRuns, problems };
-}
-
-async function mayBeOnSqlite({ access }: ConvexInstance): Promise<boolean> {
-  if (!access.inspectBackend) return false;
-  return (await access.inspectBackend().catch(() => undefined))?.store !== "server";
 }
 
 export const describeCountedTables = (tables: readonly TableComparison[], side: string): string[] =>

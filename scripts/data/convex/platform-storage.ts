@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { CONVEX_ROLE, convexDatabase } from "../../../constructs/jobs/postgres";
 import { loadShellScript } from "../../../constructs/shell-script";
-import { CURRENT_STREAM_FILE, STREAMS_FOLDER, STREAM_FILES } from "../../../contracts/backup-stream";
+import { CURRENT_STREAM_FILE, IMPORT_UNTIL_FILE, STREAM_FILES, STREAMS_FOLDER } from "../../../contracts/backup-stream";
 import { imageReference } from "../../../contracts/images";
 import { CONVEX_BUCKETS, DEFAULT_PORTS, JOBS, type JobName } from "../../../contracts/services";
 import { quoted } from "../../../contracts/shell";
@@ -16,7 +16,9 @@ import { NomadApi } from "../../systems/nomad/api";
 import { NomadOperatorClient } from "../../systems/nomad/operator";
 import { buildPostgresContainerLookupScript, connectToPlatformDatabase } from "../../systems/platform-postgres";
 import { runScript } from "../../systems/ssh";
+import { uploadFile, type Upload } from "../../systems/upload";
 import { wrapRemoteShellScript } from "../restore/node/shell";
+import { buildImportModeSql, EXPECTED_LAG_WINDOW, type ImportModeSwitch } from "./import-mode";
 
 export interface Disk {
   readonly node: string;
@@ -49,7 +51,9 @@ export interface BackupState {
   readonly newestBase?: string;
 }
 
-export interface PlatformStorage {
+export interface PlatformStorage extends ImportModeSwitch {
+  /** Stores a verified copy of a file on each app node. @returns their locations */
+  keepArchive(upload: Upload, name: string): Promise<string[]>;
   /** @throws Error if any figure cannot be read */
   usage(): Promise<StorageUsage>;
   backupState(): Promise<BackupState>;
@@ -87,6 +91,7 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
   const dataNode = env.nodes.find(({ name }) => name === env.dataPlane.node)!;
   const backupNode = nodeWithoutData(env);
   const backupVolume = volumePath(backupNode, JOBS.backup);
+  const importUntil = quoted(`${backupVolume}/${STREAMS_FOLDER}/${IMPORT_UNTIL_FILE}`);
   const database = convexDatabase(env.dataPlane.convexInstance);
   const run = ({ name }: AppNode, script: string): Promise<string[]> =>
     runScript(connection.machine(name), wrapRemoteShellScript(script), {
@@ -106,6 +111,23 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
     return { node: node.name, path, fileSystem, freeBytes };
   };
   return {
+    async setImportMode(on) {
+      // The reset must also run after an interrupt.
+      await connectToPlatformDatabase(connection, on ? signal : undefined).query(buildImportModeSql(on));
+      const until = `$(($(date +%s) + ${EXPECTED_LAG_WINDOW.seconds}))`;
+      if (on)
+        await run(backupNode, `umask 022; echo ${until} >${importUntil}.new; mv ${importUntil}.new ${importUntil}`);
+    },
+    async keepArchive(upload, name) {
+      const options = { variables: omitCredentialVariables(connection.variables), signal };
+      const locations: string[] = [];
+      for (const node of env.nodes) {
+        const path = `${node.volumesRoot}/gvfx-archive/${name}`;
+        await uploadFile((script) => runScript(connection.machine(node.name), script, options), upload, path);
+        locations.push(`${node.name}:${path}`);
+      }
+      return locations;
+    },
     async usage() {
       const objectVolume = volumePath(dataNode, JOBS.objectstore);
       const [postgres, objectstore, backup, allocations, objectKib, sizes] = await Promise.all([
@@ -137,7 +159,7 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
       return backupStateSchema.parse(parseFields(await run(backupNode, script)));
     },
     async requestBaseBackup() {
-      await run(backupNode, `touch ${quoted(`${backupVolume}/base-due`)}`);
+      await run(backupNode, `rm -f ${importUntil}; touch ${quoted(`${backupVolume}/base-due`)}`);
       try {
         const nomad = connection.nomad("operator");
         // Nomad ignores prohibit_overlap for a forced run.

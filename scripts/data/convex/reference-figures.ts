@@ -55,17 +55,20 @@ export const THROTTLED_BYTES: Cost = { perDocumentByte: 1, perDocument: 40, perI
 /** The write throttle of the platform's Convex, as its job sets it whatever its memory limit. */
 export const THROTTLE_BYTES_PER_SECOND = Number(convexSettings(MIN_CONVEX_MEMORY).MAX_BYTES_WRITTEN_PER_SECOND);
 
-/** Bytes that an import writes, fitted to the same measurements. The snapshot's compression is an assumption. */
+/**
+ * Bytes that an import writes. They are fitted to the same measurements, except that the WAL's growth with size
+ * comes from a scale model of the import mode. The snapshot's compression is an assumption.
+ */
 export const IMPORT_BYTES = {
   database: { perDocumentByte: 1.3, perDocument: 300, perIndexEntry: 510 },
-  wal: { perDocumentByte: 1.5, perDocument: 400, perDocumentSquared: 0.003, perIndexEntry: 750 },
+  wal: { perDocumentByte: 1.5, perDocument: 400, perDocumentSquared: 0.0001, perIndexEntry: 830 },
   snapshot: { perDocumentByte: 0.3, perFileByte: 1 },
 } as const satisfies Record<string, Cost>;
 
 /** Assumed bytes that the copy of the app's Postgres writes per byte of its tables, including their indexes. */
 export const POSTGRES_COPY_BYTES = { database: 2, wal: 2 } as const;
-/** Assumed size of Postgres's files and WAL in the restic repository, as a fraction of their size on disk. */
-export const BACKUP_COMPRESSION = 0.6;
+/** Size of Postgres's files and WAL in the restic repository, as a fraction of their size on disk. */
+export const BACKUP_COMPRESSION = 0.71;
 /** Assumed lower bound on the rate at which a base backup is copied, verified and stored. */
 export const BASE_BACKUP_BYTES_PER_SECOND = 10e6;
 
@@ -74,5 +77,3 @@ export const BASE_BACKUP_BYTES_PER_SECOND = 10e6;
  * `pagedBytes` applies to a table of several pages, whose repeated loads leave freed memory with the process.
  */
 export const SQLITE_ROW_LOAD = { seconds: 16e-6, bytes: 3_000, pagedBytes: 18_000 } as const;
-/** A Convex on SQLite loads a whole table to serve one page. This many rows load well within a query's 15 s. */
-export const MAX_QUERIED_SQLITE_ROWS = 200_000;

@@ -3,11 +3,10 @@ import { z } from "zod";
 import type { ConvexInstance } from "../../systems/convex/instance";
 import type { ConvexDocument } from "../../systems/convex/values";
 import type { StoredFilesSummary, SnapshotTableSummary } from "../snapshot/types";
+import { isTooLargeToQuery } from "./query-limit";
 
 /** Documents sampled per table: one page, which is cheap for a backend on Postgres. */
 const SAMPLE_SIZE = 100;
-/** The largest table that is sampled on a backend that may be on SQLite, which loads a whole table to serve one page. */
-const MAX_SAMPLED_SQLITE_ROWS = 10_000;
 /** A candle of the app. Assumed where only a count or only a size in bytes is known. */
 export const TYPICAL_DOCUMENT = { bytes: 330, indexEntries: 3 } as const;
 /** Convex indexes every table by id and by creation time. */
@@ -65,9 +64,8 @@ export async function estimateDataSize(
   counts: ReadonlyMap<string, number>,
 ): Promise<ConvexDataSize> {
   const tables: Omit<SnapshotTableSummary, "digest">[] = [];
-  const { store } = (await instance.access.inspectBackend?.()) ?? { store: "server" };
   for (const [name, documents] of counts) {
-    if (store !== "server" && documents > MAX_SAMPLED_SQLITE_ROWS) {
+    if (await isTooLargeToQuery(instance, documents, "estimate")) {
       tables.push({ name, documents, bytes: TYPICAL_DOCUMENT.bytes * documents });
       continue;
     }

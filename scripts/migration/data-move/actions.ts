@@ -2,6 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { promptLine } from "../../command/terminal";
 import type { CommandContext } from "../../systems/command-context";
 import { UserError } from "../../command/errors";
 import { formatJson } from "../../command/json";
@@ -91,6 +92,7 @@ export async function startOrResumeMove(
     journal,
     folder: join(folder, id),
     measurements,
+    ask: process.stdin.isTTY && process.stdout.isTTY && !task.json ? promptLine : undefined,
     progress,
     say,
     signal,

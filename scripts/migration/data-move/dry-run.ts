@@ -9,10 +9,10 @@ import { createMoveRefusalError } from "./step";
 import {
   describeCapacity,
   describeSettingsComparison,
-  describeHaltEstimate,
   describeSkippedTimescaleObject,
   runPreflight,
 } from "./steps/preflight";
+import { describeHaltEstimate } from "./steps/preflight-halt";
 import type { DataMoveClients } from "./world";
 
 export async function dryRun(
@@ -48,6 +48,9 @@ export async function dryRun(
       estimate,
       estimateError,
       sqlite,
+      alternatives: findings.alternatives,
+      risk: findings.risk,
+      unreadRows: findings.unreadRows,
       capacity,
       settingDifferences,
       settingsError,

@@ -2,6 +2,7 @@
  * Estimates how long a data move halts trading, from the data's size and the best available transfer rates. Performs no
  * I/O.
  */
+import { STORE_SWITCHES, TABLES_REPLACED_BY } from "../../../contracts/app-store";
 import type { Duration } from "../../../contracts/units";
 import {
   FIXED_HALT_SECONDS,
@@ -15,6 +16,9 @@ import {
 import { TYPICAL_DOCUMENT, computeDataSize, type ConvexDataSize } from "../../data/convex/size";
 import type { StoredFilesSummary, SnapshotTableSummary } from "../../data/snapshot/types";
 
+/** The tables whose rows `dataMove.archiveMarketData` does not import. */
+export const ARCHIVED_TABLES: readonly string[] = TABLES_REPLACED_BY[STORE_SWITCHES.marketData];
+
 /** The data that a move copies. */
 export interface DataSize extends ConvexDataSize {
   /** Size of the TIMESCALE_URL database without indexes, or 0 if it is not moved. */
@@ -23,6 +27,8 @@ export interface DataSize extends ConvexDataSize {
   readonly concurrentExports: boolean;
   /** Set if legacy's Convex is on SQLite: the rows that each of its exports loads more than once. */
   readonly reloadedRows?: number;
+  /** With an archive: the part of the data that is imported. */
+  readonly imported?: ConvexDataSize;
 }
 
 /** The steps whose duration depends on the size of the data. */
@@ -83,7 +89,16 @@ export function refineDataSize(
     ? computeDataSize(snapshot.tables, snapshot.files, () => indexesPerDocument)
     : { convexBytes, fileBytes, documents, indexEntries };
   const { reloadedRows } = estimated;
-  return { ...convex, postgresBytes, concurrentExports, ...(reloadedRows !== undefined && { reloadedRows }) };
+  const kept = snapshot?.tables.filter(({ name }) => !ARCHIVED_TABLES.includes(name));
+  const imported =
+    estimated.imported && kept ? computeDataSize(kept, snapshot?.files, () => indexesPerDocument) : estimated.imported;
+  return {
+    ...convex,
+    postgresBytes,
+    concurrentExports,
+    ...(imported && { imported }),
+    ...(reloadedRows !== undefined && { reloadedRows }),
+  };
 }
 
 /**
@@ -118,19 +133,22 @@ const referenceExportSeconds = (size: DataSize): number =>
 
 /** @param exportSeconds duration of one export of legacy's Convex */
 function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds: number): number {
-  const seconds = (operation: keyof typeof REFERENCE_SECONDS): number =>
-    computeCost(REFERENCE_SECONDS[operation], size);
-  const diff = seconds("diffSnapshots");
+  const { imported = size } = size;
+  const seconds = (operation: keyof typeof REFERENCE_SECONDS, of: ConvexDataSize = imported): number =>
+    computeCost(REFERENCE_SECONDS[operation], of);
+  const diff = seconds("diffSnapshots", size);
   switch (step) {
     case "export":
-      return exportSeconds + seconds("validateSnapshot");
+      // A reduced snapshot is written, and then validated.
+      return exportSeconds + seconds("validateSnapshot", size) + (size.imported ? 2 * seconds("validateSnapshot") : 0);
     case "import": {
-      const throttled = computeCost(THROTTLED_BYTES, size) / THROTTLE_BYTES_PER_SECOND;
+      const throttled = computeCost(THROTTLED_BYTES, imported) / THROTTLE_BYTES_PER_SECOND;
       return Math.max(seconds("importDocuments"), throttled) + seconds("importFiles");
     }
     case "validate":
       return seconds("validateImport");
     case "compare":
+      if (size.imported) return seconds("export") + seconds("diffSnapshots");
       // The two backends export in parallel, but both diffs share this process's thread.
       if (size.concurrentExports) return exportSeconds + 2 * diff;
       // The platform's export is as quick as legacy's, unless that reloads rows from SQLite.

@@ -4,6 +4,7 @@
  */
 import { z } from "zod";
 import { parseJson } from "../../command/json";
+import { ARCHIVED_TABLES } from "./estimate";
 import type { DataMoveStepContext, StepTimestamps } from "./step";
 
 /**
@@ -59,6 +60,7 @@ export function buildMoveEvidenceRecord(context: DataMoveStepContext): string {
         snapshot.tables.find(({ name }) => name === table)?.documents ?? 0,
       ]),
     ),
+    archive: snapshot.imported && { tables: ARCHIVED_TABLES, ...maybe("archive") },
     compared: maybe("compare"),
     closedRuns: maybe("close-runs")?.closed,
     timescale: maybe("timescale") ?? null,

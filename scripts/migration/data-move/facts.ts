@@ -28,6 +28,8 @@ export interface DataMoveStepResults {
     /** The "data-move" gate's verdict and record in Consul before this move. */
     readonly evidence: { readonly verdict: string | null; readonly record: string | null };
     readonly timescale: boolean;
+    /** Set if the market tables are archived. A later edit of the environment does not change a move. */
+    readonly archive?: true;
     /** Timescale's continuous aggregates and policies, which are not moved. */
     readonly leftBehind?: readonly string[];
     /** Set if the platform's Convex may be erased to free the space of replaced data. */
@@ -66,7 +68,12 @@ export interface DataMoveStepResults {
   readonly orders: { readonly reconciled: number };
   readonly stop: Record<string, never>;
   readonly quiet: { readonly counts: Readonly<Record<string, number>>; readonly newestRun: string | null };
-  readonly export: ExportStepResult;
+  readonly export: ExportedSnapshot & {
+    /** With an archive: the snapshot without the market rows. */
+    readonly imported?: ExportedSnapshot;
+    /** With an archive: the state of legacy's change log just before the export. */
+    readonly legacyMarker?: WriteMarker;
+  };
   readonly import: Record<string, never>;
   readonly validate: { readonly tables: number };
   readonly compare: {
@@ -83,11 +90,12 @@ export interface DataMoveStepResults {
   readonly start: { readonly at: string };
   readonly writing: { readonly run: string | null };
   readonly "resume-trading": Record<string, never>;
+  readonly archive: { readonly copies: readonly string[] };
   readonly record: Record<string, never>;
   readonly backup: ImportBackupResult;
 }
 
-interface ExportStepResult {
+export interface ExportedSnapshot {
   readonly file: string;
   readonly bytes: number;
   readonly sha256: string;

@@ -7,6 +7,7 @@ import { apiAddresses } from "../../data/backfill/backfill-access";
 import { connectToPlatformStorage } from "../../data/convex/platform-storage";
 import { localDataPath, createConvexClients, type ConvexClients } from "../../data/convex/sides";
 import type { ProgressReporter } from "../../command/progress";
+import { reduceSnapshot } from "../../data/snapshot/reduce";
 import { omitCredentialVariables } from "../../systems/credentials";
 import { openProcedureClaims } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
@@ -88,6 +89,7 @@ export async function createDataMoveClients(
     }),
     snapshots: {
       validate: check,
+      reduce: (from, to, emptied) => reduceSnapshot(from, to, emptied, signal),
       diff: async (a, b) =>
         (await diffSnapshots(a, b, { progress, signal })).filter(
           ({ added, removed, changed }) => added + removed + changed > 0,

@@ -1,6 +1,7 @@
 /** The steps of a data move, in execution order. */
 import type { DataMoveStepResults } from "./facts";
 import type { DataMoveStep } from "./step";
+import { keepArchiveStep } from "./steps/archive";
 import { checkCapacityStep, takeBaseBackupStep } from "./steps/capacity";
 import {
   closeIngestionRunsStep,
@@ -60,6 +61,7 @@ export const MOVE_STEPS: readonly DataMoveStep<keyof DataMoveStepResults>[] = [
   startLegacyWorkerAndApiStep,
   verifyWritesStep,
   resumeTradingStep,
+  keepArchiveStep,
   finalizeEvidenceRecordStep,
   takeBaseBackupStep,
 ];

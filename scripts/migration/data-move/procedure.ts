@@ -36,6 +36,7 @@ export interface MoveRunOptions {
   readonly folder: string;
   readonly progress: ProgressReporter;
   readonly say: (line: string) => void;
+  readonly ask?: DataMoveStepContext["ask"];
   readonly signal: AbortSignal;
   /**
    * Measurements from earlier moves, newest first.
@@ -238,6 +239,7 @@ function createContext(options: MoveRunOptions): DataMoveStepContext {
     file: (name) => join(folder, name),
     progress,
     say: (line) => say(`     ${line}`),
+    ask: options.ask,
     signal,
   };
 }

@@ -25,7 +25,7 @@ export function renderDataMoveRunbook({ commands }: MoveSettings): string {
     `${commands.move} --dry-run`,
     "```",
     "",
-    "`status` shows an unfinished move, and what it has stopped. The dry run lists problems, steps and the estimated halt.",
+    "`status` shows an unfinished move, and what it has stopped. The dry run lists problems, steps, the estimated halt and [what is at risk](../guides/data-move.md#what-is-at-risk).",
     "Meet the [prerequisites](../guides/data-move.md#before), and choose a window longer than the [estimated trading halt](../guides/data-move.md#the-trading-halt).",
     "",
     "## Action",

@@ -12,7 +12,14 @@ import type { KillSwitchSetting } from "../../systems/app/trading";
 /** An environment's settings for a data move. */
 export interface MoveSettings extends Pick<
   Environment["dataMove"],
-  "convexUrl" | "envFiles" | "room" | "ordersWithin" | "quietFor" | "writesWithin" | "criticalTables"
+  | "convexUrl"
+  | "envFiles"
+  | "room"
+  | "ordersWithin"
+  | "quietFor"
+  | "writesWithin"
+  | "criticalTables"
+  | "archiveMarketData"
 > {
   /** URL of legacy's Convex on the tailnet. */
   readonly sourceUrl: string;
@@ -74,6 +81,8 @@ export interface DataMoveStepContext {
   readonly progress: ProgressReporter;
   /** Prints a progress line for the operator. */
   say(line: string): void;
+  /** Prompts the operator. Unset without a terminal. */
+  readonly ask?: (question: string) => Promise<string>;
   readonly signal: AbortSignal;
 }
 

@@ -74,6 +74,8 @@ interface SnapshotOperations {
   validate(file: string, options?: { readonly filesRequired?: boolean }): Promise<SnapshotValidationReport>;
   /** Compares every document and file of two snapshots byte by byte, and returns the tables that differ. */
   diff(a: string, b: string): Promise<readonly TableDiff[]>;
+  /** Copies a snapshot without the documents of some tables. */
+  reduce(from: string, to: string, emptied: readonly string[]): Promise<void>;
   /** Returns the free disk space in the local snapshot folder. */
   freeBytes(): Promise<number>;
 }

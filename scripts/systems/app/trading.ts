@@ -24,10 +24,18 @@ export const tradingAgentConfigSchema = z.object({
 });
 const switchSchema = z.object({ enabled: z.boolean(), reason: z.string().nullish() });
 const reconcileSchema = z.object({ checked: z.number(), errors: z.number() });
-const tradesSchema = z.object({
-  data: z.array(
-    z.object({ id: z.string(), instrument: z.string(), side: z.string(), status: z.string(), mode: z.string() }),
-  ),
+const tradeSchema = z.object({
+  id: z.string(),
+  instrument: z.string(),
+  side: z.string(),
+  status: z.string(),
+  mode: z.string(),
+});
+const tradesSchema = z.object({ data: z.array(tradeSchema) });
+const amount = z.coerce.number().nullish();
+const positionsSchema = z.object({
+  data: z.array(tradeSchema.extend({ quantity: amount, position_size: amount, closed_at: z.unknown().optional() })),
+  total: z.number(),
 });
 
 /**
@@ -112,6 +120,21 @@ export function createLegacyApiClient(
         reconcileSchema,
         "the legacy API's /ops/trading/reconcile",
       ),
+    async livePositions() {
+      const positions: LivePosition[] = [];
+      for (const status of [...OPEN_TRADE_STATUSES, "filled"])
+        for (let [page, read] = [1, 0]; ; page++) {
+          const response = await send("GET", `/trades?mode=live&status=${status}&page=${page}&page_size=100`);
+          const { data, total } = parseResponse(response, positionsSchema, "the legacy API's /trades");
+          if (page > 1 && data.length === 0) throw new Error("the legacy API's list of trades ended early");
+          for (const { id, instrument, side, closed_at, position_size, quantity } of data) {
+            const size = position_size ?? quantity ?? 0;
+            if (!closed_at && size > 0) positions.push({ id, instrument, side, size });
+          }
+          if ((read += data.length) >= total) break;
+        }
+      return positions;
+    },
     openTrades: async () =>
       (
         await Promise.all(
@@ -141,6 +164,10 @@ interface OpenTrade {
   readonly mode: string;
 }
 
+export interface LivePosition extends Pick<OpenTrade, "id" | "instrument" | "side"> {
+  readonly size: number;
+}
+
 /** The app cannot read its kill switch, and therefore cannot trade: its agent store is failing or not configured. */
 export class TradingStoreUnavailable extends Error {
   override readonly name = "TradingStoreUnavailable";
@@ -164,6 +191,8 @@ export interface LegacyApi {
    * @returns how many were checked, and how many queries failed
    */
   reconcile(): Promise<{ readonly checked: number; readonly errors: number }>;
+  /** Returns the live trades that the app counts as open positions. It also lists none when its store fails. */
+  livePositions(): Promise<readonly LivePosition[]>;
   /** Returns the open trades. Use only for messages: the app returns an empty list when its store fails. */
   openTrades(): Promise<readonly OpenTrade[]>;
 }

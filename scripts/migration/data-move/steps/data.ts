@@ -1,9 +1,11 @@
 /** The steps that export the data, validate it, import it, and verify that the copy is identical. */
 import { rm } from "node:fs/promises";
 import { settleAll } from "../../../command/settle";
+import { leaveImportMode, withImportMode } from "../../../data/convex/import-mode";
 import type { SnapshotTableSummary, TableDiff } from "../../../data/snapshot/types";
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import type { ConvexAdminClient, TimescaleMover } from "../world";
+import { createReducedSnapshot, selectImportedSnapshot } from "./archive";
 import { undoImport } from "./erase";
 import { requireNoWritesSinceFreeze } from "./write-activity";
 import {
@@ -22,6 +24,8 @@ export const exportStep: DataMoveStep<"export"> = {
   async run(context) {
     const { world, file, fact } = context;
     const path = file("legacy.zip");
+    const { archive } = fact("preflight");
+    const legacyMarker = archive && (await world.source.markWrites());
     await world.source.exportTo(path);
     const { problems, ...report } = await world.snapshots.validate(path);
     if (problems.length > 0)
@@ -47,7 +51,14 @@ export const exportStep: DataMoveStep<"export"> = {
         ),
       );
     await requireNoWritesSinceFreeze(context);
-    return { file: path, bytes: report.bytes, sha256: report.sha256, tables: report.tables, files: report.files };
+    const complete = {
+      file: path,
+      bytes: report.bytes,
+      sha256: report.sha256,
+      tables: report.tables,
+      files: report.files,
+    };
+    return archive ? { ...complete, imported: await createReducedSnapshot(context, complete), legacyMarker } : complete;
   },
 };
 
@@ -60,10 +71,12 @@ export const importStep: DataMoveStep<"import"> = {
     await requireNoWritesSinceFreeze(context);
     await requireUnchangedSincePreflight(context);
     if (context.attempts("import") > 1) await requireKnownTargetCounts(context);
-    await context.world.target.importFrom(context.fact("export").file);
+    const { storage, target } = context.world;
+    await withImportMode(storage, context.say, () => target.importFrom(selectImportedSnapshot(context).file));
     return {};
   },
   async undo(context) {
+    await leaveImportMode(context.world.storage, context.say);
     if (context.optionalFact("keep-target") && !context.isTargetLeftInPlace()) await undoImport(context);
   },
 };
@@ -79,7 +92,7 @@ async function requireKnownTargetCounts({ world, fact, settings }: DataMoveStepC
       .map(([table, rows]) => `${table}: ${rows}`)
       .sort()
       .join();
-  const exported = fact("export").tables.map(({ name, documents }) => [name, documents] as const);
+  const exported = selectImportedSnapshot({ fact }).tables.map(({ name, documents }) => [name, documents] as const);
   const known = [[], Object.entries(fact("keep-target").counts), exported].map(format);
   if (!known.includes(format(await world.target.counts())))
     throw createMoveRefusalError(
@@ -97,7 +110,7 @@ export const validateImportedDataStep: DataMoveStep<"validate"> = {
   async run(context) {
     const { world, fact, settings } = context;
     await requireHostReachesTargetConvex(context);
-    const { file, tables } = fact("export");
+    const { file, tables } = selectImportedSnapshot({ fact });
     const counts = await world.target.counts();
     const problems = tables.flatMap(({ name, documents }) =>
       (counts.get(name) ?? 0) === documents
@@ -126,10 +139,15 @@ export const compareCopiedDataStep: DataMoveStep<"compare"> = {
   title: "Export it again, and compare byte by byte",
   phase: "freeze",
   async run(context) {
-    const { tables, files } = context.fact("export");
+    const { tables, files } = selectImportedSnapshot(context);
+    // A marker from before the first export saves a second one, which would be half of an archiving move's halt.
+    const earlyMarker = context.fact("export").legacyMarker;
     // Take the marker before the export starts, so that the two leave no gap.
-    const legacyMarker = await context.world.source.markWrites();
-    await settleAll([requireIdenticalCopy(context), legacyMarker && requireIdenticalLegacyExport(context)]);
+    const legacyMarker = earlyMarker ?? (await context.world.source.markWrites());
+    await settleAll([
+      requireIdenticalCopy(context),
+      legacyMarker && !earlyMarker ? requireIdenticalLegacyExport(context) : undefined,
+    ]);
     return {
       tables: tables.length,
       documents: tables.reduce((sum, { documents }) => sum + documents, 0),
@@ -146,7 +164,8 @@ async function diffNewExport(
   name: string,
 ): Promise<readonly TableDiff[]> {
   await convex.exportTo(file(name));
-  const diffs = await world.snapshots.diff(fact("export").file, file(name));
+  const expected = convex.side === "legacy" ? fact("export") : selectImportedSnapshot({ fact });
+  const diffs = await world.snapshots.diff(expected.file, file(name));
   if (diffs.length === 0) await rm(file(name), { force: true });
   return diffs;
 }
@@ -204,12 +223,12 @@ export const copyTimescaleStep: DataMoveStep<"timescale"> = {
   title: "Copy the TIMESCALE_URL database",
   phase: "freeze",
   undoAfterRestart: true,
-  async run({ world, fact, progress }) {
+  async run({ world, fact, progress, say }) {
     if (!fact("preflight").timescale) return null;
     // The preflight refuses the move if `dataMove.timescale` is needed but not set.
     const timescale = world.timescale!;
     const step = progress.step("copy the database of TIMESCALE_URL");
-    await timescale.copy();
+    await withImportMode(world.storage, say, () => timescale.copy());
     const { wrong: problems, tables, rows } = await compareDatabases(timescale);
     if (problems.length > 0) throw createMoveRefusalError(truncateProblems(problems));
     if (tables === 0)

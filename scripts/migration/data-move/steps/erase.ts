@@ -9,6 +9,7 @@ import { pollUntil } from "../../../command/poll";
 import type { StorageUsage } from "../../../data/convex/platform-storage";
 import type { DataMoveStepResults } from "../facts";
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
+import { selectImportedSnapshot } from "./archive";
 import {
   findEnvFilesWithWrongConvexUrl,
   findNomadWriterProblems,
@@ -98,7 +99,7 @@ async function hasRowsOfAnotherClient({ world, fact, file }: DataMoveStepContext
   try {
     const sinceBackup = await world.snapshots.diff(fact("keep-target").file, path);
     if (sinceBackup.every(({ added, changed }) => added + changed === 0)) return false;
-    return (await world.snapshots.diff(fact("export").file, path)).length > 0;
+    return (await world.snapshots.diff(selectImportedSnapshot({ fact }).file, path)).length > 0;
   } finally {
     await rm(path, { force: true });
   }

@@ -75,8 +75,8 @@ export function timescaleFlagProblems(
     (key) =>
       platform.includes(key)
         ? `${key} is off at the legacy host but on in the environment: the platform's app would query Postgres for data that the move imports into Convex. ` +
-          `Fix: set ${key} to "false" in tuning.api and tuning.worker of the environment, and deploy app; ` +
-          `or switch it on at the legacy host first`
+          `Fix: set ${key} to "false" in tuning.api and tuning.worker of the environment, and deploy app. ` +
+          `Do not switch it on at the legacy host: the app would read empty tables instead of its data`
         : `${key} is on at the legacy host but off in the environment: the platform's app would not query Postgres, where the move copies that data. ` +
           `Fix: remove ${key} from tuning.api and tuning.worker of the environment, and deploy app`,
   );
@@ -100,9 +100,7 @@ export async function timescaleProblems(
     return [
       `${named} ${on.length > 1 ? "are" : "is"} on at the legacy host: part of its data is in the Postgres of ${TIMESCALE_URL_VARIABLE}, ` +
         `which a move of Convex alone would leave behind. ` +
-        `Fix: set dataMove.timescale, so that database is moved and verified too, ` +
-        `or switch them off in ${filesThatSet(files, CONVEX_URL_VARIABLE)[0] ?? "the env file"}, or in the unit, and restart the legacy processes, ` +
-        `if that data is not needed`,
+        `Fix: set dataMove.timescale, so that database is moved and verified too`,
     ];
   if (filesThatSet(files, TIMESCALE_URL_VARIABLE).length === 0)
     return [

@@ -8,23 +8,17 @@ import {
   planImportCapacity,
   type ImportCapacity,
 } from "../../../data/convex/capacity";
-import {
-  describeSqliteExport,
-  findSqliteExportProblems,
-  type SqliteExportPlan,
-} from "../../../data/convex/sqlite-export";
+import { findSqliteExportProblems } from "../../../data/convex/sqlite-export";
 import { CONVEX_URL_VARIABLE, TRADING_STORE_VARIABLE, TIMESCALE_URL_VARIABLE } from "../../../systems/legacy/variables";
 import { compareSettings, type SettingDifference } from "../../../systems/legacy/settings/compare";
 import { formatDifferences } from "../../../systems/legacy/settings/report";
 import { readLegacySettings } from "../../legacy-settings";
-import { estimateTradingHalt, type TradingHaltEstimate } from "../estimate";
-import { formatEstimate } from "../estimate-format";
 import type { DataMoveStepResults } from "../facts";
 import { createMoveRefusalError, type MoveSettings, type DataMoveStep, type DataMoveStepContext } from "../step";
-import { measureDataSize } from "./capacity";
 import { NOT_ERASED_NOTICE, planErasure } from "./erase";
 import { APP_CAN_TRADE_PROBLEM, describeUnreadableKillSwitch } from "./kill-switch";
 import { envFileProblems, inspectEnvFiles, timescaleFlagProblems, timescaleProblems } from "./preflight-env";
+import { assessHalt, describeHaltEstimate, type HaltFindings } from "./preflight-halt";
 import {
   requireHostReachesTargetConvex,
   isLegacyConvexUrl,
@@ -86,26 +80,6 @@ interface SettingFindings {
 export function describeSettingsComparison({ settingDifferences = [], settingsError }: SettingFindings): string[] {
   if (settingsError === undefined) return formatDifferences(settingDifferences);
   return [`Legacy's settings could not be compared with the platform's: ${settingsError}`];
-}
-
-/**
- * The trading halt estimate, or why it failed. Both are unset if another problem prevents determining which data would
- * be moved.
- */
-interface HaltFindings {
-  readonly estimate?: TradingHaltEstimate;
-  /** Set if legacy's Convex is on SQLite. */
-  readonly sqlite?: SqliteExportPlan;
-  /** Why the data's size could not be read. */
-  readonly estimateError?: string;
-}
-
-export function describeHaltEstimate(
-  { estimate, sqlite, estimateError }: HaltFindings,
-  settings: MoveSettings,
-): string[] {
-  if (estimate) return [...formatEstimate(estimate, settings), ...(sqlite ? [describeSqliteExport(sqlite)] : [])];
-  return [`The trading halt could not be estimated: ${estimateError ?? "legacy's data could not be inspected"}`];
 }
 
 /**
@@ -232,17 +206,10 @@ export async function runPreflight({
   if (sqlite) problems.push(...findSqliteExportProblems(sqlite, options.acceptLowMemory === true));
   const halt: HaltFindings =
     source && host && files
-      ? await measureDataSize(world, source.counts, timescale.length > 0).then(
-          (size) => ({
-            sqlite,
-            estimate: estimateTradingHalt(
-              { ...size, ...(sqlite && { reloadedRows: sqlite.reloadedRows }) },
-              settings.quietFor,
-              measurements,
-            ),
-          }),
-          (error: Error) => ({ estimateError: error.message }),
-        )
+      ? await assessHalt(
+          { world, settings, options, measurements },
+          { counts: source.counts, sqlite, movesPostgres: timescale.length > 0 },
+        ).catch((error: Error) => ({ estimateError: error.message }))
       : {};
   // If other problems block the move, they are the likely cause.
   if (halt.estimateError !== undefined && problems.length === 0)
@@ -276,6 +243,7 @@ export async function runPreflight({
       variables,
       evidence: { verdict: evidence.verdict ?? null, record: evidence.record ?? null },
       timescale: timescale.length > 0,
+      ...(settings.archiveMarketData && { archive: true }),
       ...(leftBehind?.length ? { leftBehind } : {}),
       ...(erasure && { erasure }),
       ...(halt.estimate && { estimate: halt.estimate }),

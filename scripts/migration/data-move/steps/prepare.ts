@@ -1,7 +1,9 @@
 /** The slow steps that can run while legacy is still trading, which keeps the freeze short. */
 import { rm } from "node:fs/promises";
+import { isYes } from "../../../command/terminal";
 import { estimateTradingHalt, refineDataSize } from "../estimate";
 import { formatEstimateSummary } from "../estimate-format";
+import { assessHaltRisk, describeHaltRisk } from "../risk";
 import { createMoveRefusalError, type DataMoveStep } from "../step";
 import { truncateProblems, requireExportedRows } from "./data";
 import { deployFunctions } from "./erase";
@@ -33,7 +35,7 @@ export const trialExportStep: DataMoveStep<"trial"> = {
       throw createMoveRefusalError([
         "the trial export of legacy's Convex has no rows, so the move would copy nothing. Fix: check that Convex's log, and resume the move",
       ]);
-    say(`an export takes ${seconds.toFixed(0)} s; the freeze has two of them`);
+    say(`an export takes ${seconds.toFixed(0)} s`);
     const sampled = maybe("preflight")?.estimate?.size;
     if (!sampled) return { seconds };
     const size = refineDataSize(sampled, { tables, files });
@@ -116,9 +118,18 @@ export const announceTradingHaltStep: DataMoveStep<"announce"> = {
   id: "announce",
   title: "Announce the freeze",
   phase: "prepare",
-  async run({ world, environment, move, say }) {
+  async run({ world, environment, move, options, optionalFact: maybe, say, ask }) {
+    // Read the positions again, because legacy has traded since the preflight.
+    const risk = await assessHaltRisk(world.api, options.appCannotTrade);
+    const estimate = maybe("trial")?.estimate ?? maybe("preflight")?.estimate;
+    const lines = [...(estimate ? [`${formatEstimateSummary(estimate)}.`] : []), ...describeHaltRisk(risk)];
+    for (const line of lines) say(line);
+    if (ask && risk.positions?.length !== 0 && !isYes(await ask("Halt trading with these positions open? [y/N] ")))
+      throw createMoveRefusalError([
+        "the halt was declined, and legacy still trades. Fix: close or protect the positions, and resume the move",
+      ]);
     const deliveryError = await world.announce(
-      `data move ${move} of "${environment}" begins: trading halts now, and the legacy worker and API stop until the data is moved and checked`,
+      `data move ${move} of "${environment}" begins: trading halts now, and the legacy worker and API stop until the data is moved and checked. ${lines.join(" ")}`,
     );
     if (deliveryError !== undefined) say(`the announcement was not delivered: ${deliveryError}`);
     return { told: deliveryError === undefined };

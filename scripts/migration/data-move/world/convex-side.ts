@@ -3,6 +3,7 @@ import { rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import type { ProgressReporter } from "../../../command/progress";
+import { isTooLargeToQuery } from "../../../data/convex/query-limit";
 import { openSnapshot } from "../../../data/snapshot/open";
 import { compareSnapshotWithInstance, describeCountedTables } from "../../../data/convex/comparison";
 import { exportSnapshot } from "../../../data/convex/export";
@@ -10,7 +11,6 @@ import { importSnapshot } from "../../../systems/convex/import";
 import { closeRunningIngestionRuns, INGESTION_RUNS_TABLE } from "../../../data/convex/runs";
 import type { ConvexClients } from "../../../data/convex/sides";
 import { estimateDataSize } from "../../../data/convex/size";
-import { MAX_QUERIED_SQLITE_ROWS } from "../../../data/convex/reference-figures";
 import { planSqliteExport } from "../../../data/convex/sqlite-export";
 import { createWriteMarker, findTablesWrittenSince } from "../../../data/convex/write-marker";
 import type { ConvexAdminClient } from "../world";
@@ -60,7 +60,8 @@ export function createConvexAdminClient(
     async newestRun() {
       if (!(await instance.tables()).includes(INGESTION_RUNS_TABLE)) return undefined;
       // On SQLite this query would time out. The freeze also compares row counts, which show a new run.
-      if (side === "legacy" && (await instance.count(INGESTION_RUNS_TABLE)) > MAX_QUERIED_SQLITE_ROWS) return undefined;
+      if (await isTooLargeToQuery(instance, await instance.count(INGESTION_RUNS_TABLE), "verification"))
+        return undefined;
       for await (const { started_at } of instance.documents(INGESTION_RUNS_TABLE, "desc", 1))
         return typeof started_at === "string" ? started_at : undefined;
       return undefined;
@@ -120,7 +121,7 @@ export function createConvexAdminClient(
   async function waitForOtherImport(file: string): Promise<void> {
     const running = async (): Promise<boolean> =>
       (await instance.imports()).some(({ state }) => state === "in_progress");
-    if (basename(file) === "legacy.zip" || !(await running())) return;
+    if (file.endsWith("legacy.zip") || !(await running())) return;
     const step = progress.step(`wait for the import in progress at ${side}`);
     while (await running()) await pause(IMPORT_POLL_INTERVAL_MS, undefined, { signal });
     step.done();

@@ -1,0 +1,242 @@
+/**
+ * `npm run test:changes`: an archiving data move and the cutover from a double of a Mac, and the guide to changing the
+ * app. Each procedure is suspended while a newer command runs. The app and Convex are doubles.
+ */
+import { spawnSync } from "node:child_process";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { APP_IMAGE_ROLES } from "../../contracts/images";
+import { kvPaths } from "../../contracts/kv";
+import { JOBS } from "../../contracts/services";
+import { imageLock } from "../../environments/files";
+import { lab } from "../../environments/lab";
+import { movesFolder } from "../../scripts/migration/data-move/journal";
+import { connect } from "../../scripts/systems/connect";
+import { run } from "../../scripts/systems/run";
+import { DECLARATIONS, evaluate, GUIDE } from "../jobs/guide-example";
+import { AppRepository } from "../release/app-repository";
+import { describeUnless } from "../systems/terraform/terraform";
+import { connectToConvex, insertRow, readRows } from "./convex-writer";
+import { awaitHealthy, gvfx, interruptCommands, readCutover, readKey, runCli, selectEnvironment } from "./lab-cli";
+import {
+  allocations,
+  askApp,
+  CONVEX,
+  environment,
+  eventually,
+  inMachine,
+  inTask,
+  labMissing,
+  namespace,
+  nomadJson,
+  running,
+} from "./lab-fixture";
+import { expectOvertaken, sleepThrough } from "./overtake";
+import { expectAlert } from "./received-alerts";
+import { commandsIn, GVFX, Operator, stepsIn } from "./runbook";
+import { restoreOperator } from "./runbook-data-node";
+import { check, log, step } from "./sequence";
+
+const JOB = "gvfx-job-backfill";
+const SECRET = "WEBHOOK_SIGNING_KEY";
+
+/** Writes an environment file, and selects it. */
+function useEnvironment(name: string, fields: object): string {
+  const file = `./.gvfx/lab/e2e-${name}.json`;
+  mkdirSync(".gvfx/lab", { recursive: true });
+  writeFileSync(file, JSON.stringify({ ...lab, rollout: { ...lab.rollout, watch: "30s" }, ...fields }));
+  selectEnvironment(file);
+  return file;
+}
+
+function useGuideExample(age = "30"): string {
+  const { app } = evaluate(DECLARATIONS);
+  const tuning = { ...lab.tuning, api: { ...lab.tuning.api, SIGNAL_MAX_AGE_MIN: age } };
+  return useEnvironment(`guide-${age}`, { app, tuning });
+}
+
+const shellBlock = (section: string) => /```sh\n([^]*?)```/.exec(section)![1];
+const restartGuardian = () => gvfx(`secrets restart ${JOBS.guardian}`);
+const listRuns = async () =>
+  (await allocations()).filter(({ JobID, ClientStatus }) => JobID.startsWith(`${JOB}/`) && ClientStatus === "running");
+const inRun = async (...command: string[]) =>
+  (await inTask(encodeURIComponent((await listRuns())[0].JobID), "run", ...command)).output.trim();
+const signalScript = (signal: string) =>
+  inRun(
+    "sh",
+    "-c",
+    `for p in /proc/[0-9]*; do [ "$(cut -d '' -f 3 $p/cmdline)" != scripts/bingx-full-backfill.ts ] || exec sh -c "kill -${signal} \${p#/proc/}"; done; exit 1`,
+  );
+
+async function startRun(): Promise<void> {
+  const operator = await restoreOperator(useGuideExample());
+  const [force, logs] = stepsIn(operator.section(GUIDE, "Run a script"));
+  await operator.follow(force);
+  await eventually(90, async () => void (await signalScript("0")));
+  expect(await operator.follow(logs)).toContain("double of the full backfill: XAUTUSDT");
+}
+
+describeUnless(labMissing(), "changes", () => {
+  afterAll(interruptCommands);
+
+  step("lab: legacy runs the worker", 20, async () => {
+    rmSync(movesFolder(environment.name), { recursive: true, force: true });
+    await gvfx("lab up --owner legacy");
+    await awaitHealthy();
+  });
+
+  step("mac: the legacy host gets macOS's shell and awk, where they are installed", 1, async () => {
+    for (const program of ["bash-3.2", "original-awk"]) {
+      const path = spawnSync("which", [program], { encoding: "utf8" }).stdout.trim();
+      if (path) await run("docker", ["cp", "-L", path, `gvfx-lab-legacy:/usr/local/bin/${program}`]);
+    }
+    await inMachine("legacy", "/usr/local/lib/legacy/become-macos.sh", environment.legacy.host.ssh.user);
+    await inMachine("legacy", "pkill", "-HUP", "-o", "-x", "sshd");
+    log((await inMachine("legacy", "/opt/macos/bin/sh", "-c", "echo sh is bash $BASH_VERSION")).output);
+  });
+
+  const useArchive = () => useEnvironment("archive", { dataMove: { ...lab.dataMove, archiveMarketData: true } });
+
+  step("move: asks about positions, and is overtaken after its import", 15, async () => {
+    const [selector, { address }] = [useArchive(), connectToConvex("legacy").access];
+    await insertRow(
+      "bingx_tickers",
+      { pair: "XAUTUSDT", captured_at: new Date().toISOString(), last_price: 2_600.5 },
+      address,
+    );
+    await insertRow(
+      "trades",
+      { instrument: "XAUTUSDT", side: "long", quantity: 2, status: "filled", mode: "live" },
+      address,
+    );
+    expect(await new Operator(selector).run(`${GVFX} data move`, { accept: [1] })).toMatch(
+      /XAUTUSDT long 2[^]*declined/,
+    );
+    await expectOvertaken(
+      { selector, command: "data move --resume", at: /Validate the platform's Convex/ },
+      restartGuardian,
+    );
+    expect(await gvfx("data move --resume")).not.toMatch(/Warning: (Postgres|the import)/);
+  });
+
+  check("archive: both nodes keep it, and a table loads from it once", 15, async () => {
+    const operator = new Operator(useArchive());
+    expect([await readRows("bingx_tickers"), await askApp("SHOW max_wal_size; SHOW wal_compression")]).toEqual([
+      [],
+      ["1GB", "lz4"],
+    ]);
+    const { archive } = JSON.parse(await readKey(`${kvPaths(namespace).evidence}/data-move.record`));
+    expect(archive.copies).toHaveLength(2);
+    const values = { ARCHIVE: ".gvfx/lab/archive.zip", bingx_candles: "bingx_tickers" };
+    await run("docker", ["cp", `gvfx-lab-${archive.copies[1]}`, values.ARCHIVE]);
+    const access = shellBlock(operator.section(GUIDE, "Read Convex's data")).replace("http://CONVEX_ADDRESS", CONVEX);
+    const load = `export CI=1; ${access}${shellBlock(operator.section("docs/guides/data-move.md", "Load an archived table"))}`;
+    expect(await operator.run(load, { values })).toContain("source_type");
+    await operator.run(load, { values, accept: [1] });
+    for (const path of ["table.zip", "bingx_tickers"]) rmSync(path, { recursive: true, force: true });
+    const rows = await readRows("bingx_tickers", connectToConvex("legacy").access.address);
+    expect(rows).not.toEqual([]);
+    expect(await readRows("bingx_tickers")).toEqual(rows);
+  });
+
+  step("cutover: overtaken in its watch, and resumed", 20, async () => {
+    const selector = useArchive();
+    await runCli("data backfill --gold --fresh --wait 4m");
+    await expectOvertaken({ selector, command: "cutover run", at: /no rollback trigger fails for / }, restartGuardian);
+    await gvfx("cutover run");
+    expect((await readCutover()).state).toBe("done");
+  });
+
+  step("guide: its commands add a setting, a secret and a job, and open psql", 15, async () => {
+    const operator = new Operator(useGuideExample());
+    const [grant, put, deploy, print] = stepsIn(operator.section(GUIDE, "Add a setting, a secret or a job"));
+    await operator.follow(grant);
+    await operator.run(`printf first | ${commandsIn(put)[0]} --file -`);
+    await operator.follow(deploy);
+    expect(await operator.follow(print)).toMatch(/^30$/m);
+    expect(
+      await operator.run(`${commandsIn(operator.section(GUIDE, "Open psql"))[0]} -P pager=off -c '\\dt'`),
+    ).toContain("bingx_candles");
+  });
+
+  check("job: it runs, and its failure alerts", 5, async () => {
+    await startRun();
+    expect(await inRun("printenv", SECRET, "SIGNAL_MAX_AGE_MIN")).toBe("first\n30");
+    const since = new Date();
+    await signalScript("KILL");
+    await expectAlert(since, 120, new RegExp(`^warning the last run of ${JOB} failed`));
+  });
+
+  check("rotation: overtaken by another, whose value the API and the next run have", 10, async () => {
+    const command = `secrets rotate ${SECRET} --file -`;
+    const listReplicas = async () => (await running(JOBS.api)).map(({ ID }) => ID).sort();
+    let replicas: unknown;
+    await expectOvertaken(
+      { selector: useGuideExample(), command, input: "older", at: /replica 1 of 2 restarted/ },
+      async () => {
+        await eventually(120, async () => void (await gvfx(command, { input: "newer" })));
+        replicas = await listReplicas();
+      },
+    );
+    expect(await listReplicas()).toEqual(replicas);
+    expect((await inTask(JOBS.api, "api", "printenv", SECRET)).output.trim()).toBe("newer");
+    await startRun();
+    expect(await inRun("printenv", SECRET)).toBe("newer");
+  });
+
+  check("restore: refuses a newer deploy, and stops the job and its run until --start", 15, async () => {
+    const isStopped = async () => (await nomadJson<{ Stop: boolean }>(`/v1/job/${JOB}?namespace=${namespace}`)).Stop;
+    if ((await listRuns()).length === 0) await startRun();
+    const restore = {
+      selector: useGuideExample(),
+      command: "data restore --in-place --confirm lab",
+      at: /stop the app and the data plane \.\.\./,
+    };
+    const { status } = await sleepThrough(restore, async () => {
+      expect(await gvfx("deploy app --alone --yes", { accept: [1] })).toContain("a restore in place");
+    });
+    expect([status, await isStopped(), await listRuns()]).toEqual([0, true, []]);
+    await gvfx("data restore --start");
+    expect(await isStopped()).toBe(false);
+    await gvfx("trading resume");
+    await awaitHealthy();
+  });
+
+  check("deploy: asleep in its apply, it keeps a newer one out", 10, async () => {
+    const command = "deploy app --alone --yes";
+    await sleepThrough({ selector: useGuideExample("31"), command, at: /app apply: running for/ }, async () => {
+      useGuideExample();
+      expect(await gvfx(command, { accept: [1, 2] })).toMatch(/lock|in progress/);
+    });
+    await gvfx(command);
+    expect((await inTask(JOBS.api, "api", "printenv", "SIGNAL_MAX_AGE_MIN")).output.trim()).toBe("30");
+  });
+
+  check("release: overtaken in its watch by a newer one, which keeps serving", 20, async () => {
+    const app = new AppRepository();
+    await run("cp", ["-R", "lab/convex-app/.", app.folder]);
+    const commits = ["older", "newer"].map((name) =>
+      app.commit(name, { [`convex/${name}.ts`]: "export const added = 1;" }),
+    );
+    const tag = commits.map((commit) => commit.slice(0, 7)).join("-");
+    for (const role of APP_IMAGE_ROLES) {
+      const { host } = environment.images.registry;
+      const image = environment.images[role].replace(host, connect(environment, {}).translateAddress(host));
+      const pinned = `${image}@${imageLock(environment)[role].digest}`;
+      await run("sh", [
+        "-ec",
+        `docker pull ${pinned}; docker tag ${pinned} "$0"; docker push "$0"; docker rmi "$0"`,
+        `${image}:${tag}`,
+      ]);
+    }
+    // runCli splits at spaces, and the repository's folder has one.
+    const source = ".gvfx/lab/e2e-app";
+    await run("sh", ["-ec", `rm -rf ${source}; mv "$0" ${source}`, app.folder]);
+    const [older, newer] = commits.map((commit) => `release ${commit} --yes --source ${source} --image-tag ${tag}`);
+    await expectOvertaken({ selector: useGuideExample(), command: older, at: /Watch the error rate/ }, () =>
+      gvfx(newer, { accept: [0, 3] }),
+    );
+    const { releases } = JSON.parse((await runCli("release list --json")).output);
+    expect(releases.at(-1)).toMatchObject({ commit: commits[1], outcome: "deployed" });
+    expect(readFileSync(environment.images.lockFile!, "utf8")).toContain(commits[1]);
+  });
+});

@@ -1,0 +1,57 @@
+/** Tunes Postgres for a bulk load, and tells the backup to expect lag. */
+import { IMPORT_MAX_WAL_MIB } from "../../../contracts/postgres";
+import { Duration } from "../../../contracts/units";
+import { errorMessage } from "../../command/format";
+
+/** Lets the stream catch up after the load, and ends the silence if this machine dies. */
+export const EXPECTED_LAG_WINDOW = Duration.minutes(10);
+const RENEWAL_INTERVAL = Duration.minutes(1);
+
+export interface ImportModeSwitch {
+  /** Raises or resets `max_wal_size`. Switching it on also opens the window of expected lag. Idempotent. */
+  setImportMode(on: boolean): Promise<void>;
+}
+
+/** Returns the psql script that switches `max_wal_size`. It leaves a value that the operator set with ALTER SYSTEM. */
+export function buildImportModeSql(on: boolean): string {
+  const stored = "SELECT FROM pg_file_settings WHERE name = 'max_wal_size' AND sourcefile LIKE '%.auto.conf'";
+  const change = on
+    ? `SELECT 'ALTER SYSTEM SET max_wal_size = ${IMPORT_MAX_WAL_MIB}' WHERE NOT EXISTS (${stored})`
+    : `SELECT 'ALTER SYSTEM RESET max_wal_size' WHERE EXISTS (${stored} AND setting = '${IMPORT_MAX_WAL_MIB}')`;
+  return `${change} \\gexec\nSELECT pg_reload_conf();`;
+}
+
+/** Runs a load in import mode. A failed switch is only reported, because trading may be halted meanwhile. */
+export async function withImportMode<T>(
+  storage: ImportModeSwitch,
+  say: (line: string) => void,
+  load: () => Promise<T>,
+): Promise<T> {
+  const enter = (): Promise<void> =>
+    storage
+      .setImportMode(true)
+      .catch((error: unknown) =>
+        say(`Warning: the import may write more WAL, and page for backup lag: ${errorMessage(error)}`),
+      );
+  let entered = enter();
+  await entered;
+  const timer = setInterval(() => (entered = entered.then(enter)), RENEWAL_INTERVAL.milliseconds);
+  try {
+    return await load();
+  } finally {
+    clearInterval(timer);
+    await entered;
+    await leaveImportMode(storage, say);
+  }
+}
+
+export function leaveImportMode(storage: ImportModeSwitch, say: (line: string) => void): Promise<void> {
+  return storage
+    .setImportMode(false)
+    .catch((error: unknown) =>
+      say(
+        `Warning: Postgres may keep 8 GiB of WAL until its next restart: ${errorMessage(error)}\n` +
+          "Fix: gvfx secrets restart gvfx-postgres",
+      ),
+    );
+}

@@ -1,0 +1,64 @@
+/** What a data move puts at risk: open positions, market data that is not recorded, and rows that the app ignores. */
+import { TABLES_REPLACED_BY } from "../../../contracts/app-store";
+import { FEED_NAMES, FEED_RECORDS } from "../../../contracts/markets";
+import { errorMessage, pluralize } from "../../command/format";
+import type { LegacyApi, LivePosition } from "../../systems/app/trading";
+
+/** Keeps the announcement within the length that chat services accept. */
+const MAX_LISTED_POSITIONS = 10;
+
+export interface HaltRisk {
+  /** Null if they could not be read, for the reason in `positionsError`. */
+  readonly positions: readonly LivePosition[] | null;
+  readonly positionsError?: string;
+  /** The feeds whose past the exchange does not serve. */
+  readonly lostFeeds: readonly string[];
+}
+
+export async function assessHaltRisk(api: LegacyApi, appCannotTrade: boolean): Promise<HaltRisk> {
+  const lostFeeds = FEED_NAMES.filter((feed) => !FEED_RECORDS[feed].past);
+  try {
+    const positions = await api.livePositions();
+    // The app answers a failure of its store with an empty list. The kill switch is in the same store.
+    if (!appCannotTrade) await api.killSwitch();
+    return { positions, lostFeeds };
+  } catch (error) {
+    return { positions: null, positionsError: errorMessage(error), lostFeeds };
+  }
+}
+
+export function describeHaltRisk({ positions, positionsError, lostFeeds }: HaltRisk): string[] {
+  const lost = `Not recorded during the halt, and not available afterwards: ${lostFeeds.join(", ")}.`;
+  if (positions?.length === 0) return ["The app lists no open live position. Check the exchange too.", lost];
+  const listed = positions
+    ?.slice(0, MAX_LISTED_POSITIONS)
+    .map(({ instrument, side, size }) => `${instrument} ${side} ${size}`);
+  return [
+    positions
+      ? `Warning: ${pluralize(positions.length, "open live position")}: ${listed!.join(", ")}${positions.length > MAX_LISTED_POSITIONS ? " and more" : ""}.`
+      : `Warning: the open live positions could not be read: ${positionsError}.`,
+    "The app sets no stop orders, and cannot close a position during the halt. Fix: close them first, or set stop orders at the exchange.",
+    lost,
+  ];
+}
+
+/** Row counts of Convex's tables, by the switch that makes the app ignore them. */
+export type UnreadRows = Readonly<Record<string, Readonly<Record<string, number>>>>;
+
+export function findUnreadRows(counts: ReadonlyMap<string, number>, switchesOn: readonly string[]): UnreadRows {
+  return Object.fromEntries(
+    Object.entries(TABLES_REPLACED_BY).flatMap(([key, tables]) => {
+      const unread = [...counts].filter(([table]) => tables.includes(table));
+      return switchesOn.includes(key) && unread.length > 0 ? [[key, Object.fromEntries(unread)]] : [];
+    }),
+  );
+}
+
+export function describeUnreadRows(unread: UnreadRows): string[] {
+  return Object.entries(unread).map(([key, tables]) => {
+    const counts = Object.entries(tables).map(
+      ([table, rows]) => `${table} ${rows}${table === "trades" ? " (except for statistics)" : ""}`,
+    );
+    return `With ${key} on, the app does not read these rows in Convex, and nothing copies them to Postgres: ${counts.join(", ")}`;
+  });
+}

@@ -1,0 +1,40 @@
+/** `dataMove.archiveMarketData`: imports a snapshot without the market rows, and keeps the complete one on the nodes. */
+import { isDeepStrictEqual } from "node:util";
+import { ARCHIVED_TABLES } from "../estimate";
+import type { ExportedSnapshot } from "../facts";
+import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
+
+/** Returns the snapshot that the platform's Convex must equal. */
+export function selectImportedSnapshot({ fact }: Pick<DataMoveStepContext, "fact">): ExportedSnapshot {
+  return fact("export").imported ?? fact("export");
+}
+
+/** Writes the snapshot to import, and verifies that it differs from the complete one only by the archived rows. */
+export async function createReducedSnapshot(
+  { world, file }: DataMoveStepContext,
+  complete: ExportedSnapshot,
+): Promise<ExportedSnapshot> {
+  const path = file("reduced-legacy.zip");
+  await world.snapshots.reduce(complete.file, path, ARCHIVED_TABLES);
+  const { problems, bytes, sha256, tables, files = null } = await world.snapshots.validate(path);
+  const expected = complete.tables.filter(({ name, documents }) => documents > 0 && !ARCHIVED_TABLES.includes(name));
+  const found = tables.filter(({ documents }) => documents > 0);
+  if (problems.length > 0 || !isDeepStrictEqual([found, files], [expected, complete.files]))
+    throw createMoveRefusalError([
+      `${path} is not the export without its market rows (${problems[0]?.what ?? "the digests differ"}), so it was not imported. ` +
+        "Fix: check this machine's disk, and resume the move",
+    ]);
+  return { file: path, bytes, sha256, tables, files };
+}
+
+/** Runs after trading has resumed, because the upload may be slow. Until then, legacy's own Convex has the rows too. */
+export const keepArchiveStep: DataMoveStep<"archive"> = {
+  id: "archive",
+  title: "With archiveMarketData, copy the complete export to both app nodes",
+  phase: "thaw",
+  async run({ world, fact, move, say }) {
+    const copies = fact("export").imported ? await world.storage.keepArchive(fact("export"), `${move}.zip`) : [];
+    for (const copy of copies) say(`verified: ${copy}`);
+    return { copies };
+  },
+};

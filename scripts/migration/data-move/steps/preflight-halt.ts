@@ -1,0 +1,81 @@
+/** The preflight's findings about the trading halt: how long it takes, and what it puts at risk. */
+import { STORE_SWITCHES } from "../../../../contracts/app-store";
+import { formatElapsed } from "../../../command/format";
+import { describeSqliteExport, type SqliteExportPlan } from "../../../data/convex/sqlite-export";
+import { ARCHIVED_TABLES, estimateTradingHalt, type TradingHaltEstimate } from "../estimate";
+import { formatEstimate } from "../estimate-format";
+import {
+  assessHaltRisk,
+  describeHaltRisk,
+  describeUnreadRows,
+  findUnreadRows,
+  type HaltRisk,
+  type UnreadRows,
+} from "../risk";
+import type { DataMoveStepContext, MoveSettings } from "../step";
+import { measureDataSize } from "./capacity";
+
+/** All are unset if another problem prevents determining which data would be moved. */
+export interface HaltFindings {
+  readonly estimate?: TradingHaltEstimate;
+  /** Set if Convex has market rows that the app does not read. */
+  readonly alternatives?: { readonly fullSeconds: number; readonly archiveSeconds: number };
+  readonly risk?: HaltRisk;
+  readonly unreadRows?: UnreadRows;
+  /** Set if legacy's Convex is on SQLite. */
+  readonly sqlite?: SqliteExportPlan;
+  /** Why the data's size could not be read. */
+  readonly estimateError?: string;
+}
+
+interface LegacyData {
+  readonly counts: ReadonlyMap<string, number>;
+  readonly sqlite: SqliteExportPlan | undefined;
+  readonly movesPostgres: boolean;
+}
+
+export async function assessHalt(
+  {
+    world,
+    settings,
+    options,
+    measurements = [],
+  }: Pick<DataMoveStepContext, "world" | "settings" | "options" | "measurements">,
+  { counts, sqlite, movesPostgres }: LegacyData,
+): Promise<HaltFindings> {
+  const size = {
+    ...(await measureDataSize(world, counts, movesPostgres)),
+    ...(sqlite && { reloadedRows: sqlite.reloadedRows }),
+  };
+  const full = estimateTradingHalt(size, settings.quietFor, measurements);
+  const unreadRows = findUnreadRows(counts, settings.switchesOn);
+  const findings = { sqlite, unreadRows, risk: await assessHaltRisk(world.api, options.appCannotTrade) };
+  if (!settings.archiveMarketData && !unreadRows[STORE_SWITCHES.marketData]) return { ...findings, estimate: full };
+  const imported = await world.source.size(new Map([...counts].filter(([table]) => !ARCHIVED_TABLES.includes(table))));
+  const archive = estimateTradingHalt({ ...size, imported }, settings.quietFor, measurements);
+  return {
+    ...findings,
+    estimate: settings.archiveMarketData ? archive : full,
+    alternatives: { fullSeconds: full.seconds, archiveSeconds: archive.seconds },
+  };
+}
+
+export function describeHaltEstimate(
+  { estimate, alternatives, risk, unreadRows = {}, sqlite, estimateError }: HaltFindings,
+  settings: MoveSettings,
+): string[] {
+  if (!estimate)
+    return [`The trading halt could not be estimated: ${estimateError ?? "legacy's data could not be inspected"}`];
+  const format = (seconds: number): string => formatElapsed(seconds * 1_000);
+  return [
+    ...formatEstimate(estimate, settings),
+    ...(alternatives
+      ? [
+          `  A full import: ${format(alternatives.fullSeconds)}. With dataMove.archiveMarketData: ${format(alternatives.archiveSeconds)}.`,
+        ]
+      : []),
+    ...(sqlite ? [describeSqliteExport(sqlite)] : []),
+    ...(risk ? describeHaltRisk(risk) : []),
+    ...describeUnreadRows(unreadRows),
+  ];
+}

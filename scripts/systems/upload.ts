@@ -1,0 +1,33 @@
+/** Copies a local file to a Linux node in parts, so that an interrupted upload resumes. */
+import { createReadStream } from "node:fs";
+import { dirname } from "node:path";
+import { quoted } from "../../contracts/shell";
+
+const PART_BYTES = 8 * 2 ** 20;
+
+export interface Upload {
+  readonly file: string;
+  readonly sha256: string;
+}
+
+/**
+ * The file appears at `path` only once its checksum matches.
+ * @param runOnNode runs a shell script, and returns its lines
+ */
+export async function uploadFile(
+  runOnNode: (script: string) => Promise<string[]>,
+  { file, sha256 }: Upload,
+  path: string,
+): Promise<void> {
+  const run = (script: string): Promise<string[]> =>
+    runOnNode(
+      `set -eu; umask 077; to=${quoted(path)}; matches() { sha256sum <"$1" | grep -q ^${sha256}; }\n${script}\n`,
+    );
+  const [stored] = await run(`mkdir -p ${quoted(dirname(path))}
+if [ -e "$to" ] && matches "$to"; then echo all; else touch "$to.partial"; wc -c <"$to.partial"; fi`);
+  if (stored === "all") return;
+  for await (const part of createReadStream(file, { start: Number(stored), highWaterMark: PART_BYTES }))
+    await run(`base64 -d >>"$to.partial" <<'GVFX_END'\n${(part as Buffer).toString("base64")}\nGVFX_END`);
+  await run(`matches "$to.partial" || { rm "$to.partial"; echo "$to arrived damaged. Fix: resume, to send it again" >&2; exit 1; }
+sync "$to.partial"; mv "$to.partial" "$to"`);
+}
