@@ -4,6 +4,7 @@
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { IMPORT_UNTIL_FILE } from "../../../contracts/backup-stream";
 import { describeUnless } from "../../systems/terraform/terraform";
 import { ReceiverDouble } from "./receiver-double";
 import { CP_LOSING_RACES, resticMissing, ResticTask, segmentName, type Snapshot } from "./restic-task";
@@ -53,6 +54,17 @@ describeUnless(resticMissing(), "a backup run with a WAL stream", () => {
     receiver = new ReceiverDouble(task.volume);
     task.intercept("cp", CP_LOSING_RACES);
     expect([run(), base(), folder.readStep("stream")]).toEqual(["base", "run-1", `${receiver.id}\n`]);
+  });
+
+  test("a stream that lags behind an import is stored without a new base backup", async () => {
+    receiver = new ReceiverDouble(task.volume);
+    expect(run()).toBe("base");
+    await receiver.stop();
+    const mark = join(receiver.folder, "mark.json");
+    const time = new Date(Date.now() - 600_000).toISOString();
+    writeFileSync(mark, JSON.stringify({ ...JSON.parse(readFileSync(mark, "utf8")), time }));
+    writeFileSync(join(receiver.folder, "..", IMPORT_UNTIL_FILE), `${Math.floor(Date.now() / 1_000) + 600}\n`);
+    expect(run()).toBe("stream");
   });
 
   test("stores Nomad's snapshot only if its revision is new or unknown, or the stored file cannot be used", () => {

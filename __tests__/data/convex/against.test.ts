@@ -217,7 +217,7 @@ test.each([
 ])("the newest of %s's %i ingestion runs is read as %s", async (side, rows, startedAt) => {
   fake.tables.set("ingestion_runs", [{ _id: "r1", _creationTime: 1.5, started_at: "today" }]);
   const instance = fake.instance();
-  Object.assign(instance.access, { side });
+  Object.assign(instance.access, { side }, side === "legacy" && { inspectBackend: async () => ({ store: "sqlite" }) });
   jest.spyOn(instance, "count").mockResolvedValue(rows);
   expect(await createConvexAdminClient({ instance } as never, {} as never).newestRun()).toBe(startedAt);
 });
