@@ -64,6 +64,7 @@ describeUnless(resticMissing(), "a backup run with a WAL stream", () => {
     const time = new Date(Date.now() - 600_000).toISOString();
     writeFileSync(mark, JSON.stringify({ ...JSON.parse(readFileSync(mark, "utf8")), time }));
     writeFileSync(join(receiver.folder, "..", IMPORT_UNTIL_FILE), `${Math.floor(Date.now() / 1_000) + 600}\n`);
+    task.nextRun();
     expect(run()).toBe("stream");
   });
 
