@@ -3,7 +3,7 @@
  * app. Each procedure is suspended while a newer command runs. The app and Convex are doubles.
  */
 import { spawnSync } from "node:child_process";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { APP_IMAGE_ROLES } from "../../contracts/images";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
@@ -16,7 +16,7 @@ import { DECLARATIONS, evaluate, GUIDE } from "../jobs/guide-example";
 import { AppRepository } from "../release/app-repository";
 import { describeUnless } from "../systems/terraform/terraform";
 import { connectToConvex, insertRow, readRows } from "./convex-writer";
-import { awaitHealthy, gvfx, interruptCommands, readCutover, readKey, runCli, selectEnvironment } from "./lab-cli";
+import { awaitHealthy, gvfx, interruptCommands, readCutover, readKey, runCli } from "./lab-cli";
 import {
   allocations,
   askApp,
@@ -39,19 +39,19 @@ import { check, log, step } from "./sequence";
 const JOB = "gvfx-job-backfill";
 const SECRET = "WEBHOOK_SIGNING_KEY";
 
-/** Writes an environment file, and selects it. */
-function useEnvironment(name: string, fields: object): string {
-  const file = `./.gvfx/lab/e2e-${name}.json`;
-  mkdirSync(".gvfx/lab", { recursive: true });
-  writeFileSync(file, JSON.stringify({ ...lab, rollout: { ...lab.rollout, watch: "30s" }, ...fields }));
-  selectEnvironment(file);
-  return file;
+const ENVIRONMENT_FILE = "gvfx.lab.ts";
+
+/** Edits the lab's environment file. @returns the value of GVFX_ENV */
+function useEnvironment(fields: object): string {
+  const content = { ...lab, rollout: { ...lab.rollout, watch: "30s" }, ...fields };
+  writeFileSync(ENVIRONMENT_FILE, `export default ${JSON.stringify(content)};`);
+  return lab.name;
 }
 
 function useGuideExample(age = "30"): string {
   const { app } = evaluate(DECLARATIONS);
   const tuning = { ...lab.tuning, api: { ...lab.tuning.api, SIGNAL_MAX_AGE_MIN: age } };
-  return useEnvironment(`guide-${age}`, { app, tuning });
+  return useEnvironment({ app, tuning });
 }
 
 const shellBlock = (section: string) => /```sh\n([^]*?)```/.exec(section)![1];
@@ -75,8 +75,13 @@ async function startRun(): Promise<void> {
   expect(await operator.follow(logs)).toContain("double of the full backfill: XAUTUSDT");
 }
 
-describeUnless(labMissing(), "changes", () => {
-  afterAll(interruptCommands);
+const missing = existsSync(ENVIRONMENT_FILE) ? `it would overwrite ${ENVIRONMENT_FILE}` : labMissing();
+
+describeUnless(missing, "changes", () => {
+  afterAll(() => {
+    interruptCommands();
+    rmSync(ENVIRONMENT_FILE, { force: true });
+  });
 
   step("lab: legacy runs the worker", 20, async () => {
     rmSync(movesFolder(environment.name), { recursive: true, force: true });
@@ -94,7 +99,7 @@ describeUnless(labMissing(), "changes", () => {
     log((await inMachine("legacy", "/opt/macos/bin/sh", "-c", "echo sh is bash $BASH_VERSION")).output);
   });
 
-  const useArchive = () => useEnvironment("archive", { dataMove: { ...lab.dataMove, archiveMarketData: true } });
+  const useArchive = () => useEnvironment({ dataMove: { ...lab.dataMove, archiveMarketData: true } });
 
   step("move: asks about positions, and is overtaken after its import", 15, async () => {
     const [selector, { address }] = [useArchive(), connectToConvex("legacy").access];
