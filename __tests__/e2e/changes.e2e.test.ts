@@ -3,7 +3,7 @@
  * app. Each procedure is suspended while a newer command runs. The app and Convex are doubles.
  */
 import { spawnSync } from "node:child_process";
-import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { APP_IMAGE_ROLES } from "../../contracts/images";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
@@ -39,12 +39,13 @@ import { check, log, step } from "./sequence";
 const JOB = "gvfx-job-backfill";
 const SECRET = "WEBHOOK_SIGNING_KEY";
 
-const ENVIRONMENT_FILE = "gvfx.lab.ts";
+const ENVIRONMENT_FILE = "environments/lab.ts";
+const ORIGINAL = readFileSync(ENVIRONMENT_FILE, "utf8");
 
-/** Edits the lab's environment file. @returns the value of GVFX_ENV */
+/** Edits the lab's environment file until the tests end. @returns the value of GVFX_ENV */
 function useEnvironment(fields: object): string {
-  const content = { ...lab, rollout: { ...lab.rollout, watch: "30s" }, ...fields };
-  writeFileSync(ENVIRONMENT_FILE, `export default ${JSON.stringify(content)};`);
+  const content = { rollout: { ...lab.rollout, watch: "30s" }, ...fields };
+  writeFileSync(ENVIRONMENT_FILE, `${ORIGINAL}Object.assign(lab, ${JSON.stringify(content)});\n`);
   return lab.name;
 }
 
@@ -75,12 +76,10 @@ async function startRun(): Promise<void> {
   expect(await operator.follow(logs)).toContain("double of the full backfill: XAUTUSDT");
 }
 
-const missing = existsSync(ENVIRONMENT_FILE) ? `it would overwrite ${ENVIRONMENT_FILE}` : labMissing();
-
-describeUnless(missing, "changes", () => {
+describeUnless(labMissing(), "changes", () => {
   afterAll(() => {
     interruptCommands();
-    rmSync(ENVIRONMENT_FILE, { force: true });
+    writeFileSync(ENVIRONMENT_FILE, ORIGINAL);
   });
 
   step("lab: legacy runs the worker", 20, async () => {
