@@ -105,11 +105,11 @@ test("a run that no node has room for alerts once, after ten minutes", async () 
   const alertedAt: number[] = [];
   const nomadDouble = {
     listPeriodicAllocations: async () => [],
-    listJobs: async () => [{ ID: `${JOB}/periodic-0`, Status: "pending" }],
+    countPendingRuns: async () => 1,
   };
   const monitor = new PeriodicRunMonitor({ [JOB]: "warning" }, nomadDouble as never, { now: () => now, log() {} }, () =>
     alertedAt.push(now),
   );
-  for (now of [540_000, 660_000, 720_000]) await monitor.check();
+  for (now of [0, 540_000, 660_000, 720_000]) await monitor.check();
   expect(alertedAt).toEqual([660_000]);
 });

@@ -1,5 +1,4 @@
 /** Alerts on a failed run of a periodic job, unless the run has reported the failure and its cause itself. */
-import type { NomadJobListEntry } from "../shared/nomad-types";
 import type { ClockAndLogger } from "./clock-and-logger";
 import { type EndedRun, findLastRuns, type RunAllocation } from "./failed-runs";
 import { describeError } from "../shared/errors";
@@ -13,6 +12,7 @@ const PLACEMENT_TIMEOUT_MS = 600_000;
 export class PeriodicRunMonitor {
   /** Severity of the alert that was sent, by job. */
   private readonly alerted = new Map<string, string>();
+  private readonly pendingSince = new Map<string, number>();
   private checkedAt = -Infinity;
 
   /** @param jobs the severity of an unreported failure, by job */
@@ -34,12 +34,18 @@ export class PeriodicRunMonitor {
 
   /** An unplaced run has no allocation, and blocks all later runs. The backup's own monitors cover that for its jobs. */
   private async findUnplaced(ids: readonly string[]): Promise<EndedRun[]> {
-    const isOverdue = ({ ID, Status }: NomadJobListEntry): boolean =>
-      Status === "pending" && this.runtime.now() - Number(ID.split("/periodic-")[1]) * 1_000 > PLACEMENT_TIMEOUT_MS;
     const unplaced: EndedRun[] = [];
     for (const job of ids.filter((id) => !id.startsWith("gvfx-backup"))) {
+      const since = this.pendingSince.get(job) ?? this.checkedAt;
+      const pending = await this.nomad.countPendingRuns(job).catch((error: unknown) => {
+        // A failure here must not hide the failed runs.
+        this.runtime.log("warning", `the pending runs of ${job} cannot be read: ${describeError(error)}`);
+        return Number(this.pendingSince.has(job));
+      });
+      if (pending > 0) this.pendingSince.set(job, since);
+      else this.pendingSince.delete(job);
       const problem = `a run of ${job} has not started for 10 minutes, because no node has room for it`;
-      if ((await this.nomad.listJobs(`${job}/`)).some(isOverdue))
+      if (pending > 0 && this.checkedAt - since > PLACEMENT_TIMEOUT_MS)
         unplaced.push({ job, problem, isReported: false, hasOwnError: false });
     }
     return unplaced;

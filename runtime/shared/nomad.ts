@@ -82,6 +82,12 @@ export class NomadClient {
     return (await this.get(`/v1/jobs?prefix=${encodeURIComponent(prefix)}`)) ?? [];
   }
 
+  /** Returns how many runs of a periodic job have no allocation yet. It needs no right to list jobs. */
+  async countPendingRuns(id: string): Promise<number> {
+    const summary = await this.get<{ Children?: { Pending: number } }>(`/v1/job/${encodeURIComponent(id)}/summary`);
+    return summary?.Children?.Pending ?? 0;
+  }
+
   forcePeriodicRun(id: string): Promise<void> {
     return this.send("POST", `/v1/job/${encodeURIComponent(id)}/periodic/force`);
   }
