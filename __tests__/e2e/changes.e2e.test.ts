@@ -28,6 +28,7 @@ import {
   labMissing,
   namespace,
   nomadJson,
+  onLegacy,
   running,
 } from "./lab-fixture";
 import { expectOvertaken, sleepThrough } from "./overtake";
@@ -107,11 +108,9 @@ describeUnless(labMissing(), "changes", () => {
       { pair: "XAUTUSDT", captured_at: new Date().toISOString(), last_price: 2_600.5 },
       address,
     );
-    await insertRow(
-      "trades",
-      { instrument: "XAUTUSDT", side: "long", quantity: 2, status: "filled", mode: "live" },
-      address,
-    );
+    const position =
+      "(id, instrument, side, quantity, status, mode) VALUES ('t', 'XAUTUSDT', 'long', 2, 'filled', 'live')";
+    await onLegacy(". backend/.env", `psql "$TIMESCALE_URL" -c "INSERT INTO trades ${position}"`);
     expect(await new Operator(selector).run(`${GVFX} data move`, { accept: [1] })).toMatch(
       /XAUTUSDT long 2[^]*declined/,
     );
