@@ -75,16 +75,15 @@ export class SnapshotZipReader {
    * which every number is a float, as in the real import.
    */
   async notation(table: string): Promise<SnapshotNotation> {
-    for await (const line of this.lines(tableSchemaEntryPath(table))) {
-      const shape = JSON.parse(line) as unknown;
-      if (shape === "uniform") return "uniform";
-      if (shape !== "any")
-        throw new Error(
-          `InvalidGeneratedSchema: cannot parse ${tableSchemaEntryPath(table)}: the Convex double reads "uniform" (what exports say) and "any", and this is ${line.slice(0, 100)}`,
-        );
-      return "legacy";
-    }
-    return "legacy";
+    // Read to the end: under Bun, abandoning the stream of an uncompressed member ends the process.
+    let first: string | undefined;
+    for await (const line of this.lines(tableSchemaEntryPath(table))) first ??= line;
+    const shape = JSON.parse(first ?? '"any"') as unknown;
+    if (shape === "uniform") return "uniform";
+    if (shape === "any") return "legacy";
+    throw new Error(
+      `InvalidGeneratedSchema: cannot parse ${tableSchemaEntryPath(table)}: the Convex double reads "uniform" (what exports say) and "any", and this is ${first?.slice(0, 100)}`,
+    );
   }
 
   async count(path: string): Promise<number> {
