@@ -141,14 +141,6 @@ describeUnless(labMissing(), "changes", () => {
     expect(await readRows("bingx_tickers")).toEqual(rows);
   });
 
-  step("cutover: overtaken in its watch, and resumed", 20, async () => {
-    const selector = useArchive();
-    await runCli("data backfill --gold --fresh --wait 4m");
-    await expectOvertaken({ selector, command: "cutover run", at: /no rollback trigger fails for / }, restartGuardian);
-    await gvfx("cutover run");
-    expect((await readCutover()).state).toBe("done");
-  });
-
   step("guide: its commands add a setting, a secret and a job, and open psql", 15, async () => {
     const operator = new Operator(useGuideExample());
     const [grant, put, deploy, print] = stepsIn(operator.section(GUIDE, "Add a setting, a secret or a job"));
@@ -159,6 +151,14 @@ describeUnless(labMissing(), "changes", () => {
     expect(
       await operator.run(`${commandsIn(operator.section(GUIDE, "Open psql"))[0]} -P pager=off -c '\\dt'`),
     ).toContain("bingx_candles");
+  });
+
+  step("cutover: overtaken in its watch, and resumed", 20, async () => {
+    const selector = useGuideExample();
+    await runCli("data backfill --gold --fresh --wait 4m");
+    await expectOvertaken({ selector, command: "cutover run", at: /^\d+\/\d+ no rollback trigger/ }, restartGuardian);
+    await gvfx("cutover run");
+    expect((await readCutover()).state).toBe("done");
   });
 
   check("job: it runs, and its failure alerts", 5, async () => {
