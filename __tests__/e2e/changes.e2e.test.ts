@@ -53,7 +53,8 @@ function useEnvironment(fields: object): string {
 function useGuideExample(age = "30"): string {
   const { app } = evaluate(DECLARATIONS);
   const tuning = { ...lab.tuning, api: { ...lab.tuning.api, SIGNAL_MAX_AGE_MIN: age } };
-  return useEnvironment({ app, tuning });
+  const acceptedDifferences = [...(lab.legacy.acceptedDifferences ?? []), "SIGNAL_MAX_AGE_MIN"];
+  return useEnvironment({ app, tuning, legacy: { ...lab.legacy, acceptedDifferences } });
 }
 
 const shellBlock = (section: string) => /```sh\n([^]*?)```/.exec(section)![1];
