@@ -1,4 +1,4 @@
-/** What a data move puts at risk: open positions, market data that is not recorded, and rows that the app ignores. */
+/** Assesses the risks of a data move: open positions, gaps in market data, and rows that the app ignores. */
 import { TABLES_REPLACED_BY } from "../../../contracts/app-store";
 import { FEED_NAMES, FEED_RECORDS } from "../../../contracts/markets";
 import { errorMessage, pluralize } from "../../command/format";
