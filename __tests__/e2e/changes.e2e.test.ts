@@ -134,7 +134,7 @@ describeUnless(labMissing(), "changes", () => {
     await run("docker", ["cp", `gvfx-lab-${archive.copies[1]}`, values.ARCHIVE]);
     const access = shellBlock(operator.section(GUIDE, "Read Convex's data")).replace("http://CONVEX_ADDRESS", CONVEX);
     const load = `export CI=1; ${access}${shellBlock(operator.section("docs/guides/data-move.md", "Load an archived table"))}`;
-    expect(await operator.run(load, { values })).toContain("source_type");
+    expect(await operator.run(load, { values })).toContain("coverage_pct");
     await operator.run(load, { values, accept: [1] });
     for (const path of ["table.zip", "bingx_tickers"]) rmSync(path, { recursive: true, force: true });
     const rows = await readRows("bingx_tickers", connectToConvex("legacy").access.address);
@@ -209,7 +209,7 @@ describeUnless(labMissing(), "changes", () => {
     const command = "deploy app --alone --yes";
     await sleepThrough({ selector: useGuideExample("31"), command, at: /app apply: running for/ }, async () => {
       useGuideExample();
-      expect(await gvfx(command, { accept: [1, 2] })).toMatch(/lock|in progress/);
+      expect(await gvfx(command, { accept: [1, 2] })).toMatch(/state lock[^]*Fix: let that run finish/);
     });
     await gvfx(command);
     expect((await inTask(JOBS.api, "api", "printenv", "SIGNAL_MAX_AGE_MIN")).output.trim()).toBe("30");

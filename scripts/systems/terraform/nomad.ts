@@ -28,6 +28,7 @@ function findNomadCa(env: Environment): string | undefined {
 
 /**
  * Adds the cause from Nomad to the error of a failed apply, because the provider reports only that a deployment failed.
+ * Adds a fix to a refusal by the state lock, because Terraform suggests only disabling that lock.
  * @param began start of the apply in epoch milliseconds; older deployments are ignored
  */
 export async function explainApplyError(
@@ -37,6 +38,12 @@ export async function explainApplyError(
   began: number,
 ): Promise<unknown> {
   if (!(error instanceof RunFailed)) return error;
+  if (error.transcript.includes("Error acquiring the state lock"))
+    return new Error(
+      `${error.message}\nAnother run holds the state of ${stack}; its computer may be asleep.\n` +
+        "Fix: let that run finish or interrupt it, then repeat this command. Do not disable the lock",
+      { cause: error },
+    );
   const jobs = parseFailedJobs(error.transcript);
   const nomad = jobs.length > 0 ? connectAsDeployer(env, stack) : undefined;
   if (!nomad) return error;
