@@ -51,20 +51,12 @@ export class LiveGateway {
   }: GatewayOptions): Promise<LiveGateway> {
     const folder = mkdtempSync(join(tmpdir(), "gvfx-gateway-"));
     const [frontend, api, rl, admin] = await freePorts(4);
-    let config = haproxyConfig(environment);
+    let config = haproxyConfig(environment).replaceAll(/server legacy \S+/g, `server legacy 127.0.0.1:${legacyPort}`);
     for (const [from, to] of [
       ["bind :3000", `bind 127.0.0.1:${frontend}`],
       ["bind :8787", `bind 127.0.0.1:${api}`],
       ["bind :9101", `bind 127.0.0.1:${rl}`],
       ['"${GVFX_DNS}:53"', `127.0.0.1:${dnsPort}`],
-      [
-        `server legacy ${environment.legacy.host.tailnetAddress}:${environment.legacy.ports.api}`,
-        `server legacy 127.0.0.1:${legacyPort}`,
-      ],
-      [
-        `server legacy ${environment.legacy.host.tailnetAddress}:${environment.legacy.ports.frontend}`,
-        `server legacy 127.0.0.1:${legacyPort}`,
-      ],
       ["ipv4@127.0.0.1:9999", `ipv4@127.0.0.1:${admin}`],
       ["/local/", `${folder}/`],
       ...changes,
