@@ -1,34 +1,23 @@
 /**
- * Runs the data move from a real backend on SQLite to one on Postgres, up to its evidence. The legacy processes, Consul
- * and the nodes' disks are a double. GVFX_BENCH_GB is the exported size. GVFX_BENCH_SOURCE names a folder that keeps the
- * source's data between runs. It runs outside Jest's sandbox, which would slow the snapshot checks.
+ * Times the data move from a real backend on SQLite to one on Postgres, with the archive and in full. GVFX_BENCH_GB is
+ * the exported size. GVFX_BENCH_SOURCE names a folder that keeps the source's data between runs. It runs outside Jest's
+ * sandbox, which would slow the snapshot checks.
  */
-import { mkdirSync, statSync } from "node:fs";
+import { mkdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { silentProgress } from "../../scripts/command/progress";
 import { IMPORT_BYTES, computeCost } from "../../scripts/data/convex/reference-figures";
 import { formatBytes } from "../../scripts/data/convex/size";
 import { planSqliteExport, recommendSqliteSettings } from "../../scripts/data/convex/sqlite-export";
 import { APP_TABLES } from "../../scripts/data/dataset/app-tables";
-import { diffSnapshots } from "../../scripts/data/snapshot/diff";
-import { reduceSnapshot } from "../../scripts/data/snapshot/reduce";
-import { formatImportCosts } from "../../scripts/migration/data-move/bench-usage";
-import type { TradingHaltEstimate } from "../../scripts/migration/data-move/estimate";
-import type { DataMoveStepResults } from "../../scripts/migration/data-move/facts";
-import { MOVE_STEPS } from "../../scripts/migration/data-move/plan";
-import type { DataMoveStepContext } from "../../scripts/migration/data-move/step";
 import { requireLegacyConvexUnchanged } from "../../scripts/migration/data-move/steps/safety-checks";
-import { createConvexAdminClient } from "../../scripts/migration/data-move/world/convex-side";
-import { createCachingValidator } from "../../scripts/migration/data-move/world/snapshot-validator";
-import { createGitRunner, extractFunctions } from "../../scripts/systems/app/repository";
+import { run } from "../../scripts/systems/run";
 import { check, log, step } from "../e2e/sequence";
 import { environment } from "../jobs/worked-example";
-import { FakeWorld, SETTINGS } from "../migration/data-move/fake-world";
 import { ConvexBackend, createClients } from "./backend";
 import { APP } from "./inputs";
 import { importDataset } from "./market-data";
-import { PlatformBackend } from "./platform-backend";
+import { TimedMove } from "./timed-move";
 
 const { GVFX_BENCH_GB = "1", GVFX_BENCH_SOURCE } = process.env;
 /** Mostly candles, because the largest table determines the source's memory. */
@@ -51,67 +40,10 @@ const CATCH_UP_SETTINGS = {
 const CATCH_UP_MS = 120_000;
 
 const source = new ConvexBackend(GVFX_BENCH_SOURCE);
-const target = new PlatformBackend();
-const facts = {} as DataMoveStepResults;
-const seconds: Record<string, number> = {};
-afterAll(() => Promise.all([GVFX_BENCH_SOURCE ? source.kill() : source.close(), target.close()]));
-
-function createContext(): DataMoveStepContext {
-  const io = { progress: silentProgress, say: log, signal: new AbortController().signal };
-  const validate = createCachingValidator(io);
-  const { criticalTables } = environment.dataMove;
-  const [legacy, nomad] = [source.access("legacy"), target.access("nomad")].map((access) =>
-    createConvexAdminClient(createClients(access), {
-      ...io,
-      recordFolder: target.folder,
-      criticalTables,
-      check: validate,
-    }),
-  );
-  const double = new FakeWorld();
-  return {
-    ...io,
-    world: {
-      ...double,
-      source: legacy,
-      target: nomad,
-      storage: Object.assign(double.nodes, { setImportMode: async (on: boolean) => target.setImportMode(on) }),
-      announce: async () => undefined,
-      importsFromHost: () => nomad.imports(),
-      snapshots: {
-        ...double.snapshots,
-        validate,
-        reduce: reduceSnapshot,
-        diff: async (a, b) =>
-          (await diffSnapshots(a, b)).filter(({ added, removed, changed }) => added + removed + changed > 0),
-      },
-      app: {
-        ...double.app,
-        place: (folder) => extractFunctions(createGitRunner(process.env, undefined), APP, "HEAD", folder),
-      },
-      clock: { ...double.clock, now: () => new Date() },
-    },
-    settings: { ...SETTINGS, criticalTables },
-    environment: environment.name,
-    move: "bench",
-    options: { replaceEverything: false, appCannotTrade: false, app: APP },
-    fact: (id) => facts[id],
-    optionalFact: (id) => facts[id],
-    attempts: (id) => Number(id in seconds),
-    isTargetLeftInPlace: () => false,
-    emergencyStop: () => undefined,
-    times: () => [],
-    file: (name) => join(target.folder, name),
-  };
-}
-
-/** Returns the estimate's error for the steps that depend on the size, as a fraction of their measured time. */
-function computeError({ steps }: TradingHaltEstimate): number {
-  const sum = (values: number[]) => values.reduce((a, b) => a + b);
-  const [estimated, measured] = [sum(steps.map((it) => it.seconds)), sum(steps.map((it) => seconds[it.step]))];
-  log(`estimated ${estimated} s, measured ${measured.toFixed(0)} s`);
-  return estimated / measured - 1;
-}
+const [archive, full] = [new TimedMove(source, true), new TimedMove(source, false)];
+afterAll(() =>
+  Promise.all([GVFX_BENCH_SOURCE ? source.kill() : source.close(), archive.target.close(), full.target.close()]),
+);
 
 step("fill the source", 180, async () => {
   mkdirSync(source.folder, { recursive: true });
@@ -133,44 +65,60 @@ step("fill the source", 180, async () => {
   await source.start(recommendSqliteSettings(plan));
 });
 
-step("move the data", 240, async () => {
-  await target.start();
-  const [context, before] = [createContext(), target.readUsage()];
-  for (const { id, run } of MOVE_STEPS) {
-    if (id === "switch") break;
-    const began = performance.now();
-    seconds[id] = 0;
-    Object.assign(facts, { [id]: await run(context) });
-    seconds[id] = (performance.now() - began) / 1_000;
-    const [legacy, nomad] = [source, target].map((it) => formatBytes(it.readPeakBytes()));
-    log(`${id}: ${seconds[id].toFixed(0)} s; peak memory: source ${legacy}, target ${nomad}`);
-    if (id === "preflight" || id === "trial") log(JSON.stringify(facts[id].estimate));
-  }
-  log(formatImportCosts(facts.trial.estimate!.size, seconds.import, before, target.readUsage()).join("\n"));
-  expect(await context.world.keys.evidence()).toMatchObject({ verdict: "pass" });
+step("archive: move the data", 120, () => archive.run());
+
+check("archive: the guide's commands load a table once, and change no other", 60, async () => {
+  const [{ target }, { name }] = [archive, APP_TABLES[1]];
+  const { world, fact, file } = archive.createContext();
+  const commands = /### Load an archived table[^]*?```sh\n([^]*?)```/.exec(
+    readFileSync("docs/guides/data-move.md", "utf8"),
+  )![1];
+  const script = `export CI=1 CONVEX_SELF_HOSTED_URL=${target.address}
+export CONVEX_SELF_HOSTED_ADMIN_KEY='${await target.access("nomad").adminKey()}'
+ln -sf "$PWD/package.json" "$PWD/node_modules" '${target.folder}'
+cd '${target.folder}'
+${commands.replace("ARCHIVE", "legacy.zip").replaceAll("bingx_candles", name)}`;
+  await run("sh", ["-ec", script]);
+  await expect(run("sh", ["-ec", script])).rejects.toThrow(/already exists/);
+  await world.target.exportTo(file("loaded.zip"));
+  const diffs = await world.snapshots.diff(fact("export").file, file("loaded.zip"));
+  expect(diffs).toMatchObject([{ table: "bingx_candles", added: 0, changed: 0 }]);
+  expect((await world.target.counts()).get(name)).toBeGreaterThan(0);
 });
 
-check("an undo after the thaw accepts the source", 10, async () => {
-  await expect(requireLegacyConvexUnchanged(createContext())).resolves.toBeUndefined();
+step("full: move the data", 240, async () => {
+  await archive.target.kill();
+  await full.run();
 });
 
-check("the import wrote within 30 % of the predicted WAL", 1, () => {
-  const predicted = computeCost(IMPORT_BYTES.wal, facts.trial.estimate!.size);
-  expect(Math.abs(predicted / target.readUsage().walBytes - 1)).toBeLessThanOrEqual(0.3);
+check("full: the import wrote within 30 % of the predicted WAL", 1, () => {
+  const predicted = computeCost(IMPORT_BYTES.wal, full.facts.trial.estimate!.size);
+  expect(Math.abs(predicted / full.target.readUsage().walBytes - 1)).toBeLessThanOrEqual(0.3);
 });
 
-check("the target stayed within production's memory limit", 1, () => {
+check("full: the target stayed within production's memory limit", 1, () => {
   const { memory, memoryMax = memory } = environment.resources.convex;
-  expect(target.readPeakBytes()).toBeLessThan(memoryMax.bytes);
+  expect(full.target.readPeakBytes()).toBeLessThan(memoryMax.bytes);
 });
 
 check("the source needed no more memory than the preflight requires", 1, async () => {
-  const { neededBytes } = (await createContext().world.source.sqliteExport())!;
+  const { neededBytes } = (await full.createContext().world.source.sqliteExport())!;
   log(`required: ${formatBytes(neededBytes)}`);
   expect(source.readPeakBytes()).toBeLessThan(neededBytes);
 });
 
-for (const id of ["preflight", "trial"] as const)
-  check(`the estimate of the ${id} is within 30 %`, 1, () => {
-    expect(Math.abs(computeError(facts[id].estimate!))).toBeLessThanOrEqual(0.3);
+for (const [name, move] of Object.entries({ archive, full })) {
+  check(`${name}: an undo after the thaw accepts the source`, 10, async () => {
+    await expect(requireLegacyConvexUnchanged(move.createContext())).resolves.toBeUndefined();
   });
+
+  for (const id of ["preflight", "trial"] as const)
+    check(`${name}: the estimate of the ${id} is within 30 %`, 1, () => {
+      expect(Math.abs(move.computeError(id))).toBeLessThanOrEqual(0.3);
+    });
+}
+
+check("the archive's halt is at most 0.3 of the full move's", 1, () => {
+  log(`halts: ${archive.haltSeconds.toFixed(0)} s with the archive, ${full.haltSeconds.toFixed(0)} s in full`);
+  expect(archive.haltSeconds / full.haltSeconds).toBeLessThanOrEqual(0.3);
+});

@@ -2,9 +2,9 @@
 import { convexJob } from "../../constructs/jobs/convex";
 import { APP_DATABASE, APP_ROLE, CONVEX_ROLE, convexDatabase, walArguments } from "../../constructs/jobs/postgres";
 import { UNPINNED_IMAGES } from "../../contracts/images";
-import { IMPORT_MAX_WAL_MIB } from "../../contracts/postgres";
 import { MINIO_KEYS, MinioServer } from "../data/backup/minio-server";
 import { PostgresServer } from "../data/backup/postgres-server";
+import { BACKUP_PASSWORD, WalReceiver } from "../data/backup/wal-receiver";
 import { environment } from "../jobs/worked-example";
 import { ConvexBackend } from "./backend";
 
@@ -14,6 +14,7 @@ const PASSWORD = "database-secret";
 export class PlatformBackend extends ConvexBackend {
   private readonly minio = new MinioServer(1_000);
   private postgres: PostgresServer | undefined;
+  private receiver: WalReceiver | undefined;
 
   override async start(): Promise<void> {
     const { maxConnections, sharedBuffers } = dataPlane.postgres;
@@ -25,7 +26,7 @@ export class PlatformBackend extends ConvexBackend {
     this.postgres.createRoles({
       CONVEX_DB_PASSWORD: PASSWORD,
       APP_DB_PASSWORD: PASSWORD,
-      BACKUP_DB_PASSWORD: PASSWORD,
+      BACKUP_DB_PASSWORD: BACKUP_PASSWORD,
     });
     await this.minio.create();
     const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY } = MINIO_KEYS;
@@ -42,9 +43,16 @@ export class PlatformBackend extends ConvexBackend {
     );
   }
 
-  setImportMode(on: boolean): void {
-    this.postgres!.sql(`ALTER SYSTEM SET max_wal_size = ${on ? IMPORT_MAX_WAL_MIB : "DEFAULT"}`);
-    this.postgres!.sql("SELECT pg_reload_conf()");
+  /** Starts the backup's WAL receiver, and waits until it streams. */
+  async streamWal(): Promise<WalReceiver> {
+    this.receiver = new WalReceiver(this.postgres!.port);
+    await this.receiver.start({ direct: true });
+    await this.receiver.waitForNextMark();
+    return this.receiver;
+  }
+
+  sql(text: string): string {
+    return this.postgres!.script(text, "postgres");
   }
 
   private postgresUrl(role: string): string {
@@ -65,6 +73,7 @@ export class PlatformBackend extends ConvexBackend {
 
   override async close(): Promise<void> {
     await super.close();
+    await this.receiver?.destroy();
     await Promise.all([this.minio.remove(), this.postgres?.destroy()]);
   }
 }

@@ -44,17 +44,19 @@ export class WalReceiver {
     this.setFreeSpace(100_000);
   }
 
-  async start(): Promise<void> {
+  /** @param direct connects without the proxy, and with production's timeout */
+  async start({ direct = false } = {}): Promise<void> {
     if (!this.proxy.listening) await once(this.proxy.listen(0, "127.0.0.1"), "listening");
+    const { port } = direct ? this : (this.proxy.address() as AddressInfo);
     this.child = spawn("bash", [join(this.root, "script")], {
       env: {
         ...TASK.env,
         PATH: `${this.root}/bin:${POSTGRES_PATH}`,
         TMPDIR: this.root,
-        POSTGRES_SERVER: `host=127.0.0.1 port=${(this.proxy.address() as AddressInfo).port} user=${BACKUP_ROLE}`,
+        POSTGRES_SERVER: `host=127.0.0.1 port=${port} user=${BACKUP_ROLE}`,
         BACKUP_DB_PASSWORD: BACKUP_PASSWORD,
         STREAMS_FOLDER: this.streams,
-        TIMEOUT_SECONDS: "3",
+        ...(!direct && { TIMEOUT_SECONDS: "3" }),
       },
       stdio: ["ignore", "ignore", "pipe"],
     });
