@@ -28,11 +28,12 @@ export interface Text {
   readonly code: boolean;
 }
 
-export function everyText(): Text[] {
+/** @param wanted selects the pages and the string literals */
+export function everyText(wanted = NAMES_A_COMMAND): Text[] {
   return PLACES.flatMap(filesOf).flatMap((file) => {
     const source = readFileSync(join(ROOT, file), "utf8");
-    if (!NAMES_A_COMMAND.test(source)) return [];
-    return file.endsWith(".md") ? textsOfPage(file, source) : textsOfSource(file, source);
+    if (!wanted.test(source)) return [];
+    return file.endsWith(".md") ? textsOfPage(file, source) : textsOfSource(file, source, wanted);
   });
 }
 
@@ -60,13 +61,13 @@ interface Node {
   readonly callee: Node;
 }
 
-function textsOfSource(file: string, source: string): Text[] {
+function textsOfSource(file: string, source: string, wanted: RegExp): Text[] {
   const bytes = Buffer.from(source);
   return nodesOf(
     parseSync(source, { syntax: file.endsWith(".ts") ? "typescript" : "ecmascript", target: "es2022" }),
   ).flatMap((node) => {
     const text = textOf(node);
-    if (text === undefined || !NAMES_A_COMMAND.test(text)) return [];
+    if (text === undefined || !wanted.test(text)) return [];
     return [
       { place: `${file}:${bytes.subarray(0, node.span.start).toString().split("\n").length}`, text, code: false },
     ];

@@ -204,7 +204,7 @@ async function discoverConsul(
   say(`Consul: datacenter ${section.datacenter}, servers ${servers.join(", ")}`);
   if (section.address && !context.consulCa && !findOverride(context.overrides, ["consul", "address"]))
     throw new UserError(
-      "Consul's servers use TLS, and the worker needs their CA to verify them.\nFix: export CONSUL_CACERT=<PEM file of that CA>",
+      "Consul's servers use TLS, and the worker needs their CA to verify them.\nFix: name the PEM file of that CA: export CONSUL_CACERT=FILE",
     );
   for (const text of listRequiredConsulChanges(nodes, agents)) context.note(text);
   return { section, agents };
