@@ -115,6 +115,7 @@ describe("first boot", () => {
       at(`tailscale up --auth-key=file:/run/gvfx-tailscale.key --hostname="$(cat /run/gvfx-tailscale.name)"`),
     );
     at("ufw allow in on tailscale0");
+    expect(at("systemctl disable --now ssh.socket")).toBeLessThan(at("systemctl enable ssh "));
     at("apt-get install -y tailscale='1.90.6'");
     at("apt-mark hold tailscale");
     const { nomad, consul } = boot.versions;

@@ -95,6 +95,18 @@ test("the CLI gets the key only through its environment, and runs without the op
   expect(leftovers()).toEqual(before);
 });
 
+test.each([
+  ["http://127.0.0.1:1", undefined],
+  ["http://convex.service.consul:3210", undefined],
+  ["https://convex.example", "http://127.0.0.1:2"],
+])("for %s, the CLI gets the proxy %s", async (address, proxy) => {
+  writeFileSync(join(folder, "convex", "script.js"), "");
+  const variables = { ...VARIABLES, HTTP_PROXY: "http://127.0.0.1:2", https_proxy: "http://127.0.0.1:2" };
+  const packageFolder = join(folder, "convex");
+  await createConvexCli({ ...access, address }, { variables, packageFolder }).importSnapshot("s.zip");
+  expect([call().env.HTTP_PROXY, call().env.https_proxy]).toEqual([proxy, proxy]);
+});
+
 test("an import replaces everything without prompting", async () => {
   await cli("").importSnapshot("s.zip");
   expect(call().args).toEqual(["import", "--replace-all", "-y", join(process.cwd(), "s.zip")]);

@@ -106,6 +106,20 @@ describeUnless(hasTerraform ? undefined : "no terraform", "HCP Terraform", () =>
     ]);
   });
 
+  test("a resource is untainted although the workspace has another Terraform version", async () => {
+    await start(true);
+    synthesize(env, "one");
+    const terraform = new Terraform(env);
+    await terraform.apply("app");
+    const taint = (...flags: string[]) => terraform.runReadOnly("app", ["taint", ...flags, "terraform_data.thing"]);
+    double.organization.workspace("gvfx-elsewhere-app")!.attributes["terraform-version"] = "~> 1.3.0";
+    await expect(taint()).rejects.toThrow(/Incompatible Terraform version/);
+    await taint("-ignore-remote-version");
+    expect(double.states.current("gvfx-elsewhere-app")).toContain("tainted");
+    await terraform.untaint("app", "terraform_data.thing");
+    expect(double.states.current("gvfx-elsewhere-app")).not.toContain("tainted");
+  });
+
   // Terraform polls a run's status every few seconds.
   test("an agent plans and deploys; a run queued behind an unconfirmed one is reported, and continues once that is discarded", async () => {
     await start(true);

@@ -185,6 +185,15 @@ test("measures disks, Docker's own among them", async () => {
   );
 });
 
+test.each([
+  ['version = 2\nroot = "/srv/images"\n  root = ""', "/srv/images"],
+  ["version = 3\nroot = '/srv/images'", "/srv/images"],
+  ["", "/var/lib/containerd"],
+])("with the containerd store, measures containerd's folder: %j", async (config, path) => {
+  const { disks } = await probe((state) => void (state.containerdConfig = config));
+  expect(disks.at(-1)).toMatchObject({ path });
+});
+
 test("reports the mode and owner of files, and leaks no secret", async () => {
   const key = Buffer.alloc(32, 9).toString("base64");
   mkdirSync(`${files}/etc/consul.d`, { recursive: true });

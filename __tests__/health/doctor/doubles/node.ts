@@ -29,6 +29,8 @@ export interface FakeNodeState {
   /** Output lines of ss. */
   listeners: string[];
   docker: string;
+  /** With Docker's containerd store: the output of `containerd config dump`. */
+  containerdConfig?: string;
   nomad?: string;
   consul?: string;
   freeGiB: number;
@@ -164,7 +166,11 @@ function tools(state: FakeNodeState): Readonly<Record<string, string>> {
     ss: printed(["Netid State  Recv-Q Send-Q Local Address:Port Peer Address:PortProcess", ...state.listeners]),
     docker:
       `case "$*" in version*) ${state.docker === "silent" ? "echo 'Cannot connect to the Docker daemon' >&2; exit 1" : `echo ${state.docker}`} ` +
+      (state.containerdConfig === undefined
+        ? ""
+        : `;; *DriverStatus*) echo '[["driver-type","io.containerd.snapshotter.v1"]]' ;; *DockerRootDir*) echo /absent `) +
       `;; *DockerRootDir*) echo /var/lib/docker ;; *) echo '{"docker.io":{"Secure":true}}' ;; esac`,
+    containerd: `cat <<'END'\n${state.containerdConfig}\nEND`,
     tailscale: `case $1 in version) echo 1.90.6 ;; status) echo '${status}' ;; esac`,
     nomad: state.nomad === undefined ? "exit 1" : `echo "Nomad v${state.nomad}"`,
     consul: state.consul === undefined ? "exit 1" : `echo "Consul v${state.consul}"`,
