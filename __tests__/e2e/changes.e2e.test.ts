@@ -102,7 +102,7 @@ describeUnless(labMissing(), "changes", () => {
 
   const useArchive = () => useEnvironment({ dataMove: { ...lab.dataMove, archiveMarketData: true } });
 
-  step("move: asks about positions, and is overtaken after its import", 15, async () => {
+  step("move: asks about open positions before it halts", 5, async () => {
     const [selector, { address }] = [useArchive(), connectToConvex("legacy").access];
     await insertRow(
       "bingx_tickers",
@@ -115,8 +115,26 @@ describeUnless(labMissing(), "changes", () => {
     expect(await new Operator(selector).run(`${GVFX} data move`, { accept: [1] })).toMatch(
       /XAUTUSDT long 2[^]*declined/,
     );
+  });
+
+  step("undo: after an archiving move, legacy returns to its own data", 15, async () => {
+    useArchive();
+    const readLegacy = async () => [
+      (await onLegacy("grep -E '^(CONVEX|TIMESCALE)_URL=' backend/.env")).output,
+      await readRows("bingx_tickers", connectToConvex("legacy").access.address),
+    ];
+    const before = await readLegacy();
+    expect(await gvfx("data move --resume")).toContain("XAUTUSDT long 2");
+    expect(await readLegacy()).not.toEqual(before);
+    await gvfx("data move undo --give-up-new-writes");
+    expect(await readLegacy()).toEqual(before);
+    expect(await readKey(`${kvPaths(namespace).evidence}/data-move`)).not.toBe("pass");
+    expect(await askApp("SHOW max_wal_size")).toEqual(["1GB"]);
+  });
+
+  step("overtaken move: it stops after its import, and resumes", 15, async () => {
     await expectOvertaken(
-      { selector, command: "data move --resume", at: /Validate the platform's Convex/ },
+      { selector: useArchive(), command: "data move", at: /Validate the platform's Convex/ },
       restartGuardian,
     );
     expect(await gvfx("data move --resume")).not.toMatch(/Warning: (Postgres|the import)/);
