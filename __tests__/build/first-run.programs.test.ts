@@ -5,11 +5,12 @@
 import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { spawn } from "@cdktf/node-pty-prebuilt-multiarch";
 import { parse } from "yaml";
 import { run } from "../../scripts/systems/run";
 import { check, step } from "../e2e/sequence";
 import { DECLARATIONS } from "../jobs/guide-example";
-import { FIRST_DEPLOY_FILES } from "./docs/readme-commands";
+import { FIRST_DEPLOY_FILES, readReadmeCommands } from "./docs/readme-commands";
 
 const folder = realpathSync(mkdtempSync(join(tmpdir(), "gvfx-first-run-")));
 const [laptop, summary] = ["laptop", "summary"].map((name) => join(folder, name));
@@ -40,6 +41,23 @@ async function runJob(workflow: string, job: string): Promise<string> {
   }
   return runner;
 }
+
+check("the README's first commands can be pasted into an interactive zsh", 20, async () => {
+  await shell(".", `git clone -q . ${folder}/pasted`);
+  const variables = Object.fromEntries(
+    Object.entries({ ...process.env, ...env, CI: undefined }).filter(([, it]) => it),
+  );
+  const zsh = spawn("zsh", ["-f", "-i"], { cwd: `${folder}/pasted`, env: variables });
+  let screen = "";
+  zsh.onData((text) => (screen += text));
+  zsh.write(`${readReadmeCommands("With Node").join(" &&\n")}; exit $?\n`);
+  await expect(
+    new Promise((ended) => {
+      zsh.onData(() => screen.includes("zsh: suspended") && zsh.kill());
+      zsh.onExit(({ exitCode, signal }) => ended(exitCode || signal ? screen.slice(-3_000) : "passed"));
+    }),
+  ).resolves.toBe("passed");
+});
 
 step("the README's commands write the files to commit", 10, async () => {
   await shell(".", `git clone -q . ${laptop}`);

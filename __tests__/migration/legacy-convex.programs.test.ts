@@ -1,15 +1,14 @@
 /** Tests the scripts that inspect legacy's Convex. Its process, Docker and macOS's tools are doubles. */
-import { execFile, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
-import { promisify } from "node:util";
 import { inspectLegacyConvexBackend } from "../../scripts/systems/legacy/convex-backend";
 import { readConvexDevAdminKey } from "../../scripts/systems/legacy/convex-dev-key";
-import { MACOS_TOOLS } from "./macos-tools";
+import { MACOS_TOOLS, runLegacyScript } from "./macos-tools";
 
 const MACOS_DOUBLES = resolve("lab/doubles/legacy/files/usr/local/lib/legacy/macos");
 const SECRET = "ab".repeat(32);
@@ -31,12 +30,7 @@ const runner =
   async (script: string) => {
     const PATH = [join(home, "bin"), ...path, MACOS_TOOLS, "/usr/bin", "/bin"].join(":");
     write(".profile", `PATH='${PATH}'`);
-    const shell = promisify(execFile)("sh", ["-s"], {
-      cwd: join(home, "app"),
-      env: { HOME: home, SHELL: "/bin/sh", PATH },
-    });
-    shell.child.stdin!.end(script);
-    printed = (await shell).stdout.split("\n");
+    printed = await runLegacyScript(script, { HOME: home, SHELL: "/bin/sh", PATH }, join(home, "app"));
     return printed;
   };
 

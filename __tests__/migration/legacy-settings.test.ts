@@ -1,5 +1,4 @@
 /** Legacy's settings against the platform's: the comparison, its report, and the commands that print it. */
-import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -24,7 +23,7 @@ import { formatDifferences } from "../../scripts/systems/legacy/settings/report"
 import { KEPT_LINE } from "./data-move/fake-state";
 import { FakeWorld } from "./data-move/fake-world";
 import { Operator } from "./data-move/operator";
-import { MACOS_PATH } from "./macos-tools";
+import { runLegacyScript } from "./macos-tools";
 
 const BACKEND = ["tuning.api", "tuning.worker"];
 const OPENROUTER = "https://openrouter.ai/api/v1";
@@ -153,10 +152,8 @@ describe("the env files of a checkout", () => {
       mkdirSync(dirname(join(checkout, path)), { recursive: true });
       writeFileSync(join(checkout, path), content);
     }
-    const run = async (input: string): Promise<string[]> =>
-      execFileSync("sh", ["-s"], { input, encoding: "utf8", env: { ...process.env, PATH: MACOS_PATH } }).split("\n");
     return readLegacySettings(
-      createLegacyHostClient({ ...buildLegacyProcessSettings(of), checkout }, run),
+      createLegacyHostClient({ ...buildLegacyProcessSettings(of), checkout }, runLegacyScript),
       of.dataMove.envFiles,
     );
   }

@@ -16,6 +16,8 @@ import { MACOS_TOOLS } from "./macos-tools";
 
 const DOUBLES = resolve("lab/doubles/legacy/files/usr/local/lib/legacy/macos");
 const TARGET = { name: "legacy", user: "trader", host: "127.0.0.1", port: port(22), hostKey: "ssh-ed25519 AAAA" };
+/** Starts a session without a terminal, as sshd does. macOS has no setsid command. */
+const SSH_DOUBLE = `#!/bin/sh\ncd && exec perl -MPOSIX -e 'setsid; exec @ARGV' "$SHELL" -c "sh -s"\n`;
 const has = (program: string): boolean => spawnSync("sh", ["-c", `command -v ${program}`]).status === 0;
 const isMac = process.platform === "darwin";
 
@@ -32,7 +34,7 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
 
     /** Runs a script as sshd does: with the user's shell, in the home directory, with the system's PATH. */
     const run = (script: string): Promise<string[]> => {
-      write("planted/ssh", `#!/bin/sh\n# A double of ssh.\ncd && exec "$SHELL" -c "sh -s"\n`);
+      write("planted/ssh", SSH_DOUBLE);
       const PATH = [join(home, "planted"), ...path, MACOS_TOOLS, "/usr/bin", "/bin"].join(":");
       return runScript(TARGET, script, { variables: { HOME: home, SHELL: shell, PATH } });
     };

@@ -1,39 +1,34 @@
-import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildRunAsLoginUserScript } from "../../../scripts/systems/convex/access";
-import { MACOS_PATH } from "../../migration/macos-tools";
+import { MACOS_PATH, runLegacyScript } from "../../migration/macos-tools";
 
 let folder: string;
 beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "gvfx it's "))));
 afterEach(() => rmSync(folder, { recursive: true }));
 
 const run = (script: string, variables: Record<string, string> = {}) =>
-  execFileSync("sh", ["-s"], {
-    input: script,
-    env: { PATH: MACOS_PATH, HOME: folder, SHELL: "/bin/sh", ...variables },
-    encoding: "utf8",
-  });
+  runLegacyScript(script, { PATH: MACOS_PATH, HOME: folder, SHELL: "/bin/sh", ...variables });
 
-test("the command runs in a checkout of any name, with empty standard input", () => {
+test("the command runs in a checkout of any name, with empty standard input", async () => {
   writeFileSync(join(folder, "key.sh"), 'cat; printf "%s\\n" "legacy|01 of $1"');
-  expect(run(buildRunAsLoginUserScript(folder, "sh key.sh 'a b'"))).toBe("legacy|01 of a b\n");
+  expect(await run(buildRunAsLoginUserScript(folder, "sh key.sh 'a b'"))).toEqual(["legacy|01 of a b"]);
 });
 
-test("under sudo, the command runs as the login user", () => {
+test("under sudo, the command runs as the login user", async () => {
   mkdirSync(join(folder, "bin"));
   writeFileSync(join(folder, "bin", "sudo"), '#!/bin/sh\necho "sudo $1 $2 $3 $4"; shift 4; exec "$@"');
   chmodSync(join(folder, "bin", "sudo"), 0o755);
   writeFileSync(join(folder, "bin", "id"), "#!/bin/sh\necho 0", { mode: 0o755 });
   expect(
-    run(buildRunAsLoginUserScript(folder, "echo here"), {
+    await run(buildRunAsLoginUserScript(folder, "echo here"), {
       PATH: `${join(folder, "bin")}:${MACOS_PATH}`,
       SUDO_USER: "trader",
     }),
-  ).toBe("sudo -n -H -u trader\nhere\n");
+  ).toEqual(["sudo -n -H -u trader", "here"]);
 });
 
-test("a missing checkout fails the command instead of running it elsewhere", () => {
-  expect(() => run(`${buildRunAsLoginUserScript(join(folder, "gone"), "echo here")} 2>/dev/null`)).toThrow();
+test("a missing checkout fails the command instead of running it elsewhere", async () => {
+  await expect(run(buildRunAsLoginUserScript(join(folder, "gone"), "echo here"))).rejects.toThrow("gone");
 });

@@ -20,29 +20,13 @@ import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
 import { createRemoteConvexImportLister } from "../../../scripts/migration/data-move/world/host-convex";
 import { createLegacyHostClient, type LegacyProcessSettings } from "../../../scripts/systems/legacy/host";
-import { MACOS_PATH } from "../macos-tools";
+import { runLegacyScript as run } from "../macos-tools";
 
 // Starting a shell can take a second on a busy machine.
 
 let folder: string;
 let checkout: string;
 let children: ChildProcess[];
-
-/** Runs a script the way ssh's remote shell does. */
-const run = async (script: string): Promise<string[]> => {
-  const { status, stdout, stderr } = await new Promise<{ status: number | null; stdout: string; stderr: string }>(
-    (done) => {
-      const sh = spawn("sh", ["-s"], { env: { ...process.env, PATH: MACOS_PATH } });
-      let [stdout, stderr] = ["", ""];
-      sh.stdout.on("data", (chunk: Buffer) => (stdout += chunk.toString()));
-      sh.stderr.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
-      sh.once("close", (status) => done({ status, stdout, stderr }));
-      sh.stdin.end(script);
-    },
-  );
-  if (status !== 0) throw Object.assign(new Error(stderr.trim().split("\n").at(-1)), { status });
-  return stdout.split("\n").filter(Boolean);
-};
 
 const host = (commands: Partial<LegacyProcessSettings> = {}) =>
   createLegacyHostClient(

@@ -2,7 +2,7 @@
  * Runs a whole move with the real convex CLI between two Convex doubles, with doubles of the app's API and worker as
  * hand-started local processes. Consul is in memory, and a local shell replaces SSH to the host.
  */
-import { spawn, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { chmodSync, cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer as createHttpServer, type Server } from "node:http";
 import { createServer, type AddressInfo } from "node:net";
@@ -34,7 +34,7 @@ import { StorageDouble } from "../../data/convex/storage-double";
 import { environment as example } from "../../jobs/worked-example";
 import { describeWithBun, Process, until } from "../../lab/convex/processes";
 import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
-import { MACOS_PATH } from "../macos-tools";
+import { MACOS_PATH, runLegacyScript } from "../macos-tools";
 
 jest.setTimeout(300_000);
 
@@ -50,21 +50,8 @@ async function freePort(): Promise<number> {
 }
 
 /** @param home a home directory whose profile puts bun on the PATH, as on a real host */
-const runAt =
-  (home: string) =>
-  (script: string): Promise<string[]> =>
-    new Promise((done, fail) => {
-      const sh = spawn("sh", ["-s"], { env: { ...process.env, HOME: home, PATH: MACOS_PATH } });
-      let [out, complaint] = ["", ""];
-      sh.stdout.on("data", (chunk: Buffer) => (out += chunk.toString()));
-      sh.stderr.on("data", (chunk: Buffer) => (complaint += chunk.toString()));
-      sh.once("close", (status) =>
-        status === 0
-          ? done(out.split("\n").filter(Boolean))
-          : fail(new Error(complaint.trim().split("\n").at(-1) || `status ${status}`)),
-      );
-      sh.stdin.end(script);
-    });
+const runAt = (home: string) => (script: string) =>
+  runLegacyScript(script, { ...process.env, HOME: home, PATH: MACOS_PATH });
 
 /** Serves only the exchange double's REST API. Without a stream, the worker polls. */
 async function serveExchange(): Promise<Server> {

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { port } from "../../../contracts/units";
 import { createTimescaleMover } from "../../../scripts/migration/data-move/world/timescale";
 import { libpqVariables } from "../../../scripts/systems/legacy/psql";
-import { MACOS_PATH } from "../macos-tools";
+import { MACOS_PATH, runLegacyScript } from "../macos-tools";
 
 const versions = existsSync("/usr/lib/postgresql") ? readdirSync("/usr/lib/postgresql") : [];
 /** A Postgres on the PATH comes first: it may have TimescaleDB. */
@@ -44,15 +44,7 @@ described("with a Postgres of this machine", () => {
   const url = (database: string): string => `postgres://gvfx:pw@127.0.0.1:${number}/${database}`;
   const sql = (database: string, text: string): string =>
     execFileSync("psql", ["-XAtq", "-v", "ON_ERROR_STOP=1", "-c", text, url(database)], { encoding: "utf8" }).trim();
-  const run = async (script: string): Promise<string[]> => {
-    const { status, stdout, stderr } = spawnSync("sh", ["-s"], {
-      input: script,
-      encoding: "utf8",
-      env: { PATH: MACOS_PATH, HOME: folder, SHELL: "/bin/sh" },
-    });
-    if (status !== 0) throw new Error(stderr.trim().split("\n").at(-1));
-    return stdout.split("\n").filter(Boolean);
-  };
+  const run = (script: string) => runLegacyScript(script, { PATH: MACOS_PATH, HOME: folder, SHELL: "/bin/sh" });
   const moved = (database = "legacy", named = "legacy") =>
     createTimescaleMover({
       settings: { host: "127.0.0.1", port: port(number), database: named, schema: "public" },
