@@ -5,7 +5,6 @@
 import { mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { spawn } from "@cdktf/node-pty-prebuilt-multiarch";
 import { parse } from "yaml";
 import { run } from "../../scripts/systems/run";
 import { check, step } from "../e2e/sequence";
@@ -44,19 +43,11 @@ async function runJob(workflow: string, job: string): Promise<string> {
 
 check("the README's first commands can be pasted into an interactive zsh", 20, async () => {
   await shell(".", `git clone -q . ${folder}/pasted`);
-  const variables = Object.fromEntries(
-    Object.entries({ ...process.env, ...env, CI: undefined }).filter(([, it]) => it),
-  );
-  const zsh = spawn("zsh", ["-f", "-i"], { cwd: `${folder}/pasted`, env: variables });
-  let screen = "";
-  zsh.onData((text) => (screen += text));
-  zsh.write(`${readReadmeCommands("With Node").join(" &&\n")}; exit $?\n`);
-  await expect(
-    new Promise((ended) => {
-      zsh.onData(() => screen.includes("zsh: suspended") && zsh.kill());
-      zsh.onExit(({ exitCode, signal }) => ended(exitCode || signal ? screen.slice(-3_000) : "passed"));
-    }),
-  ).resolves.toBe("passed");
+  // zsh ignores the first exit while a job is suspended.
+  const input = `${readReadmeCommands("With Node").join(" &&\n")}; exit $?; exit 1\n`;
+  const terminal = ["-qec", "zsh -f -i", "/dev/null"];
+  const { output } = await run("script", terminal, { cwd: `${folder}/pasted`, env: { ...env, CI: undefined }, input });
+  expect(output).toContain("Ran all test suites");
 });
 
 step("the README's commands write the files to commit", 10, async () => {
