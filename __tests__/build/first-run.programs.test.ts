@@ -43,8 +43,7 @@ async function runJob(workflow: string, job: string): Promise<string> {
 
 check("the README's first commands can be pasted into an interactive zsh", 20, async () => {
   await shell(".", `git clone -q . ${folder}/pasted`);
-  // zsh ignores the first exit while a job is suspended.
-  const input = `${readReadmeCommands("With Node").join(" &&\n")}; exit $?; exit 1\n`;
+  const input = `${readReadmeCommands("With Node").join(" &&\n")}; exit $?\n`;
   const terminal = ["-qec", "zsh -f -i", "/dev/null"];
   const { output } = await run("script", terminal, { cwd: `${folder}/pasted`, env: { ...env, CI: undefined }, input });
   expect(output).toContain("Ran all test suites");
