@@ -96,6 +96,10 @@ check("full: the import wrote within 30 % of the predicted WAL", 1, () => {
   expect(Math.abs(predicted / full.target.readUsage().walBytes - 1)).toBeLessThanOrEqual(0.3);
 });
 
+check("full: the move wrote at most 8 GB of WAL for each exported GB", 1, () => {
+  expect(full.target.readUsage().walBytes).toBeLessThanOrEqual(8 * DATASET.bytes);
+});
+
 check("full: the target stayed within production's memory limit", 1, () => {
   const { memory, memoryMax = memory } = environment.resources.convex;
   expect(full.target.readPeakBytes()).toBeLessThan(memoryMax.bytes);
