@@ -1,5 +1,5 @@
 /**
- * `npm run contracts -- FILE`: imports the app's env contract into contracts/env-catalog.ts, or compares the
+ * `npm run contracts -- FILE [--check]`: imports the app's env contract into contracts/env-catalog.ts, or compares the
  * two.
  */
 import { writeFileSync } from "node:fs";
@@ -85,7 +85,7 @@ function importContract(path: string, checkOnly: boolean): void {
 const args = process.argv.slice(2);
 const paths = args.filter((arg) => arg !== "--check");
 if (paths.length !== 1) {
-  console.error("contracts: expected the path of the app's env contract\nFix: npm run contracts -- FILE");
+  console.error("contracts: expected the path of the app's env contract\nFix: npm run contracts -- FILE --check");
   process.exit(2);
 }
 try {
