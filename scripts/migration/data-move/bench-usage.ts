@@ -40,8 +40,7 @@ export function formatImportCosts(
   const row = (what: string, bytes: number): string[] => [
     what,
     formatBytes(bytes),
-    (bytes / convexBytes).toFixed(2),
-    (bytes / (convexBytes - fileBytes)).toFixed(2),
+    ...[convexBytes, convexBytes - fileBytes].map((of) => (of > 0 ? (bytes / of).toFixed(2) : "-")),
   ];
   const rows = [
     ["", "total", "per exported byte", "per byte of documents"],
