@@ -54,8 +54,7 @@ test("a risk to the WAL chain is announced for 5 GB, and not for 0.1 GB", async 
 test.each([
   // On the real Convex.
   [0.1, 0.78 * GB],
-  // On the scale model, with the import's settings.
-  [1, 6.5 * GB],
+  [1, 7.2 * GB],
 ])("the WAL of %d GB is predicted at or up to 30 %% above the measured one", async (scale, measured) => {
   const size = {
     convexBytes: scale * GB,

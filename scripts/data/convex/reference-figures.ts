@@ -56,8 +56,8 @@ export const THROTTLED_BYTES: Cost = { perDocumentByte: 1, perDocument: 40, perI
 export const THROTTLE_BYTES_PER_SECOND = Number(convexSettings(MIN_CONVEX_MEMORY).MAX_BYTES_WRITTEN_PER_SECOND);
 
 /**
- * Bytes that an import writes. They are fitted to the same measurements, except that the WAL's growth with size
- * comes from a scale model of the import mode. The snapshot's compression is an assumption.
+ * Bytes that an import writes in import mode. They are fitted to the same measurements, with a margin on the WAL.
+ * The snapshot's compression is an assumption.
  */
 export const IMPORT_BYTES = {
   database: { perDocumentByte: 1.3, perDocument: 300, perIndexEntry: 510 },
