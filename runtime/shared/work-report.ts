@@ -4,6 +4,7 @@
  */
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { MarketDataReport } from "../../contracts/market-data-report";
 
 export const WORK_REPORT_PATH = "/.gvfx/work";
 /** Environment variable that names the folder of the records. */
@@ -22,6 +23,8 @@ export interface WorkReport {
   acquiring: string[];
   /** Messages for the operator, by problem ID. */
   problems: Record<string, string>;
+  /** Only a running worker has one. */
+  marketData?: MarketDataReport;
 }
 
 /** Names the ingest that a run belongs to. One ingest takes a lock per feed, all with the same start time. */
@@ -54,12 +57,13 @@ export function readWorkReport(folder: string): WorkReport {
   for (const name of readdirSync(folder).filter((it) => it.endsWith(".json"))) {
     const file = join(folder, name);
     const isAlive = findRecordName(Number.parseInt(name, 10)) === name;
-    const { held, dropped, acquiring, problems }: WorkReport = JSON.parse(readFileSync(file, "utf8"));
+    const { held, dropped, acquiring, problems, marketData }: WorkReport = JSON.parse(readFileSync(file, "utf8"));
     report.dropped.push(...dropped, ...(isAlive ? [] : held));
     if (isAlive) {
       report.held.push(...held);
       report.acquiring.push(...acquiring);
       Object.assign(report.problems, problems);
+      if (marketData) report.marketData = marketData;
     } else if (held.length + dropped.length === 0 || Date.now() - statSync(file).mtimeMs > DEAD_RECORD_RETENTION_MS)
       rmSync(file);
   }

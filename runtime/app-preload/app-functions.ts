@@ -1,0 +1,98 @@
+/** The app's functions that the preload calls in the worker, and where the app exports them. */
+import { dirname, join } from "node:path";
+
+export interface CandleSeries {
+  pair: string;
+  interval: string;
+}
+
+export interface StoredCandle {
+  open_time: string;
+  open: number;
+  high: number;
+  low: number;
+  close: number;
+  volume: number;
+  source?: string | null;
+}
+
+export interface StoredFundingRate {
+  pair: string;
+  funding_time: string;
+  funding_rate: number;
+  source?: string | null;
+}
+
+/** Both ends are ISO times, and inclusive. */
+interface RowRange {
+  start?: string;
+  end?: string;
+  limit?: number;
+}
+
+export interface AppFunctions {
+  toBingxSymbol(pair: string): string;
+  /** Returns the rows oldest first. */
+  listBingxCandles(filter: CandleSeries & RowRange): Promise<StoredCandle[]>;
+  /** Returns the rows oldest first. */
+  listBingxFundingRates(filter: { pair: string } & RowRange): Promise<StoredFundingRate[]>;
+  upsertBingxFundingRates(rows: StoredFundingRate[]): Promise<unknown>;
+  /** Returns the operator's settings of a feed, if there are any. */
+  getIngestionConfig(
+    sourceType: string,
+    sourceId: null,
+    feed: string,
+  ): Promise<{ enabled: boolean; refresh_interval_seconds?: number | null } | null>;
+  /** Tells whether a feed is due. Unlike a poll, it takes no lock. */
+  shouldRunIngestion(feed: {
+    sourceType: string;
+    sourceId: null;
+    feed: string;
+    trigger: string;
+  }): Promise<{ allowed: boolean; reason?: string; nextRunAt?: string | null }>;
+  /** Returns no summaries if no feed is due, or another ingest holds the lock. */
+  runBingxMarketDataIngest(options: { trigger: string }): Promise<unknown[]>;
+  /** Stores the candles that `fetcher` returns, with the source "bingx_rest". */
+  backfillBingxCandleWindow(
+    window: CandleSeries & { startTime: string; endTime: string; maxBatches: number; fetcher: () => Promise<Response> },
+  ): Promise<unknown>;
+}
+
+/** The module of each function, relative to the app's backend. */
+const MODULES: Readonly<Record<keyof AppFunctions, string>> = {
+  toBingxSymbol: "src/config/market_catalog",
+  listBingxCandles: "src/db/repositories/bingx_market_data",
+  listBingxFundingRates: "src/db/repositories/bingx_market_data",
+  upsertBingxFundingRates: "src/db/repositories/bingx_market_data",
+  getIngestionConfig: "src/db/repositories/ingestion_configs",
+  shouldRunIngestion: "src/services/ingestion_control",
+  runBingxMarketDataIngest: "src/services/bingx_market_data_ingest",
+  backfillBingxCandleWindow: "src/services/bingx_market_data_ingest",
+};
+
+/** Returns an export of the app, or undefined if the module or the export does not exist. */
+export type ExportLoader = (module: string, name: string) => Promise<unknown>;
+
+/** @param entry Path of the app's src/jobs/worker.ts. */
+export function createExportLoader(entry: string): ExportLoader {
+  return (module, name) =>
+    import(join(dirname(entry), "../..", module)).then(
+      (exports: Record<string, unknown>) => exports[name],
+      () => undefined,
+    );
+}
+
+/** Loads the functions. One that is missing is named in `missing`, and throws when it is called. */
+export async function loadAppFunctions(load: ExportLoader): Promise<{ app: AppFunctions; missing: string[] }> {
+  const app: Record<string, unknown> = {};
+  const missing: string[] = [];
+  for (const [name, module] of Object.entries(MODULES)) {
+    app[name] = await load(module, name);
+    if (typeof app[name] === "function") continue;
+    missing.push(`${name} in ${module}`);
+    app[name] = (): never => {
+      throw new Error(`the app lacks ${name} in ${module}`);
+    };
+  }
+  return { app: app as unknown as AppFunctions, missing };
+}
