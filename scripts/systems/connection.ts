@@ -40,6 +40,8 @@ export interface ServiceAddress {
   readonly url?: string;
 }
 
+export type AllocationAddress = Pick<ServiceAddress, "address" | "port">;
+
 /** A machine on the tailnet from which connections to others can be tested. */
 export interface NetworkProbeHost extends Party {
   /** Runs a shell script on the host and returns its output lines. */
@@ -100,8 +102,8 @@ export interface Connection {
    * @throws Error when the environment has no tailnet
    */
   probeHosts(): readonly NetworkProbeHost[];
-  /** Reads a worker's lease state from the /state endpoint of the program that holds the lease for it. */
-  workerState(worker: RegisteredWorker): Promise<unknown>;
+  /** Reads the JSON at a path of an allocation's own port, bypassing the gateway. */
+  readAllocation(allocation: AllocationAddress, path: string, signal?: AbortSignal): Promise<unknown>;
 }
 
 /** Returns the result of `open`, or undefined when a credential is missing. */

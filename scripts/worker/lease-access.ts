@@ -65,7 +65,7 @@ export function createWorkerLeaseClients(connection: Connection): WorkerLeaseCli
       session: (id) => consul.session(id),
       workers: () => consul.workers(),
       setOwner: (to, index) => consul.setOwner(to, index),
-      workerState: async (worker) => parseWorkerState(await connection.workerState(worker)),
+      workerState: async (worker) => parseWorkerState(await connection.readAllocation(worker, "/state")),
     },
     address: addresses[0],
     caVariable,

@@ -134,13 +134,13 @@ export function connectToLab(
       return published;
     },
     probeHosts: () => listLabProbeHosts(env, lab, engine),
-    async workerState({ address, port }) {
+    async readAllocation({ address, port }, path, signal) {
       // Run curl in a lab container: allocation ports are only on the lab's network, which the host cannot reach under
       // Docker Desktop.
       const device = machines.find(({ role }) => role === (lab.tailnet ? "operator" : "device"))!;
-      const url = `http://${address}:${port}/state`;
+      const url = `http://${address}:${port}${path}`;
       const curl = ["curl", "--silent", "--show-error", "--fail", "--max-time", `${STATE_TIMEOUT.seconds}`, url];
-      return JSON.parse(await engine.text(["exec", device.container, ...curl])) as unknown;
+      return JSON.parse(await engine.text(["exec", device.container, ...curl], { signal })) as unknown;
     },
   };
   return connection;

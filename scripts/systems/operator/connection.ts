@@ -89,12 +89,13 @@ export function connectAsOperator(
     urls: (_what, services) => services.map(({ url, address, port }) => url ?? `http://${address}:${port}`),
     translateAddress: (address) => address,
     probeHosts: () => listOperatorProbeHosts(env),
-    async workerState({ address, port }) {
-      const response = await request(`http://${address}:${port}/state`, {
+    async readAllocation({ address, port }, path, signal) {
+      const response = await request(`http://${address}:${port}${path}`, {
+        signal,
         connectTimeout: STATE_TIMEOUT,
         responseTimeout: STATE_TIMEOUT,
       });
-      return requireJson(response, "the worker's /state");
+      return requireJson(response, `${address}:${port}${path}`);
     },
   };
   return connection;

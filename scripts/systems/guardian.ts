@@ -1,0 +1,89 @@
+/** Reads what the guardian and the worker report, from their allocations' own ports. Nomad's reader token is enough. */
+import { z } from "zod";
+import type { MarketDataReport } from "../../contracts/market-data-report";
+import { JOBS } from "../../contracts/services";
+import { WORK_REPORT_PATH } from "../../runtime/shared/work-report";
+import type { AllocationAddress, Connection } from "./connection";
+import type { TransportOptions } from "./http";
+import { NomadApi } from "./nomad/api";
+
+type AllocationAccess = Pick<Connection, "nomad" | "readAllocation">;
+
+const portsSchema = z.array(z.object({ HostIP: z.string(), Value: z.number() })).nullish();
+const allocationsSchema = z.array(
+  z.object({
+    JobID: z.string(),
+    DesiredStatus: z.string(),
+    ClientStatus: z.string(),
+    AllocatedResources: z.object({ Shared: z.object({ Ports: portsSchema }) }).nullish(),
+  }),
+);
+
+const leaseStateSchema = z.object({ childPid: z.number().nullable() });
+const spanSchema = z.object({ pair: z.string(), interval: z.string(), from: z.number(), to: z.number() });
+const marketDataSchema: z.ZodType<MarketDataReport> = z.object({
+  startedAt: z.number(),
+  missing: z.array(z.string()),
+  isPaused: z.boolean(),
+  comparison: z
+    .object({
+      at: z.number(),
+      validUntil: z.number(),
+      rows: z.number(),
+      differing: z.array(z.string()),
+      example: z.string().optional(),
+    })
+    .optional(),
+  comparisonError: z.string().optional(),
+  repair: z
+    .object({
+      percent: z.number(),
+      repairedRows: z.number(),
+      unserved: z.array(spanSchema.extend({ rows: z.number() })),
+      holes: z.array(spanSchema),
+    })
+    .optional(),
+});
+const workReportSchema = z.object({ marketData: marketDataSchema.optional() });
+
+/** Lists a job's running allocations, without those that are being replaced. */
+async function locateAllocations(
+  connection: AllocationAccess,
+  job: string,
+  transport: TransportOptions,
+): Promise<AllocationAddress[]> {
+  const endpoint = connection.nomad("reader");
+  const nomad = new NomadApi({ ...endpoint, transport: { ...endpoint.transport, ...transport } });
+  const filter = encodeURIComponent(`JobID == "${job}" and ClientStatus == "running"`);
+  return allocationsSchema
+    .parse(await nomad.read(`/v1/allocations?resources=true&filter=${filter}`, `Nomad's allocations of ${job}`))
+    .filter(
+      ({ JobID, ClientStatus, DesiredStatus }) =>
+        JobID === job && ClientStatus === "running" && DesiredStatus === "run",
+    )
+    .flatMap(({ AllocatedResources }) => AllocatedResources?.Shared.Ports?.slice(0, 1) ?? [])
+    .map(({ HostIP, Value }) => ({ address: HostIP, port: Value }));
+}
+
+/**
+ * Returns the running worker's current report. It asks the worker itself, so it needs no guardian.
+ * @returns undefined if no worker runs on Nomad, as while its allocation waits for the lease
+ * @throws Error if the report cannot be read, or the worker has none: in its first seconds, or if it predates reports
+ */
+export async function readMarketDataReport(
+  connection: AllocationAccess,
+  signal?: AbortSignal,
+): Promise<MarketDataReport | undefined> {
+  const read = async (worker: AllocationAddress): Promise<MarketDataReport | undefined> => {
+    const { childPid } = leaseStateSchema.parse(await connection.readAllocation(worker, "/state", signal));
+    if (childPid === null) return undefined;
+    const { marketData } = workReportSchema.parse(await connection.readAllocation(worker, WORK_REPORT_PATH, signal));
+    if (marketData) return marketData;
+    throw new Error("the worker has no market data report: it is starting, or an earlier version deployed it");
+  };
+  const results = await Promise.allSettled((await locateAllocations(connection, JOBS.worker, { signal })).map(read));
+  // Only one allocation holds the lease, so its report makes the others' errors irrelevant.
+  for (const result of results) if (result.status === "fulfilled" && result.value) return result.value;
+  for (const result of results) if (result.status === "rejected") throw result.reason;
+  return undefined;
+}
