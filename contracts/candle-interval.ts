@@ -23,3 +23,12 @@ export function intervalMs(interval: string): number {
     );
   return Number(match[1]) * UNIT_MS[match[2]];
 }
+
+/** Returns when a candle closes. A month is a calendar month, in whichever time zone the candle opens. */
+export function candleCloseTime(openMs: number, interval: string): number {
+  if (!interval.endsWith("M")) return openMs + intervalMs(interval);
+  // East of UTC, a month opens on the previous month's last day.
+  const local = new Date(openMs + 14 * 3_600_000);
+  const [year, month] = [local.getUTCFullYear(), local.getUTCMonth()];
+  return openMs + Date.UTC(year, month + Number.parseInt(interval, 10)) - Date.UTC(year, month);
+}

@@ -85,6 +85,11 @@ export const environmentSchema = z.strictObject({
    * them again. If omitted, they are kept.
    */
   marketDataRetention: duration("30d").optional(),
+  /**
+   * Whether the platform corrects the app's faults in market data, listed in docs/reference/app-faults.md. If omitted,
+   * it does.
+   */
+  marketDataCorrections: withExample(z.boolean(), false).optional(),
   coverage: marketDataCoverageSchema,
   /** Extra environment variables for `<key>`, validated against the app's contract. */
   tuning: tuningSchema,

@@ -1,4 +1,5 @@
 /** The additions to a task that runs the app's API or worker. */
+import { CORRECTIONS_VARIABLE } from "../../contracts/market-data-report";
 import { secretFor } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
 import { TRADINGVIEW_COOKIES } from "../../contracts/tradingview";
@@ -19,17 +20,25 @@ const WORK_FOLDER = "/secrets/work";
 const TCP_SETTINGS = { "net.ipv4.tcp_retries2": "6" };
 
 /** Adds runtime/app-preload to a task. */
-export function withPreload<Task extends Pick<TaskSpec, "env" | "templates">>(task: Task): Task {
+export function withPreload<Task extends Pick<TaskSpec, "env" | "templates">>(
+  task: Task,
+  { marketDataCorrections }: Pick<Environment, "marketDataCorrections"> = {},
+): Task {
   return {
     ...task,
-    env: { ...task.env, BUN_OPTIONS: `--preload=/${PRELOAD_PATH}`, [WORK_FOLDER_VARIABLE]: WORK_FOLDER },
+    env: {
+      ...task.env,
+      BUN_OPTIONS: `--preload=/${PRELOAD_PATH}`,
+      [WORK_FOLDER_VARIABLE]: WORK_FOLDER,
+      ...(marketDataCorrections === false && { [CORRECTIONS_VARIABLE]: "off" }),
+    },
     templates: [...(task.templates ?? []), { data: programText("app-preload.mjs"), destination: PRELOAD_PATH }],
   };
 }
 
 /** Adds the preload, TradingView's cookies and the TCP timeout to a task. */
 export function backendTask(env: Environment, job: JobName, task: TaskSpec): TaskSpec {
-  const { templates = [], ...preloaded } = withPreload(task);
+  const { templates = [], ...preloaded } = withPreload(task, env);
   return { ...preloaded, templates: [...templates, cookiesTemplate(env, job)], sysctl: TCP_SETTINGS };
 }
 

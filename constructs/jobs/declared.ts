@@ -30,7 +30,7 @@ export function declaredJobs(env: Environment, lock: ImageLock): JobSpec[] {
         services: [],
         restart: { ...RESTART_BEFORE_NEXT_RUN, attempts: 0 },
       },
-      tasks: [withPreload(runnerTask(env, name, job))],
+      tasks: [withPreload(runnerTask(env, name, job), env)],
     }),
   );
 }

@@ -3,24 +3,45 @@
  * second tick, because a poll is due one interval after the previous one ended. With the default settings, that is
  * exactly the age at which the app pauses its agent.
  */
+import { FEED_NAMES } from "../../contracts/markets";
 import { describeError } from "../shared/errors";
+import type { AppFunctions } from "./app-functions";
+import { MINUTE_MS, pause } from "./time";
 
+/** The wait while another ingest runs. */
 const RETRY_MS = 15_000;
-const MARGIN_MS = 1_000;
+/** Feeds that become due within this time of each other share one poll. */
+const TOGETHER_MS = 10_000;
+const MARGIN_MS = 250;
 
-/** @param poll The app's scheduled ingest. It returns no summaries if it is not due, paused or locked. */
-export async function pollWhenDue(
-  poll: () => Promise<unknown[]>,
-  intervalMs: number,
-  pause: (ms: number) => Promise<void>,
-): Promise<never> {
+type PollFunctions = Pick<AppFunctions, "shouldRunIngestion" | "runBingxMarketDataIngest">;
+
+/** Polls only when a feed is due, because each attempt adds a lock to the 100 runs that the app's schedule reads. */
+export async function pollWhenDue(app: PollFunctions): Promise<never> {
   for (;;) {
-    let wasSkipped = false;
     try {
-      wasSkipped = (await poll()).length === 0;
+      const waitMs = await readWait(app);
+      // The operator may change the schedule meanwhile.
+      if (waitMs > 0) await pause(Math.min(waitMs + MARGIN_MS, 2 * MINUTE_MS));
+      else await pause((await app.runBingxMarketDataIngest({ trigger: "schedule" })).length > 0 ? MARGIN_MS : RETRY_MS);
     } catch (error) {
       console.error(`gvfx: the poll failed: ${describeError(error)}`);
+      await pause(MINUTE_MS);
     }
-    await pause(wasSkipped ? RETRY_MS : intervalMs + MARGIN_MS);
   }
+}
+
+/** Returns the time until the next poll, or Infinity if every feed is paused. */
+async function readWait(app: PollFunctions): Promise<number> {
+  const waits = await Promise.all(
+    FEED_NAMES.map(async (feed) => {
+      const due = await app.shouldRunIngestion({ sourceType: "bingx", sourceId: null, feed, trigger: "schedule" });
+      if (due.allowed) return 0;
+      if (due.reason === "paused") return Infinity;
+      return due.reason === "running" || !due.nextRunAt
+        ? RETRY_MS
+        : Math.max(1, Date.parse(due.nextRunAt) - Date.now());
+    }),
+  );
+  return Math.max(...waits.filter((wait) => wait <= Math.min(...waits) + TOGETHER_MS));
 }

@@ -4,10 +4,12 @@
  */
 import { resolve } from "node:path";
 import { isMainThread } from "node:worker_threads";
+import { CORRECTIONS_VARIABLE } from "../../contracts/market-data-report";
 import { WORK_FOLDER_VARIABLE, WORKER_ENTRY_VARIABLE, writeWorkRecord, type WorkReport } from "../shared/work-report";
 import { wrapApiHandler, type RequestHandler } from "./api-handler";
 import { LockTracker } from "./lock-tracker";
 import { findMissingFiles } from "./missing-files";
+import { refreshFunding } from "./request-corrections";
 import { refuseWorkerEntry } from "./worker-guard";
 import { runWorkerUpkeep } from "./worker-upkeep";
 
@@ -19,13 +21,20 @@ function install(folder: string): void {
   const record: WorkReport = { held: [], dropped: [], acquiring: [], problems: {} };
   const save = (change: Partial<WorkReport>): void => writeWorkRecord(folder, Object.assign(record, change));
 
-  globalThis.fetch = Object.assign(new LockTracker(isWorker, save).wrap(fetch), fetch);
+  const isCorrecting = process.env[CORRECTIONS_VARIABLE] !== "off";
+  const send = new LockTracker(isWorker, save).wrap(fetch);
+  globalThis.fetch = Object.assign(isCorrecting ? refreshFunding(send) : send, fetch);
   if (!isApi && !isWorker) return;
 
   const problems = findMissingFiles(process.env);
   save({ problems });
   if (isWorker)
-    void runWorkerUpkeep(Bun.main, (candles) => save({ problems: { ...problems, ...(candles && { candles }) } }));
+    void runWorkerUpkeep({
+      entry: Bun.main,
+      isCorrecting,
+      send,
+      save: (marketData, candles) => save({ marketData, problems: { ...problems, ...(candles && { candles }) } }),
+    });
   else {
     const { serve } = Bun;
     Bun.serve = (options) => serve({ ...options, fetch: options.fetch && wrapApiHandler(options.fetch, folder) });

@@ -1,65 +1,74 @@
 /** Work that the platform adds to the worker's process, where it runs under the lease and shares the database pool. */
-import { dirname, join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import { DEFAULT_CANDLE_INTERVALS } from "../../contracts/candle-interval";
-import { describeError } from "../shared/errors";
-import { CandleRepair, type CandleFunctions } from "./candle-repair";
+import { DEFAULT_CANDLE_INTERVALS, intervalMs } from "../../contracts/candle-interval";
+import type { MarketDataReport } from "../../contracts/market-data-report";
+import { createExportLoader, loadAppFunctions } from "./app-functions";
+import { SampleComparison } from "./comparison";
 import { pollWhenDue } from "./due-polls";
+import { ExchangeClient } from "./exchange-client";
+import { KlineCorrection } from "./kline-correction";
+import type { Fetch } from "./lock-tracker";
+import { MarketDataChecks } from "./market-data-checks";
+import { MarketDataRepair } from "./market-data-repair";
+import { skipEmptyKlineRequests } from "./request-corrections";
+import { MINUTE_MS, pause } from "./time";
 
-interface AppFunctions extends CandleFunctions {
-  runBingxMarketDataIngest(options: { trigger: string }): Promise<unknown[]>;
-}
-
+/** The app's default. */
+const EXCHANGE_URL = "https://open-api.bingx.com";
+/** Lets the app load its own modules first. */
 const START_PAUSE_MS = 3_000;
-const FIRST_REPAIR_PAUSE_MS = 30_000;
-const REPAIR_PAUSE_MS = 240_000;
-/** The operator is alerted once no repair has succeeded for this long. */
-const REPAIR_DEADLINE_MS = 900_000;
+/** Lets the stream write before its rows are judged. */
+const FIRST_CHECK_PAUSE_MS = 12_000;
 
-const pause = (ms: number): Promise<void> => sleep(ms, undefined, { ref: false });
-const readList = (key: string): string[] | undefined => process.env[key]?.split(",");
-
-async function importAppFunctions(entry: string): Promise<AppFunctions> {
-  const load = (path: string): Promise<AppFunctions> => import(join(dirname(entry), "..", path));
-  return { ...(await load("db/repositories/bingx_market_data")), ...(await load("services/bingx_market_data_ingest")) };
+interface UpkeepOptions {
+  /** Path of the app's src/jobs/worker.ts. */
+  entry: string;
+  isCorrecting: boolean;
+  /** The global `fetch` without corrections. */
+  send: Fetch;
+  /** Called after each change. `problem` is a message for the operator. */
+  save(report: MarketDataReport, problem: string | undefined): void;
 }
 
-/**
- * @param entry Path of the app's src/jobs/worker.ts.
- * @param report Receives the candle repair's problem, or undefined once it works.
- */
-export async function runWorkerUpkeep(entry: string, report: (problem: string | undefined) => void): Promise<never> {
-  let failure = "it has not finished";
-  const deadline = setTimeout(
-    () =>
-      report(
-        `Closed candles were not fetched again for 15 minutes, so some may be truncated (${failure}). ` +
-          "Fix: see docs/guides/backfill.md, Candle repair",
-      ),
-    REPAIR_DEADLINE_MS,
-  ).unref();
+function readList(key: string): string[] | undefined {
+  const items = (process.env[key] ?? "").split(",").flatMap((item) => item.trim() || []);
+  return items.length > 0 ? [...new Set(items)] : undefined;
+}
+
+/** Installs the worker's corrections before it returns, and then runs for as long as the process. */
+export async function runWorkerUpkeep({ entry, isCorrecting, send, save }: UpkeepOptions): Promise<never> {
+  const { env } = process;
+  const pairs = readList("BINGX_MARKET_DATA_PAIRS") ?? [];
+  const intervals = (readList("BINGX_MARKET_DATA_INTERVALS") ?? DEFAULT_CANDLE_INTERVALS)
+    .filter((interval) => /^[1-9]\d?[mhdwM]$/.test(interval))
+    .toSorted((a, b) => intervalMs(a) - intervalMs(b));
+  const flushMs = Math.max(5_000, 2 * Number(env.BINGX_WS_FLUSH_INTERVAL_MS ?? 0));
+  const klines = new KlineCorrection(intervals[0]);
+  if (isCorrecting) {
+    globalThis.WebSocket = klines.wrap(WebSocket);
+    globalThis.fetch = Object.assign(skipEmptyKlineRequests(fetch), fetch);
+  }
+  let report: MarketDataReport = { startedAt: Date.now(), missing: [], isPaused: false };
+  let problem: string | undefined;
+  save(report, problem);
 
   await pause(START_PAUSE_MS);
-  void pollWhenDue(
-    async () => (await importAppFunctions(entry)).runBingxMarketDataIngest({ trigger: "schedule" }),
-    Number(process.env.BINGX_MARKET_DATA_INTERVAL_MIN ?? 1) * 60_000,
-    pause,
-  );
-  await pause(FIRST_REPAIR_PAUSE_MS);
+  const load = createExportLoader(entry);
+  const { app, missing } = await loadAppFunctions(load);
+  save((report = { ...report, missing }), problem);
+  if (isCorrecting) void klines.decide(load, app, pairs, flushMs);
+  void pollWhenDue(app);
 
-  const series = (readList("BINGX_MARKET_DATA_INTERVALS") ?? DEFAULT_CANDLE_INTERVALS).flatMap((interval) =>
-    (readList("BINGX_MARKET_DATA_PAIRS") ?? []).map((pair) => ({ pair, interval })),
-  );
-  const repair = new CandleRepair(series, Date.now, pause);
-  for (; ; await pause(REPAIR_PAUSE_MS)) {
-    try {
-      await repair.run(await importAppFunctions(entry));
-      console.log("gvfx: candle repair finished");
-      deadline.refresh();
-      report(undefined);
-    } catch (error) {
-      failure = describeError(error);
-      console.error(`gvfx: candle repair failed: ${failure}`);
-    }
-  }
+  await pause(FIRST_CHECK_PAUSE_MS);
+  const exchange = new ExchangeClient(env.BINGX_BASE_URL ?? EXCHANGE_URL, send);
+  return new MarketDataChecks(
+    app,
+    new SampleComparison(pairs, intervals, app, exchange, flushMs),
+    new MarketDataRepair(pairs, intervals, app, exchange),
+    Number(env.BINGX_MARKET_DATA_INTERVAL_MIN ?? 1) * MINUTE_MS,
+    {
+      report: (change) => save((report = { ...report, ...change }), problem),
+      // A missing function has its own page.
+      problem: (text) => save(report, (problem = missing.length > 0 ? undefined : text)),
+    },
+  ).run();
 }

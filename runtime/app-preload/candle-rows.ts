@@ -1,0 +1,62 @@
+/** Compares stored candles with the exchange's, finds the missing ones, and stores the exchange's through the app. */
+import { candleCloseTime, intervalMs } from "../../contracts/candle-interval";
+import type { AppFunctions, CandleSeries, StoredCandle } from "./app-functions";
+import type { ExchangeCandle } from "./exchange-client";
+import { toIso } from "./time";
+
+const VALUES = ["open", "high", "low", "close", "volume"] as const;
+
+/** Open times from `from` up to, but without, `to`. */
+export interface Span {
+  from: number;
+  to: number;
+}
+
+/** Stored candles by open time, oldest first. */
+export type StoredCandles = Map<number, StoredCandle>;
+
+export const formatCandle = (candle: ExchangeCandle | StoredCandle | undefined): string =>
+  candle ? VALUES.map((key) => Number(candle[key])).join("/") : "none";
+
+export const isEqual = (served: ExchangeCandle, stored: StoredCandles): boolean =>
+  formatCandle(served) === formatCandle(stored.get(served.time));
+
+/** Whether the stream wrote the row last. It may then be truncated, or hold another candle's prices. */
+export const isStreamed = (row: StoredCandle | undefined): boolean => row?.source !== "bingx_rest";
+
+export async function readCandles(app: AppFunctions, series: CandleSeries, { from, to }: Span): Promise<StoredCandles> {
+  const rows = await app.listBingxCandles({ ...series, start: toIso(from), end: toIso(to - 1) });
+  return new Map(rows.map((row) => [Date.parse(row.open_time), row]));
+}
+
+/** Returns undefined for a series that the app does not ingest, or not yet. */
+export async function readOldestOpenTime(app: AppFunctions, series: CandleSeries): Promise<number | undefined> {
+  const [row] = await app.listBingxCandles({ ...series, limit: 1 });
+  return row && Date.parse(row.open_time);
+}
+
+/** Stores candles, oldest first. The app parses them itself, so its rows are those of its own backfill. */
+export async function storeCandles(app: AppFunctions, series: CandleSeries, data: ExchangeCandle[]): Promise<void> {
+  if (data.length === 0) return;
+  await app.backfillBingxCandleWindow({
+    ...series,
+    startTime: toIso(data[0].time),
+    endTime: toIso(data.at(-1)!.time + 1),
+    maxBatches: 1,
+    fetcher: async () => Response.json({ code: 0, msg: "", data }),
+  });
+}
+
+/** Returns the parts of `span` in which a candle should open, but none of `openTimes` does. */
+export function findGaps(openTimes: Iterable<number>, interval: string, span: Span): Span[] {
+  const length = intervalMs(interval);
+  const gaps: Span[] = [];
+  let next: number | undefined;
+  for (const time of [...openTimes].sort((a, b) => a - b)) {
+    const isGap = next === undefined ? time - span.from >= length : time - next > length / 2;
+    if (isGap) gaps.push({ from: next ?? span.from, to: time });
+    next = Math.max(next ?? 0, candleCloseTime(time, interval));
+  }
+  if ((next ?? span.from) < span.to) gaps.push({ from: next ?? span.from, to: span.to });
+  return gaps;
+}

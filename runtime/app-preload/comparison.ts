@@ -1,0 +1,116 @@
+/**
+ * Compares a sample of the stored rows with the exchange's. A row that differs is repaired, and counts only if it
+ * differs again: the running app then keeps writing it wrong.
+ */
+import { DAY_MS, intervalMs } from "../../contracts/candle-interval";
+import type { ExchangeComparison } from "../../contracts/market-data-report";
+import { describeError } from "../shared/errors";
+import type { AppFunctions, CandleSeries } from "./app-functions";
+import { formatCandle, isEqual, readCandles, readOldestOpenTime, storeCandles } from "./candle-rows";
+import type { ExchangeClient } from "./exchange-client";
+import { storeFundingRates } from "./funding-repair";
+import { pause, toIso } from "./time";
+
+/** Takes the place of an interval in a sample of funding rates. */
+const FUNDING = "funding";
+/** The newest closed candles of a series that are compared. */
+const CANDLES_PER_SERIES = 2;
+/** A difference lasts if it has returned after this many repairs. One return can be a delayed write. */
+const LASTING_RETURNS = 2;
+/** One more than a lasting difference needs, because a candle may close between two attempts. */
+const MAX_ATTEMPTS = LASTING_RETURNS + 2;
+
+interface Reading {
+  rows: number;
+  /** Describes each row that differs, by its time. */
+  wrong: Map<number, string>;
+}
+
+export class SampleComparison {
+  private round = 0;
+  /** The series that differed last time. They stay in the sample until they are equal. */
+  private differing: CandleSeries[] = [];
+
+  /** @param flushMs Time within which the app stores a frame of the stream. */
+  constructor(
+    private readonly pairs: readonly string[],
+    private readonly intervals: readonly string[],
+    private readonly app: AppFunctions,
+    private readonly exchange: ExchangeClient,
+    private readonly flushMs: number,
+  ) {}
+
+  /** Compares every interval and funding, each for another pair. @throws Error if a row cannot be compared */
+  async run(): Promise<Omit<ExchangeComparison, "at" | "validUntil">> {
+    const { pairs, round } = this;
+    const sample = [...this.intervals, FUNDING].map(
+      (interval, at): CandleSeries =>
+        this.differing.find((it) => it.interval === interval) ?? { pair: pairs[(at + round) % pairs.length], interval },
+    );
+    this.round += 1;
+    let pending = sample.map((series) => ({ series, repaired: new Map<number, string>(), returns: 0 }));
+    const lasting: typeof pending = [];
+    let rows = 0;
+    for (let attempt = 1; attempt <= MAX_ATTEMPTS && pending.length > 0; attempt++) {
+      if (attempt > 1) await pause(2 * this.flushMs);
+      for (const item of pending) {
+        const { wrong, rows: count } = await this.compareAndRepair(item.series);
+        if (attempt === 1) rows += count;
+        if ([...wrong.keys()].some((time) => item.repaired.has(time))) item.returns += 1;
+        item.repaired = wrong;
+      }
+      lasting.push(...pending.filter(({ returns }) => returns >= LASTING_RETURNS));
+      pending = pending.filter(({ repaired, returns }) => repaired.size > 0 && returns < LASTING_RETURNS);
+    }
+    if (rows === 0) throw new Error("no closed candle is stored yet");
+    this.differing = lasting.map(({ series }) => series);
+    const example = lasting.length > 0 && `${nameOf(lasting[0].series)} ${[...lasting[0].repaired.values()].at(-1)}`;
+    return { rows, differing: this.differing.map(nameOf), ...(example && { example }) };
+  }
+
+  private compareAndRepair(series: CandleSeries): Promise<Reading> {
+    const reading = series.interval === FUNDING ? this.compareFunding(series.pair) : this.compareCandles(series);
+    return reading.catch((cause: unknown) => {
+      throw new Error(`${nameOf(series)}: ${describeError(cause)}`, { cause });
+    });
+  }
+
+  private async compareCandles(series: CandleSeries): Promise<Reading> {
+    const { app, exchange } = this;
+    const oldest = await readOldestOpenTime(app, series);
+    if (oldest === undefined) return { rows: 0, wrong: new Map() };
+    const to = Date.now();
+    const from = Math.max(oldest, Math.floor(to - (CANDLES_PER_SERIES + 1.5) * intervalMs(series.interval)));
+    const closed = await exchange.listClosedCandles(app.toBingxSymbol(series.pair), series.interval, from, to);
+    const served = closed.slice(-CANDLES_PER_SERIES);
+    const stored = await readCandles(app, series, { from, to });
+    const wrong = served.filter((candle) => !isEqual(candle, stored));
+    await storeCandles(app, series, wrong);
+    const entries = wrong.map((candle): [number, string] => [
+      candle.time,
+      describeRow(candle.time, `${formatCandle(stored.get(candle.time))} (OHLCV)`, formatCandle(candle)),
+    ]);
+    return { rows: served.length, wrong: new Map(entries) };
+  }
+
+  /** Compares only the stored rates. A missing one raises the alert for a stale feed. */
+  private async compareFunding(pair: string): Promise<Reading> {
+    const { app, exchange } = this;
+    const from = Date.now() - DAY_MS;
+    const rows = await app.listBingxFundingRates({ pair, start: toIso(from) });
+    const stored = new Map(rows.map((row) => [Date.parse(row.funding_time), row.funding_rate]));
+    const rates = rows.length > 0 ? await exchange.listFundingRates(app.toBingxSymbol(pair), from, Date.now()) : [];
+    const served = rates.filter(({ fundingTime }) => stored.has(fundingTime));
+    const wrong = served.filter(({ fundingTime, fundingRate }) => stored.get(fundingTime) !== Number(fundingRate));
+    await storeFundingRates(app, pair, wrong);
+    const entries = wrong.map(({ fundingTime: time, fundingRate }): [number, string] => [
+      time,
+      describeRow(time, String(stored.get(time)), fundingRate),
+    ]);
+    return { rows: served.length, wrong: new Map(entries) };
+  }
+}
+
+const nameOf = ({ pair, interval }: CandleSeries): string => `${pair} ${interval}`;
+const describeRow = (time: number, stored: string, served: string): string =>
+  `at ${toIso(time)}: stored ${stored}, the exchange has ${served}`;

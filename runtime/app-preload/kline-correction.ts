@@ -1,0 +1,129 @@
+/**
+ * Corrects the stream's kline frames. BingX's `T` is the open time. The app reads it as the close time, and so stores
+ * each candle's prices in the previous candle. It reads a frame that has both times correctly.
+ */
+import { gunzipSync, gzipSync } from "node:zlib";
+import { candleCloseTime } from "../../contracts/candle-interval";
+import { tryParseJson } from "../shared/http";
+import type { AppFunctions, CandleSeries, ExportLoader } from "./app-functions";
+import { MINUTE_MS, pause, toIso } from "./time";
+
+interface KlineFrame {
+  dataType?: string;
+  data?: { t?: number; T: number }[];
+}
+type FrameParser = (text: string, intervalMs: Map<string, number>) => { open_time?: string }[];
+
+/** A `T` this far ahead is a close time, as BingX's manual has it, and not a wrong clock. */
+const MAX_CLOCK_ERROR_MS = 2 * MINUTE_MS;
+
+export class KlineCorrection {
+  /**
+   * Frames are withheld until it is known whether the app has the fault. That loses nothing, because each frame holds
+   * its whole candle. In the trial, only those of the trial's interval pass.
+   */
+  private state: "undecided" | "trial" | "on" | "off" = "undecided";
+  /** The newest open time that has passed in the trial, by symbol. */
+  private readonly tried = new Map<string, number>();
+
+  /** @param trialInterval The shortest interval. The stream soon overwrites a row that the trial misplaces there. */
+  constructor(private readonly trialInterval: string) {}
+
+  /** Returns a WebSocket class whose listeners receive the corrected frames. */
+  wrap(Socket: typeof WebSocket): typeof WebSocket {
+    const correct = (text: string): string | undefined => this.correct(text);
+    const isOff = (): boolean => this.state === "off";
+    return class extends Socket {
+      constructor(...args: ConstructorParameters<typeof WebSocket>) {
+        super(...args);
+        let isDispatching = false;
+        this.addEventListener("message", (event) => {
+          const text = isDispatching || isOff() ? undefined : unzipFrame(event.data);
+          if (!text?.includes("@kline_")) return;
+          const corrected = correct(text);
+          if (corrected === text) return;
+          event.stopImmediatePropagation();
+          if (corrected === undefined) return;
+          const bytes = gzipSync(corrected, { level: 1 });
+          const data = event.data instanceof ArrayBuffer ? new Uint8Array(bytes).buffer : bytes;
+          isDispatching = true;
+          this.dispatchEvent(new MessageEvent("message", { data }));
+          isDispatching = false;
+        });
+      }
+    };
+  }
+
+  /** Returns the text that the app receives, or undefined to withhold the frame. */
+  private correct(text: string): string | undefined {
+    const frame = tryParseJson<KlineFrame>(text);
+    const [, symbol, interval] = /^(.+)@kline_([1-9]\d?[mhdwM])$/.exec(frame?.dataType ?? "") ?? [];
+    const rows = [frame?.data ?? []].flat();
+    if (!interval || rows.length === 0 || rows.some((row) => row.t !== undefined || !row.T)) return text;
+    const newest = Math.max(...rows.map(({ T }) => T));
+    if (newest > Date.now() + MAX_CLOCK_ERROR_MS) this.settle("off", "the exchange sends close times");
+    if (this.state === "off") return text;
+    if (this.state === "undecided" || (this.state === "trial" && interval !== this.trialInterval)) return undefined;
+    if (this.state === "trial") this.tried.set(symbol, newest);
+    for (const row of rows) [row.t, row.T] = [Number(row.T), candleCloseTime(Number(row.T), interval)];
+    return JSON.stringify(frame);
+  }
+
+  /**
+   * Decides whether the app needs the correction. Its parser shows a fix at once. The trial finds a fix anywhere else:
+   * the app then stores a corrected frame one candle late.
+   * @param flushMs Time within which the app stores a frame.
+   */
+  async decide(load: ExportLoader, app: AppFunctions, pairs: readonly string[], flushMs: number): Promise<void> {
+    const parser = await load("src/services/bingx_market_data_ws", "parseBingxWsMessage");
+    if (this.readsOpenTime(parser as FrameParser, app, pairs[0]))
+      return this.settle("off", "the app's parser is fixed");
+    if (this.state === "undecided") this.state = "trial";
+    // An earlier worker's row can look like the result, so it must be seen twice.
+    for (let confirmations = 0; confirmations < 2;) {
+      await pause(flushMs);
+      if (this.state === "off") return;
+      const offset = await this.readTrialOffset(app, pairs).catch(() => undefined);
+      if (offset !== undefined && offset > 0) return this.settle("off", "the app corrects the time itself");
+      if (offset === 0) confirmations += 1;
+    }
+    this.settle("on", "the app does not read T as the open time");
+  }
+
+  private readsOpenTime(parse: FrameParser, app: AppFunctions, pair: string): boolean {
+    const T = Date.UTC(2026, 0);
+    try {
+      const data = [{ T, o: "1", h: "1", l: "1", c: "1", v: "1" }];
+      const frame = JSON.stringify({ code: 0, dataType: `${app.toBingxSymbol(pair)}@kline_1m`, data });
+      return parse(frame, new Map([["1m", MINUTE_MS]]))[0].open_time === toIso(T);
+    } catch {
+      return false;
+    }
+  }
+
+  /** Returns how much later than the trial's newest frame the newest streamed row opens. */
+  private async readTrialOffset(app: AppFunctions, pairs: readonly string[]): Promise<number | undefined> {
+    const pair = pairs.find((it) => this.tried.has(app.toBingxSymbol(it)));
+    if (!pair) return undefined;
+    const series: CandleSeries = { pair, interval: this.trialInterval };
+    const readOpenTime = (): number => this.tried.get(app.toBingxSymbol(pair))!;
+    const rows = await app.listBingxCandles({ ...series, start: toIso(readOpenTime()) });
+    const row = rows.findLast(({ source }) => source !== "bingx_rest");
+    return row && Date.parse(row.open_time) - readOpenTime();
+  }
+
+  private settle(state: "on" | "off", reason: string): void {
+    if (this.state === "off") return;
+    this.state = state;
+    console.log(`gvfx: the correction of kline frames is ${state}: ${reason}`);
+  }
+}
+
+/** Returns the text of a gzip frame, or undefined for any other message. */
+function unzipFrame(data: unknown): string | undefined {
+  try {
+    return typeof data === "string" ? undefined : gunzipSync(data as ArrayBuffer).toString();
+  } catch {
+    return undefined;
+  }
+}

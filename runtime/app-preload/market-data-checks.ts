@@ -1,0 +1,104 @@
+/** Runs the comparison and the repair in rounds, at the pace that the operator has set for the candles. */
+import type { MarketDataReport } from "../../contracts/market-data-report";
+import { describeError } from "../shared/errors";
+import type { AppFunctions } from "./app-functions";
+import type { SampleComparison } from "./comparison";
+import type { MarketDataRepair } from "./market-data-repair";
+import { MINUTE_MS, pause } from "./time";
+
+const ROUND_MS = 5 * MINUTE_MS;
+/** A round may be this late before its comparison expires and the operator is alerted. */
+const GRACE_MS = 10 * MINUTE_MS;
+/** How often a long repair reads the operator's pause, and reports its progress. */
+const REFRESH_MS = 15_000;
+
+export interface CheckResults {
+  /** Receives the fields that have changed. */
+  report(change: Partial<MarketDataReport>): void;
+  /** Receives a message for the operator, or undefined once a round succeeds. */
+  problem(text: string | undefined): void;
+}
+
+export class MarketDataChecks {
+  private failure = "it has not finished";
+  private alertTimer: NodeJS.Timeout | undefined;
+  private hasCompared = false;
+  private isPaused = false;
+  private refreshedAt = 0;
+  private roundMs = ROUND_MS;
+
+  /** @param pollIntervalMs The app's interval for a feed that has none of its own. */
+  constructor(
+    private readonly app: Pick<AppFunctions, "getIngestionConfig">,
+    private readonly comparison: Pick<SampleComparison, "run">,
+    private readonly repair: Pick<MarketDataRepair, "run" | "describeProgress">,
+    private readonly pollIntervalMs: number,
+    private readonly results: CheckResults,
+  ) {}
+
+  async run(): Promise<never> {
+    this.postponeAlert();
+    let began = -Infinity;
+    for (; ; await pause(REFRESH_MS)) {
+      try {
+        await this.refresh();
+        // The first comparison is repeated sooner, because a release waits for it.
+        const waitMs = this.hasCompared ? this.roundMs : MINUTE_MS;
+        if (this.isPaused) this.postponeAlert();
+        else if (Math.abs(Date.now() - began) >= waitMs) await this.runRound((began = Date.now()));
+      } catch (error) {
+        const failure = describeError(error);
+        if (failure !== this.failure) console.error(`gvfx: the market data check failed: ${failure}`);
+        this.failure = failure;
+      }
+    }
+  }
+
+  private async runRound(began: number): Promise<void> {
+    let comparisonError: string | undefined;
+    try {
+      const result = await this.comparison.run();
+      const at = Date.now();
+      this.hasCompared = true;
+      this.results.report({ comparison: { ...result, at, validUntil: at + this.roundMs + GRACE_MS }, comparisonError });
+    } catch (error) {
+      comparisonError = describeError(error);
+      this.results.report({ comparisonError });
+    }
+    try {
+      await this.repair.run(began + (this.hasCompared ? ROUND_MS : MINUTE_MS) - REFRESH_MS, async () => {
+        if (Math.abs(Date.now() - this.refreshedAt) >= REFRESH_MS) await this.refresh();
+        return !this.isPaused;
+      });
+    } finally {
+      this.results.report({ repair: this.repair.describeProgress() });
+    }
+    if (comparisonError) throw new Error(comparisonError);
+    this.postponeAlert();
+  }
+
+  private async refresh(): Promise<void> {
+    const config = await this.app.getIngestionConfig("bingx", null, "candles");
+    const roundMs = Math.max(ROUND_MS, (config?.refresh_interval_seconds ?? this.pollIntervalMs / 1_000) * 1_000);
+    const hasChanged = roundMs !== this.roundMs;
+    [this.isPaused, this.roundMs, this.refreshedAt] = [config !== null && !config.enabled, roundMs, Date.now()];
+    if (hasChanged) this.postponeAlert();
+    this.results.report({ isPaused: this.isPaused, repair: this.repair.describeProgress() });
+  }
+
+  /** The alert has its own timer, so that a round that hangs raises it too. */
+  private postponeAlert(): void {
+    const limitMs = this.roundMs + GRACE_MS;
+    this.failure = "it has not finished";
+    this.results.problem(undefined);
+    clearTimeout(this.alertTimer);
+    this.alertTimer = setTimeout(
+      () =>
+        this.results.problem(
+          `Market data was not compared with the exchange and repaired for ${Math.round(limitMs / MINUTE_MS)} minutes, ` +
+            `so candles may be wrong (${this.failure}). Fix: see docs/guides/backfill.md, Comparison and repair`,
+        ),
+      Math.min(limitMs, 2 ** 31 - 1),
+    ).unref();
+  }
+}

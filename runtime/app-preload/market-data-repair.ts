@@ -1,0 +1,94 @@
+/** Orders the repair's work: recent candles, then funding, then missing candles, then the rest of the history. */
+import { intervalMs } from "../../contracts/candle-interval";
+import type { CandleSpan, HistoryRepairProgress } from "../../contracts/market-data-report";
+import { describeError } from "../shared/errors";
+import type { AppFunctions } from "./app-functions";
+import type { ExchangeClient } from "./exchange-client";
+import { fillFundingGaps } from "./funding-repair";
+import { SeriesRepair } from "./series-repair";
+import { HOUR_MS } from "./time";
+
+/** Bounds the report. The newest holes are kept, because coverage needs those. */
+const MAX_REPORTED_HOLES = 500;
+
+export class MarketDataRepair {
+  /** Longest interval first: those have the fewest pages, and train the model. */
+  private readonly series: SeriesRepair[];
+  private readonly fundingDueAt = new Map<string, number>();
+  private addedRates = 0;
+  /** The series whose oldest row has not been read yet. */
+  private readonly unread: Set<SeriesRepair>;
+
+  constructor(
+    private readonly pairs: readonly string[],
+    intervals: readonly string[],
+    private readonly app: AppFunctions,
+    private readonly exchange: ExchangeClient,
+  ) {
+    this.series = intervals
+      .toSorted((a, b) => intervalMs(b) - intervalMs(a))
+      .flatMap((interval) => pairs.map((pair) => new SeriesRepair({ pair, interval }, app, exchange)));
+    this.unread = new Set(this.series);
+  }
+
+  /**
+   * Repairs all recent candles, and older ones until `deadline`.
+   * @param mayContinue Called before each series and page. If it returns false, the run ends.
+   * @throws Error if any series failed, after the others are done. The next run repeats what failed.
+   */
+  async run(deadline: number, mayContinue: () => Promise<boolean>): Promise<void> {
+    const errors = new Map<string, string>();
+    const attempt = async (name: string, work: () => Promise<unknown>): Promise<unknown> =>
+      !errors.has(name) &&
+      (await mayContinue()) &&
+      work().catch((error: unknown) => void errors.set(name, `${name}: ${describeError(error)}`));
+    const nameOf = ({ series }: SeriesRepair): string => `${series.pair} ${series.interval}`;
+
+    for (const one of this.series.toReversed())
+      await attempt(nameOf(one), () => one.repairRecent().then(() => this.unread.delete(one)));
+    for (const pair of this.pairs)
+      if (Date.now() >= (this.fundingDueAt.get(pair) ?? 0))
+        await attempt(`${pair} funding`, async () => {
+          this.addedRates += await fillFundingGaps(this.app, this.exchange, pair);
+          this.fundingDueAt.set(pair, Date.now() + HOUR_MS);
+        });
+    for (const search of ["gaps", "history"] as const)
+      for (const one of this.series)
+        while (Date.now() < deadline && (await attempt(nameOf(one), () => one.repairNextPage(search))));
+    if (errors.size > 0) throw new Error(`${errors.size} series failed; ${[...errors.values()][0]}`);
+  }
+
+  /** Returns undefined until the size of the history is known. */
+  describeProgress(): HistoryRepairProgress | undefined {
+    const sum = (count: (one: SeriesRepair) => number): number => this.series.reduce((n, one) => n + count(one), 0);
+    const total = sum((one) => one.countPages().total + Number(this.unread.has(one)));
+    const left = sum((one) => one.countPages().left + Number(this.unread.has(one)));
+    if (total === 0) return undefined;
+    return {
+      percent: Math.floor((100 * (total - left)) / total),
+      repairedRows: this.addedRates + sum((one) => one.repairedRows),
+      unserved: this.series.flatMap(summarizeUnserved),
+      holes: this.series
+        .flatMap(listHoles)
+        .sort((a, b) => b.to - a.to)
+        .slice(0, MAX_REPORTED_HOLES),
+    };
+  }
+}
+
+function summarizeUnserved({ series, findings }: SeriesRepair): HistoryRepairProgress["unserved"] {
+  const spans = [...findings.values()].flatMap(({ unserved }) => unserved ?? []);
+  if (spans.length === 0) return [];
+  const [from, to] = [Math.min(...spans.map((it) => it.from)), Math.max(...spans.map((it) => it.to))];
+  return [{ ...series, from, to, rows: spans.reduce((n, { rows }) => n + rows, 0) }];
+}
+
+/** Joins the holes that continue across pages. */
+function listHoles({ series, findings }: SeriesRepair): CandleSpan[] {
+  const joined: CandleSpan[] = [];
+  for (const { from, to } of [...findings.values()].flatMap(({ holes }) => holes).sort((a, b) => a.from - b.from)) {
+    const start = joined.length > 0 && joined.at(-1)!.to >= from ? joined.pop()!.from : from;
+    joined.push({ ...series, from: start, to });
+  }
+  return joined;
+}

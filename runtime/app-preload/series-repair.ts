@@ -1,0 +1,143 @@
+/**
+ * Repairs one series of candles, a page at a time. It keeps no record of its progress: a repaired row has the source
+ * "bingx_rest", so a new worker reads a repaired page but does not request it.
+ */
+import { candleCloseTime, DAY_MS, intervalMs } from "../../contracts/candle-interval";
+import type { AppFunctions, CandleSeries } from "./app-functions";
+import { findGaps, isEqual, isStreamed, readCandles, readOldestOpenTime, storeCandles, type Span } from "./candle-rows";
+import { SETTLE_MS, type ExchangeCandle, type ExchangeClient } from "./exchange-client";
+import { HOUR_MS, MINUTE_MS, pause, toIso } from "./time";
+
+/** A page and its margins fit into one request. */
+const CANDLES_PER_PAGE = 480;
+/** How long a closed candle is fetched again. A write that hung in an outage may store its old value minutes later. */
+const OVERLAP_MS = 30 * MINUTE_MS;
+/** How far back the hourly search for missing candles reaches. It covers the default `coverage.history`. */
+const GAP_SEARCH_MS = 35 * DAY_MS;
+/** The pause after reading a page, which leaves the app's two database connections to its own work. */
+const READ_PAUSE_MS = 20;
+
+/** The parts of a page that the exchange cannot repair. */
+export interface PageFindings {
+  holes: Span[];
+  /** The streamed rows that it does not serve. */
+  unserved?: Span & { rows: number };
+}
+
+export class SeriesRepair {
+  /** Only pages that have findings are listed. */
+  readonly findings = new Map<number, PageFindings>();
+  repairedRows = 0;
+  private readonly length: number;
+  private oldest: number | undefined;
+  /** When the recent candles were last fetched. */
+  private fetchedAt: number | undefined;
+  /** The close time of the newest candle that was fetched. */
+  private newestClose = 0;
+  private readonly firstPage: number;
+  /** The next page of each search. Both move backwards. */
+  private readonly next: { gaps: number; history: number };
+  private gapSearchAt = 0;
+
+  constructor(
+    readonly series: CandleSeries,
+    private readonly app: AppFunctions,
+    private readonly exchange: ExchangeClient,
+  ) {
+    this.length = intervalMs(series.interval);
+    this.firstPage = this.findPage(Date.now());
+    this.next = { gaps: this.firstPage, history: this.firstPage };
+  }
+
+  /** Returns the number of pages of the stored history, and how many of them are left to check. */
+  countPages(): { total: number; left: number } {
+    const last = this.oldest === undefined ? Infinity : this.findPage(this.oldest);
+    return { total: Math.max(0, this.firstPage - last + 1), left: Math.max(0, this.next.history - last + 1) };
+  }
+
+  /** Fetches the candles that have closed since the last call. The app stores one as it forms, and never rereads it. */
+  async repairRecent(): Promise<void> {
+    const now = Date.now();
+    await this.trackOldest(now);
+    if (this.oldest === undefined) return;
+    const closedAfter = (this.fetchedAt ?? now) - OVERLAP_MS;
+    const isIdle = this.newestClose < closedAfter && now < candleCloseTime(this.newestClose, this.series.interval);
+    if (!isIdle)
+      for (let page = this.findPage(closedAfter - 1.1 * this.length); page <= this.findPage(now); page++)
+        // A new worker fetches whole pages, because it does not know when its predecessor stopped.
+        await this.repairPage(page, { closedAfter: this.fetchedAt === undefined ? 0 : closedAfter });
+    this.fetchedAt = now;
+  }
+
+  /** Repairs the next page of a search: for missing candles, or for streamed ones too. @returns false at its end */
+  async repairNextPage(search: "gaps" | "history"): Promise<boolean> {
+    if (this.oldest === undefined) return false;
+    const end = search === "gaps" ? Math.max(this.oldest, Date.now() - GAP_SEARCH_MS) : this.oldest;
+    if (this.next[search] < this.findPage(end)) return false;
+    await this.repairPage(this.next[search], { onlyIfGap: search === "gaps" });
+    this.next[search] -= 1;
+    await pause(READ_PAUSE_MS);
+    return true;
+  }
+
+  /** Extends both searches over what a backfill has added, and restarts the search for gaps every hour. */
+  private async trackOldest(now: number): Promise<void> {
+    const previous = this.oldest;
+    this.oldest = await readOldestOpenTime(this.app, this.series);
+    if (previous !== undefined && this.oldest !== previous)
+      for (const search of ["gaps", "history"] as const)
+        this.next[search] = Math.max(this.next[search], this.findPage(previous));
+    const isSearching = this.next.gaps >= this.findPage(Math.max(this.oldest ?? 0, now - GAP_SEARCH_MS));
+    if (isSearching) this.gapSearchAt = now;
+    else if (now - this.gapSearchAt >= HOUR_MS) this.next.gaps = this.findPage(now);
+  }
+
+  private findPage(time: number): number {
+    return Math.floor(time / (CANDLES_PER_PAGE * this.length));
+  }
+
+  /** @param options `closedAfter` also fetches the candles that closed after that time, whatever their source. */
+  private async repairPage(page: number, { closedAfter = Infinity, onlyIfGap = false }): Promise<void> {
+    const { app, series, length } = this;
+    const closeOf = (open: number): number => candleCloseTime(open, series.interval);
+    const closedBy = Date.now() - SETTLE_MS;
+    const bound = (index: number): number => Math.floor(index * CANDLES_PER_PAGE * length);
+    const span = { from: Math.max(bound(page), this.oldest!), to: bound(page + 1) };
+    // A month can be a day longer than its mean.
+    const longest = series.interval.endsWith("M") ? length + DAY_MS : length;
+    const closedSpan = { from: span.from, to: Math.min(span.to, Math.floor(closedBy - longest)) };
+    const stored = await readCandles(app, series, span);
+    const closed = [...stored.keys()].filter((time) => closeOf(time) <= closedBy);
+    const gaps = findGaps(stored.keys(), series.interval, closedSpan);
+    if (onlyIfGap && gaps.length === 0) return;
+    const suspects = closed.filter((time) => isStreamed(stored.get(time)) || closeOf(time) > closedAfter);
+    // The candle before a gap was probably forming when its worker stopped.
+    const from = Math.max(span.from, Math.min(...suspects, ...gaps.map((gap) => Math.floor(gap.from - longest))));
+    const served =
+      from === Infinity
+        ? []
+        : await this.exchange.listClosedCandles(app.toBingxSymbol(series.pair), series.interval, from, span.to);
+    const wrong = served.filter((candle) => !isEqual(candle, stored));
+    const rewritten = served.filter((candle) => wrong.includes(candle) || isStreamed(stored.get(candle.time)));
+    await storeCandles(app, series, rewritten);
+    await this.verify(wrong);
+
+    const servedTimes = new Set(served.map(({ time }) => time));
+    this.newestClose = Math.max(this.newestClose, ...[...servedTimes].map(closeOf));
+    const holes = findGaps(new Set([...stored.keys(), ...servedTimes]), series.interval, closedSpan);
+    const rows = closed.filter((time) => isStreamed(stored.get(time)) && !servedTimes.has(time));
+    const unserved = rows.length > 0 ? { from: rows[0], to: closeOf(rows.at(-1)!), rows: rows.length } : undefined;
+    if (holes.length > 0 || unserved) this.findings.set(page, { holes, unserved });
+    else this.findings.delete(page);
+  }
+
+  /** Counts the candles that the app has stored. A faulty stream overwrites the newest, which the comparison reports. */
+  private async verify(candles: ExchangeCandle[]): Promise<void> {
+    if (candles.length === 0) return;
+    const stored = await readCandles(this.app, this.series, { from: candles[0].time, to: candles.at(-1)!.time + 1 });
+    const failed = candles.filter((candle) => !isEqual(candle, stored));
+    this.repairedRows += candles.length - failed.length;
+    if (failed.length > 0 && failed[0].time < Date.now() - 2.1 * this.length - MINUTE_MS)
+      throw new Error(`the app did not store the exchange's candle of ${toIso(failed[0].time)}`);
+  }
+}
