@@ -1,10 +1,11 @@
 /** HTTP request handler of the exchange double. It uses no Bun API, so it runs in Bun and can be tested in Node. */
+import { DEFAULT_BEHAVIOR, mergeBehavior, type Behavior } from "./behavior";
 import { ConnectionLog } from "./connections";
 import { RequestIdCounter, RequestCounts } from "./request-counts";
 import { OrderEndpoints } from "./orders";
 import { TRADINGVIEW_PROFILE_PATH, renderTradingViewProfile } from "./profile";
-import { handleMarketDataRequest } from "./rest";
-import { setTimeout as sleep } from "node:timers/promises";
+import { RateLimiter } from "./rate-limiter";
+import { banEnvelope, findMarketDataEndpoint } from "./rest";
 
 const DOUBLE_HEADERS = { "x-gvfx-double": "exchange" };
 const ORDER_PATH = "/openApi/swap/v2/trade/order";
@@ -22,10 +23,10 @@ export class ExchangeDouble {
   readonly requests = new RequestCounts();
   readonly ids = new RequestIdCounter();
   readonly record = new ConnectionLog();
+  readonly rates = new RateLimiter();
+  private currentBehavior = DEFAULT_BEHAVIOR;
   /** Whether the worker double should place its periodic orders, which the app's worker never does. */
   private workerOrdersEnabled = true;
-  /** Open time of the oldest candle, if the history was shortened. The app's worker needs hours for all of it. */
-  private candlesFromMs: number | undefined;
   /** Delay of the responses for one candle interval, which makes a backfill of that interval long. */
   private slowCandles: { interval?: string; ms: number } = { ms: 0 };
 
@@ -43,16 +44,28 @@ export class ExchangeDouble {
     this.orders = new OrderEndpoints(allowedAddresses);
   }
 
+  get behavior(): Behavior {
+    return this.currentBehavior;
+  }
+
+  /** Changes the given switches, also for open streams. @throws Error if one is invalid */
+  configure(changes: Partial<Behavior>): void {
+    this.currentBehavior = mergeBehavior(this.currentBehavior, changes);
+  }
+
   async handle(request: Request, source: string, nowMs: number): Promise<Response> {
     const url = new URL(request.url);
     if (!url.pathname.startsWith("/lab/")) this.requests.add(request.method, url.pathname);
-    const market =
-      request.method === "GET"
-        ? handleMarketDataRequest(url.pathname, url.searchParams, nowMs, this.candlesFromMs)
-        : undefined;
-    if (market) {
-      if (url.searchParams.get("interval") === this.slowCandles.interval) await sleep(this.slowCandles.ms);
-      return jsonResponse(market);
+    const endpoint = request.method === "GET" ? findMarketDataEndpoint(url.pathname) : undefined;
+    if (endpoint) {
+      const bannedUntil = this.rates.check(source, url.pathname, nowMs, this.behavior);
+      const body =
+        bannedUntil === undefined ? endpoint(url.searchParams, nowMs, this.behavior) : banEnvelope(bannedUntil);
+      const isSlow = url.searchParams.get("interval") === this.slowCandles.interval;
+      const delayMs = this.behavior.latencyMs + (isSlow ? this.slowCandles.ms : 0);
+      // Uses the global timer, which a simulated clock can replace.
+      if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs));
+      return jsonResponse(body);
     }
     if (url.pathname === ORDER_PATH || url.pathname === OPEN_ORDERS_PATH) {
       const signed = {
@@ -95,9 +108,18 @@ export class ExchangeDouble {
       case "DELETE /lab/worker-orders":
         this.workerOrdersEnabled = false;
         return jsonResponse(this.workerOrdersEnabled);
-      case "PUT /lab/candle-history":
-        this.candlesFromMs = parseOptionalNumber(searchParams.get("from"));
-        return jsonResponse({ from: this.candlesFromMs ?? null });
+      case "GET /lab/behavior":
+        return jsonResponse(this.behavior);
+      case "PUT /lab/behavior":
+        return this.handleBehaviorChange(request);
+      case "DELETE /lab/behavior":
+        this.configure(DEFAULT_BEHAVIOR);
+        return jsonResponse(this.behavior);
+      case "PUT /lab/candle-history": {
+        const from = parseOptionalNumber(searchParams.get("from"));
+        this.configure({ candlesFrom: Math.max(0, from ?? DEFAULT_BEHAVIOR.candlesFrom) });
+        return jsonResponse({ from: from ?? null });
+      }
       case "PUT /lab/slow-candles":
         this.slowCandles = { interval: searchParams.get("interval") ?? undefined, ms: Number(searchParams.get("ms")) };
         return jsonResponse(this.slowCandles);
@@ -108,7 +130,7 @@ export class ExchangeDouble {
           record: this.record.activeSince(parseOptionalNumber(searchParams.get("since")) ?? -Infinity),
         });
       case "GET /lab/requests":
-        return jsonResponse({ requests: this.requests.report() });
+        return jsonResponse({ requests: this.requests.report(), ...this.rates.report() });
       case "GET /lab/echo":
         return jsonResponse(this.ids.report(searchParams.get("prefix") ?? ""));
       case "POST /lab/echo":
@@ -116,6 +138,7 @@ export class ExchangeDouble {
       case "POST /lab/reset":
         this.orders.reset();
         this.requests.reset();
+        this.rates.reset();
         this.ids.reset();
         this.record.reset();
         this.workerOrdersEnabled = true;
@@ -125,6 +148,16 @@ export class ExchangeDouble {
           { code: 100404, msg: `the double of the exchange has no ${request.method} ${pathname}` },
           404,
         );
+    }
+  }
+
+  private async handleBehaviorChange(request: Request): Promise<Response> {
+    const changes: unknown = await request.json().catch(() => undefined);
+    try {
+      this.currentBehavior = mergeBehavior(this.currentBehavior, changes);
+      return jsonResponse(this.behavior);
+    } catch (error) {
+      return jsonResponse({ error: (error as Error).message }, 400);
     }
   }
 

@@ -4,6 +4,7 @@
  */
 import { allPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
 import { exchangeSymbol } from "../backend/pairs";
+import { DAY_MS, HOUR_MS, openTimeAt, type Interval } from "./intervals";
 
 /** A pair that the double lists but the default catalog lacks, for rehearsing the addition of a pair. */
 const SPARE_PAIR = "LINK-USDT";
@@ -24,31 +25,25 @@ const BASE_PRICES: Readonly<Record<string, number>> = {
   [SPARE_PAIR]: 13,
 };
 
-/** Interval between simulated trades. Their ids are consecutive, so a missing trade is detectable. */
+/** Default interval between simulated trades. Their ids are consecutive, so a missing trade is detectable. */
 export const TRADE_INTERVAL_MS = 500;
 /** Start of the market's history, which ensures that a backfill terminates. */
 export const HISTORY_START_MS = Date.UTC(2021, 0, 1);
-/** The exchange settles funding every eight hours. */
-export const FUNDING_INTERVAL_MS = 8 * 3_600_000;
+/** Interval between the funding settlements of most symbols. */
+export const FUNDING_INTERVAL_MS = 8 * HOUR_MS;
+export const QUANTITY_PRECISION = 3;
 
-const INTERVAL_UNIT_MS: Readonly<Record<string, number>> = {
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-  w: 604_800_000,
-  M: 2_592_000_000,
-};
-
-/** Converts an interval such as "1m" or "4h" to milliseconds, or undefined if it is invalid. A month has 30 days. */
-export function parseCandleIntervalMs(interval: string): number | undefined {
-  const match = /^([1-9]\d?)([mhdwM])$/.exec(interval);
-  return match ? Number(match[1]) * INTERVAL_UNIT_MS[match[2]] : undefined;
-}
+export const fundingIntervalMs = (symbol: string): number =>
+  symbol === "PAXG-USDT" ? 4 * HOUR_MS : FUNDING_INTERVAL_MS;
 
 /** Decimal places of a symbol's price: about six significant digits. */
 export function pricePrecision(symbol: string): number {
   return Math.max(2, 5 - Math.floor(Math.log10(BASE_PRICES[symbol] ?? 1)));
 }
+
+/** BingX sends prices and quantities as strings with a fixed number of decimal places. */
+export const formatPrice = (symbol: string, price: number): string => price.toFixed(pricePrecision(symbol));
+export const formatQuantity = (quantity: number): string => quantity.toFixed(QUANTITY_PRECISION);
 
 /**
  * Returns a symbol's price in USDT at a given time. It is a sum of sine waves that changes within a second and stays
@@ -75,42 +70,36 @@ export interface Candle {
 }
 
 /**
- * Returns the candle that opens at `openTime`, at the previous candle's close. An unfinished candle extends to `nowMs`.
+ * Returns the volume traded since the Unix epoch. It always grows, at a varying rate, so a candle that is shifted or
+ * cut short has the wrong volume.
  */
-export function candleAt(symbol: string, openTime: number, lengthMs: number, nowMs: number): Candle {
-  const end = Math.min(openTime + lengthMs, Math.max(nowMs, openTime));
-  const prices = [0, 0.2, 0.4, 0.6, 0.8, 1].map((part) => priceAt(symbol, openTime + part * (end - openTime)));
+function totalVolumeAt(symbol: string, atMs: number): number {
+  const phase = TRADING_SYMBOLS.indexOf(symbol);
+  return atMs / 500 + 40 * Math.sin(atMs / 47_000 + phase) + 5_000 * Math.sin(atMs / 9_000_000 + phase);
+}
+
+/** Summarizes the market from `openTime` to `closeTime`, as far as it has happened by `nowMs`. */
+function summarize(symbol: string, openTime: number, closeTime: number, nowMs: number): Candle {
+  const end = Math.min(closeTime, Math.max(nowMs, openTime));
+  const prices = [0, 1, 2, 3, 4, 5].map((fifths) =>
+    priceAt(symbol, Math.min(end, openTime + (fifths * (closeTime - openTime)) / 5)),
+  );
   return {
     openTime,
-    closeTime: openTime + lengthMs,
+    closeTime,
     open: prices[0],
     high: Math.max(...prices),
     low: Math.min(...prices),
     close: prices[prices.length - 1],
-    volume: Number(((end - openTime) / TRADE_INTERVAL_MS).toFixed(3)),
+    volume: Number(formatQuantity(totalVolumeAt(symbol, end) - totalVolumeAt(symbol, openTime))),
   };
 }
 
 /**
- * Returns up to `limit` candles that open in [from, to], oldest first. It selects the newest ones, or the oldest if
- * only `from` is given.
- * @param historyStartMs no candle opens earlier
+ * Returns the candle that opens at `openTime`, at the previous candle's close. An unfinished candle extends to `nowMs`.
  */
-export function candlesInRange(
-  symbol: string,
-  lengthMs: number,
-  range: { readonly from?: number; readonly to?: number; readonly limit: number },
-  nowMs: number,
-  historyStartMs = HISTORY_START_MS,
-): Candle[] {
-  const newest = Math.floor(Math.min(range.to ?? nowMs, nowMs) / lengthMs) * lengthMs;
-  const requestedStart =
-    range.from === undefined ? newest - (range.limit - 1) * lengthMs : Math.ceil(range.from / lengthMs) * lengthMs;
-  const oldest = Math.max(requestedStart, Math.ceil(historyStartMs / lengthMs) * lengthMs);
-  const count = Math.min(range.limit, Math.max(0, Math.floor((newest - oldest) / lengthMs) + 1));
-  const first = range.from !== undefined && range.to === undefined ? oldest : newest - (count - 1) * lengthMs;
-  return Array.from({ length: count }, (_, i) => candleAt(symbol, first + i * lengthMs, lengthMs, nowMs));
-}
+export const candleAt = (symbol: string, openTime: number, interval: Interval, nowMs: number): Candle =>
+  summarize(symbol, openTime, openTimeAt(interval, openTime, 1), nowMs);
 
 export interface Trade {
   readonly id: number;
@@ -120,20 +109,19 @@ export interface Trade {
   readonly isBuyerMaker: boolean;
 }
 
-/** Returns the trade with the given id. Trades are numbered consecutively from the Unix epoch. */
-export function tradeById(symbol: string, id: number): Trade {
-  const at = id * TRADE_INTERVAL_MS;
-  return {
-    id,
-    at,
-    price: priceAt(symbol, at),
-    quantity: Number((0.1 + ((id * 7 + TRADING_SYMBOLS.indexOf(symbol)) % 10) / 10).toFixed(1)),
-    isBuyerMaker: id % 2 === 0,
-  };
+/** Returns the `count` most recent trades, newest first. Trades are numbered consecutively from the Unix epoch. */
+export function listTrades(symbol: string, count: number, nowMs: number, intervalMs: number): Trade[] {
+  return Array.from({ length: count }, (_, age) => {
+    const id = Math.floor(nowMs / intervalMs) - age;
+    return {
+      id,
+      at: id * intervalMs,
+      price: priceAt(symbol, id * intervalMs),
+      quantity: (1 + ((id * 7 + TRADING_SYMBOLS.indexOf(symbol)) % 10)) / 10,
+      isBuyerMaker: id % 2 === 0,
+    };
+  });
 }
-
-/** Returns the id of the most recent trade. */
-export const lastTradeId = (nowMs: number): number => Math.floor(nowMs / TRADE_INTERVAL_MS);
 
 /** Returns the order book's levels, best price first, as strings like the real exchange. */
 export function orderBookAt(
@@ -145,16 +133,60 @@ export function orderBookAt(
   const level =
     (side: 1 | -1) =>
     (i: number): [string, string] => [
-      (middle * (1 + side * 0.0001 * (i + 1))).toFixed(pricePrecision(symbol)),
-      (1 + i * 0.5).toFixed(2),
+      formatPrice(symbol, middle * (1 + side * 0.0001 * (i + 1))),
+      formatQuantity(1 + i * 0.5),
     ];
   const each = Array.from({ length: levels }, (_, i) => i);
   return { bids: each.map(level(-1)), asks: each.map(level(1)) };
 }
 
-/** Returns a symbol's simulated number of open contracts. */
+export interface Ticker {
+  readonly symbol: string;
+  readonly priceChange: string;
+  readonly priceChangePercent: string;
+  readonly lastPrice: string;
+  readonly lastQty: string;
+  readonly highPrice: string;
+  readonly lowPrice: string;
+  readonly volume: string;
+  readonly quoteVolume: string;
+  readonly openPrice: string;
+  readonly openTime: number;
+  readonly closeTime: number;
+  readonly askPrice: string;
+  readonly askQty: string;
+  readonly bidPrice: string;
+  readonly bidQty: string;
+}
+
+/** Returns the statistics of the last 24 hours, with the field names of BingX's REST API. */
+export function tickerAt(symbol: string, nowMs: number, tradeIntervalMs: number): Ticker {
+  const closeTime = nowMs - (nowMs % 1_000);
+  const { openTime, open, high, low, close, volume } = summarize(symbol, closeTime - DAY_MS, closeTime, nowMs);
+  const { bids, asks } = orderBookAt(symbol, 1, closeTime);
+  return {
+    symbol,
+    priceChange: formatPrice(symbol, close - open),
+    priceChangePercent: ((close / open - 1) * 100).toFixed(2),
+    lastPrice: formatPrice(symbol, close),
+    lastQty: formatQuantity(listTrades(symbol, 1, closeTime, tradeIntervalMs)[0].quantity),
+    highPrice: formatPrice(symbol, high),
+    lowPrice: formatPrice(symbol, low),
+    volume: formatQuantity(volume),
+    quoteVolume: ((volume * (high + low)) / 2).toFixed(2),
+    openPrice: formatPrice(symbol, open),
+    openTime,
+    closeTime,
+    askPrice: asks[0][0],
+    askQty: asks[0][1],
+    bidPrice: bids[0][0],
+    bidQty: bids[0][1],
+  };
+}
+
+/** Returns the value of a symbol's open contracts in USDT. */
 export const openInterestAt = (symbol: string, nowMs: number): number =>
-  Number((10_000 + 100 * Math.sin(nowMs / 600_000 + TRADING_SYMBOLS.indexOf(symbol))).toFixed(2));
+  priceAt(symbol, nowMs) * (10_000 + 100 * Math.sin(nowMs / 600_000 + TRADING_SYMBOLS.indexOf(symbol)));
 /** Returns a symbol's simulated funding rate at a given time. */
 export const fundingRateAt = (symbol: string, atMs: number): number =>
   Number((0.0001 * Math.cos(atMs / FUNDING_INTERVAL_MS + TRADING_SYMBOLS.indexOf(symbol))).toFixed(8));

@@ -1,18 +1,22 @@
-/** REST market data endpoints, with the paths, parameters and field names of BingX's swap API that the app uses. */
+/** REST market data endpoints of BingX's swap API. README.md gives the source of each format. */
+import type { Behavior } from "./behavior";
+import { lastIncludedTime, listCandles, type RequestedRange } from "./history";
+import { HOUR_MS, INTERVALS, isInterval } from "./intervals";
 import {
-  orderBookAt,
-  candlesInRange,
-  FUNDING_INTERVAL_MS,
+  formatPrice,
+  formatQuantity,
+  fundingIntervalMs,
   fundingRateAt,
-  indexPriceAt,
-  parseCandleIntervalMs,
-  lastTradeId,
   HISTORY_START_MS,
+  indexPriceAt,
+  listTrades,
   openInterestAt,
+  orderBookAt,
   priceAt,
   pricePrecision,
+  QUANTITY_PRECISION,
+  tickerAt,
   TRADING_SYMBOLS,
-  tradeById,
 } from "./market";
 
 /** Body of a BingX response. The HTTP status is 200 even for errors, which have a non-zero `code`. */
@@ -24,158 +28,178 @@ export interface ResponseEnvelope {
 
 export const successEnvelope = (data: unknown): ResponseEnvelope => ({ code: 0, msg: "", data });
 export const errorEnvelope = (code: number, msg: string): ResponseEnvelope => ({ code, msg });
-/** Returns the error for an unknown symbol, which the app recognizes by the text "not exist". */
-const unknownSymbolError = (symbol: string): ResponseEnvelope =>
-  errorEnvelope(109425, `${symbol || "symbol"} not exist`);
-const invalidParameterError = (what: string): ResponseEnvelope => errorEnvelope(109400, what);
-
-type QuoteHandler = (
-  symbol: string,
-  params: URLSearchParams,
-  nowMs: number,
-  candlesFromMs?: number,
-) => ResponseEnvelope;
-
-const MAX_CANDLES = 1440;
-const MAX_ROWS = 1000;
-const formatNumber = (value: number): string => String(value);
-
-function readLimitParam(params: URLSearchParams, fallback: number, max: number): number {
-  const limit = Number(params.get("limit") ?? fallback);
-  return Number.isInteger(limit) && limit > 0 ? Math.min(limit, max) : fallback;
-}
-
-function readTimeParam(params: URLSearchParams, name: string): number | undefined {
-  const value = Number(params.get(name) ?? Number.NaN);
-  return Number.isFinite(value) && value > 0 ? value : undefined;
-}
-
-const getKlines: QuoteHandler = (symbol, params, nowMs, candlesFromMs) => {
-  const length = parseCandleIntervalMs(params.get("interval") ?? "");
-  if (!length) return invalidParameterError(`interval "${params.get("interval") ?? ""}" is none; use for example 1m`);
-  const rows = candlesInRange(
-    symbol,
-    length,
-    {
-      from: readTimeParam(params, "startTime"),
-      to: readTimeParam(params, "endTime"),
-      limit: readLimitParam(params, 500, MAX_CANDLES),
-    },
-    nowMs,
-    candlesFromMs,
+export const banEnvelope = (untilMs: number): ResponseEnvelope =>
+  errorEnvelope(
+    100410,
+    "code:100410:The endpoint trigger frequency limit rule is currently in the disabled period " +
+      `and will be unblocked after ${untilMs}`,
   );
-  // The real exchange returns the newest candle first.
-  return successEnvelope(
-    rows.reverse().map((c) => ({
-      open: formatNumber(c.open),
-      close: formatNumber(c.close),
-      high: formatNumber(c.high),
-      low: formatNumber(c.low),
-      volume: formatNumber(c.volume),
-      time: c.openTime,
-    })),
-  );
-};
-
-const getDepth: QuoteHandler = (symbol, params, nowMs) =>
-  successEnvelope({ T: nowMs, ...orderBookAt(symbol, readLimitParam(params, 20, MAX_ROWS), nowMs) });
-
-const getTrades: QuoteHandler = (symbol, params, nowMs) => {
-  const last = lastTradeId(nowMs);
-  const rows = Array.from({ length: readLimitParam(params, 500, MAX_ROWS) }, (_, i) => tradeById(symbol, last - i));
-  return successEnvelope(
-    rows.map((t) => ({
-      id: String(t.id),
-      time: t.at,
-      isBuyerMaker: t.isBuyerMaker,
-      price: formatNumber(t.price),
-      qty: formatNumber(t.quantity),
-      quoteQty: formatNumber(t.price * t.quantity),
-    })),
-  );
-};
-
-const getFundingRates: QuoteHandler = (symbol, params, nowMs) => {
-  const newest = Math.floor(Math.min(readTimeParam(params, "endTime") ?? nowMs, nowMs) / FUNDING_INTERVAL_MS);
-  const oldest = Math.ceil(Math.max(readTimeParam(params, "startTime") ?? 0, HISTORY_START_MS) / FUNDING_INTERVAL_MS);
-  const count = Math.min(readLimitParam(params, 100, MAX_ROWS), Math.max(0, newest - oldest + 1));
-  return successEnvelope(
-    Array.from({ length: count }, (_, i) => (newest - i) * FUNDING_INTERVAL_MS).map((at) => ({
-      symbol,
-      fundingRate: formatNumber(fundingRateAt(symbol, at)),
-      fundingTime: at,
-    })),
-  );
-};
-
-const getTicker: QuoteHandler = (symbol, _params, nowMs) => {
-  const [last, dayAgo] = [priceAt(symbol, nowMs), priceAt(symbol, nowMs - 86_400_000)];
-  return successEnvelope({
-    symbol,
-    priceChange: formatNumber(last - dayAgo),
-    priceChange24h: last - dayAgo,
-    priceChangePercent: (((last - dayAgo) / dayAgo) * 100).toFixed(2),
-    lastPrice: formatNumber(last),
-    volume: "172800",
-    time: nowMs,
-  });
-};
-
-const getPremiumIndex: QuoteHandler = (symbol, _params, nowMs) =>
-  successEnvelope({
-    symbol,
-    markPrice: formatNumber(priceAt(symbol, nowMs)),
-    indexPrice: formatNumber(indexPriceAt(symbol, nowMs)),
-    lastFundingRate: formatNumber(fundingRateAt(symbol, nowMs)),
-    nextFundingTime: (Math.floor(nowMs / FUNDING_INTERVAL_MS) + 1) * FUNDING_INTERVAL_MS,
-    time: nowMs,
-  });
-
-const getOpenInterest: QuoteHandler = (symbol, _params, nowMs) =>
-  successEnvelope({ symbol, openInterest: formatNumber(openInterestAt(symbol, nowMs)), time: nowMs });
-
-const contractDetails = (symbol: string): object => ({
-  symbol,
-  contractId: String(TRADING_SYMBOLS.indexOf(symbol) + 100),
-  asset: symbol.split("-")[0],
-  currency: "USDT",
-  pricePrecision: pricePrecision(symbol),
-  quantityPrecision: 3,
-  tickSize: 10 ** -pricePrecision(symbol),
-  stepSize: 0.001,
-  minQty: 0.001,
-  tradeMinQuantity: 0.001,
-  tradeMinUSDT: 2,
-  status: 1,
+const invalidParameterError = (name: string, rule: string): ResponseEnvelope => ({
+  code: 109400,
+  msg: `Invalid parameters, err:${name}: This field must ${rule}. `,
+  data: {},
+});
+const unknownSymbolError = (symbol: string): ResponseEnvelope => ({
+  code: 109425,
+  msg: `${symbol} not exist, please verify it in api: /openApi/swap/v2/quote/contracts`,
+  data: {},
 });
 
-/** Returns one symbol's contract, or all contracts if no symbol is given. */
-const getContracts: QuoteHandler = (symbol, params) =>
-  successEnvelope((params.has("symbol") ? [symbol] : TRADING_SYMBOLS).map(contractDetails));
+type Endpoint = (params: URLSearchParams, nowMs: number, behavior: Behavior) => ResponseEnvelope;
+type SymbolEndpoint = (symbol: string, ...request: Parameters<Endpoint>) => ResponseEnvelope;
+type RowBuilder = (symbol: string, nowMs: number, behavior: Behavior) => object;
 
-const QUOTE_HANDLERS: Readonly<Record<string, QuoteHandler>> = {
-  "/openApi/swap/v3/quote/klines": getKlines,
-  "/openApi/swap/v2/quote/klines": getKlines,
-  "/openApi/swap/v2/quote/depth": getDepth,
-  "/openApi/swap/v2/quote/trades": getTrades,
-  "/openApi/swap/v2/quote/fundingRate": getFundingRates,
-  "/openApi/swap/v2/quote/openInterest": getOpenInterest,
-  "/openApi/swap/v2/quote/premiumIndex": getPremiumIndex,
-  "/openApi/swap/v2/quote/ticker": getTicker,
-  "/openApi/swap/v2/quote/contracts": getContracts,
+const MAX_FUNDING_RATES = 1_000;
+const DEPTH_LIMITS = [5, 10, 20, 50, 100, 500, 1_000];
+
+/** Returns a parameter that is a positive integer, or undefined for any other value. */
+function readInteger(params: URLSearchParams, name: string): number | undefined {
+  const value = Number(params.get(name));
+  return Number.isInteger(value) && value > 0 ? value : undefined;
+}
+
+const readRange = (params: URLSearchParams, limit: number): RequestedRange => ({
+  from: readInteger(params, "startTime"),
+  to: readInteger(params, "endTime"),
+  limit,
+});
+
+const requireSymbol =
+  (endpoint: SymbolEndpoint): Endpoint =>
+  (params, nowMs, behavior) => {
+    const symbol = params.get("symbol") ?? "";
+    if (!/-USD[TC]$/.test(symbol)) return invalidParameterError("symbol", "end with -USDT or -USDC");
+    return TRADING_SYMBOLS.includes(symbol) ? endpoint(symbol, params, nowMs, behavior) : unknownSymbolError(symbol);
+  };
+
+/** Serves the row of the requested symbol, or an array of all rows if the request names none. */
+function serveOneOrAll(row: RowBuilder, { alwaysArray = false } = {}): Endpoint {
+  const serveOne = requireSymbol((symbol, _params, nowMs, behavior) =>
+    successEnvelope(alwaysArray ? [row(symbol, nowMs, behavior)] : row(symbol, nowMs, behavior)),
+  );
+  return (params, nowMs, behavior) =>
+    params.has("symbol")
+      ? serveOne(params, nowMs, behavior)
+      : successEnvelope(TRADING_SYMBOLS.map((symbol) => row(symbol, nowMs, behavior)));
+}
+
+const getKlines: SymbolEndpoint = (symbol, params, nowMs, behavior) => {
+  const interval = params.get("interval") ?? "";
+  if (!isInterval(interval)) return invalidParameterError("interval", `be one of ${INTERVALS.join(" ")}`);
+  const range = readRange(params, Math.min(readInteger(params, "limit") ?? 500, behavior.maxCandles));
+  return successEnvelope(
+    listCandles({ symbol, interval }, range, nowMs, behavior).map((candle) => ({
+      open: formatPrice(symbol, candle.open),
+      close: formatPrice(symbol, candle.close),
+      high: formatPrice(symbol, candle.high),
+      low: formatPrice(symbol, candle.low),
+      volume: formatQuantity(candle.volume),
+      time: candle.openTime,
+    })),
+  );
 };
 
-/** Handles a market data request. Returns undefined if the path is not a market data endpoint. */
-export function handleMarketDataRequest(
-  path: string,
-  params: URLSearchParams,
-  nowMs: number,
-  candlesFromMs?: number,
-): ResponseEnvelope | undefined {
-  if (!Object.hasOwn(QUOTE_HANDLERS, path))
-    return path === "/openApi/swap/v2/server/time" ? successEnvelope({ serverTime: nowMs }) : undefined;
-  const symbol = params.get("symbol") ?? "";
-  if (!TRADING_SYMBOLS.includes(symbol) && !(path.endsWith("/contracts") && !params.has("symbol")))
-    return unknownSymbolError(symbol);
-  return QUOTE_HANDLERS[path](symbol, params, nowMs, candlesFromMs);
-}
+const getDepth: SymbolEndpoint = (symbol, params, nowMs, { worstAskFirst }) => {
+  const levels = readInteger(params, "limit") ?? 20;
+  if (!DEPTH_LIMITS.includes(levels)) return invalidParameterError("limit", `be one of ${DEPTH_LIMITS.join(" ")}`);
+  const { bids, asks } = orderBookAt(symbol, levels, nowMs);
+  if (worstAskFirst) asks.reverse();
+  return successEnvelope({ T: nowMs, bids, asks, bidsCoin: bids, asksCoin: asks });
+};
+
+const getTrades: SymbolEndpoint = (symbol, params, nowMs, { maxTrades, tradeIntervalMs, oldestTradeFirst }) => {
+  const trades = listTrades(symbol, Math.min(readInteger(params, "limit") ?? 500, maxTrades), nowMs, tradeIntervalMs);
+  if (oldestTradeFirst) trades.reverse();
+  return successEnvelope(
+    trades.map((trade) => ({
+      time: trade.at,
+      isBuyerMaker: trade.isBuyerMaker,
+      price: formatPrice(symbol, trade.price),
+      qty: formatQuantity(trade.quantity),
+      quoteQty: (trade.price * trade.quantity).toFixed(2),
+      fillId: String(trade.id),
+    })),
+  );
+};
+
+const getFundingRates: SymbolEndpoint = (symbol, params, nowMs, behavior) => {
+  const range = readRange(params, readInteger(params, "limit") ?? 100);
+  if (range.limit > MAX_FUNDING_RATES)
+    return invalidParameterError("limit", `be less than or equal to ${MAX_FUNDING_RATES}`);
+  const everyMs = fundingIntervalMs(symbol);
+  const newest = Math.floor(lastIncludedTime(range, nowMs, behavior) / everyMs);
+  const oldest = Math.ceil(Math.max(range.from ?? 0, HISTORY_START_MS) / everyMs);
+  if (newest < oldest) return successEnvelope(null);
+  const times = Array.from({ length: Math.min(range.limit, newest - oldest + 1) }, (_, i) => (newest - i) * everyMs);
+  return successEnvelope(
+    times.map((fundingTime) => ({
+      symbol,
+      fundingRate: fundingRateAt(symbol, fundingTime).toFixed(8),
+      fundingTime,
+      markPrice: formatPrice(symbol, priceAt(symbol, fundingTime)),
+    })),
+  );
+};
+
+const getOpenInterest: SymbolEndpoint = (symbol, _params, nowMs) =>
+  successEnvelope({ openInterest: openInterestAt(symbol, nowMs).toFixed(2), symbol, time: nowMs });
+
+const tickerRow: RowBuilder = (symbol, nowMs, { tradeIntervalMs }) => tickerAt(symbol, nowMs, tradeIntervalMs);
+
+const premiumIndexRow: RowBuilder = (symbol, nowMs) => {
+  const everyMs = fundingIntervalMs(symbol);
+  const settledAt = nowMs - (nowMs % everyMs);
+  return {
+    symbol,
+    markPrice: formatPrice(symbol, priceAt(symbol, nowMs)),
+    indexPrice: formatPrice(symbol, indexPriceAt(symbol, nowMs)),
+    // Despite their names, these are the running rate of the next settlement, and the time of the last one.
+    lastFundingRate: fundingRateAt(symbol, nowMs).toFixed(8),
+    updateTime: settledAt,
+    nextFundingTime: settledAt + everyMs,
+    fundingIntervalHours: everyMs / HOUR_MS,
+    minFundingRate: "-0.010000",
+    maxFundingRate: "0.010000",
+  };
+};
+
+const contractRow: RowBuilder = (symbol) => ({
+  contractId: String(TRADING_SYMBOLS.indexOf(symbol) + 100),
+  symbol,
+  size: formatQuantity(10 ** -QUANTITY_PRECISION),
+  quantityPrecision: QUANTITY_PRECISION,
+  pricePrecision: pricePrecision(symbol),
+  feeRate: 0.0005,
+  makerFeeRate: 0.0002,
+  takerFeeRate: 0.0005,
+  tradeMinLimit: 0,
+  tradeMinQuantity: 0.001,
+  tradeMinUSDT: 2,
+  currency: "USDT",
+  asset: symbol.split("-")[0],
+  status: 1,
+  apiStateOpen: "true",
+  apiStateClose: "true",
+  ensureTrigger: true,
+  triggerFeeRate: "0.00100000",
+  brokerState: false,
+  launchTime: HISTORY_START_MS,
+  maintainTime: 0,
+  offTime: 0,
+  displayName: symbol,
+});
+
+const ENDPOINTS = new Map<string, Endpoint>([
+  ["/openApi/swap/v3/quote/klines", requireSymbol(getKlines)],
+  ["/openApi/swap/v2/quote/depth", requireSymbol(getDepth)],
+  ["/openApi/swap/v2/quote/trades", requireSymbol(getTrades)],
+  ["/openApi/swap/v2/quote/fundingRate", requireSymbol(getFundingRates)],
+  ["/openApi/swap/v2/quote/openInterest", requireSymbol(getOpenInterest)],
+  ["/openApi/swap/v2/quote/premiumIndex", serveOneOrAll(premiumIndexRow)],
+  ["/openApi/swap/v2/quote/ticker", serveOneOrAll(tickerRow)],
+  ["/openApi/swap/v2/quote/contracts", serveOneOrAll(contractRow, { alwaysArray: true })],
+  ["/openApi/swap/v2/server/time", (_params, nowMs) => successEnvelope({ serverTime: nowMs })],
+]);
+
+/** Returns the handler of a market data path, or undefined for any other path. */
+export const findMarketDataEndpoint = (path: string): Endpoint | undefined => ENDPOINTS.get(path);

@@ -1,138 +1,161 @@
-/** WebSocket market data: topics, message formats and send intervals. */
+/** WebSocket market data: topics, frame formats and send intervals. README.md gives the source of each. */
+import { DEFAULT_BEHAVIOR, type Behavior } from "./behavior";
+import { findHole, type Series } from "./history";
+import { isInterval, openTimeAt } from "./intervals";
 import {
-  orderBookAt,
   candleAt,
-  parseCandleIntervalMs,
-  lastTradeId,
+  formatPrice,
+  formatQuantity,
+  listTrades,
+  orderBookAt,
   priceAt,
+  tickerAt,
   TRADING_SYMBOLS,
-  tradeById,
-  TRADE_INTERVAL_MS,
 } from "./market";
 
-/** Send interval of continuously changing data, short enough to reveal a gap of 100 ms. */
-const FAST_TOPIC_INTERVAL_MS = 100;
-/** Send interval of the ticker and the mark price, of which a worker stores only the newest at each flush. */
-const STATE_TOPIC_INTERVAL_MS = 500;
-/** Send interval of the current candle. A shorter one would only repeat data. */
-const CANDLE_TOPIC_INTERVAL_MS = 1_000;
-/** The exchange pings each client every five seconds. */
-export const PING_INTERVAL_MS = 5_000;
+/** Bounds the frame that follows a long step of a simulated clock. */
+const MAX_TRADES_PER_FRAME = 100;
+const DEPTH_TOPIC = /^depth(5|10|20|50|100)(@(?:100|200|500|1000)ms)?$/;
+/** Symbols whose depth is sent every 200 ms if the topic names an interval, whichever that is. */
+const FAST_DEPTH_SYMBOLS = ["BTC-USDT", "ETH-USDT"];
 
 /** A WebSocket topic that clients can subscribe to. */
 export interface MarketDataTopic {
   readonly dataType: string;
-  /** Milliseconds between messages. They are sent to all subscribers at multiples of this interval. */
-  readonly everyMs: number;
-  /** Returns the topic's message for a given time. */
-  readonly message: (atMs: number) => object;
+  /** Returns the milliseconds between frames. They are due at multiples of it. */
+  everyMs(behavior: Behavior): number;
+  /** Returns the frame for a given time. @param sinceMs time of the previous frame */
+  message(atMs: number, behavior?: Behavior, sinceMs?: number): object;
+  /** Returns the frames to send at a given time: usually that one. */
+  frames(atMs: number, behavior: Behavior, sinceMs: number): object[];
 }
 
-type PayloadBuilder = (symbol: string, atMs: number) => unknown;
+/** Returns a frame's fields, except for `code` and `dataType`. */
+type PayloadBuilder = (symbol: string, atMs: number, behavior: Behavior, sinceMs: number) => object;
 
-function createTopic(dataType: string, symbol: string, everyMs: number, data: PayloadBuilder): MarketDataTopic {
+function createTopic(
+  dataType: string,
+  symbol: string,
+  everyMs: number | "each trade",
+  payload: PayloadBuilder,
+): MarketDataTopic {
+  const message: MarketDataTopic["message"] = (atMs, behavior = DEFAULT_BEHAVIOR, sinceMs = atMs) => ({
+    code: 0,
+    dataType,
+    ...payload(symbol, atMs, behavior, sinceMs),
+  });
   return {
     dataType,
-    everyMs,
-    message: (atMs) => ({ code: 0, dataType, data: data(symbol, atMs), timestamp: atMs, ts: atMs }),
+    everyMs: ({ tradeIntervalMs }) => (everyMs === "each trade" ? tradeIntervalMs : everyMs),
+    message,
+    frames: (atMs, behavior, sinceMs) => [message(atMs, behavior, sinceMs)],
   };
 }
 
-const tradeData: PayloadBuilder = (symbol, at) => {
-  const { id, at: T, price, quantity, isBuyerMaker } = tradeById(symbol, lastTradeId(at));
-  return { t: String(id), T, E: at, s: symbol, p: String(price), q: String(quantity), m: isBuyerMaker };
+const tradePayload: PayloadBuilder = (symbol, at, { tradeIntervalMs }, since) => {
+  const count = Math.floor(at / tradeIntervalMs) - Math.floor(since / tradeIntervalMs);
+  const trades = listTrades(symbol, Math.min(Math.max(count, 1), MAX_TRADES_PER_FRAME), at, tradeIntervalMs);
+  return {
+    data: trades.map((trade) => ({
+      q: formatQuantity(trade.quantity),
+      p: formatPrice(symbol, trade.price),
+      T: trade.at,
+      m: trade.isBuyerMaker,
+      s: symbol,
+    })),
+  };
 };
-const tickerData: PayloadBuilder = (symbol, at) => ({
-  e: "24hTicker",
-  E: at,
-  s: symbol,
-  c: String(priceAt(symbol, at)),
-  p: String(priceAt(symbol, at) - priceAt(symbol, at - 86_400_000)),
-  v: "172800",
-});
-const markPriceData: PayloadBuilder = (symbol, at) => ({
-  e: "markPriceUpdate",
-  E: at,
-  s: symbol,
-  p: String(priceAt(symbol, at)),
-});
-const lastPriceData: PayloadBuilder = (symbol, at) => ({
-  e: "lastPriceUpdate",
-  E: at,
-  s: symbol,
-  p: String(priceAt(symbol, at)),
-});
-const bookTickerData: PayloadBuilder = (symbol, at) => {
-  const {
-    bids: [[b, B]],
-    asks: [[a, A]],
-  } = orderBookAt(symbol, 1, at);
-  return { e: "bookTicker", E: at, s: symbol, b, B, a, A };
+
+const tickerPayload: PayloadBuilder = (symbol, at, { tradeIntervalMs }) => {
+  const ticker = tickerAt(symbol, at, tradeIntervalMs);
+  return {
+    data: {
+      e: "24hTicker",
+      E: at,
+      s: symbol,
+      p: ticker.priceChange,
+      P: ticker.priceChangePercent,
+      c: ticker.lastPrice,
+      L: ticker.lastQty,
+      h: ticker.highPrice,
+      l: ticker.lowPrice,
+      v: ticker.volume,
+      q: ticker.quoteVolume,
+      o: ticker.openPrice,
+      // In the captures, both times are within a minute of `E`: `O` is not the start of the 24 hours.
+      O: ticker.closeTime,
+      C: ticker.closeTime,
+      // Capitals are prices here, but quantities in the book ticker.
+      A: ticker.askPrice,
+      a: ticker.askQty,
+      B: ticker.bidPrice,
+      b: ticker.bidQty,
+    },
+  };
 };
-const depthData =
+
+const markPricePayload: PayloadBuilder = (symbol, at) => ({
+  data: { e: "markPriceUpdate", E: at, s: symbol, p: formatPrice(symbol, priceAt(symbol, at)) },
+});
+
+const lastPricePayload: PayloadBuilder = (symbol, at) => ({
+  data: { e: "lastPriceUpdate", E: at, s: symbol, c: formatPrice(symbol, priceAt(symbol, at)) },
+});
+
+const bookTickerPayload: PayloadBuilder = (symbol, at) => {
+  const { bids, asks } = orderBookAt(symbol, 1, at);
+  const [[b, B], [a, A]] = [bids[0], asks[0]];
+  return { data: { e: "bookTicker", u: Math.floor(at / 200), E: at, T: at, s: symbol, b, B, a, A } };
+};
+
+const depthPayload =
   (levels: number): PayloadBuilder =>
-  (symbol, at) => ({ ...orderBookAt(symbol, levels, at), timestamp: at });
-const klineData =
-  (lengthMs: number): PayloadBuilder =>
   (symbol, at) => {
-    const candle = candleAt(symbol, Math.floor(at / lengthMs) * lengthMs, lengthMs, at);
-    return [
-      {
-        t: candle.openTime,
-        T: candle.closeTime,
-        o: String(candle.open),
-        h: String(candle.high),
-        l: String(candle.low),
-        c: String(candle.close),
-        v: String(candle.volume),
-      },
-    ];
+    const { bids, asks } = orderBookAt(symbol, levels, at);
+    return { ts: at, data: { bids, asks: asks.reverse() } };
   };
 
-const DEPTH_LEVELS = [5, 10, 20, 50, 100];
+function createKlineTopic(dataType: string, series: Series): MarketDataTopic {
+  const { symbol, interval } = series;
+  const payload = (openTime: number, at: number, { klineTime }: Behavior): object => {
+    const { open, high, low, close, volume, closeTime } = candleAt(symbol, openTime, interval, at);
+    const [c, o, h, l] = [close, open, high, low].map((price) => formatPrice(symbol, price));
+    const T = { open: openTime, close: closeTime, "last-millisecond": closeTime - 1 }[klineTime];
+    return { s: symbol, data: [{ c, o, h, l, v: formatQuantity(volume), T }] };
+  };
+  return {
+    ...createTopic(dataType, symbol, 1_000, (_, at, behavior) => payload(openTimeAt(interval, at), at, behavior)),
+    frames(at, behavior, since) {
+      const [previous, current] = [openTimeAt(interval, since), openTimeAt(interval, at)];
+      return (behavior.closingKlineFrame && previous < current ? [previous, current] : [current])
+        .filter((openTime) => !findHole(series, openTime, behavior))
+        .map((openTime) => ({ code: 0, dataType, ...payload(openTime, at, behavior) }));
+    },
+  };
+}
+
+const PARAMETERLESS_TOPICS = new Map<string, readonly [everyMs: number | "each trade", payload: PayloadBuilder]>([
+  ["trade", ["each trade", tradePayload]],
+  ["lastPrice", ["each trade", lastPricePayload]],
+  ["ticker", [1_000, tickerPayload]],
+  ["markPrice", [1_000, markPricePayload]],
+  ["bookTicker", [200, bookTickerPayload]],
+]);
 
 /** Returns the topic for a data type such as "BTC-USDT@kline_1m", or undefined if it is unknown. */
 export function parseTopic(dataType: string): MarketDataTopic | undefined {
-  const [symbol, kind, speed] = dataType.split("@");
-  if (!TRADING_SYMBOLS.includes(symbol) || !kind) return undefined;
-  const depth = /^depth(\d+)$/.exec(kind);
-  if (depth && DEPTH_LEVELS.includes(Number(depth[1]))) {
-    const every = speed === undefined ? FAST_TOPIC_INTERVAL_MS : Number(/^(\d+)ms$/.exec(speed)?.[1]);
-    return every >= FAST_TOPIC_INTERVAL_MS
-      ? createTopic(dataType, symbol, every, depthData(Number(depth[1])))
-      : undefined;
+  const [symbol] = dataType.split("@");
+  if (!TRADING_SYMBOLS.includes(symbol)) return undefined;
+  const kind = dataType.slice(symbol.length + 1);
+  const depth = DEPTH_TOPIC.exec(kind);
+  if (depth) {
+    const everyMs = depth[2] && FAST_DEPTH_SYMBOLS.includes(symbol) ? 200 : 500;
+    return createTopic(dataType, symbol, everyMs, depthPayload(Number(depth[1])));
   }
-  if (speed !== undefined) return undefined;
-  const kline = /^kline_(.+)$/.exec(kind);
-  const length = kline ? parseCandleIntervalMs(kline[1]) : undefined;
-  if (length) return createTopic(dataType, symbol, CANDLE_TOPIC_INTERVAL_MS, klineData(length));
-  const simple = PARAMETERLESS_TOPICS[kind];
-  return simple && createTopic(dataType, symbol, simple.everyMs, simple.data);
-}
-
-const PARAMETERLESS_TOPICS: Readonly<
-  Record<string, { readonly everyMs: number; readonly data: PayloadBuilder } | undefined>
-> = {
-  trade: { everyMs: TRADE_INTERVAL_MS, data: tradeData },
-  ticker: { everyMs: STATE_TOPIC_INTERVAL_MS, data: tickerData },
-  markPrice: { everyMs: STATE_TOPIC_INTERVAL_MS, data: markPriceData },
-  lastPrice: { everyMs: FAST_TOPIC_INTERVAL_MS, data: lastPriceData },
-  bookTicker: { everyMs: FAST_TOPIC_INTERVAL_MS, data: bookTickerData },
-};
-
-/** Interval at which the server checks for due messages. It equals the interval of the fastest topic. */
-export const PUBLISH_INTERVAL_MS = FAST_TOPIC_INTERVAL_MS;
-
-/**
- * Returns the times in (lastMs, nowMs] at which a topic's messages are due: up to 100 for a trade topic, and only the
- * newest for any other topic.
- */
-export function listDueMessageTimes({ everyMs, dataType }: MarketDataTopic, lastMs: number, nowMs: number): number[] {
-  const newest = Math.floor(nowMs / everyMs) * everyMs;
-  if (newest <= lastMs) return [];
-  if (!dataType.endsWith("@trade")) return [newest];
-  const missed = Math.min(100, Math.ceil((newest - lastMs) / everyMs));
-  return Array.from({ length: missed }, (_, i) => newest - (missed - 1 - i) * everyMs).filter((at) => at > lastMs);
+  const interval = /^kline_(.+)$/.exec(kind)?.[1] ?? "";
+  if (isInterval(interval)) return createKlineTopic(dataType, { symbol, interval });
+  const parameterless = PARAMETERLESS_TOPICS.get(kind);
+  return parameterless && createTopic(dataType, symbol, ...parameterless);
 }
 
 /** Heartbeat that the worker double sends ten times a second, with its own monotonic timestamp. */
