@@ -4,6 +4,10 @@ import type { RowFilter, StoredRow, BackendStore } from "../../../lab/doubles/ba
 
 type Table = Record<string, unknown>[];
 
+const timeOf = (row: StoredRow): string =>
+  String(row.open_time ?? row.funding_time ?? row.executed_at ?? row.captured_at);
+const keyOf = (row: StoredRow): string => `${String(row.pair)} ${String(row.interval)} ${timeOf(row)}`;
+
 export class MemoryStore implements BackendStore {
   readonly tables = new Map<string, Table>();
   /** Set to make every call fail. */
@@ -34,17 +38,14 @@ export class MemoryStore implements BackendStore {
         field: "started_at",
       })[0] ?? null) as T;
     const [table, fn] = path.split(":");
-    const ofPair = this.table(table).filter((row) => row.pair === args.pair);
-    if (fn === "latestTime")
-      return (ofPair
-        .map((row) => String(row.executed_at))
-        .sort()
-        .at(-1) ?? null) as T;
-    // Rows are returned newest first, unless the oldest are requested.
-    if (fn === "listByRange")
-      return ofPair
-        .sort((a, b) => String(b.open_time).localeCompare(String(a.open_time)) * (args.order === "asc" ? -1 : 1))
-        .slice(0, args.limit as number) as T;
+    const { pair, interval, start = "", end = "9", order, limit } = args;
+    const rows = this.table(table)
+      .filter((row) => row.pair === pair && row.interval === interval)
+      .filter((row) => timeOf(row) >= String(start) && timeOf(row) <= String(end))
+      .sort((a, b) => Date.parse(timeOf(a)) - Date.parse(timeOf(b)));
+    if (fn === "latestTime") return (rows.map(timeOf).at(-1) ?? null) as T;
+    if (fn === "earliestTime") return (rows.map(timeOf).at(0) ?? null) as T;
+    if (fn === "listByRange") return (order === "desc" ? rows.reverse() : rows).slice(0, limit as number) as T;
     throw new Error(`no query ${path}`);
   }
 
@@ -54,7 +55,11 @@ export class MemoryStore implements BackendStore {
     if (path === "data:write") return this.write(args) as T;
     const [table, fn] = path.split(":");
     if (fn === "upsertBatch") {
-      this.table(table).push(...(args.rows as Table));
+      const replaced = new Set((args.rows as Table).map(keyOf));
+      this.tables.set(table, [
+        ...this.table(table).filter((row) => !replaced.has(keyOf(row))),
+        ...(args.rows as Table),
+      ]);
       return undefined as T;
     }
     const runs = this.table("ingestion_runs");

@@ -9,64 +9,10 @@ import {
 } from "../../../lab/doubles/backend/ingestion-faults";
 import { IngestionWriter } from "../../../lab/doubles/backend/jobs/ingestion";
 import { formatWorkerMetrics } from "../../../lab/doubles/backend/jobs/metrics";
-import { RestFeedPoller } from "../../../lab/doubles/backend/jobs/rest-cycle";
 import { subscriptionTopics, MarketStreamParser } from "../../../lab/doubles/backend/jobs/stream";
-import { BingxClient } from "../../../lab/doubles/backend/bingx";
-import { readBackendSettings } from "../../../lab/doubles/backend/settings";
-import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
 import { parseTopic } from "../../../lab/doubles/exchange/stream";
-import { MINIMAL_ENV } from "./api-double";
 import { MemoryStore } from "./store-double";
-
-const settings = readBackendSettings("worker", MINIMAL_ENV);
-const RUN_TIMEOUT_MS = 30 * 60_000;
-
-/** A worker with its clock, and the exchange's double for REST. */
-class Worker {
-  readonly ingestion: IngestionWriter;
-  readonly cycle: RestFeedPoller;
-  readonly log: string[] = [];
-  /** If true, rows arrive even when the worker may not poll for them, as they do from the stream. */
-  listens = false;
-
-  constructor(
-    readonly store: MemoryStore,
-    instance: string,
-    private readonly clock: { now: number },
-  ) {
-    const exchange = new ExchangeDouble(() => []);
-    const fetcher = (async (input: string | URL | Request, init?: RequestInit) =>
-      exchange.handle(new Request(input, init), "worker", clock.now)) as typeof fetch;
-    this.cycle = new RestFeedPoller(
-      new BingxClient(settings.exchange, fetcher),
-      settings.pairs,
-      settings.intervals,
-      () => clock.now,
-    );
-    this.ingestion = new IngestionWriter(
-      store,
-      instance,
-      settings.pairs,
-      (from) => this.cycle.prepare(from),
-      () => clock.now,
-      (message) => this.log.push(message),
-      RUN_TIMEOUT_MS,
-    );
-  }
-
-  /** Advances the worker in steps of 100 ms, with a flush every second. */
-  async run(seconds: number): Promise<void> {
-    for (let i = 0; i < seconds * 10; i++) {
-      this.clock.now += 100;
-      if (this.ingestion.mayPoll || this.listens) {
-        const { feed, rows } = await this.cycle.step();
-        this.ingestion.bufferRows(feed, rows);
-      }
-      this.ingestion.tick();
-      if (i % 10 === 9) await this.ingestion.flush();
-    }
-  }
-}
+import { RUN_TIMEOUT_MS, settings, Worker } from "./worker-double";
 
 const runsOf = (store: MemoryStore) => store.table("ingestion_runs") as unknown as IngestionRun[];
 const clockAt = () => ({ now: Date.parse("2026-01-01T00:00:00.000Z") });
@@ -132,15 +78,13 @@ test("a worker fetches the candles that a blocked worker skipped before it strea
 
   clock.now += 5 * 60_000;
   const blocked = new Worker(store, "blocked", clock);
-  blocked.ingestion.bufferRows("candles", [
-    { pair: "BTC-USDT", interval: "1m", open_time: "2026-01-01T00:05:00.000Z" },
-  ]);
+  blocked.receive("BTC-USDT@kline_1m");
   await blocked.run(10);
-  expect([minutes().has("00:01"), minutes().has("00:05")]).toEqual([false, true]);
+  expect([minutes().has("00:01"), minutes().has("00:04")]).toEqual([false, true]);
 
   for (const run of store.table("ingestion_runs")) run.status = "failed";
   await new Worker(store, "next", clock).run(10);
-  expect(["00:01", "00:02", "00:03", "00:04"].filter((minute) => !minutes().has(minute))).toEqual([]);
+  expect(["00:01", "00:02", "00:03"].filter((minute) => !minutes().has(minute))).toEqual([]);
 });
 
 test("a second worker starts no run beside the first one's, and the lab still sees both", async () => {
@@ -218,14 +162,14 @@ test("stream messages become rows for every pair of their symbol", () => {
   const reader = new MarketStreamParser(settings.pairs, (pair) => (pair === "Gold-USDT" ? 4_000 : undefined));
   const now = Date.parse("2026-01-01T00:00:30.500Z");
   const arrived = Object.fromEntries(
-    subscriptionTopics(["XAUTUSDT"], ["1m"], 5).map((dataType) => {
-      const { feed, rows } = reader.read(JSON.stringify(parseTopic(dataType)!.message(now)))!;
-      return [feed, rows.map((row) => row.pair)];
+    subscriptionTopics(["XAUTUSDT"], ["1m"], 5).flatMap((dataType) => {
+      const read = reader.read(JSON.stringify(parseTopic(dataType)!.message(now)));
+      return read ? [[read.feed, read.rows.map((row) => row.pair)]] : [];
     }),
   );
   const both = ["Gold-USDT", "XAUTUSDT"];
   // A mark price waits for the index price of its pair.
-  expect(arrived).toEqual({ trades: both, ticker: both, mark_index: ["Gold-USDT"], orderbook: both, candles: both });
+  expect(arrived).toEqual({ ticker: both, mark_index: ["Gold-USDT"], orderbook: both, candles: both });
 });
 
 test("two workers that listen to one stream write the very same order books, one a second", async () => {

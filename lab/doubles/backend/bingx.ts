@@ -30,9 +30,10 @@ interface OrderPayload {
 }
 
 export class BingxClient {
+  /** @param fetcher The default looks up the global `fetch` at each call, so that the preload's wrapper applies. */
   constructor(
     private readonly settings: BackendSettings["exchange"],
-    private readonly fetcher: typeof fetch = fetch,
+    private readonly fetcher: (url: string, init: RequestInit) => Promise<Response> = (url, init) => fetch(url, init),
   ) {}
 
   /** Fetches market data for a pair. @throws Error if the request fails or is rejected */

@@ -1,7 +1,14 @@
 /** One-off REST ingestion of pairs and feeds, for POST .../backfill and .../refresh. */
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
 import type { BingxClient } from "./bingx";
-import { fetchCandleRows, intervalToMs, FEED_FETCHERS, writeFeedRows } from "./feeds";
+import {
+  fetchCandleRows,
+  fetchOlderFundingRows,
+  findOldestFundingTime,
+  intervalToMs,
+  FEED_FETCHERS,
+  writeFeedRows,
+} from "./feeds";
 import { recordSourcesLastSeen } from "./source-status";
 import { updateRows, equalsFilter, type StoredRow, type BackendStore } from "./store";
 
@@ -21,7 +28,7 @@ const MAX_BACKFILL_BATCHES = 50;
 interface IngestOptions {
   readonly pairs: readonly string[];
   readonly intervals: readonly string[];
-  /** Whether to fetch older candles as well as new ones. */
+  /** Whether to fetch older candles as well as new ones, and older funding rates instead of new ones. */
   readonly backfill: boolean;
   /** Number of batches of 500 older candles to fetch for each pair and interval. */
   readonly batches: number;
@@ -154,7 +161,18 @@ async function ingestPair(
       endTime = Math.min(...rows.map((row) => Date.parse(String(row.open_time)))) - intervalToMs(interval);
     }
   }
-  for (const feed of FEED_NAMES) if (feed !== "candles") await write(feed, await FEED_FETCHERS[feed](bingx, pair));
+  if (backfill) {
+    let oldest = await findOldestFundingTime(store, pair);
+    for (let batch = 0; batch < Math.min(batches, MAX_BACKFILL_BATCHES); batch++) {
+      const { rows, continuesBeforeMs } = await fetchOlderFundingRows(bingx, pair, oldest, now());
+      await write("funding", rows);
+      if (continuesBeforeMs === undefined) break;
+      oldest = continuesBeforeMs;
+    }
+  }
+  for (const feed of FEED_NAMES)
+    if (feed !== "candles" && !(feed === "funding" && backfill))
+      await write(feed, await FEED_FETCHERS[feed](bingx, pair, now()));
   await recordSourcesLastSeen(store, seen, now());
   return { pair, ...Object.fromEntries([...written].map(([feed, count]) => [insertedCountKey(feed), count])) };
 }

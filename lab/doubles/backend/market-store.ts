@@ -17,6 +17,8 @@ interface Table {
   readonly columns: Readonly<Record<string, string>>;
 }
 
+/** Limit of a query that names none. The app has no limit. */
+const MAX_ROWS = 1_000_000;
 const WRITE_TIME_COLUMNS = ["created_at", "updated_at"];
 
 /** The app's market data tables, by name. Their columns match the Convex fields. */
@@ -55,9 +57,9 @@ export class PostgresMarketDataStore implements BackendStore {
     const table = TABLES.get(name);
     if (table === undefined) return this.convex.query(path, args);
     const read =
-      functionName === "latestTime"
-        ? this.queryLatestTime(table, args as QueryArguments)
-        : this.queryRange(table, args as QueryArguments);
+      functionName === "listByRange"
+        ? this.queryRange(table, args as QueryArguments)
+        : this.queryBoundaryTime(table, functionName === "earliestTime" ? "min" : "max", args as QueryArguments);
     return read as Promise<T>;
   }
 
@@ -87,9 +89,13 @@ ON CONFLICT (${key.join(", ")}) DO ${replace ? `UPDATE SET ${changes.join("")}up
     );
   }
 
-  private async queryLatestTime({ name, time }: Table, { pair }: QueryArguments): Promise<string | null> {
+  private async queryBoundaryTime(
+    { name, time }: Table,
+    aggregate: "min" | "max",
+    { pair }: QueryArguments,
+  ): Promise<string | null> {
     await this.ensureTables();
-    const [row] = await this.sql.all(`SELECT max(${time}) AS time FROM ${name} WHERE pair = $1`, [pair!]);
+    const [row] = await this.sql.all(`SELECT ${aggregate}(${time}) AS time FROM ${name} WHERE pair = $1`, [pair!]);
     return (toJsonRow(row) as { time: string | null }).time;
   }
 
@@ -99,9 +105,15 @@ ON CONFLICT (${key.join(", ")}) DO ${replace ? `UPDATE SET ${changes.join("")}up
   ): Promise<StoredRow[]> {
     await this.ensureTables();
     const rows = await this.sql.all(
-      `SELECT * FROM ${name} WHERE pair = $1 AND interval = $2 AND ${time} >= $3::text::timestamptz AND ${time} <= $4::text::timestamptz
-ORDER BY ${time} ${order === "desc" ? "DESC" : "ASC"} LIMIT $5`,
-      [pair!, interval!, start || "-infinity", end || "infinity", limit ?? 5_000],
+      `SELECT * FROM ${name} WHERE pair = $1 AND ${time} >= $2::text::timestamptz AND ${time} <= $3::text::timestamptz
+${interval === undefined ? "" : "AND interval = $5"} ORDER BY ${time} ${order === "desc" ? "DESC" : "ASC"} LIMIT $4`,
+      [
+        pair!,
+        start || "-infinity",
+        end || "infinity",
+        limit ?? MAX_ROWS,
+        ...(interval === undefined ? [] : [interval]),
+      ],
     );
     return rows.map(toJsonRow);
   }

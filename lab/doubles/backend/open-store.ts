@@ -5,7 +5,16 @@ import type { BackendSettings } from "./settings";
 import { ConvexStore, type BackendStore } from "./store";
 import { PostgresTradingStore } from "./trading-store";
 
-export function openBackendStore({ convexUrl, postgres, inPostgres }: BackendSettings): BackendStore {
+/**
+ * Returns the process's store. It is kept on `globalThis`, because each of the app's modules is a separate bundle here,
+ * and they must share one connection pool, as in the app.
+ */
+export function openBackendStore(settings: BackendSettings): BackendStore {
+  const shared = globalThis as { gvfxDoubleStore?: BackendStore };
+  return (shared.gvfxDoubleStore ??= createStore(settings));
+}
+
+function createStore({ convexUrl, postgres, inPostgres }: BackendSettings): BackendStore {
   const convex = new ConvexStore(convexUrl);
   if (!inPostgres.marketData && !inPostgres.trading) return convex;
   const sql = openPostgres({ url: postgres.url, maxConnections: postgres.connections, tls: false }).reads;

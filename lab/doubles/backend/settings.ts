@@ -40,6 +40,8 @@ export interface BackendSettings {
   readonly rlService: { readonly url: string; readonly timeoutMs: number };
   readonly monitorIntervalMinutes: number;
   readonly runTimeoutMinutes: number;
+  /** Whether the worker requests older funding rates instead of the newest. */
+  readonly backfill: boolean;
   readonly backfillBatches: number;
   readonly opsReadTimeoutMs: number;
   /** Port of /metrics; 0 disables it. */
@@ -134,6 +136,7 @@ export function readBackendSettings(service: "api" | "worker", env: ProcessEnv):
     rlService: { url: text("RL_SERVICE_URL").replace(/\/$/, ""), timeoutMs: number("RL_SERVICE_TIMEOUT_MS") },
     monitorIntervalMinutes: number("DATA_SOURCE_MONITOR_INTERVAL_MIN"),
     runTimeoutMinutes: number("INGESTION_RUN_TIMEOUT_MIN"),
+    backfill: isOn(text("BINGX_MARKET_DATA_BACKFILL")),
     backfillBatches: number("DATA_GAP_HEAL_MAX_BATCHES"),
     opsReadTimeoutMs: number("OPS_READ_TIMEOUT_MS", 4_000),
     metricsPort: number("METRICS_PORT"),

@@ -3,17 +3,13 @@
  */
 import { FEED_NAMES, type Feed } from "../../../../contracts/markets";
 import type { BingxClient } from "../bingx";
-import { fetchCandleRows, intervalToMs, FEED_FETCHERS } from "../feeds";
+import { fetchCandleRows, fetchOlderFundingRows, findOldestFundingTime, intervalToMs, FEED_FETCHERS } from "../feeds";
 import type { StoredRow, BackendStore } from "../store";
 
-/** Number of extra candles to poll, so that REST overlaps with the stream. */
-const CANDLE_OVERLAP = 2;
-const MAX_CANDLES_PER_POLL = 500;
-/**
- * Number of stored candles to search for a gap. A worker that a killed worker's run blocks from polling, for 30 minutes
- * by default, streams new candles without fetching the missed ones. In the app, the gap monitor fetches those.
- */
+/** Number of stored candles in which a starting worker searches for gaps, in place of the app's gap monitor. */
 const GAP_SEARCH_CANDLES = 60;
+/** The app's gap monitor never fetches a single missing candle. */
+const MIN_HEALED_CANDLES = 2;
 /** Overlap between consecutive polls, so that trades which the exchange lists slightly late are not missed. */
 const TRADE_OVERLAP_MS = 2_000;
 /**
@@ -22,7 +18,8 @@ const TRADE_OVERLAP_MS = 2_000;
  */
 const TRADES_PER_SECOND = 5;
 const MAX_TRADES_PER_POLL = 1_000;
-const FUNDING_RATES_PER_POLL = 3;
+/** Pause after a poll that found no older funding rate. It is the app's interval, since a response has 1,000 rows. */
+const FUNDING_PAUSE_MS = 60_000;
 
 interface PollStep {
   readonly feed: Feed;
@@ -33,47 +30,56 @@ interface PollStep {
 export class RestFeedPoller {
   private readonly steps: readonly PollStep[];
   private next = 0;
-  /** Time up to which data is known to be complete, by pair (trades) or by pair and interval (candles). */
-  private readonly caughtUp = new Map<string, number>();
+  /** Time up to which trades are complete, by pair. */
+  private readonly tradesUntil = new Map<string, number>();
+  /** Open times of the stored candles that may have a gap after them, and of the newest, by pair and interval. */
+  private readonly openTimes = new Map<string, Set<number>>();
+  /** Time of the oldest stored funding rate, by pair. */
+  private readonly oldestFunding = new Map<string, number | undefined>();
+  private readonly fundingDue = new Map<string, number>();
   private prepared = false;
 
+  /** @param backfill the value of BINGX_MARKET_DATA_BACKFILL */
   constructor(
     private readonly bingx: BingxClient,
     private readonly pairs: readonly string[],
     private readonly intervals: readonly string[],
+    private readonly backfill: boolean,
     private readonly now: () => number,
   ) {
     // Poll index prices first: the stream lacks them, and streamed mark prices are dropped until they are known.
-    const order: readonly Feed[] = ["mark_index", ...FEED_NAMES.filter((feed) => feed !== "mark_index")];
-    this.steps = order.flatMap((feed) =>
-      pairs.flatMap((pair) => (feed === "candles" ? intervals : [""]).map((interval) => ({ feed, pair, interval }))),
-    );
+    const others = FEED_NAMES.filter((feed) => feed !== "mark_index");
+    this.steps = [
+      ...pairs.map((pair): PollStep => ({ feed: "mark_index", pair, interval: "" })),
+      ...pairs.flatMap((pair) =>
+        others.flatMap((feed) => (feed === "candles" ? intervals : [""]).map((interval) => ({ feed, pair, interval }))),
+      ),
+    ];
   }
 
   /**
-   * Reads up to when the stored trades and candles are complete, so that polling catches up from there. Must be called
-   * before the worker's first write, because new rows would hide the gap left by downtime.
+   * Reads where the stored trades, candles and funding rates end, so that polling continues from there.
    * @throws Error if the store is unreachable; the call can be retried
    */
   async prepare(store: BackendStore): Promise<void> {
-    const known = new Map<string, number>();
     for (const pair of this.pairs) {
       const trade = await store.query<string | null>("bingx_trades:latestTime", { pair });
-      if (trade) known.set(pair, Date.parse(trade));
+      if (trade) this.tradesUntil.set(pair, Date.parse(trade));
+      this.oldestFunding.set(pair, await findOldestFundingTime(store, pair));
       for (const interval of this.intervals) {
-        const candles = await store.query<StoredRow[]>("bingx_candles:listByRange", {
-          pair,
-          interval,
-          order: "desc",
-          limit: GAP_SEARCH_CANDLES,
-        });
-        const times = candles.map(({ open_time }) => Date.parse(String(open_time))).reverse();
-        const completeUntil = times.find((time) => !times.includes(time + intervalToMs(interval)));
-        if (completeUntil !== undefined) known.set(`${pair}:${interval}`, completeUntil);
+        const newest = { pair, interval, order: "desc", limit: GAP_SEARCH_CANDLES };
+        this.recordCandles(await store.query<StoredRow[]>("bingx_candles:listByRange", newest));
       }
     }
-    for (const [key, ms] of known) this.caughtUp.set(key, ms);
     this.prepared = true;
+  }
+
+  /** Records candles as stored, so that no poll requests them again. */
+  recordCandles(rows: readonly StoredRow[]): void {
+    for (const { pair, interval, open_time } of rows) {
+      const key = `${String(pair)}:${String(interval)}`;
+      this.openTimes.set(key, (this.openTimes.get(key) ?? new Set<number>()).add(Date.parse(String(open_time))));
+    }
   }
 
   /** Number of steps in a full cycle over all pairs and feeds. */
@@ -92,27 +98,47 @@ export class RestFeedPoller {
     return { feed: step.feed, rows: await this.read(step) };
   }
 
-  private async read({ feed, pair, interval }: PollStep): Promise<readonly StoredRow[]> {
+  private read({ feed, pair, interval }: PollStep): Promise<readonly StoredRow[]> {
+    if (feed === "candles") return this.readCandles(pair, interval);
+    if (feed === "funding") return this.readFundingRates(pair);
+    if (feed === "trades") return this.readTrades(pair);
+    return FEED_FETCHERS[feed](this.bingx, pair, this.now());
+  }
+
+  /** Fetches the candles of the oldest gap, or else those after the newest stored one. None is ever read again. */
+  private async readCandles(pair: string, interval: string): Promise<readonly StoredRow[]> {
+    const lengthMs = intervalToMs(interval);
+    const known = this.openTimes.get(`${pair}:${interval}`) ?? new Set();
+    const times = [...known].sort((a, b) => a - b);
+    const gap = times.findIndex((time, at) => Math.round((times[at + 1] - time) / lengthMs) > MIN_HEALED_CANDLES);
+    const last = times.at(gap);
+    const rows = await fetchCandleRows(this.bingx, pair, interval, {
+      ...(last !== undefined && { startTime: last + lengthMs }),
+      ...(gap >= 0 && { endTime: times[gap + 1] - lengthMs }),
+    });
+    // A gap that the exchange cannot fill is forgotten too, or it would hold back newer candles for good.
+    for (const time of times.slice(0, gap >= 0 && rows.length === 0 ? gap + 1 : gap)) known.delete(time);
+    this.recordCandles(rows);
+    return rows;
+  }
+
+  private async readFundingRates(pair: string): Promise<readonly StoredRow[]> {
     const now = this.now();
-    if (feed === "candles") {
-      const key = `${pair}:${interval}`;
-      const from = this.caughtUp.get(key) ?? now;
-      const missed = Math.ceil((now - from) / intervalToMs(interval));
-      const rows = await fetchCandleRows(this.bingx, pair, interval, {
-        limit: Math.min(MAX_CANDLES_PER_POLL, missed + CANDLE_OVERLAP),
-      });
-      this.caughtUp.set(key, now);
-      return rows;
-    }
-    if (feed === "funding") return FEED_FETCHERS.funding(this.bingx, pair, FUNDING_RATES_PER_POLL);
-    if (feed !== "trades") return FEED_FETCHERS[feed](this.bingx, pair);
-    const from = (this.caughtUp.get(pair) ?? now) - TRADE_OVERLAP_MS;
-    const rows = await FEED_FETCHERS.trades(
-      this.bingx,
-      pair,
-      Math.min(MAX_TRADES_PER_POLL, Math.ceil(((now - from) / 1_000) * TRADES_PER_SECOND)),
-    );
-    this.caughtUp.set(pair, now);
+    if (now < (this.fundingDue.get(pair) ?? 0)) return [];
+    const { rows, continuesBeforeMs } = this.backfill
+      ? await fetchOlderFundingRows(this.bingx, pair, this.oldestFunding.get(pair), now)
+      : { rows: await FEED_FETCHERS.funding(this.bingx, pair, now) };
+    if (continuesBeforeMs === undefined) this.fundingDue.set(pair, now + FUNDING_PAUSE_MS);
+    else this.oldestFunding.set(pair, continuesBeforeMs);
+    return rows;
+  }
+
+  private async readTrades(pair: string): Promise<readonly StoredRow[]> {
+    const now = this.now();
+    const from = (this.tradesUntil.get(pair) ?? now) - TRADE_OVERLAP_MS;
+    const limit = Math.min(MAX_TRADES_PER_POLL, Math.ceil(((now - from) / 1_000) * TRADES_PER_SECOND));
+    const rows = await FEED_FETCHERS.trades(this.bingx, pair, now, limit);
+    this.tradesUntil.set(pair, now);
     return rows.filter((row) => Date.parse(String(row.executed_at)) > from);
   }
 }

@@ -21,7 +21,7 @@ export function subscriptionTopics(
   intervals: readonly string[],
   depthLevel: number,
 ): string[] {
-  // The worker stores one order book a second, so it subscribes to no more.
+  // The worker stores one order book a second, so it asks for no more. The exchange may send more anyway.
   return [...groupPairsBySymbol(pairs).keys()].flatMap((symbol) =>
     [
       "trade",
@@ -33,7 +33,7 @@ export function subscriptionTopics(
   );
 }
 
-type StreamMessage = { readonly dataType?: string; readonly data?: unknown; readonly timestamp?: number };
+type StreamMessage = { readonly dataType?: string; readonly data?: unknown; readonly ts?: number };
 type MessagePayload = Readonly<Record<string, string | number | boolean | undefined>>;
 
 export class MarketStreamParser {
@@ -47,15 +47,19 @@ export class MarketStreamParser {
     this.pairs = groupPairsBySymbol(pairs);
   }
 
-  /** Converts a message to rows for every pair that maps to its symbol. Returns undefined if it has no market data. */
-  read(text: string): FeedRows | undefined {
+  /**
+   * Converts a message to rows for every pair that maps to its symbol. Returns undefined if it has no market data, and
+   * for trades: the app drops the exchange's trade frames, which have no ids.
+   * @param intervalLengths milliseconds of each candle interval, if they differ from `intervalToMs`
+   */
+  read(text: string, intervalLengths?: ReadonlyMap<string, number>): FeedRows | undefined {
     const message = JSON.parse(text) as StreamMessage;
     const [symbol, kind = ""] = (message.dataType ?? "").split("@");
     const pairs = this.pairs.get(symbol);
     if (!pairs || !message.data) return undefined;
     const arrived = kind.startsWith("kline_")
-      ? parseCandles(kind.slice("kline_".length), message.data as MessagePayload[])
-      : this.parsePayload(kind, message.data as MessagePayload, message.timestamp ?? 0);
+      ? parseCandles(kind.slice("kline_".length), message.data as MessagePayload[], intervalLengths)
+      : this.parsePayload(kind, message.data as MessagePayload, message.ts);
     return (
       arrived && {
         feed: arrived.feed,
@@ -66,8 +70,8 @@ export class MarketStreamParser {
     );
   }
 
-  private parsePayload(kind: string, data: MessagePayload, timestamp: number): FeedRows | undefined {
-    const at = toIsoTime(Number(data.E ?? data.timestamp ?? timestamp));
+  private parsePayload(kind: string, data: MessagePayload, sentMs = Date.now()): FeedRows | undefined {
+    const at = toIsoTime(Number(data.E ?? sentMs));
     if (kind === "ticker")
       return {
         feed: "ticker",
@@ -76,19 +80,6 @@ export class MarketStreamParser {
         ],
       };
     if (kind === "markPrice") return { feed: "mark_index", rows: [{ captured_at: at, mark_price: Number(data.p) }] };
-    if (kind === "trade")
-      return {
-        feed: "trades",
-        rows: [
-          {
-            trade_id: String(data.t),
-            price: Number(data.p),
-            quantity: Number(data.q),
-            side: data.m === true ? "sell" : "buy",
-            executed_at: toIsoTime(Number(data.T)),
-          },
-        ],
-      };
     if (kind.startsWith("depth"))
       return {
         feed: "orderbook",
@@ -108,11 +99,20 @@ export class MarketStreamParser {
   }
 }
 
-function parseCandles(interval: string, data: readonly MessagePayload[]): FeedRows {
-  const rows = data.map(({ t, T, o, h, l, c, v }) => ({
+/**
+ * Has the app's fault: `T` is read as the close time. The exchange sends the open time there, and no `t`, so a candle
+ * lands on the previous row unless the preload has corrected the frame.
+ */
+function parseCandles(
+  interval: string,
+  data: readonly MessagePayload[],
+  intervalLengths?: ReadonlyMap<string, number>,
+): FeedRows {
+  const lengthMs = intervalLengths?.get(interval) ?? intervalToMs(interval);
+  const rows = data.map(({ t, T = t, o, h, l, c, v }) => ({
     interval,
-    open_time: toIsoTime(Number(t)),
-    close_time: toIsoTime(Number(T ?? Number(t) + intervalToMs(interval))),
+    open_time: toIsoTime(Number(t ?? Number(T) - lengthMs)),
+    close_time: toIsoTime(Number(T)),
     open: Number(o),
     high: Number(h),
     low: Number(l),

@@ -69,7 +69,13 @@ function sendHeartbeat(): void {
 
 const pairs = omitAliasPairs(settings.pairs);
 const store = openBackendStore(settings);
-const cycle = new RestFeedPoller(new BingxClient(settings.exchange), pairs, settings.intervals, Date.now);
+const cycle = new RestFeedPoller(
+  new BingxClient(settings.exchange),
+  pairs,
+  settings.intervals,
+  settings.backfill,
+  Date.now,
+);
 const ingestion = new IngestionWriter(
   store,
   instance,
@@ -106,6 +112,7 @@ function connectStream(): void {
     const text = decodeMessage(data);
     if (text === "Ping") return opened.send("Pong");
     const arrived = reader.read(text);
+    if (arrived?.feed === "candles") cycle.recordCandles(arrived.rows);
     if (arrived) ingestRows(arrived);
   });
   // No error handler is needed: a close event follows every error.
