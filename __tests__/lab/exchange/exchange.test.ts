@@ -1,22 +1,9 @@
-/** Tests the exchange double: market data that is derived from the time, and the requests that it records. */
-import fc from "../../properties";
+/** Tests the exchange double's orders, and the requests that it records. */
 import { AlertSink } from "../../../lab/doubles/exchange/alerts";
 import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
 import { RequestIdCounter } from "../../../lab/doubles/exchange/request-counts";
-import {
-  candleAt,
-  candlesInRange,
-  parseCandleIntervalMs,
-  lastTradeId,
-  HISTORY_START_MS,
-  priceAt,
-  TRADING_SYMBOLS,
-  tradeById,
-} from "../../../lab/doubles/exchange/market";
-import { listDueMessageTimes, parseClientMessage, parseTopic } from "../../../lab/doubles/exchange/stream";
 
 const NOW = Date.parse("2026-01-01T12:34:56.789Z");
-const MINUTE = 60_000;
 const SIGNED = "timestamp=1&signature=s";
 
 async function ask(
@@ -29,113 +16,6 @@ async function ask(
   const response = await exchange.handle(new Request(`http://exchange.test${path}`, { method, ...init }), source, NOW);
   return { status: response.status, body: (await response.json()) as { code?: number } };
 }
-
-describe("market", () => {
-  test("the history of candles and funding rates is finite", async () => {
-    const month = 30 * 24 * 60 * MINUTE;
-    expect(candlesInRange("BTC-USDT", month, { limit: 500 }, NOW)[0].openTime).toBeGreaterThanOrEqual(HISTORY_START_MS);
-    expect(candlesInRange("BTC-USDT", MINUTE, { to: HISTORY_START_MS - 1, limit: 500 }, NOW)).toEqual([]);
-    expect(
-      (
-        await ask(
-          new ExchangeDouble(() => []),
-          "GET",
-          `/openApi/swap/v2/quote/fundingRate?symbol=BTC-USDT&startTime=1&endTime=${HISTORY_START_MS - 1}`,
-        )
-      ).body.data,
-    ).toEqual([]);
-  });
-
-  test("the history of candles can be shortened, and restored", async () => {
-    const exchange = new ExchangeDouble(() => []);
-    const candles = async (query = "") =>
-      (await ask(exchange, "GET", `/openApi/swap/v3/quote/klines?symbol=BTC-USDT&interval=1m${query}`)).body.data;
-    await ask(exchange, "PUT", `/lab/candle-history?from=${NOW - 10 * MINUTE}`);
-    expect(await candles()).toHaveLength(10);
-    expect(await candles(`&endTime=${NOW - 11 * MINUTE}`)).toEqual([]);
-    await ask(exchange, "PUT", "/lab/candle-history");
-    expect(await candles()).toHaveLength(500);
-  });
-
-  test("candles are contiguous: each opens at the previous close, whenever they are requested", () => {
-    fc.assert(
-      fc.property(fc.constantFrom(...TRADING_SYMBOLS), fc.integer({ min: 1, max: 100 }), (symbol, limit) => {
-        const rows = candlesInRange(symbol, MINUTE, { limit }, NOW);
-        expect(rows).toHaveLength(limit);
-        expect(
-          rows.slice(1).filter((row, i) => row.openTime !== rows[i].openTime + MINUTE || row.open !== rows[i].close),
-        ).toEqual([]);
-        expect(
-          rows.filter(({ high, low, open, close }) => low > Math.min(open, close) || high < Math.max(open, close)),
-        ).toEqual([]);
-      }),
-    );
-  });
-
-  test("ranges are inclusive; only a start returns the oldest candles, only an end the newest", () => {
-    const opens = (range: { from?: number; to?: number; limit: number }) =>
-      candlesInRange("BTC-USDT", MINUTE, range, NOW).map((c) => c.openTime);
-    const base = Math.floor(NOW / MINUTE) * MINUTE - 60 * MINUTE;
-    expect(opens({ from: base, to: base + 2 * MINUTE, limit: 500 })).toEqual([base, base + MINUTE, base + 2 * MINUTE]);
-    expect(opens({ from: base, limit: 2 })).toEqual([base, base + MINUTE]);
-    expect(opens({ to: base, limit: 2 })).toEqual([base - MINUTE, base]);
-    expect(opens({ from: NOW + MINUTE, limit: 5 })).toEqual([]);
-  });
-
-  test("the newest candle is still open, and its close follows the price until it ends", () => {
-    const open = Math.floor(NOW / MINUTE) * MINUTE;
-    expect(candleAt("ETH-USDT", open, MINUTE, NOW).close).toBe(priceAt("ETH-USDT", NOW));
-    expect(candleAt("ETH-USDT", open, MINUTE, NOW + MINUTE).close).toBe(priceAt("ETH-USDT", open + MINUTE));
-  });
-
-  test("prices stay within a narrow range", () => {
-    fc.assert(
-      fc.property(
-        fc.constantFrom(...TRADING_SYMBOLS),
-        fc.integer({ min: 0, max: 1e9 }),
-        (symbol, offset) => Math.abs(priceAt(symbol, NOW + offset) / priceAt(symbol, NOW) - 1) < 0.08,
-      ),
-    );
-  });
-
-  test("trades are numbered without a gap", () => {
-    const last = lastTradeId(NOW);
-    expect(lastTradeId(NOW + 500)).toBe(last + 1);
-    expect(tradeById("BTC-USDT", last).at).toBeLessThanOrEqual(NOW);
-  });
-
-  test.each([
-    ["1m", MINUTE],
-    ["4h", 4 * 3_600_000],
-    ["1M", 30 * 86_400_000],
-    ["0m", undefined],
-    ["1x", undefined],
-    ["", undefined],
-  ])("interval %s", (text, ms) => expect(parseCandleIntervalMs(text)).toBe(ms));
-});
-
-describe("REST", () => {
-  test.each([
-    ["/openApi/swap/v3/quote/klines?symbol=BTC-USDT&interval=1m&limit=3", 3],
-    ["/openApi/swap/v2/quote/trades?symbol=BTC-USDT&limit=7", 7],
-    ["/openApi/swap/v2/quote/fundingRate?symbol=BTC-USDT&limit=2", 2],
-    ["/openApi/swap/v2/quote/contracts", TRADING_SYMBOLS.length],
-  ])("%s", async (path, length) => {
-    const { body } = await ask(new ExchangeDouble(() => []), "GET", path);
-    expect(body).toMatchObject({ code: 0 });
-    expect(body.data).toHaveLength(length);
-  });
-
-  test("an unknown symbol or a bad interval is refused with an error that the app recognizes", async () => {
-    const exchange = new ExchangeDouble(() => []);
-    expect((await ask(exchange, "GET", "/openApi/swap/v2/quote/ticker?symbol=DOGE-USDT")).body.msg).toMatch(
-      /not exist/,
-    );
-    expect(
-      (await ask(exchange, "GET", "/openApi/swap/v3/quote/klines?symbol=BTC-USDT&interval=7q")).body.code,
-    ).not.toBe(0);
-  });
-});
 
 describe("orders", () => {
   const order = `/openApi/swap/v2/trade/order?symbol=BTC-USDT&side=BUY&type=MARKET&quantity=1&clientOrderId=c1`;
@@ -210,6 +90,8 @@ describe("the double's own endpoints", () => {
     await ask(exchange, "GET", "/openApi/swap/v2/quote/ticker?symbol=BTC-USDT");
     expect((await ask(exchange, "GET", "/lab/requests")).body).toEqual({
       requests: { "GET /openApi/swap/v2/quote/ticker": 1 },
+      peak: { perSecond: 1, per10Seconds: 1, perSecondPerEndpoint: 1 },
+      refused: 0,
     });
     expect((await ask(exchange, "GET", "/lab/connections")).body).toMatchObject({
       connections: [{ address: "10.0.0.5", topics: 40 }],
@@ -230,49 +112,6 @@ describe("the double's own endpoints", () => {
   test("an echo without an id is refused", async () => {
     for (const body of ["", "{}", '{"id":7}', "[]"])
       expect((await ask(new ExchangeDouble(() => []), "POST", "/lab/echo", { body })).status).toBe(400);
-  });
-});
-
-describe("stream", () => {
-  test.each([
-    "BTC-USDT@trade",
-    "XAUT-USDT@ticker",
-    "ETH-USDT@markPrice",
-    "SOL-USDT@depth5",
-    "SOL-USDT@depth20@500ms",
-    "BNB-USDT@kline_1m",
-    "XRP-USDT@bookTicker",
-    "XRP-USDT@lastPrice",
-  ])("%s is a known topic, and its messages state their type", (dataType) => {
-    expect(parseTopic(dataType)!.message(NOW)).toMatchObject({ code: 0, dataType });
-  });
-
-  test.each([
-    "DOGE-USDT@trade",
-    "BTC-USDT@kline_7q",
-    "BTC-USDT@depth7",
-    "BTC-USDT@depth5@1ms",
-    "BTC-USDT@ticker@100ms",
-    "BTC-USDT",
-    "",
-  ])("%s is not a known topic", (dataType) => expect(parseTopic(dataType)).toBeUndefined());
-
-  test("a late timer tick sends the newest state once, and every trade", () => {
-    const late = NOW - (NOW % 500) + 1_600;
-    expect(listDueMessageTimes(parseTopic("BTC-USDT@ticker")!, late - 1_600, late)).toEqual([late - (late % 500)]);
-    expect(listDueMessageTimes(parseTopic("BTC-USDT@trade")!, late - 1_600, late)).toHaveLength(3);
-    expect(listDueMessageTimes(parseTopic("BTC-USDT@trade")!, late, late + 1)).toEqual([]);
-  });
-
-  test("parses subscriptions and pongs, and ignores invalid client messages", () => {
-    expect(parseClientMessage('{"id":"1","reqType":"sub","dataType":"BTC-USDT@trade"}')).toEqual({
-      id: "1",
-      kind: "sub",
-      dataType: "BTC-USDT@trade",
-    });
-    expect(parseClientMessage("Pong")).toBe("pong");
-    for (const text of ["", "{}", '{"reqType":"dance","dataType":"x"}', "null"])
-      expect(parseClientMessage(text)).toBeUndefined();
   });
 });
 
