@@ -46,13 +46,17 @@ test("the app's pause pages once, with its cause, even after the feed has recove
   await advance(32);
   expect(alerts).toEqual([
     "critical The agent's paper run r1 on XAUTUSDT was paused by the app at 2027-01-01 00:01:00 UTC: stale feeds (bingx_open_interest). " +
-      "It makes no decisions until you resume it. Fix: when it is safe to trade, press Resume at http://app/rl-agent",
+      "It makes no decisions until you resume it. Fix: at http://app/rl-data-sources, raise the default thresholds to " +
+      "29400 s for funding, and 300 s for open interest, index price and trades; then, " +
+      "when it is safe to trade, press Resume at http://app/rl-agent",
   ]);
   restart();
   await advance(3_600);
+  expect(tracker.listOpenPages(await read(), handled)).toMatchObject([{ id: "agent:r1" }]);
   setStatus("running");
   await advance(32);
   expect(alerts.slice(1)).toEqual(["info Resolved: the agent's paper run r1 on XAUTUSDT is running."]);
+  expect(tracker.listOpenPages(await read(), handled)).toEqual([]);
 });
 
 test("the operator's pause pages nobody, although it is audited late and later leaves the log", async () => {

@@ -79,8 +79,11 @@ export class NomadVariables {
     const present = this.entries.get(path);
     if (request.method === "GET")
       return present ? { status: 200, body: { Path: path, Items: present } } : { status: 404 };
-    if (request.query.get("cas") !== "0") return { status: 400, body: "an entry was written without check-and-set" };
-    if (present) return { status: 409, body: { Path: path } };
+    // The ledger's entries are written once. Only the open incidents are overwritten.
+    const isEntry = !path.endsWith("/incidents");
+    if (isEntry && request.query.get("cas") !== "0")
+      return { status: 400, body: "an entry was written without check-and-set" };
+    if (isEntry && present) return { status: 409, body: { Path: path } };
     this.entries.set(path, (JSON.parse(request.body) as { Items: Items }).Items);
     return { status: 200, body: {} };
   };

@@ -222,7 +222,7 @@ for (const [runtime, command] of RUNTIMES) {
 
       expect(await harness.stop()).toBe(0);
       expect(harness.alerts.filter(({ trigger }) => trigger === "rlErrorRatio")).toEqual([]);
-      const kinds = new Set([...harness.nomad.entries.values()].map((items) => items.kind));
+      const kinds = new Set([...harness.nomad.entries.values()].flatMap((items) => items.kind ?? []));
       expect(kinds).toEqual(new Set(["start", "verdict", "summary", "trading", "rollback", "stop"]));
       expect(harness.alertRequests.filter((request) => request.path === "/alive").length).toBeGreaterThan(1);
       expect(
@@ -232,6 +232,29 @@ for (const [runtime, command] of RUNTIMES) {
         expect(harness.output).not.toContain(token);
         expect(JSON.stringify([...harness.nomad.entries.values(), ...harness.alerts])).not.toContain(token);
       }
+    });
+
+    test("lists a page until it is resolved, also after a restart, and never the test alert", async () => {
+      harness = createHarness("nomad", "nomad");
+      harness.pageAfterMs = 200;
+      await harness.start(command, "advise");
+      const listPages = async (): Promise<string[]> =>
+        JSON.parse(await harness.get("/pages")).pages.map(({ id }: { id: string }) => id);
+      const isStored = (id: string) =>
+        harness.nomad.entries.get("gvfx/guardian/incidents")?.state.includes(`"id":"${id}"`);
+      await harness.get("/alerts/test", "POST");
+      harness.convexStatus = 503;
+      await harness.waitFor("the stored pages", () => isStored("outage:service:convex") && isStored("late:backup"));
+      expect(await listPages()).toEqual(expect.arrayContaining(["outage:service:convex", "late:backup"]));
+      expect(await harness.get("/pages")).not.toContain("test alert");
+
+      await harness.stop();
+      harness.output = "";
+      await harness.start(command, "advise");
+      await harness.waitFor("the stored pages", async () => JSON.parse(await harness.get("/pages")).isComplete);
+      expect(await listPages()).toEqual(expect.arrayContaining(["outage:service:convex", "late:backup"]));
+      harness.convexStatus = 200;
+      await harness.waitFor("the recovery", async () => !(await listPages()).includes("outage:service:convex"));
     });
 
     test("in advisory mode, alerts and records the same failure, but rolls nothing back", async () => {

@@ -209,7 +209,12 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     await agent.call("DELETE", `job/${JOBS.worker}`);
     const alert = jest.fn();
     let ahead = 0;
-    const check = createUnlistedAddressCheck(JOBS.worker, nomad, { ...runtime, now: () => Date.now() + ahead }, alert);
+    const { check } = createUnlistedAddressCheck(
+      JOBS.worker,
+      nomad,
+      { ...runtime, now: () => Date.now() + ahead },
+      alert,
+    );
     for (ahead of [0, 60_000, 7_200_000]) await check();
     expect(alert.mock.calls).toEqual([["critical", expect.stringContaining("egress.addresses"), expect.anything()]]);
   });

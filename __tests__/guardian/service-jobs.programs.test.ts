@@ -56,6 +56,7 @@ describe("a job whose deployment and automatic revert failed", () => {
     failDeploymentAndRevert();
     await runChecksFor(watch, 10 * MINUTE);
     expect(nomad.deployment.Status).toBe("failed");
+    expect(watch.listOpenPages()).toMatchObject([{ id: "job:gvfx-api" }]);
     nomad.healthy = true;
     await runChecksFor(watch, MINUTE);
     expect([nomad.deployment.Status, nomad.versions[0].spec]).toEqual(["successful", "old"]);
@@ -69,6 +70,7 @@ describe("a job whose deployment and automatic revert failed", () => {
       ),
       "info gvfx-api is running again",
     ]);
+    expect(watch.listOpenPages()).toEqual([]);
   });
 
   test("planted: a healthy job, a stopped job, and a job whose replicas run although its newest version failed are left alone", async () => {

@@ -181,11 +181,14 @@ describe("system job monitoring", () => {
     ]);
     await runChecksFor(60 * MINUTE);
     expect(alerts).toHaveLength(2);
+    expect(watch.listOpenPages()).toMatchObject([{ id: "job:gvfx-gateway" }]);
 
     // The image is fixed. The job counts as recovered after it has run for `longestPauseMs`, which also resets the
     // backoff.
     nomad.newAllocationStatus = "running";
-    await runChecksFor(25 * MINUTE);
+    await runChecksFor(10 * MINUTE);
+    expect([watch.listOpenPages(), alerts.length]).toEqual([[], 2]);
+    await runChecksFor(15 * MINUTE);
     expect(alerts.slice(2)).toEqual([
       expect.objectContaining({
         severity: "info",

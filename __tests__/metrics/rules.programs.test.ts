@@ -19,6 +19,8 @@ interface AlertCase {
   readonly healthy: Readonly<Record<string, string>>;
   readonly labels: Readonly<Record<string, string>>;
   readonly summary: string;
+  /** The annotations that tell the guardian how to forward the alert. */
+  readonly annotations?: Readonly<Record<string, string>>;
 }
 
 const WORKER = { 'gvfx_worker_lease_phase{phase="active",node="server-1"}': "1x30" };
@@ -44,8 +46,9 @@ const CASES: Readonly<Record<string, AlertCase>> = {
     fault: { ...WORKER, 'gvfx_feed_age_seconds{feed="ticker",pair="BTC-USDT"}': "600x30" },
     // Stale feeds without an active worker must not fire this alert: the guardian reports the missing worker instead.
     healthy: { 'gvfx_feed_age_seconds{feed="ticker",pair="BTC-USDT"}': "600x30" },
-    labels: {},
-    summary: "Stale feeds while the worker is running: 1",
+    labels: { feed: "ticker", pair: "BTC-USDT" },
+    summary: "ticker of BTC-USDT is stale while the worker is running",
+    annotations: { group_summary: "Stale feeds while the worker is running", resolve_after_seconds: "900" },
   },
   OrdersFailed: {
     fault: { 'gvfx_orders_count{status="failed"}': "0x19 1x10" },
@@ -70,6 +73,7 @@ const CASES: Readonly<Record<string, AlertCase>> = {
     healthy: { gvfx_postgres_connections: "60x30" },
     labels: {},
     summary: "95 of Postgres' 100 connections are in use",
+    annotations: { resolve_after_seconds: "900" },
   },
   CertificateEnds: {
     fault: { 'nomad_agent_tls_cert_expiration_seconds{node="witness"}': "864000x30" },
@@ -93,9 +97,12 @@ describeUnless(promtoolMissing, "alerts", () => {
   });
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  test.each(Object.entries(CASES))("%s", (alertname, { fault, healthy: well, labels, summary: says }) => {
+  test.each(Object.entries(CASES))("%s", (alertname, { fault, healthy: well, labels, summary: says, annotations }) => {
     const { severity, help } = alertRules(environment).find(({ alert }) => alert === alertname)!;
-    const expectedAlert = { exp_labels: { severity, ...labels }, exp_annotations: { summary: says, help } };
+    const expectedAlert = {
+      exp_labels: { severity, ...labels },
+      exp_annotations: { summary: says, help, ...annotations },
+    };
     const run = (series: Readonly<Record<string, string>>, exp_alerts: readonly object[]) => ({
       interval: "1m",
       input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })),
@@ -104,17 +111,25 @@ describeUnless(promtoolMissing, "alerts", () => {
     expectPromtoolPasses([run(fault, [expectedAlert]), run(well, [])]);
   });
 
-  test("feeds that are stale three times in a row are one incident", () => {
-    const series = { ...WORKER, 'gvfx_feed_age_seconds{feed="ticker"}': "600x2 1 600x2 1 1 600x2 1x30" };
+  test("each stale feed is an alert of its own, which ends as soon as the feed recovers", () => {
+    const series = {
+      ...WORKER,
+      'gvfx_feed_age_seconds{feed="ticker",pair="BTC-USDT"}': "600x9 1x20",
+      'gvfx_feed_age_seconds{feed="ticker",pair="ETH-USDT"}': "1x4 600x4 1x20",
+    };
     const expr = 'count(ALERTS{alertname="FeedsSilent",alertstate="firing"})';
     expectPromtoolPasses([
       {
         interval: "1m",
         input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })),
-        promql_expr_test: [2, 3, 8, 12, 30].map((minute) => ({
+        promql_expr_test: [
+          [2, 1],
+          [7, 2],
+          [10, 0],
+        ].map(([minute, value]) => ({
           expr,
           eval_time: `${minute}m`,
-          exp_samples: minute < 30 ? [{ labels: "{}", value: 1 }] : [],
+          exp_samples: value > 0 ? [{ labels: "{}", value }] : [],
         })),
       },
     ]);

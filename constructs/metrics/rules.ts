@@ -11,11 +11,16 @@ export interface AlertRule {
   readonly alert: string;
   readonly expr: string;
   readonly for: Duration;
-  /** How long the condition must be absent before the alert resolves. @default it resolves at once */
+  /**
+   * How long the condition must be absent before the guardian sends the resolution. Prometheus resolves the alert at
+   * once, so that `gvfx status` does not report a condition that has ended. @default no delay
+   */
   readonly keepFiringFor?: Duration;
   readonly severity: "warning" | "critical";
   /** The alert's text. It may use `$labels` and `$value` in Prometheus' template syntax. */
   readonly summary: string;
+  /** For a rule with the labels `feed` and `pair`: the text of the one page that names them all. */
+  readonly groupSummary?: string;
   /** The command that the operator should run next. */
   readonly help: string;
 }
@@ -67,11 +72,12 @@ export function alertRules(env: Environment): AlertRule[] {
     {
       alert: "FeedsSilent",
       // Fire only while a worker is active. Otherwise the actual fault is the missing worker.
-      expr: `count(${silent}) and on () max(gvfx_worker_lease_phase{phase="active"}) == 1`,
+      expr: `max by (feed, pair) (${silent}) and on () max(gvfx_worker_lease_phase{phase="active"}) == 1`,
       for: Duration.minutes(2),
       keepFiringFor: SAME_INCIDENT,
       severity: "critical",
-      summary: "Stale feeds while the worker is running: {{ $value }}",
+      summary: "{{ $labels.feed }} of {{ $labels.pair }} is stale while the worker is running",
+      groupSummary: "Stale feeds while the worker is running",
       help: "gvfx data coverage",
     },
     {
@@ -125,9 +131,13 @@ export function ruleFile(env: Environment): object {
     alert,
     expr,
     for: `${rest.for}`,
-    ...(rest.keepFiringFor && { keep_firing_for: `${rest.keepFiringFor}` }),
     labels: { severity },
-    annotations: { summary, help },
+    annotations: {
+      summary,
+      help,
+      ...(rest.groupSummary && { group_summary: rest.groupSummary }),
+      ...(rest.keepFiringFor && { resolve_after_seconds: `${rest.keepFiringFor.seconds}` }),
+    },
   }));
   return { groups: [{ name: "platform", rules }] };
 }

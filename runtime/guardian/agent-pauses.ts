@@ -1,5 +1,6 @@
 /** Pages once when the app pauses a run of the trading agent. Only the operator resumes a run. */
 import { adviseOnResume, describeAgentRun, nameAgentRun, type AgentRun } from "./agent-runs";
+import type { OpenPage } from "./open-pages";
 
 /** The pauses that were paged for, or that the operator made, by run ID. */
 export type HandledPauses = Record<string, { name: string; since: string; paged: boolean }>;
@@ -38,12 +39,20 @@ export class AgentPauseTracker {
       // The two times come from different clocks. Keeping the later one prevents a repeated page.
       const since = [pause.since, pause.resumedAt ?? ""].sort()[1];
       handled[id] = { name: nameAgentRun(run), since, paged: pause.by !== "operator" };
-      if (handled[id].paged)
-        this.alert(
-          "critical",
-          `The agent's ${describeAgentRun(run)}. It makes no decisions until you resume it. Fix: ${adviseOnResume(run, this.frontend)}`,
-          { run: id, pair },
-        );
+      if (handled[id].paged) this.alert("critical", this.formatPage(run), { run: id, pair });
     }
+  }
+
+  listOpenPages(runs: readonly AgentRun[], handled: HandledPauses): OpenPage[] {
+    return Object.entries(handled).flatMap(([id, { name, paged }]) => {
+      const run = runs.find((one) => one.id === id);
+      const summary = run ? this.formatPage(run) : `The agent's ${name} was paused. See: gvfx trading status`;
+      return paged ? [{ id: `agent:${id}`, severity: "critical", summary }] : [];
+    });
+  }
+
+  private formatPage(run: AgentRun): string {
+    const advice = adviseOnResume(run, this.frontend);
+    return `The agent's ${describeAgentRun(run)}. It makes no decisions until you resume it. Fix: ${advice}`;
   }
 }

@@ -52,6 +52,9 @@ interface OpsAlert {
 const PAGE_SIZE = 500;
 /** Longest time between a pause and the record of its cause. */
 const CAUSE_WINDOW_MS = 60_000;
+const STALE_FEEDS = "stale feeds";
+/** The app's defaults for these feeds leave no margin: funding's equals its 8-hour period, and the others are 120 s. */
+const THRESHOLDS_THAT_HOLD = "29400 s for funding, and 300 s for open interest, index price and trades";
 
 async function readRows<Row>(read: AppReader, path: string): Promise<Row[]> {
   const body = await read(path);
@@ -105,7 +108,7 @@ function explainPause(
   );
   const causes = [
     ...(isAfterDecision ? ["a decision failed a check of risk limits, volatility, data or the model"] : []),
-    ...(stale.length > 0 ? [`stale feeds (${stale.map(({ source_type }) => source_type).join(", ")})`] : []),
+    ...(stale.length > 0 ? [`${STALE_FEEDS} (${stale.map(({ source_type }) => source_type).join(", ")})`] : []),
   ];
   const cause = causes.join("; ") || "no recorded cause, but see gvfx logs worker --grep Paused";
   return { by: "app", since, cause, ...resumed };
@@ -125,5 +128,8 @@ export function describeAgentRun(run: AgentRun): string {
 /** @param frontend Base URL of the app's frontend. */
 export function adviseOnResume({ pause }: AgentRun, frontend: string): string {
   const obstacle = pause?.behind ? ` (the app resumes only its newest run, so first stop that on ${pause.behind})` : "";
-  return `when it is safe to trade${obstacle}, press Resume at ${frontend}/rl-agent`;
+  const thresholds = pause?.cause.includes(STALE_FEEDS)
+    ? `at ${frontend}/rl-data-sources, raise the default thresholds to ${THRESHOLDS_THAT_HOLD}; then, `
+    : "";
+  return `${thresholds}when it is safe to trade${obstacle}, press Resume at ${frontend}/rl-agent`;
 }

@@ -1,4 +1,7 @@
-/** Checks that the app does its job: its agent runs, no dead lock stops its feeds, and its processes report no problem. */
+/**
+ * Checks that the app does its job: its agent runs, no dead lock stops its feeds, its market data equals the
+ * exchange's, and its processes report no problem.
+ */
 import { describeError } from "../shared/errors";
 import { AgentPauseTracker } from "./agent-pauses";
 import { readAgentRuns, type AgentRun } from "./agent-runs";
@@ -6,21 +9,24 @@ import type { ClockAndLogger } from "./clock-and-logger";
 import type { AppWorkSettings } from "./config";
 import type { IncidentNotifier } from "./incident";
 import { IngestLockReaper } from "./lock-reaper";
+import { listMarketDataPages, updateMarketDataPages } from "./market-data-pages";
 import type { OutageMonitor } from "./outages";
 import { checkEndpoint } from "./probes";
 import { createThrottledCheck } from "./throttled-check";
+import type { OpenPage, PageSource } from "./open-pages";
 
 /** How long a check may fail, without an outage that explains it, before the operator is alerted. */
 const ALERT_AFTER_MS = 300_000;
 
-export class AppWorkMonitor {
+export class AppWorkMonitor implements PageSource {
   /** The agent's runs, or undefined while they cannot be read. */
   runs: AgentRun[] | undefined;
   private readonly pauses: AgentPauseTracker;
   private readonly reaper: IngestLockReaper;
   private readonly checks: (() => Promise<void>)[];
   private readonly failures = new Map<string, { since: number; text: string }>();
-  private readonly alerted = new Set<string>();
+  /** The text of each problem that was alerted. */
+  private readonly alerted = new Map<string, string>();
 
   constructor(
     private readonly settings: AppWorkSettings,
@@ -43,6 +49,10 @@ export class AppWorkMonitor {
     if (this.outages.observer.latest.owner === undefined) return;
     await Promise.all(this.checks.map((check) => check()));
     this.alertOnProblems();
+    const { observer, marketDataPages } = this.outages;
+    const seen = { owner: observer.latest.owner, report: this.reaper.marketData, now: this.runtime.now() };
+    if (this.outages.hasTriedToLoad())
+      updateMarketDataPages(marketDataPages, seen, (...alert) => this.notify("market-data", ...alert));
   }
 
   private async runCheck(name: string, check: () => Promise<void>): Promise<void> {
@@ -99,15 +109,24 @@ export class AppWorkMonitor {
     if (this.outages.observer.latest.owner === "nomad")
       for (const [name, { since, text }] of this.failures)
         if (this.runtime.now() - since >= ALERT_AFTER_MS) problems.set(name, text);
-    for (const problem of this.alerted) {
+    for (const problem of this.alerted.keys()) {
       if (problems.has(problem)) continue;
       this.alerted.delete(problem);
       this.notify("app", "info", `No longer reported: ${problem}.`, { problem });
     }
     for (const [problem, text] of problems) {
       if (this.alerted.has(problem) || this.outages.explainsErrors()) continue;
-      this.alerted.add(problem);
+      this.alerted.set(problem, text);
       this.notify("app", "warning", text, { problem });
     }
+  }
+
+  /** The release of a lock is an event. */
+  listOpenPages(): OpenPage[] {
+    return [
+      ...this.pauses.listOpenPages(this.runs ?? [], this.outages.handledPauses),
+      ...listMarketDataPages(this.outages.marketDataPages),
+      ...[...this.alerted].map(([problem, summary]) => ({ id: `app:${problem}`, severity: "warning", summary })),
+    ];
   }
 }

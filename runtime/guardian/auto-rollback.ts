@@ -11,6 +11,7 @@ import { isRollbackUnfinished, type SwitchState } from "./cutover-switches";
 import { evaluateTrigger, type TriggerSample, type RollbackTriggerRule } from "./verdict";
 import type { GuardianConfig } from "./config";
 import type { ClockAndLogger } from "./clock-and-logger";
+import type { OpenPage, PageSource } from "./open-pages";
 
 /** Time for the app to reconnect, and for the gateway's health checks to pass, after the data plane recovers. */
 const RECONNECT_GRACE_MS = 30_000;
@@ -20,7 +21,7 @@ export interface CutoverSwitchValues {
   traffic: SwitchState;
 }
 
-export class AutoRollback {
+export class AutoRollback implements PageSource {
   private readonly settings: GuardianConfig;
   /** Why the guardian last refrained from a required rollback. */
   private withheldReason: string | undefined;
@@ -123,5 +124,15 @@ export class AutoRollback {
     );
     await this.observer.readClaims();
     return this.observer.claims.findConflict() ?? down;
+  }
+
+  /** A completed rollback is an event. The stopped worker that it leaves has its own page. */
+  listOpenPages(): OpenPage[] {
+    const withheld = `The guardian does not roll back, because ${this.withheldReason}`;
+    const failed = "The guardian's rollback failed, and is being retried. Fix: gvfx cutover roll-back";
+    return [
+      ...(this.withheldReason ? [{ id: "rollback-withheld", severity: "warning", summary: withheld }] : []),
+      ...(this.isFailureAlerted ? [{ id: "rollback-failed", severity: "critical", summary: failed }] : []),
+    ];
   }
 }

@@ -5,6 +5,7 @@ import { CLOCK_FIX, isInFuture, parsePastTime } from "../shared/clock-skew";
 import { describeError } from "../shared/errors";
 import { NomadClient, type NomadConnection } from "../shared/nomad";
 import type { ClockAndLogger } from "./clock-and-logger";
+import type { OpenPage, PageSource } from "./open-pages";
 
 /** Interval between repeated alerts about a late backup. A newly started guardian also repeats the alert. */
 const ALERT_REPEAT_MS = 3_600_000;
@@ -88,7 +89,7 @@ function assessBackupAges(
   ];
 }
 
-export class BackupMonitor {
+export class BackupMonitor implements PageSource {
   private readonly nomad: NomadClient;
   private readonly now: () => number;
   private readonly log: ClockAndLogger["log"];
@@ -162,5 +163,11 @@ export class BackupMonitor {
       late_after_seconds: this.settings.lateAfterMs / 1000,
     };
     return Object.fromEntries(Object.entries(all).filter(([, value]) => !Number.isNaN(value)));
+  }
+
+  listOpenPages(): OpenPage[] {
+    return assessBackupAges(this.status, this.settings, this.now(), this.since)
+      .filter(({ what, late }) => late && this.alertedAt.has(what))
+      .map(({ what, summary }) => ({ id: `late:${what}`, severity: "critical", summary }));
   }
 }

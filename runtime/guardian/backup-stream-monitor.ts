@@ -6,6 +6,7 @@ import { isInFuture, parsePastTime } from "../shared/clock-skew";
 import { describeError } from "../shared/errors";
 import { type NomadConnection, NomadClient } from "../shared/nomad";
 import type { ClockAndLogger } from "./clock-and-logger";
+import type { OpenPage, PageSource } from "./open-pages";
 
 const ALERT_REPEAT_MS = 3_600_000;
 /**
@@ -21,7 +22,7 @@ export interface StreamMonitorSettings {
   maxLagMs: number;
 }
 
-export class BackupStreamMonitor {
+export class BackupStreamMonitor implements PageSource {
   private readonly nomad: NomadClient;
   /** The backup stream's status report, as last read from its Nomad variable. */
   private report: Record<string, string> = {};
@@ -31,6 +32,7 @@ export class BackupStreamMonitor {
    */
   private silenceCountsFrom: number;
   private alertedAt: number | undefined;
+  private summary = "";
   private isReading = false;
 
   /**
@@ -83,11 +85,11 @@ export class BackupStreamMonitor {
       : isInFuture(Date.parse(this.report.reportedAt ?? ""), now)
         ? `may have stopped, because a wrong clock dated its last report in the future (${this.report.reportedAt})`
         : "has never reported";
-    const summary =
+    this.summary =
       `${job} ${silence}: if the data node is lost, so is everything written since the last backup run. ` +
       `See: nomad job status -namespace ${namespace} ${job}, and docs/guides/backup.md`;
-    this.runtime.log("error", summary);
-    this.alert("critical", summary, this.report);
+    this.runtime.log("error", this.summary);
+    this.alert("critical", this.summary, this.report);
   }
 
   /**
@@ -102,5 +104,9 @@ export class BackupStreamMonitor {
       ...(this.report.base && !Number.isNaN(lagMs) ? { lag_seconds: Math.max(0, lagMs) / 1000 } : {}),
       max_lag_seconds: this.settings.maxLagMs / 1000,
     };
+  }
+
+  listOpenPages(): OpenPage[] {
+    return this.alertedAt === undefined ? [] : [{ id: "backup-stream", severity: "critical", summary: this.summary }];
   }
 }

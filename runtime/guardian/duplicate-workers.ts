@@ -12,12 +12,13 @@ import {
 import { sendHttpRequest, tryParseJson } from "../shared/http";
 import { describeError } from "../shared/errors";
 import type { TriggerResult } from "./verdict";
+import type { OpenPage, PageSource } from "./open-pages";
 
 const KILL_SWITCH_REASON = "gvfx-guardian: two workers ran";
 
 type KillSwitchActivator = "off" | "guardian" | "breaker" | "operator";
 
-export class DuplicateWorkerGuard {
+export class DuplicateWorkerGuard implements PageSource {
   private readonly headers: Record<string, string>;
   /** Whether trading was halted after two workers were detected, as last reported to the operator. */
   private halted: "no" | "failed" | "yes" = "no";
@@ -155,5 +156,12 @@ export class DuplicateWorkerGuard {
     const answer = tryParseJson<T>(text);
     if (status !== 200 || answer === undefined) throw new Error(`${method} ${path} answered ${status}`);
     return answer;
+  }
+
+  listOpenPages(): OpenPage[] {
+    if (this.halted === "no") return [];
+    const trading = this.halted === "yes" ? "was halted" : "could not be halted";
+    const summary = `Two workers ran, and trading ${trading}. See: gvfx lease status`;
+    return [{ id: "two-workers", severity: "critical", summary }];
   }
 }

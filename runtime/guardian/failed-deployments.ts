@@ -9,6 +9,7 @@ import { type NomadConnection, NomadClient } from "../shared/nomad";
 import { createThrottledCheck } from "./throttled-check";
 import type { Deployment } from "../shared/nomad-types";
 import type { ClockAndLogger } from "./clock-and-logger";
+import type { OpenPage, PageSource } from "./open-pages";
 
 /** Interval between repeated alerts about a job that stays down. */
 const ALERT_REPEAT_MS = 3_600_000;
@@ -31,15 +32,19 @@ interface RevertRetryState {
   dueAt: number;
   pauseMs: number;
   alertedAt: number | undefined;
+  /** The text of the last alert. */
+  summary?: string;
 }
 
-export class FailedDeploymentReverter {
+export class FailedDeploymentReverter implements PageSource {
   private readonly nomad: NomadClient;
   private readonly now: () => number;
   private readonly log: ClockAndLogger["log"];
   readonly check: () => Promise<void>;
   /** Retry state of each job whose deployment failed, by job ID. */
   private readonly retries = new Map<string, RevertRetryState>();
+  /** The jobs that had too few allocations after their last failed deployment. */
+  private readonly down = new Set<string>();
   /** Number of reverts, by job ID. */
   private readonly reverts: Map<string, number>;
   /** Job version of the latest deployment, by job ID. */
@@ -68,6 +73,8 @@ export class FailedDeploymentReverter {
       if (deployment) this.deployed.set(id, deployment.JobVersion);
       if (deployment?.Status === "failed") await this.revertIfDown(id, deployment);
       else if (deployment?.Status === "successful") this.reportRecovery(id);
+      // A running deployment may be another attempt that fails.
+      else if (deployment?.Status !== "running") this.down.delete(id);
       this.lastErrors.delete(id);
     } catch (error) {
       const reason = describeError(error);
@@ -88,10 +95,13 @@ export class FailedDeploymentReverter {
   private async revertIfDown(id: string, deployment: Deployment): Promise<void> {
     const job = await this.nomad.job(id);
     // Do not revert a job that an operator has stopped, or of which a newer version is being deployed.
-    if (!job || job.Stop || job.Version !== deployment.JobVersion) return;
+    if (!job || job.Stop) return void this.down.delete(id);
+    if (job.Version !== deployment.JobVersion) return;
     const allocations = await this.nomad.allocations(id);
     const wanted = job.TaskGroups.reduce((sum, { Count }) => sum + Count, 0);
-    if (allocations.filter((it) => isLiveAllocation(it) && it.DesiredStatus === "run").length >= wanted) return;
+    if (allocations.filter((it) => isLiveAllocation(it) && it.DesiredStatus === "run").length >= wanted)
+      return void this.down.delete(id);
+    this.down.add(id);
     const [newest] = [...allocations].sort((a, b) => b.CreateIndex - a.CreateIndex);
     await this.revertWithBackoff(
       id,
@@ -107,7 +117,12 @@ export class FailedDeploymentReverter {
   private async revertWithBackoff(id: string, version: number, why: string): Promise<void> {
     const { firstPauseMs, longestPauseMs, alertAfter, namespace } = this.settings;
     const now = this.now();
-    const retry = this.retries.get(id) ?? { tries: 0, dueAt: -Infinity, pauseMs: firstPauseMs, alertedAt: undefined };
+    const retry: RevertRetryState = this.retries.get(id) ?? {
+      tries: 0,
+      dueAt: -Infinity,
+      pauseMs: firstPauseMs,
+      alertedAt: undefined,
+    };
     this.retries.set(id, retry);
     if (now < retry.dueAt || (await this.isInDowntime())) return;
     // Count the attempt before the requests, so that a lost response cannot cause a tight retry loop.
@@ -125,6 +140,7 @@ export class FailedDeploymentReverter {
           ? "it has no healthy version to revert to. Fix: gvfx deploy"
           : `the last healthy version is retried every ${Math.round(longestPauseMs / 1000)} s. See: gvfx why ${id}`;
       const summary = `${id} is unhealthy, and Nomad does not retry its failed deployment (${why}); ${tried}`;
+      retry.summary = summary;
       this.log("error", summary);
       this.alert("critical", summary, { job: id, namespace, tries: retry.tries });
     }
@@ -153,5 +169,11 @@ export class FailedDeploymentReverter {
   /** Returns the number of reverts by job ID, for the metrics. */
   revertCounts(): Record<string, number> {
     return Object.fromEntries(this.reverts);
+  }
+
+  listOpenPages(): OpenPage[] {
+    return [...this.retries].flatMap(([id, { summary }]) =>
+      summary && this.down.has(id) ? [{ id: `job:${id}`, severity: "critical", summary }] : [],
+    );
   }
 }

@@ -19,6 +19,7 @@ import { LedgerRetention } from "./ledger-retention";
 import type { MetricsSnapshot } from "./metrics";
 import { NomadClient } from "../shared/nomad";
 import { HealthObserver } from "./observer";
+import { OpenPageRegister, type AlertSender, type OpenPage } from "./open-pages";
 import { OutageMonitor } from "./outages";
 import { PrometheusAlertForwarder } from "./prometheus-alerts";
 import { PeriodicRunMonitor } from "./run-monitor";
@@ -31,11 +32,23 @@ import { TriggerSampleCollector } from "./trigger-samples";
 import type { TriggerVerdict } from "./verdict";
 import { AppWorkMonitor } from "./app-work";
 
+function createAlertSender(
+  { environment, namespace, mode }: GuardianConfig,
+  queue: AlertQueue,
+  { now }: ClockAndLogger,
+): AlertSender {
+  return (kind, severity, summary, facts) => {
+    const at = new Date(now()).toISOString();
+    queue.send({ source: "gvfx-guardian", environment, namespace, mode, at, kind, severity, summary, ...facts });
+  };
+}
+
 export class Guardian {
   private readonly samples: TriggerSampleCollector;
   private readonly switches: SwitchTracker;
   readonly ledger: CutoverLedgerWriter;
   private readonly alerts: AlertQueue;
+  private readonly pages: OpenPageRegister;
   private readonly heartbeat: HeartbeatSender;
   private readonly backup: BackupMonitor;
   private readonly duplicateWorkerGuard: DuplicateWorkerGuard;
@@ -75,21 +88,22 @@ export class Guardian {
     );
     this.alerts = new AlertQueue(settings.alerts, access.alertSecrets, runtime);
     this.heartbeat = new HeartbeatSender(settings.alerts, access.alertSecrets, runtime);
-    this.backup = new BackupMonitor(
-      { ...settings.backup, namespace: settings.namespace },
-      access.nomad,
-      runtime,
-      (severity, summary, facts) => this.alert("backup", severity, summary, facts),
+    const pages = (this.pages = new OpenPageRegister(runtime.now, createAlertSender(settings, this.alerts, runtime)));
+    const { namespace } = settings;
+    this.backup = pages.register(
+      (alert) =>
+        new BackupMonitor({ ...settings.backup, namespace }, access.nomad, runtime, alert.bind(null, "backup")),
     );
-    const notify: IncidentNotifier = (kind, severity, summary, facts) => {
-      runtime.log(severity === "critical" ? "error" : "info", summary);
-      this.ledger.append(kind, { severity, summary, ...facts });
-      this.alert(kind, severity, summary, { owner: this.switches.currentValues().workerOwner, ...facts });
-    };
-    this.duplicateWorkerGuard = new DuplicateWorkerGuard(
-      settings.sources,
-      access.apiToken,
-      (severity, summary, facts) => notify("one-worker", severity, summary, facts),
+    const withLedger =
+      (alert: AlertSender): IncidentNotifier =>
+      (kind, severity, summary, facts) => {
+        runtime.log(severity === "critical" ? "error" : "info", summary);
+        this.ledger.append(kind, { severity, summary, ...facts });
+        alert(kind, severity, summary, { owner: this.switches.currentValues().workerOwner, ...facts });
+      };
+    this.duplicateWorkerGuard = pages.register(
+      (alert) =>
+        new DuplicateWorkerGuard(settings.sources, access.apiToken, withLedger(alert).bind(null, "one-worker")),
     );
     this.claims = new ProcedureClaimTracker(runtime.now);
     this.samples = new TriggerSampleCollector(settings, access, runtime, this.switches, this.claims);
@@ -100,49 +114,56 @@ export class Guardian {
       key: settings.keys.tradingHalt,
       idleIntervalMs: settings.outages.checkIntervalMs,
     };
-    this.tradingHalt = new TradingHaltEnforcer(haltSettings, switches, runtime, notify);
-    this.outages = new OutageMonitor(this.observer, runtime, notify, this.ledger, this.tradingHalt);
-    this.appWork = new AppWorkMonitor(settings.appWork, this.outages, runtime, (...alert) => this.alert(...alert));
+    this.tradingHalt = pages.register(
+      (alert) => new TradingHaltEnforcer(haltSettings, switches, runtime, withLedger(alert)),
+    );
+    this.outages = pages.register(
+      (alert) => new OutageMonitor(this.observer, runtime, withLedger(alert), this.ledger, this.tradingHalt, pages),
+    );
+    this.appWork = pages.register((alert) => new AppWorkMonitor(settings.appWork, this.outages, runtime, alert));
     const silenceExplained = () =>
       this.claims.isInDowntime() || this.outages.findings.some(({ id }) => id === "nomad" || id.startsWith("node:"));
-    this.backupStream = new BackupStreamMonitor(
-      { ...settings.backupStream, namespace: settings.namespace },
-      access.nomad,
-      runtime,
-      (severity, summary, facts) => this.alert("backup", severity, summary, facts),
-      silenceExplained,
+    this.backupStream = pages.register(
+      (alert) =>
+        new BackupStreamMonitor(
+          { ...settings.backupStream, namespace },
+          access.nomad,
+          runtime,
+          alert.bind(null, "backup"),
+          silenceExplained,
+        ),
     );
-    this.storage = new StorageMonitor(
-      { ...settings.storage, namespace: settings.namespace },
-      access.nomad,
-      runtime,
-      (...alert) => this.alert(...alert),
-      silenceExplained,
+    this.storage = pages.register(
+      (alert) => new StorageMonitor({ ...settings.storage, namespace }, access.nomad, runtime, alert, silenceExplained),
     );
-    const nomad = new NomadClient(access.nomad, settings.namespace);
-    this.runs = new PeriodicRunMonitor(settings.periodicJobs, nomad, runtime, (...alert) =>
-      this.alert("failed-run", ...alert),
+    const nomad = new NomadClient(access.nomad, namespace);
+    this.runs = pages.register(
+      (alert) => new PeriodicRunMonitor(settings.periodicJobs, nomad, runtime, alert.bind(null, "failed-run")),
     );
-    this.checkAddresses = createUnlistedAddressCheck(settings.addressCheckingJob, nomad, runtime, (...alert) =>
-      this.alert("egress", ...alert),
-    );
+    this.checkAddresses = pages.register((alert) =>
+      createUnlistedAddressCheck(settings.addressCheckingJob, nomad, runtime, alert.bind(null, "egress")),
+    ).check;
     this.ledgerRetention = new LedgerRetention(settings, nomad, runtime);
-    this.rollback = new AutoRollback(this.observer, runtime, (...alert) => this.alert(...alert), this.ledger);
-    this.triggers = new TriggerEvaluator(
-      settings,
-      runtime,
-      this.samples.byTrigger,
-      this.switches,
-      this.rollback,
-      this.outages,
-      this.ledger,
-      (severity, summary, facts) => this.alert("verdict", severity, summary, facts),
+    this.rollback = pages.register((alert) => new AutoRollback(this.observer, runtime, alert, this.ledger));
+    this.triggers = pages.register(
+      (alert) =>
+        new TriggerEvaluator(
+          settings,
+          runtime,
+          this.samples.byTrigger,
+          this.switches,
+          this.rollback,
+          this.outages,
+          this.ledger,
+          alert.bind(null, "verdict"),
+        ),
     );
-    this.jobRepairs = new JobRepairs(settings, access.nomad, runtime, this.claims, (...alert) => this.alert(...alert));
-    this.prometheusAlerts = new PrometheusAlertForwarder(
-      runtime.now,
-      (severity, summary, facts) => this.alert("measured", severity, summary, facts),
-      (labels) => this.outages.coversAlert(labels),
+    this.jobRepairs = pages.register((alert) => new JobRepairs(settings, access.nomad, runtime, this.claims, alert));
+    this.prometheusAlerts = pages.register(
+      (alert) =>
+        new PrometheusAlertForwarder(runtime.now, alert.bind(null, "measured"), (labels) =>
+          this.outages.coversAlert(labels),
+        ),
     );
     this.startedAt = runtime.now();
     this.nextSummaryAt = runtime.now() + settings.summaryIntervalMs;
@@ -208,6 +229,7 @@ export class Guardian {
       new Promise((resolve) => setTimeout(resolve, this.settings.outages.checkIntervalMs / 4)),
     ]);
     this.outages.evaluate();
+    this.prometheusAlerts.sendDueAlerts();
     await Promise.all([this.alerts.backlog.flush(), this.ledger.backlog.flush()]);
     // Send a new guardian's first heartbeat now: after a redeploy, waiting for the main loop's next round could trip
     // the dead man's switch.
@@ -215,7 +237,7 @@ export class Guardian {
   }
 
   async testAlerts(): Promise<{ alertError: string | null; heartbeatError: string | null; hasHeartbeat: boolean }> {
-    this.alert("test", "critical", "This is a test alert. An outage reaches you the same way.", {});
+    this.pages.sendEvent("test", "critical", "This is a test alert. An outage reaches you the same way.", {});
     const alertError = (await this.alerts.flushNow()) ?? null;
     this.heartbeat.nextDueAt = -Infinity;
     await this.signalHeartbeat({ isTest: true });
@@ -264,19 +286,9 @@ export class Guardian {
     return this.triggers.verdict();
   }
 
-  private alert(kind: string, severity: string, summary: string, facts: object): void {
-    const { environment, namespace, mode } = this.settings;
-    this.alerts.send({
-      source: "gvfx-guardian",
-      environment,
-      namespace,
-      mode,
-      at: new Date(this.runtime.now()).toISOString(),
-      kind,
-      severity,
-      summary,
-      ...facts,
-    });
+  /** The list is incomplete until the previous guardian's pages have been read. */
+  reportOpenPages(): { pages: OpenPage[]; isComplete: boolean } {
+    return { pages: this.pages.list(), isComplete: this.outages.hasLoaded() };
   }
 
   /**

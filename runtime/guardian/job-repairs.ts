@@ -8,8 +8,9 @@ import type { MetricsSnapshot } from "./metrics";
 import { ReplicaRebalancer } from "./rebalancer";
 import { StuckAllocationReplacer } from "./stuck-allocations";
 import { SystemJobRescheduler } from "./system-jobs";
+import type { OpenPage, PageSource } from "./open-pages";
 
-export class JobRepairs {
+export class JobRepairs implements PageSource {
   private readonly systemJobs: SystemJobRescheduler;
   private readonly givenUpJobs: FailedDeploymentReverter;
   private readonly stuckAllocations: StuckAllocationReplacer;
@@ -64,5 +65,9 @@ export class JobRepairs {
       spread: this.spread.moveCounts(),
       versions: this.givenUpJobs.deployedVersions(),
     };
+  }
+
+  listOpenPages(): OpenPage[] {
+    return [...this.systemJobs.listOpenPages(), ...this.givenUpJobs.listOpenPages()];
   }
 }

@@ -2,6 +2,7 @@
  * Releases the ingest locks of dead holders, which would otherwise stop the polled feeds for 30 minutes. It asks each
  * API and worker allocation which locks it holds. One that does not answer keeps its locks while Nomad says that it runs.
  */
+import type { MarketDataReport } from "../../contracts/market-data-report";
 import { sendHttpRequest, tryParseJson } from "../shared/http";
 import { abandonRun, CLEARED_BY_SCRIPT, listRecentRuns, type IngestLock } from "../shared/ingest-locks";
 import type { NomadClient } from "../shared/nomad";
@@ -25,6 +26,8 @@ export class IngestLockReaper {
   private suspects = new Set<string>();
   /** The problems that the app's processes reported in the last check, by ID. */
   problems: Record<string, string> = {};
+  /** The worker's report in the last check. */
+  marketData: MarketDataReport | undefined;
 
   /** @param mayLegacyHoldLocks Legacy's processes share Convex after the data move, and report nothing. */
   constructor(
@@ -64,6 +67,7 @@ export class IngestLockReaper {
       }),
     );
     this.problems = Object.assign(silent.size > 0 ? this.problems : {}, ...reports.map(({ problems }) => problems));
+    this.marketData = reports.find(({ marketData }) => marketData)?.marketData;
     const openIngests = new Set(open.map(identifyIngest));
     for (const ingest of this.holders.keys()) if (!openIngests.has(ingest)) this.holders.delete(ingest);
 

@@ -1,6 +1,7 @@
-/** The guardian's HTTP server. Serves /healthz and /metrics, and receives alerts from Prometheus. */
+/** The guardian's HTTP server. Serves /healthz, /metrics and the open pages, and receives alerts from Prometheus. */
 import { createServer, type Server } from "node:http";
 import type { TradingHalt } from "./halt-record";
+import { OPEN_PAGES_PATH, type OpenPage } from "./open-pages";
 import type { PrometheusAlertForwarder } from "./prometheus-alerts";
 import type { TriggerResult } from "./verdict";
 import type { AgentRun } from "./agent-runs";
@@ -185,6 +186,7 @@ export function startHttpServer(
     collectMetrics: () => MetricsSnapshot;
     prometheusAlerts: PrometheusAlertForwarder;
     testAlerts: () => Promise<object>;
+    reportOpenPages: () => { pages: OpenPage[]; isComplete: boolean };
   },
 ): Promise<Server> {
   const server = createServer((req, res) => {
@@ -210,6 +212,10 @@ export function startHttpServer(
         (result) => res.writeHead(200, { "content-type": "application/json" }).end(JSON.stringify(result)),
         () => res.destroy(),
       );
+      return;
+    }
+    if (path === OPEN_PAGES_PATH) {
+      res.writeHead(200, { "content-type": "application/json" }).end(JSON.stringify(guardian.reportOpenPages()));
       return;
     }
     const { ok, detail } = guardian.checkHealth();

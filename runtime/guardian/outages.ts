@@ -11,6 +11,8 @@ import type { OutageDetectionSettings } from "./config";
 import type { HaltAnnouncement, TradingHaltEnforcer } from "./trading-halt";
 import type { ClockAndLogger } from "./clock-and-logger";
 import type { HandledPauses } from "./agent-pauses";
+import type { MarketDataPages } from "./market-data-pages";
+import type { OpenPage, OpenPageRegister, PageSource } from "./open-pages";
 
 interface StoredIncidentState {
   outage?: OpenIncident;
@@ -18,6 +20,8 @@ interface StoredIncidentState {
   legacy?: { lease: boolean; data: boolean };
   announced?: HaltAnnouncement;
   pauses?: HandledPauses;
+  marketData?: MarketDataPages;
+  pages?: OpenPage[];
 }
 
 /** How long after an outage high error ratios are attributed to it. The ratios cover a five-minute window. */
@@ -31,7 +35,7 @@ const OUTAGE_AFTERMATH_MS = 360_000;
 const isOrphaned = ({ consul = "", nomad = "" }: HealthCheckResults["errors"]): boolean =>
   consul.endsWith("answered 403") && nomad.startsWith("ENOENT");
 
-export class OutageMonitor {
+export class OutageMonitor implements PageSource {
   private readonly settings: OutageDetectionSettings;
   private readonly now: () => number;
   private readonly log: ClockAndLogger["log"];
@@ -49,6 +53,7 @@ export class OutageMonitor {
   findings: OutageFinding[] = [];
   /** Stored with the incidents, so that a pause of the agent pages once. */
   readonly handledPauses: HandledPauses = {};
+  readonly marketDataPages: MarketDataPages = {};
   trading: ReturnType<typeof judgeNomadWorkerHealth> | undefined;
   private dataExpectedSince: number;
   private legacyUnleasedSince: number;
@@ -66,6 +71,7 @@ export class OutageMonitor {
     notify: IncidentNotifier,
     private readonly ledger: Pick<CutoverLedgerWriter, "append">,
     readonly tradingHalt: TradingHaltEnforcer,
+    private readonly pages?: Pick<OpenPageRegister, "inherit" | "listForSuccessor">,
   ) {
     this.settings = observer.settings.outages;
     this.now = now;
@@ -149,6 +155,10 @@ export class OutageMonitor {
     return this.stored !== undefined || this.syncError !== "";
   }
 
+  hasLoaded(): boolean {
+    return this.stored !== undefined;
+  }
+
   /** Returns whether a reported or planned outage explains high error ratios and stale feeds. */
   explainsErrors(): boolean {
     return (
@@ -194,15 +204,20 @@ export class OutageMonitor {
         legacy: this.legacy,
         announced: this.tradingHalt.announced,
         pauses: this.handledPauses,
+        marketData: this.marketDataPages,
+        pages: this.pages?.listForSuccessor(),
       });
       if (this.stored === undefined) {
         this.stored = String((await nomad.readVariable(path))?.Items?.state ?? "{}");
-        const { outage, halt, legacy = this.legacy, announced, pauses }: StoredIncidentState = JSON.parse(this.stored);
+        const previous: StoredIncidentState = JSON.parse(this.stored);
+        const { outage, halt, legacy = this.legacy, announced, pauses, marketData, pages = [] } = previous;
         this.outage.resume(outage);
         this.halt.resume(halt);
         this.legacy = legacy;
         Object.assign(this.handledPauses, pauses);
+        Object.assign(this.marketDataPages, marketData);
         this.tradingHalt.announced ??= announced;
+        this.pages?.inherit(pages);
       } else if (delivered && state !== this.stored) {
         await nomad.writeVariable(path, { state });
         this.stored = state;
@@ -218,5 +233,19 @@ export class OutageMonitor {
     } finally {
       this.syncing = false;
     }
+  }
+
+  listOpenPages(): OpenPage[] {
+    return this.listReportedFindings().map((id) => {
+      const text =
+        id === "kill-switch"
+          ? "The app's kill switch is on. Fix: switch it off in the app when it is safe to trade"
+          : this.findings.find((finding) => finding.id === id)?.text;
+      return {
+        id: `outage:${id}`,
+        severity: "critical",
+        summary: text ?? `The recovery of ${id} is not confirmed yet`,
+      };
+    });
   }
 }

@@ -3,15 +3,16 @@ import type { ClockAndLogger } from "./clock-and-logger";
 import { type EndedRun, findLastRuns, type RunAllocation } from "./failed-runs";
 import { describeError } from "../shared/errors";
 import type { NomadClient } from "../shared/nomad";
+import type { OpenPage, PageSource } from "./open-pages";
 
 /** Leaves most of the two minutes in which a failed backup must page. */
 const CHECK_INTERVAL_MS = 30_000;
 /** Outlasts a deploy, whose canaries may hold the memory that a run needs. */
 const PLACEMENT_TIMEOUT_MS = 600_000;
 
-export class PeriodicRunMonitor {
-  /** Severity of the alert that was sent, by job. */
-  private readonly alerted = new Map<string, string>();
+export class PeriodicRunMonitor implements PageSource {
+  /** The alert that was sent, by job. */
+  private readonly alerted = new Map<string, OpenPage>();
   private readonly pendingSince = new Map<string, number>();
   private checkedAt = -Infinity;
 
@@ -60,11 +61,19 @@ export class PeriodicRunMonitor {
       const severity = isReported ? "warning" : this.jobs[job];
       if (problem === undefined) {
         if (this.alerted.delete(job)) this.alert("info", `Resolved: a run of ${job} has completed`, { job });
-      } else if (!(isReported && hasOwnError) && !["critical", severity].includes(this.alerted.get(job) ?? "")) {
-        this.alerted.set(job, severity);
+      } else if (
+        !(isReported && hasOwnError) &&
+        !["critical", severity].includes(this.alerted.get(job)?.severity ?? "")
+      ) {
+        const summary = `${problem}. See: gvfx logs ${job}`;
+        this.alerted.set(job, { id: `failed-run:${job}`, severity, summary });
         this.runtime.log("error", problem);
-        this.alert(severity, `${problem}. See: gvfx logs ${job}`, { job });
+        this.alert(severity, summary, { job });
       }
     }
+  }
+
+  listOpenPages(): OpenPage[] {
+    return [...this.alerted.values()];
   }
 }

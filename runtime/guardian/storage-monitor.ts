@@ -23,6 +23,7 @@ import {
   type RehearsalAssessment,
   type RehearsalIntervals,
 } from "./rehearsals";
+import type { OpenPage, PageSource } from "./open-pages";
 
 const ALERT_REPEAT_MS = 86_400_000;
 /** Time that the jobs get to catch up after an outage or the guardian's start: the hourly schedule, and a restore. */
@@ -37,12 +38,14 @@ export interface StorageMonitorSettings {
   readonly disks: Readonly<Record<Disk, DiskLimits>>;
 }
 
-export class StorageMonitor {
+const identifyPage = (subject: object): string => ["storage", ...Object.values(subject)].join(":");
+
+export class StorageMonitor implements PageSource {
   private readonly nomad: NomadClient;
   /** The items last read, by variable. A variable that could never be read is absent. */
   private readonly variables = new Map<string, Record<string, string>>();
-  /** Time of the last warning, by subject. */
-  private readonly warnedAt = new Map<string, number>();
+  /** The last warning, by page ID. */
+  private readonly warnings = new Map<string, { at: number; summary: string }>();
   private catchUpFrom: number;
   private isReading = false;
 
@@ -121,16 +124,20 @@ export class StorageMonitor {
   }
 
   private warn(kind: string, subject: object, summary: string): void {
-    const [key, now] = [JSON.stringify(subject), this.runtime.now()];
-    if (Math.abs(now - (this.warnedAt.get(key) ?? -Infinity)) < ALERT_REPEAT_MS) return;
-    this.warnedAt.set(key, now);
+    const [key, now] = [identifyPage(subject), this.runtime.now()];
+    if (Math.abs(now - (this.warnings.get(key)?.at ?? -Infinity)) < ALERT_REPEAT_MS) return;
+    this.warnings.set(key, { at: now, summary });
     this.runtime.log("warning", summary);
     this.alert(kind, "warning", summary, subject);
   }
 
   private resolve(kind: string, subject: object, summary: string): void {
-    if (!this.warnedAt.delete(JSON.stringify(subject))) return;
+    if (!this.warnings.delete(identifyPage(subject))) return;
     this.runtime.log("info", summary);
     this.alert(kind, "info", `Resolved: ${summary}`, subject);
+  }
+
+  listOpenPages(): OpenPage[] {
+    return [...this.warnings].map(([id, { summary }]) => ({ id, severity: "warning", summary }));
   }
 }

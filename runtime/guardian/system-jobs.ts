@@ -9,6 +9,7 @@ import { type NomadConnection, NomadClient } from "../shared/nomad";
 import { createThrottledCheck } from "./throttled-check";
 import type { MetricsSnapshot } from "./metrics";
 import type { ClockAndLogger } from "./clock-and-logger";
+import type { OpenPage, PageSource } from "./open-pages";
 
 /** Interval between repeated alerts about a job that stays down. A newly started guardian also repeats the alert. */
 const ALERT_REPEAT_MS = 3_600_000;
@@ -50,11 +51,15 @@ interface NodeRetryState {
   runningSince: number | undefined;
   /** When the operator was last alerted that evaluations are not helping. */
   alertedAt: number | undefined;
+  /** The text of that alert. */
+  summary?: string;
+  /** Whether the last check found the job missing on the node. The resolution is sent only much later. */
+  isMissing?: boolean;
   /** The error from the last evaluation request, if it failed. */
   evaluationError: string | undefined;
 }
 
-export class SystemJobRescheduler {
+export class SystemJobRescheduler implements PageSource {
   private readonly nomad: NomadClient;
   private readonly now: () => number;
   private readonly log: ClockAndLogger["log"];
@@ -177,6 +182,7 @@ export class SystemJobRescheduler {
       places.set(placement.node, retry);
       return now < retry.dueAt ? [] : [{ lost: placement, place: retry }];
     });
+    for (const [node, retry] of places) retry.isMissing = missing.some((placement) => placement.node === node);
     if (due.length === 0) return;
     for (const { lost: placement, place: retry } of due) {
       if (retry.tries >= alertAfter) this.alertOnPersistentFailure(id, placement, retry);
@@ -209,6 +215,7 @@ export class SystemJobRescheduler {
         "See: nomad " +
         `${placement.allocation ? `alloc status -namespace ${namespace} ${placement.allocation.ID.slice(0, 8)}` : `job status -namespace ${namespace} ${id}`}`;
     const summary = `${id} is not running on ${placement.name}: ${describeMissingPlacement(placement)}; the job ${tried}`;
+    retry.summary = summary;
     this.log("error", summary);
     this.alert("critical", summary, {
       job: id,
@@ -221,6 +228,14 @@ export class SystemJobRescheduler {
   /** Returns the evaluation and failure counts by job ID, for the metrics. */
   collectMetrics(): MetricsSnapshot["systemJobs"] {
     return { evaluations: Object.fromEntries(this.evaluations), failed: Object.fromEntries(this.failed) };
+  }
+
+  listOpenPages(): OpenPage[] {
+    return [...this.retryStates].flatMap(([id, places]) =>
+      [...places.values()].flatMap(({ summary, isMissing }) =>
+        summary && isMissing ? [{ id: `job:${id}`, severity: "critical", summary }] : [],
+      ),
+    );
   }
 }
 

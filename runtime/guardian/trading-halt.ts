@@ -20,6 +20,7 @@ import { describeError } from "../shared/errors";
 import type { IncidentNotifier } from "./incident";
 import type { KvEntry, CutoverSwitches } from "./cutover-switches";
 import type { ClockAndLogger } from "./clock-and-logger";
+import type { OpenPage, PageSource } from "./open-pages";
 
 /** Identifies the last alert that was sent about a halt or its resume. */
 export interface HaltAnnouncement {
@@ -35,7 +36,7 @@ export const HALT_CHECK_INTERVAL_MS = 1_000;
 /** Longer than the app's own 4 s timeout for reading its configuration. */
 const API_TIMEOUT_MS = 5_000;
 
-export class TradingHaltEnforcer {
+export class TradingHaltEnforcer implements PageSource {
   /** The halt record as last read from Consul. */
   private record: HaltRecord | undefined;
   /** The active halt, if any. */
@@ -159,5 +160,10 @@ export class TradingHaltEnforcer {
     const response = tryParseJson<T>(text);
     if (status !== 200 || !response) throw new Error(`${method} ${path} answered ${status}`);
     return response;
+  }
+
+  /** A halt is the operator's own order, so its announcement is no page. `gvfx status` shows the halt itself. */
+  listOpenPages(): OpenPage[] {
+    return [];
   }
 }

@@ -13,10 +13,11 @@ import {
   type TriggerSample,
   type TriggerVerdict,
 } from "./verdict";
+import type { OpenPage, PageSource } from "./open-pages";
 
 const SEVERITY_BY_VERDICT = { fail: "critical", inconclusive: "warning", pass: "info" };
 
-export class TriggerEvaluator {
+export class TriggerEvaluator implements PageSource {
   /**
    * The verdict last reported to the operator, by rollback trigger. A trigger's first pass is stored without being
    * reported.
@@ -66,10 +67,7 @@ export class TriggerEvaluator {
     // alerted.
     if (previous === undefined && verdict !== "fail")
       return void (this.reported[name] = verdict === "pass" ? verdict : undefined);
-    // An inconclusive error ratio is expected while traffic goes to legacy, because Nomad's services are then not
-    // sampled.
-    if (verdict === "inconclusive" && name.endsWith("ErrorRatio") && this.switches.last?.traffic.value === "legacy")
-      return;
+    if (this.isUnsampled(name, verdict)) return;
     // Do not alert on a trigger verdict that an outage explains, because the outage has its own page. A failing trigger
     // is still reported if a rollback can help.
     const advice =
@@ -81,6 +79,11 @@ export class TriggerEvaluator {
       ...facts,
       previous: previous ?? "none",
     });
+  }
+
+  /** An inconclusive error ratio is expected while traffic goes to legacy: Nomad's services are then not sampled. */
+  private isUnsampled(name: RollbackTriggerName, verdict: TriggerVerdict): boolean {
+    return verdict === "inconclusive" && name.endsWith("ErrorRatio") && this.switches.last?.traffic.value === "legacy";
   }
 
   private requiresRollback(name: RollbackTriggerName): boolean {
@@ -132,5 +135,15 @@ export class TriggerEvaluator {
         { ...(this.judgements[name] ?? none), threshold: this.settings.triggers[name].threshold },
       ]),
     );
+  }
+
+  listOpenPages(): OpenPage[] {
+    return ROLLBACK_TRIGGER_NAMES.flatMap((name) => {
+      const { verdict = "pass", reason } = this.judgements[name] ?? {};
+      if (verdict === "pass" || verdict !== this.reported[name] || this.isUnsampled(name, verdict)) return [];
+      return [
+        { id: `verdict:${name}`, severity: SEVERITY_BY_VERDICT[verdict], summary: `${name} is ${verdict}: ${reason}` },
+      ];
+    });
   }
 }

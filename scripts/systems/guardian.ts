@@ -2,7 +2,9 @@
 import { z } from "zod";
 import type { MarketDataReport } from "../../contracts/market-data-report";
 import { JOBS } from "../../contracts/services";
+import { OPEN_PAGES_PATH, type OpenPage } from "../../runtime/guardian/open-pages";
 import { WORK_REPORT_PATH } from "../../runtime/shared/work-report";
+import { gvfxInvocation } from "../command/invocation";
 import type { AllocationAddress, Connection } from "./connection";
 import type { TransportOptions } from "./http";
 import { NomadApi } from "./nomad/api";
@@ -45,6 +47,10 @@ const marketDataSchema: z.ZodType<MarketDataReport> = z.object({
     .optional(),
 });
 const workReportSchema = z.object({ marketData: marketDataSchema.optional() });
+const openPagesSchema = z.object({
+  pages: z.array(z.object({ id: z.string(), severity: z.string(), summary: z.string() })),
+  isComplete: z.boolean(),
+});
 
 /** Lists a job's running allocations, without those that are being replaced. */
 async function locateAllocations(
@@ -86,4 +92,22 @@ export async function readMarketDataReport(
   for (const result of results) if (result.status === "fulfilled" && result.value) return result.value;
   for (const result of results) if (result.status === "rejected") throw result.reason;
   return undefined;
+}
+
+/** Returns the guardian's open pages. @throws Error if it cannot be asked, or does not know them all */
+export async function readOpenPages(
+  connection: AllocationAccess & Pick<Connection, "env">,
+  signal?: AbortSignal,
+): Promise<OpenPage[]> {
+  const gvfx = gvfxInvocation(connection.env.name);
+  const guardians = await locateAllocations(connection, JOBS.guardian, { signal });
+  if (guardians.length === 0) throw new Error(`${JOBS.guardian} is not running. Fix: ${gvfx} deploy cutover`);
+  const requests = guardians.map((guardian) => connection.readAllocation(guardian, OPEN_PAGES_PATH, signal));
+  const response = await Promise.any(requests).catch(({ errors: [{ message }] }: AggregateError) => {
+    const fix = /\b404$/.test(message) ? `. The guardian is of an earlier version. Fix: ${gvfx} deploy cutover` : "";
+    throw new Error(message + fix);
+  });
+  const { pages, isComplete } = openPagesSchema.parse(response);
+  if (!isComplete) throw new Error(`the guardian has not read its predecessor's pages yet. See: ${gvfx} logs guardian`);
+  return pages;
 }

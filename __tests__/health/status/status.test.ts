@@ -1,5 +1,6 @@
 /** `gvfx status`: conclusions from the observations. The real connections are tested in the lab (__tests__/e2e). */
 import { kvPaths } from "../../../contracts/kv";
+import type { MarketDataReport } from "../../../contracts/market-data-report";
 import { Duration } from "../../../contracts/units";
 import { parseEnvironment } from "../../../environments/parse";
 import { colocated } from "../../environments/colocated";
@@ -92,11 +93,63 @@ const status = (
     feeds: { value: [] },
     ends: { value: [certificate] },
     claims: { value: [] },
+    pages: { value: [] },
+    marketData: { value: undefined },
     ...moments,
   });
 
 test("a healthy platform has no problems, even for a token that cannot see Consul's servers", () => {
   expect(status()).toMatchObject({ problems: [], unasked: [] });
+});
+
+const page = (id: string, summary: string) => ({ id, severity: "critical", summary });
+const STALE_FEEDS = page(
+  "measured:FeedsSilent",
+  "Stale feeds while the worker is running: funding of BTC-USDT. gvfx data coverage",
+);
+const comparison = { at: +NOW - 130_000, validUntil: +NOW + 300_000, rows: 84, differing: [] };
+const withReport = (change: Partial<MarketDataReport>) => ({
+  marketData: { value: { startedAt: +NOW - 3_600_000, missing: [], isPaused: false, comparison, ...change } },
+});
+
+test.each([
+  [STALE_FEEDS.summary, "gvfx data coverage"],
+  ["It broke. Fix: mend it. See: the manual", "mend it. See: the manual"],
+  ["An alert of a later version", help.log("gvfx-guardian")],
+])("any open page is a problem: %s", (summary, advice) => {
+  const pages = { value: [page("unknown", summary)] };
+  expect(status({}, { pages })).toMatchObject({ pages, problems: [{ help: advice }] });
+});
+
+test("a page is not repeated while status finds its condition itself, and is listed when it does not", () => {
+  const report = withReport({ missing: ["listCandles in candles.ts"] });
+  const late = { value: [{ ...backup, since: before(Duration.hours(3)) }] };
+  const pages = {
+    value: [
+      page("outage:vault", "Vault cannot serve secrets"),
+      page("late:backup", "the newest backup is 180 min old"),
+      page("market-data:missing", `${status({}, report).problems[0].what}. Fix: gvfx release roll-back`),
+    ],
+  };
+  const sealed = { vault: { value: { initialized: true, sealed: true } } };
+  const own = status(sealed, { ...report, backup: late }).problems;
+  expect(own).toHaveLength(3);
+  expect(status(sealed, { ...report, backup: late, pages }).problems).toEqual(own);
+  expect(status({}, { pages }).problems).toHaveLength(3);
+});
+
+test.each<[string, Partial<MarketDataReport>, string, number, number]>([
+  ["a current result", {}, "equal", 0, 0],
+  ["a difference", { comparison: { ...comparison, differing: ["BTC-USDT 1h"] } }, "differs", 1, 0],
+  ["an expired result", { comparison: { ...comparison, validUntil: +NOW - 1 } }, "not-checked", 0, 1],
+  ["an error after a result", { comparisonError: "banned" }, "not-checked", 0, 1],
+  ["paused candles", { isPaused: true }, "not-checked", 0, 1],
+  ["a new worker", { comparison: undefined, startedAt: +NOW - 179_000 }, "comparing", 0, 0],
+  ["no result in three minutes", { comparison: undefined, startedAt: +NOW - 180_000 }, "not-checked", 0, 1],
+])("market data with %s", (_, change, verdict, problems, unchecked) => {
+  const found = status({}, withReport(change));
+  expect(found.marketData).toMatchObject({ value: { verdict } });
+  expect([found.problems.length, found.unasked.length]).toEqual([problems, unchecked]);
 });
 
 test("a halt leads the output with its time and reason, and is a problem only while a layer is missing", () => {
@@ -186,6 +239,8 @@ describe("on three existing machines", () => {
       feeds: { value: [] },
       ends: { value: [certificate] },
       claims: { value: [] },
+      pages: { value: [] },
+      marketData: { value: undefined },
     };
     const result = assembleStatus("production", withoutVault, createCommandHints(env), NOW, moments);
     expect([sources.vault, result.problems, result.unasked]).toEqual([undefined, [], []]);
@@ -330,6 +385,19 @@ describe("the command", () => {
     expectTranscript("status", [], await run(part), [], "something was not asked");
   });
 
+  test("shows an open page, the comparison and the repair", async () => {
+    const unserved = [{ pair: "BTC-USDT", interval: "1m", from: 0, to: Date.UTC(2026, 2, 1), rows: 5200 }];
+    const report = withReport({ repair: { percent: 41.7, repairedRows: 1800, unserved, holes: [] } });
+    expect((await run(status({}, report))).status).toBe(0);
+    expectTranscript(
+      "status",
+      [],
+      await run(status({}, { ...report, pages: { value: [STALE_FEEDS] } })),
+      [],
+      "open page",
+    );
+  });
+
   const unreachable = { problem: "connection refused" };
   const held = { session: "s1", who: undefined, index: 2 };
   const nomadOwns = { value: "nomad", index: 1, untouched: false };
@@ -354,6 +422,9 @@ describe("the command", () => {
       1,
       status({}, { continuousBackup: { value: { state: "unhealthy", problem: { what: "lag", help: "why" } } } }),
     ],
+    ["a page is open", 1, status({}, { pages: { value: [STALE_FEEDS] } })],
+    ["the guardian cannot be asked", 3, status({}, { pages: { error: "connection refused" } })],
+    ["the worker's report cannot be read", 3, status({}, { marketData: { error: "connection refused" } })],
     ["a certificate was not read", 3, status({}, { ends: { value: [] } })],
     ["the cutover's ledger was not read", 3, status({}, { ledgerError: "403" })],
     ["the running commit was not read", 3, status({}, { appImagesError: "500" })],

@@ -52,6 +52,8 @@ async function collect({ results = {}, runs = {}, disks = {}, node = "ready", s3
     continuousBackup: { value: { state: "streaming" } },
     kit: { state: "current", changed: [], text: "current" },
     backup: none,
+    pages: none,
+    marketData: { value: undefined },
     feeds: none,
     ends: none,
     claims: none,
@@ -72,6 +74,14 @@ test.each<[string, Parameters<typeof collect>[0], RegExp, number]>([
   const status = await collect(given);
   expect(formatPlatformStatus(status)).toMatch(text);
   expect(status.problems).toHaveLength(problems);
+});
+
+test.each([
+  ["the copy failed", ["the backup is incomplete: the copy failed"]],
+  ["the run was on the data node, because server-2 is unavailable", []],
+  ["the run was on the data node, because server-2 is unavailable; no copy", ["the backup is incomplete: no copy"]],
+])("the backup job's own warning is a problem: %s", async (warning, expected) => {
+  expect((await collect({ runs: { warning } })).problems.map(({ what }) => what)).toEqual(expected);
 });
 
 test("a filling disk and a failed rehearsal are problems for status, but not for a deploy", async () => {

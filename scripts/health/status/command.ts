@@ -16,6 +16,7 @@ import { listEvents } from "../history/events";
 import { formatEventHistory } from "../history/text";
 import { readAlertHistory } from "../history/alerts";
 import { formatClaimsSection } from "./claims";
+import { formatMarketDataSection } from "./market-data";
 import { formatReleaseSection } from "./release";
 import { collectPlatformStatus, type PlatformStatus } from "./status";
 import { formatStorageSection } from "./storage";
@@ -51,7 +52,7 @@ export function statusCommand(environment: () => Environment, io: StatusDependen
   const { readAlerts: alsoTold = readAlertHistory } = io;
   return new Command("status")
     .description(
-      "check the platform's health (quorum, running commit, jobs, worker, agent, trading halt, claims, feeds, backups, disks, recovery kit, certificates) and print a fix for each problem",
+      "check the platform's health (quorum, running commit, jobs, worker, agent, trading halt, claims, open pages, feeds, market data, backups, disks, recovery kit, certificates) and print a fix for each problem",
     )
     .option("--watch", "refresh until Ctrl-C", false)
     .addOption(
@@ -64,14 +65,14 @@ export function statusCommand(environment: () => Environment, io: StatusDependen
       "after",
       `
 Read-only. The lab needs no credentials.
-Jobs, backups, rehearsals and disk space need NOMAD_TOKEN (the reader token is enough).
+Jobs, open pages, market data, backups, rehearsals and disk space need NOMAD_TOKEN (the reader token is enough).
 The worker lease and claims need CONSUL_HTTP_TOKEN (the cutover operator's).
 Feed ages need a token that reads secrets: the operator's NOMAD_TOKEN or, with Vault, VAULT_TOKEN.
 Detecting a worker without the lease needs SSH to the legacy host, until legacy.retired is set.
 Nomad and Consul tokens that are not set come from a local Terraform state.
 Consul's quorum is checked by its leader; the health of each server needs a token with operator:read.
 A missing or stale recovery kit is a warning, and does not change the exit status.
-Exit status: 0 when healthy (or with --since), 1 when unhealthy, 3 when no problem was found but something could not be checked.`,
+Exit status: 0 when healthy (or with --since), 1 when unhealthy or a page is open, 3 when no problem was found but something could not be checked.`,
     )
     .action(
       createCommandActionFactory(environment, io, { interrupt: {} })(
@@ -126,6 +127,7 @@ export function formatPlatformStatus(status: PlatformStatus): string {
     ...formatClusterSection(status, vaultName),
     ...formatReleaseSection(status.release),
     ...formatAgentSection(status.agent),
+    ...formatMarketDataSection(status.marketData),
     ...formatClaimsSection(status.claims),
     ...formatJobsSection(jobs),
     ...(kills.length === 0 ? [] : ["", ...kills]),

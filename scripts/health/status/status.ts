@@ -2,6 +2,8 @@
 import { ProblemError } from "../../../contracts/problem";
 import { JOBS } from "../../../contracts/services";
 import { authorityOf } from "../../../environments/files";
+import type { MarketDataReport } from "../../../contracts/market-data-report";
+import type { OpenPage } from "../../../runtime/guardian/open-pages";
 import { createBackfillConnections } from "../../data/backfill/backfill-access";
 import { readKitStatus, type KitFreshnessStatus } from "../../keys/kit/status";
 import { openClientIfCredentialsSet, type Connection, type CommandHints } from "../../systems/connection";
@@ -9,12 +11,15 @@ import { nomadServers } from "../../systems/nomad/certificates";
 import { createCommandHints } from "../../systems/connect";
 import { openAdminKeyStore } from "../../systems/convex/admin-key-store";
 import { MissingCredential } from "../../systems/credentials";
+import { readMarketDataReport, readOpenPages } from "../../systems/guardian";
 import { createTradingHaltClients } from "../../trading/access";
 import { readTradingStateIfHalted } from "../../trading/operations";
 import type { TradingHaltState } from "../../trading/state";
 import { findClaimProblems, readClaims, type ObservedProcedureClaims } from "./claims";
 import { assessContinuousBackup, readBackupReports, type ContinuousBackupStatus } from "./continuous-backup";
+import { assessMarketData, judgeMarketData, type MarketDataStatus } from "./market-data";
 import { observePlatform, tryQuery } from "./observation";
+import { assessOpenPages } from "./pages";
 import {
   backupAge,
   findFutureTimeProblems,
@@ -36,7 +41,7 @@ import {
   type QueryResult,
 } from "./report";
 import { findReleaseProblems, readReleaseStatus, type ObservedRelease, type ReleaseStatus } from "./release";
-import { createPlatformStatusClients } from "./sources";
+import { createPlatformStatusClients, STATUS_TRANSPORT } from "./sources";
 import { findStorageProblems, listUnmeasuredDisks, readStorageStatus, type StorageStatus } from "./storage";
 import { assessAgent, findTradingHaltProblems } from "./trading";
 import { readAgentStatus, type AgentStatus } from "../../trading/agent";
@@ -60,6 +65,10 @@ export interface PlatformStatus extends ObservedPlatform {
   readonly agent?: AgentStatus;
   /** The commit of the app that runs. Absent if Nomad cannot be read, or the app is not deployed. */
   readonly release?: ReleaseStatus;
+  /** The worker's comparison with the exchange, and its repair of the history. Absent if no worker runs on Nomad. */
+  readonly marketData?: QueryResult<MarketDataStatus>;
+  /** The guardian's open pages. Each is among the problems, unless one of them already reports its condition. */
+  readonly pages: QueryResult<readonly OpenPage[]>;
   readonly problems: readonly StatusProblem[];
   /** What could not be checked, and why. */
   readonly unasked: readonly string[];
@@ -72,6 +81,10 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
   const { env } = connection;
   const help = createCommandHints(env);
   const sources = createPlatformStatusClients(connection);
+  // Allow for two requests in a row: to Nomad, and to the allocation.
+  const signal = AbortSignal.timeout(2 * STATUS_TRANSPORT.responseTimeout.milliseconds);
+  const pages = tryQuery(() => readOpenPages(connection, signal));
+  const marketData = tryQuery(() => readMarketDataReport(connection, signal));
   const [platform, backup, reports, storage, ends, claims, kit, trading, agent, release, feedAges] = await Promise.all([
     observePlatform(sources),
     tryQuery(async () => [await backupAge(env, sources.nomad(), help)]),
@@ -96,7 +109,9 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
     : "error" in feedAges
       ? feedAges
       : await tryQuery(async () => feedAges.value ?? readFeedAges(connection, help));
+  const reported = { pages: await pages, marketData: await marketData };
   return assembleStatus(env.name, platform, help, new Date(), {
+    ...reported,
     backup,
     continuousBackup,
     storage,
@@ -144,6 +159,8 @@ interface StatusQueryResults extends ObservedProcedureClaims, ObservedRelease {
   readonly kit: KitFreshnessStatus;
   readonly trading?: TradingHaltState;
   readonly agent?: AgentStatus;
+  readonly pages: QueryResult<readonly OpenPage[]>;
+  readonly marketData: QueryResult<MarketDataReport | undefined>;
   readonly feeds: QueryResult<readonly DataFreshness[]>;
   readonly ends: QueryResult<readonly ExpiringItem[]>;
 }
@@ -157,7 +174,9 @@ export function assembleStatus(
   results: StatusQueryResults,
 ): PlatformStatus {
   const { backup, continuousBackup, storage, kit, trading, agent, release, feeds, ends, claims } = results;
-  const { ledgerError, appImagesError, releaseHistoryError } = results;
+  const { ledgerError, appImagesError, releaseHistoryError, pages, marketData: report } = results;
+  const marketData = "error" in report ? report : report.value && { value: judgeMarketData(report.value, at) };
+  const market = assessMarketData(marketData, environment);
   const jobs = assessJobs(platform);
   const known = <T>(of: QueryResult<readonly T[]>): readonly T[] => ("value" in of ? of.value : []);
   const ages = [...known(backup), ...known(feeds)];
@@ -184,6 +203,7 @@ export function assembleStatus(
     ...parts.flatMap((part) => ("error" in part && part.unasked ? [part.error] : [])),
     ...listUnverifiedWorkerReasons(platform),
     ...assessAgent(agent).unchecked,
+    ...(nomadAnswers ? market.unchecked : []),
     ...("value" in storage ? listUnmeasuredDisks(storage.value, help) : []),
     ...unreadCertificates.map((name) => `${name} could not be read`),
     ...(nomadAnswers && ledgerError ? [ledgerError] : []),
@@ -191,7 +211,7 @@ export function assembleStatus(
     // The claims are in the same Consul folder, so their error already covers an outage or a missing token.
     ...("value" in claims && releaseHistoryError ? [releaseHistoryError] : []),
   ];
-  return {
+  const status: PlatformStatus = {
     ...platform,
     environment,
     at,
@@ -205,10 +225,13 @@ export function assembleStatus(
     ...(trading && { trading }),
     ...(agent && { agent }),
     ...(release && { release }),
+    ...(marketData && { marketData }),
+    pages,
     problems: [
       ...findTradingHaltProblems(trading),
       ...platformProblems(platform, jobs, help),
       ...assessAgent(agent).problems,
+      ...market.problems,
       ...findClaimProblems(claims, help),
       ...findReleaseProblems(release, claims),
       ...(nomadAnswers ? failed("the newest backup", backup, help.job("gvfx-backup")) : []),
@@ -224,5 +247,11 @@ export function assembleStatus(
     ],
     unasked: [...new Set(unasked)],
     ...(platform.vault && { vaultName: help.vaultName }),
+  };
+  const paged = assessOpenPages(pages, status, help);
+  return {
+    ...status,
+    problems: [...status.problems, ...paged.problems],
+    unasked: [...status.unasked, ...(nomadAnswers ? paged.unchecked : [])],
   };
 }

@@ -32,7 +32,7 @@ import { formatQueryError } from "./text";
 export interface StorageStatus {
   readonly rehearsals: readonly RehearsalAssessment[];
   readonly disks: readonly DiskTrend[];
-  /** Periodic jobs whose last run failed. @default none */
+  /** Periodic jobs whose last run failed or is incomplete. @default none */
   readonly failedRuns?: readonly StatusProblem[];
 }
 
@@ -54,6 +54,9 @@ export async function readStorageStatus(
   );
   if ((runs.lastFailure ?? "") > (runs.lastSuccess ?? ""))
     failures.unshift({ job: JOBS.backup, problem: `the backup failed at ${runs.lastFailure}: ${runs.failure}` });
+  // The backup job pages for this itself. A run on the data node only repeats that the other node is down.
+  const warning = runs.warning?.replace(/^the run was on the data node[^;]*(; )?/, "");
+  if (warning) failures.push({ job: JOBS.backup, problem: `the backup is incomplete: ${warning}` });
   return {
     failedRuns: failures.map(({ job, problem }) => ({
       what: problem,

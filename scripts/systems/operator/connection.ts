@@ -95,7 +95,7 @@ export function connectAsOperator(
         connectTimeout: STATE_TIMEOUT,
         responseTimeout: STATE_TIMEOUT,
       });
-      return requireJson(response, `${address}:${port}${path}`);
+      return requireJson(response, `the allocation's ${path}`);
     },
   };
   return connection;

@@ -1,0 +1,73 @@
+/** Evaluates and formats the worker's comparison with the exchange, and its repair of the history. */
+import type { HistoryRepairProgress, MarketDataReport } from "../../../contracts/market-data-report";
+import { Duration } from "../../../contracts/units";
+import { findMarketDataFaults } from "../../../runtime/guardian/market-data-pages";
+import { formatTable, pluralize } from "../../command/format";
+import { gvfxInvocation } from "../../command/invocation";
+import { formatTimeSpan, type QueryResult, type StatusProblem } from "./report";
+
+/** Twice the time that a first comparison takes if rows differ. */
+const FIRST_COMPARISON_WITHIN = Duration.minutes(3);
+
+export interface MarketDataStatus extends MarketDataReport {
+  readonly verdict: "equal" | "differs" | "comparing" | "not-checked";
+  /** The verdict in words, with the comparison's age. */
+  readonly text: string;
+}
+
+export function judgeMarketData(report: MarketDataReport, now: Date): MarketDataStatus {
+  const { comparison, comparisonError, isPaused, startedAt } = report;
+  const judge = (verdict: MarketDataStatus["verdict"], text: string): MarketDataStatus => ({
+    ...report,
+    verdict,
+    text,
+  });
+  const age = (time: number): string => formatTimeSpan(Math.max(0, +now - time));
+  if (isPaused) return judge("not-checked", "the candles are paused in the app");
+  if (!comparison && +now - startedAt < FIRST_COMPARISON_WITHIN.milliseconds)
+    return judge("comparing", `still comparing: the worker started ${age(startedAt)} ago`);
+  if (comparisonError !== undefined) return judge("not-checked", `the comparison failed: ${comparisonError}`);
+  if (!comparison) return judge("not-checked", `no comparison in the ${age(startedAt)} since the worker started`);
+  const { at, validUntil, rows, differing } = comparison;
+  if (+now > validUntil) return judge("not-checked", `the last comparison was ${age(at)} ago, and the next is overdue`);
+  const sample = `${pluralize(rows, "row")} compared ${age(at)} ago`;
+  return differing.length > 0
+    ? judge("differs", `DIFFERS in ${pluralize(differing.length, "series", "series")}; ${sample}`)
+    : judge("equal", `equal; ${sample}`);
+}
+
+/** Neither a repair in progress nor rows that the exchange no longer serves are a problem. */
+export function assessMarketData(
+  marketData: QueryResult<MarketDataStatus> | undefined,
+  environment: string,
+): { problems: StatusProblem[]; unchecked: string[] } {
+  const explain = (why: string): string[] => [`market data was not compared with the exchange's: ${why}`];
+  if (!marketData || "error" in marketData)
+    return { problems: [], unchecked: marketData ? explain(marketData.error) : [] };
+  const { value } = marketData;
+  return {
+    problems: findMarketDataFaults(value, gvfxInvocation(environment)).map(({ what, help }) => ({ what, help })),
+    unchecked: value.verdict === "not-checked" ? explain(value.text) : [],
+  };
+}
+
+export function formatMarketDataSection(marketData: QueryResult<MarketDataStatus> | undefined): string[] {
+  if (!marketData) return [];
+  const { verdict, text, repair } = "value" in marketData ? marketData.value : ({} as Partial<MarketDataStatus>);
+  const rows = [
+    ["against the exchange", text && verdict !== "not-checked" ? text : "not checked"],
+    ...(repair ? [["history repair", formatRepair(repair)]] : []),
+  ];
+  return ["", "Market data", ...formatTable(rows)];
+}
+
+function formatRepair({ percent, repairedRows, unserved }: HistoryRepairProgress): string {
+  const progress = `${Math.floor(percent)} % checked, ${pluralize(repairedRows, "row")} repaired`;
+  if (unserved.length === 0) return progress;
+  const rows = pluralize(
+    unserved.reduce((sum, span) => sum + span.rows, 0),
+    "row",
+  );
+  const until = new Date(Math.max(...unserved.map(({ to }) => to))).toISOString().slice(0, 10);
+  return `${progress}; the exchange no longer serves ${rows} of ${unserved.length} series, up to ${until} (see --json)`;
+}
