@@ -1,4 +1,6 @@
 /** Finds settings that are valid, but probably not what the operator wants. */
+import { isOn } from "../contracts/app-store";
+import { DEFAULT_CANDLE_INTERVALS } from "../contracts/candle-interval";
 import { findAliasPairs, ingestedPairs, resolvePair } from "../contracts/markets";
 import { TRADINGVIEW_COOKIES } from "../contracts/tradingview";
 import type { Environment } from "./schema";
@@ -6,6 +8,36 @@ import type { Environment } from "./schema";
 export interface EnvironmentWarning {
   readonly what: string;
   readonly fix: string;
+}
+
+/** BingX refuses further subscriptions on one connection, with the code 80403. The app opens only one. */
+const MAX_STREAM_TOPICS = 200;
+/** Trades, ticker, mark price and depth. */
+const FIXED_TOPICS_PER_PAIR = 4;
+const OPTIONAL_TOPIC_SWITCHES = ["BINGX_WS_INCLUDE_BOOK_TICKER", "BINGX_WS_INCLUDE_LAST_PRICE"];
+
+function findTooManyTopics(pairs: number, worker: Environment["tuning"]["worker"]): EnvironmentWarning[] {
+  const intervals = new Set(worker.BINGX_MARKET_DATA_INTERVALS?.split(",") ?? DEFAULT_CANDLE_INTERVALS).size;
+  const switches = OPTIONAL_TOPIC_SWITCHES.filter((key) => isOn(worker[key]));
+  const perPair = FIXED_TOPICS_PER_PAIR + switches.length + intervals;
+  if (!isOn(worker.BINGX_WS_ENABLED ?? "true") || pairs * perPair <= MAX_STREAM_TOPICS) return [];
+  const maxIntervals = Math.floor(MAX_STREAM_TOPICS / pairs) - FIXED_TOPICS_PER_PAIR - switches.length;
+  return [
+    {
+      what:
+        `${pairs} pairs with ${perPair} topics each need ${pairs * perPair} stream topics, and the app's one ` +
+        `connection to BingX carries ${MAX_STREAM_TOPICS}. The exchange refuses the rest, so the last pairs are only polled`,
+      fix: [
+        `ingest at most ${Math.floor(MAX_STREAM_TOPICS / perPair)} pairs (markets)`,
+        ...(maxIntervals > 0
+          ? [
+              `list at most ${maxIntervals} intervals in tuning.worker.BINGX_MARKET_DATA_INTERVALS and coverage.intervals`,
+            ]
+          : []),
+        ...switches.map((key) => `save a topic per pair by removing tuning.worker.${key}`),
+      ].join(", or "),
+    },
+  ];
 }
 
 export function listEnvironmentWarnings({
@@ -18,6 +50,7 @@ export function listEnvironmentWarnings({
       what: `markets.bingxOverride ingests one symbol as both ${alias} and ${resolvePair(pairs, alias)}. The app truncates the candles of ${alias}, and its datasets prefer them`,
       fix: `remove ${alias} from markets.bingxOverride; it still charts`,
     })),
+    ...findTooManyTopics(pairs.length, tuning.worker),
     ...(["api", "worker"] as const)
       .filter((section) => tuning[section].TRADINGVIEW_COOKIES_PATH)
       .map((section) => ({

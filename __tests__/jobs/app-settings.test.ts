@@ -29,6 +29,22 @@ test("Gold-USDT is shown, and ingested only by an override, with a warning", () 
   expect([environment, restored].map((env) => listEnvironmentWarnings(env).length)).toEqual([0, 1]);
 });
 
+test.each([
+  [11, {}, undefined],
+  [12, {}, /^12 pairs with 18 topics each need 216 .* 200\..* at most 11 pairs.* at most 12 intervals/],
+  [10, { BINGX_WS_INCLUDE_BOOK_TICKER: "true", BINGX_WS_INCLUDE_LAST_PRICE: "true" }, undefined],
+  [11, { BINGX_WS_INCLUDE_LAST_PRICE: "true" }, /need 209 .* at most 10 pairs.*BINGX_WS_INCLUDE_LAST_PRICE$/],
+  [11, { BINGX_WS_INCLUDE_LAST_PRICE: "false" }, undefined],
+  [33, { BINGX_MARKET_DATA_INTERVALS: "1m,1h" }, undefined],
+  [41, { BINGX_MARKET_DATA_INTERVALS: "1m" }, /need 205 .* at most 40 pairs \(markets\)$/],
+  [12, { BINGX_WS_ENABLED: "false" }, undefined],
+])("%i pairs with %j are checked against the stream's limit", (count, worker, warning) => {
+  const markets = { gold: [], crypto: Array.from({ length: count }, (_, at) => `COIN${at}-USDT`) };
+  expect(listEnvironmentWarnings({ ...tuned({ worker }), markets }).map(({ what, fix }) => `${what}. ${fix}`)).toEqual(
+    warning ? [expect.stringMatching(warning)] : [],
+  );
+});
+
 test("the gateway's timeouts follow the app's, and the drain stays within Nomad's limit", () => {
   const env = tuned({ frontend: { BACKEND_PROXY_TIMEOUT_MS: "90500" }, worker: { RL_SERVICE_TIMEOUT_MS: "5400000" } });
   expect(haproxyConfig(env)).toContain("  timeout server 95500ms\n");
