@@ -14,6 +14,8 @@ import { createConvexQueryClient } from "../../../scripts/systems/convex/queries
 import { createConvexMarketDataReader } from "../../../scripts/data/backfill/convex-market-data";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { silentProgress } from "../../../scripts/command/progress";
+import type { ReportReading } from "../../../scripts/data/backfill/worker-report";
+import { reportAt } from "../../health/acceptance/worker-report";
 import { nonEmpty } from "../../non-empty";
 import { startPlatform, TOKEN, type Platform } from "./platform";
 
@@ -30,12 +32,14 @@ const env: Environment = {
 let platform: Platform;
 let folder: string;
 let now: number;
+let workerReport: ReportReading;
 let output: string[];
 let complaints: string[];
 beforeEach(async () => {
   platform = await startPlatform();
   folder = mkdtempSync(join(tmpdir(), "gvfx-coverage-"));
   now = Date.now();
+  workerReport = undefined;
   [output, complaints] = [[], []];
 });
 afterEach(async () => {
@@ -97,6 +101,7 @@ async function gvfx(words: string, io: BackfillDependencies = {}): Promise<strin
     folder: () => folder,
     access: async (_env, _side, signal) => ({
       data: createConvexMarketDataReader(createConvexQueryClient(platform.convex, signal, Duration.ms(1))),
+      readWorkerReport: async () => workerReport,
       api: async () => createIngestionClient(platform.api, TOKEN),
     }),
     wait: async () => void (await new Promise((done) => setTimeout(done, 2))),
@@ -143,6 +148,33 @@ describe("coverage", () => {
       [iso(gone - MINUTE), "‹the one before›"],
       [iso(gone + MINUTE), "‹the one after›"],
     ]);
+  });
+
+  const withHole = (from: number): ReportReading => ({
+    ...reportAt(now),
+    repair: {
+      percent: 100,
+      repairedRows: 0,
+      unserved: [],
+      holes: [{ pair: "BTC-USDT", interval: "1m", from, to: from + MINUTE }],
+    },
+  });
+  test.each([
+    ["coverage", "a hole of the exchange", withHole, 0],
+    ["backfill", "a hole of the exchange", withHole, 0],
+    ["coverage", "a gap beside a hole", (gone: number) => withHole(gone - MINUTE), 1],
+    ["coverage", "a gap, and no report", () => new Error("no answer"), 1],
+  ])("%s with %s", async (command, scene, report, status) => {
+    const gone = Math.floor(now / MINUTE) * MINUTE - 77 * MINUTE;
+    await fill("BTC-USDT", (feed, time) => feed !== "candles" || time !== gone);
+    // With an older candle, the stored ones span the window, so the backfill leaves the gap.
+    await platform.store.insert(FEEDS.candles, [
+      { pair: "BTC-USDT", interval: "1m", open_time: iso(gone - 600 * MINUTE) },
+    ]);
+    workerReport = report(gone);
+    await gvfx(`${command} --pairs BTC-USDT`);
+    expect(process.exitCode).toBe(status);
+    transcript(`${command} --pairs BTC-USDT`, scene);
   });
 
   test.each(["orderbook", "trades", "open_interest", "mark_index", "ticker", "funding"] as const)(

@@ -105,7 +105,8 @@ export async function startPlatform({
   // Returns fewer rows per response than the exchange does. The tests do not depend on the number, and finish sooner.
   const fetcher = (async (input: string | URL | Request) => {
     const url = new URL(input instanceof Request ? input.url : input);
-    if (url.searchParams.has("limit")) url.searchParams.set("limit", String(ROWS_AT_ONCE));
+    if (Number(url.searchParams.get("limit")) > ROWS_AT_ONCE && !url.pathname.endsWith("/depth"))
+      url.searchParams.set("limit", String(ROWS_AT_ONCE));
     const answer = await exchange.handle(new Request(url), "10.0.0.1", Date.now());
     const { listedAt } = platform;
     if (listedAt === undefined || !url.pathname.endsWith("/klines")) return answer;

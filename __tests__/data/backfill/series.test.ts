@@ -97,6 +97,33 @@ describe("candles", () => {
     });
   });
 
+  test.each([0, -8])("calendar months that begin at UTC%i h have no gap at any hour of a leap year", (hours) => {
+    const months = Array.from({ length: 18 }, (_, at) => Date.UTC(2027, 9 + at) + hours * 60 * MINUTE);
+    const wrong: string[] = [];
+    for (let now = Date.UTC(2028, 0); now < Date.UTC(2029, 0); now += 60 * MINUTE) {
+      const stored = months.filter((open) => open <= now);
+      const count = (times: number[]) =>
+        analyzeCandleSeries("1M", times, { from: now - 4 * intervalMs("1M"), now }, MINUTE).missing;
+      // The open candle may be absent, and the newest closed one may not.
+      const counts = [count(stored), count(stored.slice(0, -1)), count(stored.slice(0, -2))];
+      if (counts.join() !== "0,0,1") wrong.push(`${new Date(now).toISOString()}: ${counts.join()}`);
+    }
+    expect(wrong).toEqual([]);
+  });
+
+  test("a hole of the exchange excuses exactly its own candles, also at the window's start", () => {
+    const span = (from: number, to: number) => ({ from: BEGIN + from * MINUTE, to: BEGIN + to * MINUTE });
+    expect(
+      analyzeCandleSeries("1m", opens(121, [0, 1, 50, 51, 52]), window, MINUTE, [span(-9, 2), span(50, 52)]),
+    ).toMatchObject({
+      missing: 1,
+      gapCount: 1,
+      gaps: [{ from: "2026-01-01T00:49:00.000Z", missing: 1 }],
+      holes: [{ missing: 2 }, { from: "2026-01-01T00:49:00.000Z", missing: 2 }],
+    });
+    expect(look(opens(121, [50]))).not.toHaveProperty("holes");
+  });
+
   test("weekly and three-day candles need not be aligned with the Unix epoch", () => {
     for (const [interval, step] of [
       ["1w", intervalMs("1w")],

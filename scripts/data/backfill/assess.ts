@@ -1,5 +1,6 @@
 /** Pure functions that judge the stored rows of one pair and feed against the environment's `coverage` limits. */
-import { FEED_RECORDS, FEEDS, type Feed } from "../../../contracts/markets";
+import type { CandleSpan } from "../../../contracts/market-data-report";
+import { FEED_RECORDS, FEEDS, hasPair, type Feed } from "../../../contracts/markets";
 import type { Environment } from "../../../environments/schema";
 import { pluralize } from "../../command/format";
 import { worstVerdict } from "../../command/verdict";
@@ -39,18 +40,21 @@ interface SeriesVerdict {
 /**
  * Judges whether a pair has every expected candle in each interval.
  * @param readings candle open times, by interval
+ * @param holes spans in which the exchange has no candles, of any pair and interval
  */
 export function assessCandleCoverage(
   pair: string,
   readings: ReadonlyMap<string, RowTimestampsResult>,
   settings: CoverageSettings,
   now: number,
+  holes: readonly CandleSpan[] = [],
 ): PairFeedCoverage {
   const late = settings.maxSilence.candles.milliseconds;
   const judged = [...readings].map(([interval, reading]): SeriesVerdict => {
     if ("unread" in reading) return { verdict: "inconclusive", reason: `${interval}: ${reading.unread}` };
     const window = coverageWindow("candles", settings, now, interval);
-    const series = analyzeCandleSeries(interval, reading, window, late);
+    const own = holes.filter((hole) => hole.interval === interval && hasPair([hole.pair], pair));
+    const series = analyzeCandleSeries(interval, reading, window, late, own);
     const ahead = describeClockSkew(series, now);
     if (ahead) return { series, verdict: "inconclusive", reason: `${interval}: ${ahead}` };
     if (series.rows === 0)

@@ -16,6 +16,7 @@ import { createConvexQueryClient } from "../../systems/convex/queries";
 import { createConvexMarketDataReader } from "./convex-market-data";
 import { withPairAliasesResolved, type MarketDataReader } from "./market-data";
 import { createPostgresMarketDataReader } from "./postgres-market-data";
+import { readWorkerReport, type ReportReading } from "./worker-report";
 
 const API_TOKEN_VARIABLE = "API_TOKEN";
 /** Timeout for the API's health check. It is short, because the app serves /health from memory. */
@@ -28,6 +29,8 @@ export interface BackfillConnections {
    */
   api(): Promise<IngestionClient>;
   readonly data: MarketDataReader;
+  /** Reads the report of Nomad's worker, which lists the exchange's holes. Legacy's worker has none. */
+  readonly readWorkerReport?: () => Promise<ReportReading>;
 }
 
 /**
@@ -50,6 +53,7 @@ export function createBackfillConnections(
     : inConvex;
   return {
     data: withPairAliasesResolved(stored, pairs),
+    ...(side === "nomad" && { readWorkerReport: () => readWorkerReport(connection, signal) }),
     api: async () => {
       const token = await readApiToken(connection, side);
       return createIngestionClient(await findHealthyAddress(apiAddresses(connection, side), side, signal), token, side);

@@ -11,6 +11,7 @@ import { waitForIngestOutcome, type PollingOptions } from "./run-polling";
 import { intervalMs } from "../../../contracts/candle-interval";
 import type { PairBackfillOutcome, PairBackfillResult } from "./journal";
 import type { CandleTimeRange, MarketDataReader } from "./market-data";
+import { reachesBackTo, shiftOpenTime } from "./series";
 
 /** Number of candles that the app fetches from the exchange per request. */
 const CANDLES_PER_BATCH = 500;
@@ -97,12 +98,21 @@ async function backfillPair(
     ...(note ? { note } : {}),
   });
   let edges = await readCandleEdges(data, pair, settings);
+  // The exchange's history differs by interval. One that has ended must not limit the batches of the others.
+  const exhausted = new Set<string>();
   // Make one ingest call even if the stored candles already span the requested time window: the call also fetches the
   // newest rows, and the feeds that have no history.
   for (let first = true; ; first = false) {
-    const needed = await findUncoveredIntervals(data, edges, settings);
+    const uncovered = await findUncoveredIntervals(data, edges, settings);
+    if (uncovered.size === 0 && !first) return result("covered");
+    const needed = new Map([...uncovered].filter(([interval]) => !exhausted.has(interval)));
     const open = [...needed.keys()];
-    if (open.length === 0 && !first) return result("covered");
+    if (open.length === 0 && !first)
+      return result(
+        "exhausted",
+        notes ??
+          `the app skipped its paused or busy candle feed, or the exchange has no more data for ${[...uncovered.keys()].join(", ")}`,
+      );
     if (calls >= maxCalls)
       return result(
         "calls-used-up",
@@ -110,7 +120,7 @@ async function backfillPair(
       );
     // One batch count applies to all candle intervals of a call, so use the smallest count that any interval needs. A
     // larger count would fetch years of daily candles.
-    const batches = Math.min(maxBatches, ...(open.length > 0 ? needed.values() : [1]));
+    const batches = Math.min(maxBatches, ...(open.length > 0 ? [...needed.values()].map((need) => need.batches) : [1]));
     const called = await ingestWhenLockIsFree(
       { pair, intervals: open.length > 0 ? open : settings.intervals, maxBatches: batches },
       ++calls,
@@ -124,12 +134,11 @@ async function backfillPair(
     if (called.writtenAs !== undefined && called.writtenAs !== pair)
       notes = `the app treats ${pair} as ${called.writtenAs}, and wrote its rows there`;
     const after = await readCandleEdges(data, pair, settings);
-    if (open.length > 0 && open.every((interval) => hasSameEdges(edges.get(interval), after.get(interval))))
-      return result(
-        "exhausted",
-        notes ??
-          `the app skipped its paused or busy candle feed, or the exchange has no more data for ${open.join(", ")}`,
-      );
+    for (const [interval, { isFresh }] of needed) {
+      const [was, is] = [edges.get(interval), after.get(interval)];
+      // A fresh series gets new candles from the worker, which is no progress of the backfill.
+      if (was?.oldest === is?.oldest && (isFresh || was?.newest === is?.newest)) exhausted.add(interval);
+    }
     edges = after;
   }
 }
@@ -144,6 +153,12 @@ async function readCandleEdges(
   return edges;
 }
 
+interface IntervalNeed {
+  readonly batches: number;
+  /** Whether the newest closed candle is stored, so that only older ones are needed. */
+  readonly isFresh: boolean;
+}
+
 /**
  * Returns the intervals whose candles do not span from the window's start to the newest closed candle, with the number
  * of batches that each needs.
@@ -152,18 +167,16 @@ async function findUncoveredIntervals(
   data: MarketDataReader,
   edges: ReadonlyMap<string, CandleTimeRange>,
   settings: CoverageSettings,
-): Promise<ReadonlyMap<string, number>> {
+): Promise<ReadonlyMap<string, IntervalNeed>> {
   const now = await data.now();
-  const needed = new Map<string, number>();
-  for (const [interval, { oldest = now, newest }] of edges) {
-    const step = intervalMs(interval);
+  const needed = new Map<string, IntervalNeed>();
+  for (const [interval, { oldest, newest }] of edges) {
     const { from } = coverageWindow("candles", settings, now, interval);
-    const fresh = newest !== undefined && now - (newest + step) <= settings.maxSilence.candles.milliseconds;
-    if (!fresh || oldest >= from + step)
-      needed.set(interval, Math.max(1, Math.ceil((oldest - from) / step / CANDLES_PER_BATCH)));
+    const isFresh =
+      newest !== undefined && now - shiftOpenTime(interval, newest, 1) <= settings.maxSilence.candles.milliseconds;
+    if (isFresh && reachesBackTo(interval, oldest, from)) continue;
+    const candles = ((oldest ?? now) - from) / intervalMs(interval);
+    needed.set(interval, { batches: Math.max(1, Math.ceil(candles / CANDLES_PER_BATCH)), isFresh });
   }
   return needed;
 }
-
-const hasSameEdges = (a: CandleTimeRange | undefined, b: CandleTimeRange | undefined): boolean =>
-  a?.oldest === b?.oldest && a?.newest === b?.newest;

@@ -20,7 +20,8 @@ import { openJournal, type PairBackfillResult } from "./journal";
 import { measureCoverage } from "./measure";
 import type { CoverageReport, CoverageVerdict } from "./report";
 import { selectPairs } from "./select-pairs";
-import { describeMarketDataStore, formatCoverage } from "./text";
+import { adviseOnGaps, describeMarketDataStore, formatCoverage } from "./text";
+import { listExchangeHoles } from "./worker-report";
 import { numericWorkerSetting } from "../../../environments/worker-tuning";
 
 /**
@@ -84,13 +85,17 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
     { side, wait: limit }: CoverageFlags,
     pairs: readonly string[],
     opened: BackfillConnections,
-  ): Promise<{ readonly report: CoverageReport; readonly path: string }> => {
+  ): Promise<{ readonly report: CoverageReport; readonly path: string; readonly text: string }> => {
     const until = clock() + (limit?.milliseconds ?? 0);
     const options = { environment: env.name, side, pairs, settings: env.coverage, progress, signal };
     for (;;) {
-      const report = await measureCoverage(opened.data, options);
+      const worker = await opened.readWorkerReport?.();
+      const report = await measureCoverage(opened.data, { ...options, holes: listExchangeHoles(worker) });
       const path = saveCoverageReport(folder(env), report);
-      if (report.verdict === "pass" || clock() >= until) return { report, path };
+      if (report.verdict === "pass" || clock() >= until) {
+        const lines = [formatCoverage(report, env.coverage), ...adviseOnGaps(report, worker), `Report: ${path}`];
+        return { report, path, text: lines.join("\n") };
+      }
       await wait(COVERAGE_POLL_INTERVAL, signal);
     }
   };
@@ -146,11 +151,9 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
                 { ...settings, signal: ended, wait: (time) => wait(time, ended) },
               ),
             );
-            const { report, path } = await measureUntilPass(task, options, pairs, opened);
+            const { report, path, text } = await measureUntilPass(task, options, pairs, opened);
             printResult({ backfill: results, journal: journal.path, coverage: report, report: path }, () =>
-              [...results.map(formatPairResult), "", formatCoverage(report, env.coverage), `Report: ${path}`].join(
-                "\n",
-              ),
+              [...results.map(formatPairResult), "", text].join("\n"),
             );
             return results.every(({ outcome }) => outcome === "covered" || outcome === "exhausted")
               ? VERDICT_EXIT_CODES[report.verdict]
@@ -173,8 +176,8 @@ export function backfillCommands(environment: () => Environment, io: BackfillDep
           const { env, connection, printResult, signal } = task;
           const pairs = selectPairs(env.markets, options);
           const opened = await access(connection, options.side, signal);
-          const { report, path } = await measureUntilPass(task, options, pairs, opened);
-          printResult({ ...report, report: path }, () => `${formatCoverage(report, env.coverage)}\nReport: ${path}`);
+          const { report, path, text } = await measureUntilPass(task, options, pairs, opened);
+          printResult({ ...report, report: path }, () => text);
           return VERDICT_EXIT_CODES[report.verdict];
         },
         { explain: explainConvexError, interrupt: { result: "Interrupted. Nothing was changed." } },
@@ -225,5 +228,6 @@ Exit status: 0 complete and coverage passed, 1 a pair or the coverage failed, 2 
 const COVERAGE_HELP = `${CREDENTIALS_HELP}
 
 Read-only. The environment's coverage field defines what is required. Feeds without history are checked over
-coverage.live, during which the worker must have run.
+coverage.live, during which the worker must have run. A candle that Nomad's worker found missing at the exchange too
+is listed as a hole, and does not fail.
 Exit status: 0 all passed, 1 any failed, 2 error or inconclusive, 130 interrupted.`;

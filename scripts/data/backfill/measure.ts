@@ -2,6 +2,7 @@
  * Measures market data coverage for every pair and feed. Data that cannot be read is inconclusive, never a pass or a
  * failure.
  */
+import type { CandleSpan } from "../../../contracts/market-data-report";
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
 import type { CutoverSide } from "../../systems/sides";
 import { Unreachable } from "../../systems/http";
@@ -29,6 +30,8 @@ interface MeasureCoverageOptions {
   readonly side: CutoverSide;
   readonly pairs: readonly string[];
   readonly settings: CoverageSettings;
+  /** Spans in which the exchange has no candles, from the worker's report. @default every missing candle fails */
+  readonly holes?: readonly CandleSpan[];
   readonly progress?: ProgressReporter;
   /** Aborts the measurement with an error. */
   readonly signal?: AbortSignal;
@@ -40,7 +43,7 @@ interface MeasureCoverageOptions {
  */
 export async function measureCoverage(
   data: MarketDataReader,
-  { environment, side, pairs, settings, progress = silentProgress, signal }: MeasureCoverageOptions,
+  { environment, side, pairs, settings, holes, progress = silentProgress, signal }: MeasureCoverageOptions,
 ): Promise<CoverageReport> {
   const now = await data.now();
   const step = progress.step(
@@ -77,7 +80,7 @@ export async function measureCoverage(
         interval,
         await read(() => data.openTimes(pair, interval, coverageWindow(feed, settings, now, interval).from)),
       );
-    return assessCandleCoverage(pair, readings, settings, now);
+    return assessCandleCoverage(pair, readings, settings, now, holes);
   };
   try {
     for (const pair of pairs) {

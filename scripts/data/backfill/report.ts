@@ -32,6 +32,8 @@ export interface SeriesCoverage {
   readonly gapCount: number;
   /** Total number of missing candles. Undefined for other feeds. */
   readonly missing?: number;
+  /** Gaps for which the exchange has no candles either. `gaps` and `missing` omit them. Absent if there are none. */
+  readonly holes?: readonly CoverageGap[];
   /** Longest period without a row, in milliseconds, including the periods at either end of the window. */
   readonly longestSilenceMs: number;
 }

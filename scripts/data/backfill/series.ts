@@ -1,5 +1,6 @@
 /** Pure functions that find gaps in row timestamps, given in epoch milliseconds. */
 import { DAY_MS, intervalMs } from "../../../contracts/candle-interval";
+import type { CandleSpan } from "../../../contracts/market-data-report";
 import type { CoverageGap, SeriesCoverage } from "./report";
 
 /** Maximum number of gaps listed per series, to keep the report readable. */
@@ -15,38 +16,75 @@ const toIsoTime = (ms: number): string => new Date(ms).toISOString();
 /** Sorts timestamps in ascending order and removes duplicates. */
 const sortUnique = (times: readonly number[]): number[] => [...new Set(times)].sort((a, b) => a - b);
 
+/** Returns the open time of the candle `count` candles after the one that opens at `open`. */
+export function shiftOpenTime(interval: string, open: number, count: number): number {
+  if (!interval.endsWith("M")) return open + count * intervalMs(interval);
+  // The exchange's months may begin in another time zone, so keep the offset from the nearest month in UTC.
+  const month = new Date(open + 2 * DAY_MS);
+  const startOf = (later: number): number => Date.UTC(month.getUTCFullYear(), month.getUTCMonth() + later);
+  return open + startOf(count * Number.parseInt(interval, 10)) - startOf(0);
+}
+
+/** Returns whether a series whose oldest candle opens at `oldest` needs no older one to cover the time since `from`. */
+export const reachesBackTo = (interval: string, oldest: number | undefined, from: number): boolean =>
+  oldest !== undefined && shiftOpenTime(interval, oldest, -1) < from;
+
 /**
  * Finds the candles that are missing from the window, given their open times. The newest closed candle may be up to
  * `lateMs` late, and the currently open candle may be absent.
+ * @param holes spans of this series in which the exchange has no candle either
  */
 export function analyzeCandleSeries(
   interval: string,
   opens: readonly number[],
   { from, now }: CoverageTimeWindow,
   lateMs: number,
+  holes: readonly Pick<CandleSpan, "from" | "to">[] = [],
 ): SeriesCoverage & { readonly missing: number } {
   const step = intervalMs(interval);
   const times = sortUnique(opens.filter((open) => open >= from));
-  const gaps: CoverageGap[] = [];
+  const [gaps, excused]: CoverageGap[][] = [[], []];
   let [gapCount, missing, longest] = [0, 0, 0];
-  const recordGap = (a: number, b: number, count: number): void => {
+  const recordGap = (a: number, b: number, absent: readonly number[]): void => {
     longest = Math.max(longest, b - a);
-    if (count <= 0) return;
+    if (absent.length === 0) return;
+    const gap = { from: toIsoTime(a), to: toIsoTime(b) };
+    const count = absent.filter((open) => !holes.some((hole) => hole.from <= open && open < hole.to)).length;
+    if (count < absent.length) excused.push({ ...gap, missing: absent.length - count });
+    if (count === 0) return;
     gapCount += 1;
     missing += count;
-    if (gaps.length < MAX_LISTED_GAPS) gaps.push({ from: toIsoTime(a), to: toIsoTime(b), missing: count });
+    if (gaps.length < MAX_LISTED_GAPS) gaps.push({ ...gap, missing: count });
   };
-  // Round down when counting the candles missing before the first stored one: the candle that was open at the window's
-  // start began before the window, so it is not expected.
-  for (const [index, open] of times.entries())
-    recordGap(
-      index === 0 ? from : times[index - 1],
-      open,
-      index === 0 ? Math.floor((open - from) / step) : Math.round((open - times[index - 1]) / step) - 1,
-    );
+  /** Lists the open times after (1) or before (-1) a candle, for as long as they are expected. */
+  const listOpens = (open: number, direction: 1 | -1, isExpected: (open: number) => boolean): number[] => {
+    const found: number[] = [];
+    for (let at = open; isExpected((at = shiftOpenTime(interval, at, direction)));) found.push(at);
+    return found;
+  };
+  const isClosed = (open: number): boolean => shiftOpenTime(interval, open, 1) <= now;
+  for (const [index, open] of times.entries()) {
+    // The candle that was open at the window's start began before the window, so it is not expected.
+    const absent =
+      index === 0
+        ? listOpens(open, -1, (at) => at >= from)
+        : listOpens(times[index - 1], 1, (at) => at <= open - step / 2);
+    recordGap(index === 0 ? from : times[index - 1], open, absent);
+  }
   const last = times.at(-1);
-  if (last === undefined) recordGap(from, now, Math.floor((now - from) / step));
-  else recordGap(last, Math.max(now, last), now - (last + step) > lateMs ? Math.floor((now - last) / step) - 1 : 0);
+  // Without any candle, the open times are unknown. Counting from the window's start gives their number.
+  if (last === undefined)
+    recordGap(
+      from,
+      now,
+      listOpens(from, 1, (at) => at <= now),
+    );
+  else
+    recordGap(
+      last,
+      Math.max(now, last),
+      now - shiftOpenTime(interval, last, 1) > lateMs ? listOpens(last, 1, isClosed) : [],
+    );
   return {
     interval,
     rows: times.length,
@@ -55,6 +93,7 @@ export function analyzeCandleSeries(
     gaps,
     gapCount,
     missing,
+    ...(excused.length > 0 && { holes: excused }),
     longestSilenceMs: longest,
   };
 }

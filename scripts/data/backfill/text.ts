@@ -1,9 +1,10 @@
 /** Formats the coverage report for the terminal. */
 import type { Environment } from "../../../environments/schema";
-import { FEED_NAMES } from "../../../contracts/markets";
+import { FEED_NAMES, FEED_RECORDS } from "../../../contracts/markets";
 import { pluralize, formatColumns } from "../../command/format";
 import { type PairFeedCoverage, type CoverageReport, type CoverageVerdict } from "./report";
 import { formatTimeSpan } from "./series";
+import type { ReportReading } from "./worker-report";
 
 const VERDICT_LABELS: Readonly<Record<CoverageVerdict, string>> = {
   pass: "pass",
@@ -27,6 +28,7 @@ export function formatCoverage(report: CoverageReport, settings: Environment["co
   const rows = cells.map((cell) => [cell.pair, cell.feed, VERDICT_LABELS[cell.verdict], ...formatCellStatistics(cell)]);
   const header = ["pair", "feed", "verdict", "rows", "oldest", "newest", "gaps", "longest silence"];
   const notPassed = cells.filter(({ verdict }) => verdict !== "pass");
+  const holes = describeHoles(report);
   const count = (verdict: CoverageVerdict): number => cells.filter((cell) => cell.verdict === verdict).length;
   return [
     `Coverage of ${pluralize(pairs.length, "pair")} in ${FEED_NAMES.length} feeds of "${report.environment}" at ` +
@@ -42,9 +44,37 @@ export function formatCoverage(report: CoverageReport, settings: Environment["co
         (reason) => `${VERDICT_LABELS[cell.verdict]}  ${cell.pair} ${cell.feed} (${cell.table}): ${reason}`,
       ),
     ),
-    ...(notPassed.length > 0 ? [""] : []),
+    ...holes.map((hole) => `hole  ${hole}`),
+    ...(notPassed.length + holes.length > 0 ? [""] : []),
     `${count("pass")} of ${cells.length} pass, ${count("fail")} fail, ${count("inconclusive")} inconclusive: ${VERDICT_LABELS[report.verdict]}`,
   ].join("\n");
+}
+
+/** Names each gap that the exchange has too. */
+export function describeHoles({ cells }: CoverageReport): string[] {
+  return cells.flatMap(({ pair, series }) =>
+    series.flatMap(({ interval, holes = [] }) =>
+      holes.map(
+        ({ from, to, missing = 0 }) =>
+          `${pair} ${interval}: the exchange lacks ${pluralize(missing, "candle")} between ${from} and ${to}`,
+      ),
+    ),
+  );
+}
+
+/** Returns the advice for missing candles and funding rates, or no lines if none is missing. */
+export function adviseOnGaps({ cells }: CoverageReport, worker: ReportReading): string[] {
+  if (!cells.some(({ feed, verdict }) => verdict === "fail" && FEED_RECORDS[feed].past)) return [];
+  return [
+    ...(worker instanceof Error
+      ? [`The worker's report cannot be read, so the exchange's own holes count as missing: ${worker.message}`]
+      : []),
+    worker === undefined
+      ? "Fix: Nomad's worker fills missing candles and funding rates, but is not running. Legacy's never does: " +
+        "the cutover starts with such gaps, and waits for Nomad's worker to fill them."
+      : "Fix: the worker fills missing candles and funding rates, usually within minutes: repeat with --wait 20m.",
+    "If the history starts late, run gvfx data backfill. If that reports exhausted, shorten coverage.history.",
+  ];
 }
 
 function formatCellStatistics({ series }: PairFeedCoverage): string[] {
