@@ -5,9 +5,10 @@ import type { Environment } from "../../environments/schema";
 import { releaseCommand, type ReleaseCommandDependencies } from "../../scripts/release/command";
 import { parsed } from "../command/parsed";
 import { expectTranscript, type Said } from "../command/transcript";
+import { reportAt } from "../health/acceptance/worker-report";
 import { environment } from "../jobs/worked-example";
 import { AppRepository, GIT_VARIABLES } from "./app-repository";
-import { imagesOf, PlatformDouble, type Defect } from "./platform-double";
+import { imagesOf, NOW, PlatformDouble, type Defect } from "./platform-double";
 import { NotObserved } from "../../scripts/procedure/observe";
 
 let app: AppRepository;
@@ -127,6 +128,41 @@ describe("release", () => {
     expect([platform.builds, platform.changes]).toEqual([0, []]);
     platform.dataMoveFunctions = first;
     await release(third);
+    serves(first);
+  });
+
+  const SHIFTED = reportAt(NOW, ["BTC-USDT 1h", "ETH-USDT 4h"]);
+  const UNCOMPARED = { ...reportAt(NOW), comparison: undefined };
+  const lacking = (...missing: string[]) => ({ ...reportAt(NOW), missing });
+  test.each([
+    ["shifts candles", reportAt(NOW), SHIFTED, 1],
+    ["shifts candles, and the previous worker had no report", new Error("no report"), SHIFTED, 1],
+    ["shifts candles, and the previous worker had no comparison", UNCOMPARED, SHIFTED, 1],
+    ["fixes a difference", SHIFTED, reportAt(NOW), 0],
+    ["leaves a difference", SHIFTED, SHIFTED, 3],
+    ["removes a function while rows differ", SHIFTED, { ...SHIFTED, missing: ["a"] }, 1],
+    ["removes a second function", lacking("a"), lacking("a", "b"), 1],
+    ["leaves a function missing", lacking("a"), lacking("a"), 3],
+    ["restores a function", lacking("a"), reportAt(NOW), 0],
+    ["finds the feed paused", reportAt(NOW), { ...reportAt(NOW), isPaused: true }, 3],
+    ["meets a ban", reportAt(NOW), { ...UNCOMPARED, comparisonError: "the exchange has banned this address" }, 3],
+    ["has a worker without a report", reportAt(NOW), new Error("no report"), 3],
+    ["has no worker on Nomad", undefined, undefined, 3],
+  ])("a release that %s", async (_, before, after, status) => {
+    platform.reports.set(first, before).set(second, after);
+    expect((await release(second)).status).toBe(status);
+    serves(status === 1 ? first : second);
+  });
+
+  test("names the missing function and the differing series", async () => {
+    platform.reports.set(second, { ...SHIFTED, missing: ["runBingxMarketDataIngest in src/services/ingest"] });
+    await scene("release", "wrong market data", [second, "--source", app.folder, "--yes"]);
+  });
+
+  test("a rollback to a release whose rows differ is not blocked", async () => {
+    platform.reports.set(first, SHIFTED);
+    await release(second);
+    expect((await rollBack()).status).toBe(0);
     serves(first);
   });
 

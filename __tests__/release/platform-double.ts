@@ -1,8 +1,15 @@
 /** A double of everything that a release touches: Consul, Nomad, Convex, the registry and the lock file. */
 import { createHash } from "node:crypto";
 import { fail, inconclusive, pass } from "../../scripts/command/outcome";
+import type { ReportReading } from "../../scripts/data/backfill/worker-report";
+import type { CheckResult } from "../../scripts/health/acceptance/result";
+import { checkMarketDataReport, listBaselineFailures } from "../../scripts/release/market-data-checks";
 import type { ReleaseWorld } from "../../scripts/release/world";
 import { createReleaseHistoryStore, type AppImages } from "../../scripts/systems/app/release-history";
+import { reportAt } from "../health/acceptance/worker-report";
+
+/** The time at which the worker's report is judged. Its task started five minutes earlier. */
+export const NOW = 300_000;
 
 export type Defect = "never healthy" | "fails requests" | "fails a smoke check" | "functions refused";
 
@@ -27,6 +34,8 @@ export class PlatformDouble {
   readonly defects = new Map<string, Defect>();
   /** Smoke checks that fail whatever runs. */
   readonly brokenChecks: string[] = [];
+  /** The worker's report, by commit. Any other commit's rows equal the exchange's. */
+  readonly reports = new Map<string, ReportReading>();
   schemaChanges: string[] = [];
   unreadableGateway = false;
   builds = 0;
@@ -43,6 +52,11 @@ export class PlatformDouble {
 
   private defectOf(images: AppImages): Defect | undefined {
     return [...this.defects].find(([commit]) => imagesOf(commit).backend.digest === images.backend.digest)?.[1];
+  }
+
+  private checkReport(): CheckResult[] {
+    const own = [...this.reports].find(([commit]) => imagesOf(commit).backend.digest === this.jobs.backend.digest);
+    return checkMarketDataReport(own ? own[1] : reportAt(NOW), 0, NOW);
   }
 
   private at<T>(name: string, effect: () => T): T {
@@ -92,7 +106,7 @@ export class PlatformDouble {
       measureBaseline: async () =>
         this.at("baseline", () => ({
           errorRates: { api: Number(this.defectOf(this.jobs) === "fails requests") },
-          failingChecks: [...this.brokenChecks],
+          failingChecks: [...this.brokenChecks, ...listBaselineFailures(this.checkReport())],
         })),
       watchErrorRate: async ({ errorRates }) =>
         this.at("watch", () => {
@@ -100,9 +114,9 @@ export class PlatformDouble {
             return fail("30 of 60 requests to api failed", "");
           return this.unreadableGateway ? inconclusive("a gateway cannot be read", "") : pass("none failed");
         }),
-      runSmokeChecks: async () =>
-        this.at("smoke", () =>
-          ["api-health", "fresh"].map((id) => {
+      runSmokeChecks: async (_, after) =>
+        this.at("smoke", () => [
+          ...["api-health", "fresh"].map((id) => {
             const defective = id === "api-health" && this.defectOf(this.jobs) === "fails a smoke check";
             return {
               id,
@@ -110,7 +124,8 @@ export class PlatformDouble {
               outcome: defective || this.brokenChecks.includes(id) ? fail("it fails", "") : pass("ok"),
             };
           }),
-        ),
+          ...(after === "release" ? this.checkReport() : []),
+        ]),
     };
   }
 

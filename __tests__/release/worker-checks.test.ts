@@ -38,7 +38,10 @@ test("the worker's start time is that of its latest start event", () =>
 
 test.each([
   ["every feed has a new row", "", undefined, true, "pass"],
-  ["a feed has only the old worker's rows", "trades", undefined, true, "fail"],
+  ["a feed has only the old worker's rows", "orderbook", undefined, true, "fail"],
+  ["the REST cycle writes no trades", "trades", undefined, true, "fail"],
+  ["trades wait for a REST cycle that is not due yet", "trades", undefined, false, "pass"],
+  ["trades wait for the old worker's lock", "trades", 99, true, "inconclusive"],
   ["the REST cycle writes nothing", "open_interest", undefined, true, "fail"],
   ["the REST cycle hangs", "open_interest", 101, true, "fail"],
   ["the REST cycle is not due yet", "open_interest", undefined, false, "pass"],

@@ -5,9 +5,10 @@ import { Duration } from "../../contracts/units";
 import { pass } from "../command/outcome";
 import { pollUntil, type PollOptions } from "../command/poll";
 import { apiAddresses, readApiToken } from "../data/backfill/backfill-access";
+import { readWorkerReport } from "../data/backfill/worker-report";
 import { frontendAddresses, resolveSmokeOptions, rlServiceAddresses } from "../health/acceptance/options";
 import { runAcceptanceChecks, type AcceptanceCheck, type CheckResult } from "../health/acceptance/result";
-import { smokeChecks } from "../health/acceptance/smoke";
+import { POLLED_ROW_TIMEOUT, smokeChecks } from "../health/acceptance/smoke";
 import { readGatewayRequestCounts } from "../systems/app/gateway";
 import type { AppImages } from "../systems/app/release-history";
 import { sendAppRequest } from "../systems/app/request";
@@ -17,20 +18,14 @@ import { createConvexQueryClient } from "../systems/convex/queries";
 import type { AppJobImages } from "../systems/nomad/app-images";
 import type { AllocationListEntry } from "../systems/nomad/schemas";
 import type { WatchedGateway } from "./error-rate";
-import {
-  checkWorkerStable,
-  checkWorkerWrites,
-  findWorkerStart,
-  listChecksHeldByLock,
-  WORKER_STABLE,
-  WORKER_WRITES,
-} from "./worker-checks";
+import { checkMarketDataReport, findRegressions, isComparisonAwaited, isReportedFault } from "./market-data-checks";
+import { checkWorkerStable, checkWorkerWrites, findWorkerStart, WORKER_STABLE, WORKER_WRITES } from "./worker-checks";
 import { errorMessage } from "../command/format";
 import { NotObserved } from "../procedure/observe";
 
 /** Longer than Nomad's own deadlines let a deployment run, if its replicas do not drain for long. */
 const DEPLOYMENT_TIMEOUT = Duration.hours(1);
-/** Time for a restarted worker to take the lease and write every feed. It polls some of them once a minute. */
+/** Time for a restarted worker to take the lease, and write the streamed feeds. */
 const SETTLE_TIMEOUT = Duration.seconds(90);
 const POLL_INTERVAL = Duration.seconds(2);
 const PROBE_TIMEOUT = Duration.seconds(5);
@@ -141,20 +136,42 @@ export async function runSmokeOnce(
   return runAcceptanceChecks([...smokeChecks(options), ...checks], signal);
 }
 
-/** Repeats the smoke checks until all but `failing` pass, or the time is up. Two workers end the wait at once. */
-export function waitForSmokeChecks(
+/** Reads and judges the running worker's market data report. */
+export async function runReportChecks(
+  connection: Connection,
+  readWorkers: () => Promise<readonly AllocationListEntry[]>,
+  signal: AbortSignal,
+): Promise<CheckResult[]> {
+  const started = findWorkerStart(await readWorkers().catch(() => []));
+  return checkMarketDataReport(await readWorkerReport(connection, signal), started, Date.now());
+}
+
+/**
+ * Repeats the smoke checks until none has regressed and the worker has compared its rows, or the time is up. Only the
+ * comparison and the polled feeds get more than `SETTLE_TIMEOUT`. Two workers, or a fault that the worker reports, end
+ * the wait at once.
+ */
+export async function waitForSmokeChecks(
   runOnce: () => Promise<CheckResult[]>,
   failing: readonly string[],
   polling: Polling,
 ): Promise<CheckResult[]> {
-  const isFinal = (checks: readonly CheckResult[]): boolean =>
-    checks.some(({ id, outcome }) => id === "one-worker" && outcome.verdict === "fail") ||
-    checks.every(
-      ({ id, outcome }) => outcome.verdict === "pass" || [...failing, ...listChecksHeldByLock(checks)].includes(id),
+  const isFinal = (checks: readonly CheckResult[]): boolean => {
+    const regressions = findRegressions(checks, failing);
+    return (
+      checks.some(({ id, outcome }) => id === "one-worker" && outcome.verdict === "fail") ||
+      regressions.some(isReportedFault) ||
+      (regressions.length === 0 && !isComparisonAwaited(checks))
     );
-  return pollUntil(runOnce, isFinal, {
-    ...polling,
-    ms: SETTLE_TIMEOUT.milliseconds,
-    everyMs: POLL_INTERVAL.milliseconds,
-  });
+  };
+  // A first comparison that is still due may show that the exchange, and not the release, keeps new rows away.
+  const isSettled = (checks: readonly CheckResult[]): boolean =>
+    isFinal(checks) ||
+    findRegressions(checks, failing).some(
+      ({ id }) => ![WORKER_WRITES, "fresh", ...(isComparisonAwaited(checks) ? ["alive"] : [])].includes(id),
+    );
+  const poll = (isDone: typeof isFinal, ms: number): Promise<CheckResult[]> =>
+    pollUntil(runOnce, isDone, { ...polling, ms, everyMs: POLL_INTERVAL.milliseconds });
+  const checks = await poll(isFinal, SETTLE_TIMEOUT.milliseconds);
+  return isSettled(checks) ? checks : poll(isSettled, POLLED_ROW_TIMEOUT.milliseconds - SETTLE_TIMEOUT.milliseconds);
 }

@@ -21,6 +21,7 @@ import { describeMissingSecrets } from "../deploy/secrets";
 import { deployOneStack } from "../deploy/stacks";
 import { describeDueRenewal } from "../keys/rotation/certificates";
 import { openStoredClaims } from "../procedure/open-claims";
+import type { CheckResult } from "../health/acceptance/result";
 import { DATA_MOVE_FUNCTIONS, openReleaseHistory, type AppImages } from "../systems/app/release-history";
 import type { CommandContext } from "../systems/command-context";
 import type { NomadRole } from "../systems/connection";
@@ -36,10 +37,11 @@ import { synthesizeCached } from "../systems/terraform/synth-cache";
 import { Terraform } from "../systems/terraform/terraform";
 import { isYes } from "../command/terminal";
 import type { AppSource } from "./app-source";
-import { openGateways, runSmokeOnce, waitForImages, waitForSmokeChecks } from "./checks";
+import { openGateways, runReportChecks, runSmokeOnce, waitForImages, waitForSmokeChecks } from "./checks";
 import { measureErrorRates, watchErrorRate } from "./error-rate";
 import { createFunctionOperations } from "./functions";
 import { ReleaseImages } from "./images";
+import { listBaselineFailures } from "./market-data-checks";
 import { pullImages } from "./pull";
 import { checkWorkerStable, WORKER_STABLE } from "./worker-checks";
 import type { ReleaseWorld } from "./world";
@@ -87,6 +89,10 @@ export function createReleaseWorld(context: CommandContext, options: PlatformRel
       `the app stack is not deployed\nA release replaces a running app.\nFix: ${gvfx} deploy`,
     );
   };
+  const runAllChecks = async (since?: number): Promise<CheckResult[]> => [
+    ...(await runSmokeOnce(connection, readWorkers, signal, since)),
+    ...(await runReportChecks(connection, readWorkers, signal)),
+  ];
   /** A deploy may run beside a suspended data move or restore, but new functions would change their half-copied data. */
   const refuseUnfinishedDataWork = async (): Promise<void> => {
     const claims = openStoredClaims(connection);
@@ -186,12 +192,9 @@ export function createReleaseWorld(context: CommandContext, options: PlatformRel
       const gateways = await openGateways(connection);
       const [errorRates, checks] = await Promise.all([
         measureErrorRates({ gateways, duration: BASELINE_DURATION, signal }),
-        runSmokeOnce(connection, readWorkers, signal),
+        runAllChecks(),
       ]);
-      return {
-        errorRates,
-        failingChecks: checks.flatMap(({ id, outcome }) => (outcome.verdict === "pass" ? [] : [id])),
-      };
+      return { errorRates, failingChecks: listBaselineFailures(checks) };
     },
     async watchErrorRate({ errorRates: before, failingChecks }, report) {
       const { watch: duration, maxErrorRate } = env.rollout;
@@ -204,8 +207,9 @@ export function createReleaseWorld(context: CommandContext, options: PlatformRel
       return watchErrorRate({ gateways, duration, signal }, { maxErrorRate, before, findOtherFailure }, report);
     },
     runSmokeChecks(failing, after) {
-      const since = after === "release" ? deployBegan : undefined;
-      return waitForSmokeChecks(() => runSmokeOnce(connection, readWorkers, signal, since), failing, { signal });
+      const runOnce = (): Promise<CheckResult[]> =>
+        after === "release" ? runAllChecks(deployBegan) : runSmokeOnce(connection, readWorkers, signal);
+      return waitForSmokeChecks(runOnce, failing, { signal });
     },
   };
 }

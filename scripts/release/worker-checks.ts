@@ -3,6 +3,7 @@ import { mayBeEmpty, type Feed } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import { pluralize } from "../command/format";
 import { fail, inconclusive, pass, type CheckOutcome } from "../command/outcome";
+import { WORKER_LOG_HINT } from "../health/acceptance/market-data-report";
 import { LIVE_FEEDS, readNewestRowTimes, type SmokeOptions } from "../health/acceptance/smoke";
 import { listJobFailures } from "../systems/nomad/failing-tasks";
 import type { AllocationListEntry } from "../systems/nomad/schemas";
@@ -10,10 +11,12 @@ import type { AllocationListEntry } from "../systems/nomad/schemas";
 export const WORKER_STABLE = "worker-stable";
 export const WORKER_WRITES = "worker-writes";
 
-/** The feeds that need the worker's REST cycle, which runs under the app's ingest lock. */
-const POLLED_FEEDS: readonly Feed[] = ["open_interest", "mark_index"];
+/**
+ * The feeds that need the worker's REST cycle, which runs under the app's ingest lock. The app subscribes to trades,
+ * but drops the exchange's frames.
+ */
+const POLLED_FEEDS: readonly Feed[] = ["trades", "open_interest", "mark_index"];
 const BASELINE_WINDOW = Duration.minutes(15);
-const LOG_HINT = "gvfx logs gvfx-worker --since 15m";
 const LOCK_HINT = "wait until the lock is released";
 
 /** Returns the ids of the checks that cannot pass while the app's ingest lock holds the polled feeds back. */
@@ -38,7 +41,7 @@ export function checkWorkerStable(
       crash.kind === "crash" && crash.version === version && crash.at >= (since ?? now - BASELINE_WINDOW.milliseconds),
   );
   if (crashes.length < (since === undefined ? 2 : 1)) return pass("no crash");
-  return fail(`the worker crashed ${pluralize(crashes.length, "time")} (${crashes.at(-1)!.cause})`, LOG_HINT);
+  return fail(`the worker crashed ${pluralize(crashes.length, "time")} (${crashes.at(-1)!.cause})`, WORKER_LOG_HINT);
 }
 
 /** Returns when the running worker's task last started, in epoch milliseconds; Infinity if none runs. */
@@ -69,5 +72,5 @@ export async function checkWorkerWrites(
   const [lock] = silent.every((feed) => POLLED_FEEDS.includes(feed)) ? await options.data.lockRuns() : [];
   return lock && !lock.finished && (lock.startedAt < started || lock.trigger === "manual")
     ? inconclusive(`${detail}: an earlier worker or a backfill holds the app's ingest lock`, LOCK_HINT)
-    : fail(detail, LOG_HINT);
+    : fail(detail, WORKER_LOG_HINT);
 }

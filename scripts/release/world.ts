@@ -56,7 +56,8 @@ export interface ReleaseWorld {
   /** Watches the error rate and the worker. The result is inconclusive if the release is no worse than its baseline. */
   watchErrorRate(baseline: ReleaseBaseline, report: Report): Promise<CheckOutcome>;
   /**
-   * Runs the smoke checks. After a rollback, they do not wait a minute for the restored worker to write every feed.
+   * Runs the smoke checks. After a rollback, they wait neither for the restored worker's first poll nor for its
+   * comparison with the exchange.
    * @param failing ids of the checks for which it does not wait, because they failed before
    */
   runSmokeChecks(failing: readonly string[], after: "release" | "rollback"): Promise<CheckResult[]>;

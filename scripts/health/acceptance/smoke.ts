@@ -22,6 +22,12 @@ import { sendAppRequest } from "../../systems/app/request";
  */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 
+/**
+ * Time for a new worker to write the polled feeds. Its first poll is due a minute after the previous one, and takes
+ * 20 s at 300 ms per request, or 85 s without the preload's corrections. The rest allows for one poll that skips trades.
+ */
+export const POLLED_ROW_TIMEOUT = Duration.minutes(5);
+
 /** How often a feed is read while a new row is awaited. */
 const NEW_ROW_READS = 5;
 
@@ -92,7 +98,7 @@ const RESPONSE_SCHEMAS = {
 
 /** API paths that require the bearer token, according to the app's contract. */
 const PROTECTED_PATHS = ["/ops/alerts", "/ops/gaps/health", "/bingx/market-data/pairs"] as const;
-/** Feeds that receive new rows continuously. Excludes funding, which arrives every eight hours. */
+/** Feeds that receive new rows continuously. Excludes funding, which arrives every four or eight hours. */
 export const LIVE_FEEDS = (Object.keys(FEEDS) as Feed[]).filter((feed) => feed !== "funding");
 
 export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
@@ -389,6 +395,7 @@ async function checkFeedsAreFresh(options: SmokeOptions, signal: AbortSignal): P
 
 async function checkNewRowsArrive(options: SmokeOptions, signal: AbortSignal): Promise<CheckOutcome> {
   const pair = options.pairs.find((one) => !mayBeEmpty(one)) ?? options.pairs[0];
+  // Both feeds are streamed. A polled one, such as trades, gets new rows only every minute or two.
   const look = async (): Promise<number> =>
     Math.max(...(await readNewestRowTimes(options, pair, ["orderbook", "ticker"])).map((time) => time ?? 0));
   const before = await look();

@@ -1,0 +1,87 @@
+/** How long a release waits for the new worker's comparison and polls, with doubles of its report and of the clock. */
+import { fail, pass } from "../../scripts/command/outcome";
+import type { ReportReading } from "../../scripts/data/backfill/worker-report";
+import { waitForSmokeChecks } from "../../scripts/release/checks";
+import { checkMarketDataReport, EXCHANGE_COMPARISON, findRegressions } from "../../scripts/release/market-data-checks";
+import { reportAt } from "../health/acceptance/worker-report";
+
+const STARTING = { startedAt: 1_000, missing: [], isPaused: false };
+const compared = (seconds: number, differing: string[] = []) => ({
+  ...reportAt(seconds * 1e3, differing),
+  ...STARTING,
+});
+const equalAt30 = (s: number) => (s < 30 ? STARTING : compared(s));
+const failingWith = (comparisonError: string) => () => ({ ...STARTING, comparisonError });
+const DATA = ["worker-writes", "fresh", "alive"];
+
+interface Scenario {
+  /** The report, by the seconds since the worker's task started. */
+  readonly report: (seconds: number) => ReportReading;
+  /** Other checks, and the second until which they fail. */
+  readonly failing?: readonly [readonly string[], number];
+  readonly baseline?: readonly string[];
+}
+
+/** Expected: the seconds waited, the comparison's verdict, and the checks that cause a rollback. */
+test.each<readonly [string, Scenario, readonly [number, string, readonly string[]]]>([
+  ["equal rows", { report: equalAt30 }, [30, "pass", []]],
+  [
+    "a difference after a late start",
+    { report: (s) => (s < 120 ? STARTING : compared(s, ["BTC-USDT 1h"])) },
+    [120, "fail", [EXCHANGE_COMPARISON]],
+  ],
+  ["a fixed difference", { report: equalAt30, baseline: [EXCHANGE_COMPARISON] }, [30, "pass", []]],
+  ["a missing function", { report: () => ({ ...STARTING, missing: ["a"] }) }, [0, "inconclusive", ["app-function:a"]]],
+  ["the previous worker's equal rows", { report: () => reportAt(0) }, [180, "inconclusive", []]],
+  [
+    "the previous worker's faults",
+    { report: (s) => (s < 10 ? { ...reportAt(0, ["BTC-USDT 1h"]), missing: ["a"] } : equalAt30(s)) },
+    [30, "pass", []],
+  ],
+  ["an expired comparison", { report: () => compared(-601) }, [180, "inconclusive", []]],
+  ["no report", { report: () => new Error("404") }, [180, "inconclusive", []]],
+  [
+    "a paused feed",
+    { report: () => ({ ...STARTING, isPaused: true }), failing: [["worker-writes"], Infinity] },
+    [0, "inconclusive", []],
+  ],
+  [
+    "an unreachable exchange",
+    { report: failingWith("the exchange is unreachable"), failing: [DATA, Infinity] },
+    [180, "inconclusive", []],
+  ],
+  [
+    "a ban",
+    {
+      report: failingWith("BTC-USDT 1h: the exchange has banned this address"),
+      failing: [["worker-writes"], Infinity],
+    },
+    [180, "inconclusive", []],
+  ],
+  [
+    "a store that loses rows",
+    { report: failingWith("the app did not store the exchange's candle"), failing: [DATA, Infinity] },
+    [180, "inconclusive", DATA],
+  ],
+  ["a poll that ends after 150 s", { report: equalAt30, failing: [["worker-writes"], 150] }, [150, "pass", []]],
+  ["no poll", { report: equalAt30, failing: [["worker-writes"], Infinity] }, [300, "pass", ["worker-writes"]]],
+  ["a silent stream", { report: equalAt30, failing: [DATA, Infinity] }, [90, "pass", DATA]],
+  [
+    "a broken API",
+    { report: () => STARTING, failing: [["api-health"], Infinity] },
+    [90, "inconclusive", ["api-health"]],
+  ],
+])("waits for and judges %s", async (_, { report, failing: [ids, until] = [[], 0], baseline = [] }, expected) => {
+  let now = 0;
+  const runOnce = async () => [
+    ...checkMarketDataReport(report(now / 1e3), 0, now),
+    ...ids.map((id) => ({ id, title: id, outcome: now / 1e3 < until ? fail("", "") : pass("") })),
+  ];
+  const clock = { now: () => now, wait: async (ms: number) => void (now += ms) };
+  const checks = await waitForSmokeChecks(runOnce, baseline, { clock });
+  expect([
+    now / 1e3,
+    checks.find(({ id }) => id === EXCHANGE_COMPARISON)!.outcome.verdict,
+    findRegressions(checks, baseline).map(({ id }) => id),
+  ]).toEqual(expected);
+});

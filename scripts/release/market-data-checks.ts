@@ -1,0 +1,86 @@
+/** The evidence in the worker's market data report: the app has what the preload needs, and its rows are right. */
+import { Duration } from "../../contracts/units";
+import { inconclusive } from "../command/outcome";
+import type { ReportReading } from "../data/backfill/worker-report";
+import {
+  EXCHANGE_HINT,
+  failMissingFunctions,
+  judgeExchangeComparison,
+  PAUSED_HINT,
+} from "../health/acceptance/market-data-report";
+import type { CheckResult } from "../health/acceptance/result";
+import { listChecksHeldByLock, WORKER_WRITES } from "./worker-checks";
+
+export const EXCHANGE_COMPARISON = "exchange-comparison";
+/** Each missing function is a check of its own, so that a baseline excuses only those that it lacked too. */
+const MISSING_FUNCTION = "app-function:";
+
+/** Twice the 90 s that a first comparison takes if rows differ, because the worker first waits for the lease. */
+const FIRST_COMPARISON_TIMEOUT = Duration.minutes(3);
+/** Nomad records a task's start once its container runs, which can be just after the worker's own start. */
+const START_EVENT_DELAY = Duration.seconds(10);
+const WAIT_HINT = "wait for the worker's first comparison";
+
+/**
+ * Judges the running worker's report. A release that leaves the worker's image unchanged does not restart it.
+ * @param taskStarted when the running worker's task started, in epoch milliseconds; Infinity if none runs
+ */
+export function checkMarketDataReport(reading: ReportReading, taskStarted: number, now: number): CheckResult[] {
+  const report = reading instanceof Error ? undefined : reading;
+  const isPredecessors = report !== undefined && report.startedAt < taskStarted - START_EVENT_DELAY.milliseconds;
+  const outcome = isPredecessors
+    ? inconclusive("only the previous worker has reported", "gvfx lease status")
+    : judgeExchangeComparison(reading, now);
+  const isAwaited =
+    outcome.verdict === "inconclusive" &&
+    outcome.mend !== PAUSED_HINT &&
+    now - taskStarted < FIRST_COMPARISON_TIMEOUT.milliseconds;
+  return [
+    ...(isPredecessors ? [] : (report?.missing ?? [])).map((name) => ({
+      id: MISSING_FUNCTION + name,
+      title: "the app has the preload's functions",
+      outcome: failMissingFunctions([name]),
+    })),
+    {
+      id: EXCHANGE_COMPARISON,
+      title: "stored market data equals the exchange's",
+      outcome: isAwaited ? inconclusive(outcome.detail, WAIT_HINT) : outcome,
+    },
+  ];
+}
+
+const findComparisonHint = (checks: readonly CheckResult[]): string | undefined => {
+  const outcome = checks.find(({ id }) => id === EXCHANGE_COMPARISON)?.outcome;
+  return outcome?.verdict === "inconclusive" ? outcome.mend : undefined;
+};
+
+/** Returns whether the worker is new, and may still finish its first comparison. */
+export const isComparisonAwaited = (checks: readonly CheckResult[]): boolean =>
+  findComparisonHint(checks) === WAIT_HINT;
+
+/** Returns whether a check shows a fault that the worker reports only once it is lasting. */
+export const isReportedFault = ({ id, outcome }: CheckResult): boolean =>
+  outcome.verdict === "fail" && (id === EXCHANGE_COMPARISON || id.startsWith(MISSING_FUNCTION));
+
+/** Returns the ids of the checks that excuse the same failure after a release. No comparison excuses no difference. */
+export function listBaselineFailures(checks: readonly CheckResult[]): string[] {
+  return checks
+    .filter(({ id, outcome }) => (id === EXCHANGE_COMPARISON ? outcome.verdict === "fail" : outcome.verdict !== "pass"))
+    .map(({ id }) => id);
+}
+
+/**
+ * Returns the checks that a rollback may fix: those that do not pass, unless they failed before, or the app's ingest
+ * lock, a pause or the exchange explains them.
+ */
+export function findRegressions(checks: readonly CheckResult[], failedBefore: readonly string[]): CheckResult[] {
+  const hint = findComparisonHint(checks);
+  const excused = [
+    ...failedBefore,
+    ...listChecksHeldByLock(checks),
+    ...(hint === undefined ? [] : [EXCHANGE_COMPARISON]),
+    ...(hint === PAUSED_HINT ? [WORKER_WRITES, "fresh"] : []),
+    ...(hint === EXCHANGE_HINT ? [WORKER_WRITES, "fresh", "alive"] : []),
+  ];
+  return checks.filter(({ id, outcome }) => outcome.verdict !== "pass" && !excused.includes(id));
+}
