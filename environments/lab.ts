@@ -141,7 +141,8 @@ export const labWithoutTailnet: EnvironmentInput = {
     maxSilence: {
       candles: "2m",
       orderbook: "1m",
-      trades: "1m",
+      // The real worker only polls trades, about every 80 s.
+      trades: "2m30s",
       funding: "8h30m",
       // The real worker polls open interest every two minutes, because the stream does not carry it.
       open_interest: "2m30s",

@@ -174,7 +174,8 @@ describeUnless(labMissing(), "changes", () => {
 
   step("cutover: overtaken in its watch, and resumed", 20, async () => {
     const selector = useGuideExample();
-    await runCli("data backfill --gold --fresh --wait 4m");
+    // Gaps that only Nomad's worker fills give status 1. The cutover's gates judge the data.
+    await runCli("data backfill --gold --fresh --wait 4m", { accept: [0, 1] });
     await expectOvertaken({ selector, command: "cutover run", at: /^\d+\/\d+ no rollback trigger/ }, restartGuardian);
     await gvfx("cutover run");
     expect((await readCutover()).state).toBe("done");

@@ -244,7 +244,8 @@ describeUnless(labMissing(), "existing machines", () => {
     await type(`${GVFX} data move --app-source ${APP_CHECKOUT}`);
     await ticks().expectOneWorker("legacy");
     await onLaptop(`${GVFX} data backfill --gold --fresh`, { accept: [0, 1] });
-    await onLaptop(`${GVFX} data coverage --gold --wait 4m`);
+    // Gaps that only Nomad's worker fills give status 1. The cutover's gates judge the data.
+    await onLaptop(`${GVFX} data coverage --gold --wait 4m`, { accept: [0, 1] });
   });
 
   const cutover = (command: string, state: string, side: CutoverSide): void =>

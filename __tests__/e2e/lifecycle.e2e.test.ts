@@ -120,10 +120,11 @@ describeUnless(labMissing(), "lifecycle", () => {
     await expectNoClaim();
     await expectOneWorker("legacy");
     // The move's downtime may still be a gap in the feeds: coverage waits until it has left the window.
-    await runCli("data backfill --gold --fresh --wait 4m");
+    // Gaps that only Nomad's worker fills give status 1. The cutover's gates judge the data.
+    await runCli("data backfill --gold --fresh --wait 4m", { accept: [0, 1] });
   });
 
-  step("cutover: a worker stopped at the start of the watch fails it, and legacy is not retired", 10, async () => {
+  step("cutover: a worker stopped at the start of the watch fails it, and legacy is not retired", 15, async () => {
     let stopping: Promise<unknown> | undefined;
     await gvfx("cutover run", {
       accept: [1, 3],

@@ -178,7 +178,8 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
 
   test("a cutover refuses conflicting commands, and an interrupted rollback reports the worker's state", async () => {
     await gvfxData(["backfill", "--gold", "--fresh"], [0, 1]);
-    await gvfxData(["coverage", "--gold", "--wait", "4m"]);
+    // Gaps that only Nomad's worker fills give status 1. The cutover's gates judge the data.
+    await gvfxData(["coverage", "--gold", "--wait", "4m"], [0, 1]);
     const { status, said, intrusions } = await withOthers("cutover run", [
       "lease give legacy",
       "data move --replace-everything",

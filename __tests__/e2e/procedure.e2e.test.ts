@@ -151,7 +151,8 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "cutover and rollback", () =
     await gvfxData(["move", "--replace-everything"]);
     // Earlier test files may have left a gap in the feeds. Waits until it has left the window.
     await gvfxData(["backfill", "--gold", "--fresh"], [0, 1]);
-    await gvfxData(["coverage", "--gold", "--wait", "4m"]);
+    // Gaps that only Nomad's worker fills give status 1. The cutover's gates judge the data.
+    await gvfxData(["coverage", "--gold", "--wait", "4m"], [0, 1]);
   }, DATA_MOVE_TIMEOUT_MS + BACKFILL_TIMEOUT_MS);
   afterAll(async () => {
     // Restores the lab's normal state, whatever a failure left behind.

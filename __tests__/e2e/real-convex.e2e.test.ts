@@ -102,7 +102,8 @@ describe("real Convex", () => {
 
   step("cutover: the platform gets the worker and the traffic", 20, async () => {
     // The move's downtime may still be a gap in the feeds: coverage waits until it has left the window.
-    await gvfx("data backfill --gold --fresh --wait 4m");
+    // Gaps that only Nomad's worker fills give status 1. The cutover's gates judge the data.
+    await gvfx("data backfill --gold --fresh --wait 4m", { accept: [0, 1] });
     await gvfx("cutover run");
     expect((await readCutover()).state).toBe("done");
     expect(await readSwitches()).toEqual(["nomad", "nomad", "open"]);

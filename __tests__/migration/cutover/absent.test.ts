@@ -7,7 +7,7 @@ import { Duration } from "../../../contracts/units";
 import { worstVerdict } from "../../../scripts/command/verdict";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { combineCheckResults } from "../../../scripts/health/acceptance/result";
-import { judgeMarketDataCoverage } from "../../../scripts/migration/cutover/world/coverage";
+import { judgeFeedsBeforeHandover, judgeHistoryCoverage } from "../../../scripts/migration/cutover/world/coverage";
 import { undoDataMove } from "../../../scripts/migration/cutover/world/data-move";
 import { createLegacyProcessControl } from "../../../scripts/migration/cutover/world/legacy";
 import { findWorkers } from "../../../scripts/migration/cutover/world/machines";
@@ -20,6 +20,7 @@ const doNothing = async (): Promise<void> => undefined;
 const NO_CHECKS = combineCheckResults([], "gvfx doctor");
 const NO_REQUESTS = { requests: 0, failed: 0, bySide: { nomad: 0, legacy: 0 } };
 const NO_CELLS = { verdict: worstVerdict([]), cells: [], pairs: [] } as unknown as CoverageReport;
+const UNCOMPARED = { startedAt: 0, missing: [], isPaused: false };
 const MINUTE = Duration.minutes(1);
 const NAMES = { worker: "worker", api: "api" };
 
@@ -60,21 +61,35 @@ const ABSENT: readonly (readonly [string, string, (world: FakeWorld) => unknown,
   ["data", "a snapshot", (w) => (w.planted.dataMove = { verdict: "pass", snapshot: undefined }), /missing or corrupt/],
   ["data", "legacy processes", (w) => w.running.clear(), /no legacy process/],
   ["smoke", "checks", (w) => (w.planted.smoke = NO_CHECKS), /nothing was checked/],
-  ["coverage", "pairs", (w) => (w.planted.coverage = judgeMarketDataCoverage(NO_CELLS, SETTINGS.commands)), /0 of 0/],
+  [
+    "feeds",
+    "pairs",
+    (w) => (w.feeds = () => judgeFeedsBeforeHandover(NO_CELLS, {} as never, {} as never, SETTINGS.commands)),
+    /0 of 0/,
+  ],
   ["stop-legacy-worker", "the stop", (w) => (w.legacy.stop = doNothing), /is still running/],
   ["stop-legacy-worker", "a process list", (w) => (w.legacy.worker = hostWithoutProcesses.worker), /no processes/],
   ["give-worker", "a lease holder", (w) => (w.planted.notTaken = true), /no worker acquired the lease/],
   ["one-writer", "a worker", (w) => (w.planted.writers = { seen: [] }), /no worker runs/],
   ["one-writer", "a lease holder", (w) => (w.lease.holder = async () => undefined), /held by nobody/],
   ["one-writer", "a process list", (w) => (w.workers = silentMachines), /no processes/],
+  [
+    "coverage",
+    "pairs",
+    (w) => (w.planted.coverage = judgeHistoryCoverage(NO_CELLS, SETTINGS.commands).outcome),
+    /0 of 0/,
+  ],
   ["switch-traffic", "requests", (w) => (w.planted.traffic = NO_REQUESTS), /no request/],
   ["switch-traffic", "the switch", (w) => (w.setSwitch = doNothing), /not served by nomad/],
   ["open-sections", "checks", (w) => (w.planted.sections = NO_CHECKS), /nothing was checked/],
   ["watch", "a worker", (w) => (w.planted.notTaken = true), /failover budget/],
   ["watch", "fresh data", (w) => (w.planted.freshData = NO_CHECKS), /nothing was checked/],
+  ["watch", "a comparison", (w) => (w.planted.workerReport = UNCOMPARED), /first comparison/],
+  ["watch", "the worker's report", (w) => (w.planted.workerReport = new Error("404")), /cannot be read: 404/],
   ["watch", "guardian entries", (w) => (w.guardianEntries = async () => []), /wrote nothing/],
   ["retire-legacy", "a worker", (w) => (w.planted.notTaken = true), /no worker runs/],
   ["retire-legacy", "fresh data", (w) => (w.planted.freshData = NO_CHECKS), /nothing was checked/],
+  ["retire-legacy", "a comparison", (w) => (w.planted.workerReport = UNCOMPARED), /first comparison/],
   ["retire-legacy", "traffic on Nomad", (w) => (w.traffic_ = "legacy"), /not served by nomad/],
   ["take-worker", "the stop", (w) => (w.lease.giveToNobody = doNothing), /is still running/],
   [

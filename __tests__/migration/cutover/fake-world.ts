@@ -3,6 +3,7 @@
  * legacy worker runs until it is stopped. The double tracks the moments at which both workers run, or neither.
  */
 import type { CheckOutcome } from "../../../scripts/command/outcome";
+import type { ReportReading } from "../../../scripts/data/backfill/worker-report";
 import type { HandoverResult } from "../../../scripts/worker/handover";
 import type { LeaseStatus } from "../../../scripts/worker/assess";
 import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian";
@@ -11,9 +12,11 @@ import type {
   LegacyProcess,
   LegacyWorkerStatus,
   CutoverSwitches,
+  HistoryCoverage,
   TrafficCheckResult,
   WorkerInventory,
 } from "../../../scripts/migration/cutover/world";
+import { reportAt } from "../../health/acceptance/worker-report";
 
 export const CONVEX = "http://100.64.0.21:3210";
 export const TRIGGERS = ["duplicateIngestionRuns", "unresolvedConvexWriteFailures", "apiErrorRatio", "rlErrorRatio"];
@@ -38,7 +41,10 @@ export class FakeWorld implements CutoverClients {
     convexUrls: ReadonlyMap<string, string>;
     snapshotKept: boolean;
     smoke: CheckOutcome;
+    feeds: CheckOutcome;
     coverage: CheckOutcome;
+    missingRows: number;
+    workerReport: ReportReading;
     sections: CheckOutcome;
     legacyWorker: Partial<LegacyWorkerStatus>;
     /** The legacy worker is started again. */
@@ -164,7 +170,16 @@ export class FakeWorld implements CutoverClients {
           ? { verdict: "fail" as const, detail: "legacy does not answer", mend: "start it" }
           : WELL),
     );
-  coverage = () => this.respond("coverage", this.planted.coverage ?? WELL);
+  feeds = () => this.respond("feeds", this.planted.feeds ?? WELL);
+  async coverage(): Promise<HistoryCoverage> {
+    await this.before("coverage");
+    const { coverage, missingRows = coverage ? 1 : 0 } = this.planted;
+    return {
+      outcome: coverage ?? (missingRows > 0 ? { verdict: "fail", detail: "gaps", mend: "wait" } : WELL),
+      missingRows,
+    };
+  }
+  workerReport = async () => (this.nomadRuns ? (this.planted.workerReport ?? reportAt(this.now)) : undefined);
   sections = (expected: "open" | "closed") =>
     this.respond(
       "sections",

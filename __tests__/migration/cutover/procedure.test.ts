@@ -90,7 +90,7 @@ describe("planted: each gate stops the cutover before any harm is done", () => {
     ],
     ["data", "the snapshot is gone", (w) => (w.planted.snapshotKept = false), []],
     ["smoke", "the new stack answers wrong", (w) => (w.planted.smoke = FAIL), []],
-    ["coverage", "a pair lacks a feed", (w) => (w.planted.coverage = FAIL), []],
+    ["feeds", "a pair lacks a feed", (w) => (w.planted.feeds = FAIL), []],
     [
       "stop-legacy-worker",
       "a worker that no pid file names",
@@ -128,6 +128,7 @@ describe("planted: each gate stops the cutover before any harm is done", () => {
       (w) => (w.planted.writers = { hidden: ["server-2: no route"] }),
       ["legacy worker stopped", "owner nomad"],
     ],
+    ["coverage", "a gap stays", (w) => (w.planted.coverage = FAIL), ["legacy worker stopped", "owner nomad"]],
     [
       "switch-traffic",
       "requests land elsewhere",

@@ -7,9 +7,12 @@ import { smokeChecks, type SmokeOptions } from "../../../scripts/health/acceptan
 import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian";
 import { WORKER_DOWNTIME_BUDGET, computeHealthWatchProgress } from "../../../scripts/migration/cutover/watch-progress";
 import { FRESH_DATA_CHECK_IDS } from "../../../scripts/migration/cutover/world/acceptance";
+import { reportAt } from "../../health/acceptance/worker-report";
 import { FakeWorld } from "./fake-world";
 import { Operator } from "./operator";
 import { perform } from "./procedure";
+
+const UNCOMPARED = { startedAt: 0, missing: [], isPaused: false };
 
 /** @param change applied before each read of the guardian's ledger, with the seconds since the traffic switch */
 function createWatch(change: (planted: FakeWorld["planted"], seconds: number) => unknown = () => undefined) {
@@ -30,6 +33,12 @@ test.each<readonly [string, number, Parameters<typeof createWatch>[0]]>([
     "a trigger is inconclusive for 100 s",
     220,
     (planted, s) => (planted.guardian = s < 100 ? { rlErrorRatio: "inconclusive: few samples" } : {}),
+  ],
+  ["the first comparison takes 200 s", 200, (planted, s) => (planted.workerReport = s < 200 ? UNCOMPARED : undefined)],
+  [
+    "the report is unreadable for a while",
+    120,
+    (planted, s) => (planted.workerReport = s < 100 ? new Error("503") : undefined),
   ],
 ])("when %s, the watch passes after %i s", async (_, seconds, change) => {
   const { operator, elapsed, world } = createWatch(change);
@@ -53,6 +62,19 @@ test.each([
 ])("trading that stays %j exits %i", async (trading, status) => {
   const { operator, world } = createWatch((planted) => (planted.guardian = { trading }));
   expect((await operator.types("run")).status).toBe(status);
+  expectLegacyKept(world);
+});
+
+test.each<readonly [string, number, number, (now: number) => FakeWorld["planted"]["workerReport"]]>([
+  ["rows differ", 1, 60, (now) => reportAt(now, ["BTC-USDT 1h"])],
+  ["the app lacks a function", 1, 60, (now) => ({ ...reportAt(now), missing: ["listBingxCandles in src/db"] })],
+  ["the comparison is out of date", 3, 730, () => reportAt(0)],
+  ["the candle feed is paused", 3, 730, (now) => ({ ...reportAt(now), isPaused: true })],
+])("when %s, the watch exits %i after %i s", async (scene, status, seconds, report) => {
+  const { operator, elapsed, world } = createWatch(
+    (planted, s) => s >= 60 && (planted.workerReport = report(world.now)),
+  );
+  expect([(await operator.reads(scene, "run")).status, elapsed()]).toEqual([status, seconds]);
   expectLegacyKept(world);
 });
 

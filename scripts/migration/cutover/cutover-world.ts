@@ -11,7 +11,9 @@ import { NomadVariablesClient } from "../../systems/nomad/variables";
 import { runScript, type SshTarget } from "../../systems/ssh";
 import { createBackfillConnections } from "../../data/backfill/backfill-access";
 import { measureCoverage } from "../../data/backfill/measure";
+import type { CoverageReport } from "../../data/backfill/report";
 import { selectPairs } from "../../data/backfill/select-pairs";
+import { listExchangeHoles, readWorkerReport } from "../../data/backfill/worker-report";
 import { refuseExistingAppJobs } from "../../systems/existing-app-jobs";
 import { LEGACY_MACHINE_NAME } from "../../systems/machines";
 import { findUnwritableKeys } from "../key-permissions";
@@ -42,7 +44,7 @@ import { NomadVariableLedger } from "./nomad-ledger";
 import { cutoverSettings } from "./settings";
 import type { CutoverClients } from "./world";
 import { createAcceptanceGates } from "./world/acceptance";
-import { judgeMarketDataCoverage } from "./world/coverage";
+import { judgeFeedsBeforeHandover, judgeHistoryCoverage } from "./world/coverage";
 import { undoDataMove, toDataMoveStatus, isSnapshotIntact } from "./world/data-move";
 import { exchangeHosts, lookUpPublicAddress } from "./world/exchange";
 import { readGuardianLedgerEntries } from "./world/guardian-entries";
@@ -142,6 +144,15 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
     });
   const lease = createWorkerLease(createWorkerLeaseClients(connection).sources, leaseCommandHints(env));
   const requireNoForeignApp = () => refuseExistingAppJobs(env, connection.nomad("cutover-operator"));
+  const measure = async (stepSignal: AbortSignal): Promise<CoverageReport> =>
+    measureCoverage(createBackfillConnections(connection, "nomad", stepSignal).data, {
+      environment: env.name,
+      side: "nomad",
+      pairs: selectPairs(env.markets, { gold: true }),
+      settings: env.coverage,
+      holes: listExchangeHoles(await readWorkerReport(connection, stepSignal)),
+      signal: stepSignal,
+    });
   return {
     legacy: legacyHost,
     lease: {
@@ -197,21 +208,13 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
     convexUrl: dataMove.convexUrl.replace(/\/+$/, ""),
     dataMove: async () => toDataMoveStatus(await evidence.evidence(), movesFolder(env.name)),
     isSnapshotIntact: (path) => isSnapshotIntact(path, check),
-    ...createAcceptanceGates(connection, settings),
-    async coverage(stepSignal) {
+    ...createAcceptanceGates(connection, settings, say),
+    async feeds(stepSignal) {
       const { data } = createBackfillConnections(connection, "nomad", stepSignal);
-      return judgeMarketDataCoverage(
-        await measureCoverage(data, {
-          environment: env.name,
-          side: "nomad",
-          pairs: selectPairs(env.markets, { gold: true }),
-          settings: env.coverage,
-          progress: silentProgress,
-          signal: stepSignal,
-        }),
-        settings.commands,
-      );
+      return judgeFeedsBeforeHandover(await measure(stepSignal), data, env.coverage, settings.commands);
     },
+    coverage: async (stepSignal) => judgeHistoryCoverage(await measure(stepSignal), settings.commands),
+    workerReport: (stepSignal) => readWorkerReport(connection, stepSignal),
     workers,
     traffic: (requests, stepSignal) => checkTraffic({ urls: gatewayUrls(connection), requests, signal: stepSignal }),
     guardianEntries: (since) => readGuardianLedgerEntries(nomad, since),

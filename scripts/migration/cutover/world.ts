@@ -3,6 +3,7 @@
  * effects, and every change is idempotent.
  */
 import type { CheckOutcome } from "../../command/outcome";
+import type { ReportReading } from "../../data/backfill/worker-report";
 import type { HandoverResult } from "../../worker/handover";
 import type { CutoverSide } from "../../systems/sides";
 import type { PlannedDowntimeAnnouncer } from "../downtime";
@@ -114,6 +115,12 @@ export interface GuardianStatus {
   readonly failing: readonly string[];
 }
 
+export interface HistoryCoverage {
+  readonly outcome: CheckOutcome;
+  /** Number of missing candles, plus one for each gap in the funding rates. */
+  readonly missingRows: number;
+}
+
 export interface CutoverClients {
   readonly legacy: LegacyProcessControl;
   readonly lease: WorkerLease;
@@ -135,7 +142,12 @@ export interface CutoverClients {
   /** Returns whether the snapshot file exists and passes validation. */
   isSnapshotIntact(path: string): Promise<boolean>;
   smoke(side: CutoverSide, signal: AbortSignal): Promise<CheckOutcome>;
-  coverage(signal: AbortSignal): Promise<CheckOutcome>;
+  /** Checks the coverage that does not depend on Nomad's worker: the live feeds, and the age of the oldest candles. */
+  feeds(signal: AbortSignal): Promise<CheckOutcome>;
+  /** Checks that no candle or funding rate is missing, unless the exchange lacks it too. */
+  coverage(signal: AbortSignal): Promise<HistoryCoverage>;
+  /** Reads the market data report of Nomad's worker. */
+  workerReport(signal: AbortSignal): Promise<ReportReading>;
   sections(expected: "open" | "closed", signal: AbortSignal): Promise<CheckOutcome>;
   workers(): Promise<WorkerInventory>;
   traffic(requests: number, signal: AbortSignal): Promise<TrafficCheckResult>;

@@ -6,8 +6,9 @@ import type { CutoverSettings } from "../settings";
 import { markOutcomeUnchanged, type CutoverStepDefinition, type CutoverStepContext } from "../step";
 import { WORKER_DOWNTIME_BUDGET_TEXT } from "../watch-progress";
 import type { CutoverClients } from "../world";
+import { REPAIR_STALL_TIMEOUT, waitForCoverage } from "./coverage";
 import { judgeWorkerHandover, judgeSingleWorker } from "./outcomes";
-import { checkWorkerAndFreshData, watchPlatformHealth } from "./watch";
+import { checkWorkerAndFreshData, checkWorkerReport, watchPlatformHealth } from "./watch";
 
 type CutoverStep = CutoverStepDefinition<CutoverClients>;
 type Context = CutoverStepContext<CutoverClients>;
@@ -77,15 +78,15 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       perform: ({ world, signal }) => world.smoke("nomad", signal),
     },
     {
-      id: "coverage",
+      id: "feeds",
       kind: "check",
       title: "every pair has every feed",
-      proves: "the history that strategies read is complete",
-      normal: "no feed has a gap above the limit",
+      proves: "the live feeds have no gap above the limit, and the candles reach back `coverage.history`",
+      normal: "stale funding and gaps between candles remain, because only Nomad's worker fills them",
       look: [commands.coverage],
       otherwise: [commands.backfill, commands.run],
       acceptable: true,
-      perform: ({ world, signal }) => world.coverage(signal),
+      perform: ({ world, signal }) => world.feeds(signal),
     },
     {
       id: "stop-legacy-worker",
@@ -120,6 +121,17 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       otherwise: [`Roll back immediately: \`${commands.rollBack}\``],
       perform: async ({ world }) =>
         judgeSingleWorker(await world.workers(), "nomad", await world.lease.holder(), settings),
+    },
+    {
+      id: "coverage",
+      kind: "check",
+      title: "no candle or funding rate is missing",
+      proves: "the history that strategies read is complete, apart from the exchange's own holes",
+      normal: `Nomad's worker fills legacy's gaps within minutes. The step waits until no gap has closed for ${REPAIR_STALL_TIMEOUT}`,
+      look: [commands.coverage],
+      otherwise: ["Follow the advice below the coverage report.", commands.run, orRollBack],
+      acceptable: true,
+      perform: waitForCoverage,
     },
     {
       id: "switch-traffic",
@@ -166,10 +178,11 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       kind: "check",
       title: `no rollback trigger fails for ${settings.watch.toString()}`,
       proves: "the platform is stable under normal load, with legacy on standby",
-      normal: `the worker runs with fresh data (failover budget: ${WORKER_DOWNTIME_BUDGET_TEXT}), every trigger passes, and the guardian writes regularly`,
+      normal: `the worker runs with fresh data (failover budget: ${WORKER_DOWNTIME_BUDGET_TEXT}), its rows equal the exchange's, every trigger passes, and the guardian writes regularly`,
       look: [commands.status],
       otherwise: [
         `If a trigger failed: \`${commands.rollBack}\``,
+        "If rows differ from the exchange's, see [Known faults of the app](../reference/app-faults.md).",
         "If the guardian is silent, check the job `gvfx-guardian`.",
         `If the failover budget is exceeded: \`${commands.why}\``,
         `If the guardian is outdated: \`${commands.deploy("cutover")}\``,
@@ -190,7 +203,8 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
         // step resumes without repeating the watch step.
         await context.world.recordWatch("none");
         const serving = await checkTrafficSwitchTookEffect(context, "nomad", settings);
-        const ready = serving.verdict === "pass" ? await checkWorkerAndFreshData(context, settings) : serving;
+        const running = serving.verdict === "pass" ? await checkWorkerAndFreshData(context, settings) : serving;
+        const ready = running.verdict === "pass" ? await checkWorkerReport(context) : running;
         if (ready.verdict !== "pass") return { ...ready, detail: `legacy was not retired: ${ready.detail}` };
         await context.world.recordWatch("pass");
         await context.world.legacy.stop("frontend");

@@ -1,8 +1,10 @@
 /**
  * The watch step: waits until the guardian's entries show enough healthy time, then checks the worker and its data
- * directly.
+ * directly. The worker's comparison with the exchange is read throughout.
  */
+import { Duration } from "../../../../contracts/units";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { failMissingFunctions, judgeExchangeComparison } from "../../../health/acceptance/market-data-report";
 import { computeGuardianStatus } from "../guardian";
 import type { CutoverSettings } from "../settings";
 import type { CutoverStepContext, StepOutcome } from "../step";
@@ -22,6 +24,16 @@ type Context = CutoverStepContext<CutoverClients>;
  * more often would find no new entries.
  */
 const RECHECK_INTERVAL_MS = 10_000;
+
+/** Longest wait for a comparison once the watch has ended. The worker makes one every five minutes. */
+export const COMPARISON_TIMEOUT = Duration.minutes(10);
+
+/** Checks that the app has the preload's functions, and that the rows of Nomad's worker equal the exchange's. */
+export async function checkWorkerReport({ world, signal }: Context): Promise<CheckOutcome> {
+  const report = await world.workerReport(signal);
+  if (report && !(report instanceof Error) && report.missing.length > 0) return failMissingFunctions(report.missing);
+  return judgeExchangeComparison(report, world.clock.now().getTime());
+}
 
 /** Checks, without the guardian, that exactly one worker runs, that it is Nomad's, and that new market data arrives. */
 export async function checkWorkerAndFreshData(
@@ -45,6 +57,7 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
   const began = world.clock.now().getTime();
   let pendingSince: number | undefined;
   let unconfirmedSince: number | undefined;
+  let uncomparedSince: number | undefined;
   let lastPrinted: string | undefined;
   for (;;) {
     // Read far enough back to include a summary entry, which lists every trigger's verdict.
@@ -60,14 +73,20 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
     pendingSince = progress.pending.length > 0 ? (pendingSince ?? now) : undefined;
     const stop = findStopOutcome(progress, { began, now, pendingSince }, settings);
     if (stop) return stop;
+    const compared = await checkWorkerReport(context);
+    if (compared.verdict === "fail") return compared;
 
     const left = settings.watch.milliseconds - progress.healthyMs;
     let waitingFor = progress.pending.map((text) => text.split(":")[0]).join(", ");
-    if (left <= 0 && !waitingFor) {
+    if (left <= 0 && !waitingFor && compared.verdict !== "pass") {
+      uncomparedSince ??= now;
+      if (now - uncomparedSince > COMPARISON_TIMEOUT.milliseconds) return compared;
+      waitingFor = `a comparison with the exchange (${compared.detail})`;
+    } else if (left <= 0 && !waitingFor) {
       const trading = await checkWorkerAndFreshData(context, settings);
       if (trading.verdict === "pass")
         return {
-          ...pass(`ingestion and every trigger passed for ${settings.watch}; ${trading.detail}`),
+          ...pass(`ingestion and every trigger passed for ${settings.watch}; ${trading.detail}; ${compared.detail}`),
           facts: { since, wellSince },
         };
       // A worker failover may have begun since the guardian's last check, so retry until the tolerated downtime
