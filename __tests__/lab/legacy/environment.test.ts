@@ -1,5 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { ingestedPairs, DEFAULT_CATALOG } from "../../../contracts/markets";
+import { readBackendSettings } from "../../../lab/doubles/backend/settings";
 import { formatEnvFile, buildLegacyEnvironment } from "../../../lab/doubles/legacy/environment";
 
 const SECRET = "ab".repeat(32);
@@ -27,6 +28,11 @@ describe("env files of the legacy host's double", () => {
       INSTANCE_SECRET: SECRET,
       CONVEX_CLOUD_ORIGIN: "http://127.0.0.1:3210",
     });
+  });
+
+  it("give the worker the settings with which it shifts candles and never refreshes funding", () => {
+    const { backend } = buildLegacyEnvironment({}, SECRET);
+    expect(readBackendSettings("worker", backend)).toMatchObject({ backfill: true, webSocket: { enabled: true } });
   });
 
   it("route LEGACY_ENV_* according to the contracts; unknown keys go to the backend", () => {
