@@ -57,6 +57,8 @@ const SCHEDULED_PROGRAMS = [
 ];
 /** Program tests that need a checkout of the app. */
 const APP_PROGRAMS = ["lab/convex/app-functions."];
+/** Simulated hours of the app's real worker. They also need a checkout of the app. */
+const MARKET_DATA = ["market-data/"];
 
 /** Runs the default workflows, and so all quick tests, in a clone. */
 const FIRST_RUN = ["build/first-run."];
@@ -72,12 +74,12 @@ module.exports = {
   commit: {
     quick: { script: "test" },
     slow: { script: "test:node", only: SLOW },
-    "core-programs": { script: "test:programs", except: [...SCHEDULED_PROGRAMS, ...FIRST_RUN] },
+    "core-programs": { script: "test:programs", except: [...SCHEDULED_PROGRAMS, ...MARKET_DATA, ...FIRST_RUN] },
     lifecycle: { script: "test:lifecycle" },
   },
   /** Run by .github/workflows/scheduled.yml, one job each. A skipped test fails the set. */
   scheduled: {
-    programs: { script: "test:programs", except: [...APP_PROGRAMS, ...FIRST_RUN] },
+    programs: { script: "test:programs", except: [...APP_PROGRAMS, ...MARKET_DATA, ...FIRST_RUN] },
     "first-run": { script: "test:programs", only: FIRST_RUN },
     platform: labSet("access", "cloud", "data", "diff", "metrics", "platform", "teardown", "first-deploy"),
     existing: { script: "test:existing" },
@@ -95,9 +97,11 @@ module.exports = {
     aging: labSet("alerts", "unattended"),
     runbooks: labSet("runbooks"),
     "app-functions": { script: "test:programs", only: APP_PROGRAMS },
+    "market-data": { script: "test:market-data" },
     "app-images": labSet("real-app", "real-app-browser", "trading-halt"),
     release: labSet("release"),
     "app-work": { script: "test:app-work" },
+    exchange: { script: "test:exchange" },
     changes: { script: "test:changes" },
     "real-convex": { script: "test:real-convex" },
   },

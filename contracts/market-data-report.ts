@@ -2,6 +2,8 @@
 
 /** Environment variable that turns the preload's corrections off when it is "off". */
 export const CORRECTIONS_VARIABLE = "GVFX_MARKET_CORRECTIONS";
+/** Environment variable with the milliseconds between the stream's writes. Only the worker may name the app's own. */
+export const FLUSH_VARIABLE = "GVFX_FLUSH_MS";
 
 /** The result of comparing a sample of closed candles and funding rates with the exchange's. */
 export interface ExchangeComparison {

@@ -7,21 +7,20 @@ import { appendFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { DEFAULT_CANDLE_INTERVALS, intervalMs } from "../../contracts/candle-interval";
 import { kvPaths } from "../../contracts/kv";
-import { ingestedPairs } from "../../contracts/markets";
 import { JOBS } from "../../contracts/services";
-import { exchangeSymbol } from "../../lab/doubles/backend/pairs";
-import { FUNDING_INTERVAL_MS, HISTORY_START_MS } from "../../lab/doubles/exchange/market";
 import { AGENT_PATH } from "../../runtime/guardian/agent-runs";
 import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
 import { request } from "../../scripts/systems/http";
 import { describeUnless } from "../systems/terraform/terraform";
 import {
+  awaitFreshFeeds,
   callApp,
+  compareCandles,
   delayBackfill,
   EXCHANGE,
   expectPauseReported,
+  fetchClosedCandles,
   findHolder,
   isAgentPage,
   killHolderAndExpectRelease,
@@ -30,6 +29,7 @@ import {
   readRun,
   readTradingStatus,
   startLongBackfill,
+  startPaperAgent,
   WITHIN_S,
 } from "./app-work";
 import { awaitHealthy, gvfx, interruptCommands } from "./lab-cli";
@@ -95,18 +95,8 @@ describeUnless(labMissing() ?? missing, "the real app's work", () => {
   });
 
   step("start: a paper agent runs with the app's default thresholds", 8, async () => {
-    const limits = { maxPositionSize: 1, leverageCap: 1, maxDailyLoss: 100, maxDrawdown: 100, maxOpenPositions: 1 };
-    const { id: riskLimitSetId } = await callApp("POST", "/risk-limits", { name: "lab", ...limits });
-    // A run needs a model version. This one makes no decision, so it is not trained.
-    await askApp("INSERT INTO agent_versions (id, name) VALUES (gen_random_uuid(), 'untrained')");
-    // While the worker fetches old funding rates, the app reports that feed as stale.
-    await eventually(420, async () => {
-      await pause(2_000);
-      const oldest = `SELECT extract(epoch FROM min(funding_time)) * 1000 FROM bingx_funding_rates WHERE pair = '${PAIR}'`;
-      expect(Number((await askApp(oldest))[0] || Infinity)).toBeLessThanOrEqual(HISTORY_START_MS + FUNDING_INTERVAL_MS);
-    });
-    await awaitFreshFeeds();
-    await callApp("POST", `${AGENT_PATH}/start`, { mode: "paper", pair: PAIR, riskLimitSetId, learningEnabled: false });
+    await awaitFreshFeeds(PAIR);
+    await startPaperAgent(PAIR);
     expect(await readTradingStatus()).toContain(`on ${PAIR} is running`);
     const cookies = [{ name: "sessionid", value: "lab", url: environment.tuning.api.TRADINGVIEW_PROFILE_URL }];
     await gvfx("secrets put TRADINGVIEW_COOKIES --overwrite --file -", { input: JSON.stringify(cookies) });
@@ -220,17 +210,6 @@ async function backfillThroughDrain() {
   return [during, await readLockStatus(lock)];
 }
 
-async function awaitFreshFeeds(): Promise<void> {
-  await eventually(420, async () => {
-    await pause(2_000);
-    const sources: { enabled: boolean; status: string; last_seen_at: string | null }[] = await callApp(
-      "GET",
-      `/data-sources/status?pair=${PAIR}`,
-    );
-    expect(sources.filter((it) => it.enabled && (it.status !== "ok" || !it.last_seen_at))).toEqual([]);
-  });
-}
-
 let settledAt = 0;
 
 /** Asserts that no dead lock remains, and that the agent runs or its pause was reported. Then resumes it. */
@@ -239,7 +218,7 @@ async function settle(): Promise<string> {
   await eventually(WITHIN_S, async () =>
     expect((await listOpenLocks()).filter(({ started_at }) => started_at < now)).toEqual([]),
   );
-  await awaitFreshFeeds();
+  await awaitFreshFeeds(PAIR);
   // The app's monitor, which pauses runs, touches this source.
   await eventually(WITHIN_S, async () => {
     await pause(2_000);
@@ -251,33 +230,9 @@ async function settle(): Promise<string> {
   log(`  the agent is ${status}`);
   if (status === "paused") {
     await expectPauseReported();
-    await awaitFreshFeeds();
+    await awaitFreshFeeds(PAIR);
     await callApp("POST", `${AGENT_PATH}/resume`);
   }
   settledAt = Date.now();
   return status;
-}
-
-async function fetchClosedCandles(pair: string, interval: string, from: number, to: number): Promise<string[]> {
-  const query = `symbol=${exchangeSymbol(pair)}&interval=${interval}&startTime=${from}&limit=1000`;
-  const { data } = JSON.parse((await request(`${EXCHANGE}/openApi/swap/v3/quote/klines?${query}`)).text);
-  return (data as Record<string, number>[])
-    .filter(({ time }) => time >= from && time + intervalMs(interval) <= to)
-    .map(({ time, open, high, low, close, volume }) => [time, open, high, low, close, volume].map(Number).join())
-    .sort();
-}
-
-/** Returns the exchange's closed candles that are missing or different in the app's database. */
-async function compareCandles(from: number, to: number) {
-  const columns = "pair, interval, (extract(epoch FROM open_time) * 1000)::bigint, open, high, low, close, volume";
-  const stored = new Set(
-    await askApp(
-      `SELECT concat_ws(',', ${columns}) FROM bingx_candles WHERE open_time >= to_timestamp(${from / 1_000})`,
-    ),
-  );
-  const expected: string[] = [];
-  for (const pair of ingestedPairs(environment.markets))
-    for (const interval of DEFAULT_CANDLE_INTERVALS.filter((it) => intervalMs(it) <= to - from))
-      expected.push(...(await fetchClosedCandles(pair, interval, from, to)).map((row) => `${pair},${interval},${row}`));
-  return { count: expected.length, wrong: expected.filter((row) => !stored.has(row)) };
 }

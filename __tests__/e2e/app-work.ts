@@ -1,13 +1,17 @@
-/** The agent and the ingest locks of the lab's app, whether real or a double. */
+/** The agent, the ingest locks and the candles of the lab's app, whether real or a double. */
+import { setTimeout as pause } from "node:timers/promises";
+import { DEFAULT_CANDLE_INTERVALS, intervalMs } from "../../contracts/candle-interval";
 import { FRONTEND_PROXY_PREFIX } from "../../contracts/http";
+import { ingestedPairs } from "../../contracts/markets";
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
+import { exchangeSymbol } from "../../lab/doubles/backend/pairs";
 import { AGENT_PATH } from "../../runtime/guardian/agent-runs";
 import { listRecentRuns, type IngestLock } from "../../runtime/shared/ingest-locks";
 import { INGEST_LOCK_FEED } from "../../scripts/data/backfill/market-data";
 import { request } from "../../scripts/systems/http";
 import { gvfx, runCli } from "./lab-cli";
-import { CONVEX, eventually, inMachine, running } from "./lab-fixture";
+import { askApp, CONVEX, environment, eventually, inMachine, running } from "./lab-fixture";
 import { awaitAlert, readAlerts, type ReceivedAlert } from "./received-alerts";
 import { log } from "./sequence";
 
@@ -92,4 +96,52 @@ export async function killHolderAndExpectRelease(lock: IngestLock): Promise<void
   expect(seconds).toBeLessThanOrEqual(WITHIN_S);
   expect(await readLockStatus(lock)).toBe("abandoned");
   expect((await listOpenLocks()).filter(({ trigger }) => trigger === "manual")).toEqual([]);
+}
+
+export async function configureExchange(behavior: object): Promise<void> {
+  const { status, text } = await request(`${EXCHANGE}/lab/behavior`, { method: "PUT", body: JSON.stringify(behavior) });
+  expect([status, text]).toEqual([200, expect.any(String)]);
+}
+
+export async function startPaperAgent(pair: string): Promise<void> {
+  const limits = { maxPositionSize: 1, leverageCap: 1, maxDailyLoss: 100, maxDrawdown: 100, maxOpenPositions: 1 };
+  const { id: riskLimitSetId } = await callApp("POST", "/risk-limits", { name: "lab", ...limits });
+  // A run needs a model version. This one makes no decision, so it is not trained.
+  await askApp("INSERT INTO agent_versions (id, name) VALUES (gen_random_uuid(), 'untrained')");
+  await callApp("POST", `${AGENT_PATH}/start`, { mode: "paper", pair, riskLimitSetId, learningEnabled: false });
+}
+
+export async function awaitFreshFeeds(pair: string): Promise<void> {
+  await eventually(420, async () => {
+    await pause(2_000);
+    const sources: { enabled: boolean; status: string; last_seen_at: string | null }[] = await callApp(
+      "GET",
+      `/data-sources/status?pair=${pair}`,
+    );
+    expect(sources.filter((it) => it.enabled && (it.status !== "ok" || !it.last_seen_at))).toEqual([]);
+  });
+}
+
+export async function fetchClosedCandles(pair: string, interval: string, from: number, to: number): Promise<string[]> {
+  const query = `symbol=${exchangeSymbol(pair)}&interval=${interval}&startTime=${from}&limit=1000`;
+  const { data } = JSON.parse((await request(`${EXCHANGE}/openApi/swap/v3/quote/klines?${query}`)).text);
+  return (data as Record<string, number>[])
+    .filter(({ time }) => time >= from && time + intervalMs(interval) <= to)
+    .map(({ time, open, high, low, close, volume }) => [time, open, high, low, close, volume].map(Number).join())
+    .sort();
+}
+
+/** Returns the exchange's closed candles that are missing or different in the app's database. */
+export async function compareCandles(from: number, to: number) {
+  const columns = "pair, interval, (extract(epoch FROM open_time) * 1000)::bigint, open, high, low, close, volume";
+  const stored = new Set(
+    await askApp(
+      `SELECT concat_ws(',', ${columns}) FROM bingx_candles WHERE open_time >= to_timestamp(${from / 1_000})`,
+    ),
+  );
+  const expected: string[] = [];
+  for (const pair of ingestedPairs(environment.markets))
+    for (const interval of DEFAULT_CANDLE_INTERVALS.filter((it) => intervalMs(it) <= to - from))
+      expected.push(...(await fetchClosedCandles(pair, interval, from, to)).map((row) => `${pair},${interval},${row}`));
+  return { count: expected.length, wrong: expected.filter((row) => !stored.has(row)) };
 }

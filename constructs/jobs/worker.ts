@@ -1,9 +1,11 @@
 /** The worker job: the single process that ingests market data and reconciles trades. It places no orders. */
 import { imageReference, type ImageLock } from "../../contracts/images";
+import { FLUSH_VARIABLE } from "../../contracts/market-data-report";
 import { JOBS, serviceName } from "../../contracts/services";
 import { workerKillTimeout } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
+import { numericWorkerSetting } from "../../environments/worker-tuning";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { Probe, type JobSpec } from "../nomad/spec";
 import { appEnv, commandOf, toExchange } from "./app";
@@ -80,7 +82,11 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
           ...commandOf(leasedCommand(["bun", "run", ENTRY_POINT])),
           ports: ["metrics"],
           ...app,
-          env: { ...app.env, [WORKER_ENTRY_VARIABLE]: ENTRY_POINT },
+          env: {
+            ...app.env,
+            [WORKER_ENTRY_VARIABLE]: ENTRY_POINT,
+            [FLUSH_VARIABLE]: String(numericWorkerSetting(env, "BINGX_WS_FLUSH_INTERVAL_MS")),
+          },
           templates: [...app.templates, ...leaseTemplates(env)],
           // The lease program needs the role's Consul token to write the lease key, create sessions and read the owner
           // key.

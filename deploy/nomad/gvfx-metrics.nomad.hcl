@@ -527,12 +527,13 @@ job "gvfx-metrics" {
                   {
                     "alert": "FeedsSilent",
                     "annotations": {
+                      "group_summary": "Stale feeds while the worker is running",
                       "help": "gvfx data coverage",
-                      "summary": "Stale feeds while the worker is running: {{ "{{" }} $value }}"
+                      "resolve_after_seconds": "900",
+                      "summary": "{{ "{{" }} $labels.feed }} of {{ "{{" }} $labels.pair }} is stale while the worker is running"
                     },
-                    "expr": "count(gvfx_feed_age_seconds{feed=\"candles\"} > 300 or gvfx_feed_age_seconds{feed=\"orderbook\"} > 120 or gvfx_feed_age_seconds{feed=\"trades\"} > 300 or gvfx_feed_age_seconds{feed=\"funding\"} > 30600 or gvfx_feed_age_seconds{feed=\"open_interest\"} > 300 or gvfx_feed_age_seconds{feed=\"mark_index\"} > 120 or gvfx_feed_age_seconds{feed=\"ticker\"} > 120) and on () max(gvfx_worker_lease_phase{phase=\"active\"}) == 1",
+                    "expr": "max by (feed, pair) (gvfx_feed_age_seconds{feed=\"candles\"} > 300 or gvfx_feed_age_seconds{feed=\"orderbook\"} > 120 or gvfx_feed_age_seconds{feed=\"trades\"} > 300 or gvfx_feed_age_seconds{feed=\"funding\"} > 30600 or gvfx_feed_age_seconds{feed=\"open_interest\"} > 300 or gvfx_feed_age_seconds{feed=\"mark_index\"} > 120 or gvfx_feed_age_seconds{feed=\"ticker\"} > 120) and on () max(gvfx_worker_lease_phase{phase=\"active\"}) == 1",
                     "for": "2m",
-                    "keep_firing_for": "15m",
                     "labels": {
                       "severity": "critical"
                     }
@@ -577,11 +578,11 @@ job "gvfx-metrics" {
                     "alert": "ConnectionsUsedUp",
                     "annotations": {
                       "help": "gvfx status",
+                      "resolve_after_seconds": "900",
                       "summary": "{{ "{{" }} $value }} of Postgres' 100 connections are in use"
                     },
                     "expr": "gvfx_postgres_connections > 90",
                     "for": "2m",
-                    "keep_firing_for": "15m",
                     "labels": {
                       "severity": "warning"
                     }

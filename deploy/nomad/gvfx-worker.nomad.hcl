@@ -118,6 +118,7 @@ job "gvfx-worker" {
         BUN_OPTIONS                   = "--preload=/local/app-preload.mjs"
         CONVEX_URL                    = "http://gvfx-convex.service.consul:3210"
         DISABLE_TEST_DATA_IN_DB       = "true"
+        GVFX_FLUSH_MS                 = "1000"
         GVFX_WORKER_ENTRY             = "src/jobs/worker.ts"
         GVFX_WORK_FOLDER              = "/secrets/work"
         METRICS_PORT                  = "9465"

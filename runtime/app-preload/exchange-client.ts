@@ -1,5 +1,6 @@
 /** Reads candles and funding rates from the exchange, independently of the app's parser and within the rate limit. */
 import { candleCloseTime, intervalMs } from "../../contracts/candle-interval";
+import { describeError } from "../shared/errors";
 import { tryParseJson } from "../shared/http";
 import type { Fetch } from "./lock-tracker";
 import { HOUR_MS, MINUTE_MS, pause, toIso } from "./time";
@@ -65,14 +66,23 @@ export class ExchangeClient {
     this.nextRequestAt = Date.now() + REQUEST_INTERVAL_MS;
     const url = new URL(this.baseUrl + path);
     for (const [key, value] of Object.entries(query)) url.searchParams.set(key, String(value));
-    const response = await this.send(url, { signal: AbortSignal.timeout(TIMEOUT_MS) });
-    const body = tryParseJson<{ code?: number; msg?: string; data?: Row[] | null }>(await response.text());
+    const { status, text } = await this.request(url);
+    const body = tryParseJson<{ code?: number; msg?: string; data?: Row[] | null }>(text);
     if (body?.code === 0 && Array.isArray(body.data ?? [])) return body.data ?? [];
-    if (body?.code !== BANNED_CODE && ![418, 429].includes(response.status))
-      throw new Error(`the exchange answered ${body?.code ?? `status ${response.status}`} ${body?.msg ?? ""}`.trim());
+    if (body?.code !== BANNED_CODE && ![418, 429].includes(status))
+      throw new Error(`the exchange answered ${body?.code ?? `status ${status}`} ${body?.msg ?? ""}`.trim());
     const end = Number(/\b\d{13}\b/.exec(body?.msg ?? "")?.[0] ?? Date.now() + DEFAULT_BAN_MS);
     this.bannedUntil = Math.min(Math.max(end, Date.now() + MINUTE_MS), Date.now() + HOUR_MS);
     throw this.describeBan();
+  }
+
+  private async request(url: URL): Promise<{ status: number; text: string }> {
+    try {
+      const response = await this.send(url, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+      return { status: response.status, text: await response.text() };
+    } catch (cause) {
+      throw new Error(`the exchange is unreachable: ${describeError(cause)}`, { cause });
+    }
   }
 
   private describeBan(): Error {

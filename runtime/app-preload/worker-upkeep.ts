@@ -1,6 +1,6 @@
 /** Work that the platform adds to the worker's process, where it runs under the lease and shares the database pool. */
 import { DEFAULT_CANDLE_INTERVALS, intervalMs } from "../../contracts/candle-interval";
-import type { MarketDataReport } from "../../contracts/market-data-report";
+import { FLUSH_VARIABLE, type MarketDataReport } from "../../contracts/market-data-report";
 import { createExportLoader, loadAppFunctions } from "./app-functions";
 import { SampleComparison } from "./comparison";
 import { pollWhenDue } from "./due-polls";
@@ -41,7 +41,7 @@ export async function runWorkerUpkeep({ entry, isCorrecting, send, save }: Upkee
   const intervals = (readList("BINGX_MARKET_DATA_INTERVALS") ?? DEFAULT_CANDLE_INTERVALS)
     .filter((interval) => /^[1-9]\d?[mhdwM]$/.test(interval))
     .toSorted((a, b) => intervalMs(a) - intervalMs(b));
-  const flushMs = Math.max(5_000, 2 * Number(env.BINGX_WS_FLUSH_INTERVAL_MS ?? 0));
+  const flushMs = Math.max(5_000, 2 * Number(env[FLUSH_VARIABLE] ?? 0));
   const klines = new KlineCorrection(intervals[0]);
   if (isCorrecting) {
     globalThis.WebSocket = klines.wrap(WebSocket);

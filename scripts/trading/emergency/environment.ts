@@ -12,6 +12,7 @@ const UNUSED_SECTIONS: readonly (keyof Environment)[] = [
   "egress",
   "gateway",
   "lease",
+  "marketDataCorrections",
   "marketDataRetention",
   "markets",
   "metrics",

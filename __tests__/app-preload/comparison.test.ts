@@ -1,0 +1,124 @@
+/** The comparison and its rounds on a fake clock, with doubles of the app and the exchange. */
+import type { MarketDataReport } from "../../contracts/market-data-report";
+import { loadAppFunctions } from "../../runtime/app-preload/app-functions";
+import { SampleComparison } from "../../runtime/app-preload/comparison";
+import { MarketDataChecks } from "../../runtime/app-preload/market-data-checks";
+import { HOUR_MS, MINUTE_MS, toIso } from "../../runtime/app-preload/time";
+import { clock, createMarket, finish, useFakeClock } from "./app-double";
+
+const PAIRS = ["BTC-USDT", "ETH-USDT"];
+const START = Date.UTC(2027, 0, 31, 12, 10, 20);
+useFakeClock(START);
+let market: ReturnType<typeof createMarket>;
+beforeEach(() => void (market = createMarket()));
+
+describe("the comparison", () => {
+  const create = (intervals: string[], pairs = PAIRS) =>
+    new SampleComparison(pairs, intervals, market.app, market.createClient(), 5_000);
+  /** Lets a faulty stream write every second. */
+  function keepShifting(pair: string, interval: string) {
+    const timer = clock.setInterval(() => void market.storeShifted(pair, interval, 1), 1_000);
+    return () => clock.clearInterval(timer);
+  }
+
+  test("repairs the rows that legacy shifted, and reports no difference", async () => {
+    for (const pair of PAIRS) for (const interval of ["1m", "4h"]) await market.storeShifted(pair, interval, 5);
+    expect(await finish(create(["1m", "4h"]).run())).toEqual({ rows: 4, differing: [] });
+  });
+
+  test.each([1, 6, 20, 35, 45, 52, 58])(
+    "reports a running shift in one-minute candles, from second %d",
+    async (second) => {
+      clock.setSystemTime(Date.UTC(2027, 0, 31, 12, 10, second));
+      await market.storeShifted(PAIRS[0], "1m", 5);
+      keepShifting(PAIRS[0], "1m");
+      expect(await finish(create(["1m"], [PAIRS[0]]).run())).toMatchObject({
+        differing: ["BTC-USDT 1m"],
+        example: expect.stringMatching(/^BTC-USDT 1m at 2027-01-31T12:\d\d.*stored .*the exchange has /),
+      });
+    },
+  );
+
+  test("samples a differing series until it is equal", async () => {
+    await market.storeShifted(PAIRS[1], "1d", 5);
+    await market.storeShifted(PAIRS[0], "1d", 5);
+    const stop = keepShifting(PAIRS[0], "1d");
+    const comparison = create(["1d"]);
+    for (let round = 0; round < 2; round++) {
+      await clock.tickAsync(2_000);
+      expect((await finish(comparison.run())).differing).toEqual(["BTC-USDT 1d"]);
+    }
+    stop();
+    expect((await finish(comparison.run())).differing).toEqual([]);
+  });
+
+  test("reports a funding rate that stays wrong", async () => {
+    const time = Date.UTC(2027, 0, 31, 8);
+    market.rates.set(time, { pair: PAIRS[0], funding_time: toIso(time), funding_rate: 9 });
+    market.app.upsertBingxFundingRates = async () => [];
+    expect((await finish(create([], [PAIRS[0]]).run())).differing).toEqual(["BTC-USDT funding"]);
+  });
+
+  test("has no result without rows, or during a ban", async () => {
+    await expect(finish(create(["1m"]).run())).rejects.toThrow("no closed candle");
+    await market.storeShifted(PAIRS[0], "1m", 5);
+    market.exchange.configure({ bannedUntil: START + HOUR_MS });
+    await expect(finish(create(["1m"]).run())).rejects.toThrow("banned");
+  });
+});
+
+describe("the rounds", () => {
+  function start(config: { enabled: boolean; refresh_interval_seconds?: number } | null, pollMs = MINUTE_MS) {
+    const state = { config, compare: async () => ({ rows: 1, differing: [] }), problem: undefined as unknown };
+    const [report, minutes]: [Partial<MarketDataReport>, number[]] = [{}, []];
+    const comparison = { run: () => (minutes.push((Date.now() - START) / MINUTE_MS), state.compare()) };
+    const repair = { run: jest.fn(async () => undefined), describeProgress: () => undefined };
+    void new MarketDataChecks({ getIngestionConfig: async () => state.config }, comparison, repair, pollMs, {
+      report: (change) => Object.assign(report, change),
+      problem: (text) => (state.problem = text),
+    }).run();
+    return { state, report, minutes, repair };
+  }
+
+  test.each([
+    ["five minutes", null, MINUTE_MS, 5],
+    ["the feed's interval", { enabled: true, refresh_interval_seconds: 3_600 }, MINUTE_MS, 60],
+    ["the poll's interval", null, 30 * MINUTE_MS, 30],
+  ])("follow %s", async (_, config, pollMs, every) => {
+    const { minutes, report, state } = start(config, pollMs);
+    await clock.tickAsync((3 * every - 1) * MINUTE_MS);
+    expect(minutes).toEqual([0, every, 2 * every]);
+    expect(report.comparison!.validUntil).toBeGreaterThan(Date.now());
+    expect(state.problem).toBeUndefined();
+  });
+
+  test("do nothing while the candles are paused, and resume at once", async () => {
+    const { minutes, report, state, repair } = start({ enabled: false });
+    await clock.tickAsync(HOUR_MS);
+    expect([minutes, repair.run.mock.calls, report.isPaused, state.problem]).toEqual([[], [], true, undefined]);
+    state.config = null;
+    await clock.tickAsync(15_000);
+    expect([minutes, report.isPaused]).toEqual([[60.25], false]);
+  });
+
+  test.each([
+    ["fails", () => Promise.reject(new Error("refused")), "refused"],
+    ["hangs", () => new Promise<never>(() => undefined), "it has not finished"],
+  ])("alert 15 minutes after the last success, if the comparison %s", async (_, compare, reason) => {
+    const { state } = start(null);
+    await clock.tickAsync(MINUTE_MS);
+    state.compare = compare;
+    jest.spyOn(console, "error").mockImplementation(() => undefined);
+    await clock.tickAsync(13 * MINUTE_MS);
+    expect(state.problem).toBeUndefined();
+    await clock.tickAsync(MINUTE_MS);
+    expect(state.problem).toContain(reason);
+  });
+});
+
+test("a function that the app lacks is named", async () => {
+  const load = async (_: string, name: string) => (name === "runBingxMarketDataIngest" ? undefined : () => "ok");
+  const { app, missing } = await loadAppFunctions(load);
+  expect(missing).toEqual(["runBingxMarketDataIngest in src/services/bingx_market_data_ingest"]);
+  expect(() => app.runBingxMarketDataIngest({ trigger: "schedule" })).toThrow("the app lacks runBingxMarketDataIngest");
+});

@@ -1,0 +1,150 @@
+/**
+ * The app's real backend against the exchange's double at 300 ms per request: the cutover, a paper agent, and each
+ * fault of market data through to its page. Legacy and Convex are doubles too.
+ * Run it with `GVFX_APP_SOURCE=CHECKOUT npm run test:exchange`.
+ */
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { DAY_MS } from "../../contracts/candle-interval";
+import { CORRECTIONS_VARIABLE } from "../../contracts/market-data-report";
+import { JOBS } from "../../contracts/services";
+import { AGENT_PATH } from "../../runtime/guardian/agent-runs";
+import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
+import { movesFolder } from "../../scripts/migration/data-move/journal";
+import { describeUnless } from "../systems/terraform/terraform";
+import { awaitFreshFeeds, callApp, compareCandles, configureExchange, readRun, startPaperAgent } from "./app-work";
+import { gvfx, interruptCommands, readCutover, runCli } from "./lab-cli";
+import { askApp, askNomad, environment, eventually, labMissing, namespace, nomadJson } from "./lab-fixture";
+import { awaitAlert, readAlerts, type ReceivedAlert } from "./received-alerts";
+import { check, log, step } from "./sequence";
+
+const MINUTE_MS = 60_000;
+const PAIR = "XAUTUSDT";
+const source = readAppCheckoutSettings(process.env);
+
+const isPage = ({ severity }: ReceivedAlert) => severity === "critical";
+const readStatus = async (exit: number) => JSON.parse((await runCli("status --json", { accept: [exit] })).output);
+const awaitHealthyStatus = () => eventually(420, async () => void (await pause(5_000), await runCli("status")));
+
+/** Runs the queries of "Known faults of the app", in the page's order. */
+async function runFaultQueries(): Promise<string[][]> {
+  const queries = readFileSync("docs/reference/app-faults.md", "utf8").matchAll(/```sql\n([^`]+)```/g);
+  return Promise.all([...queries].map(([, sql]) => askApp(sql)));
+}
+
+/** Sets the variable that `marketDataCorrections` sets, without editing the lab's environment file. */
+async function setCorrections(value: "on" | "off"): Promise<void> {
+  type WorkerJob = { TaskGroups: { Tasks: { Env: Record<string, string> }[] }[] };
+  const Job = await nomadJson<WorkerJob>(`/v1/job/${JOBS.worker}?namespace=${namespace}`);
+  const { Env } = Job.TaskGroups[0].Tasks[0];
+  if (value === "off") Env[CORRECTIONS_VARIABLE] = value;
+  else delete Env[CORRECTIONS_VARIABLE];
+  expect((await askNomad("/v1/jobs", { method: "POST", body: { Job } })).status).toBe(200);
+}
+
+describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set"), "the real backend", () => {
+  const began = Date.now();
+  afterAll(interruptCommands);
+
+  step("data move: brings legacy's shifted candles", 30, async () => {
+    rmSync(movesFolder(environment.name), { recursive: true, force: true });
+    await gvfx("lab up --owner legacy");
+    const hole = { from: began - 300 * MINUTE_MS, to: began - 295 * MINUTE_MS };
+    await configureExchange({ latencyMs: 300, exclusiveEndTime: true, candlesFrom: began - 2 * DAY_MS, holes: [hole] });
+    await gvfx("data move");
+    // Gaps that only Nomad's worker fills give status 1.
+    await runCli("data backfill --gold --fresh", { accept: [0, 1] });
+    const [shifted, , , singleGaps] = await runFaultQueries();
+    expect(shifted).toEqual([expect.stringMatching(/^1m\|[1-9]/)]);
+    expect(singleGaps).not.toEqual([]);
+  });
+
+  step("cutover: passes", 25, async () => {
+    await gvfx("cutover run");
+    expect((await readCutover()).state).toBe("done");
+  });
+
+  check("agent: runs for 15 minutes with the manual's thresholds, and nothing pages", 25, async () => {
+    const thresholds = { bingx_funding: 29_400, bingx_open_interest: 300, bingx_index_price: 300, bingx_trades: 300 };
+    await callApp("PATCH", "/data-sources/config", {
+      sources: Object.entries(thresholds).map(([sourceType, freshnessThresholdSeconds]) => ({
+        pair: PAIR,
+        sourceType,
+        enabled: true,
+        freshnessThresholdSeconds,
+      })),
+    });
+    await awaitFreshFeeds(PAIR);
+    const since = new Date();
+    await startPaperAgent(PAIR);
+    const { updated_at } = await readRun();
+    await pause(15 * MINUTE_MS);
+    expect(await readRun()).toMatchObject({ status: "running", updated_at });
+    expect((await readAlerts(since)).filter(isPage)).toEqual([]);
+    await callApp("POST", `${AGENT_PATH}/stop`);
+  });
+
+  check("history: equals the exchange's, and status shows the repair", 3, async () => {
+    const { wrong, count } = await compareCandles(began - 600 * MINUTE_MS, Date.now() - 7 * MINUTE_MS);
+    expect([wrong, count > 5_000]).toEqual([[], true]);
+    log(await gvfx("status"));
+    expect((await readStatus(0)).marketData).toMatchObject({ repair: { percent: 100 } });
+    const [shifted, , , singleGaps] = await runFaultQueries();
+    expect([shifted, singleGaps]).toEqual([[], []]);
+  });
+
+  check("corrections off: the shift pages once, and status lists the page until it resolves", 15, async () => {
+    const since = new Date();
+    const isDifference = (alert: ReceivedAlert) => alert.kind === "market-data" && isPage(alert);
+    try {
+      await setCorrections("off");
+      const page = (await awaitAlert(since, 300, isDifference)).find(isDifference)!;
+      log(`  paged after ${page.afterSeconds} s: ${page.summary}`);
+      expect(page.summary).toMatch(/ 1h\b/);
+      expect(JSON.stringify((await readStatus(1)).problems)).toContain("1h");
+    } finally {
+      await setCorrections("on");
+    }
+    await awaitHealthyStatus();
+    expect((await readAlerts(since)).filter(isDifference)).toHaveLength(1);
+  });
+
+  check("ban: the stale feeds page by name, and status lists the page", 20, async () => {
+    const since = new Date();
+    const isStale = (alert: ReceivedAlert) => isPage(alert) && /BTC-USDT/.test(alert.summary);
+    try {
+      await configureExchange({ bannedUntil: Date.now() + 6 * MINUTE_MS });
+      const page = (await awaitAlert(since, 420, isStale)).find(isStale)!;
+      log(`  paged after ${page.afterSeconds} s: ${page.summary}`);
+      expect(page.summary).toMatch(/open_interest|trades/);
+      expect(JSON.stringify((await readStatus(1)).pages)).toContain("BTC-USDT");
+    } finally {
+      await configureExchange({ bannedUntil: 0 });
+    }
+    await awaitHealthyStatus();
+  });
+
+  check("release: one that renames a function of the preload fails by name, and is rolled back", 25, async () => {
+    const app = mkdtempSync(join(tmpdir(), "gvfx-app-"));
+    const git = (...args: string[]) => execFileSync("git", ["-C", app, ...args], { encoding: "utf8" });
+    try {
+      git("clone", "--quiet", source!.checkout, ".");
+      for (const file of git("grep", "-l", "runBingxMarketDataIngest", "backend").trim().split("\n")) {
+        const text = readFileSync(join(app, file), "utf8");
+        writeFileSync(join(app, file), text.replaceAll("runBingxMarketDataIngest", "runIngest"));
+      }
+      git("-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "-qam", "Rename");
+      const ca = source!.caFile ? ` --ca-file ${source!.caFile}` : "";
+      const output = await gvfx(`release --yes --source ${app} --build-arg TORCH=cpu FONTS=system${ca}`, {
+        accept: [1],
+      });
+      expect(output).toMatch(/the app lacks runBingxMarketDataIngest[^]*rolled back/i);
+    } finally {
+      rmSync(app, { recursive: true, force: true });
+    }
+    await awaitHealthyStatus();
+  });
+});
