@@ -1,0 +1,164 @@
+/**
+ * Short runs of the app's real worker: without the corrections, with a fixed or changed app, and with the operator's
+ * schedule. They have two pairs and frequent frames. soak.programs.test.ts says what the simulated clock cannot show.
+ */
+import { FEED_NAMES } from "../../contracts/markets";
+import { CORRECTIONS_VARIABLE, type MarketDataReport } from "../../contracts/market-data-report";
+import { INTERVALS } from "../../lab/doubles/exchange/intervals";
+import { INGEST_LOCK_FEED } from "../../scripts/data/backfill/market-data";
+import { describeUnless } from "../systems/terraform/terraform";
+import type { Edit } from "./app-copy";
+import { listPolls, median } from "./figures";
+import { findSilentFeeds } from "./gates";
+import type { ExchangeSettings, Outcome } from "./in-worker/plan";
+import { HOUR, MINUTE, MONTH_END, Simulation, simulationMissing, type SimulationOptions } from "./simulation";
+import { compareCandles, compareFunding, formatDifference } from "./stored-rows";
+
+jest.setTimeout(10 * MINUTE);
+
+/** At the month's end, funding is settled and a candle closes in almost every interval. */
+const SPAN = { from: MONTH_END - 15 * MINUTE, until: MONTH_END + 20 * MINUTE };
+const CANDLES_FROM = MONTH_END - 24 * HOUR;
+/** Little history keeps a run short: one day of the short intervals, and two months of the others. */
+const EXCHANGE: ExchangeSettings = {
+  candlesFrom: Date.UTC(2026, 6),
+  holes: INTERVALS.filter((it) => /[mh]$/.test(it)).map((interval) => ({ interval, from: 0, to: CANDLES_FROM })),
+};
+
+/** Scratch edits of the app's stream. They only need to match its source; the replacements are this test's own. */
+const CLOSE_TIME = /const closeTimeMs = toMillis\(.*\);/g;
+const OPEN_TIME = /const openTimeMs = toMillis\(.*;/g;
+const readOpenTimeFrom = (field: string): Edit[] => [
+  [OPEN_TIME, ""],
+  [CLOSE_TIME, `const openTimeMs = toMillis(${field}); const closeTimeMs = openTimeMs && openTimeMs + intervalMs;`],
+];
+const MOVE_IN_HANDLER: Edit = [
+  "if (events.length === 0) return;",
+  `$& for (const it of events) if (it.kind === "kline") {
+    it.open_time = it.close_time;
+    it.close_time = new Date(Date.parse(it.open_time) + parseIntervalMs(it.interval)).toISOString();
+  }`,
+];
+const RENAME_PARSER: Edit = ["parseBingxWsMessage", "readStreamFrame"];
+/** Adds a request for the newest rates before those for older ones. */
+const REFRESH_FUNDING: Edit = [
+  "const latestKnown = await getLatestFundingTime(pair);",
+  "if (backfill) await ingestFundingRates({ ...params, backfill: false }); $&",
+];
+
+const lastReport = ({ reports }: Outcome): MarketDataReport => reports.at(-1)!.marketData!;
+const countLocks = ({ runs }: Outcome): number => runs.filter(({ feed }) => feed === INGEST_LOCK_FEED).length;
+
+describeUnless(simulationMissing(), "the real worker", () => {
+  const simulations: Simulation[] = [];
+  afterEach(() => Promise.all(simulations.splice(0).map((it) => it.destroy())));
+
+  async function simulate({ settings, ...options }: Partial<SimulationOptions> = {}): Promise<Simulation> {
+    const simulation = await Simulation.create({
+      frameMs: 5_000,
+      exchange: EXCHANGE,
+      settings: { BINGX_MARKET_DATA_PAIRS: "XAUTUSDT,PAXGUSDT", ...settings },
+      ...options,
+    });
+    simulations.push(simulation);
+    return simulation;
+  }
+
+  const compareCandlesAt = (simulation: Simulation, now: number) =>
+    compareCandles(simulation, { from: CANDLES_FROM, closedBy: now - 10 * MINUTE, now }).differences;
+
+  test("fails without the corrections: candles are shifted, funding is stale, and the report differs", async () => {
+    const simulation = await simulate({ settings: { [CORRECTIONS_VARIABLE]: "off" } });
+    const until = MONTH_END + 35 * MINUTE;
+    const outcome = await simulation.run({ ...SPAN, until, preload: true });
+
+    const shifted = compareCandlesAt(simulation, until).filter(({ kind }) => kind === "shifted");
+    expect(shifted.map(({ interval }) => interval)).toEqual(expect.arrayContaining(["1m", "1h", "4h", "1d"]));
+    expect(compareFunding(simulation, until).differences).toEqual(
+      simulation.pairs.map((pair) => ({ pair, interval: "funding", time: MONTH_END, kind: "missing" })),
+    );
+    expect(findSilentFeeds(simulation, until)).toContainEqual({ pair: "XAUTUSDT", feed: "funding" });
+    const differing = lastReport(outcome).comparison!.differing.map((series) => series.split(" ")[1]);
+    expect(differing).toEqual(expect.arrayContaining(["1h", "4h", "1d"]));
+  });
+
+  test.each<[string, Edit[]]>([
+    ["is unchanged", []],
+    ["always reads T as the open time", readOpenTimeFrom("row.T")],
+    ["reads t, or else T, as the open time", readOpenTimeFrom("row.t ?? row.T")],
+    ["moves each candle in its message handler", [MOVE_IN_HANDLER]],
+    ["has renamed its parser, which reads T", [RENAME_PARSER, ...readOpenTimeFrom("row.T")]],
+    ["has renamed its parser, which reads t or else T", [RENAME_PARSER, ...readOpenTimeFrom("row.t ?? row.T")]],
+  ])("stores the exchange's candles and funding if the app %s", async (_, edits) => {
+    const simulation = await simulate({ edits });
+    const outcome = await simulation.run({ ...SPAN, preload: true });
+
+    expect(compareCandlesAt(simulation, SPAN.until).map(formatDifference)).toEqual([]);
+    expect(compareFunding(simulation, SPAN.until).differences).toEqual([]);
+    expect(lastReport(outcome)).toMatchObject({ missing: [], comparison: { differing: [] } });
+    expect(outcome.reports.flatMap((it) => it.marketData?.comparison?.differing ?? [])).toEqual([]);
+    // The repair alone would also store the right candles, so the stream must be seen to write in every series.
+    const streamed = "SELECT DISTINCT pair, interval FROM bingx_candles WHERE source = 'bingx_ws'";
+    expect(simulation.query(streamed)).toHaveLength(2 * 14);
+  });
+
+  test("requests funding no more often per poll than an app that refreshes it itself", async () => {
+    /** The median leaves out the first polls, which fetch the history, and those that a comparison overlaps. */
+    async function countPerPoll(edits: Edit[], preload: boolean): Promise<number> {
+      const simulation = await simulate({ edits, frameMs: 30_000 });
+      const { requests, runs } = await simulation.run({ ...SPAN, preload });
+      if (edits.length > 0) expect(compareFunding(simulation, SPAN.until).differences).toEqual([]);
+      const times = requests.filter(({ endpoint }) => endpoint === "fundingRate").map(({ at }) => at);
+      return median(listPolls(runs).map(({ from, to }) => times.filter((at) => at >= from && at < to).length));
+    }
+    const ownRequests = await countPerPoll([REFRESH_FUNDING], false);
+    expect(ownRequests).toBeGreaterThan(0);
+    expect(await countPerPoll([REFRESH_FUNDING], true)).toBe(ownRequests);
+  });
+
+  /** Runs for a while, and then for three hours with the given settings for every feed. */
+  async function runWithSchedule(config: object, preload: boolean): Promise<Outcome> {
+    const simulation = await simulate({ frameMs: 30_000 });
+    await simulation.run({ ...SPAN, preload });
+    const ingestionConfigs = FEED_NAMES.map((feed) => ({ source_type: "bingx", source_id: null, feed, ...config }));
+    return simulation.run({ from: SPAN.until, until: SPAN.until + 3 * HOUR, preload, ingestionConfigs });
+  }
+
+  test("sends no request while the feeds are paused, and takes no more locks than without the preload", async () => {
+    const paused = { enabled: false };
+    const outcome = await runWithSchedule(paused, true);
+    expect(outcome.requests).toEqual([]);
+    expect(lastReport(outcome).isPaused).toBe(true);
+    expect(outcome.reports.flatMap(({ problems }) => problems.candles ?? [])).toEqual([]);
+    expect(countLocks(outcome)).toBeLessThanOrEqual(countLocks(await runWithSchedule(paused, false)));
+  });
+
+  test("polls hourly feeds hourly, and takes a lock only to poll", async () => {
+    const hourly = { enabled: true, refresh_interval_seconds: 3_600 };
+    const outcome = await runWithSchedule(hourly, true);
+    const polls = listPolls(outcome.runs);
+    expect(polls.length).toBeGreaterThanOrEqual(2);
+    for (const [at, { from }] of polls.slice(1).entries()) expect(from - polls[at].to).toBeGreaterThanOrEqual(HOUR);
+    const comparisons = new Set(outcome.reports.flatMap((it) => it.marketData?.comparison?.at ?? []));
+    expect(comparisons.size).toBe(3);
+    expect(countLocks(outcome)).toBeLessThanOrEqual(countLocks(await runWithSchedule(hourly, false)) + polls.length);
+  });
+
+  test("does not loop during a ban, although the app repeats a failed request for older candles at once", async () => {
+    // The preload sends each series' request for older candles again after one to two hours.
+    const ban = { from: SPAN.from + 70 * MINUTE, to: SPAN.from + 100 * MINUTE };
+    const simulation = await simulate({ frameMs: 30_000 });
+    const exchange = [[ban.from, { bannedUntil: ban.to }]] as const;
+    const { requests, runs } = await simulation.run({ from: SPAN.from, until: ban.to, preload: true, exchange });
+    const countFrom = (from: number): number =>
+      requests.filter(({ at }) => at >= from && at < from + ban.to - ban.from).length;
+    expect(countFrom(ban.from)).toBeLessThanOrEqual(countFrom(ban.from - 30 * MINUTE));
+    expect(listPolls(runs).filter(({ from }) => from >= ban.to - 10 * MINUTE)).not.toEqual([]);
+  });
+
+  test("reports a function that the app has renamed", async () => {
+    const simulation = await simulate({ edits: [["runBingxMarketDataIngest", "pollExchange"]] });
+    const outcome = await simulation.run({ from: SPAN.from, until: SPAN.from + 3 * MINUTE, preload: true });
+    expect(lastReport(outcome).missing).toEqual(["runBingxMarketDataIngest in src/services/bingx_market_data_ingest"]);
+  });
+});

@@ -1,0 +1,60 @@
+/** Bun preloads this module before the platform's preload. It runs the worker through a plan, and then kills it. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { dirname, join } from "node:path";
+import { WORKER_TRIGGERS } from "../../../runtime/shared/ingest-locks";
+import { readWorkReport, WORK_FOLDER_VARIABLE } from "../../../runtime/shared/work-report";
+import { ConvexDouble } from "./convex-double";
+import { SimulatedNetwork } from "./network";
+import { PLAN_VARIABLE, type IngestionRunRow, type Outcome, type Plan } from "./plan";
+import { SteppedClock } from "./stepped-clock";
+
+const plan: Plan = JSON.parse(readFileSync(process.env[PLAN_VARIABLE]!, "utf8"));
+const clock = new SteppedClock(plan.from);
+const driver = dirname(createRequire(join(process.cwd(), "package.json")).resolve("postgres"));
+clock.waitFor((await import(join(driver, "query.js"))).Query);
+const database = (await import(join(driver, "index.js"))).default(process.env.TIMESCALE_URL, { max: 1 });
+
+const convex = new ConvexDouble(plan.convexFile);
+await convex.insert("ingestion_configs", plan.ingestionConfigs);
+// The lease program, which is not run here, releases the previous worker's locks in this way.
+for (const { fields } of convex.rows("ingestion_runs"))
+  if (fields.status === "running" && WORKER_TRIGGERS.includes(fields.trigger as string))
+    await convex.call("ingestion_runs:complete", { id: fields.id, status: "abandoned" });
+const earlierRuns = convex.rows("ingestion_runs").length;
+
+const network = new SimulatedNetwork(convex, plan.frameMs);
+// Loading the app takes real time, so the clock starts when its entry point opens the stream.
+void new Promise<void>((resolve) => network.install(resolve)).then(() => clock.run());
+for (const [at, settings] of plan.exchange)
+  if (at <= plan.from) network.exchange.configure(settings);
+  else setTimeout(() => network.exchange.configure(settings), at - plan.from);
+
+for (const { everyMs, sql } of plan.samplers)
+  setInterval(
+    async () => await database.unsafe(sql.replaceAll("now()", `to_timestamp(${Date.now() / 1_000})`)),
+    everyMs,
+  );
+
+const reports: Outcome["reports"][number][] = [];
+const workFolder = process.env[WORK_FOLDER_VARIABLE];
+function recordReport(): void {
+  if (workFolder) reports.push({ at: Date.now(), ...readWorkReport(workFolder) });
+}
+setInterval(recordReport, 60_000);
+
+setTimeout(() => {
+  recordReport();
+  const { user, system } = process.cpuUsage();
+  const runs = convex.rows("ingestion_runs").slice(earlierRuns);
+  const outcome: Outcome = {
+    requests: network.requests,
+    refused: [...network.refused],
+    runs: runs.flatMap(({ fields }) => (fields.source_type === "bingx" ? [fields as unknown as IngestionRunRow] : [])),
+    reports,
+    cpuSeconds: (user + system) / 1e6,
+  };
+  convex.save();
+  writeFileSync(plan.outcomeFile, JSON.stringify(outcome));
+  process.kill(process.pid, "SIGKILL");
+}, plan.until - plan.from);

@@ -1,0 +1,57 @@
+/** What a test and the simulation inside the worker's process exchange, as JSON files. Times are simulated epoch ms. */
+import type { Behavior } from "../../../lab/doubles/exchange/behavior";
+import type { ConvexObject } from "../../../lab/doubles/convex/values/value";
+import type { WorkReport } from "../../../runtime/shared/work-report";
+
+/** Environment variable that names the file of the plan. */
+export const PLAN_VARIABLE = "GVFX_SIMULATION_PLAN";
+
+/** The addresses that the worker is given. Nothing listens there: the simulation answers in the same process. */
+export const EXCHANGE_URL = "http://127.0.0.1:1";
+export const STREAM_URL = "ws://127.0.0.1:1/swap-market";
+export const CONVEX_URL = "http://127.0.0.1:2";
+
+export type ExchangeSettings = Partial<Behavior>;
+
+export interface Plan {
+  readonly from: number;
+  /** When the process kills itself. */
+  readonly until: number;
+  /** Time between the frames of each topic of the stream. */
+  readonly frameMs: number;
+  /** Changes to the exchange double's settings, each with its time. */
+  readonly exchange: readonly (readonly [at: number, settings: ExchangeSettings])[];
+  /** Rows to add to the app's `ingestion_configs` before the worker starts. */
+  readonly ingestionConfigs: readonly ConvexObject[];
+  /** SQL statements to run regularly, in which `now()` is the simulated time. */
+  readonly samplers: readonly { readonly everyMs: number; readonly sql: string }[];
+  /** File that keeps the Convex double's documents from one process to the next. */
+  readonly convexFile: string;
+  readonly outcomeFile: string;
+}
+
+export interface ExchangeRequest {
+  readonly at: number;
+  /** The last part of the path, such as "klines". */
+  readonly endpoint: string;
+  readonly symbol: string | null;
+}
+
+export interface IngestionRunRow {
+  readonly feed: string | null;
+  readonly status: string;
+  readonly started_at: string;
+  readonly finished_at: string | null;
+}
+
+export interface Outcome {
+  readonly requests: readonly ExchangeRequest[];
+  /** Addresses other than the doubles' that the worker tried to reach. */
+  readonly refused: readonly string[];
+  /** The rows of `ingestion_runs` that this process added for the exchange. */
+  readonly runs: readonly IngestionRunRow[];
+  /** The preload's report, once a minute and at the end. */
+  readonly reports: readonly (WorkReport & { readonly at: number })[];
+  /** CPU time of the worker's process, including the doubles. */
+  readonly cpuSeconds: number;
+}
