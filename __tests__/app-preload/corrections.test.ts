@@ -123,11 +123,15 @@ describe("kline requests", () => {
     expect(await countSent(exhausted)).toBe(1);
   });
 
-  test("a refusal is not taken for the end of the history", async () => {
+  test("a refused request for older candles is not repeated at once, and is not the end of the history", async () => {
     const send = skipEmptyKlineRequests(market.send);
     market.exchange.configure({ bannedUntil: Date.now() + 1 });
-    await get(send, KLINES_PATH, `interval=1m&limit=5&endTime=${MONTH}`);
-    clock.tick(1);
+    for (let attempt = 0; attempt < 2; attempt++)
+      expect(
+        await (await send(`${EXCHANGE_URL}${KLINES_PATH}?symbol=${BTC}&interval=1m&endTime=${MONTH}`)).json(),
+      ).toMatchObject({ code: 0 });
+    expect(market.requests).toHaveLength(1);
+    clock.tick(10 * MINUTE_MS);
     expect(await get(send, KLINES_PATH, `interval=1m&limit=5&endTime=${MONTH}`)).toHaveLength(5);
   });
 });
