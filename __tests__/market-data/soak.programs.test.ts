@@ -70,7 +70,8 @@ const RECORDS = `
 const SAMPLERS: Plan["samplers"] = [
   {
     everyMs: 13_000,
-    sql: `INSERT INTO soak_ages SELECT now(), source_type, coalesce(extract(epoch FROM now() - last_seen_at), 'Infinity'),
+    sql: `INSERT INTO soak_ages SELECT now(), source_type,
+      coalesce(extract(epoch FROM now() - last_seen_at), 'Infinity'),
       freshness_threshold_seconds FROM data_source_status WHERE source_type LIKE 'bingx%'`,
   },
   { everyMs: 59_000, sql: `INSERT INTO soak_silences SELECT now(), * FROM (${SILENT_FEEDS}) silent` },
