@@ -74,6 +74,18 @@ test("a single missing candle is filled within the hour, and only the exchange's
   expect(repair.describeProgress()!.holes).toEqual([{ pair: BTC, interval: "5m", ...hole }]);
 });
 
+test("older pages are read once an hour", async () => {
+  const [oldest] = await market.storeShifted(BTC, "1h", 600);
+  const repair = create("1h");
+  await run(repair);
+  const list = jest.spyOn(market.app, "listBingxCandles");
+  for (let round = 0; round < 36; round++) {
+    clock.tick(5 * MINUTE_MS);
+    await run(repair);
+  }
+  expect(list.mock.calls.filter(([{ start }]) => start === toIso(oldest.time))).toHaveLength(3);
+});
+
 test("the gaps of a later backfill are filled in the next run", async () => {
   const served = await market.serve(BTC, "1h", 990);
   const store = (it: ExchangeCandle) => market.candles(BTC, "1h").set(it.time, toRow(it, "bingx_rest"));

@@ -88,8 +88,9 @@ export class SeriesRepair {
       for (const search of ["gaps", "history"] as const)
         this.next[search] = Math.max(this.next[search], this.findPage(previous));
     const isSearching = this.next.gaps >= this.findPage(Math.max(this.oldest ?? 0, now - GAP_SEARCH_MS));
-    if (isSearching) this.gapSearchAt = now;
-    else if (now - this.gapSearchAt >= HOUR_MS) this.next.gaps = this.findPage(now);
+    if (!isSearching && now - this.gapSearchAt < HOUR_MS) return;
+    if (!isSearching) this.next.gaps = this.findPage(now);
+    this.gapSearchAt = now;
   }
 
   private findPage(time: number): number {
