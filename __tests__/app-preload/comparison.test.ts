@@ -23,7 +23,7 @@ describe("the comparison", () => {
 
   test("repairs the rows that legacy shifted, and reports no difference", async () => {
     for (const pair of PAIRS) for (const interval of ["1m", "4h"]) await market.storeShifted(pair, interval, 5);
-    expect(await finish(create(["1m", "4h"]).run())).toEqual({ rows: 4, differing: [] });
+    expect(await finish(create(["1m", "4h"]).run(true))).toEqual({ rows: 4, differing: [] });
   });
 
   test.each([1, 6, 20, 35, 45, 52, 58])(
@@ -32,7 +32,7 @@ describe("the comparison", () => {
       clock.setSystemTime(Date.UTC(2027, 0, 31, 12, 10, second));
       await market.storeShifted(PAIRS[0], "1m", 5);
       keepShifting(PAIRS[0], "1m");
-      expect(await finish(create(["1m"], [PAIRS[0]]).run())).toMatchObject({
+      expect(await finish(create(["1m"], [PAIRS[0]]).run(true))).toMatchObject({
         differing: ["BTC-USDT 1m"],
         example: expect.stringMatching(/^BTC-USDT 1m at 2027-01-31T12:\d\d.*stored .*the exchange has /),
       });
@@ -46,37 +46,53 @@ describe("the comparison", () => {
     const comparison = create(["1d"]);
     for (let round = 0; round < 2; round++) {
       await clock.tickAsync(2_000);
-      expect((await finish(comparison.run())).differing).toEqual(["BTC-USDT 1d"]);
+      expect((await finish(comparison.run(true))).differing).toEqual(["BTC-USDT 1d"]);
     }
     stop();
-    expect((await finish(comparison.run())).differing).toEqual([]);
+    expect((await finish(comparison.run(true))).differing).toEqual([]);
   });
 
   test("reports a funding rate that stays wrong", async () => {
     const time = Date.UTC(2027, 0, 31, 8);
     market.rates.set(time, { pair: PAIRS[0], funding_time: toIso(time), funding_rate: 9 });
     market.app.upsertBingxFundingRates = async () => [];
-    expect((await finish(create([], [PAIRS[0]]).run())).differing).toEqual(["BTC-USDT funding"]);
+    await market.storeShifted(PAIRS[0], "1d", 5);
+    const comparison = create(["1d"], [PAIRS[0]]);
+    expect((await finish(comparison.run(true))).differing).toEqual(["BTC-USDT funding"]);
+    market.requests.length = 0;
+    // A round without funding is no evidence that it has recovered.
+    expect((await finish(comparison.run(false))).differing).toEqual(["BTC-USDT funding"]);
+    expect(market.requests.filter(({ url }) => url.pathname.includes("funding"))).toEqual([]);
   });
 
   test("has no result without rows, or during a ban", async () => {
-    await expect(finish(create(["1m"]).run())).rejects.toThrow("no closed candle");
+    await expect(finish(create(["1m"]).run(true))).rejects.toThrow("no closed candle");
     await market.storeShifted(PAIRS[0], "1m", 5);
     market.exchange.configure({ bannedUntil: START + HOUR_MS });
-    await expect(finish(create(["1m"]).run())).rejects.toThrow("banned");
+    await expect(finish(create(["1m"]).run(true))).rejects.toThrow("banned");
   });
 });
 
 describe("the rounds", () => {
-  function start(config: { enabled: boolean; refresh_interval_seconds?: number } | null, pollMs = MINUTE_MS) {
+  function start(
+    config: { enabled: boolean; refresh_interval_seconds?: number } | null,
+    pollMs = MINUTE_MS,
+    of = "candles",
+  ) {
     const state = { config, compare: async () => ({ rows: 1, differing: [] }), problem: undefined as unknown };
     const [report, minutes]: [Partial<MarketDataReport>, number[]] = [{}, []];
     const comparison = { run: () => (minutes.push((Date.now() - START) / MINUTE_MS), state.compare()) };
-    const repair = { run: jest.fn(async () => undefined), describeProgress: () => undefined };
-    void new MarketDataChecks({ getIngestionConfig: async () => state.config }, comparison, repair, pollMs, {
-      report: (change) => Object.assign(report, change),
-      problem: (text) => (state.problem = text),
-    }).run();
+    const repair = { run: jest.fn(async (_: number, __: boolean) => undefined), describeProgress: () => undefined };
+    void new MarketDataChecks(
+      { getIngestionConfig: async (_, __, feed) => (feed === of ? state.config : null) },
+      comparison,
+      repair,
+      pollMs,
+      {
+        report: (change) => Object.assign(report, change),
+        problem: (text) => (state.problem = text),
+      },
+    ).run();
     return { state, report, minutes, repair };
   }
 
@@ -90,6 +106,16 @@ describe("the rounds", () => {
     expect(minutes).toEqual([0, every, 2 * every]);
     expect(report.comparison!.validUntil).toBeGreaterThan(Date.now());
     expect(state.problem).toBeUndefined();
+  });
+
+  test.each([
+    [{ enabled: false }, []],
+    [{ enabled: true, refresh_interval_seconds: 900 }, [0, 15]],
+  ])("include funding by its own settings, %j", async (config, expected) => {
+    const { minutes, repair } = start(config, MINUTE_MS, "funding");
+    await clock.tickAsync(21 * MINUTE_MS);
+    expect(minutes).toHaveLength(5);
+    expect(minutes.filter((_, round) => repair.run.mock.calls[round][1])).toEqual(expected);
   });
 
   test("do nothing while the candles are paused, and resume at once", async () => {

@@ -13,7 +13,7 @@ beforeEach(() => void (market = createMarket()));
 
 const create = (interval: string, pairs = [BTC]) =>
   new MarketDataRepair(pairs, [interval], market.app, market.createClient());
-const run = (repair: MarketDataRepair, ms = Infinity) => finish(repair.run(Date.now() + ms, async () => true));
+const run = (repair: MarketDataRepair, ms = Infinity) => finish(repair.run(Date.now() + ms, true, async () => true));
 const listWrong = (interval: string, served: ExchangeCandle[]) =>
   served.filter(
     (it) => JSON.stringify(market.candles(BTC, interval).get(it.time)) !== JSON.stringify(toRow(it, "bingx_rest")),

@@ -41,9 +41,9 @@ export class SampleComparison {
   ) {}
 
   /** Compares every interval and funding, each for another pair. @throws Error if a row cannot be compared */
-  async run(): Promise<Omit<ExchangeComparison, "at" | "validUntil">> {
+  async run(withFunding: boolean): Promise<Omit<ExchangeComparison, "at" | "validUntil">> {
     const { pairs, round } = this;
-    const sample = [...this.intervals, FUNDING].map(
+    const sample = [...this.intervals, ...(withFunding ? [FUNDING] : [])].map(
       (interval, at): CandleSeries =>
         this.differing.find((it) => it.interval === interval) ?? { pair: pairs[(at + round) % pairs.length], interval },
     );
@@ -63,7 +63,8 @@ export class SampleComparison {
       pending = pending.filter(({ repaired, returns }) => repaired.size > 0 && returns < LASTING_RETURNS);
     }
     if (rows === 0) throw new Error("no closed candle is stored yet");
-    this.differing = lasting.map(({ series }) => series);
+    const unsampled = this.differing.filter(({ interval }) => interval === FUNDING && !withFunding);
+    this.differing = [...lasting.map(({ series }) => series), ...unsampled];
     const example = lasting.length > 0 && `${nameOf(lasting[0].series)} ${[...lasting[0].repaired.values()].at(-1)}`;
     return { rows, differing: this.differing.map(nameOf), ...(example && { example }) };
   }

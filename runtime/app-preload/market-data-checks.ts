@@ -1,5 +1,6 @@
-/** Runs the comparison and the repair in rounds, at the pace that the operator has set for the candles. */
+/** Runs the comparison and the repair in rounds, at the pace that the operator has set for the feeds. */
 import type { MarketDataReport } from "../../contracts/market-data-report";
+import type { Feed } from "../../contracts/markets";
 import { describeError } from "../shared/errors";
 import type { AppFunctions } from "./app-functions";
 import type { SampleComparison } from "./comparison";
@@ -26,6 +27,7 @@ export class MarketDataChecks {
   private isPaused = false;
   private refreshedAt = 0;
   private roundMs = ROUND_MS;
+  private fundingCheckedAt = -Infinity;
 
   /** @param pollIntervalMs The app's interval for a feed that has none of its own. */
   constructor(
@@ -55,9 +57,12 @@ export class MarketDataChecks {
   }
 
   private async runRound(began: number): Promise<void> {
+    const funding = await this.readSchedule("funding");
+    const withFunding = !funding.isPaused && Math.abs(began - this.fundingCheckedAt) >= funding.intervalMs;
+    if (withFunding) this.fundingCheckedAt = began;
     let comparisonError: string | undefined;
     try {
-      const result = await this.comparison.run();
+      const result = await this.comparison.run(withFunding);
       const at = Date.now();
       this.hasCompared = true;
       this.results.report({ comparison: { ...result, at, validUntil: at + this.roundMs + GRACE_MS }, comparisonError });
@@ -66,7 +71,8 @@ export class MarketDataChecks {
       this.results.report({ comparisonError });
     }
     try {
-      await this.repair.run(began + (this.hasCompared ? ROUND_MS : MINUTE_MS) - REFRESH_MS, async () => {
+      const deadline = began + (this.hasCompared ? ROUND_MS : MINUTE_MS) - REFRESH_MS;
+      await this.repair.run(deadline, withFunding, async () => {
         if (Math.abs(Date.now() - this.refreshedAt) >= REFRESH_MS) await this.refresh();
         return !this.isPaused;
       });
@@ -77,11 +83,17 @@ export class MarketDataChecks {
     this.postponeAlert();
   }
 
+  private async readSchedule(feed: Feed): Promise<{ isPaused: boolean; intervalMs: number }> {
+    const config = await this.app.getIngestionConfig("bingx", null, feed);
+    const intervalMs = (config?.refresh_interval_seconds ?? this.pollIntervalMs / 1_000) * 1_000;
+    return { isPaused: Boolean(config) && !config?.enabled, intervalMs };
+  }
+
   private async refresh(): Promise<void> {
-    const config = await this.app.getIngestionConfig("bingx", null, "candles");
-    const roundMs = Math.max(ROUND_MS, (config?.refresh_interval_seconds ?? this.pollIntervalMs / 1_000) * 1_000);
+    const { isPaused, intervalMs } = await this.readSchedule("candles");
+    const roundMs = Math.max(ROUND_MS, intervalMs);
     const hasChanged = roundMs !== this.roundMs;
-    [this.isPaused, this.roundMs, this.refreshedAt] = [config !== null && !config.enabled, roundMs, Date.now()];
+    [this.isPaused, this.roundMs, this.refreshedAt] = [isPaused, roundMs, Date.now()];
     if (hasChanged) this.postponeAlert();
     this.results.report({ isPaused: this.isPaused, repair: this.repair.describeProgress() });
   }

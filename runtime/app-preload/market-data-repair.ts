@@ -36,7 +36,7 @@ export class MarketDataRepair {
    * @param mayContinue Called before each series and page. If it returns false, the run ends.
    * @throws Error if any series failed, after the others are done. The next run repeats what failed.
    */
-  async run(deadline: number, mayContinue: () => Promise<boolean>): Promise<void> {
+  async run(deadline: number, withFunding: boolean, mayContinue: () => Promise<boolean>): Promise<void> {
     const errors = new Map<string, string>();
     const attempt = async (name: string, work: () => Promise<unknown>): Promise<unknown> =>
       !errors.has(name) &&
@@ -47,7 +47,7 @@ export class MarketDataRepair {
     for (const one of this.series.toReversed())
       await attempt(nameOf(one), () => one.repairRecent().then(() => this.unread.delete(one)));
     for (const pair of this.pairs)
-      if (Date.now() >= (this.fundingDueAt.get(pair) ?? 0))
+      if (withFunding && Date.now() >= (this.fundingDueAt.get(pair) ?? 0))
         await attempt(`${pair} funding`, async () => {
           this.addedRates += await fillFundingGaps(this.app, this.exchange, pair);
           this.fundingDueAt.set(pair, Date.now() + HOUR_MS);
