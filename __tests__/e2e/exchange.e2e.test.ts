@@ -91,7 +91,7 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     const { wrong, count } = await compareCandles(began - 600 * MINUTE_MS, Date.now() - 7 * MINUTE_MS);
     expect([wrong, count > 5_000]).toEqual([[], true]);
     log(await gvfx("status"));
-    expect((await readStatus(0)).marketData).toMatchObject({ repair: { percent: 100 } });
+    expect((await readStatus(0)).marketData).toMatchObject({ value: { repair: { percent: 100 } } });
     const [shifted, , , singleGaps] = await runFaultQueries();
     expect([shifted, singleGaps]).toEqual([[], []]);
   });

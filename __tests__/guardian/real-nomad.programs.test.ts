@@ -129,7 +129,13 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     ["is killed", "exit 137", /^critical .*killed.*$/, /^warning .*SIGKILL.*$/, /SIGKILL/],
     ["cannot start its report", SUCCESS, /^$/, /^critical .*task report.*missing-program.*$/, /missing-program/],
     ["succeeds again", SUCCESS, /^info .*$/, /^info .*$/, /^$/],
-    ["is incomplete", `echo no snapshot >warnings; ${SUCCESS}`, /^warning .*incomplete: no snapshot$/, /^$/, /^$/],
+    [
+      "is incomplete",
+      `echo no snapshot >warnings; ${SUCCESS}`,
+      /^warning .*incomplete: no snapshot$/,
+      /^$/,
+      /incomplete: no snapshot$/,
+    ],
   ])("a run that %s is reported once, and shown by status", async (what, script, job, byGuardian, status) => {
     await register(script, what.includes("cannot start") ? "/missing-program" : undefined);
     expect(await run()).toEqual({
