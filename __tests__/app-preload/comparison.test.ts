@@ -118,6 +118,19 @@ describe("the rounds", () => {
     expect(minutes.filter((_, round) => repair.run.mock.calls[round][1])).toEqual(expected);
   });
 
+  test("repeat a failed comparison after a minute", async () => {
+    const { minutes, report, state } = start(null);
+    const { compare } = state;
+    await clock.tickAsync(MINUTE_MS);
+    jest.spyOn(console, "error").mockImplementation(() => undefined);
+    state.compare = () => Promise.reject(new Error("refused"));
+    await clock.tickAsync(5.5 * MINUTE_MS);
+    expect(report.comparisonError).toBe("refused");
+    state.compare = compare;
+    await clock.tickAsync(6 * MINUTE_MS);
+    expect([minutes, report.comparisonError]).toEqual([[0, 5, 6, 7, 12], undefined]);
+  });
+
   test("do nothing while the candles are paused, and resume at once", async () => {
     const { minutes, report, state, repair } = start({ enabled: false });
     await clock.tickAsync(HOUR_MS);

@@ -115,15 +115,14 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
   check("ban: the stale feeds page by name, and status lists the page", 20, async () => {
     const since = new Date();
     const isStale = (alert: ReceivedAlert) => isPage(alert) && /BTC-USDT/.test(alert.summary);
-    try {
-      await configureExchange({ bannedUntil: Date.now() + 6 * MINUTE_MS });
-      const page = (await awaitAlert(since, 420, isStale)).find(isStale)!;
-      log(`  paged after ${page.afterSeconds} s: ${page.summary}`);
-      expect(page.summary).toMatch(/open_interest|trades/);
-      expect(JSON.stringify((await readStatus(1)).pages)).toContain("BTC-USDT");
-    } finally {
-      await configureExchange({ bannedUntil: 0 });
-    }
+    // The worker waits for the announced end, so the ban is not lifted early.
+    const bannedUntil = Date.now() + 5.5 * MINUTE_MS;
+    await configureExchange({ bannedUntil });
+    const page = (await awaitAlert(since, 330, isStale)).find(isStale)!;
+    log(`  paged after ${page.afterSeconds} s: ${page.summary}`);
+    expect(page.summary).toMatch(/open_interest|trades/);
+    expect(JSON.stringify((await readStatus(1)).pages)).toContain("BTC-USDT");
+    await pause(Math.max(0, bannedUntil - Date.now()));
     await awaitHealthyStatus();
   });
 

@@ -23,6 +23,7 @@ export interface CheckResults {
 export class MarketDataChecks {
   private failure = "it has not finished";
   private alertTimer: NodeJS.Timeout | undefined;
+  /** Whether the last comparison had a result. */
   private hasCompared = false;
   private isPaused = false;
   private refreshedAt = 0;
@@ -44,8 +45,8 @@ export class MarketDataChecks {
     for (; ; await pause(REFRESH_MS)) {
       try {
         await this.refresh();
-        // The first comparison is repeated sooner, because a release waits for it.
-        const waitMs = this.hasCompared ? this.roundMs : MINUTE_MS;
+        // A failed comparison is repeated sooner, because `status` and a release wait for its result.
+        const waitMs = this.hasCompared ? this.roundMs : this.roundMs / 5;
         if (this.isPaused) this.postponeAlert();
         else if (Math.abs(Date.now() - began) >= waitMs) await this.runRound((began = Date.now()));
       } catch (error) {
@@ -64,12 +65,12 @@ export class MarketDataChecks {
     try {
       const result = await this.comparison.run(withFunding);
       const at = Date.now();
-      this.hasCompared = true;
       this.results.report({ comparison: { ...result, at, validUntil: at + this.roundMs + GRACE_MS }, comparisonError });
     } catch (error) {
       comparisonError = describeError(error);
       this.results.report({ comparisonError });
     }
+    this.hasCompared = comparisonError === undefined;
     try {
       const deadline = began + (this.hasCompared ? ROUND_MS : MINUTE_MS) - REFRESH_MS;
       await this.repair.run(deadline, withFunding, async () => {
