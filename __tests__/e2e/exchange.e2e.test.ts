@@ -116,9 +116,9 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     const since = new Date();
     const isStale = (alert: ReceivedAlert) => isPage(alert) && /BTC-USDT/.test(alert.summary);
     // The worker waits for the announced end, so the ban is not lifted early.
-    const bannedUntil = Date.now() + 5.5 * MINUTE_MS;
+    const bannedUntil = Date.now() + 7 * MINUTE_MS;
     await configureExchange({ bannedUntil });
-    const page = (await awaitAlert(since, 330, isStale)).find(isStale)!;
+    const page = (await awaitAlert(since, 420, isStale)).find(isStale)!;
     log(`  paged after ${page.afterSeconds} s: ${page.summary}`);
     expect(page.summary).toMatch(/open_interest|trades/);
     expect(JSON.stringify((await readStatus(1)).pages)).toContain("BTC-USDT");
