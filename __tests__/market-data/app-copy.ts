@@ -9,7 +9,7 @@ export const APP_SOURCE = process.env.GVFX_APP_SOURCE?.trim();
 /** Replaces text in every source file of the backend. */
 export type Edit = readonly [search: string | RegExp, replacement: string];
 
-/** What the worker needs. It includes no `.env` file, which Bun would load and which may name real hosts. */
+/** The files that the worker needs. They include no `.env` file, which Bun would load and which may name real hosts. */
 const PATHS = [
   ...["package.json", "bun.lock", "tsconfig.base.json", "packages", "frontend/package.json"],
   ...["backend/package.json", "backend/tsconfig.json", "backend/src"],

@@ -1,4 +1,4 @@
-/** What a test and the simulation inside the worker's process exchange, as JSON files. Times are simulated epoch ms. */
+/** The JSON files between a test and the simulation inside the worker's process. Times are simulated epoch ms. */
 import type { Behavior } from "../../../lab/doubles/exchange/behavior";
 import type { ConvexObject } from "../../../lab/doubles/convex/values/value";
 import type { WorkReport } from "../../../runtime/shared/work-report";

@@ -30,7 +30,7 @@ const behaviorSchema = z.strictObject({
   limitKeeps: z.enum(["oldest-without-end", "oldest", "newest"]),
   /** A larger `limit` of candles is silently reduced to this. */
   maxCandles: z.int().positive(),
-  /** What `T` is in a kline frame: the open time, the next candle's open time, or the millisecond before that. */
+  /** Meaning of `T` in a kline frame: the open time, the next candle's open time, or the millisecond before that. */
   klineTime: z.enum(["open", "close", "last-millisecond"]),
   /** Whether the final values of a candle are streamed before the first frame of the next one. */
   closingKlineFrame: z.boolean(),
