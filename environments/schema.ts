@@ -90,6 +90,21 @@ export const environmentSchema = z.strictObject({
    * it does.
    */
   marketDataCorrections: withExample(z.boolean(), false).optional(),
+  /**
+   * The comparison of the app's positions with the exchange's (docs/guides/positions.md). If omitted, every symbol is
+   * compared.
+   */
+  positions: z
+    .strictObject({
+      /** Whether to compare them. If false, the platform never reads the account. @default true */
+      compare: withExample(z.boolean(), false).optional(),
+      /** Symbols that you trade by hand in the same account. Their positions are neither compared nor shown. */
+      exclude: withExample(
+        z.array(z.string().regex(/^[A-Z0-9]+-?USD[TC]$/, "must be a symbol such as ETH-USDT")).readonly(),
+        ["ETH-USDT"],
+      ).optional(),
+    })
+    .optional(),
   coverage: marketDataCoverageSchema,
   /** Extra environment variables for `<key>`, validated against the app's contract. */
   tuning: tuningSchema,

@@ -16,6 +16,7 @@ const UNUSED_SECTIONS: readonly (keyof Environment)[] = [
   "marketDataRetention",
   "markets",
   "metrics",
+  "positions",
   "replicas",
   "resources",
   "rlServiceNode",
