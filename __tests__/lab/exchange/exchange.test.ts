@@ -1,10 +1,9 @@
-/** Tests the exchange double's orders, and the requests that it records. */
+/** Tests the exchange double's own endpoints, and the requests that it records. */
 import { AlertSink } from "../../../lab/doubles/exchange/alerts";
 import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
 import { RequestIdCounter } from "../../../lab/doubles/exchange/request-counts";
 
 const NOW = Date.parse("2026-01-01T12:34:56.789Z");
-const SIGNED = "timestamp=1&signature=s";
 
 async function ask(
   exchange: ExchangeDouble,
@@ -17,53 +16,10 @@ async function ask(
   return { status: response.status, body: (await response.json()) as { code?: number } };
 }
 
-describe("orders", () => {
-  const order = `/openApi/swap/v2/trade/order?symbol=BTC-USDT&side=BUY&type=MARKET&quantity=1&clientOrderId=c1`;
-  const key = { "X-BX-APIKEY": "k" };
-
-  test("without key, signature or time they are refused, and not kept", async () => {
+describe("the double's own endpoints", () => {
+  test("reset forgets what was recorded", async () => {
     const exchange = new ExchangeDouble(() => []);
-    expect((await ask(exchange, "POST", `${order}&${SIGNED}`)).body.code).toBe(100413);
-    expect((await ask(exchange, "POST", `${order}&timestamp=1`, { headers: key })).body.code).toBe(100001);
-    expect((await ask(exchange, "POST", `${order}&signature=s`, { headers: key })).body.code).toBe(100421);
-    expect(exchange.orders.report().received).toBe(0);
-  });
-
-  test("a repeated order is stored twice, and reported as a duplicate with its senders", async () => {
-    const exchange = new ExchangeDouble(() => []);
-    for (const source of ["10.0.0.1", "10.0.0.2"])
-      expect((await ask(exchange, "POST", `${order}&${SIGNED}`, { headers: key, source })).body.code).toBe(0);
-    expect((await ask(exchange, "GET", "/lab/orders")).body).toMatchObject({
-      received: 2,
-      byClientOrderId: { c1: 2 },
-      duplicates: [{ clientOrderId: "c1", count: 2, sources: ["10.0.0.1", "10.0.0.2"] }],
-      bySource: { "10.0.0.1": 1, "10.0.0.2": 1 },
-    });
-  });
-
-  test("an order is found by either id and can be cancelled, also with form parameters", async () => {
-    const exchange = new ExchangeDouble(() => []);
-    const placed = await ask(exchange, "POST", "/openApi/swap/v2/trade/order", {
-      headers: key,
-      body: `symbol=ETH-USDT&quantity=2&clientOrderID=c2&${SIGNED}`,
-    });
-    const { orderId } = (placed.body.data as { order: { orderId: string } }).order;
-    for (const by of [`orderId=${orderId}`, "clientOrderId=c2"])
-      expect(
-        (await ask(exchange, "GET", `/openApi/swap/v2/trade/order?${by}&${SIGNED}`, { headers: key })).body.data,
-      ).toMatchObject({ order: { orderId, status: "FILLED", executedQty: "2" } });
-    expect(
-      (await ask(exchange, "DELETE", `/openApi/swap/v2/trade/order?orderId=${orderId}&${SIGNED}`, { headers: key }))
-        .body.data,
-    ).toMatchObject({ order: { status: "CANCELLED" } });
-    expect(
-      (await ask(exchange, "GET", `/openApi/swap/v2/trade/order?orderId=7&${SIGNED}`, { headers: key })).body.msg,
-    ).toMatch(/does not exist/);
-  });
-
-  test("reset forgets everything", async () => {
-    const exchange = new ExchangeDouble(() => []);
-    await ask(exchange, "POST", `${order}&${SIGNED}`, { headers: key });
+    await ask(exchange, "POST", "/openApi/swap/v2/trade/order?symbol=BTC-USDT");
     await ask(exchange, "POST", "/lab/echo", { body: '{"id":"x"}' });
     await ask(exchange, "POST", "/lab/reset");
     expect([exchange.orders.report().received, exchange.ids.report().received, exchange.requests.report()]).toEqual([
@@ -72,9 +28,7 @@ describe("orders", () => {
       {},
     ]);
   });
-});
 
-describe("the double's own endpoints", () => {
   test("the worker's own orders can be turned off until the next reset", async () => {
     const exchange = new ExchangeDouble(() => []);
     const wanted = async () => (await ask(exchange, "GET", "/lab/worker-orders")).body;

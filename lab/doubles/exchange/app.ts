@@ -1,15 +1,17 @@
 /** HTTP request handler of the exchange double. It uses no Bun API, so it runs in Bun and can be tested in Node. */
+import * as z from "zod";
+import { Account, type AccountOptions } from "./account";
+import { accountChangesSchema, keySchema } from "./account-switches";
 import { DEFAULT_BEHAVIOR, mergeBehavior, type Behavior } from "./behavior";
 import { ConnectionLog } from "./connections";
 import { RequestIdCounter, RequestCounts } from "./request-counts";
-import { OrderEndpoints } from "./orders";
+import type { OrderLog } from "./orders";
 import { TRADINGVIEW_PROFILE_PATH, renderTradingViewProfile } from "./profile";
 import { RateLimiter } from "./rate-limiter";
 import { banEnvelope, findMarketDataEndpoint } from "./rest";
 
 const DOUBLE_HEADERS = { "x-gvfx-double": "exchange" };
-const ORDER_PATH = "/openApi/swap/v2/trade/order";
-const OPEN_ORDERS_PATH = "/openApi/swap/v2/trade/openOrders";
+const SERVER_TIME_PATH = "/openApi/swap/v2/server/time";
 
 /** An open WebSocket. */
 export interface WebSocketConnection {
@@ -19,7 +21,8 @@ export interface WebSocketConnection {
 }
 
 export class ExchangeDouble {
-  readonly orders: OrderEndpoints;
+  readonly account: Account;
+  readonly orders: OrderLog;
   readonly requests = new RequestCounts();
   readonly ids = new RequestIdCounter();
   readonly record = new ConnectionLog();
@@ -33,15 +36,15 @@ export class ExchangeDouble {
   /**
    * @param connections returns the open WebSockets
    * @param monotonic returns CLOCK_MONOTONIC in milliseconds
-   * @param allowedAddresses the API key's IP allowlist.
-   * @default any address
+   * @param account the account's key, and its initial switches and positions
    */
   constructor(
     private readonly connections: () => readonly WebSocketConnection[],
     private readonly monotonic: () => number = () => performance.now(),
-    allowedAddresses?: readonly string[],
+    account: AccountOptions = {},
   ) {
-    this.orders = new OrderEndpoints(allowedAddresses);
+    this.account = new Account(account);
+    this.orders = this.account.orders;
   }
 
   get behavior(): Behavior {
@@ -55,32 +58,39 @@ export class ExchangeDouble {
 
   async handle(request: Request, source: string, nowMs: number): Promise<Response> {
     const url = new URL(request.url);
-    if (!url.pathname.startsWith("/lab/")) this.requests.add(request.method, url.pathname);
+    if (url.pathname.startsWith("/lab/")) return this.handleLabRoute(request, url, source, nowMs);
+    this.requests.add(request.method, url.pathname);
+    const params = await readSignedParameters(request, url);
+    const signature = params.get("signature");
+    if (signature) this.account.recordSignature(request.method, url.pathname, signature);
     const endpoint = request.method === "GET" ? findMarketDataEndpoint(url.pathname) : undefined;
     if (endpoint) {
       const bannedUntil = this.rates.check(source, url.pathname, nowMs, this.behavior);
+      const atMs = nowMs + (url.pathname === SERVER_TIME_PATH ? this.account.switches.clockOffsetMs : 0);
       const body =
-        bannedUntil === undefined ? endpoint(url.searchParams, nowMs, this.behavior) : banEnvelope(bannedUntil);
+        bannedUntil === undefined ? endpoint(url.searchParams, atMs, this.behavior) : banEnvelope(bannedUntil);
       const isSlow = url.searchParams.get("interval") === this.slowCandles.interval;
       const delayMs = this.behavior.latencyMs + (isSlow ? this.slowCandles.ms : 0);
       // Uses the global timer, which a simulated clock can replace.
       if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs));
       return jsonResponse(body);
     }
-    if (url.pathname === ORDER_PATH || url.pathname === OPEN_ORDERS_PATH) {
-      const signed = {
-        method: request.method,
-        params: await readSignedParameters(request, url),
-        apiKey: request.headers.get("x-bx-apikey"),
-        source,
-        agent: request.headers.get("user-agent"),
-        at: this.monotonic(),
-      };
-      return jsonResponse(
-        url.pathname === ORDER_PATH
-          ? this.orders.handleOrderRequest(signed, nowMs)
-          : this.orders.listOpenOrders(signed),
-      );
+    const signed = {
+      route: `${request.method} ${url.pathname}`,
+      params,
+      apiKey: request.headers.get("x-bx-apikey"),
+      source,
+      agent: request.headers.get("user-agent"),
+      at: this.monotonic(),
+      signal: request.signal,
+    };
+    const reply = await this.account.handle(signed, nowMs);
+    if (reply === "timeout") return new Response("Gateway Timeout\n", { status: 504, headers: DOUBLE_HEADERS });
+    if (reply) {
+      const text = JSON.stringify(reply);
+      // BingX's ids exceed 2^53, so no JavaScript number could be serialized as one.
+      const body = this.account.switches.lenient ? text : text.replace(/"orderId":"(\d+)"/, '"orderId":$1');
+      return new Response(body, { headers: { ...DOUBLE_HEADERS, "content-type": "application/json" } });
     }
     // Returns the caller's address, like a public IP lookup service.
     if (url.pathname === "/ip") return new Response(source, { headers: DOUBLE_HEADERS });
@@ -103,6 +113,12 @@ export class ExchangeDouble {
         return jsonResponse({ status: "ok", double: "exchange" });
       case "GET /lab/orders":
         return jsonResponse(this.orders.report(parseOptionalNumber(searchParams.get("since"))));
+      case "GET /lab/account":
+        return jsonResponse(this.account.report());
+      case "PUT /lab/account":
+        return this.handleAccountChange(request, accountChangesSchema, (changes) => this.account.configure(changes));
+      case "POST /lab/keys":
+        return this.handleAccountChange(request, keySchema, (key) => this.account.addKey(key));
       case "GET /lab/worker-orders":
         return jsonResponse(this.workerOrdersEnabled);
       case "DELETE /lab/worker-orders":
@@ -136,7 +152,7 @@ export class ExchangeDouble {
       case "POST /lab/echo":
         return this.handleEcho(request, source, nowMs);
       case "POST /lab/reset":
-        this.orders.reset();
+        this.account.reset();
         this.requests.reset();
         this.rates.reset();
         this.ids.reset();
@@ -159,6 +175,22 @@ export class ExchangeDouble {
     } catch (error) {
       return jsonResponse({ error: (error as Error).message }, 400);
     }
+  }
+
+  private async handleAccountChange<T>(
+    request: Request,
+    schema: z.ZodType<T>,
+    apply: (input: T) => void,
+  ): Promise<Response> {
+    const input = schema.safeParse(await request.json().catch(() => undefined));
+    if (!input.success) {
+      const error =
+        `The account is unchanged, because the input is invalid:\n${z.prettifyError(input.error)}\n` +
+        "Fix: pass a JSON object with the fields in lab/doubles/exchange/README.md.";
+      return jsonResponse({ error }, 400);
+    }
+    apply(input.data);
+    return jsonResponse(this.account.report());
   }
 
   private async handleEcho(request: Request, source: string, nowMs: number): Promise<Response> {

@@ -1,6 +1,6 @@
-/** Order endpoints of the exchange double. Every order is recorded, so duplicates are detectable. */
+/** Records every attempt to order, whatever its result, so that a refusal hides no duplicate and no failed halt. */
+import type { SignedRequest } from "./authentication";
 import { priceAt, TRADING_SYMBOLS } from "./market";
-import { errorEnvelope, successEnvelope, type ResponseEnvelope } from "./rest";
 
 /** Maximum number of orders to keep. Older ones are dropped and reported as `forgotten`. */
 const MAX_ORDERS = 50_000;
@@ -16,7 +16,10 @@ export interface Order {
   /** Whether the order can only reduce a position. */
   readonly reduceOnly: boolean;
   readonly price: number;
-  status: "FILLED" | "CANCELLED";
+  /** Only a filled order changed a position. A dropped one never reached the account. */
+  status: "FILLED" | "TESTED" | "REFUSED" | "DROPPED";
+  /** The account's result code, which is 0 unless it refused the order. Null if the order was dropped. */
+  code: number | null;
   readonly receivedAt: string;
   /** Time of receipt, in milliseconds of CLOCK_MONOTONIC. */
   readonly at: number;
@@ -26,69 +29,30 @@ export interface Order {
   readonly agent: string | null;
 }
 
-interface SignedRequest {
-  readonly method: string;
-  readonly params: URLSearchParams;
-  readonly apiKey: string | null;
-  readonly source: string;
-  readonly agent: string | null;
-  /** Time of receipt, in milliseconds of CLOCK_MONOTONIC. */
-  readonly at: number;
-}
-
-/** Records market orders and fills each immediately at the current price. */
-export class OrderEndpoints {
+export class OrderLog {
   private readonly all: Order[] = [];
   private received = 0;
   /** Number of signed requests rejected by the IP allowlist, by source address. */
   private refusedBySource: Record<string, number> = {};
 
-  /** @param allowedAddresses the API key's IP allowlist. @default any address */
-  constructor(private readonly allowedAddresses?: readonly string[]) {}
-
-  /** Handles POST, GET and DELETE of /openApi/swap/v2/trade/order. */
-  handleOrderRequest(request: SignedRequest, nowMs: number): ResponseEnvelope {
-    const { method, params } = request;
-    const refused = this.checkAuthorization(request);
-    if (refused) return refused;
-    if (method === "POST") return this.place(request, nowMs);
-    const order = this.find(params);
-    if (!order) return errorEnvelope(80016, "order does not exist");
-    if (method === "DELETE") order.status = "CANCELLED";
-    return successEnvelope({ order: serializeOrder(order) });
-  }
-
-  /** Lists open orders. The list is always empty, because every order is filled immediately. */
-  listOpenOrders(request: SignedRequest): ResponseEnvelope {
-    return this.checkAuthorization(request) ?? successEnvelope({ orders: [] });
-  }
-
-  private checkAuthorization(request: SignedRequest): ResponseEnvelope | undefined {
-    const { source } = request;
-    const refused = checkSignaturePresent(request);
-    if (refused || !this.allowedAddresses || this.allowedAddresses.includes(source)) return refused;
-    this.refusedBySource[source] = (this.refusedBySource[source] ?? 0) + 1;
-    return errorEnvelope(100419, `your current request IP ${source} does not match IP whitelist`);
-  }
-
-  private place({ params, source, agent, at }: SignedRequest, nowMs: number): ResponseEnvelope {
+  /** Records an attempt, which counts as dropped until the account gives it a result. */
+  add({ params, source, agent, at }: SignedRequest, addsHyphen: boolean, nowMs: number): Order {
     const given = params.get("symbol") ?? "";
-    const symbol = TRADING_SYMBOLS.find((listed) => listed.replace("-", "") === given) ?? given;
-    const quantity = Number(params.get("quantity"));
-    if (!TRADING_SYMBOLS.includes(symbol)) return errorEnvelope(109425, `${symbol || "symbol"} not exist`);
-    if (!(quantity > 0)) return errorEnvelope(109400, "quantity must be above 0");
+    const symbol = TRADING_SYMBOLS.find((listed) => addsHyphen && listed.replace("-", "") === given) ?? given;
     this.received += 1;
     const order: Order = {
-      orderId: String(1_900_000_000_000_000_000n + BigInt(this.received)),
+      // Ends in 001, so that an id that a client has rounded is never that of another order.
+      orderId: String(1_900_000_000_000_000_001n + 1_000n * BigInt(this.received)),
       clientOrderId: readClientOrderId(params),
       symbol,
       side: params.get("side") ?? "",
       positionSide: params.get("positionSide") ?? "",
       type: params.get("type") ?? "",
-      quantity,
+      quantity: Number(params.get("quantity")),
       reduceOnly: params.get("reduceOnly") === "true",
-      price: priceAt(symbol, nowMs),
-      status: "FILLED",
+      price: TRADING_SYMBOLS.includes(symbol) ? priceAt(symbol, nowMs) : 0,
+      status: "DROPPED",
+      code: null,
       receivedAt: new Date(nowMs).toISOString(),
       at,
       source,
@@ -96,12 +60,21 @@ export class OrderEndpoints {
     };
     this.all.push(order);
     if (this.all.length > MAX_ORDERS) this.all.shift();
-    return successEnvelope({ order: serializeOrder(order) });
+    return order;
   }
 
-  private find(params: URLSearchParams): Order | undefined {
-    const [orderId, clientId] = [params.get("orderId"), readClientOrderId(params)];
-    return this.all.findLast((order) => (orderId ? order.orderId === orderId : order.clientOrderId === clientId));
+  countUnlistedAddress(source: string): void {
+    this.refusedBySource[source] = (this.refusedBySource[source] ?? 0) + 1;
+  }
+
+  /** Finds a filled order by its id or, without one, by its client order id in any case. */
+  findFilled(orderId: string | null, clientOrderId: string | null): Order | undefined {
+    const wanted = clientOrderId?.toLowerCase();
+    return this.all.findLast(
+      (order) =>
+        order.status === "FILLED" &&
+        (orderId ? order.orderId === orderId : wanted && order.clientOrderId?.toLowerCase() === wanted),
+    );
   }
 
   /**
@@ -154,21 +127,10 @@ export class OrderEndpoints {
 }
 
 /** Returns the client order id parameter, which BingX spells clientOrderID and the app clientOrderId. */
-const readClientOrderId = (params: URLSearchParams): string | null =>
+export const readClientOrderId = (params: URLSearchParams): string | null =>
   params.get("clientOrderId") ?? params.get("clientOrderID");
 
-/**
- * Returns an error if the API key, signature or timestamp is missing. Their values are not verified, because the double
- * has no keys.
- */
-function checkSignaturePresent({ params, apiKey }: SignedRequest): ResponseEnvelope | undefined {
-  if (!apiKey) return errorEnvelope(100413, "Incorrect apiKey: the header X-BX-APIKEY is missing");
-  if (!params.get("signature")) return errorEnvelope(100001, "signature verification failed: the signature is missing");
-  if (!/^\d+$/.test(params.get("timestamp") ?? "")) return errorEnvelope(100421, "timestamp is missing");
-  return undefined;
-}
-
-function serializeOrder(order: Order): object {
+export function serializeOrder(order: Order): object {
   const { orderId, symbol, side, positionSide, type, status, quantity, price, clientOrderId } = order;
   return {
     orderId,
@@ -178,10 +140,9 @@ function serializeOrder(order: Order): object {
     type,
     status,
     origQty: String(quantity),
-    executedQty: status === "FILLED" ? String(quantity) : "0",
+    executedQty: String(quantity),
     avgPrice: String(price),
     profit: "0",
-    clientOrderID: clientOrderId,
-    clientOrderId,
+    clientOrderId: clientOrderId?.toLowerCase() ?? "",
   };
 }

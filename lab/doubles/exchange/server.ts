@@ -29,14 +29,20 @@ const exchange = new ExchangeDouble(
       topics: session.topicCount,
     })),
   monotonic,
-  process.env.KNOWN_ADDRESSES ? process.env.KNOWN_ADDRESSES.split(" ") : undefined,
+  {
+    apiKey: process.env.EXCHANGE_API_KEY,
+    secretKey: process.env.EXCHANGE_SECRET_KEY,
+    allowedAddresses: process.env.KNOWN_ADDRESSES ? process.env.KNOWN_ADDRESSES.split(" ") : null,
+    lenient: process.env.EXCHANGE_LENIENT === "true",
+  },
 );
 const alertSink = new AlertSink();
 
 const server = Bun.serve<Client, never>({
   port: Number(process.env.DOUBLE_EXCHANGE_PORT ?? 8080),
   hostname,
-  idleTimeout: 60,
+  // Longer than a dropped order is held.
+  idleTimeout: 120,
   fetch(request, self) {
     const address = self.requestIP(request)?.address ?? "unknown";
     if (request.headers.get("upgrade")?.toLowerCase() === "websocket") {
