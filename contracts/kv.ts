@@ -16,6 +16,8 @@ export interface KvPaths {
   readonly tradingHalt: string;
   /** Consul KV folder with the latest verdict of each cutover gate, one key per gate. */
   readonly evidence: string;
+  /** Key of the data move's verdict. It is "pass" while the platform's database holds the data. */
+  readonly dataMove: string;
   /**
    * Consul key of the claims: records of running procedures, which block conflicting commands
    * (docs/decisions/0016-claims.md). The key's name dates from a release in which only a data move took a claim. It is
@@ -34,6 +36,7 @@ export function kvPaths(namespace: string): KvPaths {
     sections: `${namespace}/${CUTOVER_KEYS.sections}`,
     tradingHalt: `${namespace}/trading-halt`,
     evidence: `${namespace}/evidence`,
+    dataMove: `${namespace}/evidence/data-move`,
     claims: `${namespace}/evidence/data-move.lock`,
     releases: `${namespace}/evidence/releases`,
   };

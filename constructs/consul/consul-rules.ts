@@ -47,7 +47,7 @@ export interface JobRulesOptions {
 
 /** Returns a job's Consul rules: register its own services, and read or write the keys that it uses. */
 export function jobRules(namespace: string, job: JobName, { leaseNodes, guardianMode }: JobRulesOptions): ConsulRules {
-  const { workerOwner, workerLease, traffic, sections, tradingHalt, claims } = kvPaths(namespace);
+  const { workerOwner, workerLease, traffic, sections, tradingHalt, claims, dataMove } = kvPaths(namespace);
   const service = grantToEach(servicesOf(job), WRITE);
   switch (job) {
     case JOBS.worker:
@@ -59,7 +59,7 @@ export function jobRules(namespace: string, job: JobName, { leaseNodes, guardian
         service,
         key: {
           ...grantToEach([workerOwner, traffic], guardianMode === "act" ? WRITE : READ),
-          ...grantToEach([workerLease, claims], READ),
+          ...grantToEach([workerLease, claims, dataMove], READ),
           // The guardian may write the trading halt key even in `advise` mode, because it completes a halt that was
           // requested while Consul was down.
           [tradingHalt]: WRITE,

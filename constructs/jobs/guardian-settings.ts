@@ -1,13 +1,13 @@
 /** Builds the settings passed to the guardian (runtime/guardian). Durations are in milliseconds. */
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { STREAM_STATUS_VARIABLE } from "../../contracts/backup-stream";
-import type { KvPaths } from "../../contracts/kv";
+import { kvPaths, type KvPaths } from "../../contracts/kv";
 import { type JobName, JOBS, jobsOf, listDeclaredJobs, listJobRecords, SYSTEM_JOBS } from "../../contracts/services";
 import { Duration, type Port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import type { AlertSettings } from "../../runtime/guardian/alerts";
 import type { StreamMonitorSettings } from "../../runtime/guardian/backup-stream-monitor";
-import type { AppWorkSettings, OutageDetectionSettings } from "../../runtime/guardian/config";
+import type { AppWorkSettings, OutageDetectionSettings, PositionSettings } from "../../runtime/guardian/config";
 import type { StorageMonitorSettings } from "../../runtime/guardian/storage-monitor";
 import { numericWorkerSetting } from "../../environments/worker-tuning";
 import { outageSettings } from "./guardian-outages";
@@ -42,6 +42,7 @@ export interface GuardianSettings {
   readonly alerts: AlertSettings;
   readonly outages: OutageDetectionSettings;
   readonly appWork: AppWorkSettings;
+  readonly positions?: PositionSettings;
   /** Legacy's health URL, which must respond before the guardian rolls back. Omitted once legacy is retired. */
   readonly legacyHealthUrl?: string;
   /** The backup's status variable in Nomad, the age at which a backup is late, and whether S3 copies are expected. */
@@ -212,6 +213,7 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
       hasAgent: inPostgres(env.tuning.api, STORE_SWITCHES.trading),
       intervalMs: READ_INTERVAL.longest.milliseconds,
     },
+    ...positionSettings(env),
     port: places.port,
     sources: {
       api: places.api,
@@ -279,6 +281,12 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
     readIntervalMs: interval(["duplicateIngestionRuns", "unresolvedConvexWriteFailures"], READ_INTERVAL),
     summaryIntervalMs: guardianSummaryInterval(env).milliseconds,
   };
+}
+
+function positionSettings({ positions, tuning, legacy, nomad }: Environment): Pick<GuardianSettings, "positions"> {
+  if (positions?.compare === false || !inPostgres(tuning.api, STORE_SWITCHES.trading)) return {};
+  const dataMoveKey = kvPaths(nomad.namespace).dataMove;
+  return { positions: { job: JOBS.api, exclude: positions?.exclude ?? [], ...(!legacy.retired && { dataMoveKey }) } };
 }
 
 function appNodeFilter({ nomad, nodes }: Environment): { readonly nodes?: readonly string[] } {

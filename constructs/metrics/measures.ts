@@ -75,7 +75,7 @@ export function questions({ markets, coverage, tuning }: Environment): Question[
           },
         ]
       : []),
-    ...(inPostgres(tuning.worker, STORE_SWITCHES.trading)
+    ...(inPostgres(tuning.api, STORE_SWITCHES.trading)
       ? [
           {
             name: "gvfx_orders",

@@ -5,6 +5,7 @@
 import { FEED_NAMES } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
+import { RECONCILE_RUNBOOK } from "../../runtime/shared/position-comparison";
 import { ERROR_RATIO, OUTAGES } from "./measures";
 
 export interface AlertRule {
@@ -87,7 +88,8 @@ export function alertRules(env: Environment): AlertRule[] {
       for: Duration.seconds(0),
       severity: "critical",
       summary: 'Failed orders in the last 10 minutes: {{ $value | printf "%.0f" }}',
-      help: "gvfx logs worker",
+      // The API places the orders. It also records one as failed if the exchange's reply is lost.
+      help: `gvfx logs api; a failed order may have been filled, so see ${RECONCILE_RUNBOOK}`,
     },
     {
       alert: "ErrorsForUsers",

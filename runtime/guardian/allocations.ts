@@ -1,5 +1,5 @@
 /** Interprets the entries of Nomad's allocation list. */
-import type { Allocation, DescribedEvent, TaskState } from "../shared/nomad-types";
+import type { Allocation, AllocationWithPorts, DescribedEvent, TaskState } from "../shared/nomad-types";
 import { findOomKills, formatOomKill } from "./oom-kills";
 
 /** Maximum length of a failure reason, because a task event can quote an image registry's entire response. */
@@ -25,6 +25,10 @@ export function newestAllocationPerNode(allocations: readonly Allocation[]): All
 /** Returns whether an allocation is running, is pending, or may still be running on an unreachable node. */
 export const isLiveAllocation = ({ ClientStatus }: Allocation): boolean =>
   ["running", "pending", "unknown"].includes(ClientStatus);
+
+export function isRunningAllocation({ ClientStatus, TaskStates }: AllocationWithPorts): boolean {
+  return ClientStatus === "running" && Object.values(TaskStates ?? {}).some(({ State }) => State === "running");
+}
 
 /** Returns the event that says why a task ended. */
 export function findCauseEvent(task: TaskState | undefined): DescribedEvent | undefined {

@@ -45,6 +45,8 @@ export interface GuardianConfig {
   alerts: AlertSettings;
   outages: OutageDetectionSettings;
   appWork: AppWorkSettings;
+  /** Omitted if the positions are not compared. */
+  positions?: PositionSettings;
   backup: BackupMonitorSettings;
   backupStream: StreamMonitorSettings;
   storage: StorageMonitorSettings;
@@ -67,6 +69,15 @@ export interface AppWorkSettings extends LockReaperSettings {
   /** False if the app's settings disable the agent's store. */
   hasAgent: boolean;
   intervalMs: number;
+}
+
+export interface PositionSettings {
+  /** The API's job. */
+  job: string;
+  /** Symbols that the operator trades by hand. */
+  exclude: readonly string[];
+  /** Consul key of the data move's verdict. Omitted once legacy is retired. */
+  dataMoveKey?: string;
 }
 
 export interface GuardianCredentials {

@@ -21,6 +21,7 @@ import { NomadClient } from "../shared/nomad";
 import { HealthObserver } from "./observer";
 import { OpenPageRegister, type AlertSender, type OpenPage } from "./open-pages";
 import { OutageMonitor } from "./outages";
+import { PositionMonitor } from "./position-monitor";
 import { PrometheusAlertForwarder } from "./prometheus-alerts";
 import { PeriodicRunMonitor } from "./run-monitor";
 import { createUnlistedAddressCheck } from "./unlisted-address";
@@ -57,6 +58,7 @@ export class Guardian {
   readonly tradingHalt: TradingHaltEnforcer;
   private readonly outages: OutageMonitor;
   readonly appWork: AppWorkMonitor;
+  readonly positions: PositionMonitor;
   private readonly backupStream: BackupStreamMonitor;
   private readonly storage: StorageMonitor;
   private readonly runs: PeriodicRunMonitor;
@@ -118,7 +120,13 @@ export class Guardian {
       (alert) => new TradingHaltEnforcer(haltSettings, switches, runtime, withLedger(alert)),
     );
     this.outages = pages.register(
-      (alert) => new OutageMonitor(this.observer, runtime, withLedger(alert), this.ledger, this.tradingHalt, pages),
+      (alert) =>
+        new OutageMonitor(this.observer, runtime, withLedger(alert), this.ledger, this.tradingHalt, pages, () =>
+          this.positions.describeKnownPositions(),
+        ),
+    );
+    this.positions = pages.register(
+      (alert) => new PositionMonitor(settings.positions, access.apiToken, this.outages, runtime, alert),
     );
     this.appWork = pages.register((alert) => new AppWorkMonitor(settings.appWork, this.outages, runtime, alert));
     const silenceExplained = () =>
@@ -313,6 +321,7 @@ export class Guardian {
       procedures: [...new Set(this.claims.listLive().map(({ kind }) => kind))],
       outages: this.outages.listReportedFindings(),
       agentRuns: this.appWork.runs,
+      positions: this.positions.collectMetrics(),
       tradingHalt: this.tradingHalt.halt ?? (this.tradingHalt.hasReadRecord ? null : undefined),
       gauges: {
         last_round_timestamp_seconds: Number.isNaN(this.lastRoundAt) ? 0 : this.lastRoundAt / 1000,

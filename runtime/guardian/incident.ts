@@ -23,10 +23,12 @@ export class IncidentTracker {
   /** Whether some finding has not yet lasted long enough to page. */
   pending = false;
 
+  /** @param describePositions Returns what a page says about the open positions, if anything. */
   constructor(
     private readonly settings: { pageAfterMs: number; resolveAfterMs: number },
     private readonly now: () => number,
     private readonly notify: IncidentNotifier,
+    private readonly describePositions: () => string | undefined = () => undefined,
   ) {}
 
   /** Continues an incident that a previous guardian stored. */
@@ -81,7 +83,10 @@ export class IncidentTracker {
       kind === "kill-switch"
         ? "switch it off in the app when it is safe to trade"
         : "run gvfx status, which shows the next step";
-    this.notify(this.open.kind, "critical", `${formatFindings(findings)} Fix: ${fix}.`, {
+    // Trading does not depend on the frontend.
+    const positions = ids.join() === "frontend" ? undefined : this.describePositions();
+    const summary = [formatFindings(findings), positions, `Fix: ${fix}.`].filter(Boolean).join(" ");
+    this.notify(this.open.kind, "critical", summary, {
       causes: causes.join(" "),
       symptoms: symptoms.join(" "),
     });

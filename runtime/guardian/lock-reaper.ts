@@ -8,6 +8,7 @@ import { abandonRun, CLEARED_BY_SCRIPT, listRecentRuns, type IngestLock } from "
 import type { NomadClient } from "../shared/nomad";
 import type { AllocationWithPorts } from "../shared/nomad-types";
 import { identifyIngest, WORK_REPORT_PATH, type WorkReport } from "../shared/work-report";
+import { isRunningAllocation } from "./allocations";
 
 export interface LockReaperSettings {
   /** Base URL of Convex. */
@@ -63,7 +64,7 @@ export class IngestLockReaper {
         if (report) {
           reports.push(report);
           for (const ingest of [...report.held, ...report.dropped]) this.holders.set(ingest, allocation.ID);
-        } else if (isRunning(allocation)) silent.add(allocation.ID);
+        } else if (isRunningAllocation(allocation)) silent.add(allocation.ID);
       }),
     );
     this.problems = Object.assign(silent.size > 0 ? this.problems : {}, ...reports.map(({ problems }) => problems));
@@ -79,10 +80,6 @@ export class IngestLockReaper {
       return haveAllAnswered && !reports.some(({ acquiring }) => acquiring.includes(run.source_type));
     });
   }
-}
-
-function isRunning({ ClientStatus, TaskStates }: AllocationWithPorts): boolean {
-  return ClientStatus === "running" && Object.values(TaskStates ?? {}).some(({ State }) => State === "running");
 }
 
 /** A lost allocation is asked too, because a task outlives its Nomad agent. */

@@ -70,6 +70,7 @@ async function main(): Promise<void> {
   const checking = setInterval(() => {
     void guardian.checkOutages();
     void guardian.appWork.check();
+    void guardian.positions.check();
   }, settings.outages.checkIntervalMs);
   const checkingHalt = setInterval(() => void guardian.tradingHalt.check(), HALT_CHECK_INTERVAL_MS);
 

@@ -1,5 +1,6 @@
 /** The guardian's HTTP server. Serves /healthz, /metrics and the open pages, and receives alerts from Prometheus. */
 import { createServer, type Server } from "node:http";
+import type { ComparedPosition } from "../shared/position-comparison";
 import type { TradingHalt } from "./halt-record";
 import { OPEN_PAGES_PATH, type OpenPage } from "./open-pages";
 import type { PrometheusAlertForwarder } from "./prometheus-alerts";
@@ -25,6 +26,20 @@ const BACKUP_HELP: Readonly<Record<string, string>> = {
 
 const VERDICTS = ["pass", "fail", "inconclusive"];
 
+/** Bounds the series, whose labels come from the exchange and the app. */
+const MAX_EXPORTED_SIDES = 50;
+
+/** A value is undefined while it is unknown. */
+export interface PositionMetrics {
+  isEnabled?: boolean;
+  positions: readonly ComparedPosition[];
+  /** The sides with a confirmed difference, such as "XAUT-USDT long". */
+  differing?: readonly string[];
+  unsettled?: number;
+  /** Age of the last complete comparison. */
+  ageSeconds?: number;
+}
+
 export interface MetricsSnapshot {
   triggers: Readonly<Record<string, TriggerResult & { threshold: number }>>;
   overall: string;
@@ -49,6 +64,7 @@ export interface MetricsSnapshot {
   agentRuns?: readonly AgentRun[];
   /** The active halt. Null if trading is not halted, and absent if that is not known yet. */
   tradingHalt?: TradingHalt | null;
+  positions?: PositionMetrics;
 }
 
 const quote = (text: string): string => `"${text.replace(/["\\]/g, "\\$&").replace(/\s/g, " ")}"`;
@@ -63,9 +79,26 @@ function tradingHaltSamples(halt: MetricsSnapshot["tradingHalt"]): [string, numb
   return [[`since=${quote(halt.since)},reason=${quote(halt.reason)}`, 1]];
 }
 
+/** The sides that differ come first, so that the limit does not hide them. */
+function positionSizeSamples({ positions, differing = [] }: PositionMetrics): [string, number][] {
+  const rank = ({ symbol, side }: ComparedPosition): number => Number(differing.includes(`${symbol} ${side}`));
+  return positions
+    .toSorted((a, b) => rank(b) - rank(a))
+    .slice(0, MAX_EXPORTED_SIDES)
+    .flatMap(({ symbol, side, app, exchange }) =>
+      Object.entries({ app, exchange }).flatMap(([source, size]): [string, number][] =>
+        size === null ? [] : [[`symbol=${quote(symbol)},side="${side}",source="${source}"`, size]],
+      ),
+    );
+}
+
+const sampleIfKnown = (value?: number | boolean): [string, number][] =>
+  value === undefined ? [] : [["", Number(value)]];
+
 /** Formats the guardian's metrics in Prometheus text format 0.0.4. */
 export function formatMetrics(snapshot: MetricsSnapshot): string {
   const triggers = Object.entries(snapshot.triggers);
+  const positions: PositionMetrics = snapshot.positions ?? { positions: [] };
   const family = (name: string, type: string, help: string, samples: [string, number][]): string[] => [
     `# HELP gvfx_guardian_${name} ${help}`,
     `# TYPE gvfx_guardian_${name} ${type}`,
@@ -156,6 +189,36 @@ export function formatMetrics(snapshot: MetricsSnapshot): string {
       "gauge",
       "1 for each run of the agent that is not stopped, or 0 if there is none; absent while unknown",
       snapshot.agentRuns?.length === 0 ? [["", 0]] : (snapshot.agentRuns ?? []).map(agentRunSample),
+    ),
+    ...family(
+      "positions_enabled",
+      "gauge",
+      "0 if the check is off, the API has no key, or the data has not moved; absent while unknown",
+      sampleIfKnown(positions.isEnabled),
+    ),
+    ...family(
+      "position_size",
+      "gauge",
+      "Size of a position in the app and at the exchange; absent for a source that could not be read",
+      positionSizeSamples(positions),
+    ),
+    ...family(
+      "position_differences",
+      "gauge",
+      "Sides of symbols with a confirmed difference; absent while unknown",
+      sampleIfKnown(positions.differing?.length),
+    ),
+    ...family(
+      "unsettled_orders",
+      "gauge",
+      "Live orders whose result is overdue; absent while unknown",
+      sampleIfKnown(positions.unsettled),
+    ),
+    ...family(
+      "positions_age_seconds",
+      "gauge",
+      "Age of the last complete comparison of positions; absent before the first",
+      sampleIfKnown(positions.ageSeconds),
     ),
     ...Object.entries(snapshot.gauges).flatMap(([name, value]) =>
       family(name, "gauge", name.replaceAll("_", " "), [["", value]]),

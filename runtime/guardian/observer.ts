@@ -109,9 +109,12 @@ export class HealthObserver {
   }
 
   async readClaims(): Promise<void> {
-    this.claims.update(
-      Buffer.from((await this.readKey(this.settings.keys.claims))?.Value ?? "", "base64").toString("utf8"),
-    );
+    this.claims.update(await this.readValue(this.settings.keys.claims));
+  }
+
+  /** Returns a Consul key's value, or an empty string if the key does not exist. */
+  async readValue(key: string): Promise<string> {
+    return Buffer.from((await this.readKey(key))?.Value ?? "", "base64").toString("utf8");
   }
 
   private async readKey(key: string): Promise<KvEntry | undefined> {

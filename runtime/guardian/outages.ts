@@ -13,6 +13,7 @@ import type { ClockAndLogger } from "./clock-and-logger";
 import type { HandledPauses } from "./agent-pauses";
 import type { MarketDataPages } from "./market-data-pages";
 import type { OpenPage, OpenPageRegister, PageSource } from "./open-pages";
+import type { PositionState } from "./position-state";
 
 interface StoredIncidentState {
   outage?: OpenIncident;
@@ -21,6 +22,7 @@ interface StoredIncidentState {
   announced?: HaltAnnouncement;
   pauses?: HandledPauses;
   marketData?: MarketDataPages;
+  positions?: PositionState;
   pages?: OpenPage[];
 }
 
@@ -54,6 +56,7 @@ export class OutageMonitor implements PageSource {
   /** Stored with the incidents, so that a pause of the agent pages once. */
   readonly handledPauses: HandledPauses = {};
   readonly marketDataPages: MarketDataPages = {};
+  readonly positionState: PositionState = {};
   trading: ReturnType<typeof judgeNomadWorkerHealth> | undefined;
   private dataExpectedSince: number;
   private legacyUnleasedSince: number;
@@ -72,11 +75,12 @@ export class OutageMonitor implements PageSource {
     private readonly ledger: Pick<CutoverLedgerWriter, "append">,
     readonly tradingHalt: TradingHaltEnforcer,
     private readonly pages?: Pick<OpenPageRegister, "inherit" | "listForSuccessor">,
+    describePositions?: () => string | undefined,
   ) {
     this.settings = observer.settings.outages;
     this.now = now;
     this.log = log;
-    this.outage = new IncidentTracker(this.settings, now, notify);
+    this.outage = new IncidentTracker(this.settings, now, notify, describePositions);
     this.halt = new IncidentTracker(this.settings, now, notify);
     this.dataExpectedSince = now();
     this.legacyUnleasedSince = now();
@@ -205,17 +209,20 @@ export class OutageMonitor implements PageSource {
         announced: this.tradingHalt.announced,
         pauses: this.handledPauses,
         marketData: this.marketDataPages,
+        positions: this.positionState,
         pages: this.pages?.listForSuccessor(),
       });
       if (this.stored === undefined) {
         this.stored = String((await nomad.readVariable(path))?.Items?.state ?? "{}");
         const previous: StoredIncidentState = JSON.parse(this.stored);
-        const { outage, halt, legacy = this.legacy, announced, pauses, marketData, pages = [] } = previous;
+        const { outage, halt, legacy = this.legacy, announced, pauses, marketData, positions, pages = [] } = previous;
         this.outage.resume(outage);
         this.halt.resume(halt);
         this.legacy = legacy;
         Object.assign(this.handledPauses, pauses);
         Object.assign(this.marketDataPages, marketData);
+        // If the first read failed, this guardian may already know more.
+        Object.assign(this.positionState, { ...positions, ...this.positionState });
         this.tradingHalt.announced ??= announced;
         this.pages?.inherit(pages);
       } else if (delivered && state !== this.stored) {

@@ -82,6 +82,7 @@ export interface NomadVariable {
 /** An entry of Nomad's allocation list, requested with its resources. */
 export interface AllocationWithPorts {
   ID: string;
+  NodeName?: string;
   ClientStatus: string;
   TaskStates?: Record<string, TaskState> | null;
   AllocatedResources?: { Shared: { Ports: { HostIP: string; Value: number }[] | null } } | null;

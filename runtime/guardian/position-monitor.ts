@@ -1,0 +1,217 @@
+/** Compares the app's positions with the exchange's through each API replica (docs/guides/positions.md). */
+import { describeError } from "../shared/errors";
+import type { AllocationWithPorts } from "../shared/nomad-types";
+import { formatSize, toExchangeSymbol, type PositionComparison } from "../shared/position-comparison";
+import { isRunningAllocation } from "./allocations";
+import type { ClockAndLogger } from "./clock-and-logger";
+import type { PositionSettings } from "./config";
+import type { IncidentNotifier } from "./incident";
+import type { PositionMetrics } from "./metrics";
+import type { OpenPage, PageSource } from "./open-pages";
+import type { OutageMonitor } from "./outages";
+import { BooksTracker } from "./position-books";
+import { isComplete, readReplica, type ReplicaReading } from "./position-readings";
+import { RejectionTracker } from "./position-rejections";
+import {
+  joinFirst,
+  POSITION_CONDITIONS,
+  REJECTIONS,
+  type KnownPositions,
+  type PositionAlertSender,
+  type PositionState,
+} from "./position-state";
+import { createThrottledCheck } from "./throttled-check";
+
+const CHECK_INTERVAL_MS = 30_000;
+/** How long no replica may give a complete comparison, without an outage that explains it, before a warning. */
+const WARN_AFTER_MS = 300_000;
+/** How often the time of unchanged positions is stored. A new guardian's outage page is at most this much older. */
+const STORE_TIME_EVERY_MS = 600_000;
+const EXPLAINING_OUTAGES = ["consul", "nomad", "api", "service:postgres"];
+const MAX_NAMED_POSITIONS = 6;
+const MAX_ERROR_LENGTH = 200;
+
+export class PositionMonitor implements PageSource {
+  private readonly state: PositionState;
+  private readonly alert: PositionAlertSender;
+  private readonly books: BooksTracker;
+  private readonly rejections: RejectionTracker;
+  private readonly checkIfDue: () => Promise<void>;
+  private lacksTrades = false;
+  private replicas: AllocationWithPorts[] = [];
+  /** The most complete comparison of the last check. */
+  private latest: PositionComparison | undefined;
+  private known: KnownPositions | undefined;
+  private comparedAt: number | undefined;
+  /** Since when a comparison has been missing without an explanation. */
+  private unreadSince: number | undefined;
+
+  /** @param settings undefined if the check is off */
+  constructor(
+    private readonly settings: PositionSettings | undefined,
+    private readonly apiToken: string,
+    private readonly outages: OutageMonitor,
+    private readonly runtime: ClockAndLogger,
+    notify: IncidentNotifier,
+  ) {
+    this.state = outages.positionState;
+    this.alert = (condition, severity, summary) => notify("positions", severity, summary, { condition });
+    this.books = new BooksTracker(this.state, this.alert);
+    this.rejections = new RejectionTracker(this.state, runtime.now, this.alert);
+    this.checkIfDue = createThrottledCheck(["positions"], CHECK_INTERVAL_MS, runtime.now, () =>
+      this.compare().catch((error: unknown) => {
+        this.latest = undefined;
+        this.warnIfUnread([], describeError(error));
+      }),
+    );
+  }
+
+  async check(): Promise<void> {
+    // Until Consul has been read, a data move or a restore may be running.
+    if (this.outages.observer.latest.owner !== undefined && this.outages.hasTriedToLoad()) await this.checkIfDue();
+  }
+
+  private async compare(): Promise<void> {
+    const { settings, apiToken } = this;
+    if (!settings) return this.stop("the comparison of positions is turned off");
+    this.books.dropExcluded(settings.exclude);
+    if (this.pauseInDowntime()) return;
+    this.lacksTrades = !(await this.holdsTrades(settings));
+    if (this.lacksTrades) return this.stop("the platform's database does not hold the trades");
+    const replicas = await this.listReplicas(settings);
+    const readings = await Promise.all(
+      replicas.map((replica) => readReplica(replica, { apiToken, exclude: settings.exclude }, this.runtime.now)),
+    );
+    if (this.pauseInDowntime()) return;
+    // A replica that does not respond may still have the key, unless none had it before.
+    const lacksKey = ({ hasNoKey, comparison }: ReplicaReading): boolean =>
+      hasNoKey || (this.state.hasKey === false && !comparison);
+    if (readings.some(({ hasNoKey }) => hasNoKey) && readings.every(lacksKey)) {
+      this.stop("the API has no key for the exchange");
+      this.state.hasKey = false;
+      return;
+    }
+
+    this.latest = undefined;
+    for (const { comparison, receivedAt } of readings.toSorted((a, b) => a.receivedAt - b.receivedAt))
+      if (comparison) this.record(comparison, receivedAt);
+    this.rejections.update(readings);
+    if (!this.latest || !isComplete(this.latest)) return this.warnIfUnread(readings, "no replica of the API runs");
+    this.unreadSince = undefined;
+    if (this.state.unread) this.alert("unread", "info", "Resolved: the positions are compared again.");
+    delete this.state.unread;
+  }
+
+  /** The books are being replaced during a planned downtime, so a reading would be no evidence. */
+  private pauseInDowntime(): boolean {
+    if (!this.outages.observer.claims.isInDowntime()) return false;
+    this.latest = this.unreadSince = undefined;
+    return true;
+  }
+
+  private async holdsTrades({ dataMoveKey }: PositionSettings): Promise<boolean> {
+    const { observer } = this.outages;
+    if (dataMoveKey === undefined || observer.latest.traffic === "nomad") return true;
+    return (await observer.readValue(dataMoveKey)) === "pass";
+  }
+
+  /** The replicas outlive an outage of Nomad's servers, so their last list is used then. */
+  private async listReplicas({ job }: PositionSettings): Promise<AllocationWithPorts[]> {
+    try {
+      this.replicas = (await this.outages.observer.nomad.listAllocationsWithPorts([job])).filter(isRunningAllocation);
+    } catch (error) {
+      if (this.replicas.length === 0) throw error;
+    }
+    return this.replicas;
+  }
+
+  /** Ends the open pages without claiming that they are resolved. */
+  private stop(reason: string): void {
+    for (const condition of POSITION_CONDITIONS) {
+      if (this.state[condition])
+        this.alert(condition, "info", `No longer checked: ${reason}. The fault (positions:${condition}) may remain.`);
+      delete this.state[condition];
+    }
+    this.books.reset();
+    this.latest = this.known = this.comparedAt = this.unreadSince = undefined;
+    Object.assign(this.state, { hasKey: undefined, isLive: undefined, known: undefined });
+  }
+
+  private record(comparison: PositionComparison, at: number): void {
+    const { state } = this;
+    state.hasKey = true;
+    state.isLive = comparison.isLive ?? state.isLive;
+    this.books.update(comparison, at);
+    if (isComplete(comparison)) this.comparedAt = at;
+    if (isComplete(comparison) || !this.latest) this.latest = comparison;
+    if (comparison.errors.exchange !== undefined) return;
+    const positions = comparison.positions.flatMap(({ symbol, side, exchange: size }) =>
+      size ? [{ symbol, side, size }] : [],
+    );
+    this.known = { at, positions };
+    const isSame = JSON.stringify(positions) === JSON.stringify(state.known?.positions);
+    if (!isSame || Math.abs(at - (state.known?.at ?? 0)) >= STORE_TIME_EVERY_MS) state.known = this.known;
+  }
+
+  /** @param otherCause the cause, if there is no reading */
+  private warnIfUnread(readings: readonly ReplicaReading[], otherCause: string): void {
+    const now = this.runtime.now();
+    const reported = this.outages.listReportedFindings();
+    const isExplained =
+      REJECTIONS.some((rejection) => this.state[rejection]) ||
+      reported.some((id) => EXPLAINING_OUTAGES.includes(id)) ||
+      (reported.includes("data") && readings.some(({ comparison }) => comparison?.errors.exchange));
+    this.unreadSince = isExplained ? now : Math.min(this.unreadSince ?? now, now);
+    if (this.state.unread || now - this.unreadSince < WARN_AFTER_MS) return;
+    const causes = readings.flatMap(({ error, comparison }) => [
+      ...(error ? [error] : []),
+      ...Object.entries(comparison?.errors ?? {}).map(([source, text]) => `the ${source}: ${text}`),
+    ]);
+    const texts = [...new Set(causes.length > 0 ? causes : [otherCause])].map((it) => it.slice(0, MAX_ERROR_LENGTH));
+    const fix = readings.some(({ isOutdated }) => isOutdated)
+      ? "gvfx deploy app"
+      : otherCause.endsWith("answered 403")
+        ? "gvfx deploy foundation"
+        : "run gvfx trading status, and compare them at the exchange";
+    const summary =
+      `The positions could not be compared for ${WARN_AFTER_MS / 60_000} minutes, ` +
+      `so a difference would go unnoticed (${joinFirst(texts, 2, "; ")}). Fix: ${fix}`;
+    this.state.unread = { severity: "warning", summary };
+    this.alert("unread", "warning", summary);
+  }
+
+  /** Returns the sentences about open positions for an outage page, or undefined if nothing is compared. */
+  describeKnownPositions(): string | undefined {
+    if (!this.settings || this.lacksTrades || this.state.hasKey === false) return undefined;
+    const known = this.known ?? this.state.known;
+    if (!known) return "The open positions are unknown. Any that are open can be closed only at the exchange.";
+    const excluded = this.settings.exclude.map(toExchangeSymbol);
+    const scope = excluded.length > 0 ? ", apart from excluded symbols" : "";
+    const time = `${new Date(known.at).toISOString().slice(0, 19).replace("T", " ")} UTC${scope}`;
+    const open = known.positions
+      .filter(({ symbol }) => !excluded.includes(symbol))
+      .map(({ symbol, side, size }) => `${symbol} ${side} ${formatSize(size)}`);
+    return open.length === 0
+      ? `No position was open at the exchange at ${time}.`
+      : `Open positions at ${time}: ${joinFirst(open, MAX_NAMED_POSITIONS, ", ")}. They can be closed only at the exchange.`;
+  }
+
+  collectMetrics(): PositionMetrics {
+    const { latest, comparedAt, state } = this;
+    const differing = state.books?.sides ?? [];
+    return {
+      isEnabled: this.settings && !this.lacksTrades ? state.hasKey : false,
+      positions: latest?.positions ?? [],
+      differing: differing.length > 0 || (latest && isComplete(latest)) ? differing : undefined,
+      unsettled: latest && latest.errors.app === undefined ? latest.unsettled.length : undefined,
+      ageSeconds: comparedAt === undefined ? undefined : Math.max(0, this.runtime.now() - comparedAt) / 1_000,
+    };
+  }
+
+  listOpenPages(): OpenPage[] {
+    return POSITION_CONDITIONS.flatMap((condition) => {
+      const page = this.state[condition];
+      return page ? [{ id: `positions:${condition}`, severity: page.severity, summary: page.summary }] : [];
+    });
+  }
+}

@@ -1,0 +1,51 @@
+/** Requests a reading of the positions from each API replica. Each has its own address and clock at the exchange. */
+import { POSITIONS_PATH, POSITIONS_TIMEOUT_MS, type PositionsReading } from "../../contracts/positions";
+import { describeError } from "../shared/errors";
+import { sendHttpRequest, tryParseJson } from "../shared/http";
+import type { AllocationWithPorts } from "../shared/nomad-types";
+import { comparePositions, type PositionComparison } from "../shared/position-comparison";
+
+export interface ReplicaReading {
+  readonly allocation: string;
+  readonly node: string;
+  /** When the response arrived, by the guardian's clock. */
+  readonly receivedAt: number;
+  /** Absent if the replica gave no reading, or has no key. */
+  readonly comparison?: PositionComparison;
+  readonly hasNoKey?: boolean;
+  /** Why the replica gave no reading. */
+  readonly error?: string;
+  /** Whether the replica runs a preload that does not read positions. */
+  readonly isOutdated?: boolean;
+}
+
+export const isComplete = ({ errors }: PositionComparison): boolean => Object.keys(errors).length === 0;
+
+/** Never throws: a failure is part of the result. */
+export async function readReplica(
+  { ID, NodeName, AllocatedResources }: AllocationWithPorts,
+  { apiToken, exclude }: { apiToken: string; exclude: readonly string[] },
+  now: () => number,
+): Promise<ReplicaReading> {
+  const finish = (result: Partial<ReplicaReading>): ReplicaReading => ({
+    allocation: ID,
+    node: NodeName ?? "an unknown node",
+    receivedAt: now(),
+    ...result,
+  });
+  const [port] = AllocatedResources?.Shared.Ports ?? [];
+  if (!port) return finish({ error: "the API has no port" });
+  try {
+    const { status, text } = await sendHttpRequest(`http://${port.HostIP}:${port.Value}${POSITIONS_PATH}`, {
+      headers: { authorization: `Bearer ${apiToken}` },
+      timeoutMs: POSITIONS_TIMEOUT_MS,
+    });
+    if (status === 404) return finish({ error: "the API is of an earlier version", isOutdated: true });
+    if (status !== 200) return finish({ error: `the API answered ${status}` });
+    const reading = tryParseJson<PositionsReading>(text);
+    if (typeof reading?.hasKey !== "boolean") return finish({ error: "the API answered without a reading" });
+    return finish(reading.hasKey ? { comparison: comparePositions(reading, exclude) } : { hasNoKey: true });
+  } catch (error) {
+    return finish({ error: `the API gave no reading: ${describeError(error)}` });
+  }
+}
