@@ -34,7 +34,22 @@ export interface CurrentState {
   readonly nodes: readonly string[];
   readonly maxLagSeconds: number;
   readonly queries: Readonly<
-    Record<"halt" | "killSwitch" | "agent" | "owner" | "worker" | "nodes" | "backupLag" | "rehearsals", string>
+    Record<
+      | "halt"
+      | "killSwitch"
+      | "agent"
+      | "owner"
+      | "worker"
+      | "nodes"
+      | "backupLag"
+      | "rehearsals"
+      | "positionsEnabled"
+      | "positionSizes"
+      | "differences"
+      | "unsettled"
+      | "positionsAge",
+      string
+    >
   >;
 }
 

@@ -172,6 +172,7 @@ describe("switches", () => {
       [paths.workerLease]: "read",
       [paths.traffic]: "read",
       [paths.claims]: "read",
+      [paths.dataMove]: "read",
       [paths.tradingHalt]: "write",
     });
   });

@@ -7,6 +7,7 @@ import { bundleFile } from "../../constructs/jobs/runtime-bundle.cjs";
 import { jobRules } from "../../constructs/consul/consul-rules";
 import { escapeTemplates, unescapeTemplates } from "../../constructs/nomad/job";
 import { renderJob, renderJobJson } from "../../constructs/nomad/render";
+import { STORE_SWITCHES } from "../../contracts/app-store";
 import { kvPaths } from "../../contracts/kv";
 import { secretPathsFor, SECRETS } from "../../contracts/secrets";
 import { JOBS } from "../../contracts/services";
@@ -18,6 +19,21 @@ const job = renderJob(guardianJob(environment, pinned));
 const [task] = job.TaskGroups[0].Tasks;
 const template = (destination: string) => task.Templates!.find((t) => t.DestPath === destination)!;
 const settings = JSON.parse(template("local/settings.json").EmbeddedTmpl) as GuardianSettings;
+
+test("compares positions unless the check is off or the trades are not in Postgres", () => {
+  const positionsOf = (changes: Partial<Environment>): GuardianSettings["positions"] => {
+    const [{ Templates }] = renderJob(guardianJob({ ...environment, ...changes }, pinned)).TaskGroups[0].Tasks;
+    return JSON.parse(Templates!.find(({ DestPath }) => DestPath === "local/settings.json")!.EmbeddedTmpl).positions;
+  };
+  const { tuning, legacy } = environment;
+  expect(settings.positions).toEqual({ job: JOBS.api, exclude: [], dataMoveKey: "gvfx/evidence/data-move" });
+  expect(positionsOf({ positions: { exclude: ["ETH-USDT"] }, legacy: { ...legacy, retired: true } })).toEqual({
+    job: JOBS.api,
+    exclude: ["ETH-USDT"],
+  });
+  expect(positionsOf({ positions: { compare: false } })).toBeUndefined();
+  expect(positionsOf({ tuning: { ...tuning, api: { [STORE_SWITCHES.trading]: "false" } } })).toBeUndefined();
+});
 
 test("satisfies all job rules", () => {
   expect(jobViolations(job)).toEqual([]);
@@ -159,6 +175,7 @@ test("can change the owner and traffic keys only if it is allowed to act", () =>
     "gvfx/worker-owner": { policy },
     "gvfx/traffic": { policy },
     "gvfx/worker-lease": { policy: "read" },
+    "gvfx/evidence/data-move": { policy: "read" },
     "gvfx/evidence/data-move.lock": { policy: "read" },
     "gvfx/trading-halt": { policy: "write" },
   });

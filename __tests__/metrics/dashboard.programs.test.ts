@@ -53,6 +53,13 @@ beforeEach(() => {
     [queries.halt]: [sample(0)],
     [queries.killSwitch]: [],
     [queries.agent]: [sample(1, { pair: "XAUTUSDT", mode: "paper", status: "running" })],
+    [queries.positionsEnabled]: [sample(1)],
+    [queries.positionSizes]: ["app", "exchange"].map((source) =>
+      sample(2, { symbol: "XAUT-USDT", side: "long", source }),
+    ),
+    [queries.differences]: [sample(0)],
+    [queries.unsettled]: [sample(0)],
+    [queries.positionsAge]: [sample(12)],
     [queries.owner]: [sample(1, { worker_owner: "nomad" })],
     [queries.worker]: [sample(1, { node: nodes[0] })],
     [queries.nodes]: nodes.map((node) => sample(1, { node })),
@@ -77,9 +84,10 @@ describeUnless(CHROMIUM_EXECUTABLE ? undefined : "Chromium is not installed", "i
       await page.goto(`${address}/user/`);
       await page.waitForSelector('main[aria-busy="false"]');
       const headings = await page.locator("h2").allTextContents();
-      expect(headings.slice(0, 8)).toEqual([
+      expect(headings.slice(0, 9)).toEqual([
         "Trading",
         "Agent",
+        "Positions",
         "Worker",
         "Nodes",
         "Backup lag",
@@ -87,7 +95,7 @@ describeUnless(CHROMIUM_EXECUTABLE ? undefined : "Chromium is not installed", "i
         "Active alerts",
         "Events",
       ]);
-      expect(await page.locator(".level").allTextContents()).toEqual(Array(6).fill("healthy"));
+      expect(await page.locator(".level").allTextContents()).toEqual(Array(7).fill("healthy"));
       expect(Math.abs(Math.max(...graphSpans) - HISTORY_SECONDS)).toBeLessThanOrEqual(15);
       expect(await page.locator("canvas").count()).toBe(definition.sections.flatMap(({ panels }) => panels).length);
 
@@ -95,7 +103,7 @@ describeUnless(CHROMIUM_EXECUTABLE ? undefined : "Chromium is not installed", "i
       await page.getByRole("link", { name: "1h" }).click();
       for (const place of [".card.unknown", "#alerts .critical", "#events .critical"])
         await page.waitForSelector(place);
-      expect(await page.locator(".level").allTextContents()).toEqual(Array(6).fill("unknown"));
+      expect(await page.locator(".level").allTextContents()).toEqual(Array(7).fill("unknown"));
       expect(await page.locator("canvas").count()).toBe(0);
     } finally {
       await browser.close();

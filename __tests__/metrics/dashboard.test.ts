@@ -19,6 +19,7 @@ describe("current state", () => {
     expect(buildStatusCards(state, {}).map(({ title, level }) => [title, level])).toEqual([
       ["Trading", "unknown"],
       ["Agent", "unknown"],
+      ["Positions", "unknown"],
       ["Worker", "unknown"],
       ["Nodes", "unknown"],
       ["Backup lag", "unknown"],
@@ -38,6 +39,26 @@ describe("current state", () => {
     expect([levelOf([]), levelOf([sample(1)])]).toEqual(["healthy", "warning"]);
   });
 
+  test.each<[values: Record<string, number>, level: string, value: string]>([
+    [{ differences: 0, unsettled: 0 }, "healthy", "No difference"],
+    [{ differences: 1, unsettled: 0 }, "critical", "Differences: 1"],
+    [{ unsettled: 2 }, "critical", "Unsettled orders: 2"],
+    [{ positionsEnabled: 1, unsettled: 0, positionsAge: 90 }, "unknown", "Not read"],
+    [{ positionsEnabled: 0 }, "unknown", "Not compared"],
+  ])("positions with %j are %s", (values, level, value) => {
+    const results = Object.fromEntries(Object.entries(values).map(([name, it]) => [name, [sample(it)]]));
+    expect(buildStatusCards(state, results)[2]).toMatchObject({ level, value });
+  });
+
+  test("the positions' card gives both sizes, unequal ones first, and no 0 for a size that was not read", () => {
+    const size = (value: number, symbol: string, source: string) => sample(value, { symbol, side: "long", source });
+    const positionSizes = [size(1, "BTC-USDT", "app"), size(1, "BTC-USDT", "exchange"), size(2, "XAUT-USDT", "app")];
+    expect(buildStatusCards(state, { positionSizes, positionsAge: [sample(40)] })[2].detail).toBe(
+      "XAUT-USDT long: app 2, exchange not read; BTC-USDT long: app 1, exchange 1. " +
+        `Compared ${formatDuration(40)} ago. Run gvfx trading status`,
+    );
+  });
+
   test.each<[owners: string[], active: Record<string, number>, level: string, value: string]>([
     [["nomad"], { a: 0, b: 1 }, "healthy", "Running on b"],
     [["nomad"], { a: 1, b: 1 }, "critical", "Running on a and b"],
@@ -51,7 +72,7 @@ describe("current state", () => {
     [["nomad", "legacy"], { a: 1 }, "unknown", "Running on a"],
   ])("worker with owner %j and lease %j is %s", (owners, active, level, value) => {
     const owner = owners.map((worker_owner) => sample(1, { worker_owner }));
-    expect(buildStatusCards(state, { owner, worker: byNode(active) })[2]).toMatchObject({ level, value });
+    expect(buildStatusCards(state, { owner, worker: byNode(active) })[3]).toMatchObject({ level, value });
   });
 
   test.each<[up: Record<string, number>, level: string, value: string]>([
@@ -59,7 +80,7 @@ describe("current state", () => {
     [{ "server-1": 1, "server-2": 1, stranger: 1 }, "unknown", "2 of 3 up"],
     [{ "server-1": 1, "server-2": 0 }, "critical", "1 of 3 up"],
   ])("nodes %j are %s", (up, level, value) => {
-    expect(buildStatusCards(state, { nodes: byNode(up) })[3]).toMatchObject({ level, value });
+    expect(buildStatusCards(state, { nodes: byNode(up) })[4]).toMatchObject({ level, value });
   });
 
   test.each([
@@ -68,7 +89,7 @@ describe("current state", () => {
     [state.maxLagSeconds + 1, "critical"],
     [NaN, "unknown"],
   ])("a backup lag of %d s is %s", (lag, level) => {
-    expect(buildStatusCards(state, { backupLag: [sample(lag)] })[4].level).toBe(level);
+    expect(buildStatusCards(state, { backupLag: [sample(lag)] })[5].level).toBe(level);
   });
 
   test.each([
@@ -82,7 +103,7 @@ describe("current state", () => {
       sample(60, { repository: "local", state: "passed" }),
     ];
     const detail = `Last success: local ${formatTime(60)}; s3 ${at ? formatTime(at) : "not yet"}`;
-    expect(buildStatusCards(state, { rehearsals })[5]).toMatchObject({ level, value, detail });
+    expect(buildStatusCards(state, { rehearsals })[6]).toMatchObject({ level, value, detail });
   });
 });
 

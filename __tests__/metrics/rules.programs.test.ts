@@ -89,6 +89,11 @@ test("every alert has a case", () => {
   expect(Object.keys(CASES).sort()).toEqual([...new Set(alertRules(environment).map(({ alert }) => alert))].sort());
 });
 
+test("a failed order points to the API, which places orders, and to the runbook", () => {
+  const { help } = alertRules(environment).find(({ alert }) => alert === "OrdersFailed")!;
+  expect(help).toMatch(/^gvfx logs api.*docs\/runbooks\/reconcile\.md$/);
+});
+
 describeUnless(promtoolMissing, "alerts", () => {
   let folder: string;
   beforeAll(() => {
@@ -141,6 +146,15 @@ describeUnless(promtoolMissing, "alerts", () => {
       ['gvfx_guardian_switches{worker_owner="nomad"}', queries.owner, '{worker_owner="nomad"}'],
       ['gvfx_worker_lease_phase{phase="active",node="server-1"}', queries.worker, '{node="server-1"}'],
       ['up{job="nomad",node="witness"}', queries.nodes, '{node="witness"}'],
+      ["gvfx_guardian_positions_enabled", queries.positionsEnabled, "{}"],
+      ["gvfx_guardian_position_differences", queries.differences, "{}"],
+      ["gvfx_guardian_unsettled_orders", queries.unsettled, "{}"],
+      ["gvfx_guardian_positions_age_seconds", queries.positionsAge, "{}"],
+      [
+        'gvfx_guardian_position_size{symbol="XAUT-USDT",side="long",source="app"}',
+        queries.positionSizes,
+        '{symbol="XAUT-USDT",side="long",source="app"}',
+      ],
       ["gvfx_backup_lag_seconds", queries.backupLag, "{}"],
       [
         'gvfx_backup_rehearsal_last_success{repository="s3",state="failed"}',

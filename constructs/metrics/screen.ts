@@ -28,6 +28,11 @@ export function screen(env: Environment): Screen {
         halt: `max by (since, reason) (${recentSamples("gvfx_guardian_trading_halted")})`,
         killSwitch: `max(${recentSamples('gvfx_guardian_outage{finding="kill-switch"}')})`,
         agent: `max by (pair, mode, status, paused_by) (${recentSamples("gvfx_guardian_agent_run")})`,
+        positionsEnabled: `max(${recentSamples("gvfx_guardian_positions_enabled")})`,
+        positionSizes: `max by (symbol, side, source) (${recentSamples("gvfx_guardian_position_size")})`,
+        differences: `max(${recentSamples("gvfx_guardian_position_differences")})`,
+        unsettled: `max(${recentSamples("gvfx_guardian_unsettled_orders")})`,
+        positionsAge: `min(${recentSamples("gvfx_guardian_positions_age_seconds")})`,
         owner: `max by (worker_owner) (${recentSamples("gvfx_guardian_switches")})`,
         worker: `max by (node) (${recentSamples('gvfx_worker_lease_phase{phase="active"}')})`,
         nodes: `min by (node) (${recentSamples('up{job="nomad"}')})`,
@@ -56,6 +61,8 @@ export function screen(env: Environment): Screen {
         by: "pair",
         when: "lasts",
       },
+      { what: "Positions differ", expr: "max(gvfx_guardian_position_differences) > 0", by: "", when: "lasts" },
+      { what: "Unsettled order", expr: "max(gvfx_guardian_unsettled_orders) > 0", by: "", when: "lasts" },
       { what: "Node unreachable:", expr: `up{job="nomad"} == 0`, by: "node", when: "lasts" },
       {
         what: "No active worker",
@@ -80,7 +87,7 @@ export function screen(env: Environment): Screen {
     ],
     sections: [
       {
-        title: "Worker",
+        title: "Worker and orders",
         panels: [
           { title: "Active on", expr: WORKER_RUNS, by: "node", unit: "yes" },
           {

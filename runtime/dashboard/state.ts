@@ -16,6 +16,9 @@ interface StatusCard {
 }
 
 type CardStatus = Omit<StatusCard, "title">;
+type QueryResults = Partial<Record<keyof CurrentState["queries"], readonly PrometheusInstantSample[]>>;
+
+const MAX_NAMED_SIDES = 4;
 
 /** Returns the status cards, from the results of `state.queries`. */
 export function buildStatusCards(
@@ -29,11 +32,13 @@ export function buildStatusCards(
     nodes = [],
     backupLag = [],
     rehearsals = [],
-  }: Partial<Record<keyof CurrentState["queries"], readonly PrometheusInstantSample[]>>,
+    ...positions
+  }: QueryResults,
 ): StatusCard[] {
   return [
     { title: "Trading", ...tradingStatus(halt, killSwitch) },
     { title: "Agent", ...agentStatus(agent) },
+    { title: "Positions", ...positionsStatus(positions) },
     { title: "Worker", ...workerStatus(owner, worker) },
     { title: "Nodes", ...nodesStatus(state.nodes, nodes) },
     { title: "Backup lag", ...backupLagStatus(state.maxLagSeconds, backupLag) },
@@ -77,6 +82,38 @@ function agentStatus(samples: readonly PrometheusInstantSample[]): CardStatus {
     value: "Paused",
     detail,
   };
+}
+
+function positionsStatus(results: QueryResults): CardStatus {
+  const [enabled, differences, unsettled, age] = (
+    ["positionsEnabled", "differences", "unsettled", "positionsAge"] as const
+  ).map((name) => Number(results[name]?.[0]?.value[1]));
+  if (enabled === 0)
+    return { level: "unknown", value: "Not compared", detail: "No key, the check is off, or the data has not moved" };
+  const sizes = describePositionSizes(results.positionSizes ?? []);
+  const compared = Number.isFinite(age) ? `Compared ${formatDuration(age)} ago` : "Not compared yet";
+  const detail = (...parts: string[]): string => [sizes, ...parts].filter(Boolean).join(". ");
+  if (differences > 0 || unsettled > 0) {
+    const value = differences > 0 ? `Differences: ${differences}` : `Unsettled orders: ${unsettled}`;
+    return { level: "critical", value, detail: detail(compared, "Run gvfx trading status") };
+  }
+  if (differences === 0 && unsettled === 0)
+    return { level: "healthy", value: "No difference", detail: `${sizes || "None is open"}. ${compared}` };
+  return { level: "unknown", value: "Not read", detail: detail(compared, "Run gvfx trading status") };
+}
+
+/** Lists both sizes of each side, unequal ones first. */
+function describePositionSizes(samples: readonly PrometheusInstantSample[]): string {
+  const nameOf = ({ metric }: PrometheusInstantSample): string => `${metric.symbol} ${metric.side}`;
+  const sides = [...new Set(samples.map(nameOf))].sort().map((name) => {
+    const [app, exchange] = ["app", "exchange"].map(
+      (source) => samples.find((it) => nameOf(it) === name && it.metric.source === source)?.value[1] ?? "not read",
+    );
+    return { text: `${name}: app ${app}, exchange ${exchange}`, isEqual: app === exchange };
+  });
+  const texts = sides.sort((a, b) => Number(a.isEqual) - Number(b.isEqual)).map(({ text }) => text);
+  const rest = texts.length > MAX_NAMED_SIDES ? [`and ${texts.length - MAX_NAMED_SIDES} more`] : [];
+  return [...texts.slice(0, MAX_NAMED_SIDES), ...rest].join("; ");
 }
 
 function workerStatus(

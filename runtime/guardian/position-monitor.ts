@@ -191,9 +191,9 @@ export class PositionMonitor implements PageSource {
     const open = known.positions
       .filter(({ symbol }) => !excluded.includes(symbol))
       .map(({ symbol, side, size }) => `${symbol} ${side} ${formatSize(size)}`);
-    return open.length === 0
-      ? `No position was open at the exchange at ${time}.`
-      : `Open positions at ${time}: ${joinFirst(open, MAX_NAMED_POSITIONS, ", ")}. They can be closed only at the exchange.`;
+    if (open.length === 0) return `No position was open at the exchange at ${time}.`;
+    const list = joinFirst(open, MAX_NAMED_POSITIONS, ", ");
+    return `Open positions at ${time}: ${list}. They can be closed only at the exchange.`;
   }
 
   collectMetrics(): PositionMetrics {

@@ -1,0 +1,457 @@
+/** Tests the pages about positions on a simulated clock. Consul, Nomad and the API's replicas are doubles. */
+import { outageSettings } from "../../constructs/jobs/guardian-outages";
+import {
+  POSITIONS_PATH,
+  type AppBooks,
+  type PendingOrder,
+  type Position,
+  type ReadFailure,
+  type Rejection,
+} from "../../contracts/positions";
+import { ProcedureClaimTracker } from "../../runtime/guardian/claims";
+import type { PositionSettings } from "../../runtime/guardian/config";
+import { CutoverSwitches } from "../../runtime/guardian/cutover-switches";
+import { formatHaltRecord } from "../../runtime/guardian/halt-record";
+import { formatMetrics, type MetricsSnapshot } from "../../runtime/guardian/metrics";
+import { HealthObserver } from "../../runtime/guardian/observer";
+import { OpenPageRegister } from "../../runtime/guardian/open-pages";
+import { OutageMonitor } from "../../runtime/guardian/outages";
+import { PositionMonitor } from "../../runtime/guardian/position-monitor";
+import { TradingHaltEnforcer } from "../../runtime/guardian/trading-halt";
+import { RECONCILE_RUNBOOK, REJECTION_FIXES } from "../../runtime/shared/position-comparison";
+import { ConsulKvDouble } from "../consul/kv-double";
+import { environment } from "../jobs/worked-example";
+import { double, KEYS, TOKENS, type Answer, type Double } from "./doubles";
+
+const NODES = ["server-1", "server-2"];
+const SETTINGS: PositionSettings = { job: "gvfx-api", exclude: [], dataMoveKey: KEYS.dataMove };
+const ROUND_MS = 30_000;
+
+let now: number;
+let kv: ConsulKvDouble;
+let cluster: Double;
+let replicas: Double[];
+let down: Set<string>;
+let variable: { body?: string; writes: number };
+let alerts: Record<string, string>[];
+let app: AppBooks | ReadFailure;
+let exchange: Position[];
+/** What the exchange answers a node, instead of the positions. */
+let failures: Record<string, ReadFailure>;
+/** What a node's replica answers, instead of a reading. Undefined closes the connection. */
+let overrides: Record<string, Answer | undefined>;
+let guardian: { outages: OutageMonitor; monitor: PositionMonitor; pages: OpenPageRegister };
+
+const ok = (body: unknown): Answer => ({ status: 200, body });
+const long = (size: number, symbol = "XAUT-USDT"): Position => ({ symbol, side: "long", size });
+const order = (ageMs: number, size = 1, tradeId = "t1"): PendingOrder => ({
+  ...long(size),
+  tradeId,
+  kind: "entry",
+  clientOrderId: null,
+  ageMs,
+});
+const books = (positions: Position[] = [], orders: PendingOrder[] = []): AppBooks => ({
+  isLive: true,
+  positions,
+  orders,
+});
+const onAllNodes = <Value>(value: Value) => Object.fromEntries(NODES.map((node) => [node, value]));
+const rejection = (rejected: Rejection): ReadFailure => ({ error: "rejected", rejected });
+const sent = () => alerts.filter(({ kind }) => kind === "positions").map((it) => `${it.severity} ${it.condition}`);
+const openIds = () => guardian.pages.list().map(({ id }) => id);
+const countRequests = () => replicas.map(({ requests }) => requests.length);
+
+function startGuardian(settings: PositionSettings | null = SETTINGS): void {
+  const outageConfig = outageSettings(environment);
+  const endpoints = outageConfig.endpoints
+    .filter(({ id }) => ["service:postgres", "frontend"].includes(id))
+    .map((endpoint) => ({ ...endpoint, url: `${cluster.url}/${endpoint.id}` }));
+  const sources = { api: cluster.url, probeTimeoutMs: 30_000, readTimeoutMs: 30_000 };
+  const access = { address: cluster.url, token: "" };
+  const runtime = { now: () => now, log: () => undefined };
+  const observer = new HealthObserver(
+    { namespace: "gvfx", keys: KEYS, sources, outages: { ...outageConfig, endpoints } } as never,
+    { nomad: access, apiToken: "" } as never,
+    runtime.now,
+    new CutoverSwitches(access, KEYS),
+    new ProcedureClaimTracker(runtime.now),
+  );
+  const notify = (kind: string, severity: string, summary: string, facts: object) =>
+    void alerts.push({ kind, severity, summary, ...facts });
+  const haltSettings = { api: cluster.url, apiToken: "", key: KEYS.tradingHalt, idleIntervalMs: 0 };
+  const halt = new TradingHaltEnforcer(haltSettings, observer.switches, runtime, notify);
+  const pages = new OpenPageRegister(runtime.now, notify);
+  const describe = () => guardian.monitor.describeKnownPositions();
+  const outages = new OutageMonitor(observer, runtime, notify, { append: () => undefined }, halt, pages, describe);
+  const monitor = pages.register(
+    (alert) => new PositionMonitor(settings ?? undefined, TOKENS.API_TOKEN, outages, runtime, alert),
+  );
+  guardian = { outages, monitor, pages };
+}
+
+async function runRounds(count: number, beforeEach: () => void = () => undefined): Promise<void> {
+  const { outages, monitor } = guardian;
+  for (let round = 0; round < count; round += 1) {
+    now += ROUND_MS;
+    beforeEach();
+    await Promise.all([outages.observer.poll(), outages.syncIncidents(true)]);
+    outages.evaluate();
+    await monitor.check();
+    await outages.syncIncidents(true);
+  }
+}
+
+/** Returns the exported samples about positions, without their common prefix. */
+function scrape(): string[] {
+  const empty = { triggers: {}, gauges: {}, counters: {}, switches: {}, backup: {}, procedures: [] };
+  const jobs = { systemJobs: { evaluations: {}, failed: {} }, revivals: {}, spread: {}, versions: {} };
+  const snapshot = { ...empty, ...jobs, positions: guardian.monitor.collectMetrics() };
+  return (
+    formatMetrics(snapshot as unknown as MetricsSnapshot).match(/(?<=^gvfx_guardian_)(position|unsettled).*/gm) ?? []
+  );
+}
+
+beforeEach(async () => {
+  [now, down, variable, alerts] = [Date.UTC(2026, 0), new Set(), { writes: 0 }, []];
+  [app, exchange, failures, overrides] = [books(), [], {}, {}];
+  kv = new ConsulKvDouble({ [KEYS.workerOwner]: "nomad", [KEYS.traffic]: "nomad" });
+  kv.set(KEYS.workerLease, "", "7d1f");
+  replicas = await Promise.all(
+    NODES.map((node) =>
+      double(({ method, path, headers }) => {
+        if (`${method} ${path} ${headers.authorization}` !== `GET ${POSITIONS_PATH} Bearer ${TOKENS.API_TOKEN}`)
+          return { status: 401 };
+        if (node in overrides) return overrides[node];
+        const account = failures[node] ?? { positions: exchange, isOneWay: false };
+        return ok({ hasKey: true, at: now, exchange: account, app: "error" in app ? app : [app, app] });
+      }),
+    ),
+  );
+  const allocations = () =>
+    NODES.map((node, index) => ({
+      ID: `on-${node}`,
+      NodeName: node,
+      ClientStatus: down.has(node) ? "lost" : "running",
+      TaskStates: { api: { State: "running" } },
+      AllocatedResources: { Shared: { Ports: [{ HostIP: "127.0.0.1", Value: new URL(replicas[index].url).port }] } },
+    }));
+  cluster = await double((request) => {
+    const { path, method, body } = request;
+    if (down.has(path)) return { status: 403 };
+    if (path.startsWith("/v1/kv/")) return kv.answer(request);
+    if (down.has(path.startsWith("/v1/") ? "nomad" : path.slice(1))) return { status: 503 };
+    if (method === "PUT") variable = { body, writes: variable.writes + 1 };
+    if (path.startsWith("/v1/var/")) return variable.body ? ok(variable.body) : { status: 404 };
+    if (path === "/v1/allocations") return ok(allocations());
+    if (path === "/data-sources/status")
+      return ok([{ source_type: "bingx_orderbook", last_seen_at: new Date(now), freshness_threshold_seconds: 60 }]);
+    return ok(path === "/agent/config" ? { kill_switch: down.has("kill-switch") } : []);
+  });
+  startGuardian();
+});
+afterEach(() => Promise.all([cluster, ...replicas].map((server) => server.close())));
+
+describe("the books", () => {
+  test("a difference pages once after 60 s, through a halt and a restart, until the books are equal", async () => {
+    kv.set(KEYS.tradingHalt, formatHaltRecord({ state: "halted", since: "2026-01-01T00:00:00Z", reason: "restore" }));
+    await guardian.outages.tradingHalt.check();
+    exchange = [long(2)];
+    await runRounds(2);
+    expect(sent()).toEqual([]);
+    await runRounds(1);
+    expect(alerts.at(-1)?.summary).toBe(
+      "The app's books need reconciling with the exchange: XAUT-USDT long is 2 at the exchange and 0 in the app. " +
+        `Fix: ${RECONCILE_RUNBOOK}`,
+    );
+    startGuardian();
+    exchange = [long(3)];
+    await runRounds(6);
+    expect([sent(), openIds()]).toEqual([["critical books"], ["positions:books"]]);
+    app = books([long(3, "XAUTUSDT")]);
+    await runRounds(2);
+    expect([sent(), openIds()]).toEqual([["critical books", "info books"], []]);
+  });
+
+  test("an equal reading starts the 60 s again", async () => {
+    for (const size of [1, 1, 0, 1, 1, 0]) await runRounds(1, () => (exchange = size ? [long(size)] : []));
+    expect(alerts).toEqual([]);
+  });
+
+  test("fifty entries, each read while its order is in flight, page nobody and show no difference", async () => {
+    for (let entry = 1; entry <= 50; entry += 1) {
+      app = books([long(entry)], [order(300, 1, `t${entry}`)]);
+      exchange = [long(entry - 1)];
+      await runRounds(1);
+      expect(scrape()).toEqual(expect.arrayContaining(["position_differences 0", "unsettled_orders 0"]));
+    }
+    expect([alerts, countRequests()]).toEqual([[], [50, 50]]);
+  });
+
+  test("orders in flight neither hide nor end a difference, and nor does a failed reading", async () => {
+    exchange = [long(2)];
+    const [still, trading] = [books([long(1)]), books([long(2)], [order(300)])];
+    for (const next of [still, trading, trading]) await runRounds(1, () => (app = next));
+    expect(sent()).toEqual([]);
+    for (const next of [still, trading, { error: "timeout" }]) await runRounds(1, () => (app = next));
+    startGuardian();
+    await runRounds(3, () => (app = trading));
+    [app, failures] = [books(), onAllNodes({ error: "timeout" })];
+    await runRounds(3);
+    expect([sent(), openIds()]).toEqual([["critical books"], ["positions:books"]]);
+  });
+
+  test("an unsettled order pages at once; more faults in its symbol do not, and another symbol does", async () => {
+    app = books([long(1)], [order(120_000)]);
+    await runRounds(1);
+    expect(alerts[0].summary).toMatch(/is 0 at the exchange and 1 in the app; the entry of trade t1 .* is unsettled/);
+    app = books([long(2)], [order(150_000), order(120_000, 1, "t2")]);
+    await runRounds(4);
+    expect(sent()).toEqual(["critical books"]);
+    exchange = [long(5, "ZEC-USDT")];
+    await runRounds(4);
+    expect(sent()).toEqual(["critical books", "critical books"]);
+    expect(alerts[1].summary).toContain("exchange: ZEC-USDT long is 5");
+    app = books(exchange);
+    await runRounds(1);
+    expect([sent().slice(2), openIds()]).toEqual([["info books"], []]);
+  });
+
+  test("many faults fit the smallest destination, and the metrics are bounded", async () => {
+    exchange = Array.from({ length: 200 }, (_, index) => long(1, `COIN${index}-USDT`));
+    app = books(
+      [],
+      Array.from({ length: 200 }, (_, index) => order(200_000, 1, String(index).padStart(36, "0"))),
+    );
+    await runRounds(3);
+    expect(alerts.at(-1)?.summary).toMatch(/and 194 more; .* and 197 more\. Fix: /);
+    expect(alerts.at(-1)?.summary.length).toBeLessThan(1_000);
+    expect(scrape().filter((line) => line.startsWith("position_size"))).toHaveLength(100);
+  });
+
+  test.each<[string, () => void]>([
+    ["turning the check off", () => startGuardian(null)],
+    ["excluding the symbol", () => startGuardian({ ...SETTINGS, exclude: ["XAUTUSDT"] })],
+    ["removing the key", () => (overrides = onAllNodes(ok({ hasKey: false })))],
+    ["undoing the data move", () => kv.set(KEYS.traffic, "legacy")],
+  ])("%s ends the page without calling it resolved", async (_name, change) => {
+    exchange = [long(2)];
+    await runRounds(3);
+    change();
+    await runRounds(12);
+    expect([sent(), openIds()]).toEqual([["critical books", "info books"], []]);
+    expect(alerts[1].summary).toMatch(/^No longer (checked|compared)/);
+  });
+
+  test("one replica without a key does not end the page while the other is silent", async () => {
+    exchange = [long(2)];
+    await runRounds(3);
+    overrides = { "server-1": ok({ hasKey: false }), "server-2": undefined };
+    await runRounds(2);
+    expect(openIds()).toEqual(["positions:books"]);
+  });
+
+  test("the state of an earlier release loads", async () => {
+    variable.body = JSON.stringify({ Items: { state: JSON.stringify({ pauses: {}, marketData: {}, pages: [] }) } });
+    exchange = [long(2)];
+    await runRounds(3);
+    expect([guardian.outages.hasLoaded(), sent()]).toEqual([true, ["critical books"]]);
+  });
+});
+
+describe("when it asks", () => {
+  test("only once the data has moved, Nomad has the traffic, or legacy is retired", async () => {
+    kv.set(KEYS.traffic, "legacy");
+    await runRounds(12);
+    expect([alerts, countRequests(), scrape()]).toEqual([[], [0, 0], ["positions_enabled 0"]]);
+    await runRounds(1, () => kv.set(KEYS.dataMove, "pass"));
+    await runRounds(1, () => kv.set(KEYS.dataMove, "fail"));
+    expect(countRequests()).toEqual([1, 1]);
+    startGuardian({ ...SETTINGS, dataMoveKey: undefined });
+    await runRounds(1);
+    expect(countRequests()).toEqual([2, 2]);
+  });
+
+  test("not during a restore's downtime, but at once after it", async () => {
+    exchange = [long(2)];
+    const downtime = { step: "restore", until: new Date(now + 3_600_000) };
+    await runRounds(12, () =>
+      kv.set(KEYS.claims, JSON.stringify([{ kind: "restore", run: "r", beat: now, downtime }])),
+    );
+    expect([alerts, countRequests()]).toEqual([[], [0, 0]]);
+    kv.set(KEYS.claims, "[]");
+    await runRounds(3);
+    expect([guardian.outages.explainsErrors(), sent()]).toEqual([true, ["critical books"]]);
+  });
+
+  test("every 30 s, and also while Nomad's servers are down", async () => {
+    await runRounds(1);
+    now += ROUND_MS - 1;
+    await guardian.monitor.check();
+    down.add("nomad");
+    await runRounds(2);
+    expect(countRequests()).toEqual([3, 3]);
+  });
+});
+
+describe("a rejection", () => {
+  test.each<Rejection>(["key", "address", "clock"])("of the %s pages once for both replicas", async (name) => {
+    failures = onAllNodes(rejection(name));
+    await runRounds(1);
+    expect(sent()).toEqual([]);
+    await runRounds(1);
+    expect(alerts[0].summary).toContain("on server-1 and server-2");
+    expect(alerts[0].summary).toContain(`Fix: ${REJECTION_FIXES[name]}`);
+    startGuardian();
+    await runRounds(12);
+    failures = onAllNodes({ error: "timeout" });
+    await runRounds(2);
+    expect([sent(), openIds()]).toEqual([[`critical ${name}`], [`positions:${name}`]]);
+    failures = {};
+    await runRounds(2);
+    expect([sent().slice(1), openIds()]).toEqual([[`info ${name}`], []]);
+  });
+
+  test("that is never consecutive on one replica does not page", async () => {
+    for (const node of [...NODES, ...NODES]) await runRounds(1, () => (failures = { [node]: rejection("clock") }));
+    expect(alerts).toEqual([]);
+  });
+
+  test("warns with paper trading, also while the books are unreadable, and escalates once", async () => {
+    const paper = { ...books(), isLive: false };
+    await runRounds(1, () => (app = paper));
+    startGuardian();
+    [app, failures] = [{ error: "timeout" }, onAllNodes(rejection("key"))];
+    await runRounds(3);
+    expect(sent()).toEqual(["warning key"]);
+    for (const next of [books(), paper, books()]) await runRounds(2, () => (app = next));
+    expect(sent()).toEqual(["warning key", "critical key"]);
+  });
+
+  test("is critical if the mode was never read", async () => {
+    [app, failures] = [{ error: "timeout" }, onAllNodes(rejection("key"))];
+    await runRounds(2);
+    expect(sent()).toEqual(["critical key"]);
+  });
+
+  test("on one node is not resolved by the other, until it has run no replica for five minutes", async () => {
+    failures = { "server-2": rejection("address") };
+    await runRounds(2);
+    expect(alerts[0].summary).toContain("address on server-2,");
+    overrides = { "server-2": undefined };
+    await runRounds(12);
+    down.add("server-2");
+    await runRounds(9);
+    expect(sent()).toEqual(["critical address"]);
+    await runRounds(1);
+    expect(sent()).toEqual(["critical address", "info address"]);
+  });
+});
+
+describe("no comparison", () => {
+  test.each<[string, () => void, RegExp]>([
+    ["an unreachable exchange", () => (failures = onAllNodes({ error: "timeout" })), /the exchange: timeout/],
+    ["unreadable books", () => (app = { error: "no table" }), /the app: no table/],
+    ["an earlier API", () => (overrides = onAllNodes({ status: 404 })), /Fix: gvfx deploy app$/],
+    ["a malformed reading", () => (overrides = onAllNodes(ok({ hasKey: true }))), /gave no reading/],
+    ["no replica", () => (down = new Set(NODES)), /no replica of the API runs/],
+    [
+      "a Consul policy of an earlier release",
+      () => void [kv.set(KEYS.traffic, "legacy"), down.add(`/v1/kv/${KEYS.dataMove}`)],
+      /Fix: gvfx deploy foundation$/,
+    ],
+  ])("because of %s warns once after five minutes", async (_name, fail, text) => {
+    fail();
+    await runRounds(10);
+    expect(sent()).toEqual([]);
+    await runRounds(1);
+    expect(alerts).toMatchObject([{ severity: "warning", summary: expect.stringMatching(text) }]);
+    startGuardian();
+    await runRounds(12);
+    expect([sent(), openIds()]).toEqual([["warning unread"], ["positions:unread"]]);
+    [app, failures, overrides, down] = [books(), {}, {}, new Set()];
+    kv.set(KEYS.traffic, "nomad");
+    await runRounds(1);
+    expect([sent(), openIds()]).toEqual([["warning unread", "info unread"], []]);
+  });
+
+  test("from one replica is no problem", async () => {
+    overrides = { "server-1": undefined };
+    await runRounds(12);
+    expect([alerts, scrape()]).toEqual([[], expect.arrayContaining(["position_differences 0"])]);
+  });
+
+  test.each([
+    ["service:postgres", []],
+    ["frontend", ["warning unread"]],
+  ])("during an outage of %s sends %j", async (id, expected) => {
+    down.add(id);
+    app = { error: "connection refused" };
+    await runRounds(14);
+    expect(sent()).toEqual(expected);
+  });
+});
+
+describe("an outage page", () => {
+  async function pageFor(id: string): Promise<string> {
+    overrides = onAllNodes(undefined);
+    down.add(id);
+    await runRounds(2);
+    expect(alerts.at(-1)?.severity).toBe("critical");
+    return alerts.at(-1)!.summary;
+  }
+
+  test("gives the exchange's last positions before its fix, also after a restart", async () => {
+    exchange = [long(2)];
+    await runRounds(1);
+    startGuardian();
+    expect(await pageFor("service:postgres")).toContain(
+      "Open positions at 2026-01-01 00:00:30 UTC: XAUT-USDT long 2. They can be closed only at the exchange. Fix: run",
+    );
+  });
+
+  test("has the time of the last reading, which is stored only every ten minutes", async () => {
+    await runRounds(2);
+    const { writes } = variable;
+    await runRounds(38);
+    expect(variable.writes - writes).toBe(1);
+    expect(await pageFor("service:postgres")).toContain("No position was open at the exchange at 2026-01-01 00:20:00");
+  });
+
+  test("says that they are unknown if the exchange was never read", async () => {
+    failures = onAllNodes({ error: "timeout" });
+    await runRounds(1);
+    expect(await pageFor("service:postgres")).toContain("The open positions are unknown.");
+  });
+
+  test.each<[string, string, () => void]>([
+    ["service:postgres", "without a key", () => (overrides = onAllNodes(ok({ hasKey: false })))],
+    ["service:postgres", "with the check off", () => startGuardian(null)],
+    ["frontend", "alone", () => undefined],
+    ["kill-switch", "alone", () => undefined],
+  ])("for %s %s does not mention positions", async (id, _name, prepare) => {
+    prepare();
+    await runRounds(1);
+    expect(await pageFor(id)).not.toMatch(/position/i);
+  });
+});
+
+test("the metrics give both sizes and a confirmed difference, and omit what was not read", async () => {
+  expect(scrape()).toEqual([]);
+  [app, exchange] = [books([long(1)]), [long(2)]];
+  await runRounds(1);
+  const appSize = 'position_size{symbol="XAUT-USDT",side="long",source="app"} 1';
+  expect(scrape()).toEqual([
+    "positions_enabled 1",
+    appSize,
+    'position_size{symbol="XAUT-USDT",side="long",source="exchange"} 2',
+    "position_differences 0",
+    "unsettled_orders 0",
+    "positions_age_seconds 0",
+  ]);
+  await runRounds(1, () => (failures = onAllNodes({ error: "timeout" })));
+  expect(scrape()).toEqual(["positions_enabled 1", appSize, "unsettled_orders 0", "positions_age_seconds 30"]);
+  await runRounds(1, () => (failures = {}));
+  await runRounds(1, () => (overrides = onAllNodes(undefined)));
+  expect(scrape()).toEqual(["positions_enabled 1", "position_differences 1", "positions_age_seconds 30"]);
+});
