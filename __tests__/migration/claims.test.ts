@@ -137,7 +137,7 @@ describe("data move and undo", () => {
   test("a refused undo leaves a claim only once it has halted trading", async () => {
     const { world, mover } = createMove();
     await performMove(mover);
-    world.api.reconcile = unreachable;
+    world.trades.pendingOrders = unreachable;
     const kinds = [];
     for (const apiRuns of [false, false, true, false]) {
       world.state.running.api = apiRuns;

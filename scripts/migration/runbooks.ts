@@ -124,6 +124,7 @@ function renderRollbackRunbook(env: Environment): string {
     "",
     "Nomad's worker stops before legacy's starts. Every step is idempotent: run the command again to resume.",
     "Both sides share one Convex, so a rollback loses no data. `--data` also undoes the data move: **writes since the data move survive only in a file**.",
+    `It therefore leaves trading halted: [reconcile with the exchange](reconcile.md), then run \`${settings.commands.resumeTrading}\`.`,
     ...renderStepSections(cutoverSteps(settings).order["roll-back"], settings),
     "",
     "## Verification",

@@ -75,6 +75,7 @@ describeUnless(installed ? undefined : "needs Postgres, restic, minio and mc", "
       repository: async (from) => (from.kind === "s3" ? { image: "restic", key: BACKUP_KEY, place } : refuse()),
       objectstore: async () => ({ rootUser: "root", rootPassword: "root-password" }),
       jobs: refuse,
+      recordHalt: refuse,
       haltTrading: refuse,
       sshVariables: { PATH: `${root}/programs:${process.env.PATH}`, DOCKER_DOUBLE: `${root}/engine`, POSTGRES_BIN },
     };

@@ -151,6 +151,7 @@ export class BackupNode {
       }),
       objectstore: async () => ({ rootUser: "root", rootPassword: "password" }),
       jobs: () => ({ facts: async () => [], stop: async () => {}, start: async () => {}, stopBackups: async () => [] }),
+      recordHalt: async () => undefined,
       haltTrading: async () => HALTED,
       sshVariables: {
         PATH: `${this.at("programs")}:${process.env.PATH}`,

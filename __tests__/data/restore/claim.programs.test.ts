@@ -1,4 +1,5 @@
 /** The claim that each restore command leaves. Consul's key is a double; the claims on it are real. */
+import { existsSync, readdirSync, rmSync } from "node:fs";
 import { takeClaimOrConfirmSkip } from "../../../scripts/procedure/open-claims";
 import type { Claim } from "../../../scripts/procedure/claims";
 import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
@@ -60,10 +61,37 @@ test.each([
 test("after a restore to another node, the data plane can be deployed, and the app cannot start before that", async () => {
   await setUp(undefined, "server-2");
   expect([await restore(...IN_PLACE), await restore("--start")]).toEqual([0, 1]);
-  expect(nodes.calls).toEqual(["stop gvfx-worker", "stop gvfx-api"]);
+  expect(nodes.calls).toEqual(["stop gvfx-worker", "stop gvfx-api", "record halt"]);
   await expect(claimsIn(kv).takeForDeploy(["app"])).rejects.toThrow("deploy data-plane");
   await (await claimsIn(kv).takeForDeploy(["data-plane"])).release();
   expect(stored()).toMatchObject([{ kind: "restore" }]);
+});
+
+test("a restore and its undo halt trading before they swap a volume", async () => {
+  await setUp();
+  const isOldInPlace: boolean[] = [];
+  nodes.onRecordHalt = () => isOldInPlace.push(existsSync(nodes.at("gvfx-postgres/old")));
+  expect([await restore(...IN_PLACE), await restore("--start"), await restore(...UNDO)]).toEqual([0, 0, 0]);
+  expect(isOldInPlace).toEqual([true, false]);
+});
+
+test("an undo that fails in its swap does not restart the API", async () => {
+  await setUp();
+  expect([await restore(...IN_PLACE), await restore("--start")]).toEqual([0, 0]);
+  nodes.onRecordHalt = () => {
+    for (const name of readdirSync(nodes.at()).filter((it) => it.includes(".before-restore-")))
+      rmSync(nodes.at(name), { recursive: true });
+  };
+  const { code, complained } = await nodes.gvfx("restore", ...UNDO);
+  expect([code, nodes.stopped.has("gvfx-api"), stored()]).toMatchObject([2, true, [{ kind: "restore" }]]);
+  expect(complained).toContain("data restore --start");
+});
+
+test("--start halts trading even if the API was started by hand", async () => {
+  await setUp();
+  await restore(...IN_PLACE);
+  nodes.stopped.delete("gvfx-api");
+  expect([await restore("--start"), nodes.calls.includes("halt trading")]).toEqual([0, true]);
 });
 
 test("--start halts trading after the data plane is up, and before the API starts", async () => {

@@ -78,6 +78,7 @@ jest.setTimeout(120_000);
     const contacted: string[] = [];
     const access: RestoreClients = {
       images: UNPINNED_IMAGES,
+      recordHalt: async () => undefined,
       haltTrading: async () => HALTED,
       references: ["restic"],
       machine(name) {

@@ -68,6 +68,7 @@ const root = (node: string): string => join(folder, node);
     running = [];
     access = {
       images: UNPINNED_IMAGES,
+      recordHalt: async () => undefined,
       haltTrading: async () => HALTED,
       references: ["restic", "postgres", "minio", "mc"],
       machine: (name) => ({ name, user: "root", host: "127.0.0.1", port: port(22), hostKey: HOST_KEY }),

@@ -79,6 +79,7 @@ export async function restore(...args: string[]): Promise<{ code: unknown; repor
       start: async () => {},
       stopBackups: async () => [],
     }),
+    recordHalt: async () => undefined,
     haltTrading: async () => HALTED,
     sshVariables: variables(),
   };

@@ -39,6 +39,8 @@ export interface TwoNodes {
   readonly calls: string[];
   /** The state that a trading halt returns. */
   halt: TradingHaltState;
+  /** Called when a halt is stored in Consul. */
+  onRecordHalt?: () => unknown;
   /** Jobs that are stopped. */
   readonly stopped: Set<string>;
   /** Runs a script on server-1. */
@@ -94,6 +96,7 @@ export function twoNodes(onStop: (job: string) => unknown = () => undefined, pin
       start: async (id) => (stopped.delete(id), void calls.push(`start ${id}`)),
       stopBackups: async () => [],
     }),
+    recordHalt: async () => (calls.push("record halt"), void (await nodes.onRecordHalt?.())),
     haltTrading: async () => (calls.push("halt trading"), nodes.halt),
     sshVariables: { PATH: `${join(folder, "programs")}:${process.env.PATH}`, DOCKER_DOUBLE: join(folder, "engine") },
   };

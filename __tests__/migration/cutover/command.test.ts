@@ -110,6 +110,19 @@ test("data that a rollback left in place can be moved back afterwards", async ()
   expect(ledger.lines()).toContain("ended data-back: pass");
 });
 
+test("a rollback that undid the data move ends with the halt, also when it was resumed after that step", async () => {
+  await cutover("run");
+  const { holder } = world.lease;
+  world.undoDataMove = async () => {
+    world.lease.holder = () => Promise.reject(new Error("Consul is down"));
+    return { verdict: "pass", detail: "undone", facts: { halted: true } };
+  };
+  const ending = /Trading is halted.*discarded the trades.*\n.*docs\/runbooks\/reconcile\.md.*trading resume$/;
+  expect(await cutover("roll-back", "--data")).toMatchObject({ status: 3, out: expect.stringMatching(ending) });
+  world.lease.holder = holder;
+  expect(await cutover("roll-back")).toMatchObject({ status: 0, out: expect.stringMatching(ending) });
+});
+
 test("a finished cutover runs again after it was reverted manually", async () => {
   await cutover("run");
   await world.lease.assign("legacy");

@@ -101,4 +101,14 @@ describe("after a move that was refused", () => {
     world.state.evidence = { verdict: "pass", record: '{"move":"m9"}' };
     expect(await back()).toMatchObject({ verdict: "fail", detail: expect.stringContaining("m9") });
   });
+
+  test("the undo leaves trading halted, and reports that until it is resumed", async () => {
+    expect([await back(), await back()]).toMatchObject([{ facts: { halted: true } }, { facts: { halted: true } }]);
+    expect([world.state.halt?.reason, (await world.api.killSwitch()).enabled]).toEqual([
+      expect.stringContaining("m1"),
+      true,
+    ]);
+    world.state.halt = undefined;
+    expect((await back()).facts).toBeUndefined();
+  });
 });

@@ -28,6 +28,7 @@ export const SETTINGS: CutoverSettings = {
     status: "gvfx cutover status",
     move: "gvfx data move",
     moveStatus: "gvfx data move status",
+    resumeTrading: "gvfx trading resume",
     doctor: "gvfx doctor",
     why: "gvfx why gvfx-worker",
     lease: "gvfx lease status",

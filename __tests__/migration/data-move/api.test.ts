@@ -74,19 +74,9 @@ test("a kill switch change that had no effect is an error, and so is an unexpect
   );
 });
 
-test("a failed reconciliation is an error, not an empty list of trades", async () => {
-  const { address } = await serve({
-    "POST /ops/trading/reconcile": 500,
-    "GET /trades?status=placed&page_size=100": { data: [], total: 0 },
-    "GET /trades?status=partial&page_size=100": {
-      data: [{ id: "t", instrument: "X", side: "long", status: "partial", mode: "live", more: 1 }],
-      total: 1,
-    },
-  });
+test("a failed reconciliation is an error", async () => {
+  const { address } = await serve({ "POST /ops/trading/reconcile": 500 });
   await expect(api(address).reconcile()).rejects.toThrow(answered(500));
-  expect(await api(address).openTrades()).toEqual([
-    { id: "t", instrument: "X", side: "long", status: "partial", mode: "live" },
-  ]);
   const fine = await serve({
     "POST /ops/trading/reconcile": { checked: 2, updated: 2, errors: 0, reconciled_at: "…" },
   });
@@ -123,6 +113,22 @@ describe("Consul", () => {
     expect(await readHalt(value('{"state":"halted","since":"T","reason":"r"}'))).toEqual({ since: "T", reason: "r" });
     expect(await readHalt(403)).toBeUndefined();
     await expect(readHalt(500)).rejects.toThrow("500");
+  });
+
+  test("a halt replaces a resumed record, keeps an active one, and is not stored if access is denied", async () => {
+    const wanted = { since: "U", reason: "undo" };
+    const setHalt = async (stored: unknown, applied: unknown = true) => {
+      const { address, heard } = await serve({
+        "GET /v1/kv/gvfx/trading-halt?consistent": stored,
+        "PUT /v1/kv/gvfx/trading-halt?cas=7": applied,
+      });
+      return [await keys(address).setHalt(wanted), ...heard.slice(1).map(({ body }) => body)];
+    };
+    const resumed = value('{"state":"resumed","since":"T","reason":"r","resumedAt":"T"}');
+    expect(await setHalt(resumed)).toEqual([wanted, '{"state":"halted","since":"U","reason":"undo"}']);
+    expect(await setHalt(value('{"state":"halted","since":"T","reason":"r"}'))).toEqual([{ since: "T", reason: "r" }]);
+    expect(await setHalt(403)).toEqual([undefined]);
+    await expect(setHalt(resumed, 500)).rejects.toThrow("500");
   });
 
   test("verdict and record are written in one transaction, and deleted in one", async () => {

@@ -4,9 +4,15 @@
 import type { SqliteExportPlan } from "../../../scripts/data/convex/sqlite-export";
 import { createHash } from "node:crypto";
 import { TIMESCALE_URL_VARIABLE, TIMESCALE_STORE_FLAGS } from "../../../scripts/systems/legacy/variables";
+import { formatKillSwitchReason, isKillSwitchLatched } from "../../../runtime/guardian/halt-record";
 import { hasAssignment } from "../../../scripts/migration/data-move/env-file";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
-import type { Clock, ConvexAdminClient, DataMoveClients } from "../../../scripts/migration/data-move/world";
+import type {
+  Clock,
+  ConvexAdminClient,
+  DataMoveClients,
+  LegacyOrder,
+} from "../../../scripts/migration/data-move/world";
 import {
   type KillSwitchSetting,
   type LivePosition,
@@ -43,6 +49,7 @@ export const SETTINGS: MoveSettings = {
     move: "gvfx data move",
     resume: "gvfx data move --resume",
     undo: "gvfx data move undo",
+    resumeTrading: "gvfx trading resume",
     giveBack: "gvfx lease give legacy",
     trafficBack: "consul kv put gvfx/traffic legacy",
     import: (side, file) => `gvfx data import ${file} --to ${side}`,
@@ -87,6 +94,17 @@ export class FakeWorld implements DataMoveClients {
   free = 2 ** 40;
   reachable = true;
   positions: LivePosition[] = [];
+  /** Each of the `openOrders`. */
+  order: LegacyOrder = {
+    tradeId: "trade-9",
+    kind: "entry",
+    symbol: "XAUTUSDT",
+    side: "long",
+    size: 1,
+    clientOrderId: "c9",
+    ageMs: 1_000,
+    stage: "accepted",
+  };
   hasChangeLog = false;
   /** Set to put legacy's Convex on SQLite. */
   sqlite: SqliteExportPlan | undefined;
@@ -97,6 +115,7 @@ export class FakeWorld implements DataMoveClients {
   private time = Date.parse("2026-02-01T12:00:00Z");
   readonly host: DataMoveClients["host"];
   readonly api: DataMoveClients["api"];
+  readonly trades: DataMoveClients["trades"];
   readonly source: ConvexAdminClient;
   readonly target: ConvexAdminClient;
   readonly snapshots: DataMoveClients["snapshots"];
@@ -168,9 +187,15 @@ export class FakeWorld implements DataMoveClients {
         return { checked, errors: 0 };
       },
       livePositions: async () => this.positions,
-      openTrades: async () => [
-        { id: "trade-9", instrument: "XAUTUSDT", side: "long", status: "partial", mode: "live" },
-      ],
+    });
+    this.trades = this.mortal("trades", {
+      pendingOrders: async () => Array.from({ length: state.openOrders }, () => this.order),
+      enableKillSwitch: async (halt, url) => {
+        const isPlatform = url !== undefined || this.envValue("backend/.env", "CONVEX_URL") === NEW_URL;
+        const database = this.switches[isPlatform ? "nomad" : "legacy"];
+        if (!isKillSwitchLatched(database.killSwitch))
+          database.killSwitch = { enabled: true, reason: formatKillSwitchReason(halt) };
+      },
     });
     this.source = this.convex("legacy", state.source);
     this.target = this.convex("nomad", state.target);
@@ -196,6 +221,7 @@ export class FakeWorld implements DataMoveClients {
       unwritable: async () => this.faults.unwritableKeys ?? [],
       owners: async () => ({ ...state.owners }),
       halt: async () => state.halt,
+      setHalt: async (wanted) => (state.halt ??= wanted),
       evidence: async () => ({ ...state.evidence }),
       setEvidence: async (evidence) => void (state.evidence = { ...evidence }),
       hold: (move) => claimsIn(this.mortal("consul", consul), "anna@laptop-a").take("data-move", move),
@@ -267,7 +293,7 @@ export class FakeWorld implements DataMoveClients {
     });
   }
 
-  private readonly switches: Record<"legacy" | "nomad", { killSwitch: KillSwitchSetting }> = {
+  readonly switches: Record<"legacy" | "nomad", { killSwitch: KillSwitchSetting }> = {
     legacy: { killSwitch: { enabled: false, reason: null } },
     nomad: { killSwitch: { enabled: false, reason: null } },
   };

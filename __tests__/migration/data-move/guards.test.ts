@@ -268,5 +268,6 @@ test("the wait for orders ends after the environment's timeout", async () => {
   world.faults.ordersStay = true;
   const settings = { ...SETTINGS, ordersWithin: Duration.parse("10s") };
   await expect(performMove(options(world, new MemoryJournal(world), { settings }))).rejects.toThrow("10s");
-  expect(world.calls.filter((call) => call === "api.reconcile")).toHaveLength(3);
+  expect(world.calls.filter((call) => call === "api.reconcile")).toHaveLength(1);
+  expect(world.said.filter((line) => line.includes("not settled yet"))).toHaveLength(2);
 });

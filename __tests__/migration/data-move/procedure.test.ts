@@ -1,4 +1,5 @@
 import fc from "../../properties";
+import { formatKillSwitchReason } from "../../../runtime/guardian/halt-record";
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal, hasLegacyRestartBegun } from "../../../scripts/migration/data-move/state";
 import { MOVE_STEPS } from "../../../scripts/migration/data-move/plan";
@@ -31,6 +32,14 @@ function settled(world: FakeWorld): unknown {
   return essence;
 }
 
+/** Returns the initial state with the halt that an undo after the thaw leaves, at the time that `world` has. */
+function haltedStart({ state }: FakeWorld): unknown {
+  const world = new FakeWorld();
+  world.state.halt = state.halt!;
+  world.switches.legacy.killSwitch = { enabled: true, reason: formatKillSwitchReason(state.halt!) };
+  return settled(world);
+}
+
 test("a move ends with the data in the new Convex, the legacy processes on it, and everything else as it was", async () => {
   const { world, journal } = await moved();
   expect(replayJournal(journal.entries()).state).toBe("finished");
@@ -53,11 +62,10 @@ test("a move ends with the data in the new Convex, the legacy processes on it, a
     freeze: { stoppedSeconds: number; haltedSeconds: number };
     compared: object;
   };
-  // A run started during the wait for orders.
   expect(record).toMatchObject({
     move: "m1",
     criticalTables: { trades: 2 },
-    compared: { tables: 2, documents: 5, files: 1 },
+    compared: { tables: 2, documents: 4, files: 1 },
   });
   expect(record.freeze.stoppedSeconds).toBeGreaterThan(0);
   expect(record.freeze.haltedSeconds).toBeGreaterThan(record.freeze.stoppedSeconds);
@@ -173,7 +181,7 @@ test("after the thaw an undo is refused, unless the new writes are given up", as
   await operator.reads("after the thaw", "move undo");
   expect(await operator.state()).toBe("open");
   await operator.types("move", "undo", "--give-up-new-writes");
-  expect(settled(operator.world)).toEqual(settled(new FakeWorld()));
+  expect(settled(operator.world)).toEqual(haltedStart(operator.world));
   expect([...disk].find(([path]) => path.endsWith("/given-up.zip"))?.[1].trades).toEqual(["t1", "t2"]);
 });
 
@@ -181,7 +189,7 @@ test("a finished move is undone even if the undo is killed, and the new writes a
   const { world: whole, journal: done } = await moved();
   const calls = whole.calls.length;
   await undoMove(options(whole, done), true);
-  const start = settled(new FakeWorld());
+  const start = haltedStart(whole);
   expect(settled(whole)).toEqual(start);
   for (let call = calls + 1; call <= whole.calls.length; call++) {
     const { world, journal } = await moved();

@@ -169,6 +169,8 @@ describeWithBun("a move between two doubles of Convex", () => {
         `http://127.0.0.1:${apiPort}`,
         async () => (await host.envValues("backend/.env", ["API_TOKEN"])).API_TOKEN,
       ),
+      // This move has no Postgres.
+      trades: { pendingOrders: async () => [], enableKillSwitch: async () => undefined },
       source: from,
       target: to,
       snapshots: {
@@ -188,6 +190,7 @@ describeWithBun("a move between two doubles of Convex", () => {
       keys: {
         unwritable: async () => [],
         halt: async () => undefined,
+        setHalt: async (wanted) => wanted,
         owners: async () => ({ worker: "legacy", traffic: "legacy" }),
         evidence: async () => evidence,
         setEvidence: async (given) => void (evidence = given),
@@ -224,6 +227,7 @@ describeWithBun("a move between two doubles of Convex", () => {
         move: "move",
         resume: "resume",
         undo: "undo",
+        resumeTrading: "resume trading",
         trafficBack: "traffic",
         giveBack: "give",
         import: () => "import",

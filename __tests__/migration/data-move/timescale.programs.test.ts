@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { port } from "../../../contracts/units";
 import { createTimescaleMover } from "../../../scripts/migration/data-move/world/timescale";
+import { createLegacyTradeStore } from "../../../scripts/migration/data-move/world/trade-store";
 import { libpqVariables } from "../../../scripts/systems/legacy/psql";
 import { MACOS_PATH, runLegacyScript } from "../macos-tools";
 
@@ -204,5 +205,43 @@ described("with a Postgres of this machine", () => {
     }).check(false);
     expect(problems).toEqual([expect.stringMatching(/TIMESCALE_URL.*\bnone\b/)]);
     expect(problems.join()).not.toContain("s3cret");
+  });
+
+  test("pending live orders are read with their stage, and the kill switch is enabled without the API", async () => {
+    sql("platform", "CREATE DATABASE trading");
+    // Only the columns of the app's tables that are read.
+    sql(
+      "trading",
+      `CREATE TABLE agent_runs (mode text, status text);
+      CREATE TABLE agent_configurations (id text, mode text, kill_switch boolean, kill_switch_reason text, updated_at timestamptz);
+      CREATE TABLE trades (id text, mode text, status text, instrument text DEFAULT 'XAUTUSDT', side text DEFAULT 'long',
+        quantity float DEFAULT 1, position_size float, client_order_id text, closed_at timestamptz, created_at timestamptz DEFAULT now());
+      CREATE TABLE trade_executions (trade_id text, status text, exchange_order_id text, execution_kind text,
+        requested_quantity float, client_order_id text, created_at timestamptz DEFAULT now());
+      INSERT INTO agent_configurations VALUES ('c', 'live', false, NULL, now());
+      INSERT INTO trades VALUES ('rounded', 'live', 'partial'), ('lost', 'live', 'placed'), ('refused', 'live', 'placed'),
+        ('closing', 'live', 'filled'), ('settled', 'live', 'filled'), ('paper', 'paper', 'placed');
+      INSERT INTO trade_executions VALUES ('rounded', 'partial', '1', 'entry'), ('lost', 'submitted', NULL, 'entry'),
+        ('closing', 'filled', '2', 'entry'), ('closing', 'submitted', NULL, 'exit'), ('settled', 'filled', '3', 'entry'),
+        ('paper', 'submitted', NULL, 'entry')`,
+    );
+    const store = createLegacyTradeStore({
+      checkout: folder,
+      isUsed: async () => true,
+      currentUrl: async () => url("trading"),
+      run,
+      signal: new AbortController().signal,
+    });
+    expect(
+      (await store.pendingOrders()).map(({ tradeId, kind, stage }) => `${tradeId} ${kind} ${stage}`).sort(),
+    ).toEqual(["closing exit unanswered", "lost entry unanswered", "refused entry unsent", "rounded entry accepted"]);
+    const halt = { since: "T", reason: "the undo's" };
+    await store.enableKillSwitch(halt, url("platform"));
+    expect(sql("trading", "SELECT kill_switch FROM agent_configurations")).toBe("f");
+    await store.enableKillSwitch(halt);
+    expect(sql("trading", "SELECT kill_switch, kill_switch_reason FROM agent_configurations")).toBe(
+      "t|gvfx-halt T: the undo's",
+    );
+    await expect(store.enableKillSwitch(halt, url("absent"))).rejects.toThrow("could not be enabled");
   });
 });

@@ -124,7 +124,7 @@ describe("an operator's emergency stop", () => {
 });
 
 describe("after the thaw, before anything is stopped,", () => {
-  test("trading is halted and open orders are reconciled, and the kill switch is restored once legacy is on its own Convex", async () => {
+  test("trading is halted and open orders are reconciled, and trading stays halted once legacy is on its own Convex", async () => {
     const operator = await moved();
     const { api, host, state } = operator.world;
     state.openOrders = 2;
@@ -138,7 +138,7 @@ describe("after the thaw, before anything is stopped,", () => {
     });
     await operator.types("move", "undo", "--give-up-new-writes");
     expect(seen.slice(0, 2)).toEqual([{ enabled: true, reason: "data move 20260201T120000Z" }, 0]);
-    expect(await api.killSwitch()).toEqual({ enabled: false, reason: null });
+    expect(await api.killSwitch()).toEqual({ enabled: true, reason: expect.stringMatching(/^gvfx-halt /) });
   });
 
   test("orders that do not settle block the undo, and are listed", async () => {

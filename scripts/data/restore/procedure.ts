@@ -64,6 +64,8 @@ interface RestoreRunOptions extends Pick<ProcedureLockOptions, "mutex" | "claim"
   readonly bytes: number;
   /** Command prefix that runs the CLI, for messages. */
   readonly gvfx: string;
+  /** Halts trading before the volumes are swapped. @default nothing is halted */
+  readonly beforeSwap?: () => Promise<void>;
   /** Returns the maximum downtime when the given jobs are stopped. @default no downtime is declared */
   readonly downtime?: (jobs: readonly string[]) => Duration;
 }
@@ -189,7 +191,7 @@ async function performStep(
   accepted: readonly DamageKind[],
   operations: RestoreOperations,
   found: VerificationResults,
-  { convexDatabase }: RestoreRunOptions,
+  { convexDatabase, beforeSwap }: RestoreRunOptions,
   onBytes: (count: number) => void,
 ): Promise<string> {
   /**
@@ -273,6 +275,7 @@ async function performStep(
       return "no volume is in use";
     }
     case "swap":
+      await beforeSwap?.();
       await operations.swap();
       return "";
     case "start-jobs":

@@ -13,7 +13,7 @@ import { readImageLock } from "../../../environments/files";
 import { imageLockPath } from "../../systems/image-lock";
 import { gvfxInvocation } from "../../command/invocation";
 import type { TradingHaltState } from "../../trading/state";
-import { haltRestoredApp } from "./swap/halt";
+import { haltRestoredApp, recordRestoreHalt } from "./swap/halt";
 import { NomadDataJobControl, type DataJobControl } from "./swap/jobs";
 import type { ResticRepository } from "./node/repository";
 import type { BackupRepositoryLocation } from "./types";
@@ -34,6 +34,8 @@ export interface RestoreClients {
   objectstore(): Promise<{ readonly rootUser: string; readonly rootPassword: string }>;
   /** Returns a client that stops and starts the Nomad jobs. @throws Error if there is no Nomad token */
   jobs(): DataJobControl;
+  /** Stores a trading halt in Consul. @returns a warning if it could not be stored */
+  recordHalt(now: Date): Promise<string | undefined>;
   /** Halts trading through both the kill switch and the gateways, without using the app's API. */
   haltTrading(now: Date): Promise<TradingHaltState>;
   /** Environment variables for the ssh process, with all credentials removed. */
@@ -79,6 +81,7 @@ export function createRestoreClients(connection: Connection): RestoreClients {
       rootPassword: await secret("MINIO_ROOT_PASSWORD"),
     }),
     jobs: () => new NomadDataJobControl(connection.nomad("operator"), gvfxInvocation(env.name), listAppWriters(env)),
+    recordHalt: (now) => recordRestoreHalt(connection, now),
     haltTrading: (now) => haltRestoredApp(connection, now),
     sshVariables: Object.fromEntries(
       Object.entries(omitCredentialVariables(connection.variables)).filter(

@@ -20,7 +20,9 @@ import {
 import { cutoverPlanSchema, hashJson, type CutoverDirection, type CutoverPlan } from "./ledger-entry";
 import { runCutover, type CutoverRunResult } from "./procedure";
 import type { CutoverLedger } from "./ledger";
-import { planCutover, type PlanInputs, type PlanResult } from "./planner";
+import { describeRewindHalt } from "../data-move/steps/rewind-halt";
+import { replayLedger } from "./state";
+import { UNDO_DATA_MOVE_STEP, planCutover, type PlanInputs, type PlanResult } from "./planner";
 import { CUTOVER_CLAIM_ID } from "./half-done";
 import {
   warnIfCutoverReverted,
@@ -158,6 +160,9 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     });
     write(formatCutoverResult(execution, direction, settings));
     if (execution.outcome !== "finished" && execution.outcome !== "refused") write(await now(task));
+    const hasVerdict = execution.outcome === "finished" || execution.outcome === "stopped";
+    if (hasVerdict && plan.plan.data && (await hasUndoHaltedTrading(ledger)))
+      write(describeRewindHalt(settings.commands).join("\n"));
     return exitCodeFor(execution);
   };
 
@@ -203,7 +208,11 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     .description(
       "roll back to legacy from any step: stop Nomad's worker, start the legacy worker, API and frontend, then switch traffic",
     )
-    .option("--data", "also undo the data move; writes since the move are kept only in a file", false)
+    .option(
+      "--data",
+      "also undo the data move; writes since the move are kept only in a file, and trading stays halted",
+      false,
+    )
     .option(
       "--plan <file>",
       "execute a plan from `cutover plan --roll-back --save`; refused if the ledger has changed since",
@@ -261,6 +270,11 @@ function openCutover(connection: Connection, access: CutoverClientsOptions): Cut
     endClaim: () => openProcedureClaims(connection).end(CUTOVER_CLAIM_ID),
     world: () => createCutoverClients(connection, access),
   };
+}
+
+async function hasUndoHaltedTrading(ledger: CutoverLedger): Promise<boolean> {
+  const { passed, facts } = replayLedger(await ledger.entries());
+  return passed.has(UNDO_DATA_MOVE_STEP) && facts.get(UNDO_DATA_MOVE_STEP)?.halted === true;
 }
 
 function exitCodeFor(execution: CutoverRunResult): number {

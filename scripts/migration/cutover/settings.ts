@@ -50,6 +50,7 @@ interface CutoverCommandHints {
   readonly status: string;
   readonly move: string;
   readonly moveStatus: string;
+  readonly resumeTrading: string;
   readonly doctor: string;
   readonly why: string;
   readonly lease: string;
@@ -87,6 +88,7 @@ export function cutoverSettings(env: Environment): CutoverSettings {
       rollBack: `${cutover} roll-back`,
       status: `${cutover} status`,
       move: moveSettings(env).commands.move,
+      resumeTrading: moveSettings(env).commands.resumeTrading,
       moveStatus: `${moveSettings(env).commands.move} status`,
       doctor: `${gvfx} doctor`,
       why: lease.why,

@@ -153,7 +153,10 @@ async function runAndReport(
 ): Promise<number> {
   const printStatus = (error?: unknown): void => {
     const status = moveStatus(runOptions.journal.entries(), runOptions.settings, now());
-    if (json) write(formatJson({ ...status, error: error === undefined ? null : explainConvexError(error) }));
+    // Unlike a later `status`, this run knows that the undo's halt is still active.
+    const current = { ...status.now, halted: status.now.halted || status.halt !== undefined };
+    if (json)
+      write(formatJson({ ...status, now: current, error: error === undefined ? null : explainConvexError(error) }));
     else if (error === undefined) write(formatStatus(status));
     else logError([...formatHaltDurations(status), ...status.next.map((line) => `  ${line}`)].join("\n"));
   };

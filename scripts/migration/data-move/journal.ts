@@ -4,6 +4,7 @@
  */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import { isRecord } from "../../command/json";
 import { JsonLinesFile as Lines } from "../../procedure/json-lines";
 import { acquireLockFile } from "../../procedure/lock";
@@ -41,6 +42,8 @@ export type JournalEntry = { readonly at: string } & (
       /** Set if the platform's Convex was unreachable, so the undo leaves its data in place. */ readonly left?: true;
       /** A kill switch that an operator enabled as an emergency stop. The undo keeps it enabled. */
       readonly killSwitch?: KillSwitchSetting;
+      /** The trading halt that outlasts an undo after the thaw. */
+      readonly halt?: TradingHalt;
     }
   | {
       readonly event: "undo-failed";

@@ -17,7 +17,7 @@ import { LEGACY_MACHINE_NAME } from "../../systems/machines";
 import { runScript } from "../../systems/ssh";
 import type { CutoverSide } from "../../systems/sides";
 import { diffSnapshots } from "../../data/snapshot/diff";
-import { TIMESCALE_URL_VARIABLE, readEffectiveEnvValues } from "../../systems/legacy/variables";
+import { TIMESCALE_URL_VARIABLE, TRADING_STORE_VARIABLE, readEffectiveEnvValues } from "../../systems/legacy/variables";
 import type { Clock, DataMoveClients } from "./world";
 import { CommandInterrupted } from "../../command/errors";
 import { createTradingHaltAnnouncer } from "./world/announce";
@@ -29,6 +29,8 @@ import { createRemoteConvexImportLister } from "./world/host-convex";
 import { createMoveConsulKeys } from "./world/keys";
 import { connectToLegacyHost } from "../../systems/legacy/connect";
 import { createTimescaleMover } from "./world/timescale";
+import { createLegacyTradeStore } from "./world/trade-store";
+import { findEnabledTimescaleFlags } from "./steps/safety-checks";
 
 const API_TOKEN_KEY = "API_TOKEN";
 
@@ -80,6 +82,18 @@ export async function createDataMoveClients(
       memoizeSuccess(() => hostValue(API_TOKEN_KEY)),
       signal,
     ),
+    trades: createLegacyTradeStore({
+      checkout: legacy.checkout,
+      isUsed: memoizeSuccess(async () =>
+        findEnabledTimescaleFlags(
+          await readEffectiveEnvValues(host, dataMove, [TRADING_STORE_VARIABLE]),
+          await host.inspect(),
+        ).some(({ key }) => key === TRADING_STORE_VARIABLE),
+      ),
+      currentUrl: () => hostValue(TIMESCALE_URL_VARIABLE),
+      run,
+      signal,
+    }),
     source: convex(legacySide),
     target: convex(platformSide),
     importsFromHost: createRemoteConvexImportLister({

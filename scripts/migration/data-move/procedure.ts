@@ -3,6 +3,7 @@
  * resume after being killed.
  */
 import { join } from "node:path";
+import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import { UserError } from "../../command/errors";
 import type { ProgressReporter } from "../../command/progress";
 import type { LockedWorkContext } from "../../procedure/lock-lifetime";
@@ -15,6 +16,7 @@ import type { DataMoveStepResults } from "./facts";
 import type { DataMoveJournal } from "./journal";
 import { MOVE_STEPS } from "./plan";
 import {
+  RECORD_HALT_STEP,
   UNDO_TRADING_HALT_STEP,
   hasOnlyRunReadOnlySteps,
   isMoveHalfDone,
@@ -23,6 +25,7 @@ import {
   hasLegacyRestartBegun,
 } from "./state";
 import { HALTED_BY_HAND_FLAG, haltTradingForUndo } from "./steps/kill-switch";
+import { applyRewindHalt, recordRewindHalt } from "./steps/rewind-halt";
 import { requireLegacyConvexUnchanged, requireLegacyOwnsWorkerAndTraffic } from "./steps/safety-checks";
 import { createMoveRefusalError, type MoveSettings, type DataMoveStep, type DataMoveStepContext } from "./step";
 import type { DataMoveClients } from "./world";
@@ -102,12 +105,13 @@ export async function performMove(options: MoveRunOptions): Promise<void> {
 interface UndoResult {
   readonly left?: true;
   readonly killSwitch?: KillSwitchSetting;
+  readonly halt?: TradingHalt;
 }
 
 /**
  * Undoes every started step in reverse order. Slow steps that legacy does not depend on are undone last.
  * @param giveUpNewWrites allows an undo after legacy has restarted on the platform's Convex; its writes since then are
- * kept only in a file
+ * kept only in a file, and trading stays halted
  * @param haltedByHand for an undo after that restart, the operator's confirmation that trading is halted and no order
  * is open, for when the API cannot ensure it. Defaults to false
  * @throws UserError after that restart without `giveUpNewWrites`, while orders are open, or while Nomad's worker or API
@@ -121,7 +125,8 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
     preconditions,
     steps: [planUndo],
     journal: {
-      isDone: (step) => journalState.undone.has(step),
+      // Every run records the halt, in case it was ended while the undo was interrupted.
+      isDone: (step) => step !== RECORD_HALT_STEP && journalState.undone.has(step),
       recordStart: (step) => journal.append({ event: "undo-begin", step }),
       recordResult: (step, result) => journal.append({ event: "undo-done", step, ...result }),
       recordFailure(step, error) {
@@ -156,12 +161,22 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
       title: "undo: Halt trading, and reconcile open orders",
       run: async () => ({ killSwitch: await haltTradingForUndo(context, haltedByHand) }),
     };
+    const rewindsTrades = hasLegacyRestartBegun(journalState) && context.optionalFact("note-trading")?.killSwitch;
+    const record = { id: RECORD_HALT_STEP, title: "undo: Keep trading halted until it is resumed", run: recordHalt };
     const begun = plan.filter((step) => step.undo && journalState.begun.has(step.id)).reverse();
     return [
       ...(halts ? [halt] : []),
+      ...(rewindsTrades ? [record] : []),
       ...begun.filter(({ undoAfterRestart: undoneLate }) => !undoneLate).map(defineStep),
       ...begun.filter(({ undoAfterRestart: undoneLate }) => undoneLate).map(defineStep),
     ];
+  }
+
+  async function recordHalt(): Promise<UndoResult> {
+    const halt = await recordRewindHalt(context);
+    // An earlier release turned the kill switch off in that step.
+    if (journalState.undone.has("halt-trading")) await applyRewindHalt(context, halt);
+    return { halt };
   }
 
   function defineStep(step: DataMoveStep): ProcedureStep<UndoResult> {
@@ -233,6 +248,7 @@ function createContext(options: MoveRunOptions): DataMoveStepContext {
       return maybe(step)!;
     },
     emergencyStop: () => replayJournal(journal.entries()).emergencyStop,
+    rewindHalt: () => replayJournal(journal.entries()).rewindHalt,
     isTargetLeftInPlace: () => replayJournal(journal.entries()).targetLeftInPlace,
     attempts: (step) => journal.entries().filter((entry) => entry.event === "begin" && entry.step === step).length,
     times: () => replayJournal(journal.entries()).times,

@@ -6,7 +6,7 @@ import type { MoveSettings, MovePhase } from "./step";
 const PHASE_DESCRIPTIONS: Readonly<Record<MovePhase, string>> = {
   prepare: "Legacy keeps trading. An undo removes the copied variables, and restores erased data.",
   freeze: "Trading is halted, and nothing is written once the worker and API have stopped. An undo loses nothing.",
-  thaw: "Legacy writes to the platform's Convex. An undo needs `--give-up-new-writes`, and keeps those writes only in a file.",
+  thaw: "Legacy writes to the platform's Convex. An undo needs `--give-up-new-writes`, keeps those writes only in a file, and leaves trading halted until you [reconcile](reconcile.md).",
 };
 
 export function renderDataMoveRunbook({ commands }: MoveSettings): string {

@@ -22,6 +22,7 @@ export function moveSettings(env: Environment): MoveSettings {
       move: `${gvfx} data move`,
       resume: `${gvfx} data move --resume`,
       undo: `${gvfx} data move undo`,
+      resumeTrading: `${gvfx} trading resume`,
       giveBack: leaseCommandHints(env).give("legacy"),
       trafficBack: `consul kv put ${kvPaths(env.nomad.namespace).traffic} legacy`,
       import: (side, file) => `${gvfx} data import ${file} --to ${side} --replace-everything`,

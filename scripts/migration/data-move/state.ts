@@ -1,4 +1,5 @@
 /** Derives a data move's state by replaying its journal. Performs no I/O. */
+import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import type { JournalEntry } from "./journal";
 import { MOVE_STEPS } from "./plan";
 import type { StepTimestamps } from "./step";
@@ -9,6 +10,8 @@ import type { KillSwitchSetting } from "../../systems/app/trading";
  * thaw phase).
  */
 export const UNDO_TRADING_HALT_STEP = "halt-again";
+/** Journal id of the step that records the trading halt that outlasts such an undo. */
+export const RECORD_HALT_STEP = "record-halt";
 
 type MoveState = "open" | "undoing" | "undone" | "finished";
 
@@ -22,6 +25,8 @@ export interface JournalState {
   readonly targetLeftInPlace: boolean;
   /** An operator's emergency stop (kill switch) that the undo found in the platform's Convex. */
   readonly emergencyStop: KillSwitchSetting | undefined;
+  /** The trading halt that an undo after the thaw has recorded. */
+  readonly rewindHalt: TradingHalt | undefined;
   readonly times: readonly StepTimestamps[];
   /** The last failure, unless the move has made progress since. */
   readonly failure: { readonly step: string; readonly message: string } | undefined;
@@ -34,6 +39,7 @@ export function replayJournal(entries: readonly JournalEntry[]): JournalState {
   const undone = new Set<string>();
   let targetLeftInPlace = false;
   let emergencyStop: KillSwitchSetting | undefined;
+  let rewindHalt: TradingHalt | undefined;
   let state: MoveState = "open";
   let failure: JournalState["failure"];
   for (const entry of entries) {
@@ -58,6 +64,7 @@ export function replayJournal(entries: readonly JournalEntry[]): JournalState {
         undone.add(entry.step);
         targetLeftInPlace ||= entry.left === true;
         emergencyStop ??= entry.killSwitch;
+        rewindHalt = entry.halt ?? rewindHalt;
         failure = undefined;
         break;
       case "undone":
@@ -76,6 +83,7 @@ export function replayJournal(entries: readonly JournalEntry[]): JournalState {
     undone,
     targetLeftInPlace,
     emergencyStop,
+    rewindHalt,
     failure,
     times: [...begun].map(([step, began]) => ({ step, began, done: doneAt.get(step) })),
   };

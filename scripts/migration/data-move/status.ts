@@ -1,4 +1,5 @@
 /** Summarizes a data move's status, and formats it for the terminal. */
+import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import { formatElapsed } from "../../command/format";
 import { formatImportBackup, type ImportBackupResult } from "../../data/convex/import-backup";
 import type { TradingHaltEstimate } from "./estimate";
@@ -8,6 +9,7 @@ import { UNDO_TRADING_HALT_STEP, replayJournal, hasLegacyRestartBegun, type Jour
 import { MOVE_STEPS } from "./plan";
 import { tradingHaltTimestamps, secondsBetween } from "./evidence-record";
 import type { MoveSettings } from "./step";
+import { describeRewindHalt } from "./steps/rewind-halt";
 
 export interface MoveStatus {
   readonly move: string;
@@ -33,6 +35,8 @@ export interface MoveStatus {
   readonly estimate: TradingHaltEstimate | undefined;
   /** The state of the backups after the import, once the move has checked it. */
   readonly backup: ImportBackupResult | undefined;
+  /** The trading halt that an undo after the thaw has left. The journal does not record its end. */
+  readonly halt: TradingHalt | undefined;
   readonly next: readonly string[];
 }
 
@@ -49,7 +53,7 @@ export function moveStatus(
   if (start?.event !== "start")
     throw new Error("the journal's first entry is not the start of a move. Fix: inspect the journal");
   const journalState = replayJournal(entries);
-  const { state, done, begun, undone, times, failure } = journalState;
+  const { state, done, begun, undone, times, failure, rewindHalt } = journalState;
   const freeze = tradingHaltTimestamps(times);
   // If the move is undone, the trading halt and the process stop each end when the corresponding undo step completes.
   const undoneAt = (step: string): string | undefined =>
@@ -61,7 +65,9 @@ export function moveStatus(
   const again = { halted: undoneAt(UNDO_TRADING_HALT_STEP), stopped: undoBegan("start") };
   const from = { halted: again.halted ?? freeze.halted, stopped: again.stopped ?? freeze.stopped };
   const until = {
-    halted: undoneAt("halt-trading") ?? (again.halted === undefined ? freeze.over : undefined),
+    halted: rewindHalt
+      ? undefined
+      : (undoneAt("halt-trading") ?? (again.halted === undefined ? freeze.over : undefined)),
     stopped: undoneAt("stop") ?? (again.stopped === undefined ? freeze.started : undefined),
   };
   const isOngoing = state === "open" || state === "undoing";
@@ -94,11 +100,14 @@ export function moveStatus(
     stoppedSeconds: secondsBetween(from.stopped, until.stopped ?? open),
     estimate: latestHaltEstimate(Object.fromEntries(done)),
     backup: done.get("backup") as ImportBackupResult | undefined,
+    halt: rewindHalt,
     next: nextCommands(journalState, commands),
   };
 }
 
-function nextCommands(journalState: JournalState, { resume, undo }: MoveSettings["commands"]): string[] {
+function nextCommands(journalState: JournalState, commands: MoveSettings["commands"]): string[] {
+  const { resume, undo } = commands;
+  if (journalState.state === "undone" && journalState.rewindHalt) return describeRewindHalt(commands);
   if (journalState.state === "undoing") return [`finish the undo: ${undo}`];
   if (journalState.state !== "open") return [];
   if (!hasLegacyRestartBegun(journalState)) return [`resume: ${resume}`, `or undo: ${undo}`];
@@ -140,13 +149,13 @@ export function formatStatus(status: MoveStatus): string {
 /**
  * Formats how long the processes were stopped and trading was halted, and highlights either if it is still in effect.
  */
-export function formatHaltDurations({ now, haltedSeconds, stoppedSeconds }: MoveStatus): string[] {
+export function formatHaltDurations({ now, halt, haltedSeconds, stoppedSeconds }: MoveStatus): string[] {
   const line = (what: string, took: number | undefined, isOngoing: boolean): string[] =>
     took === undefined
       ? []
       : [`  ${what} ${isOngoing ? "FOR" : "for"} ${formatElapsed(took * 1_000)}${isOngoing ? " NOW" : ""}`];
   return [
     ...line("legacy worker and API stopped", stoppedSeconds, now.stopped),
-    ...line("trading halted", haltedSeconds, now.halted),
+    ...(halt && !now.halted ? [] : line("trading halted", haltedSeconds, now.halted)),
   ];
 }

@@ -1,5 +1,6 @@
 /** The interface of a data move step. Both a step and its undo can be rerun after an interruption at any point. */
 import type { Environment } from "../../../environments/schema";
+import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import { UserError } from "../../command/errors";
 import type { ProgressReporter } from "../../command/progress";
 import type { PlatformSettings } from "../../systems/legacy/settings/compare";
@@ -36,6 +37,7 @@ export interface MoveSettings extends Pick<
     readonly move: string;
     readonly resume: string;
     readonly undo: string;
+    readonly resumeTrading: string;
     readonly giveBack: string;
     /** The command that routes traffic to legacy's API. */
     readonly trafficBack: string;
@@ -72,6 +74,8 @@ export interface DataMoveStepContext {
    * if the undo found one.
    */
   emergencyStop(): KillSwitchSetting | undefined;
+  /** Returns the trading halt that an undo after the thaw leaves, once the undo has recorded it. */
+  rewindHalt(): TradingHalt | undefined;
   /** Returns how many times a step has been started, including the current attempt. */
   attempts(step: keyof DataMoveStepResults): number;
   /** Returns when each step started and completed, for the evidence record. */

@@ -2,6 +2,7 @@
  * Interfaces to the systems that a data move inspects and changes. world/ implements them for real machines, and tests
  * implement them in memory.
  */
+import type { PendingOrder } from "../../../contracts/positions";
 import type { TradingHalt } from "../../../runtime/guardian/halt-record";
 import type { PlatformStorage } from "../../data/convex/platform-storage";
 import type { ConvexDataSize } from "../../data/convex/size";
@@ -97,6 +98,11 @@ export interface MoveConsulKeys {
   owners(): Promise<WorkerAndTrafficOwners>;
   /** Returns the operator's trading halt, if one is active. */
   halt(): Promise<TradingHalt | undefined>;
+  /**
+   * Stores a trading halt. An active halt keeps its time and reason.
+   * @returns the active halt, or undefined if the cluster is of an earlier release, which denies access to the key
+   */
+  setHalt(wanted: TradingHalt): Promise<TradingHalt | undefined>;
   /** Returns the verdict and record of the "data-move" gate. */
   evidence(): Promise<DataMoveVerdictAndRecord>;
   /** Returns the evidence keys that the Consul token may not write. Changes nothing. */
@@ -160,9 +166,26 @@ export interface TimescaleMover {
   clear(): Promise<void>;
 }
 
+export interface LegacyOrder extends PendingOrder {
+  /** "unsent" if only its trade is recorded, "unanswered" until the app knows the exchange's order id. */
+  readonly stage: "unsent" | "unanswered" | "accepted";
+}
+
+/** The Postgres database in which the legacy processes keep their trades: their own, or the platform's after a move. */
+export interface LegacyTradeStore {
+  /** Returns the live orders whose result the app has not recorded. Changes nothing. */
+  pendingOrders(): Promise<readonly LegacyOrder[]>;
+  /**
+   * Enables the kill switch without the API, unless it is already latched.
+   * @param url the platform's database. Defaults to the one that the env files name now
+   */
+  enableKillSwitch(halt: TradingHalt, url?: string): Promise<void>;
+}
+
 export interface DataMoveClients {
   readonly host: LegacyHost;
   readonly api: LegacyApi;
+  readonly trades: LegacyTradeStore;
   readonly source: ConvexAdminClient;
   readonly target: ConvexAdminClient;
   readonly snapshots: SnapshotOperations;

@@ -31,7 +31,6 @@ const tradeSchema = z.object({
   status: z.string(),
   mode: z.string(),
 });
-const tradesSchema = z.object({ data: z.array(tradeSchema) });
 const amount = z.coerce.number().nullish();
 const positionsSchema = z.object({
   data: z.array(tradeSchema.extend({ quantity: amount, position_size: amount, closed_at: z.unknown().optional() })),
@@ -135,19 +134,6 @@ export function createLegacyApiClient(
         }
       return positions;
     },
-    openTrades: async () =>
-      (
-        await Promise.all(
-          OPEN_TRADE_STATUSES.map(
-            async (status) =>
-              parseResponse(
-                await send("GET", `/trades?status=${status}&page_size=100`),
-                tradesSchema,
-                "the legacy API's /trades",
-              ).data,
-          ),
-        )
-      ).flat(),
   };
 }
 
@@ -156,15 +142,10 @@ export interface KillSwitchSetting {
   readonly reason: string | null;
 }
 
-interface OpenTrade {
+export interface LivePosition {
   readonly id: string;
   readonly instrument: string;
   readonly side: string;
-  readonly status: string;
-  readonly mode: string;
-}
-
-export interface LivePosition extends Pick<OpenTrade, "id" | "instrument" | "side"> {
   readonly size: number;
 }
 
@@ -187,12 +168,11 @@ export interface LegacyApi {
   /** Sets an agent's kill switch. @throws Error unless the response confirms the new state */
   setKillSwitch(agent: string, to: KillSwitchSetting): Promise<void>;
   /**
-   * Has the app query the exchange for every unsettled order.
+   * Has the app query the exchange for every unsettled order. Do not poll with it: for an order without the
+   * exchange's id, each call uses one of the app's three lookups, and then adds an alert.
    * @returns how many were checked, and how many queries failed
    */
   reconcile(): Promise<{ readonly checked: number; readonly errors: number }>;
   /** Returns the live trades that the app counts as open positions. It also lists none when its store fails. */
   livePositions(): Promise<readonly LivePosition[]>;
-  /** Returns the open trades. Use only for messages: the app returns an empty list when its store fails. */
-  openTrades(): Promise<readonly OpenTrade[]>;
 }

@@ -1,4 +1,5 @@
 /** Tells the operator what state a restore left, and which command to run next. */
+import { RECONCILE_RUNBOOK } from "../../../../runtime/shared/position-comparison";
 import { LEGACY_WRITERS_WARNING } from "../plan/plan";
 import { discardOldDataCommandLine, inPlaceRestoreCommandLine, type RestorePlan, type RestoreStep } from "../types";
 
@@ -12,7 +13,8 @@ export function listStepsBeforeTrading(environment: string, gvfx: string): strin
       `Later orders exist only at the exchange`,
     LEGACY_WRITERS_WARNING,
     `to halt trading and then start the app of "${environment}": ${gvfx} data restore --start`,
-    "reconcile with the exchange before you resume: docs/runbooks/resume-trading.md",
+    `trading stays halted until you reconcile with the exchange (${RECONCILE_RUNBOOK}) and run ${gvfx} trading resume; ` +
+      "see docs/runbooks/resume-trading.md",
   ];
 }
 

@@ -17,7 +17,7 @@ import {
   jobStopTimeout,
   type DataJobControl,
 } from "../swap/jobs";
-import { requireTradingHalted } from "../swap/halt";
+import { describeRestoreHalt, requireTradingHalted } from "../swap/halt";
 import { buildUnfinishedSwapsScript } from "../plan/node-facts";
 import { prefixScriptWithLockCheck, type RestoreRun } from "../node/owner";
 import {
@@ -65,6 +65,11 @@ function dataNodeRunner(
   };
 }
 
+export async function haltBeforeSwap({ access, logError, now }: RestoreCommandContext): Promise<void> {
+  const warning = await access.recordHalt(now());
+  if (warning !== undefined) logError(warning);
+}
+
 export async function undoInPlaceRestore(
   context: RestoreCommandContext,
   { confirm, takeOver }: ConfirmedActionFlags,
@@ -97,6 +102,7 @@ function defineUndo(context: RestoreCommandContext, takeOver: string | undefined
   let jobs: DataJobControl;
   let ran: readonly string[];
   let end: ProcedureEndState = { state: "half-done" };
+  let hasSwapBegun = false;
   return {
     mutex,
     async preconditions() {
@@ -110,7 +116,7 @@ function defineUndo(context: RestoreCommandContext, takeOver: string | undefined
     steps: [planSteps],
     async onFailure(step, error) {
       if (step === "start-jobs") return;
-      const { restarted, advice } = await recoverFromFailedUndo(context, run, jobs, ran);
+      const { restarted, advice } = await recoverFromFailedUndo(context, run, jobs, ran, hasSwapBegun);
       if (restarted) end = { state: "unchanged" };
       throw new Error(`${error.message}; ${advice}`, { cause: error });
     },
@@ -135,6 +141,8 @@ function defineUndo(context: RestoreCommandContext, takeOver: string | undefined
   async function swapBack(): Promise<void> {
     const users = (await on(buildListVolumeUsersScript(volumesRoot))).filter((line) => line.startsWith("user "));
     if (users.length > 0) throw new Error(`a volume is still in use, and nothing was renamed: ${users.join("; ")}`);
+    await haltBeforeSwap(context);
+    hasSwapBegun = true;
     output.push(...(await on(buildUndoSwapScript(volumesRoot, formatFileTimestamp(now())))));
     end = END_STATE_WITH_CONSISTENT_VOLUMES;
   }
@@ -142,6 +150,7 @@ function defineUndo(context: RestoreCommandContext, takeOver: string | undefined
 
 /**
  * Restarts the jobs that a failed undo stopped, provided that no volume is partly swapped.
+ * @param hasSwapBegun whether the data may have been replaced, as when only the swap's reply was lost
  * @returns whether the jobs were restarted, and advice for the operator
  */
 async function recoverFromFailedUndo(
@@ -149,6 +158,7 @@ async function recoverFromFailedUndo(
   run: RestoreRun,
   jobs: DataJobControl,
   ran: readonly string[],
+  hasSwapBegun: boolean,
 ): Promise<{ readonly restarted: boolean; readonly advice: string }> {
   const { env, gvfx } = context;
   const { volumesRoot, on } = dataNodeRunner(context, run);
@@ -163,6 +173,13 @@ async function recoverFromFailedUndo(
     return {
       restarted: false,
       advice: `the volumes are partly swapped (${half.join("; ")}): start nothing on them; ${again}`,
+    };
+  if (hasSwapBegun)
+    return {
+      restarted: false,
+      advice:
+        `no volume is partly swapped, but the data may have been replaced, so the stopped jobs stay stopped; ` +
+        `${again}; or to halt trading and start them: ${gvfx} data restore --start`,
     };
   try {
     const steps = [defineStartStep(context, jobs, [...DATA_PLANE_JOBS, ...ran])];
@@ -211,9 +228,9 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
   const stopped = facts.filter(({ state }) => state === "stopped").map(({ id }) => id);
   const appJobs = stopped.filter((id) => !DATA_PLANE_JOBS.includes(id));
   const ids = [...DATA_PLANE_JOBS, ...appJobs];
-  // Halt trading unless the API is already running. Halt even if the API job is not registered, as after the loss of
-  // the whole cluster, because the next deploy starts the API.
-  const halts = !facts.some(({ id, state }) => id === JOBS.api && state === "running");
+  // Halt trading unless there is nothing to start. Halt even if the API job is not registered, as after the loss of the
+  // whole cluster, because the next deploy starts the API.
+  const halts = stopped.length > 0 || !facts.some(({ id, state }) => id === JOBS.api && state === "running");
   let halted = false;
   const halt: RunnableProcedureStep = {
     id: "halt-trading",
@@ -247,7 +264,7 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
   write(`"${env.name}" runs: ${ids.join(", ")} are healthy.`);
   const absent = facts.filter(({ state }) => state === "absent").map(({ id }) => id);
   if (absent.length > 0) write(`Not registered in Nomad: ${absent.join(", ")}. Fix: ${gvfx} deploy app`);
-  if (halts) write(`Trading is halted. Reconcile with the exchange, and then resume: ${gvfx} trading resume`);
+  if (halts) write(describeRestoreHalt(gvfx).join("\n"));
   return 0;
 }
 

@@ -21,6 +21,7 @@ import { findBackups, readManifests } from "../select/points-source";
 import { findRestoreRecord, listVerifiedRestoreRecords } from "../verify/record";
 import { isRecoveryPointTooOld, buildRestoreReport, type RestoreReport } from "./report";
 import { createSshRestoreOperations } from "../ssh-operations";
+import { haltBeforeSwap } from "./follow-up-actions";
 import { formatFileTimestamp } from "../swap/swap";
 import { formatPlan, formatProblems, formatReport } from "./text";
 import {
@@ -103,6 +104,7 @@ export async function runRestoreCommand(context: RestoreCommandContext, options:
       context.markChanged();
       return claim;
     },
+    beforeSwap: () => haltBeforeSwap(context),
     progress: context.progress,
     signal: context.signal,
     convexDatabase: convexDatabase(env.dataPlane.convexInstance),

@@ -1,15 +1,43 @@
 /**
- * Halts trading before the API starts on restored data, because the kill switch and orders have reverted to the
- * recovery point.
+ * Halts trading around a restore, which reverts the kill switch and the orders to the recovery point: in Consul before
+ * the volumes are swapped, and in the restored database before the API starts.
  */
 import { Duration } from "../../../../contracts/units";
+import { RECONCILE_RUNBOOK } from "../../../../runtime/shared/position-comparison";
 import { UserError } from "../../../command/errors";
+import { errorMessage } from "../../../command/format";
 import type { Connection } from "../../../systems/connection";
 import { createSqlOnlyKillSwitchDatabase, createTradingHaltClients } from "../../../trading/access";
+import { createConsulHaltStore } from "../../../trading/halt-store";
 import { haltTrading } from "../../../trading/operations";
 import { judgeGatewayHalt, type TradingHaltState } from "../../../trading/state";
 
 const HALT_REASON = "restored from a backup; reconcile with the exchange";
+
+/** Returns the lines that end the output of `--start`. */
+export const describeRestoreHalt = (gvfx: string): string[] => [
+  "Trading is halted, because the restored data may lack orders that the exchange has.",
+  `Reconcile with the exchange (${RECONCILE_RUNBOOK}), and then resume: ${gvfx} trading resume`,
+];
+
+/**
+ * Stores the halt in Consul. The gateways then refuse orders, and the guardian sets the kill switch through any API
+ * that uses the restored data before `--start`, such as legacy's. A restore must also work while Consul is down.
+ * @returns a warning if the halt could not be stored
+ */
+export function recordRestoreHalt(
+  connection: Pick<Connection, "env" | "consul">,
+  now: Date,
+): Promise<string | undefined> {
+  const wanted = { state: "halted", since: now.toISOString(), reason: HALT_REASON } as const;
+  return createConsulHaltStore(connection)
+    .update((record) => (record?.state === "halted" ? record : wanted))
+    .then(
+      () => undefined,
+      (error: unknown) =>
+        `Warning: the trading halt could not be stored in Consul (${errorMessage(error)}). Start no API before --start, which halts trading.`,
+    );
+}
 
 /**
  * Halts trading without waiting for orders. No API is running, so a "placed" trade in the restored data is not in

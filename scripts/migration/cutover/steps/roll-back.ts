@@ -105,7 +105,7 @@ export function rollBackSteps(settings: CutoverSettings): readonly CutoverStepDe
       kind: "change",
       title: "the data move is undone (only with --data)",
       proves: "legacy writes to its own Convex again",
-      normal: "writes since the move are exported to a file, then discarded",
+      normal: "writes since the move are exported to a file, then discarded; trading stays halted",
       look: [commands.moveStatus],
       otherwise: [commands.rollBack],
       perform: ({ world, signal, claim }) => world.undoDataMove(signal, claim),

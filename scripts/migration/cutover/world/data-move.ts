@@ -49,7 +49,8 @@ interface UndoDataMoveOptions {
 
 /**
  * Undoes the data move that switched legacy to the platform's Convex, like `gvfx data move undo --give-up-new-writes`.
- * Legacy returns to its own data, and writes since the move are saved to a file.
+ * Legacy returns to its own data, and writes since the move are saved to a file. The fact `halted` is set if the
+ * undo has left trading halted.
  */
 export async function undoDataMove({
   folder,
@@ -87,9 +88,11 @@ export async function undoDataMove({
   }
   const writerProblems = await findWritersWithWrongConvexUrl(options);
   if (writerProblems.length > 0) return fail(writerProblems.join("; "), commands.undo);
-  return pass(
+  const isHalted = replayJournal(journal.entries()).rewindHalt && (!isUndone || (await options.world.keys.halt()));
+  const outcome = pass(
     isUndone
       ? `the data move ${id} is undone, and legacy writes to its own Convex`
       : `legacy writes to its own Convex again, which matches the move's snapshot; writes since the move ${id} are saved in ${last.folder}`,
   );
+  return isHalted ? { ...outcome, facts: { halted: true } } : outcome;
 }

@@ -256,6 +256,9 @@ export const copyTimescaleStep: DataMoveStep<"timescale"> = {
     // Restore the previous tables even if they were empty: the app creates its tables only at startup.
     const before = maybe("keep-target")?.database;
     if (before !== undefined) await timescale.bringBack(before);
+    // The previous tables have a kill switch of their own, which Nomad's API uses.
+    const halt = context.rewindHalt();
+    if (halt) await context.world.trades.enableKillSwitch(halt, await timescale.targetUrl());
   },
 };
 

@@ -11,6 +11,7 @@ import { findEnabledTimescaleFlags } from "./safety-checks";
 import { TradingStoreUnavailable, type KillSwitchSetting } from "../../../systems/app/trading";
 import { waitForHealthyApi } from "./stop-writers";
 import { settleOrders } from "./open-orders";
+import { applyRewindHalt, moveHaltReason } from "./rewind-halt";
 
 /**
  * Records the kill switch's original state. This is a separate step, because a retry of "halt-trading" would find the
@@ -74,11 +75,13 @@ export const haltTradingStep: DataMoveStep<"halt-trading"> = {
       );
     return {};
   },
-  undo: (context) => restoreKillSwitch(context),
+  async undo(context) {
+    const halt = context.rewindHalt();
+    if (!halt) return restoreKillSwitch(context);
+    await waitForHealthyApi(context.world, context.signal);
+    return applyRewindHalt(context, halt);
+  },
 };
-
-/** Returns the kill switch reason that distinguishes the move's own halt from an operator's emergency stop. */
-const moveHaltReason = (move: string): string => `data move ${move}`;
 
 /**
  * Restores the kill switch to its state before the move. Reverts only the move's own halt: a switch that an operator
@@ -90,18 +93,14 @@ export async function restoreKillSwitch({
   signal,
   move,
   say,
-  emergencyStop: stopSince,
 }: DataMoveStepContext): Promise<void> {
   const noted = maybe("note-trading");
   if (!noted?.killSwitch) return;
-  // An emergency stop that an operator enabled after the switch to the platform's Convex is stored only there, so it
-  // must be reapplied to legacy's Convex.
-  const emergency = stopSince();
   await waitForHealthyApi(world, signal);
   const [now, halt] = await Promise.all([world.api.killSwitch(), world.keys.halt()]);
   // A `gvfx trading halt` issued during the move exists only in Consul, so apply it to the kill switch now. A kill
   // switch that was enabled earlier for another reason is restored below.
-  if (halt && (!now.enabled || (now.reason === moveHaltReason(move) && !noted.killSwitch.enabled && !emergency))) {
+  if (halt && (!now.enabled || (now.reason === moveHaltReason(move) && !noted.killSwitch.enabled))) {
     for (const agent of noted.agents)
       await world.api.setKillSwitch(agent, { enabled: true, reason: formatKillSwitchReason(halt) });
     say(`trading stays halted (${halt.reason}). To resume: gvfx trading resume`);
@@ -114,18 +113,13 @@ export async function restoreKillSwitch({
       );
     return;
   }
-  if (!emergency && !now.enabled && noted.killSwitch.enabled) {
+  if (!now.enabled && noted.killSwitch.enabled) {
     say(
       "the kill switch was on before the move and is off now: an operator has switched it off since, so it was left off",
     );
     return;
   }
-  if (emergency)
-    say(
-      `the kill switch was enabled after the thaw for another reason (${emergency.reason ?? "none is given"}), ` +
-        `and stays on; the operator who enabled it has to switch it off`,
-    );
-  for (const agent of noted.agents) await world.api.setKillSwitch(agent, emergency ?? noted.killSwitch);
+  for (const agent of noted.agents) await world.api.setKillSwitch(agent, noted.killSwitch);
   const stored = await world.api.killSwitch();
   if (stored.enabled && stored.reason === moveHaltReason(move))
     throw new Error(

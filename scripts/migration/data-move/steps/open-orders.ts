@@ -1,9 +1,19 @@
-/** The step that waits for open orders to settle, so that the copy contains their outcomes. */
+/** Finds stuck orders before the halt, and waits for open ones to settle, so that the copy contains their outcomes. */
+import { UNSETTLED_AFTER_MS } from "../../../../contracts/positions";
+import { describeUnsettledOrder, RECONCILE_RUNBOOK } from "../../../../runtime/shared/position-comparison";
+import { formatElapsed, pluralize } from "../../../command/format";
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
-import type { DataMoveClients } from "../world";
+import type { DataMoveClients, LegacyOrder } from "../world";
 
 /** Poll interval for open orders. A market order settles within seconds. */
 const ORDER_POLL_INTERVAL_MS = 5_000;
+/** Each reconciliation queries the exchange for every open order, and adds a row to the app's audit log. */
+const RECONCILE_INTERVAL_MS = 60_000;
+/**
+ * Time in which the app sends the order of a new trade. If the kill switch or a risk limit refuses that order, the trade
+ * stays "placed" forever.
+ */
+const SENT_WITHIN_MS = 30_000;
 
 export const settleOrdersStep: DataMoveStep<"orders"> = {
   id: "orders",
@@ -12,49 +22,53 @@ export const settleOrdersStep: DataMoveStep<"orders"> = {
   run: async (context) => ({ reconciled: await settleOrders(context, "resume the move, or undo it") }),
 };
 
+/** Returns a problem for each live order that has been pending for too long to be in flight. */
+export async function findStuckOrderProblems({ trades }: DataMoveClients): Promise<string[]> {
+  return (await trades.pendingOrders())
+    .filter(({ ageMs }) => ageMs >= UNSETTLED_AFTER_MS)
+    .map(
+      (order) =>
+        `${describeOrder(order)}, so the move would halt trading and copy a trade whose outcome is unknown. ` +
+        `Fix: settle it, and retry: ${RECONCILE_RUNBOOK}`,
+    );
+}
+
 /**
- * Reconciles orders with the exchange until none is open, and returns how many were open.
+ * Waits until no live order is open, and returns how many were open. Paper orders have no outcome at the exchange.
  * @param next the operator's next action, for the error message
  * @throws UserError if orders are still open after `dataMove.ordersWithin`
  */
 export async function settleOrders(
-  { world, settings, say, signal }: DataMoveStepContext,
+  { world: { api, trades, clock }, settings, say, signal }: DataMoveStepContext,
   next: string,
 ): Promise<number> {
-  const until = world.clock.now().getTime() + settings.ordersWithin.milliseconds;
-  let most = 0;
+  const now = (): number => clock.now().getTime();
+  const until = now() + settings.ordersWithin.milliseconds;
+  let [most, reconciledAt] = [0, -Infinity];
   for (;;) {
-    // Use the reconcile endpoint: it returns 500 if the app's store fails, whereas the trade list would just be empty.
-    const { checked, errors } = await world.api.reconcile();
-    most = Math.max(most, checked);
-    if (checked === 0) return most;
-    if (world.clock.now().getTime() >= until)
-      throw createMoveRefusalError([
-        await describeOpenOrders(world, checked, errors, settings.ordersWithin.toString(), next),
-      ]);
-    say(
-      `${checked} order${checked === 1 ? " is" : "s are"} not settled yet${errors > 0 ? ` (${errors} could not be queried at the exchange)` : ""}`,
+    const open = (await trades.pendingOrders()).filter(
+      ({ stage, ageMs }) => stage !== "unsent" || ageMs < SENT_WITHIN_MS,
     );
-    await world.clock.wait(ORDER_POLL_INTERVAL_MS, signal);
+    most = Math.max(most, open.length);
+    if (open.length === 0) return most;
+    // The app looks up an order without an id only three times, and then adds an alert at every reconciliation. Those
+    // lookups are left to its worker. A reconciliation cannot skip an order, so one such order prevents it.
+    if (open.every(({ stage }) => stage === "accepted") && now() - reconciledAt >= RECONCILE_INTERVAL_MS) {
+      await api.reconcile();
+      reconciledAt = now();
+      continue;
+    }
+    const count = `${pluralize(open.length, "order")} ${open.length === 1 ? "is" : "are"}`;
+    if (now() >= until)
+      throw createMoveRefusalError([
+        `${count} still open after ${settings.ordersWithin}: the other database would miss the outcome. ` +
+          `Trading is halted; no process was stopped. Fix: follow ${RECONCILE_RUNBOOK}, and ${next}.` +
+          open.map((order) => `\n      ${describeOrder(order)}`).join(""),
+      ]);
+    say(`${count} not settled yet`);
+    await clock.wait(ORDER_POLL_INTERVAL_MS, signal);
   }
 }
 
-async function describeOpenOrders(
-  { api }: DataMoveClients,
-  checked: number,
-  errors: number,
-  waited: string,
-  next: string,
-): Promise<string> {
-  const trades = await api.openTrades().catch(() => []);
-  const list = trades
-    .map(({ id, instrument, side, status, mode }) => `\n      ${id}  ${instrument} ${side} ${status} (${mode})`)
-    .join("");
-  return (
-    `${checked} order${checked === 1 ? " is" : "s are"} still open after ` +
-    `${waited}${errors > 0 ? `, ${errors} of which could not be queried at the exchange` : ""}: ` +
-    `the other Convex would miss the outcome. Trading is halted; no process was stopped. ` +
-    `Fix: settle or cancel them (POST /trades/ID/cancel, or at the exchange) ` +
-    `and ${next}.${list || "\n      (the API lists none of them: look in trade_executions for status submitted or partial)"}`
-  );
-}
+const describeOrder = (order: LegacyOrder): string =>
+  `${describeUnsettledOrder(order)} after ${formatElapsed(order.ageMs)}`;

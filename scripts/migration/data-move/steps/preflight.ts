@@ -17,6 +17,7 @@ import type { DataMoveStepResults } from "../facts";
 import { createMoveRefusalError, type MoveSettings, type DataMoveStep, type DataMoveStepContext } from "../step";
 import { NOT_ERASED_NOTICE, planErasure } from "./erase";
 import { APP_CAN_TRADE_PROBLEM, describeUnreadableKillSwitch } from "./kill-switch";
+import { findStuckOrderProblems } from "./open-orders";
 import { envFileProblems, inspectEnvFiles, timescaleFlagProblems, timescaleProblems } from "./preflight-env";
 import { assessHalt, describeHaltEstimate, type HaltFindings } from "./preflight-halt";
 import {
@@ -166,6 +167,8 @@ export async function runPreflight({
       );
     problems.push(...(await timescaleProblems(timescale, files, world, tryCheck, options.replaceEverything)));
   }
+  if (host && files)
+    problems.push(...((await tryCheck("legacy's pending orders", () => findStuckOrderProblems(world))) ?? []));
   if (options.appCannotTrade && timescale.some(({ key }) => key === TRADING_STORE_VARIABLE))
     problems.push(APP_CAN_TRADE_PROBLEM);
   if (source && totalRows(source.counts) === 0)

@@ -7,6 +7,7 @@ import { assessHaltRisk, describeHaltRisk } from "../risk";
 import { createMoveRefusalError, type DataMoveStep } from "../step";
 import { truncateProblems, requireExportedRows } from "./data";
 import { deployFunctions } from "./erase";
+import { findStuckOrderProblems } from "./open-orders";
 
 /**
  * Rehearses the export, which runs twice during the freeze, so that problems such as an outdated Convex backend appear
@@ -119,7 +120,9 @@ export const announceTradingHaltStep: DataMoveStep<"announce"> = {
   title: "Announce the freeze",
   phase: "prepare",
   async run({ world, environment, move, options, optionalFact: maybe, say, ask }) {
-    // Read the positions again, because legacy has traded since the preflight.
+    // Read the orders and positions again, because legacy has traded since the preflight.
+    const stuck = await findStuckOrderProblems(world);
+    if (stuck.length > 0) throw createMoveRefusalError(stuck, "Trading was not halted. Then resume the move.");
     const risk = await assessHaltRisk(world.api, options.appCannotTrade);
     const estimate = maybe("trial")?.estimate ?? maybe("preflight")?.estimate;
     const lines = [...(estimate ? [`${formatEstimateSummary(estimate)}.`] : []), ...describeHaltRisk(risk)];

@@ -53,6 +53,9 @@ export const stopLegacyWorkerAndApiStep: DataMoveStep<"stop"> = {
       await world.source
         .closeRuns()
         .catch((error: Error) => say(`could not close the ingestion runs still marked as running: ${error.message}`));
+    // The freeze left the kill switch on in legacy's own database, unless it was turned off before the API stopped.
+    const halt = context.rewindHalt();
+    if (halt) await world.trades.enableKillSwitch(halt);
     await startLegacyWriters(context, running);
     if (running.includes("api")) await waitForHealthyApi(world, signal);
     await requireLegacyWritersRunning(world, running);

@@ -3,7 +3,12 @@
  * move's evidence.
  */
 import type { KvPaths } from "../../../../contracts/kv";
-import { findActiveHalt, parseHaltRecord } from "../../../../runtime/guardian/halt-record";
+import {
+  findActiveHalt,
+  formatHaltRecord,
+  parseHaltRecord,
+  type TradingHalt,
+} from "../../../../runtime/guardian/halt-record";
 import { ConsulKeyAccessDenied, ConsulCluster } from "../../../systems/consul/cluster";
 import type { TransportOptions } from "../../../systems/http";
 import { findUnwritableKeys } from "../../key-permissions";
@@ -11,6 +16,12 @@ import type { DataMoveVerdictAndRecord, MoveConsulKeys } from "../world";
 
 /** Name of the data move's gate. Must match constructs/cutover/evidence.ts. */
 const DATA_MOVE_GATE = "data-move";
+
+/** A cluster deployed by an earlier release denies access to the halt's key, and does not support trading halts. */
+function ignoreDenial(error: unknown): undefined {
+  if (!(error instanceof ConsulKeyAccessDenied)) throw error;
+  return undefined;
+}
 
 /**
  * Creates a client for the data move's Consul keys.
@@ -30,14 +41,16 @@ export function createMoveConsulKeys(
       const [worker, traffic] = await Promise.all([read(paths.workerOwner), read(paths.traffic)]);
       return { worker, traffic };
     },
-    async halt() {
-      const value = await read(paths.tradingHalt).catch((error: unknown) => {
-        // Treat a denied read as "no halt": a cluster deployed by an earlier release denies access to this key, and
-        // does not support trading halts.
-        if (!(error instanceof ConsulKeyAccessDenied)) throw error;
-        return undefined;
-      });
-      return findActiveHalt(parseHaltRecord(value), []);
+    halt: async () => findActiveHalt(parseHaltRecord(await read(paths.tradingHalt).catch(ignoreDenial)), []),
+    async setHalt(wanted) {
+      const store = async (): Promise<TradingHalt> => {
+        const entry = await kv.read(paths.tradingHalt);
+        const active = findActiveHalt(parseHaltRecord(entry?.value), []);
+        if (active) return active;
+        if (await kv.write(paths.tradingHalt, formatHaltRecord({ state: "halted", ...wanted }), entry)) return wanted;
+        throw new Error(`another client has just changed ${paths.tradingHalt}. Fix: repeat this command`);
+      };
+      return store().catch(ignoreDenial);
     },
     async evidence(): Promise<DataMoveVerdictAndRecord> {
       const [verdict, record] = await Promise.all([read(verdictKey), read(recordKey)]);
