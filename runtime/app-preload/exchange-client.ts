@@ -1,10 +1,13 @@
-/** Reads candles and funding rates from the exchange, independently of the app's parser and within the rate limit. */
+/** Sends GET requests to the exchange, independently of the app's client and within the rate limit. */
+import { createHmac } from "node:crypto";
 import { candleCloseTime, intervalMs } from "../../contracts/candle-interval";
 import { describeError } from "../shared/errors";
 import { tryParseJson } from "../shared/http";
 import type { Fetch } from "./lock-tracker";
 import { HOUR_MS, MINUTE_MS, pause, toIso } from "./time";
 
+/** The app's default. */
+export const EXCHANGE_URL = "https://open-api.bingx.com";
 export const KLINES_PATH = "/openApi/swap/v3/quote/klines";
 export const FUNDING_PATH = "/openApi/swap/v2/quote/fundingRate";
 /** The exchange may still add trades to a candle for this long after its close. */
@@ -32,6 +35,23 @@ export interface ExchangeFundingRate {
   fundingRate: string;
 }
 
+export interface ExchangeKey {
+  apiKey: string;
+  secretKey: string;
+}
+
+export class ExchangeRefusal extends Error {
+  constructor(
+    readonly status: number,
+    readonly exchangeCode: number | undefined,
+    text = "",
+  ) {
+    super(`the exchange answered ${exchangeCode ?? `status ${status}`} ${text}`.trim());
+  }
+}
+
+type Query = Record<string, string | number>;
+
 export class ExchangeClient {
   private nextRequestAt = 0;
   private bannedUntil = 0;
@@ -39,6 +59,7 @@ export class ExchangeClient {
   constructor(
     private readonly baseUrl: string,
     private readonly send: Fetch,
+    private readonly timeoutMs = TIMEOUT_MS,
   ) {}
 
   /** Returns the closed candles that open in [from, to), oldest first. The span may hold at most 495. */
@@ -46,7 +67,7 @@ export class ExchangeClient {
     const closedBy = Date.now() - SETTLE_MS;
     // Sources disagree on whether the ends are inclusive.
     const range = { startTime: Math.floor(from - intervalMs(interval)), endTime: Math.ceil(Math.min(to, Date.now())) };
-    const rows = await this.get<ExchangeCandle>(KLINES_PATH, { symbol, interval, ...range, limit: 500 });
+    const rows = await this.list<ExchangeCandle>(KLINES_PATH, { symbol, interval, ...range, limit: 500 });
     if (rows.some(({ time, close }) => !Number.isInteger(time) || Number.isNaN(Number(close))))
       throw new Error("the exchange's candles have an unknown format");
     return [...new Map(rows.map((row) => [row.time, row])).values()]
@@ -56,29 +77,45 @@ export class ExchangeClient {
 
   /** The span may hold at most 1,000 rates. */
   listFundingRates(symbol: string, startTime: number, endTime: number): Promise<ExchangeFundingRate[]> {
-    return this.get(FUNDING_PATH, { symbol, startTime, endTime, limit: 1_000 });
+    return this.list(FUNDING_PATH, { symbol, startTime, endTime, limit: 1_000 });
   }
 
-  /** Sends nothing during a ban, which further requests could prolong. */
-  private async get<Row>(path: string, query: Record<string, string | number>): Promise<Row[]> {
+  private async list<Row>(path: string, query: Query): Promise<Row[]> {
+    const rows = (await this.get(path, query)) ?? [];
+    if (!Array.isArray(rows)) throw new Error("the exchange answered without a list");
+    return rows;
+  }
+
+  /**
+   * Returns the answer's `data`. Sends nothing during a ban, which further requests could prolong.
+   * @param key signs the request
+   */
+  async get(path: string, query: Query, key?: ExchangeKey): Promise<unknown> {
     if (Date.now() < this.bannedUntil) throw this.describeBan();
     await pause(Math.min(REQUEST_INTERVAL_MS, Math.max(0, this.nextRequestAt - Date.now())));
     this.nextRequestAt = Date.now() + REQUEST_INTERVAL_MS;
     const url = new URL(this.baseUrl + path);
-    for (const [key, value] of Object.entries(query)) url.searchParams.set(key, String(value));
-    const { status, text } = await this.request(url);
-    const body = tryParseJson<{ code?: number; msg?: string; data?: Row[] | null }>(text);
-    if (body?.code === 0 && Array.isArray(body.data ?? [])) return body.data ?? [];
+    for (const [name, value] of Object.entries(query)) url.searchParams.set(name, String(value));
+    if (key) {
+      url.searchParams.set("timestamp", String(Date.now()));
+      url.searchParams.sort();
+      url.searchParams.set("signature", createHmac("sha256", key.secretKey).update(url.search.slice(1)).digest("hex"));
+    }
+    // A redirect would take the key to another host.
+    const init: RequestInit = key ? { headers: { "X-BX-APIKEY": key.apiKey }, redirect: "manual" } : {};
+    const { status, text } = await this.request(url, init);
+    const body = tryParseJson<{ code?: number; msg?: string; data?: unknown }>(text);
+    if (body?.code === 0) return body.data;
     if (body?.code !== BANNED_CODE && ![418, 429].includes(status))
-      throw new Error(`the exchange answered ${body?.code ?? `status ${status}`} ${body?.msg ?? ""}`.trim());
+      throw new ExchangeRefusal(status, body?.code, body?.msg);
     const end = Number(/\b\d{13}\b/.exec(body?.msg ?? "")?.[0] ?? Date.now() + DEFAULT_BAN_MS);
     this.bannedUntil = Math.min(Math.max(end, Date.now() + MINUTE_MS), Date.now() + HOUR_MS);
     throw this.describeBan();
   }
 
-  private async request(url: URL): Promise<{ status: number; text: string }> {
+  private async request(url: URL, init: RequestInit): Promise<{ status: number; text: string }> {
     try {
-      const response = await this.send(url, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+      const response = await this.send(url, { ...init, signal: AbortSignal.timeout(this.timeoutMs) });
       return { status: response.status, text: await response.text() };
     } catch (cause) {
       throw new Error(`the exchange is unreachable: ${describeError(cause)}`, { cause });

@@ -7,8 +7,10 @@ import { isMainThread } from "node:worker_threads";
 import { CORRECTIONS_VARIABLE } from "../../contracts/market-data-report";
 import { WORK_FOLDER_VARIABLE, WORKER_ENTRY_VARIABLE, writeWorkRecord, type WorkReport } from "../shared/work-report";
 import { wrapApiHandler, type RequestHandler } from "./api-handler";
+import { readAppBooks } from "./app-books";
 import { LockTracker } from "./lock-tracker";
 import { findMissingFiles } from "./missing-files";
+import { createPositionsReader, servePositions } from "./positions";
 import { refreshFunding } from "./request-corrections";
 import { refuseWorkerEntry } from "./worker-guard";
 import { runWorkerUpkeep } from "./worker-upkeep";
@@ -37,7 +39,10 @@ function install(folder: string): void {
     });
   else {
     const { serve } = Bun;
-    Bun.serve = (options) => serve({ ...options, fetch: options.fetch && wrapApiHandler(options.fetch, folder) });
+    const readPositions = createPositionsReader(process.env, send, readAppBooks);
+    const wrap = (handle: RequestHandler): RequestHandler =>
+      wrapApiHandler(servePositions(handle, readPositions, process.env.API_TOKEN), folder);
+    Bun.serve = (options) => serve({ ...options, fetch: options.fetch && wrap(options.fetch) });
   }
 }
 

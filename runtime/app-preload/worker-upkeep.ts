@@ -4,7 +4,7 @@ import { FLUSH_VARIABLE, type MarketDataReport } from "../../contracts/market-da
 import { createExportLoader, loadAppFunctions } from "./app-functions";
 import { SampleComparison } from "./comparison";
 import { pollWhenDue } from "./due-polls";
-import { ExchangeClient } from "./exchange-client";
+import { EXCHANGE_URL, ExchangeClient } from "./exchange-client";
 import { KlineCorrection } from "./kline-correction";
 import type { Fetch } from "./lock-tracker";
 import { MarketDataChecks } from "./market-data-checks";
@@ -12,8 +12,6 @@ import { MarketDataRepair } from "./market-data-repair";
 import { skipEmptyKlineRequests } from "./request-corrections";
 import { MINUTE_MS, pause } from "./time";
 
-/** The app's default. */
-const EXCHANGE_URL = "https://open-api.bingx.com";
 /** Lets the app load its own modules first. */
 const START_PAUSE_MS = 3_000;
 /** Lets the stream write before its rows are judged. */

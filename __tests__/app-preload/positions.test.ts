@@ -1,0 +1,92 @@
+/** The preload's reading of the positions, with answers in the shapes of BingX's documents. */
+import { POSITIONS_PATH } from "../../contracts/positions";
+import { createPositionsReader, servePositions } from "../../runtime/app-preload/positions";
+import { books, long, short } from "../trading/readings";
+
+const ENV = { BINGX_API_KEY: "the-key", BINGX_SECRET_KEY: "the-secret", BINGX_BASE_URL: "http://127.0.0.1:1" };
+
+function setUp(answer: (url: URL) => Response | object, app = books()) {
+  const requests: URL[] = [];
+  const read = createPositionsReader(
+    ENV,
+    async (url) => {
+      requests.push(url as URL);
+      const body = answer(url as URL);
+      return body instanceof Response ? body : Response.json(body);
+    },
+    async () => app,
+  );
+  return { requests, read, readExchange: async () => ((await read()) as { exchange: object }).exchange };
+}
+
+test("without a key, nothing is read", async () => {
+  const fail = () => Promise.reject(new Error("called"));
+  expect(await createPositionsReader({ BINGX_API_KEY: "k", BINGX_SECRET_KEY: "" }, fail, fail)()).toEqual({
+    hasKey: false,
+  });
+});
+
+test("sizes are positive whether or not the exchange signs them, and empty positions are left out", async () => {
+  const data = [
+    ["LONG", "0.20"],
+    ["SHORT", "-3"],
+    ["BOTH", "-4"],
+    ["BOTH", "5"],
+    ["LONG", "0.0000"],
+  ].map(([positionSide, positionAmt]) => ({ symbol: "BTC-USDT", positionSide, positionAmt }));
+  expect(await setUp(() => ({ code: 0, data })).readExchange()).toEqual({
+    positions: [long(0.2), short(3), short(4), long(5)],
+    isOneWay: false,
+  });
+});
+
+test.each([
+  { code: 0 },
+  { code: 0, data: null },
+  { code: 0, data: {} },
+  { code: 0, data: [{ symbol: "BTC-USDT", positionSide: "LONG" }] },
+  { code: 0, data: [{ symbol: "BTC-USDT", positionSide: "UP", positionAmt: "1" }] },
+  { code: 100500, msg: "System busy", data: [] },
+  new Response("<html>", { status: 502 }),
+])("%j is not flat", async (answer) => {
+  expect(await setUp(() => answer).readExchange()).toEqual({ error: expect.any(String) });
+});
+
+test.each([
+  [{ code: 100413 }, "key"],
+  [{ code: 100001 }, "key"],
+  [new Response("", { status: 401 }), "key"],
+  [{ code: 100419 }, "address"],
+  [{ code: 100421 }, "clock"],
+  [{ code: 109400, msg: "timestamp is invalid" }, "clock"],
+])("%j is a rejection of the %s", async (answer, rejected) => {
+  expect(await setUp(() => answer).readExchange()).toMatchObject({ rejected });
+});
+
+test("an error that quotes the request contains neither the key nor the signature", async () => {
+  const { requests, read } = setUp(({ search }) => ({ code: 100001, msg: `the-key the-secret ${search}` }));
+  const text = JSON.stringify(await read());
+  expect(text).toContain("recvWindow");
+  for (const secret of ["the-key", "the-secret", requests[0].searchParams.get("signature")!.slice(0, 16)])
+    expect(text).not.toContain(secret);
+});
+
+test("concurrent callers share a request, and a ban stops further ones", async () => {
+  const { requests, read, readExchange } = setUp(() => ({ code: 100410 }));
+  await Promise.all([read(), read(), read()]);
+  expect(await readExchange()).toEqual({ error: expect.stringContaining("banned") });
+  expect(requests).toHaveLength(1);
+});
+
+test("the route needs the API's token, and leaves the app's routes alone", async () => {
+  const handle = servePositions(
+    () => new Response("app"),
+    async () => ({ hasKey: false }),
+    "token",
+  );
+  const get = async (path: string, authorization: string) =>
+    (await handle(new Request(`http://api${path}`, { headers: { authorization } }), { timeout() {} })).text();
+  expect(await get(POSITIONS_PATH, "Bearer token")).toBe('{"hasKey":false}');
+  expect(await get(POSITIONS_PATH, "Bearer other")).toContain("Unauthorized");
+  expect(await get("/trades", "")).toBe("app");
+});

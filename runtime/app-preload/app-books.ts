@@ -1,0 +1,30 @@
+/**
+ * Reads the app's live trades from Postgres. The app's own functions would not do: they load every trade that was ever
+ * filled, and create tables on first use.
+ */
+import { APP_BOOKS_SQL, type AppBooks } from "../../contracts/positions";
+
+interface SqlClient {
+  unsafe(sql: string): Promise<{ books: string }[]>;
+  close(options: { timeout: number }): Promise<void>;
+}
+
+declare const Bun: { SQL: new (url: string, options: { max: number; prepare: boolean }) => SqlClient };
+
+const TIMEOUT_MS = 5_000;
+
+/** Uses a connection of its own, so that it neither waits for the app's pool nor keeps a connection open. */
+export async function readAppBooks(url: string): Promise<AppBooks> {
+  const sql = new Bun.SQL(url, { max: 1, prepare: false });
+  let timer: NodeJS.Timeout | undefined;
+  const timeout = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => reject(new Error(`Postgres did not answer within ${TIMEOUT_MS / 1_000} s`)), TIMEOUT_MS);
+  });
+  try {
+    const [{ books }] = await Promise.race([sql.unsafe(APP_BOOKS_SQL), timeout]);
+    return JSON.parse(books);
+  } finally {
+    clearTimeout(timer);
+    sql.close({ timeout: 1 }).catch(() => undefined);
+  }
+}

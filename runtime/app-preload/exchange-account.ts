@@ -1,0 +1,51 @@
+/** Reads the account's open positions from the exchange. */
+import type { ExchangeAccount, Position, Rejection } from "../../contracts/positions";
+import { ExchangeRefusal, type ExchangeClient, type ExchangeKey } from "./exchange-client";
+
+const POSITIONS_PATH = "/openApi/swap/v2/user/positions";
+const MODE_PATH = "/openApi/swap/v1/positionSide/dual";
+/** BingX's codes for a wrong signature, a missing permission, an unknown key, an unlisted address and a wrong time. */
+const REJECTIONS: Readonly<Record<number, Rejection>> = {
+  100001: "key",
+  100004: "key",
+  100413: "key",
+  100419: "address",
+  100421: "clock",
+};
+
+export class ExchangeAccountReader {
+  /** @param recvWindow the app's tolerance for its clock, so that a read fails exactly if an order would */
+  constructor(
+    private readonly client: Pick<ExchangeClient, "get">,
+    private readonly key: ExchangeKey,
+    private readonly recvWindow: string,
+  ) {}
+
+  /** @param withMode The mode costs a request, and matters only if the app holds both sides of a symbol. */
+  async read(withMode: boolean): Promise<ExchangeAccount> {
+    const get = (path: string): Promise<unknown> => this.client.get(path, { recvWindow: this.recvWindow }, this.key);
+    const mode = withMode ? ((await get(MODE_PATH)) as { dualSidePosition?: unknown } | null) : null;
+    const rows = await get(POSITIONS_PATH);
+    if (!Array.isArray(rows)) throw new Error("the exchange answered without a list of positions");
+    return {
+      positions: rows.map(parsePosition).filter(({ size }) => size > 0),
+      isOneWay: String(mode?.dualSidePosition) === "false",
+    };
+  }
+}
+
+function parsePosition(row: { symbol?: unknown; positionSide?: unknown; positionAmt?: unknown } | null): Position {
+  const { symbol, positionSide, positionAmt } = row ?? {};
+  const amount = Number.parseFloat(String(positionAmt));
+  const side = ({ LONG: "long", SHORT: "short", BOTH: amount < 0 ? "short" : "long" } as const)[String(positionSide)];
+  if (typeof symbol !== "string" || !side || !Number.isFinite(amount))
+    throw new Error("the exchange's positions have an unknown format");
+  return { symbol, side, size: Math.abs(amount) };
+}
+
+export function findRejection(error: unknown): Rejection | undefined {
+  if (!(error instanceof ExchangeRefusal)) return undefined;
+  // BingX also reports a wrong time as an invalid parameter.
+  const fallback = /timestamp/i.test(error.message) ? "clock" : error.status === 401 ? "key" : undefined;
+  return REJECTIONS[error.exchangeCode ?? 0] ?? fallback;
+}

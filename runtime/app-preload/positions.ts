@@ -1,0 +1,66 @@
+/** Serves the app's and the exchange's positions from the API's process, which has the key and the orders' route. */
+import {
+  POSITIONS_PATH,
+  POSITIONS_TIMEOUT_MS,
+  type AppBooks,
+  type PositionsReading,
+  type ReadFailure,
+} from "../../contracts/positions";
+import type { RequestHandler } from "./api-handler";
+import { ExchangeAccountReader, findRejection } from "./exchange-account";
+import { EXCHANGE_URL, ExchangeClient } from "./exchange-client";
+import type { Fetch } from "./lock-tracker";
+
+const EXCHANGE_TIMEOUT_MS = 5_000;
+/** The app's default. */
+const RECV_WINDOW = "5000";
+const MAX_ERROR_LENGTH = 200;
+
+export type PositionsReader = () => Promise<PositionsReading>;
+
+/** The reader never rejects. Concurrent callers share a reading, so they cannot use up the orders' rate limit. */
+export function createPositionsReader(
+  env: NodeJS.ProcessEnv,
+  send: Fetch,
+  readBooks: (url: string) => Promise<AppBooks>,
+): PositionsReader {
+  const { BINGX_API_KEY: apiKey, BINGX_SECRET_KEY: secretKey } = env;
+  if (!apiKey || !secretKey) return async () => ({ hasKey: false });
+  const client = new ExchangeClient(env.BINGX_BASE_URL ?? EXCHANGE_URL, send, EXCHANGE_TIMEOUT_MS);
+  const account = new ExchangeAccountReader(client, { apiKey, secretKey }, env.BINGX_RECV_WINDOW || RECV_WINDOW);
+
+  // The exchange or a proxy may quote the request in its error.
+  const toFailure = (error: unknown): ReadFailure => ({
+    error: (error instanceof Error ? error.message : String(error))
+      .replaceAll(secretKey, "[secret]")
+      .replaceAll(apiKey, "[key]")
+      .replace(/[\da-f]{32,}/gi, "[signature]")
+      .slice(0, MAX_ERROR_LENGTH),
+    rejected: findRejection(error),
+  });
+  const tryBooks = (): Promise<AppBooks | ReadFailure> => readBooks(env.TIMESCALE_URL ?? "").catch(toFailure);
+
+  const read = async (): Promise<PositionsReading> => {
+    const before = await tryBooks();
+    const hasBothSides = "positions" in before && new Set(before.positions.map(({ side }) => side)).size > 1;
+    const exchange = await account.read(hasBothSides).catch(toFailure);
+    const reading = { hasKey: true, at: Date.now(), exchange } as const;
+    if ("error" in before) return { ...reading, app: before };
+    const after = await tryBooks();
+    return { ...reading, app: "error" in after ? after : [before, after] };
+  };
+  let running: Promise<PositionsReading> | undefined;
+  return () => (running ??= read().finally(() => (running = undefined)));
+}
+
+/** Adds the route to the API's handler. As for the app's own routes, a request needs the token if there is one. */
+export function servePositions(handle: RequestHandler, read: PositionsReader, token?: string): RequestHandler {
+  return (request, server) => {
+    if (request.method !== "GET" || !request.url.endsWith(POSITIONS_PATH)) return handle(request, server);
+    if (token && request.headers.get("authorization") !== `Bearer ${token}`)
+      return Response.json({ error: "Unauthorized" }, { status: 401 });
+    // Bun closes a connection that has been idle for 10 s.
+    (server as { timeout(request: Request, seconds: number): void }).timeout(request, POSITIONS_TIMEOUT_MS / 1_000);
+    return read().then((reading) => Response.json(reading));
+  };
+}
