@@ -1,11 +1,13 @@
 /** Doubles of Consul, both gateways and the app's APIs on loopback, for the CLI's and the guardian's side of a halt. */
 import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
+import { POSITIONS_PATH } from "../../contracts/positions";
 import { TRADING_STATE_PATH } from "../../contracts/trading";
 import type { Environment } from "../../environments/schema";
 import { parseHaltRecord } from "../../runtime/guardian/halt-record";
 import type { Connection } from "../../scripts/systems/connection";
 import { double, KEYS, type Answer, type Double, type Request } from "../guardian/doubles";
 import { environment } from "../jobs/worked-example";
+import { reading } from "./readings";
 import { ConsulKvDouble } from "../consul/kv-double";
 
 export const API_TOKEN = "api-token";
@@ -51,6 +53,9 @@ export class PlatformDouble {
   /** Gateways that no longer follow Consul, with the state that they kept. */
   readonly stuck = new Map<string, string>();
   inFlight = 0;
+  /** The answer of Nomad's API, which the gateways reach whichever side has the traffic. */
+  positions: Answer | Promise<never> = { status: 200, body: reading() };
+  positionRequests = 0;
   readonly servers = new Map<string, Double>();
 
   static async start(): Promise<PlatformDouble> {
@@ -89,6 +94,10 @@ export class PlatformDouble {
     if (request.path === TRADING_STATE_PATH) {
       const trading = this.stuck.get(name) ?? (this.record()?.state === "halted" ? "halted" : "open");
       return { status: 200, body: { trading, inFlight: this.inFlight } };
+    }
+    if (request.path === POSITIONS_PATH && request.headers[SIDE_HEADER.toLowerCase()] === "nomad") {
+      this.positionRequests++;
+      return this.positions;
     }
     const api = this.traffic === "nomad" ? this.app : this.legacy;
     return { ...api.answer(request), headers: { [SIDE_HEADER]: this.traffic } };

@@ -20,6 +20,7 @@ import { readSecretValue } from "../systems/secrets";
 import type { CutoverSide } from "../systems/sides";
 import { createConsulHaltStore, type HaltStore } from "./halt-store";
 import { readAgentStatus, type AgentStatus } from "./agent";
+import { readPositionsStatus, type PositionsStatus } from "./positions";
 
 const API_TOKEN = "API_TOKEN";
 
@@ -43,6 +44,7 @@ export interface TradingHaltClients {
   /** Describes the unfinished procedures during which trading must not resume. */
   listBlockers(): Promise<readonly string[]>;
   readAgent(): Promise<AgentStatus>;
+  readPositions(): Promise<PositionsStatus>;
 }
 
 export function createTradingHaltClients(connection: Connection): TradingHaltClients {
@@ -80,6 +82,7 @@ export function createTradingHaltClients(connection: Connection): TradingHaltCli
       return [platform, { name: "legacy", clients: viaLegacy }];
     },
     readAgent: () => readAgentStatus(connection),
+    readPositions: () => readPositionsStatus(connection, "read-legacy"),
     async listBlockers() {
       const claims = await openStoredClaims(connection).all();
       const blocking = claims.filter(({ kind }) => kind === "data-move" || kind === "restore");

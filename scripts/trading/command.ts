@@ -1,9 +1,12 @@
 /** `gvfx trading`: halts and resumes orders. */
 import { Command } from "commander";
 import { Duration } from "../../contracts/units";
+import { RECONCILE_RUNBOOK } from "../../runtime/shared/position-comparison";
 import type { Environment } from "../../environments/schema";
 import { declareExitCodes, EXIT_CODE } from "../command/exit-codes";
+import { UserError } from "../command/errors";
 import type { CommandIo } from "../command/io";
+import { isYes, promptLine } from "../command/terminal";
 import { createCommandActionFactory, type CommandContext } from "../systems/command-context";
 import type { Connection } from "../systems/connection";
 import { createTradingHaltClients, type TradingHaltClients } from "./access";
@@ -12,11 +15,14 @@ import { haltTrading, readTradingState, resumeTrading, type HaltTimeouts } from 
 import { haltExitCode, judgeTradingHalt, resumeExitCode, statusExitCode, type TradingHaltState } from "./state";
 import { formatHaltResult, formatResumeResult, formatTradingStatus } from "./text";
 import { formatAgentStatus, type AgentStatus } from "./agent";
+import { findPositionFaults, formatPositions, listUnreadPositions, type PositionsStatus } from "./positions";
 
 interface TradingDependencies extends CommandIo {
   /** Creates the clients for the gateways and kill switches. @default the environment's real clients */
   readonly access?: (connection: Connection) => TradingHaltClients;
   readonly timeouts?: HaltTimeouts;
+  /** Asks the operator. @default a prompt in a terminal, and otherwise nobody is asked */
+  readonly ask?: (question: string) => Promise<string>;
 }
 
 /** Default time to wait for orders in flight. Longer than the 45 s after which the frontend's proxy ends a request. */
@@ -40,19 +46,33 @@ function parseWait(text: string, warn: (text: string) => void): Duration {
   }
 }
 
+/** Shows the positions, and asks if they differ or could not be read. @throws UserError if the operator declines */
+async function confirmPositions(
+  positions: PositionsStatus,
+  { json, say, logError, now }: CommandContext,
+  ask: TradingDependencies["ask"],
+): Promise<void> {
+  const isConfirmed = findPositionFaults(positions).length + listUnreadPositions(positions).length === 0;
+  (isConfirmed ? say : logError)(formatPositions(positions, now()).join("\n"));
+  if (isConfirmed) return;
+  if (!ask || json) logError("Warning: trading resumes, although its positions are not confirmed by the exchange.");
+  else if (!isYes(await ask("Resume trading anyway? [y/N] ")))
+    throw new UserError(
+      `Trading was not resumed, because its positions are not confirmed by the exchange.\nFix: follow ${RECONCILE_RUNBOOK}, and repeat this command`,
+    );
+}
+
 export function createTradingCommand(environment: () => Environment, io: TradingDependencies = {}): Command {
   const { access = createTradingHaltClients, timeouts } = io;
+  const { ask = process.stdin.isTTY && process.stdout.isTTY ? promptLine : undefined } = io;
   const run = createCommandActionFactory(environment, io);
   const print = (
     { env, printResult }: CommandContext,
     state: TradingHaltState,
-    text: string,
-    agent?: AgentStatus,
+    lines: readonly string[],
+    details: { agent?: AgentStatus; positions?: PositionsStatus } = {},
   ): void =>
-    printResult(
-      { environment: env.name, verdict: judgeTradingHalt(state), ...state, agent },
-      [text, ...(agent ? formatAgentStatus(agent) : [])].join("\n"),
-    );
+    printResult({ environment: env.name, verdict: judgeTradingHalt(state), ...state, ...details }, lines.join("\n"));
   const command = new Command("trading").description("halt or resume orders").addHelpText("after", CREDENTIALS_HELP);
   const add = (name: string, description: string, meanings: string): Command =>
     declareExitCodes(command.command(name), { meanings })
@@ -74,33 +94,46 @@ export function createTradingCommand(environment: () => Environment, io: Trading
         const halt = { since: now().toISOString(), reason: normalizeReason([flags.reason, ...words].join(" ")) };
         const wait = parseWait(flags.wait, logError);
         const state = await haltTrading(access(connection), halt, { wait, say, timeouts });
-        print(context, state, formatHaltResult(state));
+        print(context, state, [formatHaltResult(state)]);
         return haltExitCode(state);
       }),
     );
 
   add(
     "resume",
-    "end the halt; a kill switch that was set for another reason stays on",
+    "end the halt, after showing any difference from the exchange; a kill switch that was set for another reason stays on",
     "0 both layers pass orders, 4 one still stops them, 3 one could not be checked, 1 refused",
   ).action(
     run(async (context) => {
       const clients = access(context.connection);
-      const state = await resumeTrading(clients, context.now(), timeouts);
-      print(context, state, formatResumeResult(state), await clients.readAgent());
+      let positions: PositionsStatus | undefined;
+      const state = await resumeTrading(clients, context.now(), timeouts, async () =>
+        confirmPositions((positions = await clients.readPositions()), context, ask),
+      );
+      const agent = await clients.readAgent();
+      print(context, state, [formatResumeResult(state), ...formatAgentStatus(agent)], { agent, positions });
       return resumeExitCode(state);
     }),
   );
 
   add(
     "status",
-    "show whether trading is halted, since when and why, and the agent's runs",
+    "show whether trading is halted, since when and why, the agent's runs, and the app's and the exchange's positions",
     "0 both layers agree, halted or not, 4 only a part stops orders, 3 a part could not be checked",
   ).action(
     run(async (context) => {
       const clients = access(context.connection);
-      const [state, agent] = await Promise.all([readTradingState(clients), clients.readAgent()]);
-      print(context, state, formatTradingStatus(state), agent);
+      const [state, agent, positions] = await Promise.all([
+        readTradingState(clients),
+        clients.readAgent(),
+        clients.readPositions(),
+      ]);
+      const lines = [
+        formatTradingStatus(state),
+        ...formatAgentStatus(agent),
+        ...formatPositions(positions, context.now()),
+      ];
+      print(context, state, lines, { agent, positions });
       if (statusExitCode(state) === EXIT_CODE.ok) saveTradingCommand(context.env, context.logError);
       return statusExitCode(state);
     }),

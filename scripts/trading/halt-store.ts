@@ -31,12 +31,14 @@ export interface HaltStore {
   read(): Promise<StoredHalt>;
   /** Writes the record that `change` returns, with check-and-set. Writes nothing if `change` returns its argument. */
   update(change: (record: HaltRecord | undefined) => HaltRecord | undefined): Promise<StoredHalt>;
+  /** Returns the side that serves user traffic. */
+  readTraffic(): Promise<string | undefined>;
   /** Returns the tailnet addresses of the gateways whose health checks pass. */
   listHealthyGateways(): Promise<readonly string[]>;
 }
 
 export function createConsulHaltStore(connection: Pick<Connection, "env" | "consul">): HaltStore {
-  const { tradingHalt, evidence } = kvPaths(connection.env.nomad.namespace);
+  const { tradingHalt, evidence, traffic } = kvPaths(connection.env.nomad.namespace);
   const server = (address: string, signal: AbortSignal): ConsulCluster => {
     const { token, transport } = connection.consul();
     return new ConsulCluster([address], token, { ...transport, signal });
@@ -74,6 +76,7 @@ export function createConsulHaltStore(connection: Pick<Connection, "env" | "cons
       };
       return retry(updateOnce, { attempts: UPDATE_ATTEMPTS, signal: deadline });
     },
+    readTraffic: async () => (await askAny((consul) => consul.read(traffic))).value?.value,
     async listHealthyGateways() {
       const { value } = await askAny((consul) =>
         consul.serviceInstances(serviceName("api"), "the gateways' health", { passing: true }),

@@ -172,12 +172,14 @@ async function awaitOrders<State extends { readonly inFlight: number }>(
 
 /**
  * Resumes trading. Ends the halt in Consul first, because the guardian would otherwise turn the kill switch on again.
+ * @param confirm is called once nothing else refuses the resume, and throws to refuse it
  * @throws UserError if nothing was changed
  */
 export async function resumeTrading(
   access: TradingHaltClients,
   now: Date,
   timeouts?: HaltTimeouts,
+  confirm?: () => Promise<void>,
 ): Promise<TradingHaltState> {
   const refuse = (error: unknown): never => {
     throw new UserError(
@@ -185,11 +187,17 @@ export async function resumeTrading(
         "Fix: restore access to Consul, and repeat this command",
     );
   };
-  const [blockers, before] = await Promise.all([access.listBlockers(), access.store.read()]).catch(refuse);
-  if (blockers.length > 0)
+  const requireCompleteData = async (): Promise<StoredHalt> => {
+    const [blockers, stored] = await Promise.all([access.listBlockers(), access.store.read()]).catch(refuse);
+    if (blockers.length === 0) return stored;
     throw new UserError(
       `Trading was not resumed, because orders would be placed on incomplete data.\nFix: ${blockers.join("; ")}`,
     );
+  };
+  await requireCompleteData();
+  await confirm?.();
+  // A restore may have started while the question was open.
+  const before = await requireCompleteData();
   const databases = access.listDatabases(before.dataMoved);
   const seen = await Promise.all(databases.map((database) => runKillSwitchAction(database, { kind: "read" })));
   const reasons = seen.map(({ reason }) => reason);

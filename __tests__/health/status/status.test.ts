@@ -9,11 +9,8 @@ import { createPlatformStatusClients } from "../../../scripts/health/status/sour
 import { MissingCredential } from "../../../scripts/systems/credentials";
 import { connect, createCommandHints } from "../../../scripts/systems/connect";
 import { observePlatform, tryQuery } from "../../../scripts/health/status/observation";
-import type { DataFreshness, ExpiringItem, ObservedJob, ObservedPlatform } from "../../../scripts/health/status/report";
+import type { ObservedJob } from "../../../scripts/health/status/report";
 import { assembleStatus, type PlatformStatus } from "../../../scripts/health/status/status";
-import { leaseCommandHints } from "../../../scripts/worker/lease-access";
-import { assessLease } from "../../../scripts/worker/assess";
-import type { LeaseObservation } from "../../../scripts/worker/read-lease";
 import { readReleaseStatus } from "../../../scripts/health/status/release";
 import { readClaims } from "../../../scripts/health/status/claims";
 import { claimsIn, KEY, MemoryKv } from "../../procedure/memory-kv";
@@ -22,81 +19,7 @@ import { parsed } from "../../command/parsed";
 import { expectTranscript, type Said } from "../../command/transcript";
 import { HALTED, WITHOUT_KILL_SWITCH } from "../../trading/observed";
 import { environment } from "../../jobs/worked-example";
-
-const NOW = new Date("2026-12-22T03:00:00Z");
-const help = createCommandHints(environment);
-const before = (duration: Duration): Date => new Date(NOW.getTime() - duration.milliseconds);
-
-const leaseWith = (change: Partial<LeaseObservation>): ObservedPlatform["lease"] => ({
-  value: assessLease(
-    {
-      names: { owner: "gvfx/worker-owner", lease: "gvfx/worker-lease" },
-      owner: { value: "legacy", index: 1, untouched: true },
-      lease: { session: undefined, who: undefined, index: 1 },
-      session: undefined,
-      workers: [],
-      ...change,
-    },
-    leaseCommandHints(environment),
-  ),
-});
-
-const platform: ObservedPlatform = {
-  nomad: {
-    value: {
-      servers: [{ name: "server-1", address: "100.64.0.11", alive: true, leader: true }],
-      nodes: [{ name: "server-1", status: "ready", eligible: true, draining: false }],
-      jobs: [],
-    },
-  },
-  consul: { value: { leader: "100.64.0.21:8300", servers: undefined, failingAllocations: new Set() } },
-  vault: { value: { initialized: true, sealed: false } },
-  gateways: [{ node: "server-1", problem: undefined }],
-  lease: leaseWith({ unleased: ["process 12"] }),
-  expected: { namespace: "gvfx", nomadServers: 1, nodes: ["server-1"], consulServers: 3, jobs: [] },
-};
-const backup: DataFreshness = {
-  what: "newest backup",
-  since: before(Duration.minutes(12)),
-  atMost: Duration.minutes(30),
-  help: help.job("gvfx-backup"),
-};
-const certificate: ExpiringItem = {
-  what: "Nomad's certificate on server-1",
-  at: new Date(NOW.getTime() + Duration.days(200).milliseconds),
-  renewWithin: Duration.days(30),
-  help: "gvfx rotate certificates",
-};
-const recovery = {
-  continuousBackup: {
-    value: {
-      state: "streaming",
-      range: { from: before(Duration.days(7)), until: before(Duration.seconds(8)) },
-      lagSeconds: 2.4,
-    },
-  },
-  storage: {
-    value: {
-      rehearsals: [{ repository: "local", state: "passed", overdue: false, lastSuccess: "2026-12-21T22:00:00Z" }],
-      disks: [{ disk: "backup", node: "server-2", state: "growing", daysUntilFull: 90, text: "full in 90 d" }],
-    },
-  },
-  kit: { state: "current", changed: [], text: "current, created 2026-12-20 09:00 UTC" },
-} as const;
-const status = (
-  change: Partial<ObservedPlatform> = {},
-  moments: Partial<Parameters<typeof assembleStatus>[4]> = {},
-): PlatformStatus =>
-  assembleStatus("production", { ...platform, ...change }, help, NOW, {
-    ...recovery,
-    backup: { value: [backup] },
-    feeds: { value: [] },
-    ends: { value: [certificate] },
-    claims: { value: [] },
-    pages: { value: [] },
-    marketData: { value: undefined },
-    ...moments,
-  });
+import { backup, before, certificate, help, leaseWith, NOW, platform, recovery, status } from "./observed";
 
 test("a healthy platform has no problems, even for a token that cannot see Consul's servers", () => {
   expect(status()).toMatchObject({ problems: [], unasked: [] });

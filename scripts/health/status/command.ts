@@ -17,6 +17,7 @@ import { formatEventHistory } from "../history/text";
 import { readAlertHistory } from "../history/alerts";
 import { formatClaimsSection } from "./claims";
 import { formatMarketDataSection } from "./market-data";
+import { formatPositionsSection } from "./positions";
 import { formatReleaseSection } from "./release";
 import { collectPlatformStatus, type PlatformStatus } from "./status";
 import { formatStorageSection } from "./storage";
@@ -52,7 +53,7 @@ export function statusCommand(environment: () => Environment, io: StatusDependen
   const { readAlerts: alsoTold = readAlertHistory } = io;
   return new Command("status")
     .description(
-      "check the platform's health (quorum, running commit, jobs, worker, agent, trading halt, claims, open pages, feeds, market data, backups, disks, recovery kit, certificates) and print a fix for each problem",
+      "check the platform's health (quorum, running commit, jobs, worker, agent, positions, trading halt, claims, open pages, feeds, market data, backups, disks, recovery kit, certificates) and print a fix for each problem",
     )
     .option("--watch", "refresh until Ctrl-C", false)
     .addOption(
@@ -127,6 +128,7 @@ export function formatPlatformStatus(status: PlatformStatus): string {
     ...formatClusterSection(status, vaultName),
     ...formatReleaseSection(status.release),
     ...formatAgentSection(status.agent),
+    ...formatPositionsSection(status.positions, at),
     ...formatMarketDataSection(status.marketData),
     ...formatClaimsSection(status.claims),
     ...formatJobsSection(jobs),

@@ -3,6 +3,7 @@ import { JOBS } from "../../../contracts/services";
 import type { OpenPage } from "../../../runtime/guardian/open-pages";
 import { isFullSoon } from "../../../runtime/shared/disk-trend";
 import type { CommandHints } from "../../systems/connection";
+import { findPositionFaults } from "../../trading/positions";
 import { findExpiryProblems, findStalenessProblems, type QueryResult, type StatusProblem } from "./report";
 import type { PlatformStatus } from "./status";
 
@@ -49,6 +50,7 @@ function listFoundConditions(status: PlatformStatus): string[] {
       : [];
   return [
     ...Object.entries(conditions).flatMap(([id, isFound]) => (isFound ? [id] : [])),
+    ...(status.positions ? findPositionFaults(status.positions).map(({ page }) => page) : []),
     ...lostNodes.flatMap(({ name }) => [`outage:node:${name}`, `measured:NodeAway:${name}`]),
     ...jobs.flatMap(({ id, problem, healthy }) => {
       const service = id.replace(/^gvfx-/, "");

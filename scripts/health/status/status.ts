@@ -14,12 +14,14 @@ import { MissingCredential } from "../../systems/credentials";
 import { readMarketDataReport, readOpenPages } from "../../systems/guardian";
 import { createTradingHaltClients } from "../../trading/access";
 import { readTradingStateIfHalted } from "../../trading/operations";
+import { listUnreadPositions, readPositionsStatus, type PositionsStatus } from "../../trading/positions";
 import type { TradingHaltState } from "../../trading/state";
 import { findClaimProblems, readClaims, type ObservedProcedureClaims } from "./claims";
 import { assessContinuousBackup, readBackupReports, type ContinuousBackupStatus } from "./continuous-backup";
 import { assessMarketData, judgeMarketData, type MarketDataStatus } from "./market-data";
 import { observePlatform, tryQuery } from "./observation";
 import { assessOpenPages } from "./pages";
+import { findPositionProblems } from "./positions";
 import {
   backupAge,
   findFutureTimeProblems,
@@ -63,6 +65,7 @@ export interface PlatformStatus extends ObservedPlatform {
    */
   readonly trading?: TradingHaltState;
   readonly agent?: AgentStatus;
+  readonly positions?: PositionsStatus;
   /** The commit of the app that runs. Absent if Nomad cannot be read, or the app is not deployed. */
   readonly release?: ReleaseStatus;
   /** The worker's comparison with the exchange, and its repair of the history. Absent if no worker runs on Nomad. */
@@ -85,6 +88,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
   const signal = AbortSignal.timeout(2 * STATUS_TRANSPORT.responseTimeout.milliseconds);
   const pages = tryQuery(() => readOpenPages(connection, signal));
   const marketData = tryQuery(() => readMarketDataReport(connection, signal));
+  const positions = readPositionsStatus(connection, "skip");
   const [platform, backup, reports, storage, ends, claims, kit, trading, agent, release, feedAges] = await Promise.all([
     observePlatform(sources),
     tryQuery(async () => [await backupAge(env, sources.nomad(), help)]),
@@ -109,7 +113,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
     : "error" in feedAges
       ? feedAges
       : await tryQuery(async () => feedAges.value ?? readFeedAges(connection, help));
-  const reported = { pages: await pages, marketData: await marketData };
+  const reported = { pages: await pages, marketData: await marketData, positions: await positions };
   return assembleStatus(env.name, platform, help, new Date(), {
     ...reported,
     backup,
@@ -159,6 +163,7 @@ interface StatusQueryResults extends ObservedProcedureClaims, ObservedRelease {
   readonly kit: KitFreshnessStatus;
   readonly trading?: TradingHaltState;
   readonly agent?: AgentStatus;
+  readonly positions?: PositionsStatus;
   readonly pages: QueryResult<readonly OpenPage[]>;
   readonly marketData: QueryResult<MarketDataReport | undefined>;
   readonly feeds: QueryResult<readonly DataFreshness[]>;
@@ -174,7 +179,7 @@ export function assembleStatus(
   results: StatusQueryResults,
 ): PlatformStatus {
   const { backup, continuousBackup, storage, kit, trading, agent, release, feeds, ends, claims } = results;
-  const { ledgerError, appImagesError, releaseHistoryError, pages, marketData: report } = results;
+  const { ledgerError, appImagesError, releaseHistoryError, pages, positions, marketData: report } = results;
   const marketData = "error" in report ? report : report.value && { value: judgeMarketData(report.value, at) };
   const market = assessMarketData(marketData, environment);
   const jobs = assessJobs(platform);
@@ -203,6 +208,7 @@ export function assembleStatus(
     ...parts.flatMap((part) => ("error" in part && part.unasked ? [part.error] : [])),
     ...listUnverifiedWorkerReasons(platform),
     ...assessAgent(agent).unchecked,
+    ...(positions ? listUnreadPositions(positions) : []),
     ...(nomadAnswers ? market.unchecked : []),
     ...("value" in storage ? listUnmeasuredDisks(storage.value, help) : []),
     ...unreadCertificates.map((name) => `${name} could not be read`),
@@ -224,12 +230,14 @@ export function assembleStatus(
     kit,
     ...(trading && { trading }),
     ...(agent && { agent }),
+    ...(positions && { positions }),
     ...(release && { release }),
     ...(marketData && { marketData }),
     pages,
     problems: [
       ...findTradingHaltProblems(trading),
       ...platformProblems(platform, jobs, help),
+      ...findPositionProblems(positions),
       ...assessAgent(agent).problems,
       ...market.problems,
       ...findClaimProblems(claims, help),

@@ -1,0 +1,145 @@
+/** The positions in `gvfx trading`, with its real clients. Consul, the gateways and the APIs are doubles. */
+import { Command } from "commander";
+import type { Environment } from "../../environments/schema";
+import { createTradingHaltClients } from "../../scripts/trading/access";
+import { createTradingCommand } from "../../scripts/trading/command";
+import { parsed } from "../command/parsed";
+import { expectTranscript } from "../command/transcript";
+import { KEYS } from "../guardian/doubles";
+import { environment } from "../jobs/worked-example";
+import { PlatformDouble } from "./platform-double";
+import { books, long, order, READ_AT, reading, short } from "./readings";
+
+const DIFFERING = reading(books([long(0.5, "XAUTUSDT"), short(2)], [order(short(2), 600_000)]), [
+  short(2),
+  long(1.25, "ETH-USDT"),
+  long(0.5, "XAUT-USDT"),
+]);
+const UNREACHABLE = reading(books(), [], { exchange: { error: "the exchange is unreachable" } });
+const REJECTED = reading(books([long(1)]), [], {
+  exchange: { error: "the exchange answered 100413", rejected: "key" },
+});
+
+let platform: PlatformDouble;
+beforeEach(async () => void (platform = await PlatformDouble.start()));
+afterEach(async () => {
+  process.exitCode = undefined;
+  await platform.close();
+});
+
+interface Setup {
+  ask?: (question: string) => Promise<string>;
+  positions?: Environment["positions"];
+  blockers?: string[];
+}
+
+async function trading(args: string[], { ask, positions, blockers = [] }: Setup = {}) {
+  const [written, errors]: string[][] = [[], []];
+  const env = { ...environment, positions };
+  process.exitCode = undefined;
+  const command = createTradingCommand(() => env, {
+    write: (text) => written.push(text),
+    logError: (text) => errors.push(text),
+    now: () => new Date(READ_AT + 500),
+    access: () => ({ ...createTradingHaltClients(platform.connection(env)), listBlockers: async () => blockers }),
+    ask,
+  });
+  await parsed(new Command().addCommand(command), ["trading", ...args], (text) => errors.push(text));
+  return { written: written.join("\n"), complained: errors.join("\n"), status: Number(process.exitCode ?? 0) };
+}
+const answerWith = (body: object) => void (platform.positions = { status: 200, body });
+const readPositions = async (setup?: Setup) =>
+  JSON.parse((await trading(["status", "--json"], setup)).written).positions;
+const isHalted = () => [platform.record()?.state === "halted", platform.app.killSwitch.enabled];
+
+test.each([
+  ["a difference and an unsettled order", DIFFERING],
+  ["an unreachable exchange", UNREACHABLE],
+  ["a rejected key", REJECTED],
+  ["Postgres is down", reading(books(), [long(1)], { app: { error: "Connection closed" } })],
+])("status shows %s, and keeps the halt's exit status", async (scene, body) => {
+  answerWith(body);
+  const result = await trading(["status"]);
+  expect(result.status).toBe(0);
+  expect(result.written).not.toMatch(/flat|equal/);
+  expectTranscript("trading status", [], result, [], scene);
+});
+
+test.each([
+  ["an earlier version's API", { status: 404 }, /deploy app/],
+  ["another answer", { status: 200, body: { hasKey: true } }, /unknown format/],
+])("%s is an error", async (_, answer, error) => {
+  platform.positions = answer;
+  expect(await readPositions()).toEqual({ error: expect.stringMatching(error) });
+});
+
+test("an excluded symbol is no difference, and the check can be turned off", async () => {
+  answerWith(reading(books(), [long(1)]));
+  expect(await readPositions({ positions: { exclude: ["BTC-USDT"] } })).toMatchObject({ positions: [], errors: {} });
+  platform.positionRequests = 0;
+  expect(await readPositions({ positions: { compare: false } })).toHaveProperty("skipped");
+  expect(platform.positionRequests).toBe(0);
+});
+
+test.each([
+  ["before the data move", () => platform.kv.set(`${KEYS.evidence}/data-move`, "undone"), /SSH to legacy/],
+  ["while Consul is down", () => platform.setConsulDown(true), /Consul/],
+])("%s, the platform's database does not count as the app's books", async (_, arrange, error) => {
+  answerWith(reading(books([long(1)]), [long(1)]));
+  arrange();
+  expect(await readPositions()).toMatchObject({
+    positions: [{ app: null, exchange: 1, verdict: "unread" }],
+    errors: { app: expect.stringMatching(error) },
+  });
+});
+
+test("a halt never asks the exchange", async () => {
+  platform.positions = new Promise(() => undefined);
+  expect((await trading(["halt"])).status).toBe(0);
+  expect(platform.positionRequests).toBe(0);
+});
+
+describe("resume", () => {
+  beforeEach(async () => void (await trading(["halt"])));
+
+  test("asks nothing if the books are equal, or an order is in flight", async () => {
+    answerWith(reading(books([long(1)], [order(long(1), 500)])));
+    const ask = () => Promise.reject(new Error("asked"));
+    expect((await trading(["resume"], { ask })).status).toBe(0);
+    expect(isHalted()).toEqual([false, false]);
+  });
+
+  test.each([
+    ["a difference", DIFFERING],
+    ["an unreachable exchange", UNREACHABLE],
+    ["a rejected key", REJECTED],
+  ])("in a terminal, %s keeps the halt unless the operator agrees", async (_, body) => {
+    answerWith(body);
+    expect((await trading(["resume"], { ask: async () => "" })).status).toBe(1);
+    expect(isHalted()).toEqual([true, true]);
+    expect((await trading(["resume"], { ask: async () => "y" })).status).toBe(0);
+    expect(isHalted()).toEqual([false, false]);
+  });
+
+  test("in a script, a difference is a warning", async () => {
+    answerWith(DIFFERING);
+    const result = await trading(["resume"]);
+    expect([result.status, isHalted()]).toEqual([0, [false, false]]);
+    expectTranscript("trading resume", [], result, [], "a difference, in a script");
+  });
+
+  test("with --json, the warning is on standard error and the difference in the result", async () => {
+    answerWith(DIFFERING);
+    const { written, complained } = await trading(["resume", "--json"], { ask: async () => "n" });
+    expect(JSON.parse(written)).toMatchObject({ verdict: "open", positions: { unsettled: [{ tradeId: "t1" }] } });
+    expect(complained).toContain("Warning");
+  });
+
+  test("a restore that starts while the question is open keeps the halt", async () => {
+    answerWith(DIFFERING);
+    const blockers: string[] = [];
+    const ask = async () => (blockers.push("finish the restore"), "y");
+    expect((await trading(["resume"], { ask, blockers })).status).toBe(1);
+    expect(isHalted()).toEqual([true, true]);
+  });
+});

@@ -1,0 +1,67 @@
+/** Reads the app's and the exchange's positions through Nomad's API, so that the key stays in its task. */
+import { z } from "zod";
+import {
+  APP_BOOKS_SQL,
+  POSITIONS_PATH,
+  type AppBooks,
+  type PositionsReading,
+  type ReadFailure,
+} from "../../../contracts/positions";
+import { errorMessage } from "../../command/format";
+import { gvfxInvocation } from "../../command/invocation";
+import type { Connection } from "../connection";
+import { connectToLegacyDatabase } from "../legacy/connect";
+import { createAppReader } from "./reader";
+
+const LEGACY_TIMEOUT_MS = 15_000;
+
+const positionSchema = z.object({ symbol: z.string(), side: z.enum(["long", "short"]), size: z.number() });
+const failureSchema = z.object({ error: z.string(), rejected: z.enum(["key", "address", "clock"]).optional() });
+const booksSchema: z.ZodType<AppBooks> = z.object({
+  isLive: z.boolean(),
+  positions: z.array(positionSchema),
+  orders: z.array(
+    positionSchema.extend({
+      tradeId: z.string(),
+      kind: z.enum(["entry", "exit"]),
+      clientOrderId: z.string().nullable(),
+      ageMs: z.number(),
+    }),
+  ),
+});
+const readingSchema: z.ZodType<PositionsReading> = z.discriminatedUnion("hasKey", [
+  z.object({ hasKey: z.literal(false) }),
+  z.object({
+    hasKey: z.literal(true),
+    at: z.number(),
+    exchange: z.union([z.object({ positions: z.array(positionSchema), isOneWay: z.boolean() }), failureSchema]),
+    app: z.union([z.tuple([booksSchema, booksSchema]), failureSchema]),
+  }),
+]);
+
+/** @throws Error if no replica of the API answers */
+export async function readPositions(connection: Connection): Promise<PositionsReading> {
+  const read = createAppReader(connection, "nomad");
+  const answer = await read(POSITIONS_PATH).catch((cause: unknown) => {
+    if (!errorMessage(cause).endsWith(" 404")) throw cause;
+    const fix = `${gvfxInvocation(connection.env.name)} deploy app`;
+    throw new Error(`the API was deployed by an earlier version. Fix: ${fix}`, { cause });
+  });
+  const { data } = readingSchema.safeParse(answer);
+  if (!data) throw new Error("the API's reading of the positions has an unknown format");
+  return data;
+}
+
+/** Like {@link readPositions}, with the app's side from legacy's own Postgres, which has the trades until the move. */
+export async function readPositionsWithLegacyBooks(connection: Connection): Promise<PositionsReading> {
+  const readBooks = async (): Promise<AppBooks> => {
+    const database = connectToLegacyDatabase(connection, AbortSignal.timeout(LEGACY_TIMEOUT_MS));
+    return booksSchema.parse(JSON.parse((await database.query(`${APP_BOOKS_SQL};`)).join("")));
+  };
+  const toFailure = (error: unknown): ReadFailure => ({ error: errorMessage(error).split("\n")[0] });
+  const before = await readBooks().catch(toFailure);
+  const reading = await readPositions(connection);
+  if (!reading.hasKey) return reading;
+  if ("error" in before) return { ...reading, app: before };
+  return { ...reading, app: await readBooks().then((after) => [before, after] as const, toFailure) };
+}

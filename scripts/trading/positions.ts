@@ -1,0 +1,124 @@
+/** Compares the app's positions with the exchange's for `trading status`, `trading resume` and `status`. */
+import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
+import {
+  comparePositions,
+  describeDifference,
+  describeUnsettledOrder,
+  formatSize,
+  RECONCILE_RUNBOOK,
+  REJECTION_FIXES,
+  type PositionComparison,
+} from "../../runtime/shared/position-comparison";
+import { formatElapsed, formatTable } from "../command/format";
+import { readPositions, readPositionsWithLegacyBooks } from "../systems/app/positions";
+import type { Connection } from "../systems/connection";
+import { createConsulHaltStore } from "./halt-store";
+import { firstErrorLine } from "./layers";
+
+/** `skipped` says why there is nothing to compare, and `error` why neither side could be read. */
+export type PositionsStatus = PositionComparison | { readonly skipped: string } | { readonly error: string };
+
+export interface PositionFault {
+  /** The ID of the guardian's page for it. */
+  readonly page: string;
+  readonly what: string;
+  readonly help: string;
+}
+
+const MAX_LISTED_ORDERS = 10;
+
+/**
+ * Never rejects.
+ * @param beforeMove what to do while the trades are in legacy's database, which takes SSH to read
+ */
+export async function readPositionsStatus(
+  connection: Connection,
+  beforeMove: "read-legacy" | "skip",
+): Promise<PositionsStatus> {
+  const { positions, tuning } = connection.env;
+  if (positions?.compare === false) return { skipped: "positions.compare is false" };
+  if (!inPostgres(tuning.api, STORE_SWITCHES.trading)) return { skipped: "the app's settings turn its trading off" };
+  try {
+    const hasTrades = await holdsTrades(connection).catch((error: unknown) => ({
+      error: `Consul cannot tell whether the data has moved (${firstErrorLine(error)})`,
+    }));
+    if (!hasTrades && beforeMove === "skip") return { skipped: "the trades are in legacy's database" };
+    const reading = await (hasTrades ? readPositions : readPositionsWithLegacyBooks)(connection);
+    if (!reading.hasKey) return { skipped: "the API has no exchange key" };
+    const app = typeof hasTrades === "boolean" ? reading.app : hasTrades;
+    return comparePositions({ ...reading, app }, positions?.exclude);
+  } catch (error) {
+    return { error: firstErrorLine(error) };
+  }
+}
+
+/** Returns whether the platform's database is the one that the app trades with. */
+async function holdsTrades(connection: Connection): Promise<boolean> {
+  const store = createConsulHaltStore(connection);
+  return connection.env.legacy.retired || (await store.read()).dataMoved || (await store.readTraffic()) === "nomad";
+}
+
+/** Lists what the operator must act on. An order in flight is not among it. */
+export function findPositionFaults(status: PositionsStatus): PositionFault[] {
+  if (!("positions" in status)) return [];
+  const { positions, unsettled, rejected, errors } = status;
+  const more = unsettled.length - MAX_LISTED_ORDERS;
+  const differences = [
+    ...positions.filter(({ verdict }) => verdict === "differs").map(describeDifference),
+    ...unsettled.slice(0, MAX_LISTED_ORDERS).map(describeUnsettledOrder),
+    ...(more > 0 ? [`${more} newer orders are unsettled too (see --json)`] : []),
+  ].map((what) => ({ page: "positions:books", what, help: `follow ${RECONCILE_RUNBOOK}` }));
+  if (!rejected) return differences;
+  const what = `the exchange rejects the API's ${rejected} (${errors.exchange})`;
+  return [...differences, { page: `positions:${rejected}`, what, help: REJECTION_FIXES[rejected] }];
+}
+
+/** Says what could not be read, apart from a rejection, which is a fault. */
+export function listUnreadPositions(status: PositionsStatus): string[] {
+  if ("skipped" in status) return [];
+  if ("error" in status) return [`the positions could not be read: ${status.error}`];
+  const { app, exchange } = status.errors;
+  return [
+    ...(app ? [`the app's positions could not be read: ${app}`] : []),
+    ...(exchange && !status.rejected ? [`the exchange's positions could not be read: ${exchange}`] : []),
+  ];
+}
+
+/** Returns the verdict with the reading's age, and a table of both sides. */
+export function formatPositionTable(status: PositionsStatus, now: Date): string[] {
+  if ("skipped" in status) return [`Positions are not compared, because ${status.skipped}.`];
+  if ("error" in status) return ["Positions are UNKNOWN."];
+  const { at, positions } = status;
+  const formatSide = (size: number | null): string => (size === null ? "not read" : formatSize(size));
+  const remarks = { equal: "", unread: "", "in-flight": "an order is in flight", differs: "DIFFERS" };
+  const rows = positions.map((it) => [
+    it.symbol,
+    it.side,
+    ...[it.app, it.exchange].map(formatSide),
+    remarks[it.verdict],
+  ]);
+  return [
+    `Positions ${summarize(status)}, read ${formatElapsed(Math.max(0, +now - at))} ago.`,
+    ...(rows.length > 0 ? formatTable([["symbol", "side", "app", "exchange", ""], ...rows]) : []),
+  ];
+}
+
+function summarize({ positions, unsettled, errors }: PositionComparison): string {
+  const has = (wanted: string): boolean => positions.some(({ verdict }) => verdict === wanted);
+  if (errors.app || errors.exchange) return "are NOT COMPARED";
+  if (has("differs")) return "DIFFER from the exchange's";
+  if (unsettled.length > 0) return "are UNSETTLED";
+  if (has("in-flight")) return "are changing";
+  return positions.length > 0 ? "equal the exchange's" : "are flat in the app and at the exchange";
+}
+
+/** Returns the table, followed by each fault and what could not be read. */
+export function formatPositions(status: PositionsStatus, now: Date): string[] {
+  const faults = findPositionFaults(status);
+  const sentences = [...faults.map(({ what }) => what), ...listUnreadPositions(status)];
+  return [
+    ...formatPositionTable(status, now),
+    ...sentences.map((text) => text[0].toUpperCase() + text.slice(1)),
+    ...new Set(faults.map(({ help }) => `Fix: ${help}`)),
+  ];
+}
