@@ -109,9 +109,14 @@ export class LabStack extends PlatformStack {
       address: lab.exchange.tailnetAddress,
       image: builtImageId("exchange"),
       aliases: [OUTSIDE_NAME],
-      // Set KNOWN_ADDRESSES even when it is empty (any address allowed), because the Docker provider would keep the old
-      // value if the variable were omitted.
-      env: { KNOWN_ADDRESSES: allowedAddresses.join(" ") },
+      env: {
+        // Set even when it is empty (any address allowed), because the Docker provider would keep the old value if the
+        // variable were omitted.
+        KNOWN_ADDRESSES: allowedAddresses.join(" "),
+        // By BingX's documents, the app's default symbol and its closes are refused, and it rounds numeric order ids.
+        // The lab tests the platform, which needs orders that settle.
+        EXCHANGE_LENIENT: "true",
+      },
     });
     legacyMachine(this, network, environment, { image: builtImageId("legacy"), login: ssh, nodes: machines });
     // These machines simulate users' devices, which resolve names through the nodes as with split DNS.

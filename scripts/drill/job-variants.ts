@@ -5,6 +5,7 @@
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { appEnvironment } from "../../constructs/jobs/app-environment";
+import { LAB_EXCHANGE_KEY } from "../../lab/doubles/exchange/lab-key";
 import type { Environment } from "../../environments/schema";
 import type { RegisteredJob, RegisteredTask } from "../systems/nomad/operator";
 import { LEASELESS_WORKER_JOB } from "./tick-record";
@@ -119,7 +120,7 @@ export function buildLeaselessWorkerJob(leased: RegisteredJob, env: Environment,
 
 /**
  * Returns the plain worker's environment variables. The job has no workload identity for Vault, Consul or Nomad
- * variables, so it gets literal values, and dummy keys that the exchange's test double does not check.
+ * variables, so it gets literal values, and the default key of the exchange's test double.
  */
 function plainEnvironment(env: Environment): Record<string, string> {
   const values = Object.entries(appEnvironment(env, "worker")).flatMap(([key, source]): [string, string][] =>
@@ -129,8 +130,8 @@ function plainEnvironment(env: Environment): Record<string, string> {
   return {
     ...rest,
     TIMESCALE_URL: "postgres://drill@127.0.0.1/none",
-    BINGX_API_KEY: "drill",
-    BINGX_SECRET_KEY: "drill",
+    BINGX_API_KEY: LAB_EXCHANGE_KEY.apiKey,
+    BINGX_SECRET_KEY: LAB_EXCHANGE_KEY.secretKey,
     LAB_SINK: "none",
   };
 }

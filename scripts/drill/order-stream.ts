@@ -1,6 +1,7 @@
 /**
  * Sends a steady stream of orders through every node's gateway, as users do. Without orders, the check for duplicate
- * orders would prove nothing.
+ * orders would prove nothing. They are test orders, because a drill kills the API in the middle of orders, and would
+ * otherwise leave books that need a repair.
  */
 import { startLoadTest } from "../lab/load/generator";
 
@@ -25,7 +26,11 @@ export function startOrderStream(gateways: readonly string[], token: string): Or
     startLoadTest({
       url,
       rate: ORDERS_PER_SECOND,
-      write: { path: DECISION_PATH, share: 1, body: () => ({ market: { candles: [{ close: 1 }], lastPrice: 2 } }) },
+      write: {
+        path: DECISION_PATH,
+        share: 1,
+        body: () => ({ test: true, market: { candles: [{ close: 1 }], lastPrice: 2 } }),
+      },
       token,
       signal: end.signal,
     }),

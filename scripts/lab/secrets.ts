@@ -4,6 +4,7 @@
  */
 import { type Secret, SECRETS, secretsOf } from "../../contracts/secrets";
 import type { Environment } from "../../environments/schema";
+import { LAB_EXCHANGE_KEY } from "../../lab/doubles/exchange/lab-key";
 import { UnexpectedResponse } from "../systems/http";
 import { requireSecretDerivationRule, generateSecretValue } from "../keys/secrets/values";
 import type { LabApiEndpoint } from "../systems/lab/credentials";
@@ -18,6 +19,12 @@ import { ConsulClient } from "../systems/consul/client";
  * the alert sink a token.
  */
 const SECRETS_REQUIRED_BY_DOUBLES: ReadonlySet<string> = new Set(["BINGX_API_KEY", "BINGX_SECRET_KEY", "ALERT_TOKEN"]);
+
+/** The exchange's double verifies signatures, so its key is not generated. */
+const EXCHANGE_KEY: Readonly<Record<string, string>> = {
+  BINGX_API_KEY: LAB_EXCHANGE_KEY.apiKey,
+  BINGX_SECRET_KEY: LAB_EXCHANGE_KEY.secretKey,
+};
 
 const SNAPSHOT_TOKEN = SECRETS.find(({ field }) => field === "CONSUL_SNAPSHOT_TOKEN")!;
 
@@ -40,14 +47,15 @@ export function generateLabSecrets(
     if (secret.readers.length > 0) paths.set(secret.path, paths.get(secret.path) ?? {});
   // Generate secrets whose origin is "derived" last, because they are computed from the other secrets' values.
   for (const secret of [...wanted].sort((a, b) => Number(a.origin === "derived") - Number(b.origin === "derived"))) {
-    values[secret.field] = known[secret.field] ?? createLabSecretValue(secret, env, values);
+    values[secret.field] =
+      known[secret.field] ?? EXCHANGE_KEY[secret.field] ?? createLabSecretValue(secret, env, values);
     paths.get(secret.path)![secret.field] = values[secret.field];
   }
   return paths;
 }
 
 function createLabSecretValue(secret: Secret, env: Environment, made: Readonly<Record<string, string>>): string {
-  // Secrets that an operator normally supplies are generated too: the test doubles accept any value.
+  // Other secrets that an operator normally supplies are generated too: the test doubles accept any value.
   return secret.origin === "derived"
     ? requireSecretDerivationRule(secret).make(env, made)
     : generateSecretValue(secret.field);

@@ -39,7 +39,8 @@ export function startApi(env: Record<string, string | undefined> = {}, shared?: 
     ...env,
   });
   const store = new MemoryStore();
-  const exchange = shared ?? new ExchangeDouble(() => []);
+  const exchange =
+    shared ?? new ExchangeDouble(() => [], undefined, { apiKey: "key", secretKey: "secret", lenient: true });
   const trainings: Record<string, unknown>[] = [];
   const log: string[] = [];
   const fetcher = (async (input: string | URL | Request, init?: RequestInit) => {

@@ -159,6 +159,26 @@ describe("orders", () => {
     expect(exchange.orders.report().received).toBe(2);
   });
 
+  test("a close reduces its own trade, as it does the position at the exchange", async () => {
+    const { call, store, exchange } = startApi();
+    await call("POST", DECIDE, { body: market });
+    const close = `/trades/${String(store.table("trades")[0].id)}/close`;
+    await call("POST", close, { body: { quantity: 0.25 } });
+    expect(store.table("trades")).toMatchObject([{ position_size: 0.75, closed_at: null }]);
+    expect(exchange.account.report().positions).toMatchObject([{ size: 0.75 }]);
+    await call("POST", close);
+    expect(store.table("trades")).toMatchObject([{ position_size: 0, closed_at: expect.any(String) }]);
+    expect(exchange.account.report().positions).toEqual([]);
+    expect((await call("POST", close)).status).toBe(500);
+  });
+
+  test("a test decision is counted at the exchange, but leaves neither a trade nor a position", async () => {
+    const { call, store, exchange } = startApi();
+    expect((await call("POST", DECIDE, { body: { ...market, test: true } })).status).toBe(200);
+    expect(exchange.orders.report().orders).toMatchObject([{ status: "TESTED" }]);
+    expect([store.table("trades"), exchange.account.report().positions]).toEqual([[], []]);
+  });
+
   test("without exchange keys no order is sent, and the trade is recorded as rejected", async () => {
     const { call, store, exchange } = startApi({ BINGX_API_KEY: undefined });
     expect(await call("POST", DECIDE, { body: market })).toMatchObject({
@@ -177,7 +197,9 @@ describe("orders", () => {
       reconciliation_status: "pending",
       status: "submitted",
     });
+    Object.assign(store.table("trades")[0], { status: "placed" });
     expect((await call("POST", "/ops/trading/reconcile")).body).toMatchObject({ checked: 1, updated: 1, errors: 0 });
+    expect(store.table("trades")).toMatchObject([{ status: "filled" }]);
     expect(store.table("trade_executions")).toMatchObject([{ status: "filled" }]);
   });
 });

@@ -7,8 +7,9 @@ import {
   type IngestionRun,
 } from "../../../lab/doubles/backend/ingestion-faults";
 import { FEEDS, type Feed } from "../../../contracts/markets";
+import { APP_BOOKS_SQL } from "../../../contracts/positions";
 import { describeUnless } from "../../systems/terraform/terraform";
-import { buildLabImage, docker, Engine, imagesMissing } from "./engine";
+import { buildLabImage, docker, Engine, imagesMissing, POSTGRES } from "./engine";
 import { eventually } from "../../wait";
 
 const TOKEN = "a-token-of-this-test";
@@ -68,7 +69,10 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
     await buildLabImage("exchange");
     await buildLabImage("backend");
     await engine.open();
-    exchange = await engine.start("exchange", "gvfx-lab/exchange:lab", { port: 8080 });
+    exchange = await engine.start("exchange", "gvfx-lab/exchange:lab", {
+      env: { EXCHANGE_API_KEY: ENV.BINGX_API_KEY, EXCHANGE_SECRET_KEY: ENV.BINGX_SECRET_KEY, EXCHANGE_LENIENT: "true" },
+      port: 8080,
+    });
     convex = await engine.start("convex", "gvfx-lab/convex:lab", {
       env: { INSTANCE_NAME: "doubles", INSTANCE_SECRET: "ab".repeat(32) },
       port: 3210,
@@ -111,6 +115,30 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
     });
     expect(await json(`${exchange}/lab/echo?prefix=doubles-order`)).toMatchObject({ received: 1, duplicates: [] });
   });
+
+  test("an API that starts before Postgres creates the books unasked, and keeps them equal to the exchange's", async () => {
+    await json(`${exchange}/lab/account`, { method: "PUT", body: '{"positions":[]}' });
+    const trader = await startApi("api-postgres", { TIMESCALE_RL_OPS_ENABLED: "true" });
+    await engine.start("postgres", POSTGRES, {
+      env: { POSTGRES_USER: "app", POSTGRES_HOST_AUTH_METHOD: "trust" },
+      port: 5432,
+    });
+    const readBooks = async () =>
+      JSON.parse(await engine.exec("postgres", "psql", "-U", "app", "-XAtc", APP_BOOKS_SQL));
+    await eventually(60, async () => expect(await readBooks()).toEqual({ isLive: false, positions: [], orders: [] }));
+
+    const post = <T>(path: string, body: object) =>
+      json<T>(trader + path, { method: "POST", body: JSON.stringify(body) });
+    const run = await post<{ id: string }>("/agents/a/start", { mode: "live", pair: "BTC-USDT" });
+    const { trade } = await post<{ trade: { id: string } }>(`/agents/a/runs/${run.id}/decisions`, {
+      market: { candles: [] },
+    });
+    await post(`/trades/${trade.id}/close`, { quantity: 0.25 });
+    const positions = [{ symbol: "BTC-USDT", side: "long", size: 0.75 }];
+    expect(await readBooks()).toEqual({ isLive: true, positions, orders: [] });
+    expect(await json(`${exchange}/lab/account`)).toMatchObject({ positions });
+    expect(await post("/agents/a/stop", {})).toMatchObject({ id: run.id, status: "stopped" });
+  }, 100_000);
 
   test("an id that two instances receive is a duplicate, and a restart forgets none", async () => {
     const second = await startApi("api-2");

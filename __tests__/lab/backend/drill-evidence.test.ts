@@ -67,8 +67,7 @@ describe("orders of the worker", () => {
       if (this.broken) throw new Error("no answer");
       return {} as T;
     };
-    readonly placeOrder = async ({ clientOrderId }: { clientOrderId: string }) =>
-      String(this.placed.push(clientOrderId));
+    readonly testOrder = async ({ clientOrderId }: { clientOrderId: string }) => void this.placed.push(clientOrderId);
   }
   const clock = { ms: 5_900 };
   const orders = (market: Market, job = "gvfx-worker") => new PeriodicOrderPlacer(market, job, () => clock.ms);

@@ -8,12 +8,13 @@ const execute = promisify(execFile);
 /** Images that are built elsewhere and must already exist. */
 const CONVEX = "gvfx-lab/convex:lab";
 const BASE = "oven/bun:1-debian";
+export const POSTGRES = "postgres:17-bookworm";
 
 /** Returns the reason why the images cannot run here, or undefined if they can. */
 export function imagesMissing(): string | undefined {
   if (spawnSync("docker", ["info"], { stdio: "ignore", timeout: 20_000 }).status !== 0)
     return "no Docker engine answers";
-  const absent = [BASE, CONVEX].filter(
+  const absent = [BASE, CONVEX, POSTGRES].filter(
     (image) => spawnSync("docker", ["image", "inspect", image], { stdio: "ignore" }).status !== 0,
   );
   return absent.length > 0
@@ -54,6 +55,10 @@ export class Engine {
   async close(): Promise<void> {
     if (this.started.length > 0) await docker("rm", "--force", "--volumes", ...this.started);
     await docker("network", "rm", this.id);
+  }
+
+  exec(name: string, ...command: string[]): Promise<string> {
+    return docker("exec", `${this.id}-${name}`, ...command);
   }
 
   /**

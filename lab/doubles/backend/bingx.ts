@@ -5,7 +5,7 @@ import type { BackendSettings } from "./settings";
 
 type QueryParameters = Readonly<Record<string, string | number | boolean>>;
 
-interface OrderRequest {
+export interface OrderRequest {
   readonly pair: string;
   readonly side: "long" | "short";
   readonly quantity: number;
@@ -29,6 +29,18 @@ interface OrderPayload {
   };
 }
 
+const ORDER_PATH = "/openApi/swap/v2/trade/order";
+
+const toOrderParameters = ({ pair, side, quantity, clientOrderId, reduceOnly }: OrderRequest): QueryParameters => ({
+  symbol: exchangeSymbol(pair),
+  side: side === "long" ? "BUY" : "SELL",
+  positionSide: side === "long" ? "LONG" : "SHORT",
+  type: "MARKET",
+  quantity,
+  clientOrderId,
+  ...(reduceOnly ? { reduceOnly: true } : {}),
+});
+
 export class BingxClient {
   /** @param fetcher The default looks up the global `fetch` at each call, so that the preload's wrapper applies. */
   constructor(
@@ -49,17 +61,13 @@ export class BingxClient {
    * Places a market order and returns its id.
    * @throws Error if credentials are missing (as in the app), or if the request fails or is rejected
    */
-  async placeOrder({ pair, side, quantity, clientOrderId, reduceOnly }: OrderRequest): Promise<string> {
-    const { order } = await this.sendSigned<OrderPayload>("POST", {
-      symbol: exchangeSymbol(pair),
-      side: side === "long" ? "BUY" : "SELL",
-      positionSide: side === "long" ? "LONG" : "SHORT",
-      type: "MARKET",
-      quantity,
-      clientOrderId,
-      ...(reduceOnly ? { reduceOnly: true } : {}),
-    });
-    return order.orderId;
+  async placeOrder(request: OrderRequest): Promise<string> {
+    return (await this.sendSigned<OrderPayload>("POST", toOrderParameters(request))).order.orderId;
+  }
+
+  /** Sends a test order, which the exchange double checks and counts, but does not fill. The app sends none. */
+  async testOrder(request: OrderRequest): Promise<void> {
+    await this.sendSigned("POST", toOrderParameters(request), `${ORDER_PATH}/test`);
   }
 
   async fetchOrderDetail(
@@ -79,7 +87,7 @@ export class BingxClient {
     await this.sendSigned("DELETE", { symbol: exchangeSymbol(pair), orderId });
   }
 
-  private sendSigned<T>(method: "GET" | "POST" | "DELETE", parameters: QueryParameters): Promise<T> {
+  private sendSigned<T>(method: "GET" | "POST" | "DELETE", parameters: QueryParameters, path = ORDER_PATH): Promise<T> {
     const { apiKey, secretKey, recvWindow } = this.settings;
     if (!apiKey || !secretKey) throw new Error("Missing BingX API credentials.");
     const entries = Object.entries({ ...parameters, timestamp: Date.now(), recvWindow }).sort(([a], [b]) =>
@@ -89,7 +97,7 @@ export class BingxClient {
       .update(entries.map(([k, v]) => `${k}=${v}`).join("&"))
       .digest("hex");
     const query = entries.map(([k, v]) => `${k}=${encodeURIComponent(String(v))}`).join("&");
-    return this.send(`/openApi/swap/v2/trade/order?${query}&signature=${signature}`, {
+    return this.send(`${path}?${query}&signature=${signature}`, {
       method,
       headers: { "X-BX-APIKEY": apiKey },
     });

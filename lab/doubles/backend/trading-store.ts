@@ -1,4 +1,4 @@
-/** Stores the agent configuration and trades in Postgres, as the app does with TIMESCALE_RL_OPS_ENABLED. */
+/** Stores the agent, its trades and their orders in Postgres, as the app does with TIMESCALE_RL_OPS_ENABLED. */
 import { randomUUID } from "node:crypto";
 import type { SqlParameter, SqlExecutor } from "../convex/store/sql";
 import type { RowFilter, StoredRow, BackendStore } from "./store";
@@ -50,6 +50,43 @@ const TABLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     liquidation_price: FLOAT_COLUMN,
     leverage: FLOAT_COLUMN,
     margin_type: "text",
+  },
+  trade_executions: {
+    ...COMMON_COLUMNS,
+    trade_id: "text",
+    trade_decision_id: "text",
+    execution_kind: "text",
+    exchange_order_id: "text",
+    client_order_id: "text",
+    idempotency_key: "text",
+    trace_id: "text",
+    execution_mode: "text",
+    requested_instrument: "text",
+    requested_side: "text",
+    requested_quantity: FLOAT_COLUMN,
+    filled_quantity: FLOAT_COLUMN,
+    average_price: FLOAT_COLUMN,
+    status: "text",
+    status_reason: "text",
+    reconciled_at: "timestamptz",
+    reconciliation_status: "text",
+    attempt_count: "integer",
+    last_attempt_at: "timestamptz",
+    executed_at: WRITE_TIME_COLUMN,
+  },
+  agent_runs: {
+    ...COMMON_COLUMNS,
+    mode: "text",
+    pair: "text",
+    status: "text",
+    learning_enabled: "boolean NOT NULL DEFAULT true",
+    learning_window_minutes: "integer",
+    agent_version_id: "text",
+    risk_limit_set_id: "text",
+    dataset_version_id: "text",
+    feature_set_version_id: "text",
+    started_at: WRITE_TIME_COLUMN,
+    stopped_at: "timestamptz",
   },
 };
 
@@ -103,7 +140,8 @@ export class PostgresTradingStore implements BackendStore {
             .map((column) => column.join(" "))
             .join()})`,
       );
-      await this.sql.all(definitions.join(";"));
+      // Without the lock, two replicas that start together would collide in Postgres' catalog.
+      await this.sql.all(["SELECT pg_advisory_xact_lock(hashtext('trading tables'))", ...definitions].join(";"));
       this.tablesCreated = true;
     }
     const rows = await this.sql.all(statement, values);
@@ -112,10 +150,13 @@ export class PostgresTradingStore implements BackendStore {
 }
 
 /**
- * Returns a WHERE clause and its parameters. Supports only equality on text columns, which is all that the double
+ * Returns a WHERE clause and its parameters. Supports only "eq" and "in" on text columns, which is all that the double
  * needs.
  */
 function whereClause(filters: readonly RowFilter[] = []): [string, SqlParameter[]] {
-  const conditions = filters.map(({ field }, index) => `${field} = $${index + 1}`);
-  return [conditions.length > 0 ? `WHERE ${conditions.join(" AND ")}` : "", filters.map(({ value }) => String(value))];
+  const conditions = filters.map(
+    ({ field }, index) => `${field} IN (SELECT json_array_elements_text($${index + 1}::text::json))`,
+  );
+  const values = filters.map(({ value }) => JSON.stringify([value].flat()));
+  return [conditions.length > 0 ? `WHERE ${conditions.join(" AND ")}` : "", values];
 }

@@ -3,7 +3,7 @@
  * exchange.
  */
 import { randomUUID } from "node:crypto";
-import type { BingxClient, OrderDetail } from "./bingx";
+import type { BingxClient, OrderDetail, OrderRequest } from "./bingx";
 import { equalsFilter, insertRow, queryRows, updateRows, type StoredRow, type BackendStore } from "./store";
 
 export interface TradingAgentConfigRow extends StoredRow {
@@ -40,7 +40,7 @@ export function defaultAgentConfig(pairs: readonly string[]): Omit<TradingAgentC
 }
 
 const AGENT_CONFIG_TABLE = "agent_configurations";
-const KILL_SWITCH_MESSAGE = "Kill switch enabled. Execution blocked.";
+export const KILL_SWITCH_MESSAGE = "Kill switch enabled. Execution blocked.";
 
 /** Returns the newest agent configuration, inserting the default if there is none. */
 export async function loadAgentConfig(store: BackendStore, pairs: readonly string[]): Promise<TradingAgentConfigRow> {
@@ -66,8 +66,7 @@ interface TradeRequest {
   readonly side: "long" | "short";
   readonly quantity: number;
   /** Prefix of the client order id, which identifies the origin of the trade. */
-  readonly prefix: "gvfx" | "gvfx-rl" | "close";
-  readonly kind: "entry" | "exit";
+  readonly prefix: "gvfx" | "gvfx-rl";
   readonly agentRunId: string | null;
 }
 
@@ -77,7 +76,7 @@ interface ExecutedTrade {
 }
 
 /** Returns a random client order id, as the app does. A request that is sent twice therefore creates two orders. */
-const newClientOrderId = (prefix: string): string => `${prefix}-${Date.now()}-${randomUUID().slice(0, 8)}`;
+export const newClientOrderId = (prefix: string): string => `${prefix}-${Date.now()}-${randomUUID().slice(0, 8)}`;
 
 /**
  * Records a trade and, in live mode, places its order.
@@ -91,7 +90,7 @@ export async function executeTrade(
 ): Promise<ExecutedTrade> {
   if (config.kill_switch) throw new Error(KILL_SWITCH_MESSAGE);
   if (!config.allowed_instruments.includes(request.pair)) throw new Error(`Instrument ${request.pair} is not allowed.`);
-  const { pair, side, quantity, kind } = request;
+  const { pair, side, quantity } = request;
   const client_order_id = newClientOrderId(request.prefix);
   const trade = await insertRow(store, "trades", {
     signal_id: null,
@@ -104,18 +103,63 @@ export async function executeTrade(
     mode: config.mode,
     client_order_id,
   });
-  // As in the app, the kill switch is checked again after the trade is recorded. It does not block closing a position.
-  if (kind === "entry" && (await loadAgentConfig(store, config.allowed_instruments)).kill_switch) {
+  // As in the app, the kill switch is checked again after the trade is recorded.
+  if ((await loadAgentConfig(store, config.allowed_instruments)).kill_switch) {
     await updateRows(store, "trades", [equalsFilter("id", trade.id)], { status: "rejected" });
     throw new Error(KILL_SWITCH_MESSAGE);
   }
-  const execution = await insertRow(store, "trade_executions", {
+  const order = { pair, side, quantity, clientOrderId: client_order_id };
+  const execution = await executeOrder(store, bingx, trade, order, () =>
+    updateTrade(store, trade.id, { status: "rejected" }),
+  );
+  return { trade: await updateTrade(store, trade.id, { status: execution.status }), execution };
+}
+
+/**
+ * Closes all or part of a trade's position. As in the app, the close is an execution of the same trade, the kill switch
+ * does not block it, and only a lenient exchange double accepts its order.
+ */
+export async function closePosition(
+  store: BackendStore,
+  bingx: BingxClient,
+  trade: StoredRow,
+  quantity: number,
+): Promise<ExecutedTrade> {
+  const size = Number(trade.position_size ?? trade.quantity);
+  if (!["filled", "partial"].includes(String(trade.status)) || size <= 0)
+    throw new Error("Trade is not open for closing.");
+  const execution = await executeOrder(store, bingx, trade, {
+    pair: String(trade.instrument),
+    side: trade.side === "long" ? "short" : "long",
+    quantity: Math.min(quantity, size),
+    clientOrderId: newClientOrderId("close"),
+    reduceOnly: true,
+  });
+  const position_size = size - Number(execution.filled_quantity);
+  const closed_at = position_size > 0 ? null : new Date().toISOString();
+  return { trade: await updateTrade(store, trade.id, { position_size, closed_at }), execution };
+}
+
+async function updateTrade(store: BackendStore, id: unknown, changes: object): Promise<StoredRow> {
+  return (await updateRows(store, "trades", [equalsFilter("id", id)], changes))[0];
+}
+
+/** Records an order, sends it if the trade is live, and returns its execution. */
+async function executeOrder(
+  store: BackendStore,
+  bingx: BingxClient,
+  trade: StoredRow,
+  order: OrderRequest,
+  onFailure?: () => Promise<unknown>,
+): Promise<StoredRow> {
+  const { pair, side, quantity, clientOrderId, reduceOnly } = order;
+  const { id } = await insertRow(store, "trade_executions", {
     trade_id: trade.id,
-    execution_kind: kind,
+    execution_kind: reduceOnly ? "exit" : "entry",
     exchange_order_id: null,
-    client_order_id,
-    idempotency_key: `trade:${String(trade.id)}`,
-    execution_mode: config.mode,
+    client_order_id: clientOrderId,
+    idempotency_key: `${String(trade.id)}:${clientOrderId}`,
+    execution_mode: trade.mode,
     requested_instrument: pair,
     requested_side: side,
     requested_quantity: quantity,
@@ -124,48 +168,26 @@ export async function executeTrade(
     status: "submitted",
     reconciliation_status: "pending",
   });
-  const recordResult = async (changes: object, status: string): Promise<ExecutedTrade> => {
-    const [[executed], [traded]] = await Promise.all([
-      updateRows(store, "trade_executions", [equalsFilter("id", execution.id)], changes),
-      updateRows(store, "trades", [equalsFilter("id", trade.id)], { status }),
-    ]);
-    return { trade: traded, execution: executed };
-  };
-  if (config.mode === "paper")
-    return recordResult(
-      {
-        status: "filled",
-        filled_quantity: quantity,
-        exchange_order_id: `paper-${String(trade.id)}`,
-        reconciliation_status: "ok",
-      },
-      "filled",
-    );
+  const recordResult = async (changes: object): Promise<StoredRow> =>
+    (await updateRows(store, "trade_executions", [equalsFilter("id", id)], changes))[0];
+  if (trade.mode === "paper")
+    return recordResult({
+      status: "filled",
+      filled_quantity: quantity,
+      exchange_order_id: `paper-${String(trade.id)}`,
+      reconciliation_status: "ok",
+    });
   let orderId: string;
   try {
-    orderId = await bingx.placeOrder({
-      pair,
-      side,
-      quantity,
-      clientOrderId: client_order_id,
-      reduceOnly: kind === "exit",
-    });
+    orderId = await bingx.placeOrder(order);
   } catch (error) {
-    await recordResult(
-      {
-        status: "failed",
-        status_reason: error instanceof Error ? error.message : "live_execution_failed",
-        reconciliation_status: "error",
-      },
-      "rejected",
-    );
+    const status_reason = error instanceof Error ? error.message : "live_execution_failed";
+    await recordResult({ status: "failed", status_reason, reconciliation_status: "error" });
+    await onFailure?.();
     throw error;
   }
   const detail = await bingx.fetchOrderDetail(pair, { orderId }).catch(() => undefined);
-  return recordResult(
-    { exchange_order_id: orderId, ...executionStatusFields(detail) },
-    detail?.status === "FILLED" ? "filled" : "partial",
-  );
+  return recordResult({ exchange_order_id: orderId, ...executionStatusFields(detail) });
 }
 
 function executionStatusFields(detail: OrderDetail | undefined): object {
@@ -198,6 +220,8 @@ export async function reconcileTradeExecutions(
         exchange_order_id: detail.orderId,
         ...executionStatusFields(detail),
       });
+      if (execution.execution_kind === "entry" && detail.status === "FILLED")
+        await updateTrade(store, execution.trade_id, { status: "filled" });
       counts.updated += 1;
     } catch {
       counts.errors += 1;

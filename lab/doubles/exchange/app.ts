@@ -60,7 +60,7 @@ export class ExchangeDouble {
     const url = new URL(request.url);
     if (url.pathname.startsWith("/lab/")) return this.handleLabRoute(request, url, source, nowMs);
     this.requests.add(request.method, url.pathname);
-    const params = await readSignedParameters(request, url);
+    const params = request.method === "POST" ? await readSignedParameters(request, url) : url.searchParams;
     const signature = params.get("signature");
     if (signature) this.account.recordSignature(request.method, url.pathname, signature);
     const endpoint = request.method === "GET" ? findMarketDataEndpoint(url.pathname) : undefined;
@@ -210,10 +210,10 @@ function parseOptionalNumber(text: string | null): number | undefined {
   return Number.isFinite(value) ? value : undefined;
 }
 
-/** Returns a signed request's parameters, which BingX accepts in the query string or as a form body. */
+/** Returns a POST's parameters, which BingX accepts in the query string or as a form body. */
 async function readSignedParameters(request: Request, url: URL): Promise<URLSearchParams> {
   const params = new URLSearchParams(url.searchParams);
-  if (request.method === "POST" && !params.has("signature"))
+  if (!params.has("signature"))
     for (const [key, value] of new URLSearchParams(await request.text())) params.set(key, value);
   return params;
 }

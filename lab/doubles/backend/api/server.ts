@@ -4,6 +4,7 @@ import { BingxClient } from "../bingx";
 import { CRASH_FAULT_DELAY_MS } from "../faults";
 import { readBackendSettings, createUniqueProcessName } from "../settings";
 import { openBackendStore } from "../open-store";
+import { queryRows } from "../store";
 import { ApiDouble } from "./app";
 import { RequestTracker } from "./request-tracker";
 
@@ -25,11 +26,18 @@ if (settings.fault === "crash") {
   }, CRASH_FAULT_DELAY_MS);
 }
 
+const store = openBackendStore(settings);
+/** The store creates its tables at first use. The preload reads them directly, so that must not wait for a request. */
+function createTradingTables(): void {
+  queryRows(store, "trades", { limit: 1 }).catch(() => setTimeout(createTradingTables, 5_000));
+}
+if (settings.inPostgres.trading) createTradingTables();
+
 const instance = createUniqueProcessName(hostname(), process.pid);
 const double = new ApiDouble({
   settings,
   instance,
-  store: openBackendStore(settings),
+  store,
   bingx: new BingxClient(settings.exchange),
   received: new RequestTracker(settings.exchange.baseUrl, instance, fetch),
   now: Date.now,

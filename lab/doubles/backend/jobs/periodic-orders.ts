@@ -1,7 +1,8 @@
 /**
  * Places one order per second, so that a drill can detect two active workers; the app's worker places none. The client
  * order id consists of the Nomad job's name and the current second of the clock that all containers share, so two
- * workers of one job place identical orders, which the exchange double counts as duplicates.
+ * workers of one job place identical orders, which the exchange double counts as duplicates. They are test orders,
+ * because a position without a trade would be a difference between the books.
  */
 import type { BingxClient } from "../bingx";
 
@@ -15,7 +16,7 @@ export class PeriodicOrderPlacer {
   failures = 0;
 
   constructor(
-    private readonly bingx: Pick<BingxClient, "quote" | "placeOrder">,
+    private readonly bingx: Pick<BingxClient, "quote" | "testOrder">,
     private readonly job: string,
     private readonly monotonic: () => number,
     private readonly isEnabled: () => Promise<boolean> = async () => true,
@@ -39,7 +40,7 @@ export class PeriodicOrderPlacer {
     try {
       if (!(await this.isEnabled())) return;
       await this.bingx.quote("/openApi/swap/v2/quote/ticker", ORDER_PAIR);
-      await this.bingx.placeOrder({
+      await this.bingx.testOrder({
         pair: ORDER_PAIR,
         side: "long",
         quantity: ORDER_QUANTITY,

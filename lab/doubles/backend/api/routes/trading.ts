@@ -2,7 +2,10 @@
 import { findPair } from "../../pairs";
 import { equalsFilter, insertRow, queryRows, updateRows, type StoredRow } from "../../store";
 import {
+  closePosition,
+  KILL_SWITCH_MESSAGE,
   loadAgentConfig,
+  newClientOrderId,
   updateAgentConfig,
   defaultAgentConfig,
   executeTrade,
@@ -78,7 +81,6 @@ const enableAgent: RouteHandler = async (call) => {
       side: "long",
       quantity: config.max_position_size,
       prefix: "gvfx",
-      kind: "entry",
       agentRunId: null,
     }).catch(() => undefined);
     if (placed) runResult.executed += 1;
@@ -90,7 +92,7 @@ const enableAgent: RouteHandler = async (call) => {
 
 /**
  * Handles a decision request, which always trades: it buys if the last price is at or above the first candle's close,
- * and sells otherwise.
+ * and sells otherwise. With `test: true`, which only the double knows, it sends a test order and records no trade.
  */
 const handleDecision: RouteHandler = async (call) => {
   const { api, params } = call;
@@ -111,12 +113,16 @@ const handleDecision: RouteHandler = async (call) => {
     reason: "double",
     risk_check_result: "pass",
   });
+  const order = { pair, side, quantity: config.max_position_size } as const;
+  if (body.test === true) {
+    if (config.kill_switch) throw new Error(KILL_SWITCH_MESSAGE);
+    const clientOrderId = newClientOrderId("gvfx-rl");
+    await api.bingx.testOrder({ ...order, clientOrderId });
+    return { body: { decision, clientOrderId } };
+  }
   const { trade, execution } = await executeTrade(api.store, api.bingx, config, {
-    pair,
-    side,
-    quantity: config.max_position_size,
+    ...order,
     prefix: "gvfx-rl",
-    kind: "entry",
     agentRunId: params.runId,
   });
   await recordAuditEvent(
@@ -146,30 +152,10 @@ async function requireTrade({ api, params }: RouteRequest): Promise<StoredRow> {
 const closeTrade: RouteHandler = async (call) => {
   const { api } = call;
   const trade = await requireTrade(call);
-  if (!["filled", "partial"].includes(String(trade.status))) throw new Error("Trade is not open for closing.");
-  const { quantity } = await readObjectBody(call);
-  const config = await getAgentConfig(api);
-  const side = trade.side === "long" ? "short" : "long";
-  // The kill switch blocks opening a position, but not closing one.
-  const { execution } = await executeTrade(
-    api.store,
-    api.bingx,
-    { ...config, kill_switch: false },
-    {
-      pair: String(trade.instrument),
-      side,
-      quantity: Number(quantity ?? trade.quantity),
-      prefix: "close",
-      kind: "exit",
-      agentRunId: null,
-    },
-  );
-  const [closed] = await updateRows(api.store, "trades", [equalsFilter("id", trade.id)], {
-    status: "closed",
-    closed_at: new Date(api.now()).toISOString(),
-  });
-  await recordAuditEvent(call, "trade.close", "trade", { execution_id: execution.id }, String(trade.id));
-  return { body: { trade: closed, execution } };
+  const { quantity = Infinity } = await readObjectBody(call);
+  const closed = await closePosition(api.store, api.bingx, trade, Number(quantity));
+  await recordAuditEvent(call, "trade.close", "trade", { execution_id: closed.execution.id }, String(trade.id));
+  return { body: closed };
 };
 
 const cancelTrade: RouteHandler = async (call) => {
