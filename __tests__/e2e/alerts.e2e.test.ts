@@ -70,7 +70,7 @@ describeUnless(dataTestsMissing(), "alerts", () => {
 
   afterAll(async () => {
     for (const body of originals) await askNomad("/v1/jobs", { method: "POST", body });
-    await askApp("DROP TABLE IF EXISTS trade_executions");
+    await askApp("DELETE FROM trade_executions WHERE id = 'e'");
     await writeRetryQueue({ action: "delete", filters: [{ field: "job_type", op: "eq", value: "alerts" }] });
     await eventually(180, async () => expect((await readJob(JOBS.guardian)).Stable).toBe(true));
     await setKey(traffic, trafficBefore);
@@ -78,8 +78,6 @@ describeUnless(dataTestsMissing(), "alerts", () => {
   });
 
   step("Prometheus' rules fire on the real exporters' metrics", 6, async () => {
-    // The app has this table in Postgres, and its double does not.
-    await askApp("CREATE TABLE trade_executions (id int, status text); GRANT SELECT ON trade_executions TO PUBLIC");
     const { cutover } = environment;
     const window = Duration.minutes(1);
     const rollback = {
@@ -101,7 +99,9 @@ describeUnless(dataTestsMissing(), "alerts", () => {
   check("the kill switch, a failed order and failed requests page", 4, async () => {
     const began = new Date();
     await askApi("/agent/config", "PUT", { kill_switch: true, kill_switch_reason: "a test" });
-    await askApp("INSERT INTO trade_executions VALUES (1, 'failed'); ALTER TABLE trades RENAME TO hidden");
+    await askApp(
+      "INSERT INTO trade_executions (id, status) VALUES ('e', 'failed'); ALTER TABLE trades RENAME TO hidden",
+    );
     try {
       await eventually(120, async () => {
         await Promise.all(Array.from({ length: 10 }, () => askApi("/trades/none/cancel", "POST", {})));

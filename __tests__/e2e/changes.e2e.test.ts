@@ -16,7 +16,8 @@ import { DECLARATIONS, evaluate, GUIDE } from "../jobs/guide-example";
 import { AppRepository } from "../release/app-repository";
 import { describeUnless } from "../systems/terraform/terraform";
 import { connectToConvex, insertRow, readRows } from "./convex-writer";
-import { awaitHealthy, gvfx, interruptCommands, readCutover, readKey, runCli } from "./lab-cli";
+import { changeAccount } from "./exchange-account";
+import { awaitHealthy, expectHaltAndResume, gvfx, interruptCommands, readCutover, readKey, runCli } from "./lab-cli";
 import {
   allocations,
   askApp,
@@ -112,6 +113,7 @@ describeUnless(labMissing(), "changes", () => {
     const position =
       "(id, instrument, side, quantity, status, mode) VALUES ('t', 'XAUTUSDT', 'long', 2, 'filled', 'live')";
     await onLegacy(". backend/.env", `psql "$TIMESCALE_URL" -c "INSERT INTO trades ${position}"`);
+    await changeAccount({ positions: [{ symbol: "XAUT-USDT", side: "long", size: 2 }] });
     expect(await new Operator(selector).run(`${GVFX} data move`, { accept: [1] })).toMatch(
       /XAUTUSDT long 2[^]*declined/,
     );
@@ -130,6 +132,7 @@ describeUnless(labMissing(), "changes", () => {
     expect(await readLegacy()).toEqual(before);
     expect(await readKey(`${kvPaths(namespace).evidence}/data-move`)).not.toBe("pass");
     expect(await askApp("SHOW max_wal_size")).toEqual(["1GB"]);
+    await expectHaltAndResume();
   });
 
   step("overtaken move: it stops after its import, and resumes", 15, async () => {

@@ -11,6 +11,7 @@ import { kvPaths } from "../../contracts/kv";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
+import { expectEqualBooks, flattenBooks } from "./exchange-account";
 import {
   apiToken,
   askApp,
@@ -103,6 +104,9 @@ describeUnless(labMissing(), "ingestion and orders", () => {
     const orders = (await request(`${EXCHANGE}/lab/orders`)).text;
     for (const id of ids) expect(orders.split(`"${id}"`).length - 1).toBeGreaterThanOrEqual(1);
     expect((JSON.parse(orders) as { duplicates: unknown[] }).duplicates).toEqual([]);
+    await expectEqualBooks();
+    // A later data move replaces these trades.
+    await flattenBooks();
   }, 90_000);
 
   test("the real convex CLI exports what the platform wrote, files included", async () => {

@@ -5,6 +5,7 @@
 import { EGRESS_NETWORK, JOBS } from "../../contracts/services";
 import { loadEnvironment } from "../../environments/load";
 import { OUTSIDE_NAME } from "../../environments/schema/lab";
+import type { Order } from "../../lab/doubles/exchange/orders";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
@@ -31,7 +32,7 @@ const LONGEST_GAP_S = 45;
 interface Orders {
   readonly refusedBySource: Readonly<Record<string, number>>;
   readonly duplicates: readonly unknown[];
-  readonly orders: readonly { readonly clientOrderId: string | null; readonly source: string; readonly at: number }[];
+  readonly orders: readonly Order[];
 }
 
 const EXCHANGE = `http://127.0.0.1:${lab.published.find(({ machine, port }) => machine === "exchange" && port === 8080)!.on}`;
@@ -40,13 +41,13 @@ const orders = async (): Promise<Orders> => JSON.parse((await request(`${EXCHANG
 const bring = (name: string) =>
   run(process.execPath, ["scripts/gvfx.mjs", "lab", "up"], { env: { GVFX_ENV: name, CI: "true" } });
 
-/** Waits until the exchange receives a new order from `source`. */
+/** Waits until the exchange accepts a new order from `source`. */
 async function ordersComeFrom(source: string | RegExp, within = LONGEST_GAP_S): Promise<void> {
   const since = (await orders()).orders.at(-1)?.at ?? 0;
   await eventually(within, async () => {
     const last = (await orders()).orders.at(-1);
     expect(last?.at).toBeGreaterThan(since);
-    expect(last?.source).toMatch(source);
+    expect(last).toMatchObject({ source: expect.stringMatching(source), code: 0 });
   });
 }
 
@@ -78,10 +79,11 @@ describeUnless(missing, "an exchange with an IP allowlist", () => {
     await bring("lab");
     loadEnvironment("lab");
   }, 600_000);
-  /** Asserts that no order came from an unlisted address or came twice, and that no gap exceeded the guarantee. */
+  /** Asserts that no order was refused or came twice, and that no gap exceeded the guarantee. */
   const allWereTaken = async () => {
     const { refusedBySource, duplicates, orders: taken } = await orders();
     expect({ refusedBySource, duplicates }).toEqual({ refusedBySource: {}, duplicates: [] });
+    expect(taken.filter(({ code }) => code !== 0)).toEqual([]);
     const pauses = taken.slice(1).map(({ at }, i) => at - taken[i].at);
     expect(Math.max(...pauses)).toBeLessThan(LONGEST_GAP_S * 1_000);
   };

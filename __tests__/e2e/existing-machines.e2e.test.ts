@@ -17,6 +17,7 @@ import type { CutoverSide } from "../../scripts/systems/sides";
 import { hostKeyFingerprint } from "../../scripts/systems/ssh";
 import { FIRST_DEPLOY_FILES, FIRST_DEPLOY_HEADING, readReadmeCommands } from "../build/docs/readme-commands";
 import { describeUnless } from "../systems/terraform/terraform";
+import { addExchangeKey } from "./exchange-account";
 import { environment, eventually, gvfxLab, inMachine, lab, labMissing } from "./lab-fixture";
 import { APP_CHECKOUT, onLaptop, prepareLaptop, type } from "./laptop";
 import { check, log, secondsSince, step } from "./sequence";
@@ -158,6 +159,7 @@ describeUnless(labMissing(), "existing machines", () => {
 
   step("a failed switch restores the former cluster, also on a node whose SSH session is lost", 10, async () => {
     theirs = await readTheirs();
+    await addExchangeKey({ apiKey: "lab-key", secretKey: "lab-secret" });
     const secrets = "BINGX_API_KEY=lab-key\nBINGX_SECRET_KEY=lab-secret\nALERT_TOKEN=lab-token\n";
     await onLaptop(`cat >${APP_CHECKOUT}/.env`, { input: secrets });
     await plantAtSwitch("server-2", "exit 1");

@@ -49,7 +49,9 @@ export class HaltScenario {
   async awaitOrder(): Promise<void> {
     const before = (await readOrders()).length;
     await eventually(RECOVER_WITHIN_S, async () =>
-      expect((await readOrders()).slice(before)).toContainEqual(expect.objectContaining({ reduceOnly: false })),
+      expect((await readOrders()).slice(before)).toContainEqual(
+        expect.objectContaining({ reduceOnly: false, status: "FILLED" }),
+      ),
     );
   }
 
@@ -69,7 +71,7 @@ export class HaltScenario {
     return orders;
   }
 
-  /** Asserts that no order has passed the halt. */
+  /** Asserts that no order has passed the halt, not even one that the exchange refused. */
   async expectNoOrders(): Promise<void> {
     await pause(OBSERVE_MS);
     const opening = (await readOrders()).slice(this.ordersAtHalt).filter(({ reduceOnly }) => !reduceOnly);
@@ -109,7 +111,7 @@ export class HaltScenario {
   async closePosition(): Promise<void> {
     const [{ id }] = (await askApi("/trades?status=filled")).body.data;
     expect((await askApi(`/trades/${id}/close`, "POST", {})).status).toBe(200);
-    expect((await readOrders()).slice(this.ordersAtHalt)).toMatchObject([{ reduceOnly: true }]);
+    expect((await readOrders()).slice(this.ordersAtHalt)).toMatchObject([{ reduceOnly: true, status: "FILLED" }]);
   }
 
   async saveStaleDashboard(): Promise<void> {

@@ -4,6 +4,7 @@ import { quoted } from "../../contracts/shell";
 import { readStackOutputs } from "../../scripts/systems/lab/credentials";
 import { request } from "../../scripts/systems/http";
 import { describeUnless } from "../systems/terraform/terraform";
+import { flattenBooks } from "./exchange-account";
 import { HaltScenario } from "./halt-scenario";
 import {
   access,
@@ -28,6 +29,7 @@ describeUnless(dataTestsMissing(), "a halt without the laptop", () => {
 
   afterAll(async () => {
     await scenario.attempts?.stop();
+    await flattenBooks();
     await request("http://127.0.0.1:18080/lab/reset", { method: "POST" });
   });
 

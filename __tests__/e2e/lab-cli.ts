@@ -45,6 +45,17 @@ export const readKey = async (key: string) => (await askConsul(`/v1/kv/${key}?ra
 export const readSwitches = () => Promise.all([KEYS.workerOwner, KEYS.traffic, KEYS.sections].map(readKey));
 export const awaitHealthy = () => eventually(RECOVER_WITHIN_S, async () => void (await runCli("lab status")));
 
+/** Asserts that a rewind of the trades has left a halt, and ends it. */
+export async function expectHaltAndResume(): Promise<void> {
+  const readTrading = async () => JSON.parse((await runCli("trading status --json")).output);
+  await eventually(60, async () => expect((await readTrading()).verdict).toBe("halted"));
+  await gvfx("trading resume");
+  expect((await readTrading()).verdict).toBe("open");
+}
+
+/** Ends any halt that a cleanup's undo has left, whichever state a failed test left the lab in. */
+export const clearHalt = () => runCli("trading resume", { accept: [0, 1, 3, 4] });
+
 export async function listLegacyProcesses(): Promise<string[]> {
   const names = ["api", "frontend", "worker"];
   const { output } = await onLegacy(...names.map((name) => `scripts/one-process.sh status ${name}`));

@@ -7,11 +7,13 @@ import { rmSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
+import { nodeWithoutData } from "../../environments/schema";
 import { findOverlaps } from "../../scripts/drill/analysis-intervals";
 import { movesFolder } from "../../scripts/migration/data-move/journal";
 import { run } from "../../scripts/systems/run";
 import type { CutoverSide } from "../../scripts/systems/sides";
 import { describeUnless } from "../systems/terraform/terraform";
+import { expectEqualBooks, flattenBooks } from "./exchange-account";
 import { HaltScenario } from "./halt-scenario";
 import { askConsul, environment, eventually, GVFX_LAB, labMissing, namespace, setJobStopped } from "./lab-fixture";
 import {
@@ -40,6 +42,7 @@ const WAIT_FOR_PAGE_S = 90;
 /** Several rounds of the guardian, in which a repeated alert would arrive. */
 const QUIET_MS = 20_000;
 const DATA_NODE = environment.dataPlane.node;
+const NEW_DATA_NODE = nodeWithoutData(environment).name;
 const KEYS = kvPaths(namespace);
 
 let recorder: WorkerTicks | undefined;
@@ -187,6 +190,7 @@ describeUnless(labMissing(), "lifecycle", () => {
     await trading.tripCircuitBreaker();
     await trading.restartGateways("lifecycle");
     await gvfx("deploy app cutover --yes");
+    await expectEqualBooks();
     await trading.resume();
     await awaitHealthy();
   });
@@ -211,6 +215,8 @@ describeUnless(labMissing(), "lifecycle", () => {
     await expectOneWorker("nomad");
     await awaitHealthy();
     await trading.awaitBothLayers("no-consul");
+    // Without Consul's DNS, the API may have lost Postgres in the middle of an order.
+    await flattenBooks();
     await trading.resume();
   });
 
@@ -237,12 +243,17 @@ describeUnless(labMissing(), "lifecycle", () => {
         });
         await awaitAlert(killedAt, WAIT_FOR_PAGE_S, isPageFor(`node:${DATA_NODE}`));
       },
-      beforeResume: () => trading.expectNoOrders(),
+      beforeResume: async () => {
+        await trading.expectNoOrders();
+        // The restore lost the last orders before the kill.
+        await flattenBooks(NEW_DATA_NODE);
+      },
     });
     await trading.awaitOrder();
     await trading.attempts.stop();
     selectEnvironment(recovered.environment);
     await expectOneWorker("nomad", DATA_NODE);
+    await expectEqualBooks(NEW_DATA_NODE);
   });
 
   check("the killed data node pages within 60 s, and is named", 1, async () => {

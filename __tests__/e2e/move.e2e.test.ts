@@ -13,6 +13,7 @@ import { listMoveIds, movesFolder } from "../../scripts/migration/data-move/jour
 import type { MoveStatus } from "../../scripts/migration/data-move/status";
 import type { SnapshotValidationReport, TableDiff } from "../../scripts/data/snapshot/types";
 import { describeUnless } from "../systems/terraform/terraform";
+import { clearHalt, expectHaltAndResume } from "./lab-cli";
 import {
   onLegacy,
   askApp,
@@ -106,6 +107,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
       last && last.state !== "undone" ? await gvfxData(["move", "undo", "--give-up-new-writes"], [0, 1, 2]) : undefined;
     // Restores the lab's normal state: an interrupted undo may have left the legacy processes stopped.
     await startLegacy();
+    await clearHalt();
     await askConsul(`/v1/kv/${traffic}`, { method: "PUT", body: trafficBefore });
     await stopLegacyWorker();
     await askConsul(`/v1/kv/${workerOwner}`, { method: "PUT", body: "nomad" });
@@ -209,5 +211,6 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     expect(said).not.toMatch(/not erased|still use disk space/);
     // The data set has 18 MiB of documents.
     expect(await size()).toBeLessThan(before - 10 * MIB);
+    await expectHaltAndResume();
   }, 600_000);
 });

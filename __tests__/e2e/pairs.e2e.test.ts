@@ -10,6 +10,7 @@ import { moveSettings } from "../../scripts/migration/data-move/settings";
 import { listMoveIds, movesFolder } from "../../scripts/migration/data-move/journal";
 import type { LeaseStatus } from "../../scripts/worker/assess";
 import { describeUnless } from "../systems/terraform/terraform";
+import { clearHalt, expectHaltAndResume } from "./lab-cli";
 import {
   apiToken,
   askConsul,
@@ -147,6 +148,7 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
   }, 120_000);
   afterAll(async () => {
     if (listMoveIds(MOVES).length > 0) await gvfxData(["move", "undo", "--give-up-new-writes"], [0, 1, 2]);
+    await clearHalt();
     await onLegacy("scripts/stop-worker.sh");
     await setKey(workerOwner, "nomad");
     await eventually(90, async () => expect((await lease()).well).toBe(true));
@@ -242,5 +244,6 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
       (await gvfxData(["diff", join(MOVES, listMoveIds(MOVES)[0], "legacy.zip"), "--against", "legacy"], [0, 1])).said,
     ).not.toMatch(/^ *\w*trades +[\d,]+ +[1-9]/m);
     expect(await lease()).toMatchObject({ exit: 0, owner: "legacy", verdict: "unleased" });
+    await expectHaltAndResume();
   }, 600_000);
 });

@@ -17,6 +17,7 @@ import { formatLoadTestResult } from "../../scripts/lab/load/tally";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
 import { loadMissing } from "./carried-rate";
+import { clearHalt } from "./lab-cli";
 import {
   onLegacy,
   askConsul,
@@ -146,6 +147,7 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "cutover and rollback", () =
     await setKey(traffic, "legacy");
     await setKey(workerOwner, "legacy");
     await startLegacy();
+    await clearHalt();
     // A lab that is used again may have been cut over before.
     if (!["none", "back"].includes((await status()).state)) await cutover(["roll-back"]);
     await gvfxData(["move", "--replace-everything"]);
@@ -162,6 +164,7 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "cutover and rollback", () =
     const undone =
       listMoveIds(MOVES).length > 0 ? await gvfxData(["move", "undo", "--give-up-new-writes"], [0, 1, 2]) : undefined;
     await startLegacy();
+    await clearHalt();
     await setKey(traffic, before.traffic);
     await setKey(sections, before.sections);
     await stopLegacyWorker();

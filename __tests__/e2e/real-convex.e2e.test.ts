@@ -14,6 +14,7 @@ import { expectRestartLosesNoWrite } from "./convex-restart";
 import { callConvex, connectToConvex } from "./convex-writer";
 import {
   awaitHealthy,
+  expectHaltAndResume,
   gvfx,
   interruptCommands,
   listLegacyProcesses,
@@ -96,6 +97,7 @@ describe("real Convex", () => {
     expect(await readKey(`${kvPaths(namespace).evidence}/data-move`)).not.toBe("pass");
     expect(await readVerifiedModels(urlOf("legacy"))).toEqual(models);
     await awaitIngestion("legacy");
+    await expectHaltAndResume();
   });
 
   step("move again: it replaces what the first one left", 20, moveData);

@@ -12,7 +12,9 @@ import { LAB_STACKS, LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../script
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { ROTATABLE_SECRETS } from "../../scripts/keys/secrets/rotate";
 import { synthesize } from "../../synth";
+import { LAB_EXCHANGE_KEY } from "../../lab/doubles/exchange/lab-key";
 import { describeUnderLoad } from "./carried-rate";
+import { addExchangeKey } from "./exchange-account";
 import {
   access,
   apiToken,
@@ -50,6 +52,7 @@ const DATA_PLANE = [
   "BACKUP_KEY",
 ];
 const OTHERS = ROTATABLE_SECRETS.filter(({ field }) => ![...DATA_PLANE, "BINGX_API_KEY", "API_TOKEN"].includes(field));
+const NEW_API_KEY = "another-key";
 
 const gvfx = (...args: string[]) => run(process.execPath, ["scripts/gvfx.mjs", ...args], { env: GVFX_LAB });
 /** Returns the serial and issuer of a node's certificate, and how many CAs the node trusts. */
@@ -191,10 +194,11 @@ describeUnderLoad("rotation, under load", () => {
   }, 900_000);
 
   test("gvfx secrets rotate of the exchange's keys: api and worker restart one replica at a time, and the worker hands over", async () => {
+    await addExchangeKey({ ...LAB_EXCHANGE_KEY, apiKey: NEW_API_KEY });
     const measured = await underLoad("the exchange's keys", async () => {
       await run(process.execPath, ["scripts/gvfx.mjs", "secrets", "rotate", "BINGX_API_KEY", "--file", "-"], {
         env: GVFX_LAB,
-        input: "another-key",
+        input: NEW_API_KEY,
       });
     });
     expect(measured).toMatchObject({ ...NOTHING_LOST, smallestQuorum: 3 });
@@ -221,6 +225,7 @@ describeUnderLoad("rotation, under load", () => {
     // Initializes the secrets that the lab normally omits.
     await gvfxSecrets(["init"], await valuesOfOthers(), [0, 1]);
     const values = await valuesOfOthers();
+    await addExchangeKey({ apiKey: NEW_API_KEY, secretKey: values.BINGX_SECRET_KEY });
     const measured = await underLoad(`${OTHERS.length} other secrets`, () =>
       gvfxSecrets(["rotate", ...OTHERS.map(({ field }) => field)], values),
     );

@@ -5,6 +5,7 @@ import { nodeWithoutData } from "../../environments/schema";
 import { request } from "../../scripts/systems/http";
 import { describeUnless } from "../systems/terraform/terraform";
 import { awaitStream } from "./backups";
+import { expectEqualBooks, flattenBooks } from "./exchange-account";
 import { HaltScenario } from "./halt-scenario";
 import {
   askConsul,
@@ -32,6 +33,7 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
 
   afterAll(async () => {
     await scenario.attempts?.stop();
+    await flattenBooks();
     // Turns the worker double's orders on again.
     await request("http://127.0.0.1:18080/lab/reset", { method: "POST" });
     await askConsul(TRAFFIC, { method: "PUT", body: traffic });
@@ -57,6 +59,7 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
     );
     await scenario.closePosition();
     await scenario.expectNoOrders();
+    await expectEqualBooks();
   });
 
   step("it survives a stale dashboard, the circuit breaker, a gateway restart and a deploy", 10, async () => {
@@ -72,6 +75,7 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
     await scenario.gvfx(`data restore --in-place --to ${beforeHalt.toISOString()} --confirm ${environment.name}`);
     expect((await scenario.trading("status")).killSwitches[0]).toMatchObject({ database: "platform", state: "off" });
     await scenario.gvfx("data restore --start");
+    await flattenBooks();
     await scenario.resume();
     await scenario.expectTwoAlerts(beforeHalt);
     await awaitHealthy();
@@ -89,6 +93,7 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
       { state: "unknown" },
     ]);
     await scenario.awaitBothLayers("no-postgres");
+    await flattenBooks();
     scenario.attempts.bypassGateway = true;
     await scenario.resume();
   });
@@ -99,6 +104,7 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
     await gvfxLab("heal");
     expect([exit, consul, killSwitches[0]]).toMatchObject([4, { state: "unknown" }, { state: "on" }]);
     await scenario.awaitBothLayers("no-consul");
+    await flattenBooks();
     await scenario.resume();
     await awaitHealthy();
   });
@@ -120,6 +126,7 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
     await gvfxLab("heal");
     expect(report).toMatchObject({ exit: 0, gateways: [{ state: "halted" }, { state: "down" }] });
     await scenario.awaitBothLayers("node-down");
+    await flattenBooks();
     await awaitHealthy();
     await scenario.resume();
   });
