@@ -102,6 +102,7 @@ module.exports = {
     release: labSet("release"),
     "app-work": { script: "test:app-work" },
     exchange: { script: "test:exchange" },
+    positions: { script: "test:positions" },
     changes: { script: "test:changes" },
     "real-convex": { script: "test:real-convex" },
   },
