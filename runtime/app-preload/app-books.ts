@@ -9,13 +9,14 @@ interface SqlClient {
   close(options: { timeout: number }): Promise<void>;
 }
 
-declare const Bun: { SQL: new (url: string, options: { max: number; prepare: boolean }) => SqlClient };
+declare const Bun: { SQL: new (url: string, options: object) => SqlClient };
 
 const TIMEOUT_MS = 5_000;
 
 /** Uses a connection of its own, so that it neither waits for the app's pool nor keeps a connection open. */
 export async function readAppBooks(url: string): Promise<AppBooks> {
-  const sql = new Bun.SQL(url, { max: 1, prepare: false });
+  // Postgres does not notice a closed connection while its query waits for a lock.
+  const sql = new Bun.SQL(url, { max: 1, prepare: false, connection: { statement_timeout: TIMEOUT_MS } });
   let timer: NodeJS.Timeout | undefined;
   const timeout = new Promise<never>((_, reject) => {
     timer = setTimeout(() => reject(new Error(`Postgres did not answer within ${TIMEOUT_MS / 1_000} s`)), TIMEOUT_MS);
