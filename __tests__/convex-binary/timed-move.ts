@@ -121,6 +121,7 @@ export class TimedMove {
       attempts: (id) => Number(id in seconds),
       isTargetLeftInPlace: () => false,
       emergencyStop: () => undefined,
+      rewindHalt: () => undefined,
       times: () => [],
       file: (name) => join(target.folder, name),
     };

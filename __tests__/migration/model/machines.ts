@@ -160,6 +160,7 @@ export class Machines {
     const world: DataMoveClients = {
       host: process.seen(legacy.host),
       api: process.seen(legacy.api),
+      trades: process.seen(legacy.trades),
       source: process.seen(legacy.source),
       target: process.seen(legacy.target),
       snapshots: process.seen(legacy.snapshots),
@@ -301,6 +302,7 @@ export class Machines {
 const pick = ({
   owners,
   halt,
+  setHalt,
   evidence,
   setEvidence,
   end,
@@ -310,6 +312,7 @@ const pick = ({
   unwritable,
   owners,
   halt,
+  setHalt,
   evidence,
   setEvidence,
 });
