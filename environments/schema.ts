@@ -96,13 +96,12 @@ export const environmentSchema = z.strictObject({
    */
   positions: z
     .strictObject({
-      /** Whether to compare them. If false, the platform never reads the account. @default true */
+      /** Whether to compare them. If false, the platform never reads the account. If omitted, it compares. */
       compare: withExample(z.boolean(), false).optional(),
-      /** Symbols that you trade by hand in the same account. Their positions are neither compared nor shown. */
-      exclude: withExample(
-        z.array(z.string().regex(/^[A-Z0-9]+-?USD[TC]$/, "must be a symbol such as ETH-USDT")).readonly(),
-        ["ETH-USDT"],
-      ).optional(),
+      /** Symbols that you trade by hand, which are neither compared nor shown. If omitted, none. */
+      exclude: withExample(z.array(z.string().regex(/^[A-Z0-9]+-?USD[TC]$/, "must be a symbol such as ETH-USDT")), [
+        "ETH-USDT",
+      ]).optional(),
     })
     .optional(),
   coverage: marketDataCoverageSchema,

@@ -133,7 +133,7 @@ async function resumeTrading(operator: Operator, marker: number, beforeResume?: 
   let servedAt = Infinity;
   for (const step of stepsIn(operator.section(RESUME_PAGE, "Action"))) {
     await operator.runAll(commandsIn(step));
-    if (step.includes("Compare the exchange")) {
+    if (step.includes("(reconcile.md)")) {
       await eventually(60, async () => expect((await askApi("/agent/config")).body.daily_loss_limit).toBe(marker));
       servedAt = Date.now();
       expect(await operator.run(`${GVFX} trading status`, { accept: [0, 4] })).toMatch(/platform kill switch +on$/m);

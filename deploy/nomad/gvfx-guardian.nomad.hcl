@@ -268,6 +268,11 @@ job "gvfx-guardian" {
               "gvfx-backup-rehearsal": "critical"
             },
             "port": 9465,
+            "positions": {
+              "dataMoveKey": "gvfx/evidence/data-move",
+              "exclude": [],
+              "job": "gvfx-api"
+            },
             "probeIntervalMs": 10000,
             "readIntervalMs": 15000,
             "sources": {

@@ -30,7 +30,7 @@ test("a lost data node is restored before any deploy, and trading resumes before
 
 test("after a restore, trading resumes only after the comparison with the exchange", () => {
   expect(commandsByStep("resume-trading")).toEqual([["data restore --start"], [], [], ["trading resume"]]);
-  expect(stepsWith("resume-trading", "Compare the exchange")).toEqual([3]);
+  expect(stepsWith("resume-trading", "(reconcile.md)")).toEqual([3]);
 });
 
 test("to stop trading, the halt comes first, and the positions second", () => {

@@ -61,7 +61,7 @@ export function resumeTradingStep(gvfx: string): RunbookStep {
     title: "reconcile, then resume trading",
     actions: [
       "**Orders after the recovery point exist only at the exchange, and a kill switch set after it is off again.** " +
-        "The restore has therefore [halted trading](../guides/trading-halt.md). Compare the exchange's open orders and positions with the app's.",
+        "The restore has therefore [halted trading](../guides/trading-halt.md). [Reconcile with the exchange](reconcile.md).",
       `Make sure that [no legacy worker runs](../guides/legacy-lease.md). Then ${inlineCode(`${gvfx} lease give nomad --legacy-worker-stopped`)}. ` +
         "Before the cutover, give the lease to legacy instead.",
       `End the halt: ${inlineCode(`${gvfx} trading resume`)}.`,

@@ -9,10 +9,7 @@ import type { DataMoveClients, LegacyOrder } from "../world";
 const ORDER_POLL_INTERVAL_MS = 5_000;
 /** Each reconciliation queries the exchange for every open order, and adds a row to the app's audit log. */
 const RECONCILE_INTERVAL_MS = 60_000;
-/**
- * Time in which the app sends the order of a new trade. If the kill switch or a risk limit refuses that order, the trade
- * stays "placed" forever.
- */
+/** Time in which the app sends a new trade's order. If its API dies first, the trade stays "placed" forever. */
 const SENT_WITHIN_MS = 30_000;
 
 export const settleOrdersStep: DataMoveStep<"orders"> = {
