@@ -77,9 +77,12 @@ export async function readNewestTrade(pair: string): Promise<Trade> {
 export async function enter(pair: string, side: "long" | "short" = "long"): Promise<Trade> {
   const run = (await listRuns()).find((it) => it.pair === pair)!;
   // The app's limit is both a size and a notional value, so no price above 1 passes.
-  // Daily candles tolerate late feeds.
+  // The candles are 30 days apart, because the app takes the month's end for the time of its newest one.
   const candle = { open: 1, high: 1, low: 1, close: 1, volume: 1 };
-  const candles = [DAY_S * 1_000, 0].map((ageMs) => ({ ...candle, timestamp: new Date(Date.now() - ageMs).toJSON() }));
+  const candles = [30 * DAY_S * 1_000, 0].map((ageMs) => ({
+    ...candle,
+    timestamp: new Date(Date.now() - ageMs).toJSON(),
+  }));
   const signals = [{ source: "news", timestamp: candles[1].timestamp, score: side === "long" ? 1 : -1 }];
   const result = await callApi("POST", `${AGENT_PATH}/runs/${run.id}/decisions`, { market: { candles }, signals });
   if (!result.tradeId) throw new Error(`the agent placed no order on ${pair}: ${JSON.stringify(result)}`);

@@ -18,6 +18,7 @@ import { describeUnless } from "../systems/terraform/terraform";
 import { awaitStream } from "./backups";
 import { gvfx, interruptCommands, runCli } from "./lab-cli";
 import {
+  askApp,
   askConsul,
   environment,
   eventually,
@@ -133,10 +134,10 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     const since = new Date();
     // An order is in flight during most of the guardian's readings.
     await configureAccount({ replyDelayMs: 1_500 });
-    for (let count = 0; count < 50; count++)
-      expect(await enter([XAUT, SOL, XRP][count % 3], count % 5 ? "long" : "short")).toMatchObject({
-        status: "filled",
-      });
+    for (let count = 0; count < 50; count++) {
+      const pair = [XAUT, SOL, XRP][count % 3];
+      expect(await enter(pair, pair === XRP ? "short" : "long")).toMatchObject({ status: "filled" });
+    }
     expect(await close(await readNewestTrade(XAUT))).toMatchObject({ position_size: 0 });
     await pause(OBSERVE_MS);
     await expectEqualBooks();
@@ -147,17 +148,15 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     );
   });
 
-  checkWithOrders("faults: a lost reply, a close at the exchange, a rounded id and a killed API", 15, 8, async () => {
-    const [closedByHand, closedBeforeKill] = [await enter(SOL), await enter(ETH)];
+  checkWithOrders("faults: a lost reply, a close at the exchange, a rounded id and a killed API", 15, 10, async () => {
+    const [closedByHand, closedBeforeKill, givenUp] = [await enter(SOL), await enter(ETH), await enter(XAUT)];
     const since = new Date();
     const { positions } = await readAccount();
     await configureAccount({
-      positions: positions.map((it) =>
-        it.symbol === SOL && it.side === "long" ? { ...it, size: it.size - SIZE } : it,
-      ),
+      positions: positions.map((it) => (it.symbol === SOL ? { ...it, size: it.size - SIZE } : it)),
     });
     await configureAccount({ loseReplies: 1 });
-    const lost = await enter(XRP);
+    const lost = await enter(XRP, "short");
     expect(lost.status).toBe("rejected");
 
     await configureAccount({ lenient: false });
@@ -170,6 +169,9 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     await configureAccount({ lenient: true, replyDelayMs: 60_000 });
     await startOrder(() => enter(PAXG));
     await startOrder(() => close(closedBeforeKill));
+    await startOrder(() => close(givenUp));
+    // As after three lookups that failed.
+    await askApp(`UPDATE trade_executions SET attempt_count = 3 WHERE trade_id = '${givenUp.id}'`);
     await configureAccount({ dropOrders: 1 });
     await startOrder(() => enter(ALGO));
     const replicas = await running(JOBS.api);
@@ -184,12 +186,12 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     expect(await readNewestTrade(PAXG)).toMatchObject({ status: "filled", position_size: SIZE });
     expect(await readTrade(closedBeforeKill.id)).toMatchObject({ position_size: SIZE, closed_at: null });
     const dropped = await readNewestTrade(ALGO);
-    const paged = [SOL, XRP, BNB, ETH, ALGO];
+    const paged = [SOL, XRP, ETH, BNB, ALGO, XAUT];
     await expectPaged(since, paged);
 
     const runbook = await Reconciliation.open();
     const { status, trades } = await runbook.check();
-    for (const { id } of [rounded, dropped]) expect(status).toContain(id);
+    for (const { id } of [rounded, dropped, givenUp]) expect(status).toContain(id);
     for (const { id } of [closedByHand, closedBeforeKill, lost, rounded, dropped]) expect(trades).toContain(id);
     await runbook.halt();
     const repairs = [
@@ -197,7 +199,8 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
       ["an unsettled order", "never arrived", { TRADE_ID: dropped.id }],
       ["a rejected trade", "the reply was lost", { TRADE_ID: lost.id, ...fillOf(await readLastOrder(XRP)) }],
       ["an open trade", "a close by hand", { TRADE_ID: closedByHand.id, ...CLOSED }],
-      ["an unsettled close", "the API died", { TRADE_ID: closedBeforeKill.id, ...CLOSED }],
+      ["an open trade", "the API died", { TRADE_ID: closedBeforeKill.id, ...CLOSED }],
+      ["an unsettled close", "the lookups are used up", { TRADE_ID: givenUp.id, ...CLOSED }],
     ] as const;
     // The wrong repair, or an impossible size, changes nothing.
     expect(await runbook.repair("an unsettled order", "never arrived", { TRADE_ID: closedByHand.id })).toBe(0);
@@ -228,7 +231,7 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
 
     const runbook = await Reconciliation.open();
     const { status, trades } = await runbook.check();
-    expect(status).toMatch(/^BNB-USDT +short +0 +1 +DIFFERS/m);
+    expect(status).toMatch(/^ +BNB-USDT +short +0 +1 +DIFFERS/m);
     expect(trades).toContain(closed.id);
     await runbook.halt();
     const order = await readLastOrder(BNB);
