@@ -16,7 +16,7 @@ import { formatSize, toExchangeSymbol, type PositionComparison } from "../../run
 import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
 import { describeUnless } from "../systems/terraform/terraform";
 import { awaitStream } from "./backups";
-import { gvfx, interruptCommands, runCli } from "./lab-cli";
+import { awaitHealthy, gvfx, interruptCommands, runCli } from "./lab-cli";
 import {
   askApp,
   askConsul,
@@ -181,8 +181,8 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     expect(results).toEqual(["FILLED", "FILLED", "DROPPED"]);
 
     // The worker does this every five minutes. It settles the entry, but leaves the closed trade open.
-    await eventually(120, async () => void (await callApi("GET", `/trades/${lost.id}`)));
-    await callApi("POST", "/ops/trading/reconcile");
+    await eventually(120, async () => void (await callApi("POST", "/ops/trading/reconcile")));
+    await awaitHealthy();
     expect(await readNewestTrade(PAXG)).toMatchObject({ status: "filled", position_size: SIZE });
     expect(await readTrade(closedBeforeKill.id)).toMatchObject({ position_size: SIZE, closed_at: null });
     const dropped = await readNewestTrade(ALGO);
