@@ -28,7 +28,8 @@ const WARN_AFTER_MS = 300_000;
 /** How often the time of unchanged positions is stored. A new guardian's outage page is at most this much older. */
 const STORE_TIME_EVERY_MS = 600_000;
 const EXPLAINING_OUTAGES = ["consul", "nomad", "api", "service:postgres"];
-const MAX_NAMED_POSITIONS = 6;
+/** Both sides of the eight default pairs. */
+const MAX_NAMED_POSITIONS = 16;
 const MAX_ERROR_LENGTH = 200;
 
 export class PositionMonitor implements PageSource {

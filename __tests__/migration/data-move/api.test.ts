@@ -204,3 +204,16 @@ test("live positions come from every page, without the closed ones", async () =>
   });
   expect(await api(address).livePositions()).toEqual([{ id: "c", instrument: "X", side: "long", size: 3 }]);
 });
+
+test("live positions continue after a full page, whose length is the app's total with Postgres", async () => {
+  const trade = { instrument: "X", side: "long", status: "filled", mode: "live", quantity: 3 };
+  const page = (status: string, number: number, length: number) => ({
+    [`GET /trades?mode=live&status=${status}&page=${number}&page_size=100`]: {
+      data: Array.from({ length }, (_, index) => ({ ...trade, id: `${status} ${number} ${index}` })),
+      total: length,
+    },
+  });
+  const pages = [page("placed", 1, 0), page("partial", 1, 100), page("partial", 2, 0)];
+  const { address } = await serve(Object.assign({}, ...pages, page("filled", 1, 100), page("filled", 2, 1)));
+  expect(await api(address).livePositions()).toHaveLength(201);
+});

@@ -15,6 +15,7 @@ import { sendAppRequest } from "./request";
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 /** The states of a trade whose order may still change at the exchange. */
 const OPEN_TRADE_STATUSES = ["placed", "partial"] as const;
+const PAGE_SIZE = 100;
 
 const agentsSchema = z.array(z.object({ id: z.string() }));
 export const tradingAgentConfigSchema = z.object({
@@ -122,15 +123,17 @@ export function createLegacyApiClient(
     async livePositions() {
       const positions: LivePosition[] = [];
       for (const status of [...OPEN_TRADE_STATUSES, "filled"])
-        for (let [page, read] = [1, 0]; ; page++) {
-          const response = await send("GET", `/trades?mode=live&status=${status}&page=${page}&page_size=100`);
+        for (let [page, read, announced] = [1, 0, 0]; ; page++) {
+          const response = await send("GET", `/trades?mode=live&status=${status}&page=${page}&page_size=${PAGE_SIZE}`);
           const { data, total } = parseResponse(response, positionsSchema, "the legacy API's /trades");
-          if (page > 1 && data.length === 0) throw new Error("the legacy API's list of trades ended early");
+          if (data.length === 0 && read < Math.max(total, announced)) throw new Error("the legacy API's list of trades ended early");
           for (const { id, instrument, side, closed_at, position_size, quantity } of data) {
             const size = position_size ?? quantity ?? 0;
             if (!closed_at && size > 0) positions.push({ id, instrument, side, size });
           }
-          if ((read += data.length) >= total) break;
+          // With Postgres, the app's total is only the length of the page.
+          announced = total;
+          if ((read += data.length) >= total && data.length < PAGE_SIZE) break;
         }
       return positions;
     },
