@@ -27,9 +27,15 @@ export function catchErrorMessage(work: Promise<unknown>): Promise<string | unde
   return work.then(() => undefined, errorMessage);
 }
 
+/** Probes each target once, and describes those that fail. */
+export async function findFailingTargets(targets: readonly ProbeTarget[], signal: AbortSignal): Promise<string[]> {
+  const errors = await Promise.all(targets.map(({ ask }) => catchErrorMessage(ask(signal))));
+  return targets.flatMap(({ label }, index) => (errors[index] === undefined ? [] : [`${label}: ${errors[index]}`]));
+}
+
 /**
  * Probes each target until `signal` aborts or the returned `stop` is called. The returned `done` waits for probes in
- * flight.
+ * flight; `histories` holds the samples so far.
  * @param everyMs interval between probes of a target that responds in time
  */
 export function startProbing(
@@ -41,8 +47,9 @@ export function startProbing(
   const began = now();
   const stopped = new AbortController();
   const never = new AbortController().signal;
-  const probe = async ({ label, ask }: ProbeTarget): Promise<ProbeHistory> => {
-    const samples: ProbeSample[] = [];
+  const histories = targets.map(({ label }) => ({ label, samples: [] as ProbeSample[] }));
+  const probe = async ({ label, ask }: ProbeTarget, index: number): Promise<ProbeHistory> => {
+    const { samples } = histories[index];
     while (!signal.aborted && !stopped.signal.aborted) {
       const at = now() - began;
       const failure = await catchErrorMessage(ask(never));
@@ -51,7 +58,11 @@ export function startProbing(
     }
     return { label, samples };
   };
-  return { done: Promise.all(targets.map(probe)), stop: () => stopped.abort() };
+  return {
+    histories: histories as readonly ProbeHistory[],
+    done: Promise.all(targets.map(probe)),
+    stop: () => stopped.abort(),
+  };
 }
 
 /**

@@ -22,6 +22,8 @@ export interface DrillCluster {
   readonly dataNode: string;
   /** The endpoints that users reach, through each gateway. */
   readonly targets: readonly ProbeTarget[];
+  /** Returns API requests that only Convex can answer, through each gateway. @default none, which is inconclusive */
+  apiLoad?(): Promise<readonly ProbeTarget[]>;
   healthyAllocations(): Promise<readonly HealthyAllocation[]>;
   /** Returns the node of the worker that holds the lease, or undefined while the lease is free. */
   workerNode(): Promise<string | undefined>;
@@ -34,8 +36,11 @@ export interface DrillCluster {
   stopAllocation(id: string): Promise<void>;
   /** Restarts an allocation's tasks in place. */
   restartAllocation(id: string): Promise<void>;
-  /** Returns the longest time between two rows written by a worker, from `since` (epoch milliseconds) until now. */
-  longestIngestionGap(since: number): Promise<number>;
+  /**
+   * Returns the longest time between two rows written by a worker, from `since` (epoch milliseconds) until now, or
+   * undefined if no row was written.
+   */
+  longestIngestionGap(since: number): Promise<number | undefined>;
   readonly files: FileStore;
   readonly clock: {
     /** Returns the monotonic time in milliseconds. */ now(): number;

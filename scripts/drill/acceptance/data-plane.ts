@@ -1,21 +1,33 @@
 /**
- * `gvfx drill data-plane`: restarts Postgres, MinIO and Convex in turn under read and write load, and checks that no
- * acknowledged write is lost.
+ * `gvfx drill data-plane`: restarts Postgres, MinIO and Convex in turn under API, read and write load, and checks that
+ * the load resumes and that no acknowledged write is lost.
  */
-import { jobsOf } from "../../../contracts/services";
+import { JOBS, jobsOf } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import type { HeldClaim } from "../../procedure/claims";
-import { fail, pass } from "../../command/outcome";
+import { errorMessage } from "../../command/format";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
 import type { CheckResult, AcceptanceMeasurement } from "../../health/acceptance/result";
-import { waitUntilNoProblems, type DrillOutcome } from "./failover";
-import { startProbing, buildOutageMeasurements, buildProbeTimelineLane, type ProbeTarget } from "./availability-probes";
+import { createProgressReporter, preconditionFailureOutcome, waitUntilNoProblems, type DrillOutcome } from "./failover";
+import {
+  startProbing,
+  buildOutageMeasurements,
+  buildProbeTimelineLane,
+  findFailingTargets,
+  type ProbeHistory,
+  type ProbeTarget,
+} from "./availability-probes";
 import type { DrillCluster } from "./cluster";
 
 const RESTARTED_JOBS = jobsOf({}, ({ writes }) => writes === "stores");
 /** Time allowed for a restart. Covers Postgres's WAL recovery, MinIO, and Convex, which waits for both. */
 const RESTART_TIMEOUT_MS = 120_000;
-/** Time under load before the first restart and between restarts, to show that requests succeed. */
+/** Time under load before the first restart, and for which every probe must succeed after a restart. */
 const STEADY_STATE_MS = 5_000;
+/** A request this slow counts as affected by a restart: a gateway may hold or retry it until Convex is back. */
+const DELAYED_REQUEST_MS = 500;
+const RESTORE_FIX = "restore from the newest backup (docs/guides/restore.md)";
+const UNREADABLE_FIX = `see why Convex does not answer (gvfx why ${JOBS.convex}), then run the drill again`;
 
 /**
  * Runs the data plane drill.
@@ -29,7 +41,14 @@ export async function runDataPlaneDrill(
   held?: Pick<HeldClaim, "beginDowntime" | "endDowntime">,
 ): Promise<DrillOutcome> {
   const { clock, files } = world;
-  const began = clock.now();
+  const apiLoad = (await world.apiLoad?.()) ?? [];
+  const failing = await findFailingTargets([...apiLoad, ...world.targets], signal);
+  if (failing.length > 0)
+    return preconditionFailureOutcome(
+      "the platform is healthy before the drill",
+      failing.join("; "),
+      "resolve that first (gvfx smoke), or wait: a drill needs a healthy platform",
+    );
   const stored = new Map<string, string>();
   let number = 0;
   const model = await files.store(artefact);
@@ -48,9 +67,12 @@ export async function runDataPlaneDrill(
       if (found !== artefact) throw new Error(found === undefined ? "not found" : "different content");
     },
   };
-  const watch = startProbing([reader, writer, ...world.targets], clock, signal);
+  const began = clock.now();
+  const elapsed = (): number => clock.now() - began;
+  const watch = startProbing([...apiLoad, reader, writer, ...world.targets], clock, signal);
   const checks: CheckResult[] = [];
   const faults: { from: number; to: number; kind: "fault"; what: string }[] = [];
+  let apiOutcome = inconclusive(`${JOBS.convex} was not restarted`, "resolve the failure above, and run it again");
   try {
     await clock.wait(STEADY_STATE_MS);
     for (const job of RESTARTED_JOBS) {
@@ -62,13 +84,13 @@ export async function runDataPlaneDrill(
           title: `${job} is restarted`,
           outcome: fail("no allocation is running", `see why: gvfx why ${job}`),
         });
-        continue;
+        break;
       }
       say(`${job}: restarted on ${copy.node}`);
-      await held?.beginDowntime(`restart ${job}`, Duration.ms(RESTART_TIMEOUT_MS));
-      const from = clock.now() - began;
+      await held?.beginDowntime(`restart ${job}`, Duration.ms(RESTART_TIMEOUT_MS + STEADY_STATE_MS));
+      const from = elapsed();
       await world.restartAllocation(copy.id);
-      const written = stored.size;
+      const restartedAt = elapsed();
       const outcome = await waitUntilNoProblems(
         world,
         signal,
@@ -76,52 +98,120 @@ export async function runDataPlaneDrill(
           ...((await world.healthyAllocations()).some((candidate) => candidate.job === job)
             ? []
             : [`${job} does not run`]),
-          ...(stored.size > written + 1 ? [] : ["nothing is written"]),
-          ...((await files.fetch(model).catch(() => undefined)) === artefact ? [] : ["nothing is read"]),
+          ...describeUnsteadyTargets(watch.histories, restartedAt),
         ],
-        RESTART_TIMEOUT_MS,
+        RESTART_TIMEOUT_MS + STEADY_STATE_MS,
+        say,
       );
       checks.push({ id: job, title: `${job} is restarted, and reads and writes continue`, outcome });
-      faults.push({ from, to: clock.now() - began, kind: "fault", what: `${job} restarted` });
-      await clock.wait(STEADY_STATE_MS);
+      faults.push({ from, to: elapsed(), kind: "fault", what: `${job} restarted` });
+      if (job === JOBS.convex) apiOutcome = judgeApiLoad(watch.histories.slice(0, apiLoad.length), from, restartedAt);
       await held?.endDowntime();
+      // Restart nothing else while the platform has not recovered.
+      if (outcome.verdict !== "pass") break;
     }
   } finally {
     watch.stop();
   }
   const watched = await watch.done;
-  const lost: string[] = [];
-  for (const [id, content] of stored) {
-    signal.throwIfAborted();
-    const found = await files.fetch(id);
-    if (found !== content) lost.push(`${id}: ${found === undefined ? "missing" : "different content"}`);
-  }
-  checks.push({
-    id: "acknowledged",
-    title: "nothing that was acknowledged is lost",
-    outcome:
-      lost.length === 0 && stored.size > 0
-        ? pass(`${stored.size} of ${stored.size} files are present and intact`)
-        : fail(
-            stored.size === 0
-              ? "nothing was written at all"
-              : `${lost.length} of ${stored.size}: ${lost.slice(0, 5).join("; ")}`,
-            "restore from the newest backup (docs/guides/restore.md), and see Postgres' and the object store's logs",
-          ),
-  });
-  checks.push({
-    id: "artefact",
-    title: "the artefact stored before the restarts is intact",
-    outcome:
-      (await files.fetch(model)) === artefact
-        ? pass(`${artefact.length} characters`)
-        : fail("it is missing or differs", "restore from the newest backup (docs/guides/restore.md)"),
-  });
-  for (const id of [model, ...stored.keys()]) await files.remove(id);
+  checks.push(
+    { id: "api", title: `the API is under load while ${JOBS.convex} restarts, and recovers`, outcome: apiOutcome },
+    {
+      id: "acknowledged",
+      title: "nothing that was acknowledged is lost",
+      outcome: await verifyFiles(world, stored, say, signal),
+    },
+    {
+      id: "artefact",
+      title: "the artefact stored before the restarts is intact",
+      outcome: await files.fetch(model).then(
+        (found) =>
+          found === artefact ? pass(`${artefact.length} characters`) : fail("it is missing or differs", RESTORE_FIX),
+        (error: unknown) => inconclusive(`it could not be read: ${errorMessage(error)}`, UNREADABLE_FIX),
+      ),
+    },
+  );
+  checks.push(...(await removeFiles(world, [model, ...stored.keys()], say)));
   const writes: AcceptanceMeasurement = { title: "writes acknowledged", value: stored.size, unit: "files" };
   return {
     checks,
     figures: [writes, ...buildOutageMeasurements(watched)],
     lanes: [{ label: "injected fault", stretches: faults }, ...watched.map(buildProbeTimelineLane)],
   };
+}
+
+/** Describes each target whose latest probes, all sent after `since`, have not succeeded for `STEADY_STATE_MS`. */
+function describeUnsteadyTargets(histories: readonly ProbeHistory[], since: number): string[] {
+  return histories.flatMap(({ label, samples }) => {
+    const sent = samples.filter(({ at }) => at >= since);
+    const answered = sent.slice(sent.findLastIndex(({ failure }) => failure !== undefined) + 1);
+    if (answered.length === 0) return [`${label}: ${sent.at(-1)?.failure ?? "no response yet"}`];
+    return answered.at(-1)!.at - answered[0].at >= STEADY_STATE_MS
+      ? []
+      : [`${label}: answered for less than ${STEADY_STATE_MS / 1_000} s`];
+  });
+}
+
+/** Judges the API load since Convex's restart began at `from`. Load that the restart did not affect proves nothing. */
+function judgeApiLoad(histories: readonly ProbeHistory[], from: number, restartedAt: number): CheckOutcome {
+  const unsteady = describeUnsteadyTargets(histories, restartedAt);
+  if (unsteady.length > 0) return fail(unsteady.join("; "), `see why: gvfx why ${JOBS.api}`);
+  const during = histories.flatMap(({ samples }) => samples.filter(({ at, tookMs }) => at + tookMs >= from));
+  const failed = during.filter(({ failure }) => failure !== undefined).length;
+  const delayed = during.filter(({ failure, tookMs }) => failure === undefined && tookMs >= DELAYED_REQUEST_MS).length;
+  return failed + delayed > 0
+    ? pass(`${during.length} requests: ${failed} failed and ${delayed} were delayed, then all were answered`)
+    : inconclusive(
+        `the restart affected none of ${during.length} API requests, so they may not have reached this Convex`,
+        `check that ${JOBS.convex} restarted and that the API uses it (gvfx status), then run the drill again`,
+      );
+}
+
+/** Reads back every acknowledged file. A file that cannot be read is neither lost nor intact. */
+async function verifyFiles(
+  { clock, files }: DrillCluster,
+  stored: ReadonlyMap<string, string>,
+  say: (line: string) => void,
+  signal: AbortSignal,
+): Promise<CheckOutcome> {
+  if (stored.size === 0) return fail("nothing was written at all", UNREADABLE_FIX);
+  const report = createProgressReporter(clock, say);
+  const lost: string[] = [];
+  for (const [index, [id, content]] of [...stored].entries()) {
+    signal.throwIfAborted();
+    report(`reading back file ${index + 1} of ${stored.size}`);
+    try {
+      const found = await files.fetch(id);
+      if (found !== content) lost.push(`${id}: ${found === undefined ? "missing" : "different content"}`);
+    } catch (error) {
+      if (lost.length > 0) break;
+      return inconclusive(`${index} of ${stored.size} files were read, then: ${errorMessage(error)}`, UNREADABLE_FIX);
+    }
+  }
+  return lost.length === 0
+    ? pass(`${stored.size} of ${stored.size} files are present and intact`)
+    : fail(
+        `${lost.length} of ${stored.size}: ${lost.slice(0, 5).join("; ")}`,
+        `${RESTORE_FIX}, and see Postgres' and the object store's logs`,
+      );
+}
+
+/** Removes the drill's files. Returns a failed check if some remain, so that the other results are still reported. */
+async function removeFiles(
+  { clock, files }: DrillCluster,
+  ids: readonly string[],
+  say: (line: string) => void,
+): Promise<CheckResult[]> {
+  const report = createProgressReporter(clock, say);
+  for (const [index, id] of ids.entries()) {
+    report(`removing file ${index + 1} of ${ids.length}`);
+    try {
+      await files.remove(id);
+    } catch (error) {
+      const detail = `${ids.length - index} small files remain in Convex: ${errorMessage(error)}`;
+      const outcome = fail(detail, `see why: gvfx why ${JOBS.convex}; the app does not use those files`);
+      return [{ id: "cleanup", title: "the drill's files are removed", outcome }];
+    }
+  }
+  return [];
 }

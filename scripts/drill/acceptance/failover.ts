@@ -3,15 +3,16 @@
  * and regain their replica counts.
  */
 import { jobsOf } from "../../../contracts/services";
-import { fail, pass, type CheckOutcome } from "../../command/outcome";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
 import type { CheckResult, AcceptanceMeasurement, TimelineLane } from "../../health/acceptance/result";
 import { errorMessage } from "../../command/format";
 import {
-  catchErrorMessage,
+  findFailingTargets,
   startProbing,
   buildOutageMeasurements,
   buildProbeTimelineLane,
   measureLongestOutage,
+  type ProbeHistory,
 } from "./availability-probes";
 import type { HealthyAllocation, DrillCluster } from "./cluster";
 
@@ -25,6 +26,8 @@ const MAX_INGESTION_GAP_MS = 6_000;
  */
 const CONVERGENCE_TIMEOUT_MS = 180_000;
 const POLL_INTERVAL_MS = 1_000;
+/** Time between progress lines. A poll that runs into a 15 s request timeout still keeps them about 30 s apart. */
+const PROGRESS_INTERVAL_MS = 15_000;
 /**
  * Time for the gateways to discover a replacement replica. Nomad's own drain waits as long (the jobs'
  * migrate.min_healthy_time).
@@ -63,10 +66,8 @@ export async function runFailoverDrill(
     ...(together.length > 0 ? [`all replicas share one node: ${together.join(", ")}`] : []),
     ...(missing.length > 0 ? [`no running allocation of ${missing.join(", ")}`] : []),
     ...((await world.workerNode()) === undefined ? ["nobody holds the worker's lease"] : []),
+    ...(await findFailingTargets(world.targets, signal)),
   ];
-  const errors = await Promise.all(world.targets.map(({ ask }) => catchErrorMessage(ask(signal))));
-  for (const [index, { label }] of world.targets.entries())
-    if (errors[index] !== undefined) unmetPreconditions.push(`${label}: ${errors[index]}`);
   if (unmetPreconditions.length > 0)
     return preconditionFailureOutcome(
       "the platform is healthy before the drill",
@@ -76,23 +77,32 @@ export async function runFailoverDrill(
   const watch = startProbing(world.targets, clock, signal);
   const checks: CheckResult[] = [];
   const faults: { from: number; to: number; kind: "fault"; what: string }[] = [];
-  const gaps: AcceptanceMeasurement[] = [];
+  const gaps: { title: string; value: number | undefined }[] = [];
   try {
     const spare = appNodes.find((node) => node !== dataNode)!;
     for (const id of ["drained", "worker-node"]) {
       signal.throwIfAborted();
-      const node = id === "drained" ? spare : ((await world.workerNode()) ?? spare);
+      const node = id === "drained" ? spare : await world.workerNode();
+      if (node === undefined) {
+        const outcome = fail("nobody holds the worker's lease", "see why: gvfx lease status");
+        checks.push({ id, title: "the worker's node is drained", outcome });
+        break;
+      }
       const [from, since] = [clock.now() - began, clock.wall()];
       say(`${node}: drained`);
-      const outcome = await evacuateNode(world, node, signal);
+      const outcome = await evacuateNode(world, node, say, signal);
       checks.push({ id, title: `${node} is drained, and everything runs on the other node`, outcome });
       await world.open(node);
       faults.push({ from, to: clock.now() - began, kind: "fault", what: `${node} drained` });
       checks.push({
         id: `${id}-back`,
         title: `after ${node} is eligible again, every job has as many replicas as before`,
-        outcome: await waitUntilNoProblems(world, signal, async () =>
-          describeMissingReplicas(before, await world.healthyAllocations()),
+        outcome: await waitUntilNoProblems(
+          world,
+          signal,
+          async () => describeMissingReplicas(before, await world.healthyAllocations()),
+          CONVERGENCE_TIMEOUT_MS,
+          say,
         ),
       });
       // Let the gateways discover the replacement replicas first, because the next round may stop them immediately.
@@ -100,82 +110,103 @@ export async function runFailoverDrill(
       const gap = await world.longestIngestionGap(since);
       gaps.push({
         title: `${node} drained: longest time without a write by the worker`,
-        value: Math.round(gap),
-        unit: "ms",
-        atMost: MAX_INGESTION_GAP_MS,
+        value: gap === undefined ? undefined : Math.round(gap),
       });
     }
+    // An interrupt ends the probes, so their samples would not cover the drill.
+    signal.throwIfAborted();
   } finally {
     // Make the nodes eligible again even after a failure: an ineligible node goes unnoticed until the other node is
     // lost.
-    for (const node of appNodes) await world.open(node).catch(() => undefined);
+    for (const node of appNodes)
+      await world
+        .open(node)
+        .catch((error: unknown) =>
+          say(
+            `${node} may still be ineligible: ${errorMessage(error)}\nFix: make it eligible with nomad node eligibility -enable`,
+          ),
+        );
     watch.stop();
   }
   const watched = await watch.done;
+  checks.push({ id: "served", title: "users were served throughout", outcome: judgeAvailability(watched) });
+  for (const { title, value } of gaps)
+    checks.push({ id: `gap-${checks.length}`, title, outcome: judgeIngestionGap(value) });
+  return {
+    checks,
+    figures: [
+      ...gaps.flatMap(({ title, value }) =>
+        value === undefined ? [] : [{ title, value, unit: "ms", atMost: MAX_INGESTION_GAP_MS }],
+      ),
+      ...buildOutageMeasurements(watched),
+    ],
+    lanes: [{ label: "injected fault", stretches: faults }, ...watched.map(buildProbeTimelineLane)],
+  };
+}
+
+function judgeAvailability(watched: readonly ProbeHistory[]): CheckOutcome {
   const failed = watched.flatMap(({ label, samples }) =>
     samples.filter(({ failure }) => failure !== undefined).map(({ failure }) => `${label}: ${failure}`),
   );
   const asked = watched.reduce((sum, { samples }) => sum + samples.length, 0);
-  checks.push({
-    id: "served",
-    title: "users were served throughout",
-    outcome:
-      failed.length === 0
-        ? pass(`${asked} of ${asked} requests were answered`)
-        : fail(
-            `${failed.length} of ${asked} requests failed, first ${failed[0]}; for ${Math.round(Math.max(...watched.map(measureLongestOutage)))} ms at most`,
-            "see the gateway and the drain of that service in docs/guides/lab.md",
-          ),
-  });
-  for (const gap of gaps)
-    checks.push({
-      id: `gap-${checks.length}`,
-      title: gap.title,
-      outcome:
-        gap.value <= gap.atMost!
-          ? pass(`${gap.value} ms`)
-          : fail(
-              `${gap.value} ms, and ${gap.atMost} ms are allowed`,
-              "see who ran when: gvfx lease status, and the worker's log",
-            ),
-    });
-  return {
-    checks,
-    figures: [...gaps, ...buildOutageMeasurements(watched)],
-    lanes: [{ label: "injected fault", stretches: faults }, ...watched.map(buildProbeTimelineLane)],
-  };
+  if (asked === 0) return inconclusive("no request was sent", "check the gateways (gvfx smoke), and run it again");
+  return failed.length === 0
+    ? pass(`${asked} of ${asked} requests were answered`)
+    : fail(
+        `${failed.length} of ${asked} requests failed, first ${failed[0]}; for ${Math.round(Math.max(...watched.map(measureLongestOutage)))} ms at most`,
+        "see the gateway and the drain of that service in docs/guides/lab.md",
+      );
+}
+
+function judgeIngestionGap(ms: number | undefined): CheckOutcome {
+  const fix = "see who ran when: gvfx lease status, and the worker's log";
+  if (ms === undefined) return fail("no row was written since the drain began", `${fix}; check this computer's clock`);
+  return ms <= MAX_INGESTION_GAP_MS
+    ? pass(`${ms} ms`)
+    : fail(`${ms} ms, and ${MAX_INGESTION_GAP_MS} ms are allowed`, fix);
 }
 
 /**
  * Moves the movable jobs off a node, and waits until they run elsewhere. The data plane must stay with its data, so the
  * data node is not drained: it is marked ineligible, and the movable allocations are stopped in rounds.
  */
-async function evacuateNode(world: DrillCluster, node: string, signal: AbortSignal): Promise<CheckOutcome> {
+async function evacuateNode(
+  world: DrillCluster,
+  node: string,
+  say: (line: string) => void,
+  signal: AbortSignal,
+): Promise<CheckOutcome> {
   if (node !== world.dataNode) await world.drain(node);
   else {
     await world.close(node);
-    const unmoved = await migrateAllocations(world, node, signal);
+    const unmoved = await migrateAllocations(world, node, say, signal);
     if (unmoved) return unmoved;
   }
-  return waitUntilNoProblems(world, signal, async () => {
-    const copies = await world.healthyAllocations();
-    const left = copies
-      .filter((copy) => copy.node === node && MOVABLE_JOBS.includes(copy.job))
-      .map(({ job }) => `${job} is still on ${node}`);
-    const absent = MOVABLE_JOBS.filter((job) => !copies.some((copy) => copy.job === job && copy.node !== node)).map(
-      (job) => `${job} runs nowhere else`,
-    );
-    const worker = await world.workerNode();
-    return [
-      ...left,
-      ...absent,
-      ...(worker === undefined
-        ? ["nobody holds the worker's lease"]
-        : worker === node
-          ? [`the worker is still on ${node}`]
-          : []),
-    ];
-  });
+  return waitUntilNoProblems(
+    world,
+    signal,
+    async () => {
+      const copies = await world.healthyAllocations();
+      const left = copies
+        .filter((copy) => copy.node === node && MOVABLE_JOBS.includes(copy.job))
+        .map(({ job }) => `${job} is still on ${node}`);
+      const absent = MOVABLE_JOBS.filter((job) => !copies.some((copy) => copy.job === job && copy.node !== node)).map(
+        (job) => `${job} runs nowhere else`,
+      );
+      const worker = await world.workerNode();
+      return [
+        ...left,
+        ...absent,
+        ...(worker === undefined
+          ? ["nobody holds the worker's lease"]
+          : worker === node
+            ? [`the worker is still on ${node}`]
+            : []),
+      ];
+    },
+    CONVERGENCE_TIMEOUT_MS,
+    say,
+  );
 }
 
 /**
@@ -185,6 +216,7 @@ async function evacuateNode(world: DrillCluster, node: string, signal: AbortSign
 async function migrateAllocations(
   world: DrillCluster,
   node: string,
+  say: (line: string) => void,
   signal: AbortSignal,
 ): Promise<CheckOutcome | undefined> {
   for (;;) {
@@ -194,11 +226,16 @@ async function migrateAllocations(
     if (round.length === 0) return undefined;
     for (const { id } of round) await world.stopAllocation(id);
     const stopped = new Set(round.map(({ id }) => id));
-    const outcome = await waitUntilNoProblems(world, signal, async () =>
-      describeMissingReplicas(
-        before,
-        (await world.healthyAllocations()).filter(({ id }) => !stopped.has(id)),
-      ),
+    const outcome = await waitUntilNoProblems(
+      world,
+      signal,
+      async () =>
+        describeMissingReplicas(
+          before,
+          (await world.healthyAllocations()).filter(({ id }) => !stopped.has(id)),
+        ),
+      CONVERGENCE_TIMEOUT_MS,
+      say,
     );
     if (outcome.verdict !== "pass") return outcome;
     await world.clock.wait(GATEWAY_DISCOVERY_MS);
@@ -214,13 +251,28 @@ function describeMissingReplicas(before: readonly HealthyAllocation[], now: read
   );
 }
 
-/** Polls until `problems` returns none (pass) or `ms` milliseconds have elapsed (fail). */
+/** Returns a function that passes a line to `say` at most once every `PROGRESS_INTERVAL_MS`. */
+export function createProgressReporter(clock: { now(): number }, say: (line: string) => void): (line: string) => void {
+  let last = clock.now();
+  return (line) => {
+    if (clock.now() - last < PROGRESS_INTERVAL_MS) return;
+    last = clock.now();
+    say(line);
+  };
+}
+
+/**
+ * Polls until `problems` returns none (pass) or `ms` milliseconds have elapsed (fail).
+ * @param say receives the remaining problems as progress
+ */
 export async function waitUntilNoProblems(
   { clock }: DrillCluster,
   signal: AbortSignal,
   problems: () => Promise<readonly string[]>,
   ms = CONVERGENCE_TIMEOUT_MS,
+  say: (line: string) => void = () => undefined,
 ): Promise<CheckOutcome> {
+  const report = createProgressReporter(clock, say);
   const began = clock.now();
   for (;;) {
     signal.throwIfAborted();
@@ -228,6 +280,7 @@ export async function waitUntilNoProblems(
     const took = clock.now() - began;
     if (found.length === 0) return pass(`${(took / 1_000).toFixed(1)} s`);
     if (took >= ms) return fail(`after ${(took / 1_000).toFixed(0)} s: ${found.join("; ")}`, "see why: gvfx why");
+    report(`waiting, ${(took / 1_000).toFixed(0)} of ${ms / 1_000} s: ${found.join("; ")}`);
     await clock.wait(POLL_INTERVAL_MS);
   }
 }

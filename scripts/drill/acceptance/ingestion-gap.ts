@@ -7,16 +7,18 @@ const LOOK_BACK_MS = 10_000;
 /**
  * Returns the longest ingestion gap between `since` and now, in milliseconds. A gap that spans `since` counts in full,
  * because a stopped worker also loses rows from before the stop.
+ * @returns undefined if no row was written after `since`
  */
 export async function longestIngestionGap(
   data: Pick<MarketDataReader, "now" | "times">,
   pairs: readonly string[],
   since: number,
-): Promise<number> {
+): Promise<number | undefined> {
   // Read the time first, so that a slow query does not count as a gap.
   const now = await data.now();
   const rows = await Promise.all(pairs.map((pair) => data.times("orderbook", pair, since - LOOK_BACK_MS)));
   const written = rows.flat();
+  if (!written.some((time) => time > since)) return undefined;
   const earlier = written.filter((time) => time <= since);
   const start = earlier.length > 0 ? Math.max(...earlier) : since;
   const times = [start, ...written.filter((time) => time > since), now].sort((a, b) => a - b);

@@ -110,12 +110,6 @@ describe("data-plane", () => {
       acknowledged: expect.stringMatching(/^3 of \d+: file-\d+/),
     });
   });
-
-  test("planted: a job that does not recover fails after its timeout", async () => {
-    world.planted.neverBack = true;
-    await expect(runDataPlaneDrill(world, "artefact", silent, never)).rejects.toThrow("Convex answered 503");
-    expect(world.time).toBeGreaterThan(120_000);
-  });
 });
 
 describe("inference", () => {

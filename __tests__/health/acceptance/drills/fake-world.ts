@@ -59,6 +59,12 @@ export class FakeWorld implements InferenceDrillCluster {
         : Promise.resolve(),
   }));
 
+  apiLoad = async (): Promise<readonly ProbeTarget[]> =>
+    this.appNodes.map((node) => ({
+      label: `API reads of Convex by ${node}`,
+      ask: () => (this.time < this.awayUntil ? Promise.reject(new Error("answered 500")) : Promise.resolve()),
+    }));
+
   healthyAllocations = () =>
     Promise.resolve(this.list.filter(({ from, node }) => from <= this.time && !this.dead.has(node)));
   workerNode = () => Promise.resolve(this.worker);

@@ -13,12 +13,12 @@ function slowStore(runs: (second: number) => boolean) {
   };
 }
 
-test.each<[string, (second: number) => boolean, number]>([
+test.each<[string, (second: number) => boolean, number | undefined]>([
   ["a slow query is no gap", () => true, 1_000],
   ["a gap at the start", (second) => second >= 8, 8_000],
   ["a gap in the middle", (second) => second <= 5 || second >= 14, 9_000],
   ["a gap that has not ended", (second) => second <= 10, 10_000],
-  ["no row at all", () => false, 20_000],
+  ["no row at all", () => false, undefined],
 ])("%s", async (_title, runs, expected) => {
   expect(await longestIngestionGap(slowStore(runs), ["BTC-USDT"], 0)).toBe(expected);
 });

@@ -1,0 +1,38 @@
+/** The API load of `gvfx drill data-plane`: requests that the app's API can answer only by querying Convex. */
+import { Duration } from "../../../contracts/units";
+import { parseJson } from "../../command/json";
+import { apiAddresses, readApiToken } from "../../data/backfill/backfill-access";
+import { sendAppRequest } from "../../systems/app/request";
+import type { Connection } from "../../systems/connection";
+import type { ProbeTarget } from "./availability-probes";
+
+/**
+ * The app reads this route from Convex whatever its Timescale settings are, and fails it when Convex is down. `/health`
+ * touches no store, and several `/ops` routes answer 200 without one.
+ */
+const CONVEX_ROUTE = "/sync/runs";
+/** A slower response counts as a failed request. */
+const RESPONSE_TIMEOUT = Duration.seconds(15);
+
+/**
+ * Returns one load target per app node's gateway.
+ * @throws MissingCredential when the API's token cannot be read
+ */
+export async function connectApiLoad(connection: Connection): Promise<ProbeTarget[]> {
+  const token = await readApiToken(connection, "nomad");
+  return apiAddresses(connection, "nomad").map((url, index) =>
+    createApiLoadTarget(connection.env.nodes[index].name, url, token),
+  );
+}
+
+export function createApiLoadTarget(node: string, url: string, token: string | undefined): ProbeTarget {
+  return {
+    label: `API reads of Convex by ${node}`,
+    async ask(signal) {
+      const options = { side: "nomad", token, signal, responseTimeout: RESPONSE_TIMEOUT } as const;
+      const { status, text } = await sendAppRequest(`${url}${CONVEX_ROUTE}`, options);
+      if (status !== 200) throw new Error(`${CONVEX_ROUTE} answered ${status}`);
+      if (!Array.isArray(parseJson(text))) throw new Error(`${CONVEX_ROUTE} answered 200 without a list`);
+    },
+  };
+}
