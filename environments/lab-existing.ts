@@ -1,12 +1,14 @@
 /**
- * The lab before the platform: three machines with their own Consul and Nomad, no Vault, and a laptop as the legacy
- * host.
+ * The lab before the platform: three machines with their own Consul and Nomad, no Vault, an exit node, and a laptop as
+ * the legacy host.
  * `gvfx lab up` creates only these. The operator's environment file comes from `gvfx init`.
  */
-import { lab } from "./lab";
+import { labWithEgress as lab } from "./lab";
 import type { EnvironmentInput } from "./schema";
 
 const EXTRA_CLIENT_ADDRESS = "100.127.0.15";
+/** The frontend's and Convex's, which respond once the platform is deployed. */
+const APP_PORTS = [3000, 3210];
 const { vault: _vault, ...withoutVault } = lab;
 const {
   consulTag: _consulTag,
@@ -34,6 +36,10 @@ export const labExistingMachines: EnvironmentInput = {
     ...machines,
     images: { ...machines.images, node: "gvfx-lab/existing:lab" },
     existing: { client: EXTRA_CLIENT_ADDRESS, releases: "100.127.0.42" },
-    published: machines.published.filter(({ machine }) => machine === "registry" || machine === "control"),
+    published: machines.published.filter(
+      ({ machine, port }) =>
+        ["registry", "control", "exchange"].includes(machine) ||
+        (machine.startsWith("server") && APP_PORTS.includes(port)),
+    ),
   },
 };

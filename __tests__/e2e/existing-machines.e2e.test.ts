@@ -1,44 +1,57 @@
 /**
- * From three machines that run Consul and Nomad to a migrated system: `npm run test:existing`.
+ * The acceptance run, from three machines that run Consul and Nomad to the eight scenarios of
+ * docs/guides/acceptance.md: `npm run test:existing`, with the app's real images if GVFX_APP_SOURCE is set.
  * Every gvfx command is typed on the lab's laptop, in a fresh clone, with the environment file that `init` wrote.
  */
 import { WATCHDOG_UNIT } from "../../constructs/cluster/adopt/switch";
 import { ADOPTION_STATE } from "../../constructs/cluster/paths";
-import { CLIENT } from "../../constructs/lab/members";
+import { CLIENT, EXIT } from "../../constructs/lab/members";
 import { UNRELATED_PORT } from "../../constructs/lab/tailnet";
+import { DAY_MS } from "../../contracts/candle-interval";
 import { IMAGE_ROLES } from "../../contracts/images";
 import { quoted } from "../../contracts/shell";
 import { labExistingMachines as input } from "../../environments/lab-existing";
 import type { RestoreReport } from "../../scripts/data/restore/actions/report";
 import { findOverlaps } from "../../scripts/drill/analysis-intervals";
+import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
 import { EXISTING_CONSUL_KEY, EXISTING_JOB_HOST_PATH } from "../../scripts/lab/existing-cluster";
 import { readLabAccess } from "../../scripts/systems/lab/credentials";
 import type { CutoverSide } from "../../scripts/systems/sides";
 import { hostKeyFingerprint } from "../../scripts/systems/ssh";
 import { FIRST_DEPLOY_FILES, FIRST_DEPLOY_HEADING, readReadmeCommands } from "../build/docs/readme-commands";
 import { describeUnless } from "../systems/terraform/terraform";
+import {
+  awaitHealthy,
+  browseSections,
+  expectAllFeeds,
+  GVFX,
+  loseNode,
+  loseNodeDuringTraining,
+  RECOVER_WITHIN_S,
+  restartDataPlaneUnderLoad,
+  restoreDatabaseAndFiles,
+} from "./acceptance-scenarios";
+import { configureExchange } from "./app-work";
 import { addExchangeKey } from "./exchange-account";
 import { environment, eventually, gvfxLab, inMachine, lab, labMissing } from "./lab-fixture";
 import { APP_CHECKOUT, onLaptop, prepareLaptop, type } from "./laptop";
 import { check, log, secondsSince, step } from "./sequence";
-import { enableLegacyTicks, sideOf, WorkerTicks } from "./worker-ticks";
+import { sideOf, WorkerWatch } from "./worker-watch";
 
-const GVFX = "npm run -s gvfx --";
 const NODES = ["server-1", "server-2", "witness"];
-const RECOVER_WITHIN_S = 300;
 /** In /run, because the switch removes the drop-ins in /etc. */
 const PLANTED = "/run/systemd/system/nomad.service.d";
 
-let recorder: WorkerTicks | undefined;
-const ticks = (): WorkerTicks => (recorder ??= new WorkerTicks());
+let watch: Promise<WorkerWatch> | undefined;
+const workers = (): Promise<WorkerWatch> => (watch ??= WorkerWatch.start());
+const expectOneWorker = async (side: CutoverSide) => (await workers()).expectOneWorker(side);
 const shell = async (machine: string, script: string) => (await inMachine(machine, "sh", "-ec", script)).output.trim();
-const awaitHealthy = () => eventually(RECOVER_WITHIN_S, async () => void (await onLaptop(`${GVFX} status`)));
 const readCutoverState = async () =>
   JSON.parse((await onLaptop(`${GVFX} cutover status --json`, { accept: [0, 1] })).output).state;
 
 /** The answers to init's questions, and the settings of the doubles: small, and quick enough for a test. */
 function initFlags(): string {
-  const { images, resources, rollout, tuning, coverage, alerts, dataMove, cutover, dataPlane, legacy } = input;
+  const { images, resources, rollout, tuning, coverage, alerts, dataMove, cutover, dataPlane, legacy, egress } = input;
   const { app: _app, timescale: _timescale, ...moveSettings } = dataMove;
   const settings = {
     ...Object.fromEntries(IMAGE_ROLES.map((role) => [`images.${role}`, images[role]])),
@@ -51,6 +64,8 @@ function initFlags(): string {
     "nomad.maxSyncLatency": "500ms",
     "legacy.commands": legacy.commands,
     "legacy.acceptedDifferences": legacy.acceptedDifferences,
+    "tailnet.exitNodeTag": EXIT,
+    egress,
     resources,
     rollout,
     tuning,
@@ -127,13 +142,21 @@ describeUnless(labMissing(), "existing machines", () => {
   let began: number;
 
   afterAll(async () => {
-    await recorder?.close();
+    (await watch)?.stop();
   });
 
-  step("the machines run the operator's Consul, Nomad and jobs", 20, async () => {
+  step("the machines run the operator's Consul, Nomad, jobs and firewall", 40, async () => {
     await gvfxLab("up");
     await prepareLaptop();
-    await enableLegacyTicks();
+    await expectOneWorker("legacy");
+    // Without a limit, the real worker would backfill years of candles.
+    await configureExchange({ latencyMs: 300, exclusiveEndTime: true, candlesFrom: Date.now() - 2 * DAY_MS });
+    for (const node of NODES)
+      expect(await shell(node, "ufw allow 22/tcp; ufw --force enable; ufw status verbose")).toMatch(
+        /Default: deny \(incoming\)/,
+      );
+    for (const { name } of environment.nodes)
+      expect(await shell(name, "docker info")).toMatch(/Server Version: 29[^]*io.containerd.snapshotter/);
   });
 
   step("init writes the environment file", 3, async () => {
@@ -141,7 +164,7 @@ describeUnless(labMissing(), "existing machines", () => {
     await type(`${init} ${initFlags()}`);
   });
 
-  step("the registry has none of the app's images, until they are built and pushed", 5, async () => {
+  step("the registry has none of the app's images, until they are built and pushed", 15, async () => {
     const listRepositories = async () => (await onLaptop(`curl -fsS ${input.images.registry.host}/v2/_catalog`)).output;
     expect(await listRepositories()).not.toContain("tv-goldviewfx");
     await type(build);
@@ -149,11 +172,12 @@ describeUnless(labMissing(), "existing machines", () => {
     expect((await listRepositories()).match(/tv-goldviewfx/g)).toHaveLength(3);
   });
 
-  step("doctor passes once its printed fixes are applied to Consul", 10, async () => {
+  step("doctor passes once its printed fixes are applied to Consul and the firewall", 10, async () => {
     await type(doctor, { accept: [1] });
     expect(await applyDoctorsFixes(".consul-settings")).toBe(3);
     expect(await applyDoctorsFixes(".consul-tokens")).toBe(3);
     expect(await applyDoctorsFixes(".autopilot")).toBe(1);
+    expect(await applyDoctorsFixes(".firewall")).toBeGreaterThanOrEqual(2);
     await type(doctor);
   });
 
@@ -196,7 +220,7 @@ describeUnless(labMissing(), "existing machines", () => {
     expect(await type(status)).toMatch(new RegExp(`commit +${commit}`));
     const written = await onLaptop("git ls-files --modified --others --exclude-standard | sort");
     expect(written.output.trim().split("\n")).toEqual(FIRST_DEPLOY_FILES);
-    await ticks().expectOneWorker("legacy");
+    await expectOneWorker("legacy");
   });
 
   check("the operator's jobs, Consul and tailnet rule are untouched", 3, async () => {
@@ -244,51 +268,48 @@ describeUnless(labMissing(), "existing machines", () => {
     const ssh = `ssh -o StrictHostKeyChecking=accept-new trader@${environment.legacy.host.tailnetAddress}`;
     expect((await onLaptop(`${ssh} uname`)).output).toContain("Darwin");
     await type(`${GVFX} data move --app-source ${APP_CHECKOUT}`);
-    await ticks().expectOneWorker("legacy");
+    await expectOneWorker("legacy");
     await onLaptop(`${GVFX} data backfill --gold --fresh`, { accept: [0, 1] });
     // Gaps that only Nomad's worker fills give status 1. The cutover's gates judge the data.
     await onLaptop(`${GVFX} data coverage --gold --wait 4m`, { accept: [0, 1] });
   });
 
   const cutover = (command: string, state: string, side: CutoverSide): void =>
-    step(`cutover ${command} leaves one worker, on ${side}`, 12, async () => {
+    step(`cutover ${command} leaves one worker, on ${side}`, 25, async () => {
       await type(`${GVFX} cutover ${command}`);
       expect(await readCutoverState()).toBe(state);
-      await ticks().expectOneWorker(side);
+      await expectOneWorker(side);
     });
 
   cutover("run", "done", "nomad");
 
-  // Before the rollback, while the worker runs on these nodes.
+  check("feeds: all seven of the six crypto pairs", 12, expectAllFeeds);
+
+  describeUnless(readAppCheckoutSettings(process.env) ? undefined : "GVFX_APP_SOURCE is not set", "browser", () => {
+    check("sections: the Gold and Crypto routes and pair selectors work in Chromium", 5, browseSections);
+  });
+
+  check("Convex restarts under API load", 12, restartDataPlaneUnderLoad);
+
+  check("a node fails during RL inference and training", 20, loseNodeDuringTraining);
+
+  // The worker stays where it is, so one of the app nodes is killed with it.
   for (const node of [...NODES].reverse())
-    step(`${node} is killed with both of its servers, and returns`, 12, async () => {
-      const before = (await ticks().read()).at(-1)!.node;
-      const killedAt = ticks().clock.now();
-      await gvfxLab("break", "kill", node);
-      // The next leaders are elected, and the survivors know of the loss.
-      await eventually(RECOVER_WITHIN_S, async () => {
-        const { output } = await onLaptop(`${GVFX} status`, { accept: [1] });
-        expect(output).toMatch(new RegExp(`Consul +leader 100.*${node} unhealthy[^]*${node} not alive`));
-        expect(output).toMatch(/gvfx-worker +service +1 +1 +1 /);
-      });
-      // A worker does not start without its stores.
-      if (node !== environment.dataPlane.node) await ticks().expectOneWorker("nomad", node);
-      await gvfxLab("heal");
-      await awaitHealthy();
-      await ticks().expectOneWorker("nomad");
-      const stretches = (await ticks().read()).filter(({ to }) => to > killedAt - 1_000);
-      const pauses = stretches
-        .slice(1)
-        .map(({ from }, index) => `${((from - stretches[index].to) / 1_000).toFixed(1)} s`);
-      log(`  the worker was on ${before}; pauses without a worker: ${pauses.join(", ") || "none"}`);
-    });
+    step(`ingestion: ${node} is killed with both of its servers, and returns`, 15, async () =>
+      loseNode(node, await workers()),
+    );
+
+  check("restore: Postgres and Convex's files return to a chosen moment", 20, restoreDatabaseAndFiles);
+
+  check("feeds: complete again after the failures and the restore", 12, expectAllFeeds);
 
   cutover("roll-back", "back", "legacy");
 
   check("two workers ran for 0 ms", 1, async () => {
-    const stretches = await ticks().read();
-    expect(findOverlaps(stretches)).toEqual([]);
-    const handovers = stretches.map(sideOf).filter((side, index, all) => side !== all[index - 1]);
+    const processes = (await workers()).list();
+    log(`  ${processes.length} worker processes: ${processes.map(({ machine }) => machine).join(", ")}`);
+    expect(findOverlaps(processes)).toEqual([]);
+    const handovers = processes.map(sideOf).filter((side, index, all) => side !== all[index - 1]);
     expect(handovers).toEqual(["legacy", "nomad", "legacy"]);
   });
 });

@@ -5,6 +5,7 @@
 import { dirname } from "node:path";
 import { containerName } from "../../constructs/lab/names";
 import { STACK_IDS } from "../../contracts/stacks";
+import { readAppCheckoutSettings, selectLocalImagesToPush } from "../../scripts/lab/app-source";
 import { readHeadscaleApiKey, readLabAccess } from "../../scripts/systems/lab/credentials";
 import { run, type RunOptions, type RunResult } from "../../scripts/systems/run";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
@@ -60,9 +61,12 @@ cd ${CLONE}
   await send("cat", `. ${PROFILE}; [ -S "$SSH_AUTH_SOCK" ] || ssh-agent -a "$SSH_AUTH_SOCK"; ssh-add -`, sshPrivateKey);
 }
 
-/** The real Dockerfiles download packages. Their doubles label the images of the app's doubles with the commit. */
+/** The real Dockerfiles download packages. Their doubles label the images that `lab up` has built with the commit. */
 async function installDockerfileDoubles(): Promise<void> {
-  const { backend, frontend, rlService } = environment.lab!.sources;
+  const { backend, frontend, rlService } = selectLocalImagesToPush(
+    environment.lab!,
+    readAppCheckoutSettings(process.env),
+  );
   await send(`docker save ${backend} ${frontend} ${rlService}`, "docker load");
   for (const [name, image] of Object.entries({ backend, frontend, "rl-service": rlService })) {
     const dockerfile = `FROM ${image}\nARG REVISION\nLABEL org.opencontainers.image.revision=$REVISION\n`;

@@ -111,6 +111,8 @@ export class LabNodes extends Construct {
         ...(vault?.caFile ? [{ path: vault.caFile, content: existing.caPem }] : []),
       ]),
     ];
+    // Existing machines keep their images in containerd's store.
+    const dockerVolumes = { "/var/lib/docker": "docker", ...(agents && { "/var/lib/containerd": "containerd" }) };
     const node = {
       // On a node with pre-existing Nomad and Consul agents, check only SSH: their units keep restarting until the
       // tailnet has assigned the node's address.
@@ -126,7 +128,7 @@ export class LabNodes extends Construct {
         image,
         files: files(name, tailnetAddress),
         volumes: {
-          "/var/lib/docker": "docker",
+          ...dockerVolumes,
           [nomad.dataDir]: "nomad",
           [consul.dataDir]: "consul",
           [volumesRoot]: "volumes",
@@ -154,7 +156,7 @@ export class LabNodes extends Construct {
         image,
         published,
         command: [...(docker ? [] : MASK_DOCKER_ARGS), "systemd.mask=ssh.service"],
-        ...(docker && { volumes: { "/var/lib/docker": "docker" } }),
+        ...(docker && { volumes: dockerVolumes }),
         files: [...system(name, address, published), ...own],
         healthy: "systemctl is-active tailscaled",
       });

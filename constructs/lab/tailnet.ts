@@ -175,12 +175,13 @@ function existingPolicy(environment: TailnetEnvironment): object {
  */
 function personalPolicy(operator: string): object {
   return {
-    tagOwners: { [OUTSIDE]: [operator] },
+    tagOwners: { [OUTSIDE]: [operator], [EXIT]: [operator] },
     grants: [
       { src: [operator], dst: [operator], ip: ["*"] },
       { src: ["*"], dst: ["*"], ip: [`tcp:${UNRELATED_PORT}`] },
-      { src: ["*"], dst: [OUTSIDE], ip: ["*"] },
+      { src: ["*"], dst: [OUTSIDE, EXIT], ip: ["*"] },
     ],
+    autoApprovers: { exitNode: [EXIT] },
     nodeAttrs: [{ target: ["*"], attr: ["cache-network-maps"] }],
   };
 }
