@@ -257,6 +257,28 @@ for (const [runtime, command] of RUNTIMES) {
       await harness.waitFor("the recovery", async () => !(await listPages()).includes("outage:service:convex"));
     });
 
+    test("reports and records a time without a guardian once, and no ordinary restart", async () => {
+      harness = createHarness("nomad", "nomad");
+      const incidents = () => harness.nomad.entries.get("gvfx/guardian/incidents");
+      const readState = () => JSON.parse(incidents()?.state ?? "{}");
+      const runUntilCheckpoint = async (): Promise<void> => {
+        const startedAt = Date.now();
+        harness.output = "";
+        await harness.start(command, "advise");
+        await harness.waitFor("a checkpoint", () => readState().checkpoint?.at > startedAt);
+        await harness.stop();
+      };
+      await runUntilCheckpoint();
+      const { checkpoint } = readState();
+      const earlier = { ...checkpoint, at: checkpoint.at - 300_000, uptimeMs: checkpoint.uptimeMs - 300_000 };
+      incidents()!.state = JSON.stringify({ ...readState(), checkpoint: earlier });
+      await runUntilCheckpoint();
+      await runUntilCheckpoint();
+      const notice = { severity: "warning", summary: expect.stringMatching(/^No guardian ran for (up to )?3\d\d s/) };
+      expect(harness.alerts.filter(({ kind }) => kind === "monitoring-gap")).toMatchObject([notice]);
+      expect(harness.nomad.of("monitoring-gap")).toMatchObject([notice]);
+    });
+
     test("in advisory mode, alerts and records the same failure, but rolls nothing back", async () => {
       harness = createHarness("nomad", "nomad");
       await harness.start(command, "advise");

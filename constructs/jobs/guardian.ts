@@ -83,8 +83,11 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
           command: "bun",
           args: ["/local/guardian.mjs", "/local/settings.json"],
           ports: ["metrics"],
-          // The node's local Consul agent, which serves plain HTTP inside the tailnet.
-          env: { CONSUL_HTTP_ADDR: `http://${NODE_TAILNET_ADDRESS}:${CLUSTER_PORTS.consulHttp}` },
+          env: {
+            // The node's local Consul agent, which serves plain HTTP inside the tailnet.
+            CONSUL_HTTP_ADDR: `http://${NODE_TAILNET_ADDRESS}:${CLUSTER_PORTS.consulHttp}`,
+            NODE_NAME: "${node.unique.name}",
+          },
           templates: [
             ...Object.entries(programModules("guardian")).map(([name, data]) => ({
               data,

@@ -58,7 +58,14 @@ export class ProcedureClaimTracker {
    * expired.
    */
   isInDowntime(): boolean {
-    return this.listLive().some(({ downtime }) => Date.parse(downtime?.until ?? "") > this.now());
+    return this.findDowntimeEnd() !== undefined;
+  }
+
+  /** Returns when the planned downtime expires, or undefined if there is none. */
+  findDowntimeEnd(): number | undefined {
+    const ends = this.listLive().map(({ downtime }) => Date.parse(downtime?.until ?? "") || 0);
+    const last = Math.max(0, ...ends);
+    return last > this.now() ? last : undefined;
   }
 
   /** Returns why the guardian must not change switches or move replicas now, or undefined if it may. */

@@ -84,6 +84,8 @@ export interface GuardianCredentials {
   apiToken: string;
   alertSecrets: AlertSecrets;
   writer: string;
+  /** Name of the node that the guardian runs on. */
+  node: string;
   nomad: NomadConnection;
   consul: { address: string; token: string };
 }

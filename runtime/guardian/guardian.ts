@@ -17,6 +17,7 @@ import { JobRepairs } from "./job-repairs";
 import { CutoverLedgerWriter } from "./ledger";
 import { LedgerRetention } from "./ledger-retention";
 import type { MetricsSnapshot } from "./metrics";
+import { createNodeReader, MonitoringGapMonitor } from "./monitoring-gaps";
 import { NomadClient } from "../shared/nomad";
 import { HealthObserver } from "./observer";
 import { OpenPageRegister, type AlertSender, type OpenPage } from "./open-pages";
@@ -57,6 +58,7 @@ export class Guardian {
   private readonly observer: HealthObserver;
   readonly tradingHalt: TradingHaltEnforcer;
   private readonly outages: OutageMonitor;
+  private readonly gaps: MonitoringGapMonitor;
   readonly appWork: AppWorkMonitor;
   readonly positions: PositionMonitor;
   private readonly backupStream: BackupStreamMonitor;
@@ -145,6 +147,16 @@ export class Guardian {
       (alert) => new StorageMonitor({ ...settings.storage, namespace }, access.nomad, runtime, alert, silenceExplained),
     );
     const nomad = new NomadClient(access.nomad, namespace);
+    this.gaps = new MonitoringGapMonitor(
+      {
+        readNode: createNodeReader(access.node),
+        readStoredState: async () => (await nomad.readVariable(settings.outages.variable))?.Items?.state,
+        findDowntimeEnd: () => this.claims.findDowntimeEnd(),
+        listPaged: () => this.outages.listReportedFindings(),
+      },
+      runtime,
+      withLedger((...alert) => pages.sendEvent(...alert)),
+    );
     this.runs = pages.register(
       (alert) => new PeriodicRunMonitor(settings.periodicJobs, nomad, runtime, alert.bind(null, "failed-run")),
     );
@@ -228,10 +240,7 @@ export class Guardian {
    * hangs.
    */
   async checkOutages(): Promise<void> {
-    const checks = Promise.all([
-      this.observer.poll(),
-      this.outages.syncIncidents(this.alerts.backlog.waiting.length === 0),
-    ]);
+    const checks = Promise.all([this.observer.poll(), this.gaps.check(), this.syncIncidents()]);
     await Promise.race([
       checks,
       new Promise((resolve) => setTimeout(resolve, this.settings.outages.checkIntervalMs / 4)),
@@ -242,6 +251,17 @@ export class Guardian {
     // Send a new guardian's first heartbeat now: after a redeploy, waiting for the main loop's next round could trip
     // the dead man's switch.
     if (this.heartbeat.sent === 0 && this.rounds > 0) await this.signalHeartbeat();
+  }
+
+  /** Stores when the guardian stopped, from which its successor measures the time without one. */
+  recordStop(): Promise<void> {
+    this.gaps.stop();
+    return this.syncIncidents();
+  }
+
+  private syncIncidents(): Promise<void> {
+    const { hasRead, checkpoint } = this.gaps;
+    return this.outages.syncIncidents(hasRead && this.alerts.backlog.waiting.length === 0, checkpoint);
   }
 
   async testAlerts(): Promise<{ alertError: string | null; heartbeatError: string | null; hasHeartbeat: boolean }> {

@@ -1,12 +1,13 @@
 /**
- * Deletes the guardian's old routine entries, which would grow Nomad's state every hour. Only the cutover's watch reads
- * them. Outages, rollbacks and halts stay, and so do the cutover's own entries, which are in another folder.
+ * Deletes the guardian's old routine entries, which would grow Nomad's state every hour. Only the cutover's watch and
+ * `gvfx status --since` read them. Outages, rollbacks and halts stay, and so do the cutover's own entries, which are in
+ * another folder.
  */
 import type { ClockAndLogger } from "./clock-and-logger";
 import { describeError } from "../shared/errors";
 import type { NomadClient } from "../shared/nomad";
 
-const ROUTINE_KINDS = ["summary", "verdict", "trading", "start", "stop"];
+const ROUTINE_KINDS = ["summary", "verdict", "trading", "start", "stop", "monitoring-gap"];
 const INTERVAL_MS = 3_600_000;
 /** Entries per pass, which bounds the response and the Raft writes. The oldest come first. */
 const BATCH_SIZE = 1_000;

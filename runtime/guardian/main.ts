@@ -42,6 +42,7 @@ async function main(): Promise<void> {
       apiToken: requireEnvVariable("API_TOKEN"),
       alertSecrets: process.env,
       writer: (process.env.NOMAD_ALLOC_ID ?? String(process.pid)).slice(0, 8),
+      node: process.env.NODE_NAME ?? "unknown",
       nomad: readNomadConnection(),
       consul: {
         address: requireEnvVariable("CONSUL_HTTP_ADDR"),
@@ -96,7 +97,7 @@ async function main(): Promise<void> {
   clearInterval(checkingHalt);
   guardian.ledger.append("stop", { verdict: guardian.verdict(), mode: settings.mode });
   await Promise.race([
-    guardian.flushDeliveries(),
+    Promise.all([guardian.flushDeliveries(), guardian.recordStop()]),
     new Promise((resolve) => setTimeout(resolve, SHUTDOWN_FLUSH_TIMEOUT_MS)),
   ]);
   server.close();

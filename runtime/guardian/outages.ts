@@ -12,6 +12,7 @@ import type { HaltAnnouncement, TradingHaltEnforcer } from "./trading-halt";
 import type { ClockAndLogger } from "./clock-and-logger";
 import type { HandledPauses } from "./agent-pauses";
 import type { MarketDataPages } from "./market-data-pages";
+import type { Checkpoint } from "./monitoring-gaps";
 import type { OpenPage, OpenPageRegister, PageSource } from "./open-pages";
 import type { PositionState } from "./position-state";
 
@@ -195,8 +196,9 @@ export class OutageMonitor implements PageSource {
    * The first call loads them instead.
    * @param delivered Whether the alert queue is empty. Nothing is stored otherwise, because a page that is stored but
    * not delivered could be lost.
+   * @param checkpoint Stored with the incidents. MonitoringGapMonitor reads it.
    */
-  async syncIncidents(delivered: boolean): Promise<void> {
+  async syncIncidents(delivered: boolean, checkpoint?: Checkpoint): Promise<void> {
     if (this.syncing) return;
     this.syncing = true;
     const { nomad } = this.observer;
@@ -211,6 +213,7 @@ export class OutageMonitor implements PageSource {
         marketData: this.marketDataPages,
         positions: this.positionState,
         pages: this.pages?.listForSuccessor(),
+        checkpoint,
       });
       if (this.stored === undefined) {
         this.stored = String((await nomad.readVariable(path))?.Items?.state ?? "{}");

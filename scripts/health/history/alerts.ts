@@ -69,8 +69,8 @@ function mergeIntoIntervals(times: readonly number[], step: number): { from: num
 }
 
 /**
- * Returns the guardian's ledger entries for rollbacks, kill switches, outages and worker count alerts. It skips routine
- * verdicts, of which a night has about a hundred.
+ * Returns the guardian's ledger entries for rollbacks, kill switches, outages, monitoring gaps and worker count alerts.
+ * It skips routine verdicts, of which a night has about a hundred.
  */
 async function readGuardianEvents(connection: Connection, since: number): Promise<HistoryEvent[]> {
   const variables = new NomadVariablesClient(connection.nomad("reader"));
@@ -83,6 +83,6 @@ async function readGuardianEvents(connection: Connection, since: number): Promis
 }
 
 function describeLedgerEntry({ kind, summary, key, from, to, because }: VariableItems): string | undefined {
-  if (["one-worker", "outage", "kill-switch"].includes(kind)) return summary;
+  if (["one-worker", "outage", "kill-switch", "monitoring-gap"].includes(kind)) return summary;
   return kind === "rollback" ? `${key} from ${from} to ${to}, because ${because}` : undefined;
 }

@@ -1,0 +1,218 @@
+/** Tests the notice of a time without a guardian on a simulated clock. The nodes and Nomad's variable are doubles. */
+import { MonitoringGapMonitor } from "../../runtime/guardian/monitoring-gaps";
+
+const CHECK_INTERVAL_MS = 4_000;
+const START = Date.UTC(2026, 2, 1, 2);
+
+let elapsed: number;
+let clockStep: number;
+let bootedAt: Record<string, number>;
+let stored: string | undefined;
+let writes: number;
+let isNomadUp: boolean;
+let downtimeUntil: number | undefined;
+let paged: string[];
+let alerts: Record<string, string>[];
+let guardian: MonitoringGapMonitor;
+
+const now = (): number => START + elapsed + clockStep;
+const wait = (seconds: number): void => void (elapsed += seconds * 1_000);
+
+function start(node: string = "server-1"): MonitoringGapMonitor {
+  return (guardian = new MonitoringGapMonitor(
+    {
+      readNode: () => ({ node, bootId: `${node} ${bootedAt[node]}`, uptimeMs: elapsed - bootedAt[node] }),
+      readStoredState: () => (isNomadUp ? Promise.resolve(stored) : Promise.reject(new Error("no leader"))),
+      findDowntimeEnd: () => downtimeUntil,
+      listPaged: () => paged,
+    },
+    { now, log: () => undefined },
+    (kind, severity, summary, facts) => void alerts.push({ kind, severity, summary, ...facts }),
+  ));
+}
+
+function store(): void {
+  const state = JSON.stringify({ checkpoint: guardian.checkpoint });
+  if (isNomadUp && guardian.hasRead && state !== stored) [stored, writes] = [state, writes + 1];
+}
+
+async function run(seconds: number): Promise<void> {
+  for (const end = elapsed + seconds * 1_000; elapsed < end; elapsed += CHECK_INTERVAL_MS) {
+    await guardian.check();
+    store();
+  }
+}
+
+function stop(): void {
+  guardian.stop();
+  store();
+}
+
+function boot(): void {
+  bootedAt = { "server-1": elapsed, "server-2": elapsed };
+}
+
+beforeEach(async () => {
+  [elapsed, clockStep, stored, writes, isNomadUp, downtimeUntil] = [0, 0, undefined, 0, true, undefined];
+  [paged, alerts, bootedAt] = [[], [], { "server-1": -86_400_000, "server-2": -86_400_000 }];
+  start();
+  // The last checkpoint is written at 64 s, and is as old as it can be.
+  await run(124);
+});
+
+test.each(["server-1", "server-2"])(
+  "a power loss of 100 s sends one notice from %s, through restarts",
+  async (node) => {
+    wait(100);
+    boot();
+    wait(25);
+    start(node);
+    await run(12);
+    start(node);
+    await run(600);
+    expect(alerts).toEqual([
+      {
+        kind: "monitoring-gap",
+        severity: "warning",
+        from: "2026-03-01T02:01:04.000Z",
+        to: "2026-03-01T02:04:09.000Z",
+        cause: "reboot",
+        summary:
+          "No guardian ran for up to 185 s, from its last checkpoint at 2026-03-01 02:01:04 UTC to 2026-03-01 02:04:09 UTC. " +
+          `Node ${node} booted at 2026-03-01 02:03:44 UTC, after a power loss, crash or reboot. ` +
+          "Ingestion and trading may have stopped without a page. " +
+          "Fix: run gvfx status, and check that the agent runs and that the positions match the exchange's.",
+      },
+    ]);
+  },
+);
+
+test.each([0, -3_600_000])("a quick reboot is reported, with a clock that is %i ms off", async (step) => {
+  stop();
+  boot();
+  wait(30);
+  clockStep = step;
+  start();
+  await run(12);
+  expect(alerts).toMatchObject([{ cause: "reboot", summary: expect.stringContaining("ran for 30 s") }]);
+});
+
+test.each([
+  ["a crash and restart", false, 25, "server-1", []],
+  ["a deploy", true, 85, "server-1", []],
+  ["a drain", true, 85, "server-2", []],
+  ["a stopped job", true, 95, "server-1", ["stopped"]],
+  ["a guardian that cannot start", false, 35, "server-1", ["unknown"]],
+  ["a failover that did not page", false, 35, "server-2", ["unknown"]],
+])("%s", async (_, isStopped, seconds, node, causes) => {
+  if (isStopped) stop();
+  wait(seconds);
+  start(node);
+  await run(120);
+  expect(alerts.map(({ cause }) => cause)).toEqual(causes);
+});
+
+test.each([
+  [45, "node:server-1", 0],
+  [45, "api", 1],
+  [3_600, "node:server-1", 1],
+])("a failover of %i s, with a page for %s, sends %i notices", async (seconds, id, count) => {
+  wait(seconds);
+  start("server-2");
+  await run(28);
+  paged = [id];
+  await run(120);
+  expect(alerts).toHaveLength(count);
+});
+
+test("a first start, and the state of a release without checkpoints, send nothing", async () => {
+  for (stored of [undefined, '{"pages":[]}', "not JSON"]) {
+    wait(3_600);
+    boot();
+    start();
+    await run(60);
+    expect(JSON.parse(stored!)).toHaveProperty("checkpoint.at");
+  }
+  expect(alerts).toEqual([]);
+});
+
+test.each([
+  [650, false, []],
+  [700, false, ["stopped"]],
+  [300, true, ["reboot"]],
+])("a gap of %i s in a planned downtime of 600 s (reboot: %s) sends %j", async (seconds, reboots, causes) => {
+  downtimeUntil = now() + 600_000;
+  stop();
+  wait(seconds - 20);
+  if (reboots) boot();
+  wait(20);
+  downtimeUntil = undefined;
+  start();
+  await run(60);
+  expect(alerts.map(({ cause }) => cause)).toEqual(causes);
+});
+
+test("a planned downtime excuses no gap after it has ended", async () => {
+  downtimeUntil = now() + 3_600_000;
+  await run(8);
+  downtimeUntil = undefined;
+  await run(8);
+  wait(300);
+  start();
+  await run(12);
+  expect(alerts).toHaveLength(1);
+});
+
+test.each([3_600_000, -3_600_000])("a clock step of %i ms sends nothing", async (step) => {
+  await run(8);
+  clockStep += step;
+  await run(4);
+  start("server-2");
+  await run(60);
+  stop();
+  clockStep += step;
+  start("server-2");
+  await run(60);
+  expect(alerts).toEqual([]);
+});
+
+test.each([
+  [false, 1],
+  [true, 0],
+])("a guardian that is suspended for ten minutes (replaced: %s) sends %i notices", async (isReplaced, count) => {
+  const suspended = guardian;
+  if (isReplaced) {
+    start("server-2");
+    await run(600);
+  } else wait(600);
+  guardian = suspended;
+  await run(120);
+  expect(alerts).toHaveLength(count);
+});
+
+test("a gap ends when the guardian starts, also if Nomad answers later", async () => {
+  wait(300);
+  isNomadUp = false;
+  start();
+  const to = new Date(now()).toISOString();
+  await run(200);
+  isNomadUp = true;
+  await run(12);
+  expect(alerts).toMatchObject([{ to }]);
+});
+
+test("a guardian that is stopped before it has judged a gap leaves it to the next", async () => {
+  wait(40);
+  start("server-2");
+  await run(12);
+  stop();
+  start("server-2");
+  await run(60);
+  expect(alerts).toMatchObject([{ from: "2026-03-01T02:01:04.000Z" }]);
+});
+
+test("an hour takes 60 writes", async () => {
+  writes = 0;
+  await run(3_600);
+  expect([writes, alerts]).toEqual([60, []]);
+});

@@ -1,0 +1,169 @@
+/**
+ * Reports a time in which no guardian ran. No page can be sent during it, and the platform may have recovered by its
+ * end. The guardian stores a checkpoint with its incidents, and its successor measures the gap from that.
+ */
+import { readFileSync } from "node:fs";
+import { uptime } from "node:os";
+import { describeError } from "../shared/errors";
+import { tryParseJson } from "../shared/http";
+import type { ClockAndLogger } from "./clock-and-logger";
+import type { IncidentNotifier } from "./incident";
+
+/** Interval between checkpoints. Each is a Raft write, and a gap's start is known only to within this time. */
+const CHECKPOINT_INTERVAL_MS = 60_000;
+/** Longest gap that is not reported: a checkpoint's age, plus 30 s for a restart or a deploy. */
+const MAX_ORDINARY_GAP_MS = CHECKPOINT_INTERVAL_MS + 30_000;
+/** Longest gap that the page for a lost node explains. Nomad must first detect the loss. */
+const MAX_FAILOVER_GAP_MS = 180_000;
+/** How long a replacement waits for that page, which follows 20 s of failed checks at the latest. */
+const FAILOVER_PAGE_WAIT_MS = 40_000;
+
+/** The node that the guardian runs on. Unlike its clock, its uptime is never stepped. */
+export interface NodeState {
+  node: string;
+  /** Changes with each boot. Undefined if the kernel does not provide it. */
+  bootId?: string;
+  uptimeMs: number;
+}
+
+export interface Checkpoint extends NodeState {
+  at: number;
+  /** End of the planned downtime that was in effect. */
+  downtimeUntil?: number;
+  /** Whether the guardian had received its stop signal. */
+  stopped?: boolean;
+}
+
+export interface GapSources {
+  readNode(): NodeState;
+  /** Returns the stored incident state, or undefined before the first guardian has written it. */
+  readStoredState(): Promise<string | undefined>;
+  findDowntimeEnd(): number | undefined;
+  /** Returns the IDs of the outage findings that have been paged. */
+  listPaged(): string[];
+}
+
+export function createNodeReader(node: string): () => NodeState {
+  let bootId: string | undefined;
+  try {
+    bootId = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+  } catch {
+    // Gaps are then measured by the clock alone.
+  }
+  return () => ({ node, bootId, uptimeMs: Math.round(uptime() * 1_000) });
+}
+
+export class MonitoringGapMonitor {
+  /** The checkpoint to store. It stays at a gap's start until the gap is judged, so that a restart loses no notice. */
+  checkpoint: Checkpoint | undefined;
+  /** Whether the stored checkpoint has been read, and may therefore be overwritten. */
+  hasRead = false;
+  /** When this guardian started, or resumed after a suspension. Undefined once the gap before that is judged. */
+  private resumed: Checkpoint | undefined;
+  private lastCheck: Checkpoint;
+  private isReading = false;
+  private readError = "";
+
+  constructor(
+    private readonly sources: GapSources,
+    private readonly runtime: ClockAndLogger,
+    private readonly notify: IncidentNotifier,
+  ) {
+    this.resumed = this.lastCheck = this.sample();
+  }
+
+  /** Reads the stored checkpoint, or else judges the last gap and renews the checkpoint before it returns. */
+  async check(): Promise<void> {
+    const current = this.sample();
+    // After a suspension, read the checkpoint again: a replacement may have run meanwhile.
+    if (current.uptimeMs - this.lastCheck.uptimeMs > MAX_ORDINARY_GAP_MS)
+      [this.resumed, this.hasRead] = [current, false];
+    this.lastCheck = current;
+    if (!this.hasRead) return this.readCheckpoint();
+    const stored = this.checkpoint;
+    if (this.resumed) {
+      if (stored && !this.judgeGap(stored, this.resumed, current.uptimeMs - this.resumed.uptimeMs)) return;
+      [this.resumed, this.checkpoint] = [undefined, current];
+    } else if (!stored || isOutdated(stored, current)) this.checkpoint = current;
+  }
+
+  /** Records the exact start of the coming gap. */
+  stop(): void {
+    if (!this.resumed) this.checkpoint = { ...this.sample(), stopped: true };
+  }
+
+  private sample(): Checkpoint {
+    return { ...this.sources.readNode(), at: this.runtime.now(), downtimeUntil: this.sources.findDowntimeEnd() };
+  }
+
+  private async readCheckpoint(): Promise<void> {
+    if (this.isReading) return;
+    this.isReading = true;
+    try {
+      const state = await this.sources.readStoredState();
+      this.checkpoint = tryParseJson<{ checkpoint?: Checkpoint }>(state ?? "{}")?.checkpoint;
+      this.hasRead = true;
+    } catch (error) {
+      if (describeError(error) !== this.readError)
+        this.runtime.log("warning", `the last guardian's checkpoint cannot be read: ${describeError(error)}`);
+      this.readError = describeError(error);
+    } finally {
+      this.isReading = false;
+    }
+  }
+
+  /** Sends the notice if the gap needs one. Returns false while that depends on a page that may still be sent. */
+  private judgeGap(before: Checkpoint, after: Checkpoint, waitedMs: number): boolean {
+    const { gapMs, rebooted } = measureGap(before, after);
+    if (!rebooted) {
+      const plannedMs = Math.max(0, (before.downtimeUntil ?? before.at) - before.at);
+      if (gapMs - plannedMs <= MAX_ORDINARY_GAP_MS) return true;
+      if (before.node !== after.node && gapMs <= MAX_FAILOVER_GAP_MS) {
+        if (this.sources.listPaged().includes(`node:${before.node}`)) return true;
+        if (waitedMs < FAILOVER_PAGE_WAIT_MS) return false;
+      }
+    }
+    const [from, to] = [after.at - gapMs, after.at];
+    const cause = rebooted ? "reboot" : before.stopped ? "stopped" : "unknown";
+    const causes = {
+      reboot: `Node ${after.node} booted at ${formatTime(to - after.uptimeMs)}, after a ${before.stopped ? "shutdown" : "power loss, crash or reboot"}`,
+      stopped: `The guardian was stopped on ${before.node}, and started on ${after.node}`,
+      unknown: `The guardian on ${before.node} got no stop signal, as in a power loss, a crash or a suspended machine`,
+    };
+    const [bound, startBound] = before.stopped ? ["", ""] : ["up to ", "its last checkpoint at "];
+    this.notify(
+      "monitoring-gap",
+      "warning",
+      `No guardian ran for ${bound}${formatDuration(gapMs)}, from ${startBound}${formatTime(from)} to ${formatTime(to)}. ` +
+        `${causes[cause]}. Ingestion and trading may have stopped without a page. ` +
+        "Fix: run gvfx status, and check that the agent runs and that the positions match the exchange's.",
+      { from: new Date(from).toISOString(), to: new Date(to).toISOString(), cause },
+    );
+    return true;
+  }
+}
+
+/** A stepped clock outdates a checkpoint at once, so that a successor on another node does not take it for a gap. */
+function isOutdated(stored: Checkpoint, current: Checkpoint): boolean {
+  const ages = [current.uptimeMs - stored.uptimeMs, Math.abs(current.at - stored.at)];
+  return Math.max(...ages) >= CHECKPOINT_INTERVAL_MS || stored.downtimeUntil !== current.downtimeUntil;
+}
+
+/** Measures by uptime within one boot, and otherwise by the clock. `rebooted` concerns the node of `after`. */
+function measureGap(before: Checkpoint, after: Checkpoint): { gapMs: number; rebooted: boolean } {
+  if (after.bootId !== undefined && before.bootId === after.bootId)
+    return { gapMs: after.uptimeMs - before.uptimeMs, rebooted: false };
+  const gapMs = after.at - before.at;
+  // A node's clock can be behind after a boot, but its reboot took at least its uptime.
+  if (after.bootId !== undefined && before.node === after.node)
+    return { gapMs: Math.max(gapMs, after.uptimeMs), rebooted: true };
+  return { gapMs, rebooted: after.uptimeMs < gapMs };
+}
+
+function formatTime(at: number): string {
+  return `${new Date(at).toISOString().slice(0, 19).replace("T", " ")} UTC`;
+}
+
+function formatDuration(ms: number): string {
+  return ms < 600_000 ? `${Math.round(ms / 1_000)} s` : `${Math.round(ms / 60_000)} min`;
+}
