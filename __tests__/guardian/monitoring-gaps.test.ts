@@ -1,5 +1,9 @@
 /** Tests the notice of a time without a guardian on a simulated clock. The nodes and Nomad's variable are doubles. */
+import { GUARDIAN_LEDGER } from "../../contracts/variables";
+import { CutoverLedgerWriter } from "../../runtime/guardian/ledger";
 import { MonitoringGapMonitor } from "../../runtime/guardian/monitoring-gaps";
+import { readAlertHistory } from "../../scripts/health/history/alerts";
+import { double, NomadVariables } from "./doubles";
 
 const CHECK_INTERVAL_MS = 4_000;
 const START = Date.UTC(2026, 2, 1, 2);
@@ -215,4 +219,27 @@ test("an hour takes 60 writes", async () => {
   writes = 0;
   await run(3_600);
   expect([writes, alerts]).toEqual([60, []]);
+});
+
+test("status --since reads the notice from the ledger", async () => {
+  wait(300);
+  start();
+  await run(12);
+  const variables = new NomadVariables();
+  const nomad = await double((request) =>
+    request.path === "/v1/vars"
+      ? { status: 200, body: [...variables.entries.keys()].map((Path) => ({ Path })) }
+      : variables.answer(request),
+  );
+  try {
+    const settings = { folder: GUARDIAN_LEDGER, namespace: "gvfx", writer: "a" };
+    const ledger = new CutoverLedgerWriter(settings, { address: nomad.url, token: "" }, { now, log: () => undefined });
+    ledger.append(alerts[0].kind, alerts[0]);
+    await ledger.backlog.flush();
+    const connection = { env: {}, nomad: () => ({ addresses: [nomad.url], namespace: "gvfx", token: "" }) };
+    const { events, missing } = await readAlertHistory(connection as never, START, now());
+    expect([events.map((event) => event.then), missing]).toEqual([[alerts[0].summary], []]);
+  } finally {
+    await nomad.close();
+  }
 });
