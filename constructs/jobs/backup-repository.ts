@@ -7,6 +7,7 @@ import { RETENTION_PROGRAM, TABLE_PROGRAM } from "./backup-retention";
 /** Shell functions of the backup job's `restic` task that open, list, prune, check and copy the repositories. */
 export const REPOSITORY_FUNCTIONS: string = [
   loadShellScript("constructs/jobs/backup/repository.sh", { SNAPSHOT_TAG, STREAM_SNAPSHOT_TAG, TABLE_PROGRAM }),
+  loadShellScript("constructs/jobs/backup/locks.sh"),
   loadShellScript("constructs/jobs/backup/off-site.sh"),
   loadShellScript("constructs/jobs/backup/retention.sh", { VERIFIED_FILE_PREFIX, RETENTION_PROGRAM }),
   loadShellScript("constructs/jobs/backup/repository-check.sh", { RECOPIED_TAG }),

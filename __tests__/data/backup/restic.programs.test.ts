@@ -255,7 +255,7 @@ describeUnless(resticMissing(), "the repository", () => {
     fill("two");
     const bin = join(folder.root, "bin");
     mkdirSync(bin);
-    // Make the first `restic backup` fail on a stale lock, as left by a container that no longer exists.
+    // Double: the first `restic backup` finds a lock. restic.locks.programs.test.ts has real ones.
     writeFileSync(
       join(bin, "restic"),
       `#!/bin/sh\nif [ "$2" = backup ] && mkdir "${bin}/once" 2>/dev/null; ` +
@@ -266,7 +266,7 @@ describeUnless(resticMissing(), "the repository", () => {
     const env = { PATH: `${bin}:${process.env.PATH}` };
     expect(store(env)).toMatchObject({
       status: 0,
-      stderr: expect.stringContaining("removing the lock of a run that was killed"),
+      stderr: expect.stringContaining("already locked"),
     });
     expect(snapshots(local())).toHaveLength(2);
     nextRun();

@@ -20,9 +20,12 @@ copy_rows() { [ ! -s "$1" ] || { upload $(cut -d ' ' -f 1 "$1") && list "$steps/
 count_packs() { limited --no-lock list packs >"$steps/packs" && wc -l <"$steps/packs"; }
 
 # restic saves its index only every ten minutes, and uploads again what the index lacks. So the packs of an interrupted
-# copy are indexed first. A full volume must not prevent the copy.
+# copy are indexed first. Neither another process's lock nor a full volume must prevent the copy.
 begin_copy() {
-  if [ -e "$unfinished" ]; then retried limited repair index --quiet; return; fi
+  if [ -e "$unfinished" ]; then
+    retried limited repair index --quiet || grep -q "already locked" "$steps/lock-errors"
+    return
+  fi
   count_packs >"$unfinished-packs"
   cp "$steps/s3" "$unfinished" || true
 }
@@ -32,11 +35,12 @@ stored_bytes() {
   limited --repo "$local" --no-lock stats --mode raw-data --json "$@" | sed -n 's/.*"total_size":\([0-9]*\).*/\1/p' | grep .
 }
 
-# Prints an estimate of the bytes that are left: what S3 lacked when the copy began, less the packs uploaded since.
+# measure_backlog PACKS: prints an estimate of the bytes that are left: what S3 lacked when the copy began, less the
+# packs uploaded since.
 measure_backlog() {
-  deadline=$(($(date +%s) + measure_seconds))
   cp "$unfinished" "$steps/before" && read -r packs_before <"$unfinished-packs" || return
-  total=$(stored_bytes) && packs=$(count_packs) || return
+  packs=$1
+  total=$(stored_bytes) || return
   set -- $(twins local before)
   if [ $# = 0 ]; then present=0; else present=$(stored_bytes "$@") || return; fi
   rest=$((total - present - (packs - packs_before) * pack_mib * 1048576))
@@ -50,7 +54,6 @@ copy() {
     if grep -q "retrying after\|wrong password\|no answer" "$steps/probe"; then return 1; fi
     probe init --from-repo "$local" --from-password-file "$run_key" --copy-chunker-params || return
   fi
-  [ "$alone" = no ] || limited unlock --remove-all || return
   list "$steps/s3" || return
   : >"$steps/newest"
   : >"$steps/backlog"
@@ -63,9 +66,15 @@ copy() {
     rm -f "$unfinished" "$unfinished-packs"
     return 0
   fi
-  # The text is constant, because each new warning alerts.
-  [ "$(date +%s)" -lt "$deadline" ] || echo "the upload needs more than one run, and the next continues it" >&2
-  measure_backlog >"$steps/backlog-bytes" 2>/dev/null
+  # The texts are constant, because each new warning alerts. A connection that hangs gives restic no error.
+  remaining=$((deadline - $(date +%s)))
+  deadline=$(($(date +%s) + measure_seconds))
+  if packs=$(count_packs 2>/dev/null); then
+    measure_backlog "$packs" >"$steps/backlog-bytes" 2>/dev/null
+    [ "$remaining" -gt 0 ] || echo "the upload needs more than one run, and the next continues it" >&2
+  elif [ "$remaining" -le 0 ]; then
+    echo "S3 stopped answering during the upload" >&2
+  fi
   return 1
 }
 

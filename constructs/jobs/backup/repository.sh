@@ -45,20 +45,6 @@ elapsed() {
   [ "$since" -gt "$(horizon)" ] || [ $(($(date +%s) - since)) -ge "$2" ]
 }
 
-# retried PROGRAM...: runs a program. If the repository is locked, removes a killed run's lock and retries once.
-retried() {
-  if "$@" 2>"$steps/lock-errors"; then cat "$steps/lock-errors" >&2; return 0; else status=$?; fi
-  cat "$steps/lock-errors" >&2
-  grep -q "already locked" "$steps/lock-errors" || return "$status"
-  if [ "$alone" = yes ]; then
-    echo "restic: removing the lock of a run that was killed" >&2
-    limited unlock --remove-all >&2 || return "$status"
-  else
-    limited unlock >&2 || return "$status"
-  fi
-  "$@"
-}
-
 # probe ARGUMENT...: runs the first restic command against a repository, and aborts it at its third retry.
 # restic itself would retry a rejected S3 key for 15 minutes.
 probe() {
@@ -93,20 +79,14 @@ open_repository() {
   return 1
 }
 
-# in_s3 PROGRAM...: runs a program against the S3 repository. Both app nodes write to S3, so locks there are removed by
-# force only if this node's previous run was killed while it was using S3.
-# shellcheck disable=SC2015,SC2030 # The error covers both tests, and alone is meant to change only in this subshell.
+# in_s3 PROGRAM...: runs a program against the S3 repository.
+# shellcheck disable=SC2015,SC2030 # The error covers both tests, and the settings are meant only for this subshell.
 in_s3() (
   [ -n "$AWS_ACCESS_KEY_ID" ] && [ -n "$AWS_SECRET_ACCESS_KEY" ] ||
     { echo "BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY are not set (ops/backup-access)" >&2; exit 1; }
   export RESTIC_REPOSITORY="$S3_REPOSITORY"
   upload_kib=${S3_UPLOAD_KIB:-}
-  [ -n "$(find "$BACKUP_MOUNT/s3-in-use" -mmin -90 2>/dev/null)" ] || alone=no
-  touch "$BACKUP_MOUNT/s3-in-use"
   "$@"
-  status=$?
-  rm -f "$BACKUP_MOUNT/s3-in-use"
-  exit "$status"
 )
 
 # Creates the local repository. It reuses the S3 repository's chunker parameters, so that unchanged data is copied once.

@@ -6,11 +6,19 @@
 
 set +e
 
-# warn FILE WHAT: records a warning for the report task in $steps/FILE, with the last line of $errors.
+# Prints the cause of the failure in $errors: the error of a request that restic was still retrying, or else the last
+# line. It omits the request's file and local port, because each new warning alerts.
+# shellcheck disable=SC2317 # Called by warn.
+failure_cause() {
+  grep "retrying after\|operation successful after" "$errors" | tail -n 1 | sed -n 's/.*retrying after [^ ]* //p' |
+    sed 's/.*"http[^"]*": //; s/[^ ]*->//g' | grep . || tail -n 1 "$errors"
+}
+
+# warn FILE WHAT: records a warning for the report task in $steps/FILE, with the cause from $errors.
 # shellcheck disable=SC2317 # Called by the other fragments.
 warn() {
   cat "$errors" >&2
-  printf '%s: %s\n' "$2" "$(tail -n 1 "$errors")" >>"$steps/$1"
+  printf '%s: %s\n' "$2" "$(failure_cause)" >>"$steps/$1"
 }
 
 # in_time REASON: pauses one iteration of a polling loop, or fails with REASON once the deadline has passed.
@@ -40,7 +48,7 @@ rm -f "$steps/failed"
 echo "$NODE" >"$steps/node"
 
 # Only one run at a time holds this flock, which the kernel releases if the run is killed. While this run holds it
-# (alone=yes), any restic lock on the local repository is stale.
+# (alone=yes), the restic locks of this node's earlier runs are stale.
 new_step
 alone=no
 if command -v flock >/dev/null; then
@@ -49,6 +57,7 @@ if command -v flock >/dev/null; then
   flock -n 9 || echo "restic: waiting for another run of this job"
   until flock -n 9; do in_time "another run of this job holds the repository, and has not ended within $STEP_SECONDS s"; done
   alone=yes
+  record_host
 fi
 [ -e "$steps/began" ] || date +%s >"$steps/began"
 began=$(cat "$steps/began")
