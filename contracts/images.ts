@@ -116,7 +116,7 @@ function lockEntryErrors(role: string, value: unknown): string[] {
 }
 
 /** The maintained fork of MinIO. Its image contains both the server and the `mc` client. */
-export const SILO = { image: "pgsty/silo", tag: "RELEASE.2026-10-26T00-00-00Z" } as const;
+export const SILO = { image: "pgsty/silo", tag: "RELEASE.2026-11-12T00-00-00Z" } as const;
 
 /** The versions of the third-party images that the platform is tested with. */
 export const TESTED_TAGS = {

@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { findMissingState, missingStateError } from "../../constructs/state/missing-state";
 import { STATEFUL_JOBS } from "../../contracts/volumes";
+import { imageLock } from "../../environments/files";
 import type { Environment } from "../../environments/schema";
 import { isYes } from "../command/terminal";
 import { describePlan } from "./diff/describe";
@@ -22,6 +23,7 @@ import type { StackId, Terraform } from "../systems/terraform/terraform";
 import type { LockedApplyRunner } from "./claim";
 import { checkStackDependencies } from "./dependencies";
 import { deployStack, listPlannedJobs } from "./deploy";
+import { describeImageAdvisory } from "./image-advisory";
 import { isFirstDeploy, stepsAfterFirstDeploy } from "./next-steps";
 import { findPostgresImageChange, type ImageChange } from "./postgres-image";
 import { assertPlanMatchesStack } from "./reviewed-plan";
@@ -74,6 +76,8 @@ export async function deployStacks(
     // Stop after foundation's first deploy: the later stacks need secrets that do not exist yet.
     if (stack === "foundation") break;
   }
+  const advisory = describeImageAdvisory(imageLock(env), gvfxInvocation(env.name));
+  if (advisory) options.write(advisory);
   if (steps.length > 0) options.write(["Next:", ...steps.map((step) => `  ${step}`)].join("\n"));
   return true;
 }

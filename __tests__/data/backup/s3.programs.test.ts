@@ -9,7 +9,7 @@ import { describeUnless } from "../../systems/terraform/terraform";
 import { ResticTask } from "./restic-task";
 import { RunFolder } from "./run-folder";
 
-const IMAGE = "pgsty/silo:RELEASE.2026-10-26T00-00-00Z";
+const IMAGE = "pgsty/silo:RELEASE.2026-11-12T00-00-00Z";
 const CONTAINER = `gvfx-test-s3-${process.pid}`;
 const BUCKET = "gvfx-backups";
 const KEY_ID = "backup-key-id";

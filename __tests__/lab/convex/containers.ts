@@ -8,8 +8,8 @@ import { createWait } from "../../wait";
 const ROOT = join(__dirname, "../../..");
 const IMAGES = {
   postgres: "postgres:17-bookworm",
-  minio: "pgsty/silo:RELEASE.2026-10-26T00-00-00Z",
-  mc: "pgsty/silo:RELEASE.2026-10-26T00-00-00Z",
+  minio: "pgsty/silo:RELEASE.2026-11-12T00-00-00Z",
+  mc: "pgsty/silo:RELEASE.2026-11-12T00-00-00Z",
   bun: "oven/bun:1-debian",
 } as const;
 const IMAGE = "gvfx-lab/convex:lab";

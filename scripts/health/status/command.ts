@@ -136,6 +136,7 @@ export function formatPlatformStatus(status: PlatformStatus): string {
     ...formatRecoverySection(status.continuousBackup, status.kit),
     ...formatStorageSection(status.storage, at),
     ...formatFreshnessAndExpiry(ages, ends, at),
+    ...(status.imageAdvisory ? ["", status.imageAdvisory] : []),
     ...(unasked.length === 0
       ? []
       : ["", "Not checked", ...unasked.map((why) => `  ${why.replaceAll("\n", "\n    ")}`)]),

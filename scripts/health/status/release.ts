@@ -3,6 +3,7 @@ import { UNPINNED_IMAGES, type ImageLock } from "../../../contracts/images";
 import { imageLock } from "../../../environments/files";
 import { formatTable } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
+import { describeImageAdvisory } from "../../deploy/image-advisory";
 import {
   abbreviateCommit,
   findServingRelease,
@@ -36,6 +37,8 @@ export interface ReleaseStatus {
 export interface ObservedRelease {
   /** Absent if the app is not deployed, or its jobs could not be read. */
   readonly release?: ReleaseStatus;
+  /** Warning about a vulnerable image in the lock file, with its fix. */
+  readonly imageAdvisory?: string;
   /** Why the images of the app's jobs could not be read from Nomad, or from the lock file. */
   readonly appImagesError?: string;
   /** Why the release history, the only record of an unfinished release, could not be read from Consul. */
@@ -57,6 +60,7 @@ export async function readReleaseStatus(connection: Connection): Promise<Observe
   return {
     release:
       deployed && assessRelease(deployed, "value" in lock ? lock.value : undefined, recorded, gvfxInvocation(env.name)),
+    ...("value" in lock && { imageAdvisory: describeImageAdvisory(lock.value, gvfxInvocation(env.name)) }),
     ...("error" in lock && { appImagesError: `the pinned images: ${lock.error}` }),
     ...("error" in jobs && { appImagesError: `the running commit: ${jobs.error}` }),
     ...("error" in history && { releaseHistoryError: `unfinished releases: ${history.error}` }),

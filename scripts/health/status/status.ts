@@ -68,6 +68,8 @@ export interface PlatformStatus extends ObservedPlatform {
   readonly positions?: PositionsStatus;
   /** The commit of the app that runs. Absent if Nomad cannot be read, or the app is not deployed. */
   readonly release?: ReleaseStatus;
+  /** Warning about a vulnerable image in the lock file, with its fix. It does not make the platform unhealthy. */
+  readonly imageAdvisory?: string;
   /** The worker's comparison with the exchange, and its repair of the history. Absent if no worker runs on Nomad. */
   readonly marketData?: QueryResult<MarketDataStatus>;
   /** The guardian's open pages. Each is among the problems, unless one of them already reports its condition. */
@@ -232,6 +234,7 @@ export function assembleStatus(
     ...(agent && { agent }),
     ...(positions && { positions }),
     ...(release && { release }),
+    ...(results.imageAdvisory && { imageAdvisory: results.imageAdvisory }),
     ...(marketData && { marketData }),
     pages,
     problems: [
