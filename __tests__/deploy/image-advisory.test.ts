@@ -1,5 +1,4 @@
 /** The object store's pin: the warning about a vulnerable release, and the policy rules of the fixed one. */
-import { readFileSync } from "node:fs";
 import { BACKUP_POLICY, CONVEX_POLICY } from "../../constructs/jobs/objectstore";
 import { SILO, UNPINNED_IMAGES } from "../../contracts/images";
 import { describeImageAdvisory } from "../../scripts/deploy/image-advisory";
