@@ -90,6 +90,23 @@ describe("the command", () => {
     expect(said.status).toBe(1);
   });
 
+  test.each([
+    ["no machine to connect from", []],
+    ["a machine whose every connection times out", [vantage("guest", "tag:printer", [])]],
+  ])("%s proves nothing", async (_title, hosts) => {
+    const said = await call("lab", hosts);
+    expect([said.status, said.written]).toEqual([1, expect.stringMatching(/Inconclusive.*\nFix: /)]);
+  });
+
+  test("an open port is found although its first attempt timed out, as a granted one did", async () => {
+    const busy = vantage("device", "group:gvfx-users", [...app, ...legacy, "100.127.0.11:5432"]);
+    let rounds = 0;
+    const run = async (script: string, signal: AbortSignal): Promise<readonly string[]> =>
+      (rounds += 1) === 1 ? vantage("", "", []).run(script, signal) : busy.run(script, signal);
+    const said = await call("lab", [{ ...busy, run }]);
+    expect([said.status, said.written]).toEqual([1, expect.stringMatching(/5432 +open, but not granted/)]);
+  });
+
   test("retries on its own a port that should be open but did not respond", async () => {
     const busy = vantage("device", "group:gvfx-users", [...app, ...legacy]);
     const asked: number[] = [];
@@ -99,7 +116,7 @@ describe("the command", () => {
       return asked.length === 1 ? lines.map((line) => line.replace(`reached ${app[0]}`, `silent ${app[0]}`)) : lines;
     };
     expect((await call("lab", [{ ...busy, run }])).status).toBe(0);
-    expect(asked.slice(1)).toEqual([1]);
+    expect(asked.slice(1)).toEqual([1, 168]);
   });
 
   test("an environment without a tailnet has no policy to check", async () => {
@@ -133,6 +150,11 @@ describe("connections", () => {
       run: async (script: string) => here.run(script.replaceAll("sleep ", "no-such-program "), none),
     };
     await expect(findReachableTargets(bare, ["127.0.0.1:9"], none)).rejects.toThrow(/tried 0 of 1 .*no-such-program/);
+  });
+
+  test("an attempt that fails on the machine itself is not a denied connection", async () => {
+    // Bash rejects this port before it sends anything.
+    await expect(tried("127.0.0.1:no-such-service")).rejects.toThrow(/tried 0 of 1 /);
   });
 
   test("a machine that could not probe is not reported as reaching nothing", async () => {

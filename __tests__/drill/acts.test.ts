@@ -3,10 +3,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { install } from "@sinonjs/fake-timers";
 import { workerJob } from "../../constructs/jobs/worker";
 import { renderJobJson } from "../../constructs/nomad/render";
 import { loadEnvironment } from "../../environments/load";
 import { buildLeaselessWorkerJob } from "../../scripts/drill/job-variants";
+import { WorkerJobOperatorActions } from "../../scripts/drill/job-actions";
 import { LabOperatorActions } from "../../scripts/drill/lab-actions";
 import { LabFaultInjector } from "../../scripts/drill/lab-faults";
 import type { NomadOperatorClient, RegisteredJob } from "../../scripts/systems/nomad/operator";
@@ -189,6 +191,17 @@ describe("operator actions", () => {
     expect(at.marks).toEqual([expect.stringMatching(/^action: /), expect.stringMatching(/^seen: \D+$/)]);
   });
 
+  test("a crashing version that is not reverted in time fails the case", async () => {
+    const clock = install({ toFake: ["Date"] });
+    const wait = async ({ milliseconds }: { readonly milliseconds: number }) => void clock.tick(milliseconds);
+    const actions = new WorkerJobOperatorActions({ jobs: at.jobs, terraform: { apply: async () => undefined }, wait });
+    try {
+      await expect(actions.badRedeploy(at.mark)).rejects.toThrow(problem("not-reverted", { job: "gvfx-worker" }));
+    } finally {
+      clock.uninstall();
+    }
+  });
+
   test("restart and stop affect the allocations of both jobs, and no others", async () => {
     await at.acts.perform("restart-job", at.mark);
     await at.acts.perform("stop-allocation", at.mark);
@@ -257,6 +270,12 @@ describe("operator actions", () => {
   test("another error is not mistaken for a refusal", async () => {
     Object.assign(at.operator, { scale: async () => Promise.reject(new Error("nobody answers")) });
     await expect(at.acts.perform("scale-to-2", at.mark)).rejects.toThrow("nobody answers");
+  });
+
+  test("nor is Nomad's refusal for another reason", async () => {
+    const scale = async () => Promise.reject(new UnexpectedResponse(500, "scaling", "No cluster leader"));
+    Object.assign(at.operator, { scale });
+    await expect(at.acts.perform("scale-to-2", at.mark)).rejects.toThrow("No cluster leader");
   });
 
   test("the wall clock is moved forward, backward and reset, from outside the containers", async () => {

@@ -6,6 +6,7 @@ import { loadEnvironment } from "../../environments/load";
 import { DRILL_CASES, findCasesById } from "../../scripts/drill/cases";
 import { drillCommand } from "../../scripts/drill/command";
 import { runDrill } from "../../scripts/drill/drill";
+import { install } from "@sinonjs/fake-timers";
 import { createDrillProgressDisplay } from "../../scripts/drill/progress";
 import { hasRunPassed, type DrillReport } from "../../scripts/drill/result";
 import { ResultFolder } from "../../scripts/drill/result-folder";
@@ -115,6 +116,21 @@ test("on a terminal, a live last line shows the latest event, and is cleared at 
   expect(lines).toEqual(["[    5 s] FAILED 1/4 node-killed (5 s)\n          lease"]);
   progress.close();
   expect(raw.at(-1)).toBe("\r\u001b[2K");
+});
+
+test("without a terminal, the last step is repeated while nothing else is printed", () => {
+  const clock = install({ toFake: ["Date", "setInterval", "clearInterval"] });
+  const lines: string[] = [];
+  const progress = createDrillProgressDisplay({ terminal: false, write: (line) => lines.push(line) });
+  try {
+    progress.begin("1/4 node-killed");
+    progress.say("server-1: killed");
+    clock.tick(65_000);
+    expect(lines.slice(2)).toEqual([30, 60].map((at) => `[   ${at} s]   still waiting, after: server-1: killed`));
+  } finally {
+    progress.close();
+    clock.uninstall();
+  }
 });
 
 describe("results", () => {

@@ -18,6 +18,8 @@ import {
   sampleRecoveryMatrixCells,
   findFaultSkipReason,
 } from "../../scripts/drill/recovery/matrix";
+import { findDeployingJobs } from "../../scripts/drill/recovery/lab";
+import type { LoadTestResult } from "../../scripts/lab/load/tally";
 import { parsed } from "../command/parsed";
 import { expectTranscript } from "../command/transcript";
 import { double } from "../guardian/doubles";
@@ -42,7 +44,8 @@ class LabDouble implements RecoveryLab {
 
   now = (): number => this.time;
   wait = async ({ milliseconds }: { readonly milliseconds: number }): Promise<void> => void (this.time += milliseconds);
-  say = (): void => undefined;
+  readonly saidAt: number[] = [];
+  say = (): void => void this.saidAt.push(this.time);
   checkHealth = async (): Promise<LabHealth> => {
     const away = this.broken || this.time - this.backAt < this.comesBackAfterMs;
     return away ? { problems: ["gvfx-worker: 0 of 1 healthy"], away: ["gvfx-worker"] } : { problems: [], away: [] };
@@ -61,7 +64,8 @@ class LabDouble implements RecoveryLab {
     this.backAt = this.time;
     this.done.push("bring back");
   };
-  traffic = async () => [];
+  requests = { sent: 100, failed: 10 };
+  traffic = async () => [this.requests as LoadTestResult];
   workers = async () => ({ twoMs: this.twoMs, noneMs: this.noneMs });
   notServing = async () => this.notServingMs;
   wallNow = this.now;
@@ -119,6 +123,30 @@ test("planted: a late recovery, no recovery and two workers all count as not rec
   const two = new LabDouble(0);
   two.twoMs = 1;
   expect(hasRecoveredInTime(await runRecoveryMatrixCell(vault, two))).toBe(false);
+});
+
+test.each<[string, Partial<LabDouble>]>([
+  ["no request", { requests: { sent: 0, failed: 0 } }],
+  ["no answered request", { requests: { sent: 9, failed: 9 } }],
+  ["no tick of any worker", { noneMs: Infinity }],
+])("a run with %s is inconclusive, although the lab is healthy again", async (_title, lab) => {
+  await expect(runRecoveryMatrixCell(vault, Object.assign(new LabDouble(0), lab))).rejects.toThrow(
+    /inconclusive.*\nFix: /,
+  );
+});
+
+test("a deployment that cannot be read has not finished", async () => {
+  const deployment = async (id: string) => (id === "a" ? "successful" : Promise.reject(new Error("no leader")));
+  expect(await findDeployingJobs({ deployment }, [{ id: "a" }, { id: "b" }])).toEqual([
+    expect.stringMatching(/^b: .*no leader/),
+  ]);
+});
+
+test("reports progress during a long fault and a long recovery", async () => {
+  const lab = new LabDouble(200 * SECOND);
+  await runRecoveryMatrixCell({ ...vault, lasts: Duration.minutes(10) }, lab);
+  const times = [0, ...lab.saidAt, lab.time];
+  expect(Math.max(...times.slice(1).map((at, index) => at - times[index]))).toBeLessThanOrEqual(30 * SECOND);
 });
 
 test("a stopped service is restored, even when the drill fails meanwhile", async () => {

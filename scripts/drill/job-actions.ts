@@ -44,11 +44,18 @@ export class WorkerJobOperatorActions {
     const end = Date.now() + REVERT_TIMEOUT.milliseconds;
     // Wait for Nomad's auto-revert to register the previous job version, which does not crash.
     while (
-      Date.now() < end &&
       (await jobs.leased()).TaskGroups.some(({ Tasks }) => Tasks.some(({ Env }) => Env?.LAB_FAULT !== undefined))
-    )
+    ) {
+      if (Date.now() >= end)
+        throw new ProblemError(
+          "not-reverted",
+          { job: JOBS.worker },
+          `Nomad has not reverted the crashing version within ${REVERT_TIMEOUT}.\n` +
+            `Fix: see why: npm run gvfx -- why ${JOBS.worker}`,
+        );
       await wait(Duration.seconds(1));
-    mark("seen", Date.now() < end ? "Nomad reverted to the previous version" : `not reverted within ${REVERT_TIMEOUT}`);
+    }
+    mark("seen", "Nomad reverted to the previous version");
     return {};
   }
 
@@ -170,7 +177,9 @@ async function settleAllOrThrow(all: readonly (Promise<unknown> | undefined)[]):
   for (const result of await Promise.allSettled(all)) if (result.status === "rejected") throw result.reason;
 }
 
+/** Returns Nomad's message if the job's scaling policy rejected the count. Any other error proves nothing about it. */
 function rejectionMessage(error: unknown): string {
-  if (error instanceof UnexpectedResponse && error.explanation) return error.message;
+  if (error instanceof UnexpectedResponse && /greater than .*maximum/.test(error.explanation ?? ""))
+    return error.message;
   throw error;
 }

@@ -20,7 +20,21 @@ interface DrillProgressProps {
 }
 
 const SECOND_MS = 1_000;
+/** Time between progress lines. A poll that runs into a 15 s request timeout still keeps them about 30 s apart. */
+const PROGRESS_INTERVAL_MS = 15_000;
+/** Longest time without a line while a case runs, where there is no live status line. */
+const MAX_SILENCE_MS = 30_000;
 const CLEAR_LINE = "\r\u001b[2K";
+
+/** Returns a function that passes a line to `say` at most once every `PROGRESS_INTERVAL_MS`. */
+export function createProgressReporter(clock: { now(): number }, say: (line: string) => void): (line: string) => void {
+  let last = clock.now();
+  return (line) => {
+    if (clock.now() - last < PROGRESS_INTERVAL_MS) return;
+    last = clock.now();
+    say(line);
+  };
+}
 
 export function createDrillProgressDisplay({
   terminal,
@@ -33,6 +47,7 @@ export function createDrillProgressDisplay({
   let title: string | undefined;
   let last = "";
   let caseBegan = began;
+  let printedAt = began;
   const stamp = (): string => `[${((clock() - began) / 1_000).toFixed(0).padStart(5)} s]`;
   const live = (): void => {
     if (terminal && title !== undefined)
@@ -43,15 +58,19 @@ export function createDrillProgressDisplay({
   const line = (text: string): void => {
     if (terminal) writeRaw(CLEAR_LINE);
     write(text);
+    printedAt = clock();
     live();
   };
-  const timer = terminal ? setInterval(live, SECOND_MS) : undefined;
-  timer?.unref();
+  const remind = (): void => {
+    if (title !== undefined && clock() - printedAt >= MAX_SILENCE_MS)
+      line(`${stamp()}   still waiting, after: ${last}`);
+  };
+  const timer = setInterval(terminal ? live : remind, SECOND_MS).unref();
   return {
     begin: (what) => {
       [title, last, caseBegan] = [what, "setting up the case", clock()];
       if (terminal) live();
-      else write(`${stamp()} ${what} ...`);
+      else line(`${stamp()} ${what} ...`);
     },
     say: (what) => {
       last = what;

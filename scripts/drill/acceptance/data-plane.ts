@@ -8,7 +8,8 @@ import type { HeldClaim } from "../../procedure/claims";
 import { errorMessage } from "../../command/format";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
 import type { CheckResult, AcceptanceMeasurement } from "../../health/acceptance/result";
-import { createProgressReporter, preconditionFailureOutcome, waitUntilNoProblems, type DrillOutcome } from "./failover";
+import { createProgressReporter } from "../progress";
+import { preconditionFailureOutcome, waitUntilNoProblems, type DrillOutcome } from "./failover";
 import {
   startProbing,
   buildOutageMeasurements,

@@ -6,6 +6,7 @@ import { jobsOf } from "../../../contracts/services";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
 import type { CheckResult, AcceptanceMeasurement, TimelineLane } from "../../health/acceptance/result";
 import { errorMessage } from "../../command/format";
+import { createProgressReporter } from "../progress";
 import {
   findFailingTargets,
   startProbing,
@@ -26,8 +27,6 @@ const MAX_INGESTION_GAP_MS = 6_000;
  */
 const CONVERGENCE_TIMEOUT_MS = 180_000;
 const POLL_INTERVAL_MS = 1_000;
-/** Time between progress lines. A poll that runs into a 15 s request timeout still keeps them about 30 s apart. */
-const PROGRESS_INTERVAL_MS = 15_000;
 /**
  * Time for the gateways to discover a replacement replica. Nomad's own drain waits as long (the jobs'
  * migrate.min_healthy_time).
@@ -249,16 +248,6 @@ function describeMissingReplicas(before: readonly HealthyAllocation[], now: read
   return MOVABLE_JOBS.filter((job) => count(now, job) < count(before, job)).map(
     (job) => `${job}: ${count(now, job)} of ${count(before, job)} replicas`,
   );
-}
-
-/** Returns a function that passes a line to `say` at most once every `PROGRESS_INTERVAL_MS`. */
-export function createProgressReporter(clock: { now(): number }, say: (line: string) => void): (line: string) => void {
-  let last = clock.now();
-  return (line) => {
-    if (clock.now() - last < PROGRESS_INTERVAL_MS) return;
-    last = clock.now();
-    say(line);
-  };
 }
 
 /**

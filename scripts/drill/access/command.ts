@@ -17,6 +17,8 @@ interface ConnectionResult {
   readonly port: number;
   readonly granted: boolean;
   readonly reached: boolean;
+  /** False if the connection timed out, and so did all others of its source or its target, which may be offline. */
+  readonly conclusive: boolean;
 }
 
 /**
@@ -38,7 +40,7 @@ export function registerAccessDrill(
 Opens and closes connections; sends no data and changes nothing.
 In a lab it connects from every member, elsewhere from this machine and those that it can log in to.
 TCP only: a denied UDP packet looks the same as an unanswered one.
-Exit status: 0 access matches the policy, 1 it does not.`,
+Exit status: 0 access matches the policy, 1 it does not, or no connection succeeded.`,
     )
     .action(
       run(async ({ env: given, connection, say, printResult, signal }) => {
@@ -61,18 +63,30 @@ Exit status: 0 access matches the policy, 1 it does not.`,
           attempts: attempts.filter((it) => it.granted && !first.has(formatConnection(from, it))),
         }));
         const again = await attemptConnections(late, signal);
-        const all = plans.flatMap(({ from, attempts }) =>
-          attempts.map((it): ConnectionResult => {
-            const key = formatConnection(from, it);
-            const reached = first.has(key) || again.has(key);
-            return { from: from.name, to: it.to.name, port: it.port, granted: it.granted, reached };
-          }),
+        // A machine that reached a target only then may also have missed an open port that is not granted.
+        const doubtful = plans
+          .filter(({ from, attempts }) => attempts.some((it) => again.has(formatConnection(from, it))))
+          .map(({ from, attempts }) => ({ from, attempts: attempts.filter(({ granted }) => !granted) }));
+        const seen = new Set([...first, ...again, ...(await attemptConnections(doubtful, signal))]);
+        const all = markConclusive(
+          plans.flatMap(({ from, attempts }) =>
+            attempts.map((it) => {
+              const reached = seen.has(formatConnection(from, it));
+              return { from: from.name, to: it.to.name, port: it.port, granted: it.granted, reached };
+            }),
+          ),
         );
         const wrong = all.filter(({ granted, reached }) => granted !== reached);
         printResult({ connections: all }, () => formatAccessReport(all, wrong));
-        return wrong.length === 0 ? EXIT_CODE.ok : EXIT_CODE.failed;
+        return wrong.length === 0 && all.some(({ conclusive }) => conclusive) ? EXIT_CODE.ok : EXIT_CODE.failed;
       }),
     );
+}
+
+/** A denied connection looks like a timeout, so it counts only if both machines took part in one that succeeded. */
+function markConclusive(results: readonly Omit<ConnectionResult, "conclusive">[]): ConnectionResult[] {
+  const online = new Set(results.flatMap(({ from, to, reached }) => (reached ? [from, to] : [])));
+  return results.map((it) => ({ ...it, conclusive: online.has(it.from) && online.has(it.to) }));
 }
 
 interface HostAttempts {
@@ -102,10 +116,22 @@ function formatAccessReport(all: readonly ConnectionResult[], wrong: readonly Co
   const reached = all.filter((it) => it.reached);
   const pairs = groupBy(reached, ({ from, to }) => `${from} ${to}`);
   const ways = [...pairs.values()].map((pair) => [pair[0].from, pair[0].to, pair.map(({ port }) => port).join(" ")]);
+  const conclusive = all.filter((it) => it.conclusive).length;
+  const unseen = [...new Set(all.flatMap(({ from, to }) => [from, to]))].filter(
+    (name) => !reached.some(({ from, to }) => from === name || to === name),
+  );
   const verdict =
-    wrong.length === 0
-      ? `All ${all.length} connections match the policy.`
-      : `${wrong.length} of ${all.length} connections do not match the policy:`;
+    wrong.length > 0
+      ? `${wrong.length} of ${all.length} connections do not match the policy:`
+      : conclusive === 0
+        ? `Inconclusive: none of ${all.length} connections succeeded, and a denied one looks like any other timeout.`
+        : `${conclusive === all.length ? "All" : `${conclusive} of`} ${all.length} connections match the policy.`;
+  const doubts = [
+    ...(conclusive > 0
+      ? [`The others are inconclusive: no connection from or to ${unseen.join(", ")} succeeded, as if offline.`]
+      : []),
+    "Fix: check that the machines are online: tailscale status",
+  ];
   const fixHints = [
     "Open: another rule in the tailnet policy allows it.",
     "Closed: the platform's policy is not applied, or the machine is down; see: gvfx doctor, gvfx deploy foundation",
@@ -117,6 +143,6 @@ function formatAccessReport(all: readonly ConnectionResult[], wrong: readonly Co
     ...formatTable(
       wrong.map((it) => [it.from, it.to, `${it.port}`, it.reached ? "open, but not granted" : "closed, but granted"]),
     ),
-    ...(wrong.length > 0 ? fixHints : []),
+    ...(wrong.length > 0 ? fixHints : conclusive === 0 || conclusive < all.length ? doubts : []),
   ].join("\n");
 }

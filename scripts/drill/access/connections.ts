@@ -24,9 +24,11 @@ said=$({
 } 2>&1)
 case $?:$said in
   0:*|*"Connection refused"*) echo "reached $1" ;;
-  # A bash without /dev/tcp has tried nothing.
-  *"No such file"*) echo "$said" ;;
-  *) echo "silent $1" ;;
+  # 143 is the timer's SIGTERM. The others are a route or a firewall that rejects the packet.
+  143:*|*"timed out"*|*nreachable*|*"No route"*|*"Host is down"*|*"Permission denied"*|*"not permitted"*)
+    echo "silent $1" ;;
+  # Any other error is this machine's own, such as a bash without /dev/tcp: nothing was tried.
+  *) echo "$said" ;;
 esac`;
   const script = `printf '%s\\n' ${targets.join(" ")} | xargs -P ${MAX_PARALLEL_CONNECTIONS} -n 1 bash -c '${attempt.replaceAll("'", "'\\''")}' bash\n`;
   const lines = await run(script, signal);

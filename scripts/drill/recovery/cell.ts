@@ -4,6 +4,7 @@
  */
 import { Duration } from "../../../contracts/units";
 import type { LoadTestResult } from "../../lab/load/tally";
+import { createProgressReporter } from "../progress";
 import { measureAlertDelivery, type AlertDeliveryMeasurements, type ReceivedAlerts } from "./paging";
 import type { RecoveryMatrixCell } from "./matrix";
 
@@ -73,7 +74,8 @@ const POLL_INTERVAL = Duration.seconds(1);
 
 /**
  * Injects one fault during one operation, and measures paging and recovery.
- * @throws Error if the lab is unhealthy before the fault, because the result would prove nothing
+ * @throws Error if the lab is unhealthy before the fault, or its requests or workers were not observed, because the
+ * result would prove nothing
  */
 export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: RecoveryLab): Promise<RecoveryResult> {
   const { fault, moment, lasts, atMost = lasts } = cell;
@@ -85,6 +87,7 @@ export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: Rec
   // Wait for one guardian heartbeat before the fault. Without it, a later gap in the heartbeats cannot be detected.
   await waitUntil(
     scene,
+    "a heartbeat of the guardian",
     scene.deadManInterval.milliseconds,
     async () => (await readPaging(scene, scene.wallNow())).longestHeartbeatGapSeconds !== null,
   );
@@ -106,9 +109,10 @@ export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: Rec
       faultAt = scene.wallNow();
       await scene.injectFault(fault);
       if (!momentFirst) end = await scene.begin(moment);
-      await scene.wait(lasts);
+      await waitUntil(scene, "the end of the fault", lasts.milliseconds, async () => false);
       extendedMs = await waitUntil(
         scene,
+        "a page",
         atMost.milliseconds - lasts.milliseconds,
         async () => (await readPaging(scene, faultAt)).page !== null,
       );
@@ -124,13 +128,26 @@ export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: Rec
   // Wait for the outage alert to resolve. An open alert would suppress the page for the next fault.
   await waitUntil(
     scene,
+    "the alert to resolve",
     ALERT_RESOLVE_TIMEOUT.milliseconds,
     async () => !(await readPaging(scene, faultAt)).unresolved,
   );
   const { unresolved: _unresolved, ...paging } = await readPaging(scene, faultAt);
   const loads = await traffic;
   const sum = (of: (load: LoadTestResult) => number): number => loads.reduce((all, load) => all + of(load), 0);
+  const requests = { sent: sum(({ sent }) => sent), failed: sum(({ failed }) => failed) };
+  const observedMs = scene.now() - began;
   const { twoMs, noneMs } = await scene.workers(began);
+  // A lab that was healthy before and after the fault has served requests and run a worker, so the probes are broken.
+  const unobserved = [
+    ...(requests.sent > requests.failed ? [] : [`none of ${requests.sent} requests was answered`]),
+    ...(noneMs < observedMs ? [] : ["no worker was seen"]),
+  ];
+  if (after.wellAt !== undefined && unobserved.length > 0)
+    throw new Error(
+      `the drill is inconclusive, although the lab is healthy: ${unobserved.join(", and ")}.\n` +
+        "Fix: check the API and the worker with npm run gvfx -- smoke, and run the drill again",
+    );
   return {
     fault: fault.id,
     moment: moment.id,
@@ -139,7 +156,7 @@ export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: Rec
     away: after.away,
     twoWorkersMs: twoMs,
     noWorkerMs: noneMs,
-    requests: { sent: sum(({ sent }) => sent), failed: sum(({ failed }) => failed) },
+    requests,
     problems: after.problems,
     notServingMs: await notServing,
     ...paging,
@@ -151,21 +168,31 @@ async function readPaging(scene: RecoveryLab, from: number): Promise<ReturnType<
 }
 
 /** Polls until `done` returns true or `atMostMs` elapses. Returns the milliseconds waited. */
-async function waitUntil({ now, wait }: RecoveryLab, atMostMs: number, done: () => Promise<boolean>): Promise<number> {
+async function waitUntil(
+  { now, wait, say }: RecoveryLab,
+  what: string,
+  atMostMs: number,
+  done: () => Promise<boolean>,
+): Promise<number> {
   const from = now();
-  while (now() - from < atMostMs && !(await done())) await wait(POLL_INTERVAL);
+  const report = createProgressReporter({ now }, say);
+  while (now() - from < atMostMs && !(await done())) {
+    report(`waiting for ${what}: ${Math.round((now() - from) / 1_000)} of ${atMostMs / 1_000} s`);
+    await wait(POLL_INTERVAL);
+  }
   return now() - from;
 }
 
 /** Waits until the lab stays healthy. `wellAt` is when it became healthy, or undefined after a timeout. */
 async function waitUntilHealthy(
-  { checkHealth: look, now, wait }: RecoveryLab,
+  { checkHealth: look, now, wait, say }: RecoveryLab,
   from: number,
 ): Promise<{
   readonly wellAt: number | undefined;
   readonly away: Readonly<Record<string, number>>;
   readonly problems: readonly string[];
 }> {
+  const report = createProgressReporter({ now }, say);
   const away: Record<string, number> = {};
   let since: number | undefined;
   let problems: readonly string[] = [];
@@ -176,6 +203,9 @@ async function waitUntilHealthy(
     problems = seen.problems;
     since = problems.length === 0 ? (since ?? at) : undefined;
     if (since !== undefined && at - since >= MIN_HEALTHY_TIME.milliseconds) return { wellAt: since, away, problems };
+    report(
+      `waiting for a healthy lab, ${Math.round((at - from) / 1_000)} s: ${problems.join("; ") || "it must stay so"}`,
+    );
     await wait(POLL_INTERVAL);
   }
   return { wellAt: undefined, away, problems };

@@ -14,6 +14,7 @@ import { NomadOperatorClient } from "../../systems/nomad/operator";
 import { readSecretValue } from "../../systems/secrets";
 import { openDrillLab, publishedPortUrl } from "../local-lab";
 import { withoutDrillChanges, withForcedJobVersion } from "../job-variants";
+import { errorMessage } from "../../command/format";
 import { retry } from "../../../runtime/shared/retry";
 import { RECOVERY_TIME_LIMIT, type RecoveryLab } from "./cell";
 import { receivedAlertsSchema } from "./paging";
@@ -83,12 +84,8 @@ export async function openRecoveryLab(
       notServing: (ends) => measureApiDowntime(gateways, token, ends),
       checkHealth: async () => {
         const { jobs, problems } = await collectStatus(env, lab, { engine });
-        const deploys = await findDeployingJobs(operator, jobs);
         return {
-          problems: [
-            ...problems.map(({ what }) => what),
-            ...deploys.map((job) => `${job}: a deployment is in progress`),
-          ],
+          problems: [...problems.map(({ what }) => what), ...(await findDeployingJobs(operator, jobs))],
           away: jobs.filter(({ healthy, desired }) => healthy < desired).map(({ id }) => id),
         };
       },
@@ -142,15 +139,16 @@ export async function openRecoveryLab(
   };
 }
 
-/** Returns the jobs whose latest deployment has not finished. */
-async function findDeployingJobs(
-  operator: NomadOperatorClient,
+/** Describes each job whose latest deployment has not finished, or cannot be read. */
+export async function findDeployingJobs(
+  operator: Pick<NomadOperatorClient, "deployment">,
   jobs: readonly { readonly id: string }[],
 ): Promise<string[]> {
-  const states = await Promise.all(
-    jobs.map(async ({ id }) => ({ id, state: await operator.deployment(id).catch(() => undefined) })),
+  const problems = jobs.map(({ id }) =>
+    operator.deployment(id).then(
+      (state = "") => (["running", "pending", "paused"].includes(state) ? [`${id}: a deployment is in progress`] : []),
+      (error: unknown) => [`${id}: its deployment cannot be read: ${errorMessage(error)}`],
+    ),
   );
-  return states
-    .filter(({ state }) => state !== undefined && ["running", "pending", "paused"].includes(state))
-    .map(({ id }) => id);
+  return (await Promise.all(problems)).flat();
 }
