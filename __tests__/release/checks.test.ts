@@ -1,8 +1,9 @@
 /** Checks of the running images by a release and by `gvfx status`, with doubles of Nomad's jobs. */
 import { UNPINNED_IMAGES } from "../../contracts/images";
-import { fail, pass } from "../../scripts/command/outcome";
+import { fail, inconclusive, pass } from "../../scripts/command/outcome";
 import { assessRelease, findReleaseProblems, formatReleaseSection } from "../../scripts/health/status/release";
 import { waitForImages, waitForSmokeChecks } from "../../scripts/release/checks";
+import { findRegressions, listBaselineFailures } from "../../scripts/release/market-data-checks";
 import {
   createReleaseHistoryStore,
   parseTagCommit,
@@ -137,3 +138,18 @@ describe("status", () => {
     ]);
   });
 });
+
+test.each([
+  ["inconclusive", "fail", 1],
+  ["inconclusive", "inconclusive", 0],
+  ["fail", "fail", 0],
+  ["fail", "inconclusive", 0],
+] as const)(
+  "a check with the verdict %s before a release and %s after it makes %d regressions",
+  (before, after, count) => {
+    const checks = (verdict: typeof before) => [
+      { id: "one-worker", title: "", outcome: { fail, inconclusive }[verdict]("", "") },
+    ];
+    expect(findRegressions(checks(after), listBaselineFailures(checks(before)))).toHaveLength(count);
+  },
+);

@@ -23,6 +23,7 @@ const allocation = (JobVersion: number, ...types: string[]) =>
 const CRASH = ["Started", "Terminated"];
 
 test.each([
+  ["a worker without any allocation", [], 0, "inconclusive"],
   ["a crash after the deploy", [allocation(2, ...CRASH, "Started")], 0, "fail"],
   ["a crash before the deploy", [allocation(2, ...CRASH, "Started")], 2 * MINUTE, "pass"],
   ["a crash of the replaced version", [allocation(1, ...CRASH), allocation(2, "Started")], 0, "pass"],

@@ -14,6 +14,8 @@ import { listChecksHeldByLock, WORKER_WRITES } from "./worker-checks";
 export const EXCHANGE_COMPARISON = "exchange-comparison";
 /** Each missing function is a check of its own, so that a baseline excuses only those that it lacked too. */
 const MISSING_FUNCTION = "app-function:";
+/** Prefix of a baseline's entry for a check that was inconclusive. */
+const INCONCLUSIVE = "inconclusive:";
 
 /** Twice the 90 s that a first comparison takes if rows differ, because the worker first waits for the lease. */
 const FIRST_COMPARISON_TIMEOUT = Duration.minutes(3);
@@ -62,12 +64,16 @@ export const isComparisonAwaited = (checks: readonly CheckResult[]): boolean =>
 export const isReportedFault = ({ id, outcome }: CheckResult): boolean =>
   outcome.verdict === "fail" && (id === EXCHANGE_COMPARISON || id.startsWith(MISSING_FUNCTION));
 
-/** Returns the ids of the checks that excuse the same failure after a release. No comparison excuses no difference. */
+/** Returns a baseline's entries: the checks that excuse the same result after a release. */
 export function listBaselineFailures(checks: readonly CheckResult[]): string[] {
   return checks
     .filter(({ id, outcome }) => (id === EXCHANGE_COMPARISON ? outcome.verdict === "fail" : outcome.verdict !== "pass"))
-    .map(({ id }) => id);
+    .map(({ id, outcome }) => (outcome.verdict === "fail" ? id : INCONCLUSIVE + id));
 }
+
+/** Returns whether a check was no better in the baseline. One that could not be judged then excuses no failure now. */
+export const isInBaseline = ({ id, outcome }: CheckResult, failedBefore: readonly string[]): boolean =>
+  failedBefore.includes(id) || (outcome.verdict === "inconclusive" && failedBefore.includes(INCONCLUSIVE + id));
 
 /**
  * Returns the checks that a rollback may fix: those that do not pass, unless they failed before, or the app's ingest
@@ -76,11 +82,12 @@ export function listBaselineFailures(checks: readonly CheckResult[]): string[] {
 export function findRegressions(checks: readonly CheckResult[], failedBefore: readonly string[]): CheckResult[] {
   const hint = findComparisonHint(checks);
   const excused = [
-    ...failedBefore,
     ...listChecksHeldByLock(checks),
     ...(hint === undefined ? [] : [EXCHANGE_COMPARISON]),
     ...(hint === PAUSED_HINT ? [WORKER_WRITES, "fresh"] : []),
     ...(hint === EXCHANGE_HINT ? [WORKER_WRITES, "fresh", "alive"] : []),
   ];
-  return checks.filter(({ id, outcome }) => outcome.verdict !== "pass" && !excused.includes(id));
+  return checks.filter(
+    (check) => check.outcome.verdict !== "pass" && !excused.includes(check.id) && !isInBaseline(check, failedBefore),
+  );
 }

@@ -202,7 +202,7 @@ export function createReleaseWorld(context: CommandContext, options: PlatformRel
       const findOtherFailure = async (): Promise<string | undefined> => {
         // The smoke checks read the same events, so a failed read here loses nothing.
         const { verdict, detail } = checkWorkerStable(await readWorkers().catch(() => []), Date.now(), deployBegan);
-        return verdict === "pass" || failingChecks.includes(WORKER_STABLE) ? undefined : detail;
+        return verdict !== "fail" || failingChecks.includes(WORKER_STABLE) ? undefined : detail;
       };
       return watchErrorRate({ gateways, duration, signal }, { maxErrorRate, before, findOtherFailure }, report);
     },

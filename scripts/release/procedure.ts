@@ -27,7 +27,7 @@ import {
   type Author,
   type PendingRelease,
 } from "./history";
-import { findRegressions } from "./market-data-checks";
+import { findRegressions, isInBaseline } from "./market-data-checks";
 import type { AppCommit, ReleaseWorld, Report } from "./world";
 import { ProblemError } from "../../contracts/problem";
 import { currentFence } from "../command/fence";
@@ -193,7 +193,7 @@ export class ReleaseProcedure {
 
   private async verifySmoke(baseline: ReleaseBaseline): Promise<string[]> {
     const failing = await this.smoke(baseline, "release");
-    const failedBefore = ({ id }: CheckResult): boolean => baseline.failingChecks.includes(id);
+    const failedBefore = (check: CheckResult): boolean => isInBaseline(check, baseline.failingChecks);
     const regressions = findRegressions(failing, baseline.failingChecks);
     if (regressions.length > 0) throw new Error(`smoke checks failed: ${regressions.map(formatCheck).join("; ")}`);
     return failing.map((check) => formatCheck(check) + (failedBefore(check) ? " (as before the release)" : ""));

@@ -35,6 +35,7 @@ export function checkWorkerStable(
   now: number,
   since?: number,
 ): CheckOutcome {
+  if (allocations.length === 0) return inconclusive("the worker has no allocation", "gvfx why gvfx-worker");
   const version = Math.max(...allocations.map(({ JobVersion }) => JobVersion));
   const crashes = listJobFailures(allocations, now).filter(
     (crash) =>

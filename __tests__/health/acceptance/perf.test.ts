@@ -122,3 +122,20 @@ test("a baseline recorded on one side is compared on the other; an invalid basel
     rmSync(folder, { recursive: true });
   }
 });
+
+test("a baseline with failed requests is neither recorded nor compared with", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "gvfx-perf-"));
+  const file = join(folder, "perf-baseline.json");
+  const asked = [{ id: "read", title: "read", sendRequest: () => Promise.reject(new Error("timed out")) }];
+  try {
+    writeFileSync(file, "the last good one");
+    const io = { workloads: async () => asked, baseline: () => file };
+    const { status } = await saidBy(acceptanceCommands, ["perf", "--record"], io);
+    expect([status, readFileSync(file, "utf8")]).toEqual([1, "the last good one"]);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+  const { workloads } = baseline(14_000);
+  const failing = { ...baseline(14_000), workloads: [{ ...workloads[0], failed: 199 }] };
+  expect(overallVerdict(compareWithBaseline(asked, workloads, failing, 1.5, "record one").checks)).toBe("inconclusive");
+});

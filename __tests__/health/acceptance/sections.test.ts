@@ -92,3 +92,9 @@ test.each([{ body: { data: [] } }, { body: { data: [{}] } }, { status: 502 }])(
     expect(failed(await sections())).toEqual(["crypto-candles"]);
   },
 );
+
+test("a section without an ingested pair has no candle check, which would pass on none", () => {
+  const options = { frontends: [app.url], apis: [app.url], token: TOKEN, catalog: CATALOG, ingested: ["BTC-USDT"] };
+  const ids = marketSectionChecks({ ...options, expected: "open" }).map(({ id }) => id);
+  expect(ids.filter((id) => id.endsWith("-candles"))).toEqual(["crypto-candles"]);
+});

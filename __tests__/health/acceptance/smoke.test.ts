@@ -2,6 +2,8 @@ import { Duration } from "../../../contracts/units";
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
 import { expectTranscript } from "../../command/transcript";
 import { acceptanceCommands } from "../../../scripts/health/acceptance/command";
+import { describeTwoWorkers } from "../../../scripts/health/acceptance/options";
+import type { LeaseStatus } from "../../../scripts/worker/assess";
 import { formatAcceptanceResult } from "../../../scripts/health/acceptance/report";
 import {
   combineCheckResults,
@@ -215,4 +217,21 @@ test("if the exchange has an allowlist, the worker's address must be on it", asy
     "public-address": expect.stringMatching(/203\.0\.113\.9.*refused/),
   });
   expect(Object.keys(wrong(await smoke(from(null, null))))).toEqual(["public-address"]);
+});
+
+test("0 of 0 pairs and feeds is inconclusive", async () => {
+  expect(wrong(await smoke({ pairs: ["Gold-USDT"] }))).toEqual({ fresh: expect.stringMatching(/^inconclusive: /) });
+});
+
+test("a legacy host that cannot be checked may run a second worker", async () => {
+  const judge = async (unleased: LeaseStatus["seen"]["unleased"]) =>
+    wrong(
+      await smoke({
+        twoWorkers: async () => describeTwoWorkers({ verdict: "held", seen: { unleased } } as LeaseStatus),
+      }),
+    );
+  expect(await judge([])).toEqual({});
+  expect(await judge({ problem: "timed out" })).toEqual({
+    "one-worker": expect.stringMatching(/^inconclusive: .*timed out/),
+  });
 });

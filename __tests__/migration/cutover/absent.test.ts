@@ -143,6 +143,33 @@ test.each(ABSENT)("%s without %s", async (step, _, plant, message) => {
   }
 });
 
+test.each([
+  ["does not respond in time", 28],
+  ["answers with an error", 22],
+])(
+  "a frontend that %s has not stopped",
+  async (_title, curlStatus) => {
+    // A double of curl, whose exit status tells why it failed.
+    const run = async (script: string): Promise<string[]> =>
+      script.includes("curl -fsS")
+        ? String(
+            spawnSync("/bin/sh", ["-c", script.replace("command -v curl", `curl() { return ${curlStatus}; }; $&`)])
+              .stdout,
+          ).split("\n")
+        : [];
+    const legacy = createLegacyProcessControl({
+      ...({ checkout: "/", startFrontend: "true", stopFrontend: "true" } as Parameters<
+        typeof createLegacyProcessControl
+      >[0]),
+      frontendUrl: "http://127.0.0.1:1/",
+      run,
+      wait: doNothing,
+    });
+    await expect(legacy.stop("frontend")).rejects.toThrow("still responds");
+  },
+  20_000,
+);
+
 test("a host without curl does not report its frontend as stopped", () => {
   const { status, stderr } = spawnSync("/bin/sh", ["-c", buildCheckUrlScript("file:///dev/null")], {
     env: { PATH: "/none" },

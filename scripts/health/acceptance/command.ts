@@ -101,7 +101,8 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
             shape: DEFAULT_LOAD_TEST_SETTINGS,
             workloads: measured,
           };
-          if (record) {
+          if (record && measured.some(({ failed }) => failed > 0)) say("requests failed, so no baseline is recorded");
+          else if (record) {
             mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
             writeFileSync(file, `${JSON.stringify(own, null, 2)}\n`);
             say(`baseline: ${file}`);
@@ -132,6 +133,7 @@ function readBaseline(file: string): LatencyBaseline | undefined {
 
 const HELP = `
 Read-only. API_TOKEN defaults to the secret store's, read with NOMAD_TOKEN (the cutover operator's is enough) or, with
-Vault, VAULT_TOKEN. The worker check needs CONSUL_HTTP_TOKEN and CONSUL_CACERT. The lab needs no credentials.
+Vault, VAULT_TOKEN. The worker check needs CONSUL_HTTP_TOKEN and CONSUL_CACERT, and SSH access to the legacy host
+until it is retired. The lab needs no credentials.
 Writes a report to .gvfx/<environment>/acceptance.
 Exit status: 0 all passed, 1 any failed, 2 error, 3 inconclusive, 130 interrupted.`;

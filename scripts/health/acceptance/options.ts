@@ -12,7 +12,7 @@ import { findWorkersWithoutLease } from "../../systems/legacy/connect";
 import { openClientIfCredentialsSet, type Connection } from "../../systems/connection";
 import { createCommandHints } from "../../systems/connect";
 import { resolveCutoverSideUrls, type CutoverSide } from "../../systems/sides";
-import { assessLease } from "../../worker/assess";
+import { assessLease, type LeaseStatus } from "../../worker/assess";
 import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
 import { readLease } from "../../worker/read-lease";
 import type { ExpectedMarketSectionState, MarketSectionCheckOptions } from "./sections";
@@ -62,10 +62,7 @@ export async function resolveSmokeOptions(
       );
     },
     ...(openClientIfCredentialsSet(() => createWorkerLeaseClients(connection)) && {
-      twoWorkers: async () => {
-        const { verdict, runs } = await lease();
-        return verdict === "two" ? runs : undefined;
-      },
+      twoWorkers: async () => describeTwoWorkers(await lease()),
     }),
     ...(env.egress &&
       side === "nomad" &&
@@ -86,6 +83,15 @@ export async function resolveSmokeOptions(
       lease: leaseCommandHints(env).status,
     },
   };
+}
+
+/**
+ * Describes the running workers if there are two.
+ * @throws Error if the legacy host could not be checked, because its worker holds no lease that would show it
+ */
+export function describeTwoWorkers({ verdict, runs, seen: { unleased } }: LeaseStatus): string | undefined {
+  if (unleased && "problem" in unleased) throw new Error(`the legacy host could not be checked: ${unleased.problem}`);
+  return verdict === "two" ? runs : undefined;
 }
 
 /**

@@ -123,6 +123,8 @@ export function compareWithBaseline(
     const outcome = () => {
       if (failed > 0) return fail(`${pluralize(failed, "request")} failed`, "see why: gvfx smoke");
       if (ratio === undefined) return inconclusive("no baseline was recorded for it", record);
+      if (before!.failed > 0)
+        return inconclusive(`${pluralize(before!.failed, "request")} failed when the baseline was recorded`, record);
       return ratio <= atMostRatio
         ? pass(`${ratio.toFixed(2)} times the baseline's ${before!.p95.toFixed(1)} ms`)
         : fail(

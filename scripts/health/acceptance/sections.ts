@@ -61,7 +61,10 @@ export function marketSectionChecks(options: MarketSectionCheckOptions): Accepta
         ),
     },
     // Check candles only for a Gold or Crypto section that is open. Both stay closed until the data move has finished.
-    ...(expected === "open" ? [candlesCheck(section, options)] : []),
+    // A section without an ingested pair has no candles to check.
+    ...(expected === "open" && catalog[section].some((pair) => hasPair(ingested, pair))
+      ? [candlesCheck(section, options)]
+      : []),
   ]);
 }
 

@@ -386,6 +386,7 @@ async function checkFeedsAreFresh(options: SmokeOptions, signal: AbortSignal): P
     }
   }
   const all = pairs.length * LIVE_FEEDS.length;
+  if (all === 0) return inconclusive("the exchange streams none of the ingested pairs", "add a pair to markets");
   if (stale.length === 0) return pass(`${all} of ${all} pairs and feeds`);
   return fail(
     `${stale.length} of ${all} pairs and feeds are stale: ${formatTruncatedList(stale)}`,

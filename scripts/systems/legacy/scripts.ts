@@ -36,12 +36,13 @@ export function buildHostInspectionScript(
 }
 
 /**
- * Returns a script that prints "yes" if the URL responds successfully. It fails without curl, which would otherwise
- * look like a stopped server.
+ * Returns a script that prints "yes" if the URL responds successfully, and "failing" for any result other than a
+ * refused connection (curl's status 7). It fails without curl, which would otherwise look like a stopped server.
  */
 export function buildCheckUrlScript(url: string): string {
   return `command -v curl >/dev/null || { echo "curl is not on the legacy host. Fix: install it" >&2; exit 1; }
-if curl -fsS -o /dev/null -m 10 ${quoted(url)} </dev/null; then echo yes; fi 2>/dev/null; exit 0`;
+if curl -fsS -o /dev/null -m 10 ${quoted(url)} </dev/null; then echo yes
+elif [ $? -ne 7 ]; then echo failing; fi 2>/dev/null; exit 0`;
 }
 
 /**

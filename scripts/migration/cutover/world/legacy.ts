@@ -37,11 +37,14 @@ export function createLegacyProcessControl({
 } {
   const host = createLegacyHostClient(commands, run);
   const runInCheckout = createCheckoutScriptRunner(run, commands.checkout);
-  const isFrontendUp = async (): Promise<boolean> =>
-    (await runInCheckout(buildCheckUrlScript(frontendUrl))).includes("yes");
-  const waitForFrontend = async (wanted: boolean): Promise<boolean> => {
+  // A frontend that times out or answers with an error is neither up nor stopped.
+  const readFrontend = async (): Promise<"up" | "failing" | "stopped"> => {
+    const lines = await runInCheckout(buildCheckUrlScript(frontendUrl));
+    return lines.includes("yes") ? "up" : lines.includes("failing") ? "failing" : "stopped";
+  };
+  const waitForFrontend = async (wanted: "up" | "stopped"): Promise<boolean> => {
     for (let left = FRONTEND_TIMEOUT_MS / POLL_INTERVAL_MS; left > 0; left--) {
-      if ((await isFrontendUp()) === wanted) return true;
+      if ((await readFrontend()) === wanted) return true;
       await wait(POLL_INTERVAL_MS);
     }
     return false;
@@ -50,17 +53,17 @@ export function createLegacyProcessControl({
     `process ${pid} (${args.trim()}${directoryUnknown ? "; its working directory cannot be seen" : ""})`;
   const frontend = {
     async start(): Promise<void> {
-      if (await isFrontendUp()) return;
+      if ((await readFrontend()) === "up") return;
       await runInCheckout(buildStartProcessScript(startFrontend));
-      if (!(await waitForFrontend(true)))
+      if (!(await waitForFrontend("up")))
         throw new Error(
           `legacy's frontend was started ("${startFrontend}") but does not respond at ${frontendUrl} on its host after ${FRONTEND_TIMEOUT_MS / 1_000} s; check its log there`,
         );
     },
     async stop(): Promise<void> {
-      if (!(await isFrontendUp())) return;
+      if ((await readFrontend()) === "stopped") return;
       await runInCheckout(buildStartProcessScript(stopFrontend));
-      if (!(await waitForFrontend(false)))
+      if (!(await waitForFrontend("stopped")))
         throw new Error(
           `legacy's frontend was stopped ("${stopFrontend}") but still responds at ${frontendUrl} on its host; check which process listens there`,
         );
