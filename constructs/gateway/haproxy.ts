@@ -130,6 +130,9 @@ function defaultsSection(env: Environment): string {
   http-reuse never
   # The app keeps working when its caller gives up, so the request must still count as in flight.
   no option abortonclose
+  # End a call to a dead node by TCP keepalive, with the task's kernel settings. A failed health check must not end
+  # calls: a backtest blocks the API's.
+  option srvtcpka
   timeout connect 2s
   timeout client 60s
   timeout http-request 10s

@@ -12,6 +12,7 @@ import {
   STAYS_WHERE_IT_IS,
   updatePolicy,
 } from "../jobs/policies";
+import { TCP_SETTINGS } from "../jobs/tcp-settings";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { Probe, type JobSpec } from "../nomad/spec";
 import { GATEWAY_HEALTH_PATH, haproxyConfig } from "./haproxy";
@@ -71,6 +72,7 @@ export function gatewayJob(env: Environment, lock: ImageLock): JobSpec {
           killSignal: "SIGUSR1",
           killTimeout: drain.plus(KILL_MARGIN),
           dnsServer: NODE_TAILNET_ADDRESS,
+          sysctl: TCP_SETTINGS,
         },
       ],
     },

@@ -58,8 +58,17 @@ const DOCKER_CONFIG_FIELDS = fields({
   args: listOf("text"),
   ports: listOf("text"),
   init: "boolean",
-  sysctl: listOf(fields({ "net.ipv4.tcp_retries2": "text" })),
+  sysctl: listOf(
+    fields({
+      "net.ipv4.tcp_keepalive_time": "text",
+      "net.ipv4.tcp_keepalive_intvl": "text",
+      "net.ipv4.tcp_keepalive_probes": "text",
+      "net.ipv4.tcp_retries2": "text",
+    }),
+  ),
   cpu_hard_limit: "boolean",
+  ulimit: listOf(fields({ nofile: "text" })),
+  auth_soft_fail: "boolean",
 });
 
 const TASK_FIELDS = fields({

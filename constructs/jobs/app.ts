@@ -30,6 +30,7 @@ import { statefulDeadline } from "./stateful";
 import { literalEnv, secretEnvTemplate, secretFields, variableEnvTemplate, variablesHash } from "./templates";
 import { requestTimeouts } from "../../environments/request-timeouts";
 import { backendTask } from "./backend-task";
+import { withNodeKeepalive } from "./tcp-settings";
 
 export function apiJob(env: Environment, lock: ImageLock): JobSpec {
   const { drain } = requestTimeouts(env);
@@ -159,7 +160,9 @@ function replicatedServiceJob(env: Environment, lock: ImageLock, s: ReplicatedSe
       update: { ...updatePolicy(env), ...(s.healthyDeadline && { healthyDeadline: s.healthyDeadline }) },
       canary: { count: 1, autoPromote: true },
       shutdownDelay: SHUTDOWN_DELAY,
-      tasks: [s.image === "backend" ? backendTask(env, job, task) : task],
+      tasks: [
+        s.image === "backend" ? backendTask(env, job, task) : s.image === "frontend" ? withNodeKeepalive(task) : task,
+      ],
     },
   };
 }

@@ -9,18 +9,14 @@ import type { TaskSpec, TemplateSpec } from "../nomad/spec";
 import { COOKIES_PATH } from "./app-environment";
 import { programText } from "./program";
 import { secretSyntax } from "./secret-syntax";
+import { TCP_SETTINGS } from "./tcp-settings";
 
 const PRELOAD_PATH = "local/app-preload.mjs";
 /** The task's secrets folder is a tmpfs, so it is writable on a full disk. It also outlasts a restart of the task. */
 const WORK_FOLDER = "/secrets/work";
-/**
- * Fails a connection whose data is not acknowledged within about 25 s. With Linux's backoff, a write to a rebooted data
- * node hangs for up to two minutes after the node is back, and one to a lost node for 15 minutes.
- */
-const TCP_SETTINGS = { "net.ipv4.tcp_retries2": "6" };
 
-/** Adds runtime/app-preload to a task. */
-export function withPreload<Task extends Pick<TaskSpec, "env" | "templates">>(
+/** Adds runtime/app-preload and the TCP settings to a task. */
+export function withPreload<Task extends Pick<TaskSpec, "env" | "templates" | "sysctl">>(
   task: Task,
   { marketDataCorrections }: Pick<Environment, "marketDataCorrections"> = {},
 ): Task {
@@ -33,13 +29,14 @@ export function withPreload<Task extends Pick<TaskSpec, "env" | "templates">>(
       ...(marketDataCorrections === false && { [CORRECTIONS_VARIABLE]: "off" }),
     },
     templates: [...(task.templates ?? []), { data: programText("app-preload.mjs"), destination: PRELOAD_PATH }],
+    sysctl: TCP_SETTINGS,
   };
 }
 
-/** Adds the preload, TradingView's cookies and the TCP timeout to a task. */
+/** Adds the preload and TradingView's cookies to a task. */
 export function backendTask(env: Environment, job: JobName, task: TaskSpec): TaskSpec {
   const { templates = [], ...preloaded } = withPreload(task, env);
-  return { ...preloaded, templates: [...templates, cookiesTemplate(env, job)], sysctl: TCP_SETTINGS };
+  return { ...preloaded, templates: [...templates, cookiesTemplate(env, job)] };
 }
 
 /** Without the secret, the file holds an empty list. Root owns it, and the image's user must read it. */

@@ -20,6 +20,7 @@ import { POSTGRES_VOLUME_GUARD } from "./first-boot";
 import { CHECK_INTERVAL, CHECK_TIMEOUT } from "./policies";
 import { secretAccess, secretSyntax } from "./secret-syntax";
 import { pinnedToData } from "./stateful";
+import { TCP_SETTINGS } from "./tcp-settings";
 import { secretEnvTemplate } from "./templates";
 
 /** Name of the database that the app connects to directly, without Convex. */
@@ -100,6 +101,9 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
       `shared_buffers=${sharedBuffers.mib}MB`,
       "-c",
       "hba_file=/local/pg_hba.conf",
+      // Otherwise a running query keeps its locks until it ends, although its connection has failed.
+      "-c",
+      "client_connection_check_interval=2s",
       ...walArguments(env.dataPlane.backup.maxSlotWal),
     ],
     ports: ["postgres"],
@@ -122,6 +126,8 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
     killTimeout: env.dataPlane.killTimeout,
     mount: { volume: "data", destination: "/var/lib/postgresql/data" },
     dnsServer: NODE_TAILNET_ADDRESS,
+    // Ends the sessions of a dead node, which hold locks and connection slots.
+    sysctl: TCP_SETTINGS,
   };
   const roles: TaskSpec = {
     name: "roles",

@@ -8,6 +8,7 @@ import { CORRECTIONS_VARIABLE } from "../../contracts/market-data-report";
 import { WORK_FOLDER_VARIABLE, WORKER_ENTRY_VARIABLE, writeWorkRecord, type WorkReport } from "../shared/work-report";
 import { wrapApiHandler, type RequestHandler } from "./api-handler";
 import { readAppBooks } from "./app-books";
+import { startKeepaliveSweep } from "./keepalive";
 import { LockTracker } from "./lock-tracker";
 import { findMissingFiles } from "./missing-files";
 import { createPositionsReader, servePositions } from "./positions";
@@ -26,6 +27,7 @@ function install(folder: string): void {
   const isCorrecting = process.env[CORRECTIONS_VARIABLE] !== "off";
   const send = new LockTracker(isWorker, save).wrap(fetch);
   globalThis.fetch = Object.assign(isCorrecting ? refreshFunding(send) : send, fetch);
+  startKeepaliveSweep();
   if (!isApi && !isWorker) return;
 
   const problems = findMissingFiles(process.env);

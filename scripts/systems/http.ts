@@ -6,6 +6,7 @@ import http from "node:http";
 import https from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
 import { HttpsProxyAgent } from "https-proxy-agent";
+import { NODE_KEEPALIVE_IDLE_MS } from "../../contracts/keepalive";
 import { Duration } from "../../contracts/units";
 import { refuseExampleHost } from "./example-hosts";
 import { findProxy } from "./proxy";
@@ -191,6 +192,8 @@ function sendRequest(url: string, options: RequestOptions): Promise<HttpResponse
     });
     const onConnect = (): void => {
       connected = true;
+      // Without keepalive, a long call to a node that dies would wait for the whole response timeout.
+      send.socket?.setKeepAlive(true, NODE_KEEPALIVE_IDLE_MS);
       clearTimeout(connectTimer);
     };
     send.once("socket", (socket) =>

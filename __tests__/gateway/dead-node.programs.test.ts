@@ -1,0 +1,181 @@
+/**
+ * Long calls of the real HAProxy, Bun and Node to a node that dies, freezes or pauses. The replica is a test double.
+ */
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { buildSync } from "esbuild";
+import { haproxyConfig, SIDE_HEADER } from "../../constructs/gateway/haproxy";
+import { programText } from "../../constructs/jobs/program";
+import { NODE_KEEPALIVE_PRELOAD } from "../../constructs/jobs/tcp-settings";
+import { BACKFILL_PATH } from "../../contracts/http";
+import { DEAD_NODE_LIMIT_MS } from "../../contracts/keepalive";
+import { WORK_FOLDER_VARIABLE } from "../../runtime/shared/work-report";
+import { environment } from "../jobs/worked-example";
+import { createWait } from "../wait";
+import { CAN_LINK_NODES, LinkedNodes, LOCAL, REMOTE, type Program } from "./linked-nodes";
+
+const canRun = CAN_LINK_NODES && ["haproxy", "bun"].every((name) => spawnSync(name, ["-v"]).status === 0);
+const until = createWait({ ms: 60_000, everyMs: 100 });
+
+/** Double of a replica. It holds every POST, without reading its body, until SIGUSR2. */
+const REPLICA = `const held = [];
+require("node:http").createServer({ requestTimeout: 0 }, (request, response) => {
+  if (request.method !== "POST") return response.end();
+  held.push(() => request.on("end", () => response.end()).resume());
+  console.log("held");
+}).listen(8000, () => console.log("listening"));
+process.on("SIGUSR2", () => held.forEach((answer) => answer()));`;
+
+const FETCH = `const [url, side, bytes] = process.argv.slice(2);
+fetch(url, { method: "POST", headers: { "${SIDE_HEADER}": side }, body: "x".repeat(bytes) })
+  .then(({ status }) => status, (error) => error.cause?.code ?? error.code)
+  .then((result) => { console.log(String(result)); process.exit(); });`;
+
+const CLI = `import { request } from "./scripts/systems/http";
+import { Duration } from "./contracts/units";
+request(process.argv[2], { method: "POST", body: "x", responseTimeout: Duration.minutes(20) })
+  .then(({ status }) => console.log(String(status)), (error) => console.log(error.message));`;
+
+const [GATEWAY, PLANTED_GATEWAY] = [`http://${LOCAL}:8787`, `http://${LOCAL}:18787`];
+const DIRECT = `http://${REMOTE}:8000`;
+/** More than the socket buffers hold, so that the replica's receive window is full. */
+const LARGE_BODY_BYTES = 32 * 2 ** 20;
+
+let folder: string;
+const path = (name: string): string => join(folder, name);
+const networks: LinkedNodes[] = [];
+
+interface Caller {
+  readonly command: readonly string[];
+  readonly env?: Record<string, string>;
+}
+
+function fetchWith(runtime: readonly string[], base: string, side = "nomad", bytes = 1): Caller {
+  return { command: [...runtime, path("fetch.cjs"), base + BACKFILL_PATH, side, String(bytes)] };
+}
+
+function listCallers(): Record<string, Caller> {
+  return {
+    "gateway to replica": fetchWith(["bun"], GATEWAY),
+    "gateway to legacy": fetchWith(["bun"], GATEWAY, "legacy"),
+    API: {
+      ...fetchWith(["bun"], DIRECT),
+      env: { BUN_OPTIONS: `--preload=${path("app-preload.mjs")}`, [WORK_FOLDER_VARIABLE]: path("work") },
+    },
+    frontend: { ...fetchWith([process.execPath], DIRECT), env: { NODE_OPTIONS: `--require=${path("keepalive.cjs")}` } },
+    CLI: { command: [process.execPath, path("cli.cjs"), DIRECT] },
+  };
+}
+
+function writePrograms(): void {
+  const config = haproxyConfig(environment)
+    .replaceAll(/server legacy \S+/g, `server legacy ${REMOTE}:8000`)
+    .replaceAll(/server-template \S+ \S+ \S+/g, `server replica ${REMOTE}:8000`)
+    .replace("${GVFX_DNS}", "127.0.0.1")
+    .replace("maxconn 4096", "maxconn 64")
+    .replaceAll("/local/", `${folder}/`);
+  const files = {
+    "haproxy.cfg": config,
+    "planted.cfg": config.replace("option srvtcpka", "").replaceAll("bind :", "bind :1").replace(":9999", ":9998"),
+    "switches.map": "traffic nomad\nsections open\ntrading open\n",
+    "replica.cjs": REPLICA,
+    "fetch.cjs": FETCH,
+    "keepalive.cjs": NODE_KEEPALIVE_PRELOAD,
+    "app-preload.mjs": programText("app-preload.mjs"),
+  };
+  for (const [name, text] of Object.entries(files)) writeFileSync(path(name), text);
+  const stdin = { contents: CLI, resolveDir: join(__dirname, "../..") };
+  buildSync({ stdin, bundle: true, platform: "node", outfile: path("cli.cjs") });
+}
+
+/** Starts a replica, the gateways and the callers, and returns once the replica holds every call. */
+async function startCalls(callers: Record<string, Caller>) {
+  const nodes = new LinkedNodes();
+  networks.push(nodes);
+  await nodes.create();
+  const replica = nodes.start("remote", [process.execPath, path("replica.cjs")]);
+  await until(() => replica.output.includes("listening"), "the replica listens");
+  const [gateway] = ["haproxy.cfg", "planted.cfg"].map((file) => nodes.start("local", ["haproxy", "-f", path(file)]));
+  await until(() => nodes.run("local", "ss -Htln").match(/:1?8787 /g)?.length === 2, "the gateways listen");
+  const calls = Object.entries(callers).map(([name, { command, env }]): [string, Program] => [
+    name,
+    nodes.start("local", command, env),
+  ]);
+  await until(() => replica.output.match(/held/g)?.length === calls.length, "the replica holds every call");
+  const readResults = (): Record<string, string> =>
+    Object.fromEntries(calls.map(([name, { output, endedAt }]) => [name, endedAt ? output.trim() : "waiting"]));
+  const finish = async (): Promise<Record<string, string>> => {
+    replica.child.kill("SIGUSR2");
+    await until(() => calls.every(([, { endedAt }]) => endedAt), "every call ends");
+    return readResults();
+  };
+  return { nodes, replica, gateway, calls, readResults, finish };
+}
+
+const allSucceed = (callers: object) => Object.fromEntries(Object.keys(callers).map((name) => [name, "200"]));
+
+(canRun ? describe : describe.skip)(
+  `a long call${canRun ? "" : " (skipped: needs haproxy, bun and namespaces)"}`,
+  () => {
+    beforeAll(() => {
+      folder = mkdtempSync(join(tmpdir(), "gvfx-dead-node-"));
+      writePrograms();
+    });
+    afterEach(() => networks.splice(0).forEach((nodes) => nodes.destroy()));
+    afterAll(() => rmSync(folder, { recursive: true }));
+
+    test("to a dead node fails within 30 s; planted: without the platform's keepalive, it keeps waiting", async () => {
+      const { nodes, calls, readResults } = await startCalls({
+        ...listCallers(),
+        "planted gateway": fetchWith(["bun"], PLANTED_GATEWAY),
+        "planted Bun": fetchWith(["bun"], DIRECT),
+        "planted Node": fetchWith([process.execPath], DIRECT),
+      });
+      nodes.silence();
+      const diedAt = performance.now();
+      await pause(DEAD_NODE_LIMIT_MS);
+      const seconds = calls.flatMap(([name, { endedAt }]) =>
+        endedAt ? `${name}: ${((endedAt - diedAt) / 1_000).toFixed(1)} s` : [],
+      );
+      console.info(seconds.join(", "));
+      expect(readResults()).toEqual({
+        "gateway to replica": "502",
+        "gateway to legacy": "502",
+        API: expect.stringMatching(/^E[A-Z]+$/),
+        frontend: "ETIMEDOUT",
+        CLI: expect.stringContaining("ETIMEDOUT"),
+        "planted gateway": "waiting",
+        "planted Bun": "waiting",
+        "planted Node": "waiting",
+      });
+      // An earlier end would also cut calls during a pause of the tailnet.
+      expect(Math.min(...calls.map(([, { endedAt = Infinity }]) => endedAt - diedAt))).toBeGreaterThan(17_000);
+    }, 120_000);
+
+    test("to a frozen replica survives its failed health check, a full receive window and the gateway's drain", async () => {
+      const callers = { ...listCallers(), upload: fetchWith(["bun"], GATEWAY, "nomad", LARGE_BODY_BYTES) };
+      const { nodes, replica, gateway, finish } = await startCalls(callers);
+      replica.child.kill("SIGSTOP");
+      await until(() => gateway.output.includes("api_nomad/replica is DOWN"), "the health check fails");
+      gateway.child.kill("SIGUSR1");
+      await pause(DEAD_NODE_LIMIT_MS + 5_000);
+      expect(nodes.run("local", `ss -Hton dst ${REMOTE}`)).toContain("persist");
+      replica.child.kill("SIGCONT");
+      expect(await finish()).toEqual(allSucceed(callers));
+    }, 120_000);
+
+    test("survives network pauses of 8 s, also one that swallows Node's first probes", async () => {
+      const { nodes, finish } = await startCalls(listCallers());
+      for (let pauses = 0; pauses < 2; pauses++) {
+        nodes.silence();
+        await pause(8_000);
+        nodes.restore();
+        await pause(4_000);
+      }
+      expect(await finish()).toEqual(allSucceed(listCallers()));
+    }, 120_000);
+  },
+);

@@ -1,0 +1,70 @@
+/**
+ * Shortens TCP keepalive on the app's connections to the gateway, Convex and Postgres. Bun's fetch and the Postgres
+ * client override the kernel's idle time with 60 s. Fetch exposes neither a setting nor its socket, so this calls libc.
+ */
+import { readdirSync } from "node:fs";
+import { createRequire } from "node:module";
+import { KEEPALIVE } from "../../contracts/keepalive";
+import { describeError } from "../shared/errors";
+
+interface Libc {
+  getpeername(descriptor: number, address: Buffer, length: Uint32Array): number;
+  getsockopt(descriptor: number, level: number, option: number, value: Int32Array, length: Uint32Array): number;
+  setsockopt(descriptor: number, level: number, option: number, value: Int32Array, length: number): number;
+}
+
+const [IPPROTO_TCP, TCP_KEEPIDLE, TCP_KEEPINTVL, TCP_KEEPCNT] = [6, 4, 5, 6];
+const OPTIONS = [
+  [TCP_KEEPINTVL, KEEPALIVE.intervalSeconds],
+  [TCP_KEEPCNT, KEEPALIVE.probes],
+  [TCP_KEEPIDLE, KEEPALIVE.idleSeconds],
+];
+/** Connections to the exchange keep their settings, so that an order is never cut short. */
+const HTTPS_PORT = 443;
+/** The kernel counts idle time from the last packet, so a socket that is found within the idle time loses nothing. */
+const SWEEP_INTERVAL_MS = (KEEPALIVE.idleSeconds * 1_000) / 2;
+
+/** Applies the settings to the process's sockets until it exits. They affect only sockets that enable keepalive. */
+export function startKeepaliveSweep(): void {
+  let libc: Libc | undefined;
+  const timer = setInterval(() => {
+    try {
+      libc ??= loadLibc();
+    } catch (error) {
+      clearInterval(timer);
+      return console.warn(`gvfx: a call to a dead node takes 70 s to fail, without libc: ${describeError(error)}`);
+    }
+    for (const descriptor of listDescriptors()) shortenKeepalive(libc, descriptor);
+  }, SWEEP_INTERVAL_MS).unref();
+}
+
+function loadLibc(): Libc {
+  return createRequire(process.execPath)("bun:ffi").dlopen("libc.so.6", {
+    getpeername: { args: ["i32", "ptr", "ptr"], returns: "i32" },
+    getsockopt: { args: ["i32", "i32", "i32", "ptr", "ptr"], returns: "i32" },
+    setsockopt: { args: ["i32", "i32", "i32", "ptr", "u32"], returns: "i32" },
+  }).symbols;
+}
+
+/** Returns none while the process is out of descriptors, which must not crash it. */
+function listDescriptors(): number[] {
+  try {
+    return readdirSync("/proc/self/fd").map(Number);
+  } catch {
+    return [];
+  }
+}
+
+/** The calls fail without effect on a descriptor that is not a connected TCP socket. */
+function shortenKeepalive(libc: Libc, descriptor: number): void {
+  const peer = Buffer.alloc(128);
+  if (libc.getpeername(descriptor, peer, Uint32Array.of(peer.length)) !== 0) return;
+  // The port has the same offset in IPv4 and IPv6 addresses.
+  if (peer.readUInt16BE(2) === HTTPS_PORT) return;
+  for (const [option, value] of OPTIONS) {
+    const current = Int32Array.of(0);
+    libc.getsockopt(descriptor, IPPROTO_TCP, option, current, Uint32Array.of(4));
+    // Setting the idle time again would send an extra probe, and so use the probes up sooner.
+    if (current[0] !== value) libc.setsockopt(descriptor, IPPROTO_TCP, option, Int32Array.of(value), 4);
+  }
+}
