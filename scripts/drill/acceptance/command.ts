@@ -5,6 +5,7 @@ import type { Environment } from "../../../environments/schema";
 import { requireConfirmation } from "../../systems/confirm";
 import { withClaim, continueWithoutClaimOption } from "../../procedure/open-claims";
 import type { ActiveClaim } from "../../procedure/lock-lifetime";
+import type { CommandContext } from "../../systems/command-context";
 import type { Connection } from "../../systems/connection";
 import { isDisposableEnvironment } from "../../systems/connect";
 import { createAcceptanceActionFactory, type AcceptanceDependencies } from "../../health/acceptance/action";
@@ -27,35 +28,35 @@ interface AcceptanceDrillDependencies extends AcceptanceDependencies {
 interface Drill {
   readonly name: string;
   readonly description: string;
-  /** Restricts the drill to a lab, because it kills a machine. */
-  readonly labOnly?: true;
-  run(
-    world: InferenceDrillCluster,
-    say: (line: string) => void,
-    signal: AbortSignal,
-    held?: ActiveClaim,
-  ): Promise<DrillOutcome>;
+  run(world: InferenceDrillCluster, context: CommandContext, underClaim: UnderClaim): Promise<DrillOutcome>;
 }
+
+type UnderClaim = <Result>(work: (signal: AbortSignal, held?: ActiveClaim) => Promise<Result>) => Promise<Result>;
 
 const DRILLS: readonly Drill[] = [
   {
     name: "failover",
     description: "drain the app node without data, then the worker's node, and check that the app fails over",
-    run: runFailoverDrill,
+    run: (world, { say }, underClaim) => underClaim((signal) => runFailoverDrill(world, say, signal)),
   },
   {
     name: "data-plane",
     description:
       "restart Postgres, the object store and Convex under load, and check that no acknowledged write is lost",
-    run: (world, say, signal, held) =>
-      runDataPlaneDrill(world, randomBytes(ARTEFACT_BYTES / 2).toString("hex"), say, signal, held),
+    run: (world, { say }, underClaim) =>
+      underClaim((signal, held) =>
+        runDataPlaneDrill(world, randomBytes(ARTEFACT_BYTES / 2).toString("hex"), say, signal, held),
+      ),
   },
   {
     name: "inference",
     description:
-      "kill an app node during inference and training (lab only): inference must continue, and no lost call be retried",
-    labOnly: true,
-    run: runInferenceDrill,
+      "lose an app node during inference and training (outside a lab, you cut its power): inference must continue, and no lost call be retried",
+    run: (world, { env, say, logError, signal }, underClaim) =>
+      runInferenceDrill(world, say, signal, {
+        underClaim,
+        ...(!isDisposableEnvironment(env) && { instruct: logError }),
+      }),
   },
 ];
 
@@ -65,7 +66,7 @@ export function acceptanceDrillCommands(
 ): Command[] {
   const { world = connectDrillCluster } = io;
   const perform = createAcceptanceActionFactory(environment, io);
-  return DRILLS.map(({ name, description, labOnly, run }) =>
+  return DRILLS.map(({ name, description, run }) =>
     new Command(name)
       .description(description)
       .option("--confirm <environment>", "environment name; required outside a lab, because users are affected")
@@ -76,13 +77,11 @@ export function acceptanceDrillCommands(
         perform(
           `drill ${name}`,
           async (task, { confirm, yes }: { readonly confirm?: string; readonly yes: boolean }) => {
-            const { env, connection, say, signal } = task;
+            const { env, connection, signal } = task;
             const inLab = `GVFX_ENV=lab npm run gvfx -- drill ${name}`;
-            if (labOnly && !isDisposableEnvironment(env))
-              throw new Error(`this drill kills a machine, so it runs only in a lab: ${inLab}`);
             requireConfirmation(env, confirm, `disrupts parts of "${env.name}" while it serves users`, inLab);
             const opened = await world(connection, signal);
-            return withClaim({ ...task, yes }, "drill", (ended, held) => run(opened, say, ended, held));
+            return run(opened, task, (work) => withClaim({ ...task, yes }, "drill", work));
           },
         ),
       ),

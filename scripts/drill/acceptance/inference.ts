@@ -1,31 +1,35 @@
 /**
- * `gvfx drill inference`: kills an app node while the RL service runs inference and training. Requests in flight on
- * that node must fail visibly and not be retried, because a repeated inference may trade twice. All other requests must
- * succeed.
+ * `gvfx drill inference`: an app node dies while the RL service runs inference and training. Requests in flight on
+ * that node must fail promptly and not be retried, because a repeated inference may trade twice. All other requests
+ * must succeed.
  */
-import { fail, pass } from "../../command/outcome";
-import type { CheckResult } from "../../health/acceptance/result";
-import { preconditionFailureOutcome, waitUntilNoProblems, type DrillOutcome } from "./failover";
-import {
-  catchErrorMessage,
-  startProbing,
-  buildOutageMeasurements,
-  buildProbeTimelineLane,
-  measureLongestOutage,
-  type ProbeTarget,
-} from "./availability-probes";
-import type { DrillCluster, HealthyAllocation } from "./cluster";
+import { DEAD_NODE_LIMIT_MS } from "../../../contracts/keepalive";
 import { JOBS } from "../../../contracts/services";
+import { errorMessage } from "../../command/format";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
+import { Unreachable } from "../../systems/http";
+import { buildProbeTimelineLane, catchErrorMessage, startProbing, type ProbeHistory } from "./availability-probes";
+import type { DrillCluster, HealthyAllocation } from "./cluster";
+import { preconditionFailureOutcome, type DrillOutcome } from "./failover";
 
 export interface InferenceDrillCluster extends DrillCluster {
   /** Requests one inference through the named node's gateway. @throws Error when it fails */
   infer(gateway: string): Promise<void>;
-  /** Runs a training of several seconds through the named node's gateway. @throws Error when it fails */
-  train(gateway: string): Promise<void>;
-  /** Kills a node without a graceful shutdown. */
+  /** Runs a training through the named node's gateway. @throws Error when it fails */
+  train(gateway: string, steps: number, signal: AbortSignal): Promise<void>;
+  /** Returns whether the node's gateway responds. */
+  answers(node: string): Promise<boolean>;
+  /** Kills a lab's node without a graceful shutdown. */
   kill(node: string): Promise<void>;
   /** Starts a killed node again. */
   heal(node: string): Promise<void>;
+}
+
+export interface InferenceDrillOptions {
+  /** Asks the operator to switch the node's power. @default the drill kills and starts the node itself */
+  readonly instruct?: (line: string) => void;
+  /** Runs `work` under the drill's claim. @default without a claim */
+  readonly underClaim?: <Result>(work: (signal: AbortSignal) => Promise<Result>) => Promise<Result>;
 }
 
 /**
@@ -33,27 +37,97 @@ export interface InferenceDrillCluster extends DrillCluster {
  * plus one request that waits for the first check (docs/decisions/0002-gateway.md).
  */
 const MAX_OUTAGE_MS = 10_000;
+/** Concurrent inference callers. One that waits for the dead node must not hide that the other replica serves. */
+const CALLERS = 3;
+const POLL_INTERVAL_MS = 500;
+const PROGRESS_INTERVAL_MS = 15_000;
 /** Time for a training request to reach its replica and be counted by the gateway. */
 const TRAINING_STAGGER_MS = 500;
 /** Time under load before the node is killed, to show that requests succeed. */
 const BASELINE_MS = 3_000;
-/** Time for Nomad to detect the lost node, for the node to return, and for the guardian to move a replica back. */
-const RECOVERY_TIMEOUT_MS = 180_000;
+/** One rollout of the app's PPO, which is its shortest training. */
+const ROLLOUT_STEPS = 2_048;
+/** Intended length of a training. It must outlast the kill, for which an operator needs more time than a lab. */
+const TRAINING_MS = { lab: 30_000, operator: 90_000 };
+/** Consecutive unanswered requests after which a node counts as lost. */
+const MISSES_UNTIL_LOST = 3;
+const LOSS_TIMEOUT_MS = 300_000;
+/** Time for the operator to switch the node on, and for it to boot. */
+const BOOT_TIMEOUT_MS = 600_000;
+/** Time for the guardian to move a replica back, and for that replica to load PyTorch. */
+const RECOVERY_TIMEOUT_MS = 360_000;
 
-/**
- * Runs the inference drill. It kills the app node that is not the data node, so requests use the data node's gateway.
- */
+interface Training {
+  /** Undefined while it runs. */
+  end?: { readonly at: number; readonly failure?: string; readonly isOwnTimeout?: boolean };
+}
+
+interface Run {
+  readonly world: InferenceDrillCluster;
+  readonly say: (line: string) => void;
+  readonly signal: AbortSignal;
+  readonly instruct: InferenceDrillOptions["instruct"];
+  /** The node that dies. */
+  readonly lost: string;
+}
+
+/** Runs the inference drill. The app node without the data dies, so requests use the data node's gateway. */
 export async function runInferenceDrill(
   world: InferenceDrillCluster,
   say: (line: string) => void,
   signal: AbortSignal,
+  { instruct, underClaim = (work) => work(signal) }: InferenceDrillOptions = {},
 ): Promise<DrillOutcome> {
-  const { clock, appNodes, dataNode } = world;
-  const began = clock.now();
-  const lost = appNodes.find((node) => node !== dataNode)!;
+  const { appNodes, dataNode } = world;
+  const run: Run = { world, say, signal, instruct, lost: appNodes.find((node) => node !== dataNode)! };
   const listReplicas = async () => (await world.healthyAllocations()).filter(({ job }) => job === JOBS.rlService);
   const before = await listReplicas();
-  if (!before.some(({ node }) => node === lost) || !before.some(({ node }) => node === dataNode))
+  const callers = Array.from({ length: CALLERS }, (_, index) => ({
+    label: `inference by ${dataNode}'s gateway, caller ${index + 1}`,
+    ask: () => world.infer(dataNode),
+  }));
+  let watch: ReturnType<typeof startProbing> | undefined;
+  try {
+    const loss = await underClaim(async (claimed) => {
+      const steps = await prepareTraining({ ...run, signal: claimed }, before);
+      if (typeof steps !== "number") return steps;
+      return loseNode({ ...run, signal: claimed }, steps, () => {
+        watch = startProbing(callers, world.clock, signal, POLL_INTERVAL_MS);
+      });
+    });
+    if (!watch) return loss;
+    // The guardian moves no replica while a drill holds its claim, so the recovery is awaited without it.
+    const back = await waitForRecovery(run, before, listReplicas);
+    watch.stop();
+    const watched = await watch.done;
+    const gap = measureLongestGap(watched);
+    return {
+      checks: [
+        ...loss.checks,
+        { id: "back", title: "the RL service has as many replicas as before, on the same nodes", outcome: back },
+        { id: "inference", title: "inference continues on the other replica", outcome: judgeInference(watched, gap) },
+      ],
+      figures: [
+        {
+          title: `inference by ${dataNode}'s gateway: longest time without a response`,
+          value: gap,
+          unit: "ms",
+          atMost: MAX_OUTAGE_MS,
+        },
+        ...loss.figures,
+      ],
+      lanes: [...loss.lanes, ...watched.map(buildProbeTimelineLane)],
+    };
+  } finally {
+    watch?.stop();
+  }
+}
+
+/** Returns the number of steps that makes a training last long enough here, or why the drill cannot start. */
+async function prepareTraining(run: Run, before: readonly HealthyAllocation[]): Promise<number | DrillOutcome> {
+  const { world, signal, lost } = run;
+  const { clock, dataNode } = world;
+  if (![lost, dataNode].every((name) => before.some(({ node }) => node === name)))
     return preconditionFailureOutcome(
       "a replica of the RL service on each app node",
       `they are on ${before.map(({ node }) => node).join(", ") || "no node"}`,
@@ -61,83 +135,189 @@ export async function runInferenceDrill(
         ? `see why one of its replicas is not running: gvfx why ${JOBS.rlService}`
         : `stop one of them, and Nomad places it on the other node: nomad alloc stop ${before[0].id}`,
     );
-  const inferences: ProbeTarget = { label: `inference by ${dataNode}'s gateway`, ask: () => world.infer(dataNode) };
-  // The first inference request trains a model. That must finish before the two measured training runs start.
-  const unable = await catchErrorMessage(world.infer(dataNode));
-  if (unable !== undefined)
+  if (!(await world.answers(lost)))
+    return preconditionFailureOutcome(
+      `the gateway on ${lost} responds`,
+      "it does not, so the loss of its node could not be detected",
+      `see why: gvfx why ${JOBS.gateway}`,
+    );
+  const durations: number[] = [];
+  const warmUp = async (): Promise<void> => {
+    // A replica's first calls load libraries. With three of each kind, both replicas are warm, and one run is too.
+    for (let n = 0; n < 3; n++) await world.infer(dataNode);
+    for (let n = 0; n < 3; n++) {
+      const began = clock.now();
+      await world.train(dataNode, ROLLOUT_STEPS, signal);
+      durations.push(Math.max(1, clock.now() - began));
+    }
+  };
+  let warm: { readonly failure?: string } | undefined;
+  void catchErrorMessage(warmUp()).then((failure) => (warm = { failure }));
+  await waitFor(run, "a model and three short trainings", Infinity, () => warm !== undefined);
+  if (warm?.failure !== undefined)
     return preconditionFailureOutcome(
       "the RL service serves inference requests",
-      unable,
+      warm.failure,
       `see why: gvfx why ${JOBS.rlService}`,
     );
-  // Start one training run on each replica. The gateway picks the replica with fewer requests in flight, so two
-  // concurrent runs go to different replicas as long as nothing else is requested.
-  const trainings: Promise<string | undefined>[] = [];
-  for (let n = 0; n < 2; n++) {
-    trainings.push(catchErrorMessage(world.train(dataNode)));
+  return ROLLOUT_STEPS * Math.ceil(TRAINING_MS[run.instruct ? "operator" : "lab"] / Math.min(...durations));
+}
+
+/** Starts two trainings, has the node killed, judges the trainings, and brings the node back. */
+async function loseNode(run: Run, steps: number, startInference: () => void): Promise<DrillOutcome> {
+  const { world, say, instruct, lost } = run;
+  const { clock } = world;
+  const finished = new AbortController();
+  // The gateway picks the replica with fewer requests in flight, so two concurrent runs go to different replicas as
+  // long as nothing else is requested.
+  const trainings: Training[] = [{}, {}];
+  for (const training of trainings) {
+    void world.train(world.dataNode, steps, finished.signal).then(
+      () => (training.end = { at: clock.now() }),
+      (error: unknown) => {
+        const isOwnTimeout = error instanceof Unreachable && error.reason === "timeout";
+        training.end = { at: clock.now(), failure: errorMessage(error), isOwnTimeout };
+      },
+    );
     await clock.wait(TRAINING_STAGGER_MS);
   }
-  const watch = startProbing([inferences], clock, signal, 100);
-  const checks: CheckResult[] = [];
-  const faults: { from: number; to: number; kind: "fault"; what: string }[] = [];
+  const began = clock.now();
+  startInference();
+  let loss: DrillOutcome;
+  let killing: Promise<void> | undefined;
   try {
     await clock.wait(BASELINE_MS);
-    signal.throwIfAborted();
-    say(`${lost}: killed`);
-    const from = clock.now() - began;
-    await world.kill(lost);
-    const ended = await Promise.all(trainings);
-    const failed = ended.filter((failure) => failure !== undefined);
-    checks.push({
-      id: "training",
-      title: "the training run on the lost node returns an error to its caller, and the other run succeeds",
-      outcome:
-        failed.length === 1
-          ? pass(`one succeeded, one failed: ${failed[0]}`)
-          : fail(
-              failed.length === 0
-                ? "both succeeded: one was repeated, or none was on the lost node"
-                : `both failed: ${failed.join("; ")}`,
-              "see the log of the RL service and of the gateway on the other node",
-            ),
+    run.signal.throwIfAborted();
+    killing = instruct
+      ? Promise.resolve(instruct(`Cut the power of ${lost} now, without a shutdown.`))
+      : world.kill(lost);
+    const [lostAt] = await Promise.all([
+      waitForLoss({ ...run, signal: AbortSignal.any([run.signal, finished.signal]) }),
+      killing,
+    ]);
+    if (lostAt === undefined)
+      throw new Error(
+        `${lost} still answers after ${LOSS_TIMEOUT_MS / 1_000} s, so nothing was tested.\nFix: run the drill again, and cut the power when it asks`,
+      );
+    say(`${lost}: ${instruct ? "stopped answering" : "killed"}`);
+    await waitFor(run, "the two trainings to end", Infinity, () => {
+      const running = trainings.filter(({ end }) => !end).length;
+      const hasFailure = trainings.some(({ end }) => end?.failure !== undefined);
+      // After a success, the remaining run is the lost one. Twice its limit shows how late it is.
+      return running === 0 || (running === 1 && !hasFailure && clock.now() - lostAt > 2 * DEAD_NODE_LIMIT_MS);
     });
-    await world.heal(lost);
-    faults.push({ from, to: clock.now() - began, kind: "fault", what: `${lost} lost` });
-    checks.push({
-      id: "back",
-      title: "the RL service has as many replicas as before, on the same nodes",
-      outcome: await waitUntilNoProblems(
-        world,
-        signal,
-        async () => findRecoveryProblems(before, await listReplicas()),
-        RECOVERY_TIMEOUT_MS,
-      ),
-    });
+    const fault = { from: lostAt - began, to: clock.now() - began, kind: "fault", what: `${lost} lost` } as const;
+    loss = { ...reportTrainings(trainings, lostAt), lanes: [{ label: "injected fault", stretches: [fault] }] };
   } finally {
-    await world.heal(lost).catch(() => undefined);
-    watch.stop();
+    finished.abort();
+    if (killing && instruct) instruct(`Power ${lost} on again.`);
+    else if (killing) await killing.finally(() => world.heal(lost));
   }
-  const [watched] = await watch.done;
-  const outage = measureLongestOutage(watched);
-  const bad = watched.samples.filter(({ failure }) => failure !== undefined);
-  checks.push({
-    id: "inference",
-    title: "inference continues on the other replica",
-    outcome:
-      outage <= MAX_OUTAGE_MS
-        ? pass(
-            `${watched.samples.length - bad.length} of ${watched.samples.length} answered, at most ${Math.round(outage)} ms without a response`,
-          )
-        : fail(
-            `${Math.round(outage)} ms without a response (${bad[0]?.failure ?? "slow"}), and ${MAX_OUTAGE_MS} ms are allowed`,
-            "see the gateway's checks",
-          ),
+  await waitFor(run, `${lost} to answer again`, BOOT_TIMEOUT_MS, () => world.answers(lost));
+  return loss;
+}
+
+/** Returns when the last answered request was sent, which never understates the time since the loss. */
+async function waitForLoss(run: Run): Promise<number | undefined> {
+  const { world, lost } = run;
+  let answeredAt = world.clock.now();
+  let misses = 0;
+  const isLost = await waitFor(run, `${lost} to stop answering`, LOSS_TIMEOUT_MS, async () => {
+    const sentAt = world.clock.now();
+    if (await world.answers(lost)) [answeredAt, misses] = [sentAt, 0];
+    else misses += 1;
+    return misses >= MISSES_UNTIL_LOST;
   });
+  return isLost ? answeredAt : undefined;
+}
+
+function reportTrainings(trainings: readonly Training[], lostAt: number): Omit<DrillOutcome, "lanes"> {
+  const errors = trainings.flatMap(({ end }) =>
+    end?.failure !== undefined && !end.isOwnTimeout && end.at >= lostAt ? [end.at - lostAt] : [],
+  );
   return {
-    checks,
-    figures: buildOutageMeasurements([watched], MAX_OUTAGE_MS),
-    lanes: [{ label: "injected fault", stretches: faults }, buildProbeTimelineLane(watched)],
+    checks: [
+      {
+        id: "training",
+        title: "the training run on the lost node returns an error to its caller, and the other run succeeds",
+        outcome: judgeTrainings(trainings, lostAt),
+      },
+    ],
+    figures: errors.slice(0, 1).map((ms) => ({
+      title: "the lost training: time until its error",
+      value: toSeconds(ms),
+      unit: "s",
+      atMost: toSeconds(DEAD_NODE_LIMIT_MS),
+    })),
   };
+}
+
+function judgeTrainings(trainings: readonly Training[], lostAt: number): CheckOutcome {
+  const seeLogs = "see the log of the RL service and of the gateway on the other node";
+  const updateGateway = "deploy app, so that the gateway detects a dead node, and run the drill again";
+  const ends = trainings.flatMap(({ end }) => end ?? []);
+  const failed = ends.filter(({ failure }) => failure !== undefined);
+  const early = failed.find(({ at }) => at < lostAt);
+  if (early) return fail(`a training failed before the node was lost: ${early.failure}`, seeLogs);
+  if (ends.some(({ at }) => at < lostAt))
+    return inconclusive(
+      "a training had finished before the node was lost, so both were not running",
+      "run the drill again, and cut the power as soon as it asks",
+    );
+  if (ends.length < trainings.length || failed.some(({ isOwnTimeout }) => isOwnTimeout))
+    return fail("a training got no response, and the drill stopped waiting for it", updateGateway);
+  if (failed.length === 0) return fail("both succeeded: one was repeated, or none was on the lost node", seeLogs);
+  if (failed.length > 1) return fail(`both failed: ${failed.map(({ failure }) => failure).join("; ")}`, seeLogs);
+  const [{ at, failure }] = failed;
+  const detail = `one succeeded, one failed after ${toSeconds(at - lostAt)} s: ${failure}`;
+  return at - lostAt <= DEAD_NODE_LIMIT_MS
+    ? pass(detail)
+    : fail(`${detail}; ${toSeconds(DEAD_NODE_LIMIT_MS)} s are allowed`, updateGateway);
+}
+
+/** Returns the longest time in milliseconds in which no caller got a successful response. */
+function measureLongestGap(watched: readonly ProbeHistory[]): number {
+  const samples = watched.flatMap((history) => history.samples);
+  const successes = samples.filter(({ failure }) => failure === undefined).map(({ at, tookMs }) => at + tookMs);
+  const end = Math.max(0, ...samples.map(({ at, tookMs }) => at + tookMs));
+  const times = [0, ...successes.sort((a, b) => a - b), end];
+  return Math.round(Math.max(...times.slice(1).map((time, index) => time - times[index])));
+}
+
+function judgeInference(watched: readonly ProbeHistory[], gap: number): CheckOutcome {
+  const samples = watched.flatMap((history) => history.samples);
+  const failed = samples.filter(({ failure }) => failure !== undefined);
+  const hung = failed.find(({ tookMs }) => tookMs > DEAD_NODE_LIMIT_MS);
+  const fix = "see the gateway's checks";
+  if (failed.length === samples.length) return fail(`none of ${samples.length} requests was answered`, fix);
+  if (gap > MAX_OUTAGE_MS)
+    return fail(
+      `${gap} ms without a response (${failed[0]?.failure ?? "slow"}), and ${MAX_OUTAGE_MS} ms are allowed`,
+      fix,
+    );
+  if (hung) return fail(`a request failed only after ${toSeconds(hung.tookMs)} s: ${hung.failure}`, fix);
+  return pass(`${samples.length - failed.length} of ${samples.length} answered, at most ${gap} ms without a response`);
+}
+
+async function waitForRecovery(
+  run: Run,
+  before: readonly HealthyAllocation[],
+  listReplicas: () => Promise<readonly HealthyAllocation[]>,
+): Promise<CheckOutcome> {
+  const { world, lost } = run;
+  const began = world.clock.now();
+  let problems: string[] = [];
+  const isBack = await waitFor(run, `a healthy replica on ${lost}`, RECOVERY_TIMEOUT_MS, async () => {
+    problems = (await world.answers(lost))
+      ? await listReplicas().then(
+          (now) => findRecoveryProblems(before, now),
+          (error: unknown) => [errorMessage(error)],
+        )
+      : [`${lost} does not answer`];
+    return problems.length === 0;
+  });
+  const took = `${toSeconds(world.clock.now() - began).toFixed(1)} s`;
+  return isBack ? pass(took) : fail(`after ${took}: ${problems.join("; ")}`, "see why: gvfx why");
 }
 
 /** Compares the replicas with those before the fault. Replicas that share one node would not survive its loss. */
@@ -147,4 +327,30 @@ function findRecoveryProblems(before: readonly HealthyAllocation[], now: readonl
   );
   if (emptyNodes.length > 0) return emptyNodes.map((node) => `no replica runs on ${node}`);
   return now.length < before.length ? ["a replica is missing"] : [];
+}
+
+/**
+ * Polls `holds`, and prints progress meanwhile. Returns false at the timeout.
+ * @param timeoutMs Infinity for requests, which have their own timeouts
+ */
+async function waitFor(
+  { world: { clock }, say, signal }: Run,
+  what: string,
+  timeoutMs: number,
+  holds: () => boolean | Promise<boolean>,
+): Promise<boolean> {
+  const began = clock.now();
+  for (let reportAt = 0; ; await clock.wait(POLL_INTERVAL_MS)) {
+    signal.throwIfAborted();
+    if (await holds()) return true;
+    const waited = clock.now() - began;
+    if (waited >= timeoutMs) return false;
+    if (waited < reportAt) continue;
+    say(`waiting for ${what}${reportAt > 0 ? ` (${Math.round(waited / 1_000)} s)` : ""}`);
+    reportAt += PROGRESS_INTERVAL_MS;
+  }
+}
+
+function toSeconds(ms: number): number {
+  return Math.round(ms / 100) / 10;
 }

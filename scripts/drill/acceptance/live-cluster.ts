@@ -1,6 +1,8 @@
 /** Implements the acceptance drills' interface against a real cluster. */
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
+import { GATEWAY_HEALTH_PATH } from "../../../constructs/gateway/haproxy";
+import { DEAD_NODE_LIMIT_MS } from "../../../contracts/keepalive";
 import { Duration } from "../../../contracts/units";
 import { request } from "../../systems/http";
 import { createConvexQueryClient } from "../../systems/convex/queries";
@@ -22,8 +24,10 @@ import { callFunction, parseFunctionError } from "../../systems/convex/functions
 
 /** Response timeout. A slower response counts as a failed user request. */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
-/** Steps in the drill's long training run. The test double trains 1,000 steps in 200 ms; the real app is slower. */
-const TRAINING_STEPS = 50_000;
+/** Longer than a call to a dead node may take, so that the gateway's error arrives first. */
+const INFERENCE_TIMEOUT = Duration.ms(DEAD_NODE_LIMIT_MS + 10_000);
+/** A gateway answers its liveness path at once, also on a busy node. */
+const LIVENESS_TIMEOUT = Duration.seconds(2);
 /** Training steps for the inference model: enough to produce an artifact, whose quality does not matter. */
 const MODEL_STEPS = 100;
 /** A trained model, as a training run returns it and an inference request takes it. */
@@ -48,6 +52,7 @@ export function connectDrillCluster(connection: Connection, signal: AbortSignal)
       `${rl.get(env.dataPlane.node)}/training/run`,
       trainingRequest(pairs[0], MODEL_STEPS),
       TRAINING_TIMEOUT,
+      signal,
     ).then((text) => modelSchema.parse(JSON.parse(text))));
   return {
     appNodes: env.nodes.map(({ name }) => name),
@@ -85,14 +90,20 @@ export function connectDrillCluster(connection: Connection, signal: AbortSignal)
           policy_version: "gvfx-acceptance",
           ...(await model()),
         },
-        RESPONSE_TIMEOUT,
+        INFERENCE_TIMEOUT,
       )),
-    train: async (gateway) =>
+    train: async (gateway, steps, ended) =>
       void (await postJson(
         `${rl.get(gateway)}/training/run`,
-        trainingRequest(pairs[0], TRAINING_STEPS),
+        trainingRequest(pairs[0], steps),
         TRAINING_TIMEOUT,
+        AbortSignal.any([signal, ended]),
       )),
+    answers: (node) =>
+      request(`${rl.get(node)}${GATEWAY_HEALTH_PATH}`, { responseTimeout: LIVENESS_TIMEOUT }).then(
+        ({ status }) => status === 200,
+        () => false,
+      ),
     async kill(node) {
       await createLabFaultInjector(env, requireLab(env)).break("kill", [node]);
     },
@@ -109,8 +120,8 @@ async function requireHttpOk(url: string): Promise<void> {
 }
 
 /** Posts JSON and returns the response body. Throws unless the status is 200. */
-async function postJson(url: string, body: object, responseTimeout: Duration): Promise<string> {
-  const { status, text } = await sendAppRequest(url, { body, responseTimeout });
+async function postJson(url: string, body: object, responseTimeout: Duration, signal?: AbortSignal): Promise<string> {
+  const { status, text } = await sendAppRequest(url, { body, responseTimeout, signal });
   if (status !== 200) throw new Error(`answered ${status}: ${text.trim().slice(0, 120)}`);
   return text;
 }

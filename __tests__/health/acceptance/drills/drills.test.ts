@@ -116,7 +116,10 @@ describe("inference", () => {
   test("the lost node's training fails visibly, the other finishes, inference continues, and the replica returns", async () => {
     const outcome = await runInferenceDrill(world, silent, never);
     expect(wrong(outcome)).toEqual({});
-    expect(outcome.figures).toEqual([expect.objectContaining({ unit: "ms", atMost: 10_000 })]);
+    expect(outcome.figures).toEqual([
+      expect.objectContaining({ unit: "ms", atMost: 10_000 }),
+      expect.objectContaining({ unit: "s", value: expect.closeTo(23, 0), atMost: 30 }),
+    ]);
     expect([...world.dead]).toEqual([]);
   });
 

@@ -34,6 +34,9 @@ export class FakeWorld implements InferenceDrillCluster {
     fails?: boolean;
     repeats?: boolean;
     bothFail?: boolean;
+    errorAfterMs?: number;
+    trainingError?: Error;
+    msPerStep?: number;
     rlStays?: boolean;
     neverBack?: boolean;
   } = {};
@@ -114,12 +117,17 @@ export class FakeWorld implements InferenceDrillCluster {
       ? Promise.reject(new Error("no answer"))
       : Promise.resolve();
   private lostAt = Infinity;
-  /** Simulates a training call. The first runs on the data node, and the second on the other node. */
-  train = async (): Promise<void> => {
-    const number = (this.trainings += 1);
-    await this.until(() => this.time >= 20_000 || this.dead.size > 0);
-    if (this.planted.bothFail || (number === 2 && !this.planted.repeats)) throw new Error("the connection was closed");
+  /** Simulates a training call. Of the long ones, the first runs on the data node, and the second on the other node. */
+  train = async (_gateway: string, steps: number, signal: AbortSignal): Promise<void> => {
+    const { repeats, bothFail, errorAfterMs = 23_000, msPerStep = 0.2, trainingError } = this.planted;
+    const endsAt = this.time + steps * msPerStep;
+    if (steps <= 2_048) return this.clock.wait(steps * msPerStep);
+    const isOnLostNode = ((this.trainings += 1) === 2 && !repeats) || bothFail;
+    const isCut = () => isOnLostNode && this.lostAt < endsAt;
+    await this.until(() => this.time >= (isCut() ? this.lostAt + errorAfterMs : endsAt) || signal.aborted);
+    if (isCut()) throw trainingError ?? new Error("answered 502");
   };
+  answers = (node: string) => Promise.resolve(!this.dead.has(node));
   kill = (node: string) => {
     this.dead.add(node);
     this.lostAt = this.time;

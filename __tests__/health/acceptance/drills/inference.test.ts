@@ -1,0 +1,124 @@
+/** The inference drill's timing, its claim, and its instructions outside a lab, on a double of two nodes. */
+import { acceptanceDrillCommands } from "../../../../scripts/drill/acceptance/command";
+import { runInferenceDrill, type InferenceDrillOptions } from "../../../../scripts/drill/acceptance/inference";
+import { Unreachable } from "../../../../scripts/systems/http";
+import { environment } from "../../../jobs/worked-example";
+import { saidBy } from "../said";
+import { FakeWorld } from "./fake-world";
+
+const [CUT, POWER_ON] = ["Cut the power of server-2 now, without a shutdown.", "Power server-2 on again."];
+let world: FakeWorld;
+let progress: { at: number; line: string }[];
+beforeEach(() => {
+  world = new FakeWorld();
+  progress = [];
+});
+
+/** Runs the drill, and returns the verdict and detail of each check that did not pass. */
+async function findProblems(options?: InferenceDrillOptions, signal = new AbortController().signal) {
+  const say = (line: string) => void progress.push({ at: world.time, line });
+  const { checks } = await runInferenceDrill(world, say, signal, options);
+  const problems = checks.filter(({ outcome }) => outcome.verdict !== "pass");
+  return Object.fromEntries(problems.map(({ id, outcome }) => [id, `${outcome.verdict}: ${outcome.detail}`]));
+}
+
+/** Simulates an operator who follows each instruction after a delay. */
+function operate(afterMs: number): (line: string) => void {
+  const { kill, heal } = world;
+  world.kill = world.heal = () => Promise.reject(new Error("there is no lab"));
+  return (line) => {
+    const act = { [CUT]: kill, [POWER_ON]: heal }[line];
+    if (act) void world.clock.wait(afterMs).then(() => act("server-2"));
+  };
+}
+
+test.each([
+  ["never ends", { errorAfterMs: Infinity }, /^fail: a training got no response/],
+  ["ends by the drill's own timeout", { trainingError: new Unreachable("timeout", "20m") }, /^fail: .* no response/],
+  ["fails after 31 s", { errorAfterMs: 31_000 }, /^fail: .* after 31(\.\d)? s.*30 s are allowed/],
+])("planted: the lost training %s", async (_title, planted, detail) => {
+  Object.assign(world.planted, planted);
+  expect(await findProblems()).toEqual({ training: expect.stringMatching(detail) });
+  expect(world.time).toBeLessThan(90_000);
+  expect([...world.dead]).toEqual([]);
+});
+
+test.each([0.01, 10])("the trainings outlast the kill at %d ms a step, with progress meanwhile", async (msPerStep) => {
+  world.planted.msPerStep = msPerStep;
+  expect(await findProblems()).toEqual({});
+  const times = [...progress.map(({ at }) => at), world.time];
+  expect(Math.max(...times.slice(1).map((at, index) => at - times[index]))).toBeLessThan(20_000);
+});
+
+test("planted: inference fails, or is never answered, once it is measured", async () => {
+  world.planted.rlStays = true;
+  world.heal = async (node) => void (await world.clock.wait(1_000), world.dead.delete(node));
+  expect(await findProblems()).toEqual({ inference: expect.stringMatching(/^fail: \d+ ms without a response/) });
+  world = new FakeWorld();
+  let calls = 0;
+  world.infer = () => (++calls <= 3 ? Promise.resolve() : Promise.reject(new Error("answered 503")));
+  expect(await findProblems()).toEqual({ inference: expect.stringMatching(/^fail: none of \d+/) });
+});
+
+test.each([
+  [23_000, {}],
+  [40_000, { inference: expect.stringMatching(/^fail: a request failed only after 40 s/) }],
+])("one inference that waits %d ms for the dead node is no outage, but has its limit", async (ms, problems) => {
+  let isLost = false;
+  world.infer = async () => {
+    if (isLost || world.dead.size === 0) return;
+    isLost = true;
+    await world.clock.wait(ms);
+    throw new Error("no answer");
+  };
+  const { heal } = world;
+  world.heal = (node) => world.clock.wait(20_000).then(() => heal(node));
+  expect(await findProblems()).toEqual(problems);
+});
+
+test("the recovery is awaited without the claim, under which the guardian moves no replica", async () => {
+  const { healthyAllocations } = world;
+  let isClaimed = false;
+  world.healthyAllocations = async () =>
+    (await healthyAllocations()).filter(({ node }) => !isClaimed || node === world.dataNode);
+  const underClaim: InferenceDrillOptions["underClaim"] = (work) => {
+    isClaimed = true;
+    return work(new AbortController().signal).finally(() => (isClaimed = false));
+  };
+  const { kill } = world;
+  world.kill = (node) => (isClaimed ? kill(node) : Promise.reject(new Error("killed without the claim")));
+  expect(await findProblems({ underClaim })).toEqual({});
+});
+
+describe("outside a lab", () => {
+  test("the operator gets two instructions, also with --json, and the loss counts from the node's silence", async () => {
+    const follow = operate(40_000);
+    const lines: string[] = [];
+    const logError = (line: string) => void (lines.push(line), follow(line));
+    const args = ["--confirm", environment.name, "--yes", "--json"];
+    const said = await saidBy(acceptanceDrillCommands, ["inference", ...args], { world: () => world, logError });
+    expect(lines.filter((line) => line.includes("server-2"))).toEqual([CUT, POWER_ON]);
+    expect(JSON.parse(said.written)).toMatchObject({
+      verdict: "pass",
+      figures: [{ unit: "ms" }, { unit: "s", value: expect.closeTo(23.3, 0) }],
+    });
+  });
+
+  test("a cut after the trainings have finished is inconclusive", async () => {
+    expect(await findProblems({ instruct: operate(120_000) })).toEqual({
+      training: expect.stringMatching(/^inconclusive: a training had finished/),
+    });
+  });
+
+  test("a node that keeps answering ends the drill with an error", async () => {
+    await expect(findProblems({ instruct: () => undefined })).rejects.toThrow("server-2 still answers after 300 s");
+  });
+
+  test("an interrupt still asks for the power", async () => {
+    const interrupt = new AbortController();
+    const lines: string[] = [];
+    const instruct = (line: string) => void (lines.push(line), interrupt.abort());
+    await expect(findProblems({ instruct }, interrupt.signal)).rejects.toThrow("aborted");
+    expect(lines).toEqual([CUT, POWER_ON]);
+  });
+});
