@@ -1,6 +1,10 @@
-/** Host firewalls. rulesets/ holds what iptables-save and nft printed on Debian 12, before and after doctor's fix. */
+/**
+ * Host firewalls. rulesets/ holds what iptables-save and nft printed on Debian 12, before and after doctor's fix. The
+ * ufw node ran Docker 29, and had no egress network at first.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Environment } from "../../../environments/schema";
 import type { CheckOutcome } from "../../../scripts/command/outcome";
 import { checkFirewallAllowsPlatformPorts } from "../../../scripts/health/doctor/checks/node-firewall";
 import { parseProbedNodeFacts } from "../../../scripts/health/doctor/probe/parse-facts";
@@ -12,9 +16,14 @@ const iptables = (rules: string): string[] => rules.split("\n").map((line) => `i
 const recorded = (name: string): string[] =>
   name.startsWith("ufw") ? iptables(ruleset(name)) : [`nftables=${ruleset(name)}`];
 
-function check(lines: readonly string[], node = dataNode): CheckOutcome {
+const withExitNode: Environment = {
+  ...env,
+  egress: { exitNodes: ["witness"], addresses: ["198.51.100.7"], askedAt: ["https://address.example"] },
+};
+
+function check(lines: readonly string[], node = dataNode, environment: Environment = env): CheckOutcome {
   return checkFirewallAllowsPlatformPorts(
-    env,
+    environment,
     node,
     parseProbedNodeFacts([PROBE_BEGIN_MARKER, "firewall=known", ...lines, PROBE_END_MARKER], undefined),
   );
@@ -47,7 +56,9 @@ const TAILSCALE = `:ts-input - [0:0]
 test("tailscaled's own chain opens iptables for the tailnet, but not for containers or another table", () => {
   const rules = iptables(`:INPUT DROP [0:0]\n${TAILSCALE}`);
   expect(check(rules, witnessNode).verdict).toBe("pass");
-  expect(check(rules).detail).toMatch(/^iptables \(INPUT\) blocks 8500\/tcp, 53\/tcp, 53\/udp, [^;]* from docker0$/);
+  expect(check(rules).detail).toMatch(
+    /^iptables \(INPUT\) blocks 4646\/tcp, 8500\/tcp, 53\/tcp, 53\/udp, [^;]* from docker0$/,
+  );
   expect(check([...rules, ...recorded("firewalld")], witnessNode).verdict).toBe("fail");
 });
 
@@ -75,4 +86,66 @@ test("rules that could not be read are never a pass", () => {
     ).verdict,
   ).toBe("inconclusive");
   expect(check(["nftables={"]).verdict).toBe("inconclusive");
+});
+
+describe("with an exit node", () => {
+  const commands = (outcome: CheckOutcome): string[] => ("mend" in outcome ? outcome.mend.split("\n").slice(1) : []);
+
+  test("ufw must open the egress bridge, before it exists", () => {
+    expect(commands(check(recorded("ufw"), dataNode, withExitNode))).toEqual([
+      "sudo ufw prepend allow in on tailscale0",
+      "sudo ufw prepend allow in on docker0 to 100.64.0.11",
+      "sudo ufw prepend allow in on gvfx-exchange to 100.64.0.11",
+    ]);
+    const fixed = recorded("ufw-fixed");
+    expect(check(fixed, dataNode, withExitNode).verdict).toBe("pass");
+    const onlyDocker0 = fixed.filter((line) => !/ufw-user-input .*gvfx-exchange/.test(line));
+    expect(check(onlyDocker0, dataNode, withExitNode).detail).toMatch(/^ufw [^;]*53\/udp[^;]* from gvfx-exchange$/);
+  });
+
+  test("nftables must forward each bridge's connections and their replies, also after a reboot", () => {
+    const fix = commands(check(recorded("nftables-closed"), dataNode, withExitNode));
+    for (const match of ["iifname docker0", "iifname gvfx-exchange", "ct state established,related"]) {
+      const rule = `insert rule inet filter forward ${match} accept`;
+      expect(fix).toContain(`sudo nft ${rule}`);
+      expect(fix).toContainEqual(expect.stringContaining(`${rule}' | sudo tee -a /etc/nftables.conf`));
+    }
+    expect(check(recorded("nftables-fixed"), dataNode, withExitNode).verdict).toBe("pass");
+    expect(check(recorded("nftables-partial")).detail).toMatch(
+      /forward\) blocks [^;]* from docker0; .* blocks replies/,
+    );
+  });
+
+  test("firewalld puts the bridge in Docker's zone, because Docker fails if it is in another", () => {
+    const fix = commands(check(recorded("firewalld"), dataNode, withExitNode)).filter((c) =>
+      c.includes("gvfx-exchange"),
+    );
+    expect(fix).toEqual([expect.stringContaining("--permanent --zone=docker --change-interface=gvfx-exchange")]);
+  });
+
+  const DOCKER_20 = `:FORWARD DROP [0:0]
+:DOCKER-ISOLATION-STAGE-1 - [0:0]
+-A FORWARD -j DOCKER-ISOLATION-STAGE-1
+-A FORWARD -o docker0 -j DOCKER
+-A FORWARD -i docker0 ! -o docker0 -j ACCEPT
+-A DOCKER-ISOLATION-STAGE-1 -i gvfx-exchange -o docker0 -j DROP`;
+
+  test("Docker 20.10's own rules are no firewall", () => {
+    expect(check(iptables(DOCKER_20), dataNode, withExitNode).verdict).toBe("pass");
+  });
+
+  test("the witness must forward to the internet, which tailscaled's own chain allows and Docker's does not", () => {
+    const tailscaled = `:ts-forward - [0:0]
+-A FORWARD -j ts-forward
+-A ts-forward -i tailscale0 -j MARK --set-xmark 0x40000/0xff0000
+-A ts-forward -m mark --mark 0x40000/0xff0000 -j ACCEPT
+-A ts-forward -s 100.64.0.0/10 -o tailscale0 -j DROP
+-A ts-forward -o tailscale0 -j ACCEPT`;
+    expect(check(iptables(DOCKER_20), witnessNode).verdict).toBe("pass");
+    expect(check(iptables(DOCKER_20), witnessNode, withExitNode).verdict).toBe("fail");
+    expect(check(iptables(`${DOCKER_20}\n${tailscaled}`), witnessNode, withExitNode).verdict).toBe("pass");
+    expect(commands(check(recorded("ufw-fixed"), witnessNode, withExitNode))).toEqual([
+      "sudo ufw route prepend allow in on tailscale0",
+    ]);
+  });
 });

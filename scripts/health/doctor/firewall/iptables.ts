@@ -1,10 +1,12 @@
 /** Parses the filter table of `iptables-save`, where ufw keeps its rules too. */
 import {
   conntrackStatesOf,
-  DOCKER_CHAINS,
+  hasTailscaleForwardMark,
   isInNetwork,
   matchesInterface,
   negateMatcher,
+  ruleForDockerChain,
+  TAILSCALE_FORWARD_MARK,
   UNKNOWN_MATCH,
   type FirewallAction,
   type BaseChain,
@@ -36,7 +38,7 @@ function parseRule(words: readonly string[]): NetfilterRule {
   const matches: PacketMatcher[] = [];
   for (const [i, word] of words.entries()) {
     const value = words[i + 1] ?? "";
-    if (word === "-j") return { matches, action: parseTarget(value) };
+    if (word === "-j") return ruleForDockerChain(value) ?? { matches, action: parseTarget(value) };
     if (word === "-g") return { matches, action: { goto: value } };
     if (!word.startsWith("-") || IGNORED_OPTIONS.includes(word)) continue;
     const match = parseMatch(word, value);
@@ -50,7 +52,7 @@ function parseRule(words: readonly string[]): NetfilterRule {
  * chain.
  */
 function parseTarget(target: string): FirewallAction {
-  if (target === "ACCEPT" || DOCKER_CHAINS.includes(target)) return "accept";
+  if (target === "ACCEPT") return "accept";
   if (target === "DROP" || target === "REJECT") return "drop";
   return target === "RETURN" ? "return" : { jump: target };
 }
@@ -82,6 +84,8 @@ function parseMatch(option: string, value: string): PacketMatcher {
     case "--state":
     case "--ctstate":
       return (packet) => conntrackStatesOf(packet).some((state) => values.includes(state));
+    case "--mark":
+      return Number(value.split("/")[0]) === TAILSCALE_FORWARD_MARK ? hasTailscaleForwardMark : UNKNOWN_MATCH;
     case "--dst-type":
       return ({ outInterface }) => values.includes(outInterface === undefined ? "local" : "unicast");
     default:

@@ -3,10 +3,12 @@ import { z } from "zod";
 import { isRecord } from "../../../command/json";
 import {
   conntrackStatesOf,
-  DOCKER_CHAINS,
+  hasTailscaleForwardMark,
   isInNetwork,
   matchesInterface,
   negateMatcher,
+  ruleForDockerChain,
+  TAILSCALE_FORWARD_MARK,
   UNKNOWN_MATCH,
   type FirewallAction,
   type BaseChain,
@@ -77,7 +79,9 @@ const IGNORED_STATEMENTS = ["counter", "log", "mangle", "set", "flow"];
 function parseRule(statements: readonly Record<string, unknown>[], elements: SetElementResolver): NetfilterRule[] {
   const matches: PacketMatcher[] = [];
   for (const statement of statements) {
-    const { match, vmap, limit } = statement;
+    const { match, vmap, limit, jump } = statement;
+    const dockerRule = isRecord(jump) && ruleForDockerChain(String(jump.target));
+    if (dockerRule) return [dockerRule];
     const action = parseAction(statement);
     if (action) return [{ matches, action }];
     if (isRecord(vmap))
@@ -98,13 +102,15 @@ function parseRule(statements: readonly Record<string, unknown>[], elements: Set
 
 function parseAction(statement: Record<string, unknown>): FirewallAction | undefined {
   const { jump, goto } = statement;
-  if (isRecord(jump)) return DOCKER_CHAINS.includes(String(jump.target)) ? "accept" : { jump: String(jump.target) };
+  if (isRecord(jump)) return { jump: String(jump.target) };
   if (isRecord(goto)) return { goto: String(goto.target) };
   if ("reject" in statement) return "drop";
   return (["accept", "drop", "return"] as const).find((verdict) => verdict in statement);
 }
 
 function matchAnyOf(selector: unknown, elements: readonly unknown[]): PacketMatcher {
+  if (elements[0] === TAILSCALE_FORWARD_MARK && JSON.stringify(selector).includes('{"meta":{"key":"mark"}}'))
+    return hasTailscaleForwardMark;
   return (packet) => {
     const values = selectPacketValues(selector, packet);
     return values?.some((value) => elements.some((element) => elementContains(element, value)));

@@ -1,6 +1,6 @@
 /**
- * Simulates a connection's first packet through netfilter chains. A rule condition that cannot be evaluated is tried as
- * both matching and not matching.
+ * Simulates a connection's first packet, or its reply, through netfilter chains. A rule condition that cannot be
+ * evaluated is tried as both matching and not matching.
  */
 import { BlockList, isIPv4 } from "node:net";
 
@@ -10,8 +10,12 @@ export interface SimulatedPacket {
   readonly source: string;
   readonly destination: string;
   readonly inInterface: string;
-  /** Set for a packet that Docker forwards to a container. */
+  /** Set for a packet that the node forwards. */
   readonly outInterface?: string;
+  /** Set for a forwarded packet of a container: whether it uses a published port, or was opened by the container. */
+  readonly container?: "published" | "outbound";
+  /** Whether the packet is the reply to a connection's first packet. */
+  readonly isReply?: boolean;
 }
 
 /** Tests a packet against one condition of a rule. Returns undefined if the result is unknown. */
@@ -102,9 +106,22 @@ export function matchesInterface(name: string, pattern: string): boolean {
   return /[+*]$/.test(pattern) ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
 }
 
-export function conntrackStatesOf({ outInterface }: SimulatedPacket): string[] {
-  return outInterface === undefined ? ["new"] : ["new", "dnat"];
+export function conntrackStatesOf({ container, isReply }: SimulatedPacket): string[] {
+  return [isReply ? "established" : "new", ...(container === "published" ? ["dnat"] : [])];
 }
 
-/** The chains to which Docker adds a rule for each published port. */
-export const DOCKER_CHAINS: readonly string[] = ["DOCKER", "DOCKER-FORWARD"];
+/** The packet mark that tailscaled sets on what it forwards from its interface, and accepts in the next rule. */
+export const TAILSCALE_FORWARD_MARK = 0x4_0000;
+export const hasTailscaleForwardMark: PacketMatcher = ({ inInterface, outInterface }) =>
+  outInterface !== undefined && inInterface === "tailscale0";
+
+/**
+ * Returns the rule that stands for a jump to one of Docker's own chains, or undefined for any other chain. Docker adds
+ * rules with each bridge and published port, so its present rules do not show what it will accept.
+ */
+export function ruleForDockerChain(chain: string): NetfilterRule | undefined {
+  if (chain === "DOCKER" || chain === "DOCKER-FORWARD")
+    return { matches: [({ container }) => container !== undefined], action: "accept" };
+  // An engine that isolates its bridges passes connections between them through docker-proxy instead.
+  return chain === "DOCKER-ISOLATION-STAGE-1" ? { matches: [], action: "continue" } : undefined;
+}

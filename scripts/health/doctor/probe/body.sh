@@ -47,6 +47,7 @@ machine() {
   tools | while read -r tool; do if has "$tool"; then say tool "$tool|yes"; else say tool "$tool|no"; fi; done
   if has ip; then
     ip -4 -o addr show 2>/dev/null | sed -n 's/^[0-9]*: \([^ ]*\) .*inet \([0-9.]*\).*/address=\2|\1/p'
+    ip -4 route show default 2>/dev/null | sed -n 's/.* dev \([^ ]*\).*/uplink=\1/p'
   fi
 }
 

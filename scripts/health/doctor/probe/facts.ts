@@ -76,6 +76,8 @@ export interface NodeFacts {
   readonly addresses: readonly string[];
   /** Interface names by address. */
   readonly interfaces: ReadonlyMap<string, string>;
+  /** The interface of the default route; undefined if there is none. */
+  readonly uplink?: string;
   /** The firewall's base chains; undefined if the rules could not be read. */
   readonly firewall: readonly BaseChain[] | undefined;
   /** Installed version by program name; undefined for a program that is not installed. */

@@ -38,6 +38,7 @@ export function parseProbedNodeFacts(lines: readonly string[], clock: ClockOffse
       .map(([tool]) => tool),
     addresses: parts("address").map(([address]) => address),
     interfaces: new Map(parts("address").map(([address, name]) => [address, name])),
+    uplink: one("uplink"),
     firewall: firewallFacts(facts),
     programs: Object.fromEntries(
       parts("program").map(([name, text]) => [name, /v?(\d+\.\d+\.\d+)/.exec(text ?? "")?.[1]]),

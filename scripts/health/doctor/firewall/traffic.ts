@@ -1,0 +1,102 @@
+/** Lists the packets that a node's firewall must accept, including those of bridges that the first deploy creates. */
+import { CLUSTER_PORTS, EGRESS_NETWORK, NOMAD_DYNAMIC_PORTS } from "../../../../contracts/services";
+import type { Environment } from "../../../../environments/schema";
+import { requiredPorts } from "../checks/node-ports";
+import type { NodeFacts } from "../probe/facts";
+import type { ProbedNode } from "../probe/plan";
+import type { SimulatedPacket } from "./rules";
+
+/** The Docker bridges of the platform's tasks, each with a container's address in Docker's default pools. */
+export const BRIDGES: Readonly<Record<string, string>> = { docker0: "172.17.0.2", [EGRESS_NETWORK]: "172.18.0.2" };
+/** The agents' ports that tasks use: DNS, Consul's API, and Nomad's API for its metrics. */
+const AGENT_PORTS_FOR_TASKS: readonly number[] = [CLUSTER_PORTS.dns, CLUSTER_PORTS.consulHttp, CLUSTER_PORTS.nomadHttp];
+/** Stands for the exchange and every other service on the internet. */
+const INTERNET = { protocol: "tcp", port: 443, destination: "203.0.113.1" } as const;
+const EPHEMERAL_PORT = 49_152;
+
+type Service = Pick<SimulatedPacket, "protocol" | "port">;
+const tcp = (port: number): Service => ({ protocol: "tcp", port });
+
+export function requiredPackets(
+  env: Environment,
+  node: ProbedNode,
+  { interfaces, uplink = "eth0" }: Pick<NodeFacts, "interfaces" | "uplink">,
+): SimulatedPacket[] {
+  const { address } = node;
+  const tailnet = interfaces.get(address) ?? "tailscale0";
+  const peers = [...env.nodes, env.witness].flatMap(({ tailnetAddress }) =>
+    tailnetAddress && tailnetAddress !== address ? [{ source: tailnetAddress, inInterface: tailnet }] : [],
+  );
+  const uses = requiredPorts(env, node);
+  const agents = [
+    ...uses.filter((use) => !use.published).map(({ protocol, port }) => ({ protocol, port })),
+    ...(env.consul.servers.includes(address) ? [tcp(CLUSTER_PORTS.consulRpc)] : []),
+  ];
+  const toAgents = peers.flatMap((peer) => agents.map((agent) => ({ ...peer, ...agent, destination: address })));
+  const exits = env.egress?.exitNodes;
+  if (node.role === "witness") {
+    const isExit = exits?.some((exit) => exit === "witness" || exit === address);
+    return withReplies([
+      ...toAgents,
+      ...(isExit ? peers : []).map((p) => ({ ...p, ...INTERNET, outInterface: uplink })),
+    ]);
+  }
+
+  const published = [
+    ...uses.filter((use) => use.published).map(({ port }) => port),
+    ...Object.values(NOMAD_DYNAMIC_PORTS),
+  ].map(tcp);
+  const containers = Object.keys(BRIDGES)
+    .filter((bridge) => bridge !== EGRESS_NETWORK || exits)
+    .map((bridge) => ({ source: containerAddress(bridge, interfaces), inInterface: bridge }));
+  // A container reaches a published port of its own node through docker-proxy (the input hook) or, in newer engines,
+  // through DNAT (the forward hook). Both must be open, so that an upgrade of Docker changes nothing.
+  const toOwnNode = containers.flatMap((container) =>
+    [...agents.filter(({ port }) => AGENT_PORTS_FOR_TASKS.includes(port)), ...published].map((service) => ({
+      ...container,
+      ...service,
+      destination: address,
+    })),
+  );
+  const toContainers = [...peers, ...containers].flatMap((client) =>
+    containers.flatMap(({ source: destination, inInterface: outInterface }) =>
+      published.map((service) => ({
+        ...client,
+        ...service,
+        destination,
+        outInterface,
+        container: "published" as const,
+      })),
+    ),
+  );
+  const outbound = containers.flatMap((container) =>
+    [
+      ...peers.flatMap(({ source: destination }) =>
+        [...published, tcp(env.ports.postgres), tcp(env.ports.convex)].map((service) => ({
+          ...service,
+          destination,
+          outInterface: tailnet,
+        })),
+      ),
+      { ...INTERNET, outInterface: container.inInterface === EGRESS_NETWORK ? tailnet : uplink },
+    ].map((target) => ({ ...container, ...target, container: "outbound" as const })),
+  );
+  return withReplies([...toAgents, ...toOwnNode, ...toContainers, ...outbound]);
+}
+
+/** Returns the address of a container on a bridge: the one after the bridge's own, once the bridge exists. */
+function containerAddress(bridge: string, interfaces: NodeFacts["interfaces"]): string {
+  const own = [...interfaces].find(([, name]) => name === bridge)?.[0];
+  return own?.replace(/\d+$/, (last) => `${Number(last) + 1}`) ?? BRIDGES[bridge];
+}
+
+/** Adds the reply to each forwarded packet, because it passes the same chains. */
+function withReplies(packets: readonly SimulatedPacket[]): SimulatedPacket[] {
+  const replies = packets.flatMap((packet) => {
+    const { source, destination, inInterface, outInterface } = packet;
+    if (outInterface === undefined) return [];
+    const reversed = { source: destination, destination: source, inInterface: outInterface, outInterface: inInterface };
+    return [{ ...packet, ...reversed, port: EPHEMERAL_PORT, isReply: true }];
+  });
+  return [...packets, ...replies];
+}
