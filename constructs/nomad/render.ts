@@ -245,6 +245,13 @@ function renderService(service: ServiceSpec, startsWithin: Duration): ApiService
   };
 }
 
+/**
+ * Soft and hard limit of open files in every task. Docker 29's default soft limit is 1,024, and earlier engines may
+ * allow a billion. The gateway needs the most: two for each of its 4,096 connections. A container does not start with
+ * more than an unprivileged engine has itself, as in the lab.
+ */
+export const MAX_OPEN_FILES = 16_384;
+
 function renderTask(task: TaskSpec): ApiTask {
   return {
     Name: task.name,
@@ -262,6 +269,10 @@ function renderTask(task: TaskSpec): ApiTask {
       ...(task.cpuHardLimit ? { cpu_hard_limit: true } : {}),
       ...(task.sysctl ? { sysctl: [task.sysctl] } : {}),
       ...(task.init ? { init: true } : {}),
+      ulimit: [{ nofile: `${MAX_OPEN_FILES}` }],
+      // Nomad asks a credential helper about every registry, and fails the task if the helper has no login for a public
+      // one. With this, it pulls anonymously instead.
+      auth_soft_fail: true,
     },
     ...(task.env ? { Env: task.env } : {}),
     ...(task.templates?.length ? { Templates: task.templates.map(renderTemplate) } : {}),

@@ -1,0 +1,24 @@
+/** The Docker settings that every task has. */
+import { haproxyConfig } from "../../constructs/gateway/haproxy";
+import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
+import { MAX_OPEN_FILES, renderJob } from "../../constructs/nomad/render";
+import { UNPINNED_IMAGES } from "../../contracts/images";
+import { jobsOf } from "../../contracts/services";
+import { production } from "../../environments/example";
+import { parseEnvironment } from "../../environments/parse";
+
+const env = parseEnvironment("production", production);
+
+test("every task sets its limit of open files, and pulls a public image that the credential helper does not know", () => {
+  const tasks = Object.values(JOB_BUILDERS)
+    .map((build) => build(env, UNPINNED_IMAGES))
+    .filter(({ id }) => jobsOf(env).includes(id))
+    .flatMap((job) => renderJob(job).TaskGroups.flatMap(({ Tasks }) => Tasks));
+  expect(tasks.length).toBeGreaterThan(10);
+  for (const { Config } of tasks) expect(Config).toMatchObject({ ulimit: [{ nofile: "16384" }], auth_soft_fail: true });
+});
+
+test("the limit covers both sides of each gateway connection, with room for listeners and checks", () => {
+  const connections = Number(/^ *maxconn (\d+)$/m.exec(haproxyConfig(env))?.[1]);
+  expect(2 * connections + 1_024).toBeLessThan(MAX_OPEN_FILES);
+});
