@@ -20,7 +20,7 @@ read_repository() {
   done
 }
 
-docker image inspect @@IMAGE@@ >/dev/null 2>&1 || docker pull --quiet @@IMAGE@@ >/dev/null
+docker image inspect @@IMAGE@@ >/dev/null 2>&1 || @@PULL_IMAGE@@
 if ! restic --no-lock cat config >/dev/null; then
   # shellcheck disable=SC2034 # the next placeholder reads it
   problem=$(cat "$secrets/log")

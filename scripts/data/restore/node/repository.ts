@@ -4,7 +4,7 @@ import { quoted } from "../../../../contracts/shell";
 import { BACKUP_MOUNT, LOCAL_REPOSITORY } from "../../../../contracts/backup";
 import { JOBS } from "../../../../contracts/services";
 import { hostVolume } from "../../../../contracts/volumes";
-import { formatDockerEnvFile, DOCKER_RUN_LABEL_OPTION, type SecretFiles } from "./shell";
+import { buildPullImageCommand, formatDockerEnvFile, DOCKER_RUN_LABEL_OPTION, type SecretFiles } from "./shell";
 
 /** The location, credentials and image needed to open a restic repository on a node. */
 export interface ResticRepository {
@@ -88,6 +88,7 @@ export function buildOpenRepositoryCommands(repository: ResticRepository, mount 
     IS_WRITABLE: writable,
     LOCK_WAIT_SECONDS,
     IMAGE: quoted(repository.image),
+    PULL_IMAGE: buildPullImageCommand(repository.image),
     FAIL_WITH_RESTIC_ERROR: FAIL_WITH_RESTIC_ERROR_SHELL,
   });
 }

@@ -63,7 +63,9 @@ export function formatDockerEnvFile(values: Readonly<Record<string, string>>): s
 
 /** Returns shell code that pulls an image, or fails with advice. */
 export function buildPullImageCommand(image: string): string {
-  const advice = `${image} cannot be pulled; without a registry, bring it to the node: docker save there, docker load here`;
+  const advice =
+    `${image} cannot be pulled, and the restore runs images only by digest. ` +
+    "Fix: docs/guides/restore.md#an-image-cannot-be-pulled";
   return `docker pull --quiet ${quoted(image)} >/dev/null || fail ${quoted(advice)}`;
 }
 
