@@ -4,9 +4,7 @@ import type { EnvironmentParser } from "../environments/parse";
 import type { Environment } from "../environments/schema";
 import { version } from "../package.json";
 import { acceptanceCommands } from "./health/acceptance/command";
-import { connectApiLoad } from "./drill/acceptance/api-load";
 import { acceptanceDrillCommands } from "./drill/acceptance/command";
-import { connectDrillCluster } from "./drill/acceptance/live-cluster";
 import { alertsCommand } from "./health/alerts/command";
 import { dataCommand } from "./data/command";
 import { deployCommand } from "./deploy/command";
@@ -64,13 +62,7 @@ export function createProgram(environment: (parse?: EnvironmentParser) => Enviro
   const [lab, docs, drill] = [createLabCommand(), docsCommand(() => renderDocs(program)), drillCommand()];
   for (const command of [lab, docs, ...drill.commands])
     command.hook("preAction", (_, action) => requireSourceCheckout(action));
-  for (const command of acceptanceDrillCommands(environment, {
-    world: (connection, signal) => ({
-      ...connectDrillCluster(connection, signal),
-      apiLoad: () => connectApiLoad(connection),
-    }),
-  }))
-    drill.addCommand(command);
+  for (const command of acceptanceDrillCommands(environment)) drill.addCommand(command);
   const groups: Readonly<Record<string, readonly Command[]>> = {
     "Get started:": [
       initCommand(),

@@ -49,7 +49,7 @@ export async function loseNode(node: string, workers: WorkerWatch): Promise<void
       expect((await workers.expectOneWorker("nomad")).machine).not.toBe(node);
       await eventually(120, async () => {
         const { checks }: AcceptanceResult = JSON.parse(
-          (await onLaptop(`${GVFX} smoke --json`, { accept: [0, 1, 2] })).output,
+          (await onLaptop(`${GVFX} smoke --json`, { accept: [0, 1, 2, 3] })).output,
         );
         expect(checks.find(({ id }) => id === "alive")).toMatchObject({ outcome: { verdict: "pass" } });
       });

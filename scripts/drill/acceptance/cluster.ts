@@ -22,8 +22,8 @@ export interface DrillCluster {
   readonly dataNode: string;
   /** The endpoints that users reach, through each gateway. */
   readonly targets: readonly ProbeTarget[];
-  /** Returns API requests that only Convex can answer, through each gateway. @default none, which is inconclusive */
-  apiLoad?(): Promise<readonly ProbeTarget[]>;
+  /** Returns API requests that only Convex can answer, through each gateway. */
+  apiLoad(): Promise<readonly ProbeTarget[]>;
   healthyAllocations(): Promise<readonly HealthyAllocation[]>;
   /** Returns the node of the worker that holds the lease, or undefined while the lease is free. */
   workerNode(): Promise<string | undefined>;

@@ -42,7 +42,7 @@ export async function runDataPlaneDrill(
   held?: Pick<HeldClaim, "beginDowntime" | "endDowntime">,
 ): Promise<DrillOutcome> {
   const { clock, files } = world;
-  const apiLoad = (await world.apiLoad?.()) ?? [];
+  const apiLoad = await world.apiLoad();
   const failing = await findFailingTargets([...apiLoad, ...world.targets], signal);
   if (failing.length > 0)
     return preconditionFailureOutcome(

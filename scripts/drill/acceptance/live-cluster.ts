@@ -16,6 +16,7 @@ import type { Connection } from "../../systems/connection";
 import { requireLab } from "../../systems/connect";
 import { NomadOperatorClient } from "../../systems/nomad/operator";
 import { frontendAddresses, rlServiceAddresses } from "../../health/acceptance/options";
+import { connectApiLoad } from "./api-load";
 import type { InferenceDrillCluster } from "./inference";
 import { longestIngestionGap } from "./ingestion-gap";
 import type { FileStore } from "./cluster";
@@ -67,6 +68,7 @@ export function connectDrillCluster(connection: Connection, signal: AbortSignal)
         ask: () => requireHttpOk(`${url}/`),
       })),
     ],
+    apiLoad: () => connectApiLoad(connection),
     healthyAllocations: () => nomad.running(),
     async workerNode() {
       const { holder, verdict } = assessLease(await readLease(lease.sources), leaseCommandHints(env));
