@@ -34,6 +34,12 @@ fetch(url, { method: "POST", headers: { "${SIDE_HEADER}": side }, body: "x".repe
   .then(({ status }) => status, (error) => error.cause?.code ?? error.code)
   .then((result) => { console.log(String(result)); process.exit(); });`;
 
+/** Double of the app's Postgres client, which sets keepalive in this way. It speaks HTTP, to share the replica. */
+const SOCKET = `const socket = require("node:net").connect(8000, "${REMOTE}", () => {
+  socket.setKeepAlive(true, 60000).write("POST / HTTP/1.0\\r\\n\\r\\n");
+});
+socket.on("data", (text) => console.log(String(text).split(" ")[1])).on("error", ({ code }) => console.log(code));`;
+
 const CLI = `import { request } from "./scripts/systems/http";
 import { Duration } from "./contracts/units";
 request(process.argv[2], { method: "POST", body: "x", responseTimeout: Duration.minutes(20) })
@@ -58,13 +64,12 @@ function fetchWith(runtime: readonly string[], base: string, side = "nomad", byt
 }
 
 function listCallers(): Record<string, Caller> {
+  const preloaded = { BUN_OPTIONS: `--preload=${path("app-preload.mjs")}`, [WORK_FOLDER_VARIABLE]: path("work") };
   return {
     "gateway to replica": fetchWith(["bun"], GATEWAY),
     "gateway to legacy": fetchWith(["bun"], GATEWAY, "legacy"),
-    API: {
-      ...fetchWith(["bun"], DIRECT),
-      env: { BUN_OPTIONS: `--preload=${path("app-preload.mjs")}`, [WORK_FOLDER_VARIABLE]: path("work") },
-    },
+    API: { ...fetchWith(["bun"], DIRECT), env: preloaded },
+    "API's socket": { command: ["bun", path("socket.cjs")], env: preloaded },
     frontend: { ...fetchWith([process.execPath], DIRECT), env: { NODE_OPTIONS: `--require=${path("keepalive.cjs")}` } },
     CLI: { command: [process.execPath, path("cli.cjs"), DIRECT] },
   };
@@ -83,6 +88,7 @@ function writePrograms(): void {
     "switches.map": "traffic nomad\nsections open\ntrading open\n",
     "replica.cjs": REPLICA,
     "fetch.cjs": FETCH,
+    "socket.cjs": SOCKET,
     "keepalive.cjs": NODE_KEEPALIVE_PRELOAD,
     "app-preload.mjs": programText("app-preload.mjs"),
   };
@@ -145,6 +151,7 @@ const allSucceed = (callers: object) => Object.fromEntries(Object.keys(callers).
         "gateway to replica": "502",
         "gateway to legacy": "502",
         API: expect.stringMatching(/^E[A-Z]+$/),
+        "API's socket": expect.stringMatching(/^E[A-Z]+$/),
         frontend: "ETIMEDOUT",
         CLI: expect.stringContaining("ETIMEDOUT"),
         "planted gateway": "waiting",

@@ -29,8 +29,8 @@ const TIMEOUTS: HaltTimeouts = { consulHeadStart: Duration.seconds(1), gateway: 
 const POLL_MS = 250;
 /**
  * Age at which a pending order counts as interrupted, and is no longer waited for, while a node is down. A running API
- * finishes an order in about a second. An order on a lost node stays "placed" forever, and the surviving gateway keeps
- * its request to that node open for 20 minutes.
+ * finishes an order in about a second. An order on a lost node stays "placed" forever, although the surviving gateway
+ * ends its request to that node within 30 s.
  */
 const INTERRUPTED_AFTER = Duration.seconds(30);
 
