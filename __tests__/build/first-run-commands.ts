@@ -18,7 +18,11 @@ const ANSWERS =
   "--nodes one,two --witness three --legacy laptop --ssh-user deploy --registry ghcr.io/gold --accept-host-keys --adopt-nomad";
 const DIGEST = `sha256:${"a".repeat(64)}`;
 const home = join(process.cwd(), "../home");
-const registry = () => ({ digest: async () => DIGEST, platforms: async () => new Map([["linux/amd64", DIGEST]]) });
+const registry = () => ({
+  digest: async () => DIGEST,
+  platforms: async () => new Map([["linux/amd64", DIGEST]]),
+  imageLabels: async () => ({}),
+});
 /** Reports each image as pushed with that digest. */
 const engine = {
   call: async (args: readonly string[]) => ({

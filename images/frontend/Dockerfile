@@ -36,13 +36,12 @@ COPY frontend ./frontend
 ARG NEXT_PUBLIC_MARKET_GOLD_PAIRS
 ARG NEXT_PUBLIC_MARKET_CRYPTO_PAIRS
 ARG NEXT_PUBLIC_API_BASE_URL
-ARG REVISION=unknown
 ENV NODE_ENV=production NEXT_TELEMETRY_DISABLED=1
 WORKDIR /workspace/frontend
 # Type errors do not fail the build, as in the app's own image: the app's CI checks them. The image is made from the
 # standalone output, which is set here in case the app's settings change.
 RUN mv next.config.mjs next.config.app.mjs \
-    && printf '%s\n' 'import app from "./next.config.app.mjs";' 'export default { ...app, output: "standalone", generateBuildId: () => process.env.REVISION, typescript: { ...app.typescript, ignoreBuildErrors: true } };' > next.config.mjs
+    && printf '%s\n' 'import app from "./next.config.app.mjs";' 'export default { ...app, output: "standalone", typescript: { ...app.typescript, ignoreBuildErrors: true } };' > next.config.mjs
 # "google": the build downloads the app's fonts. "system": each font loader becomes a no-op, so the build needs no internet.
 ARG FONTS=google
 RUN case "$FONTS" in google) exit 0 ;; system) ;; *) echo "FONTS is $FONTS. Fix: use google or system" >&2; exit 1 ;; esac \
@@ -53,7 +52,7 @@ RUN test -n "$NEXT_PUBLIC_MARKET_GOLD_PAIRS" && test -n "$NEXT_PUBLIC_MARKET_CRY
     || { echo "NEXT_PUBLIC_MARKET_GOLD_PAIRS and NEXT_PUBLIC_MARKET_CRYPTO_PAIRS must be given as build arguments (contracts/markets.ts)" >&2; exit 1; } \
     # Remove a developer's env files. Next.js would inline their NEXT_PUBLIC_* values, including a token.
     && rm -f .env* \
-    && REVISION="$REVISION" node ../node_modules/next/dist/bin/next build \
+    && node ../node_modules/next/dist/bin/next build \
     && mkdir -p public /out/app/frontend/.next \
     # Collect the standalone output of `next build`. Its server.js replaces `next start`.
     && cp -a .next/standalone/. /out/app/ && cp -a .next/static /out/app/frontend/.next/static && cp -a public /out/app/frontend/public \

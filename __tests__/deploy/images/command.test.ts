@@ -4,9 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ImageLock } from "../../../contracts/images";
 import type { Environment } from "../../../environments/schema";
+import { INPUTS_LABEL } from "../../../images/inputs.cjs";
 import { imagesCommand, type ImagesCommandDependencies } from "../../../scripts/deploy/images/command";
 import { parseImageLocation } from "../../../scripts/deploy/images/reference";
 import { deriveImageTagFromCommit } from "../../../scripts/deploy/images/revision";
+import { parseTagCommit } from "../../../scripts/systems/app/release-history";
 import { parsed } from "../../command/parsed";
 import { problem } from "../../command/problem";
 import { expectTranscript, type Said } from "../../command/transcript";
@@ -20,6 +22,8 @@ const BACKEND = "registry.example.com/tv-goldviewfx-backend";
 class World {
   readonly local = new Map<string, { digest: string; pushedTo: Set<string> }>();
   readonly remote = new Map<string, string>();
+  /** The label of the inputs, by the digest of an image in a registry. */
+  readonly inputs = new Map<string, string>();
   readonly calls: string[] = [];
   readonly pauses: number[] = [];
   /** Errors with which the next pushes fail, in order. */
@@ -76,6 +80,7 @@ class World {
 
   registry = (_env: unknown, host: string) => ({
     platforms: async () => this.platforms,
+    imageLabels: async (_repository: string, digest: string) => ({ [INPUTS_LABEL]: this.inputs.get(digest) }),
     digest: async (repository: string, reference: string) => {
       if (!this.reached) throw new Error(`${host}: getaddrinfo ENOTFOUND ${host}`);
       return this.remote.get(`${host}/${repository}:${reference}`);
@@ -137,6 +142,25 @@ test("builds and pushes the three images under the commit's tag, and pins the re
   expect(sent()).toBe(3);
   await pushes("there already");
   expect(sent()).toBe(3);
+});
+
+test.each([
+  ["the same inputs keep", "a", "a", 1],
+  ["other inputs replace", "a", "b", 2],
+  ["unknown inputs replace", undefined, undefined, 2],
+])("%s the pinned image, and the lock file names the new commit", async (_, before, after, pinned) => {
+  const next = "f".repeat(40);
+  for (const [n, tag, inputs] of [
+    [1, COMMIT, before],
+    [2, next, after],
+  ] as const) {
+    world.local.set(`${BACKEND}:${tag}`, { digest: digestOf(n), pushedTo: new Set() });
+    if (inputs) world.inputs.set(digestOf(n), inputs);
+    await images(["push", "--source", "/app", "--only", "backend"], { tagOf: () => tag });
+  }
+  expect([lock().backend.digest, parseTagCommit(lock().backend.source)]).toEqual([digestOf(pinned), next]);
+  // `release --image-tag` needs every image under the commit's tag.
+  expect(world.remote.get(`${BACKEND}:${next}`)).toBe(digestOf(2));
 });
 
 test("a dirty checkout pushes its newest build, although the tag's time has passed", async () => {

@@ -75,6 +75,10 @@ function faults(text: string): string[] {
       .flatMap((i) => /^--from=(\w+)/.exec(i.rest)?.[1] ?? [])
       .filter((stage) => !datesAreSet(all, stage))
       .map((stage) => `stage ${stage} ends with the dates of today, so the same content is another layer`),
+    ...all
+      .slice(all.findIndex((i) => i.name === "ARG" && i.rest.startsWith("REVISION")))
+      .filter((i) => ["RUN", "COPY"].includes(i.name))
+      .map((i) => `${i.name} follows ARG REVISION, so every commit repeats it`),
     ...(final.some((i) => i.name === "CMD" && i.rest.startsWith("["))
       ? []
       : ["no CMD as a list: a shell would not pass SIGTERM on"]),
@@ -143,6 +147,7 @@ describe("Dockerfiles of the platform", () => {
       "&& true",
       "dependencies ends with the dates of today",
     ],
+    ["a build that reads the commit", "ARG BROWSER=none", "ARG REVISION", "every commit repeats it"],
     ["no revision", "org.opencontainers.image.revision=${REVISION}", "x=y", "no label revision"],
   ])("the rules detect %s", (_what, from, to, fault) => {
     const planted = read("backend").replace(from, to);

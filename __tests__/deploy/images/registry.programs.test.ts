@@ -2,6 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { INPUTS_LABEL } from "../../../images/inputs.cjs";
 import { RegistryClient } from "../../../scripts/systems/registry";
 import { imagesCommand } from "../../../scripts/deploy/images/command";
 import { DockerClient } from "../../../scripts/systems/docker";
@@ -28,13 +29,13 @@ describeWithEngine("gvfx images against a registry", ["registry:3"], () => {
   }, 120_000);
   afterAll(async () => {
     await engine.call(["rm", "--force", "--volumes", NAME]);
-    for (const tag of ["one", "two", "three"])
+    for (const tag of ["one", "two", "three", "four", "five", "six"])
       await engine.call(["image", "rm", "--force", `${BUILT}:${tag}-${NAME}`, `${host}/backend:${tag}-${NAME}`]);
     rmSync(folder, { recursive: true, force: true });
   });
 
   const lock = () => (JSON.parse(readFileSync(join(folder, "lock.json"), "utf8")) as ImageLock).backend;
-  /** Runs `gvfx images` for a tag. @param content a different value yields a different image */
+  /** Runs `gvfx images` for a tag. @param content the image's inputs */
   async function images(args: readonly string[], tag: string, content = tag): Promise<string> {
     const lines: string[] = [];
     const env = {
@@ -43,7 +44,7 @@ describeWithEngine("gvfx images against a registry", ["registry:3"], () => {
     };
     const build = () =>
       engine.text(["build", "--platform", "linux/amd64", "--tag", `${BUILT}:${tag}`, "-"], {
-        input: `FROM scratch\nLABEL content="${content}"\n`,
+        input: `FROM scratch\nLABEL tag="${tag}" ${INPUTS_LABEL}="${content}"\n`,
       });
     await imagesCommand(() => env, {
       variables: {},
@@ -68,6 +69,16 @@ describeWithEngine("gvfx images against a registry", ["registry:3"], () => {
     const before = lock();
     await images(["push"], tag);
     expect(lock()).toEqual(before);
+  }, 120_000);
+
+  test("a commit changes the pinned digest only if it changes the image's inputs", async () => {
+    const digests: (string | null)[] = [];
+    for (const [name, inputs] of Object.entries({ four: "same", five: "same", six: "changed" })) {
+      await images(["build"], `${name}-${NAME}`, inputs);
+      await images(["push"], `${name}-${NAME}`);
+      digests.push(lock().digest);
+    }
+    expect(digests.map((digest) => digests.indexOf(digest))).toEqual([0, 0, 2]);
   }, 120_000);
 
   test("a tag that the app's CI has taken stays, and the image is pinned under another", async () => {

@@ -29,6 +29,7 @@ import { requireImageForNodeArchitecture } from "./platform";
 import { pushBuiltImages, pushImage, type PushOptions } from "./push";
 import { parseImageLocation } from "./reference";
 import { deriveImageTagFromCommit, findBuiltImage } from "./revision";
+import { keepUnchangedImages } from "./unchanged";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 
 export interface ImagesCommandDependencies extends CommandIo {
@@ -124,7 +125,7 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
       "\nA tag in the registry is never moved to another image. " +
         "A failed push is retried.\n" +
         "Uses the credentials of `docker login`. For gvfx's own requests, REGISTRY_USERNAME, REGISTRY_PASSWORD and REGISTRY_CACERT override them.\n" +
-        "Nothing is pinned unless all images are pushed.",
+        "Nothing is pinned unless all images are pushed. A pinned image with the same inputs stays pinned.",
     )
     .action(
       run(async (task, { source, only = APP_IMAGE_ROLES, allowDirty }: SourceFlags) => {
@@ -133,7 +134,8 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
         const built = new Map<ImageRole, string>();
         for (const role of only) built.set(role, await findBuiltImage(engine, task.env.images[role], tag));
         const isPinned = (digest: unknown): boolean => only.some((role) => imageLock(task.env)[role].digest === digest);
-        pin(task, await pushBuiltImages(built, isPinned, options));
+        const pushed = await pushBuiltImages(built, isPinned, options);
+        pin(task, await keepUnchangedImages(task.env, pushed, options));
       }),
     );
 

@@ -12,7 +12,7 @@ import { parseImageLocation } from "./reference";
 
 export interface PushOptions {
   readonly engine: Pick<DockerClient, "call">;
-  readonly registry: (host: string) => Pick<RegistryClient, "digest" | "platforms">;
+  readonly registry: (host: string) => Pick<RegistryClient, "digest" | "platforms" | "imageLabels">;
   /** The nodes' platform, such as "linux/amd64". */
   readonly platform: string;
   readonly say: (line: string) => void;

@@ -1,0 +1,32 @@
+/** Keeps an image pinned while its inputs are the same, so that a commit restarts only the jobs that it changes. */
+import { imageLock } from "../../../environments/files";
+import type { ImageRole, LockedImage } from "../../../contracts/images";
+import type { Environment } from "../../../environments/schema";
+import { INPUTS_LABEL } from "../../../images/inputs.cjs";
+import { formatImageSource } from "../../systems/app/release-history";
+import type { PushOptions } from "./push";
+import { parseImageLocation } from "./reference";
+
+/**
+ * Returns the lock entries for pushed images. An image's digest changes with every commit, because a label names the
+ * commit. If the registry has the pinned image with the same inputs, that one stays pinned, as in a release.
+ */
+export async function keepUnchangedImages(
+  env: Environment,
+  pushed: ReadonlyMap<ImageRole, LockedImage>,
+  { registry, platform, say }: PushOptions,
+): Promise<Map<ImageRole, LockedImage>> {
+  const [lock, entries] = [imageLock(env), new Map(pushed)];
+  for (const [role, { digest, source }] of pushed) {
+    const pinned = lock[role];
+    if (pinned.digest === null || pinned.digest === digest) continue;
+    const { host, repository } = parseImageLocation(env.images[role]);
+    const readInputs = async (of: string): Promise<string | undefined> =>
+      (await registry(host).imageLabels(repository, of, platform))[INPUTS_LABEL];
+    const inputs = await readInputs(digest!);
+    if (inputs === undefined || inputs !== (await readInputs(pinned.digest))) continue;
+    say(`${role}: the pinned image has the same inputs, and stays pinned`);
+    entries.set(role, { digest: pinned.digest, source: formatImageSource(pinned.source?.split(" ")[0], source!) });
+  }
+  return entries;
+}
