@@ -108,6 +108,15 @@ describe("disk space", () => {
     ).toEqual({ "/var/lib/nomad": "15GiB", "/var/lib/consul": "1GiB", "/srv/gvfx": "40GiB" });
   });
 
+  test("the containerd store needs room for the compressed layers too", () => {
+    const docker = { state: "answers", version: "29.7.2", insecureRegistries: [], usesContainerdStore: true } as const;
+    const withFree = (free: number) => {
+      const disks = [...goodFacts.disks, disk("/var/lib/containerd", free)];
+      return verdict(diskSpaceOutcome(env, dataNode, facts({ docker, dockerRoot: "/var/lib/containerd", disks })));
+    };
+    expect([withFree(29), withFree(30)]).toEqual(["fail", "pass"]);
+  });
+
   test("the lab's requirements follow from its own data and images", () => {
     const mib = [...requiredFreeSpace(loadEnvironment("lab"), otherNode, "/var/lib/docker").values()].map(
       (size) => size.mib,
@@ -307,6 +316,9 @@ describe("platform and programs", () => {
     ["aarch64", "fail", { architecture: "aarch64" }],
     ["Darwin", "fail", { system: "Darwin" }],
     ["without unzip", "fail", { missingTools: ["unzip"] }],
+    ["QEMU's default CPU", "fail", { cpuFlags: "sse sse2 pni cx16 lahf_lm".split(" ") }],
+    ["x86-64-v2 without AVX", "pass", { cpuFlags: "pni ssse3 cx16 sse4_1 sse4_2 popcnt lahf_lm".split(" ") }],
+    ["unreadable CPU flags", "inconclusive", { cpuFlags: [] }],
   ])("%s: %s", (_what, expected, change) => {
     expect(verdict(checkNodePlatformAndTools(env, facts(change)))).toBe(expected);
   });
@@ -352,6 +364,12 @@ describe("platform and programs", () => {
       at("100.127.1.41:5000", ["100.127.0.0/24"]),
       at("registry.example.com", ["100.127.0.0/24"]),
     ]).toEqual(["pass", "fail", "fail"]);
+  });
+
+  test("Docker from a snap is refused by name", () => {
+    const docker = { state: "answers", version: "28.4.0", insecureRegistries: [], isSnap: true } as const;
+    const outcome = checkDockerDaemon(env, facts({ docker }), false);
+    expect([verdict(outcome), mend(outcome)]).toEqual(["fail", expect.stringContaining("snap remove docker")]);
   });
 
   test("a missing or unresponsive Docker daemon fails, and denied access is inconclusive", () => {

@@ -190,8 +190,21 @@ test.each([
   ["version = 3\nroot = '/srv/images'", "/srv/images"],
   ["", "/var/lib/containerd"],
 ])("with the containerd store, measures containerd's folder: %j", async (config, path) => {
-  const { disks } = await probe((state) => void (state.containerdConfig = config));
+  const { disks, docker } = await probe((state) => void (state.containerdConfig = config));
   expect(disks.at(-1)).toMatchObject({ path });
+  expect(docker).toMatchObject({ usesContainerdStore: true });
+});
+
+test("the running containerd's folder overrides its configuration file", async () => {
+  const { dockerRoot } = await probe((state) =>
+    Object.assign(state, { containerdConfig: "", containerdRoot: "/mnt/c" }),
+  );
+  expect(dockerRoot).toBe("/mnt/c");
+});
+
+test("recognizes Docker from a snap", async () => {
+  const { docker } = await probe((state) => void (state.dockerRoot = "/var/snap/docker/common/var-lib-docker"));
+  expect(docker).toMatchObject({ isSnap: true });
 });
 
 test("reports the mode and owner of files, and leaks no secret", async () => {

@@ -36,6 +36,8 @@ export const MIN_CONSUL_DISK_SPACE = Size.gibibytes(1);
 export const ASSUMED_IMAGES_SIZE = Size.gibibytes(10);
 /** Free space for Docker images, as a multiple of their size. A canary needs two versions of each. */
 export const IMAGE_SPACE_FACTOR = 2;
+/** How much more the containerd store needs. It also keeps each layer compressed, at up to half of its size. */
+export const CONTAINERD_STORE_FACTOR = 1.5;
 /** Default of `dataPlane.expectedSize`. Doctor runs before the data move, so it cannot measure the data. */
 export const ASSUMED_DATA_SIZE = Size.gibibytes(5);
 /**

@@ -31,6 +31,10 @@ export interface FakeNodeState {
   docker: string;
   /** With Docker's containerd store: the output of `containerd config dump`. */
   containerdConfig?: string;
+  /** The folder that the running containerd reports. @default `ctr` fails */
+  containerdRoot?: string;
+  /** @default "/var/lib/docker" */
+  dockerRoot?: string;
   nomad?: string;
   consul?: string;
   freeGiB: number;
@@ -169,7 +173,10 @@ function tools(state: FakeNodeState): Readonly<Record<string, string>> {
       (state.containerdConfig === undefined
         ? ""
         : `;; *DriverStatus*) echo '[["driver-type","io.containerd.snapshotter.v1"]]' ;; *DockerRootDir*) echo /absent `) +
-      `;; *DockerRootDir*) echo /var/lib/docker ;; *) echo '{"docker.io":{"Secure":true}}' ;; esac`,
+      `;; *DockerRootDir*) echo ${state.dockerRoot ?? "/var/lib/docker"} ;; *) echo '{"docker.io":{"Secure":true}}' ;; esac`,
+    ctr: state.containerdRoot
+      ? printed(["Exports:", `              root      ${state.containerdRoot}/io.containerd.content.v1.content`])
+      : "exit 1",
     containerd: `cat <<'END'\n${state.containerdConfig}\nEND`,
     tailscale: `case $1 in version) echo 1.90.6 ;; status) echo '${status}' ;; esac`,
     nomad: state.nomad === undefined ? "exit 1" : `echo "Nomad v${state.nomad}"`,

@@ -4,12 +4,13 @@ import { Size, type Duration } from "../../../../contracts/units";
 import { BACKUP_DISK_RESERVE } from "../../../../contracts/volumes";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
-import type { DiskFacts, NodeFacts } from "../probe/facts";
+import type { DiskFacts, DockerFacts, NodeFacts } from "../probe/facts";
 import { volumesRoot, type ProbedNode } from "../probe/plan";
 import {
   ASSUMED_DATA_SIZE,
   ASSUMED_IMAGES_SIZE,
   BACKUP_SPACE_FACTOR,
+  CONTAINERD_STORE_FACTOR,
   IMAGE_SPACE_FACTOR,
   MIN_CONSUL_DISK_SPACE,
   MIN_FREE_INODE_FRACTION,
@@ -28,12 +29,15 @@ export function requiredFreeSpace(
   env: Environment,
   node: ProbedNode,
   dockerRoot: string | undefined,
+  docker?: DockerFacts,
 ): ReadonlyMap<string, Size> {
   const reserved = env.nodes.find(({ name }) => name === node.name)?.reserved.disk ?? Size.gibibytes(0);
   const volumes = volumesRoot(env, node);
   const { maxSlotWal } = env.dataPlane.backup;
   const data = expectedDataSize(env).mib;
-  const forImages = Size.mebibytes((env.images.expectedSize ?? ASSUMED_IMAGES_SIZE).mib * IMAGE_SPACE_FACTOR);
+  const images = (env.images.expectedSize ?? ASSUMED_IMAGES_SIZE).mib * IMAGE_SPACE_FACTOR;
+  const keepsCompressed = docker?.state === "answers" && docker.usesContainerdStore;
+  const forImages = Size.mebibytes(Math.ceil(images * (keepsCompressed ? CONTAINERD_STORE_FACTOR : 1)));
   const stored = node.holdsData ? data * VOLUME_SPACE_FACTOR : Math.ceil(data * BACKUP_SPACE_FACTOR) + maxSlotWal.mib;
   // Backups stop below the reserve, however small the data is.
   const forVolumes = Size.mebibytes(Math.max(stored, BACKUP_DISK_RESERVE.mib)).plus(maxSlotWal);
@@ -67,7 +71,7 @@ function forecastSpace(env: Environment, node: ProbedNode, required: ReadonlyMap
  * enough to start with, but smaller than the forecast, gets a warning.
  */
 export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: NodeFacts): CheckOutcome {
-  const needed = requiredFreeSpace(env, node, facts.dockerRoot);
+  const needed = requiredFreeSpace(env, node, facts.dockerRoot, facts.docker);
   const filesystems = new Map<string, { readonly disk: DiskFacts; readonly paths: string[]; needed: Size }>();
   for (const disk of facts.disks) {
     const size = needed.get(disk.path);

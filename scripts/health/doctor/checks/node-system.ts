@@ -50,12 +50,18 @@ const ARCHITECTURES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Checks that the node matches the platform of the pinned Nomad and Consul archives, and has the tools that a deploy
- * uses.
+ * The x86-64-v2 level, as /proc/cpuinfo names it (`pni` is SSE3). The C library in Silo's image requires it, and Bun's
+ * baseline build requires its SSE4.2.
+ */
+const X86_64_V2_FLAGS = ["cx16", "lahf_lm", "popcnt", "pni", "ssse3", "sse4_1", "sse4_2"];
+
+/**
+ * Checks that the node matches the platform of the pinned Nomad and Consul archives, has the tools that a deploy uses,
+ * and has a CPU that can run the images.
  */
 export function checkNodePlatformAndTools(
   { versions }: Pick<Environment, "versions">,
-  { system, architecture, missingTools }: NodeFacts,
+  { system, architecture, cpuFlags, missingTools }: NodeFacts,
 ): CheckOutcome {
   const platform = `${system.toLowerCase()}_${ARCHITECTURES[architecture] ?? architecture}`;
   if (system !== "Linux") return fail(`is ${system || "unknown"}; nodes run Linux with systemd`, "Use a Linux machine");
@@ -72,6 +78,14 @@ export function checkNodePlatformAndTools(
     return fail(
       `has no ${missingTools.join(", ")}, which the deploy uses`,
       "apt-get install -y curl unzip coreutils diffutils systemd",
+    );
+  if (platform !== "linux_amd64" || !cpuFlags) return pass(platform);
+  if (cpuFlags.length === 0) return inconclusive("the CPU's features could not be read", "grep flags /proc/cpuinfo");
+  const missing = X86_64_V2_FLAGS.filter((flag) => !cpuFlags.includes(flag));
+  if (missing.length > 0)
+    return fail(
+      `its CPU is below x86-64-v2 (no ${missing.join(", ")}), which the object store and Bun need to start`,
+      'In a virtual machine, set the CPU type to "host" instead of kvm64 or qemu64; otherwise use a newer machine',
     );
   return pass(platform);
 }
@@ -125,6 +139,11 @@ export function checkDockerDaemon(
         )
       : inconclusive("only root can access the Docker daemon", GRANT_SUDO_FIX);
   }
+  if (docker.isSnap)
+    return fail(
+      `Docker ${docker.version} is a snap, whose confinement cannot mount Nomad's task folders or the volumes`,
+      `Save what its containers and volumes hold, then: snap remove docker; ${INSTALL_DOCKER}`,
+    );
   if (compareVersions(docker.version, MIN_DOCKER_VERSION) < 0)
     return fail(`Docker ${docker.version} is older than ${MIN_DOCKER_VERSION}`, INSTALL_DOCKER);
   const { host } = images.registry;

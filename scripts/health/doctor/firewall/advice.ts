@@ -24,12 +24,12 @@ export function allowCommands(
         ? [`sudo ufw ${hook === "forward" ? "route " : ""}prepend allow in on ${from}${only("to")}`]
         : ["# Let /etc/ufw/before.rules and DOCKER-USER accept forwarded packets that are RELATED or ESTABLISHED."];
     case "firewalld":
-      if (!from)
-        return ["# Remove the direct rule that drops forwarded replies: firewall-cmd --direct --get-all-rules"];
+      if (!from) return ["# Remove the rule that drops forwarded replies: firewall-cmd --direct --get-all-rules"];
       // Docker adds its bridges to the zone `docker`, and fails if one of them is in another zone.
       return isBridge
         ? [
-            "sudo firewall-cmd --permanent --get-zones | grep -qw docker || sudo firewall-cmd --permanent --new-zone=docker",
+            "sudo firewall-cmd --permanent --get-zones | grep -qw docker || " +
+              "sudo firewall-cmd --permanent --new-zone=docker",
             "sudo firewall-cmd --permanent --zone=docker --set-target=ACCEPT",
             `sudo firewall-cmd --permanent --zone=docker --change-interface=${from}; sudo firewall-cmd --reload`,
           ]

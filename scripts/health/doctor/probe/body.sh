@@ -7,7 +7,7 @@
 
 umask 077
 export LC_ALL=C
-PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin
 
 # Collapses standard input to one line, without the `|` that separates the parts of a fact.
 flat() { tr '\n\r\t|' '    ' | sed 's/  */ /g; s/^ //; s/ $//'; }
@@ -61,17 +61,30 @@ program() {
   say program "$1|"
 }
 
+# Prints the folder in which the containerd store, the default since Docker 29, keeps images. The running containerd
+# knows it even if a flag overrides its configuration.
+containerd_root() {
+  socket=$(bounded docker info --format '{{.Containerd.Address}}' 2>/dev/null)
+  bounded ctr --address "$socket" plugins ls --detailed id==content 2>/dev/null |
+    sed -n 's|^[[:space:]]*root[[:space:]]*\(/.*\)/io.containerd.content.*|\1|p' | grep . && return 0
+  if [ -d "$docker_root/containerd/daemon" ]; then printf '%s\n' "$docker_root"; return 0; fi
+  bounded containerd config dump 2>/dev/null | sed -n 's/^root = .\(.*\).$/\1/p' | grep . || echo /var/lib/containerd
+}
+
 docker_engine() {
   [ -n "$docker_wanted" ] || return 0
+  say cpu_flags "$(sed -n '/^flags/{s/.*://p;q;}' /proc/cpuinfo 2>/dev/null | flat)"
   if ! has docker; then say docker absent; return 0; fi
   if version=$(bounded docker version --format '{{.Server.Version}}' 2>"$work/docker"); then
     say docker "answers|$(printf '%s' "$version" | flat)"
     docker_root=$(bounded docker info --format '{{.DockerRootDir}}' 2>/dev/null | flat)
-    # The containerd store, the default since Docker 29, keeps images outside Docker's own folder.
-    if [ ! -d "$docker_root/containerd/daemon" ] &&
-      bounded docker info --format '{{json .DriverStatus}}' 2>/dev/null | grep -q io.containerd.snapshotter; then
-      docker_root=$(bounded containerd config dump 2>/dev/null | sed -n 's/^root = .\(.*\).$/\1/p' | flat)
-      [ -n "$docker_root" ] || docker_root=/var/lib/containerd
+    # The snap's daemon reports its base, Ubuntu Core, as the operating system.
+    case "$docker_root $(bounded docker info --format '{{.OperatingSystem}}' 2>/dev/null)" in
+      /var/snap/* | *'Ubuntu Core'*) say docker_snap yes ;;
+    esac
+    if bounded docker info --format '{{json .DriverStatus}}' 2>/dev/null | grep -q io.containerd.snapshotter; then
+      say containerd_store yes
+      docker_root=$(containerd_root)
     fi
     say docker_registries "$(bounded docker info --format '{{json .RegistryConfig}}' 2>/dev/null | flat)"
   else

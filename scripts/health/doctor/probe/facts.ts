@@ -40,7 +40,15 @@ export interface DiskFacts {
 export type DockerFacts =
   | { readonly state: "absent" }
   | { readonly state: "silent"; readonly complaint: string }
-  | { readonly state: "answers"; readonly version: string; readonly insecureRegistries: readonly string[] };
+  | {
+      readonly state: "answers";
+      readonly version: string;
+      readonly insecureRegistries: readonly string[];
+      /** Whether the daemon is confined in a snap. */
+      readonly isSnap?: boolean;
+      /** Whether images are kept in the containerd store. */
+      readonly usesContainerdStore?: boolean;
+    };
 
 export interface TailscaleFacts {
   readonly version: string;
@@ -63,6 +71,8 @@ export interface NodeFacts {
   readonly clock: ClockOffset | undefined;
   readonly system: string;
   readonly architecture: string;
+  /** The flags in /proc/cpuinfo; undefined on a node that runs no containers. */
+  readonly cpuFlags?: readonly string[];
   /** Total memory; undefined when it could not be read. */
   readonly memoryMib: number | undefined;
   readonly login: string;
@@ -83,6 +93,7 @@ export interface NodeFacts {
   /** Installed version by program name; undefined for a program that is not installed. */
   readonly programs: Readonly<Record<string, string | undefined>>;
   readonly docker: DockerFacts | undefined;
+  /** The folder that holds the images. */
   readonly dockerRoot: string | undefined;
   /** Tailscale's state on the node; undefined if Tailscale is not installed. */
   readonly tailscale: TailscaleFacts | undefined;

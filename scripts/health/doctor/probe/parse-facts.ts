@@ -29,6 +29,7 @@ export function parseProbedNodeFacts(lines: readonly string[], clock: ClockOffse
     clock,
     system: one("system") ?? "",
     architecture: one("architecture") ?? "",
+    cpuFlags: one("cpu_flags")?.split(" ").filter(Boolean),
     memoryMib: Math.floor(Number(one("memory")) / 1_024) || undefined,
     login: one("login") ?? "",
     root: one("root") === "yes",
@@ -43,7 +44,7 @@ export function parseProbedNodeFacts(lines: readonly string[], clock: ClockOffse
     programs: Object.fromEntries(
       parts("program").map(([name, text]) => [name, /v?(\d+\.\d+\.\d+)/.exec(text ?? "")?.[1]]),
     ),
-    docker: dockerFacts(parts("docker")[0], one("docker_registries")),
+    docker: dockerFacts(facts),
     dockerRoot: one("docker_root") || undefined,
     tailscale: tailscaleFacts(one("tailscale"), one("tailscale_status"), one("tailscale_ssh") === "yes"),
     listeners: one("listening") === "known" ? all("listener").flatMap((line) => parseListener(line)) : undefined,
@@ -91,12 +92,18 @@ function firewallFacts({ all, one }: ParsedProbeOutput): BaseChain[] | undefined
   return [...parseIptables(all("iptables_legacy")), ...iptables, ...native];
 }
 
-function dockerFacts(parts: readonly string[] | undefined, registries: string | undefined): DockerFacts | undefined {
-  if (!parts) return undefined;
-  const [state, text = ""] = parts;
+function dockerFacts({ one, parts }: ParsedProbeOutput): DockerFacts | undefined {
+  const [state, text = ""] = parts("docker")[0] ?? [];
+  if (state === undefined) return undefined;
   if (state === "absent") return { state };
   if (state === "silent") return { state, complaint: text };
-  return { state: "answers", version: text, insecureRegistries: insecureRegistries(registries) };
+  return {
+    state: "answers",
+    version: text,
+    insecureRegistries: insecureRegistries(one("docker_registries")),
+    ...(one("docker_snap") === "yes" && { isSnap: true }),
+    ...(one("containerd_store") === "yes" && { usesContainerdStore: true }),
+  };
 }
 
 const registriesSchema = z.object({
