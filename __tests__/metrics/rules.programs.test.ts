@@ -116,6 +116,32 @@ describeUnless(promtoolMissing, "alerts", () => {
     expectPromtoolPasses([run(fault, [expectedAlert]), run(well, [])]);
   });
 
+  test("read-only images raise no alert and are not on the graph, unlike writable disks that are full", () => {
+    const disks = [
+      ["snap", "/dev/loop3", 2e9, 2e9, false],
+      ["dvd", "/dev/sr0", 4e9, 4e9, false],
+      ["config-drive", "/dev/vdb", 4e5, 4e5, false],
+      ["ext4-in-a-file", "/dev/loop4", 2e10, 1.9e10, true],
+      ["boot", "/dev/sda2", 5e8, 4.7e8, true],
+      ["zfs", "tank/gvfx", 1e11, 1e11, true],
+    ] as const;
+    const input_series = disks.flatMap(([node, disk, size, used]) =>
+      Object.entries({ size, used, used_percent: 100 }).map(([name, value]) => ({
+        series: `nomad_client_host_disk_${name}{node="${node}",disk="${disk}"}`,
+        values: `${value}x30`,
+      })),
+    );
+    const graph = JSON.stringify(screen(environment)).match(
+      /"max by \(node\) \(nomad_client_host_disk(?:[^"\\]|\\.)*"/,
+    )!;
+    const full = (value: number) => disks.filter((d) => d[4]).map(([node]) => ({ labels: `{node="${node}"}`, value }));
+    const promql_expr_test = [
+      { expr: 'count by (node) (ALERTS{alertname="DiskFull"})', eval_time: "20m", exp_samples: full(1) },
+      { expr: JSON.parse(graph[0]) as string, eval_time: "20m", exp_samples: full(100) },
+    ];
+    expectPromtoolPasses([{ interval: "1m", input_series, promql_expr_test }]);
+  });
+
   test("each stale feed is an alert of its own, which ends as soon as the feed recovers", () => {
     const series = {
       ...WORKER,

@@ -99,3 +99,12 @@ export function exporterQueries(env: Environment): object {
     ]),
   );
 }
+
+/**
+ * PromQL for the usage of each disk, without read-only images such as snaps, which are always full. Nomad reports no
+ * file system type. An image has no free block at all, and is on a loop device, in an optical drive, or smaller than
+ * 1 GiB, like a cloud's configuration drive. The first condition alone would also hide a full ZFS dataset.
+ */
+export const DISK_USED_PERCENT =
+  "nomad_client_host_disk_used_percent unless (nomad_client_host_disk_used == nomad_client_host_disk_size and " +
+  '(nomad_client_host_disk_size{disk=~"/dev/(loop|sr)[0-9].*"} or nomad_client_host_disk_size < 2^30))';

@@ -6,7 +6,7 @@ import { FEED_NAMES } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { RECONCILE_RUNBOOK } from "../../runtime/shared/position-comparison";
-import { ERROR_RATIO, OUTAGES } from "./measures";
+import { DISK_USED_PERCENT, ERROR_RATIO, OUTAGES } from "./measures";
 
 export interface AlertRule {
   readonly alert: string;
@@ -101,7 +101,7 @@ export function alertRules(env: Environment): AlertRule[] {
     },
     {
       alert: "DiskFull",
-      expr: `max by (node, disk) (nomad_client_host_disk_used_percent) > ${DISK_ALERT_PERCENT}`,
+      expr: `max by (node, disk) (${DISK_USED_PERCENT}) > ${DISK_ALERT_PERCENT}`,
       for: Duration.minutes(10),
       severity: "critical",
       summary: '{{ $labels.disk }} on {{ $labels.node }} is {{ $value | printf "%.0f" }} % full',

@@ -4,7 +4,7 @@
 import { FEED_NAMES } from "../../contracts/markets";
 import type { Environment } from "../../environments/schema";
 import type { Screen } from "../../contracts/dashboard";
-import { ERROR_RATIO, OUTAGES, questions, WORKER_RUNS } from "./measures";
+import { DISK_USED_PERCENT, ERROR_RATIO, OUTAGES, questions, WORKER_RUNS } from "./measures";
 import { RENEW_WITHIN } from "./rules";
 
 export type * from "../../contracts/dashboard";
@@ -163,7 +163,7 @@ export function screen(env: Environment): Screen {
           },
           {
             title: "Disk usage",
-            expr: "max by (node) (nomad_client_host_disk_used_percent)",
+            expr: `max by (node) (${DISK_USED_PERCENT})`,
             by: "node",
             unit: "percent",
           },
