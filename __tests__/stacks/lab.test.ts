@@ -163,3 +163,10 @@ test("the deploy waits for the servers' health checks, and Docker does not repea
   expect(names(containers.filter((one) => "provisioner" in one && "labels" in one))).toEqual(checked);
   expect(names(containers.filter((one) => "healthcheck" in one))).toEqual([]);
 });
+
+test("the engine's default log options and ulimits replace no container, including a tailnet's sidecars", () => {
+  expect(containers.some(({ name }) => name.endsWith("-tailnet"))).toBe(true);
+  for (const { lifecycle } of containers as { lifecycle?: { ignore_changes: unknown } }[])
+    if (lifecycle?.ignore_changes !== "all")
+      expect(lifecycle?.ignore_changes).toEqual(expect.arrayContaining(["log_opts", "ulimit"]));
+});

@@ -19,8 +19,11 @@ const LOOPBACK = "127.0.0.1";
  */
 const HEALTHY_TIMEOUT = Duration.minutes(2);
 
-/** Container attributes for `ignore_changes`. A lab of an earlier release keeps its Docker health checks. */
-export const KEPT_BY_ENGINE = ["healthcheck"] as const;
+/**
+ * Container attributes for `ignore_changes`. A lab of an earlier release keeps its Docker health checks. The engine
+ * adds its default `log-opts` and ulimits, and the provider would replace the container to remove them.
+ */
+export const KEPT_BY_ENGINE = ["healthcheck", "log_opts", "ulimit"] as const;
 
 /**
  * Environment for a Go program that mostly handles small packets. With several threads, each packet wakes them all in
@@ -172,6 +175,7 @@ export class LabMachine extends Construct {
       devices: [TUN],
       restart: "unless-stopped",
       mustRun: true,
+      lifecycle: { ignoreChanges: [...KEPT_BY_ENGINE] },
     });
   }
 }
