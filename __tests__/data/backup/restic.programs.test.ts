@@ -4,6 +4,7 @@
  */
 import { spawn, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { describeUnless } from "../../systems/terraform/terraform";
@@ -85,6 +86,8 @@ describeUnless(resticMissing(), "the repository", () => {
     );
     await until(() => readdirSync(join(local(), "locks")).length > 0, "restic locks the repository");
     killed.kill("SIGKILL");
+    // Until it is reaped, restic takes the process for a live one.
+    await once(killed, "exit");
     writeFileSync(join(folder.root, "key"), "another key\n");
     expect(store({ ...s3(), KEY_BEFORE_FILE: before })).toMatchObject({
       status: 0,
