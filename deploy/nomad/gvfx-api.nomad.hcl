@@ -96,14 +96,19 @@ job "gvfx-api" {
       kill_timeout = "20m"
 
       config {
-        args        = ["run", "src/api/server.ts"]
-        command     = "bun"
-        dns_servers = ["$${meta.tailnet_address}"]
-        entrypoint  = ["/bin/sh", "/local/drain.sh", "8787"]
-        image       = "registry.example.com/tv-goldviewfx-backend@${try(coalesce(jsondecode(file("images.lock.json")).backend.digest), "sha256:0000000000000000000000000000000000000000000000000000000000000000")}"
-        init        = true
-        ports       = ["http"]
-        sysctl      = [{ "net.ipv4.tcp_retries2" = "6" }]
+        args           = ["run", "src/api/server.ts"]
+        auth_soft_fail = true
+        command        = "bun"
+        dns_servers    = ["$${meta.tailnet_address}"]
+        entrypoint     = ["/bin/sh", "/local/drain.sh", "8787"]
+        image          = "registry.example.com/tv-goldviewfx-backend@${try(coalesce(jsondecode(file("images.lock.json")).backend.digest), "sha256:0000000000000000000000000000000000000000000000000000000000000000")}"
+        init           = true
+        ports          = ["http"]
+        ulimit         = [{ "nofile" = "16384" }]
+
+        sysctl = [
+          { "net.ipv4.tcp_keepalive_time" = "5", "net.ipv4.tcp_keepalive_intvl" = "2", "net.ipv4.tcp_keepalive_probes" = "9", "net.ipv4.tcp_retries2" = "6" },
+        ]
       }
 
       env {

@@ -71,11 +71,13 @@ job "gvfx-backup-rehearsal" {
       }
 
       config {
+        auth_soft_fail = true
         cpu_hard_limit = true
         dns_servers    = ["$${meta.tailnet_address}"]
         entrypoint     = ["/bin/sh", "/local/fetch.sh"]
         image          = "restic/restic@sha256:0000000000000000000000000000000000000000000000000000000000000000"
         init           = true
+        ulimit         = [{ "nofile" = "16384" }]
       }
 
       env {
@@ -337,11 +339,13 @@ job "gvfx-backup-rehearsal" {
       kill_timeout = "5s"
 
       config {
+        auth_soft_fail = true
         cpu_hard_limit = true
         dns_servers    = ["$${meta.tailnet_address}"]
         entrypoint     = ["/bin/bash", "/local/database.sh"]
         image          = "postgres@sha256:0000000000000000000000000000000000000000000000000000000000000000"
         init           = true
+        ulimit         = [{ "nofile" = "16384" }]
       }
 
       env {
@@ -625,11 +629,13 @@ job "gvfx-backup-rehearsal" {
 
       config {
         args           = ["/local/backup.mjs", "rehearsal", "/local/settings.json"]
+        auth_soft_fail = true
         command        = "bun"
         cpu_hard_limit = true
         dns_servers    = ["$${meta.tailnet_address}"]
         image          = "oven/bun@sha256:0000000000000000000000000000000000000000000000000000000000000000"
         init           = true
+        ulimit         = [{ "nofile" = "16384" }]
       }
 
       resources {
@@ -712,10 +718,12 @@ job "gvfx-backup-rehearsal" {
       }
 
       config {
-        dns_servers = ["$${meta.tailnet_address}"]
-        entrypoint  = ["/bin/rm", "-rf", "/alloc/data/restored"]
-        image       = "restic/restic@sha256:0000000000000000000000000000000000000000000000000000000000000000"
-        init        = true
+        auth_soft_fail = true
+        dns_servers    = ["$${meta.tailnet_address}"]
+        entrypoint     = ["/bin/rm", "-rf", "/alloc/data/restored"]
+        image          = "restic/restic@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        init           = true
+        ulimit         = [{ "nofile" = "16384" }]
       }
 
       resources {

@@ -66,10 +66,12 @@ job "gvfx-backup-stream" {
       kill_timeout = "5s"
 
       config {
-        dns_servers = ["$${meta.tailnet_address}"]
-        entrypoint  = ["/bin/bash", "/local/wal-receiver.sh"]
-        image       = "postgres@sha256:0000000000000000000000000000000000000000000000000000000000000000"
-        init        = true
+        auth_soft_fail = true
+        dns_servers    = ["$${meta.tailnet_address}"]
+        entrypoint     = ["/bin/bash", "/local/wal-receiver.sh"]
+        image          = "postgres@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        init           = true
+        ulimit         = [{ "nofile" = "16384" }]
       }
 
       env {
@@ -419,11 +421,13 @@ job "gvfx-backup-stream" {
       kill_timeout = "5s"
 
       config {
-        args        = ["/local/backup.mjs", "mirror", "/local/settings.json"]
-        command     = "bun"
-        dns_servers = ["$${meta.tailnet_address}"]
-        image       = "oven/bun@sha256:0000000000000000000000000000000000000000000000000000000000000000"
-        init        = true
+        args           = ["/local/backup.mjs", "mirror", "/local/settings.json"]
+        auth_soft_fail = true
+        command        = "bun"
+        dns_servers    = ["$${meta.tailnet_address}"]
+        image          = "oven/bun@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        init           = true
+        ulimit         = [{ "nofile" = "16384" }]
       }
 
       resources {

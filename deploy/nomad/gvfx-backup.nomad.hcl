@@ -72,10 +72,12 @@ job "gvfx-backup" {
       }
 
       config {
-        dns_servers = ["$${meta.tailnet_address}"]
-        entrypoint  = ["/bin/bash", "/local/database.sh"]
-        image       = "postgres@sha256:0000000000000000000000000000000000000000000000000000000000000000"
-        init        = true
+        auth_soft_fail = true
+        dns_servers    = ["$${meta.tailnet_address}"]
+        entrypoint     = ["/bin/bash", "/local/database.sh"]
+        image          = "postgres@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        init           = true
+        ulimit         = [{ "nofile" = "16384" }]
       }
 
       env {
@@ -209,8 +211,9 @@ job "gvfx-backup" {
           }
 
           started=$(date -u +%Y-%m-%dT%H:%M:%SZ)
+          keepalive="keepalives_idle=5 keepalives_interval=2 keepalives_count=9"
           run "pg_basebackup" naming_corruption watched timeout "$STEP_SECONDS" pg_basebackup \
-            --dbname="$POSTGRES_SERVER connect_timeout=10 options='-c tcp_user_timeout=60s'" --no-password \
+            --dbname="$POSTGRES_SERVER connect_timeout=10 $keepalive options='-c tcp_user_timeout=60s'" --no-password \
             --pgdata="$folder" --format=plain --wal-method=stream --checkpoint=fast \
             --manifest-checksums=SHA256 --label="gvfx $NOMAD_ALLOC_ID"
           finished=$(date -u +%Y-%m-%dT%H:%M:%SZ)
@@ -255,11 +258,13 @@ job "gvfx-backup" {
       }
 
       config {
-        args        = ["/alloc/backup.mjs", "collect", "/local/settings.json"]
-        command     = "bun"
-        dns_servers = ["$${meta.tailnet_address}"]
-        image       = "oven/bun@sha256:0000000000000000000000000000000000000000000000000000000000000000"
-        init        = true
+        args           = ["/alloc/backup.mjs", "collect", "/local/settings.json"]
+        auth_soft_fail = true
+        command        = "bun"
+        dns_servers    = ["$${meta.tailnet_address}"]
+        image          = "oven/bun@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        init           = true
+        ulimit         = [{ "nofile" = "16384" }]
       }
 
       env {
@@ -343,10 +348,12 @@ job "gvfx-backup" {
       kill_timeout = "10s"
 
       config {
-        dns_servers = ["$${meta.tailnet_address}"]
-        entrypoint  = ["/bin/sh", "/local/restic.sh"]
-        image       = "restic/restic@sha256:0000000000000000000000000000000000000000000000000000000000000000"
-        init        = true
+        auth_soft_fail = true
+        dns_servers    = ["$${meta.tailnet_address}"]
+        entrypoint     = ["/bin/sh", "/local/restic.sh"]
+        image          = "restic/restic@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        init           = true
+        ulimit         = [{ "nofile" = "16384" }]
       }
 
       env {
@@ -494,19 +501,6 @@ job "gvfx-backup" {
             [ "$since" -gt "$(horizon)" ] || [ $(($(date +%s) - since)) -ge "$2" ]
           }
 
-          retried() {
-            if "$@" 2>"$steps/lock-errors"; then cat "$steps/lock-errors" >&2; return 0; else status=$?; fi
-            cat "$steps/lock-errors" >&2
-            grep -q "already locked" "$steps/lock-errors" || return "$status"
-            if [ "$alone" = yes ]; then
-              echo "restic: removing the lock of a run that was killed" >&2
-              limited unlock --remove-all >&2 || return "$status"
-            else
-              limited unlock >&2 || return "$status"
-            fi
-            "$@"
-          }
-
           probe() {
             : >"$steps/probe"
             timeout 60 restic "$cache" "$@" 2>"$steps/probe" &
@@ -542,12 +536,7 @@ job "gvfx-backup" {
               { echo "BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY are not set (ops/backup-access)" >&2; exit 1; }
             export RESTIC_REPOSITORY="$S3_REPOSITORY"
             upload_kib=$${S3_UPLOAD_KIB:-}
-            [ -n "$(find "$BACKUP_MOUNT/s3-in-use" -mmin -90 2>/dev/null)" ] || alone=no
-            touch "$BACKUP_MOUNT/s3-in-use"
             "$@"
-            status=$?
-            rm -f "$BACKUP_MOUNT/s3-in-use"
-            exit "$status"
           )
 
           create_local() {
@@ -625,6 +614,40 @@ job "gvfx-backup" {
             fi
             report_damage
           }
+          run_hosts=$BACKUP_MOUNT/run-hosts
+
+          record_host() {
+            { tail -n 99 "$run_hosts" 2>/dev/null; uname -n; } >"$run_hosts.new" && sync "$run_hosts.new" &&
+              mv "$run_hosts.new" "$run_hosts"
+          }
+
+          remove_stale_locks() {
+            limited unlock >&2 || return
+            locks=$(limited --no-lock list locks) || return
+            stale=0
+            for lock in $locks; do
+              limited --no-lock cat lock "$lock" >"$steps/lock" || return
+              holder=$(field hostname "$steps/lock")
+              if [ "$alone" = no ] || [ "$holder" = "$(uname -n)" ] || ! grep -qsxF -e "$holder" "$run_hosts"; then
+                echo "the repository is already locked by a restic process on $holder. Fix: wait until it ends; \
+          the lock of a killed process expires after 30 minutes" >&2
+                return 1
+              fi
+              stale=$((stale + 1))
+            done
+            [ "$stale" != 0 ] || return 0
+            [ "$(limited --no-lock list locks | sort)" = "$(echo "$locks" | sort)" ] ||
+              { echo "the repository is already locked by a restic process that has just started" >&2; return 1; }
+            echo "restic: removing the lock of a run that was killed or lost its connection" >&2
+            limited unlock --remove-all >&2
+          }
+
+          retried() {
+            if "$@" 2>"$steps/lock-errors"; then cat "$steps/lock-errors" >&2; return 0; else status=$?; fi
+            cat "$steps/lock-errors" >&2
+            grep -q "already locked" "$steps/lock-errors" && remove_stale_locks || return "$status"
+            "$@"
+          }
           unfinished=$BACKUP_MOUNT/s3-unfinished
           pack_mib=4
           measure_seconds=30
@@ -639,7 +662,10 @@ job "gvfx-backup" {
           count_packs() { limited --no-lock list packs >"$steps/packs" && wc -l <"$steps/packs"; }
 
           begin_copy() {
-            if [ -e "$unfinished" ]; then retried limited repair index --quiet; return; fi
+            if [ -e "$unfinished" ]; then
+              retried limited repair index --quiet || grep -q "already locked" "$steps/lock-errors"
+              return
+            fi
             count_packs >"$unfinished-packs"
             cp "$steps/s3" "$unfinished" || true
           }
@@ -649,9 +675,9 @@ job "gvfx-backup" {
           }
 
           measure_backlog() {
-            deadline=$(($(date +%s) + measure_seconds))
             cp "$unfinished" "$steps/before" && read -r packs_before <"$unfinished-packs" || return
-            total=$(stored_bytes) && packs=$(count_packs) || return
+            packs=$1
+            total=$(stored_bytes) || return
             set -- $(twins local before)
             if [ $# = 0 ]; then present=0; else present=$(stored_bytes "$@") || return; fi
             rest=$((total - present - (packs - packs_before) * pack_mib * 1048576))
@@ -663,7 +689,6 @@ job "gvfx-backup" {
               if grep -q "retrying after\|wrong password\|no answer" "$steps/probe"; then return 1; fi
               probe init --from-repo "$local" --from-password-file "$run_key" --copy-chunker-params || return
             fi
-            [ "$alone" = no ] || limited unlock --remove-all || return
             list "$steps/s3" || return
             : >"$steps/newest"
             : >"$steps/backlog"
@@ -676,8 +701,14 @@ job "gvfx-backup" {
               rm -f "$unfinished" "$unfinished-packs"
               return 0
             fi
-            [ "$(date +%s)" -lt "$deadline" ] || echo "the upload needs more than one run, and the next continues it" >&2
-            measure_backlog >"$steps/backlog-bytes" 2>/dev/null
+            remaining=$((deadline - $(date +%s)))
+            deadline=$(($(date +%s) + measure_seconds))
+            if packs=$(count_packs 2>/dev/null); then
+              measure_backlog "$packs" >"$steps/backlog-bytes" 2>/dev/null
+              [ "$remaining" -gt 0 ] || echo "the upload needs more than one run, and the next continues it" >&2
+            elif [ "$remaining" -le 0 ]; then
+              echo "S3 stopped answering during the upload" >&2
+            fi
             return 1
           }
 
@@ -1163,9 +1194,14 @@ job "gvfx-backup" {
 
           set +e
 
+          failure_cause() {
+            grep "retrying after\|operation successful after" "$errors" | tail -n 1 | sed -n 's/.*retrying after [^ ]* //p' |
+              sed 's/.*"http[^"]*": //; s/[^ ]*->//g' | grep . || tail -n 1 "$errors"
+          }
+
           warn() {
             cat "$errors" >&2
-            printf '%s: %s\n' "$2" "$(tail -n 1 "$errors")" >>"$steps/$1"
+            printf '%s: %s\n' "$2" "$(failure_cause)" >>"$steps/$1"
           }
 
           in_time() { [ "$(date +%s)" -lt "$deadline" ] || fail "$1"; sleep 0.2; }
@@ -1199,6 +1235,7 @@ job "gvfx-backup" {
             flock -n 9 || echo "restic: waiting for another run of this job"
             until flock -n 9; do in_time "another run of this job holds the repository, and has not ended within $STEP_SECONDS s"; done
             alone=yes
+            record_host
           fi
           [ -e "$steps/began" ] || date +%s >"$steps/began"
           began=$(cat "$steps/began")
@@ -1310,11 +1347,13 @@ job "gvfx-backup" {
       }
 
       config {
-        args        = ["/alloc/backup.mjs", "report", "/local/settings.json"]
-        command     = "bun"
-        dns_servers = ["$${meta.tailnet_address}"]
-        image       = "oven/bun@sha256:0000000000000000000000000000000000000000000000000000000000000000"
-        init        = true
+        args           = ["/alloc/backup.mjs", "report", "/local/settings.json"]
+        auth_soft_fail = true
+        command        = "bun"
+        dns_servers    = ["$${meta.tailnet_address}"]
+        image          = "oven/bun@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        init           = true
+        ulimit         = [{ "nofile" = "16384" }]
       }
 
       resources {
@@ -1415,9 +1454,11 @@ job "gvfx-backup" {
       }
 
       config {
-        dns_servers = ["$${meta.tailnet_address}"]
-        image       = "restic/restic@sha256:0000000000000000000000000000000000000000000000000000000000000000"
-        init        = true
+        auth_soft_fail = true
+        dns_servers    = ["$${meta.tailnet_address}"]
+        image          = "restic/restic@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        init           = true
+        ulimit         = [{ "nofile" = "16384" }]
 
         entrypoint = [
           "/bin/rm",

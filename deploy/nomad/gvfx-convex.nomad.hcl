@@ -125,10 +125,12 @@ job "gvfx-convex" {
       kill_timeout = "30s"
 
       config {
-        dns_servers = ["$${meta.tailnet_address}"]
-        image       = "ghcr.io/get-convex/convex-backend@sha256:0000000000000000000000000000000000000000000000000000000000000000"
-        init        = true
-        ports       = ["api", "site"]
+        auth_soft_fail = true
+        dns_servers    = ["$${meta.tailnet_address}"]
+        image          = "ghcr.io/get-convex/convex-backend@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        init           = true
+        ports          = ["api", "site"]
+        ulimit         = [{ "nofile" = "16384" }]
       }
 
       env {

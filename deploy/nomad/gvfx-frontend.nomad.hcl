@@ -95,15 +95,22 @@ job "gvfx-frontend" {
       kill_timeout = "50s"
 
       config {
-        dns_servers = ["$${meta.tailnet_address}"]
-        image       = "registry.example.com/tv-goldviewfx-frontend@${try(coalesce(jsondecode(file("images.lock.json")).frontend.digest), "sha256:0000000000000000000000000000000000000000000000000000000000000000")}"
-        init        = true
-        ports       = ["http"]
+        auth_soft_fail = true
+        dns_servers    = ["$${meta.tailnet_address}"]
+        image          = "registry.example.com/tv-goldviewfx-frontend@${try(coalesce(jsondecode(file("images.lock.json")).frontend.digest), "sha256:0000000000000000000000000000000000000000000000000000000000000000")}"
+        init           = true
+        ports          = ["http"]
+        ulimit         = [{ "nofile" = "16384" }]
+
+        sysctl = [
+          { "net.ipv4.tcp_keepalive_time" = "5", "net.ipv4.tcp_keepalive_intvl" = "2", "net.ipv4.tcp_keepalive_probes" = "9", "net.ipv4.tcp_retries2" = "6" },
+        ]
       }
 
       env {
         API_BASE_URL             = "http://gvfx-api.service.consul:8787"
         NEXT_PUBLIC_API_BASE_URL = "http://gvfx-api.service.consul:8787"
+        NODE_OPTIONS             = "--require=/local/keepalive.cjs"
       }
 
       resources {
@@ -145,6 +152,22 @@ job "gvfx-frontend" {
           {{ with nomadVar "secrets/app/api-token" }}
           API_TOKEN={{ .API_TOKEN.Value | toJSON }}
           {{ end }}
+        EOT
+      }
+
+      template {
+        destination          = "local/keepalive.cjs"
+        env                  = false
+        perms                = "0644"
+        change_mode          = "noop"
+        error_on_missing_key = true
+
+        data = <<-EOT
+          const { prototype } = require("node:net").Socket;
+          const { setKeepAlive } = prototype;
+          prototype.setKeepAlive = function (enable, idleMs, ...rest) {
+            return setKeepAlive.call(this, enable, idleMs > 15000 ? 15000 : idleMs, ...rest);
+          };
         EOT
       }
     }

@@ -117,10 +117,16 @@ job "gvfx-gateway" {
       kill_timeout = "20m10s"
 
       config {
-        dns_servers = ["$${meta.tailnet_address}"]
-        entrypoint  = ["/bin/bash", "/local/gateway.sh"]
-        image       = "haproxy@sha256:0000000000000000000000000000000000000000000000000000000000000000"
-        ports       = ["frontend", "api", "rl-service"]
+        auth_soft_fail = true
+        dns_servers    = ["$${meta.tailnet_address}"]
+        entrypoint     = ["/bin/bash", "/local/gateway.sh"]
+        image          = "haproxy@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        ports          = ["frontend", "api", "rl-service"]
+        ulimit         = [{ "nofile" = "16384" }]
+
+        sysctl = [
+          { "net.ipv4.tcp_keepalive_time" = "5", "net.ipv4.tcp_keepalive_intvl" = "2", "net.ipv4.tcp_keepalive_probes" = "9", "net.ipv4.tcp_retries2" = "6" },
+        ]
       }
 
       env {
@@ -183,6 +189,9 @@ job "gvfx-gateway" {
             http-reuse never
             # The app keeps working when its caller gives up, so the request must still count as in flight.
             no option abortonclose
+            # End a call to a dead node by TCP keepalive, with the task's kernel settings. A failed health check must not end
+            # calls: a backtest blocks the API's.
+            option srvtcpka
             timeout connect 2s
             timeout client 60s
             timeout http-request 10s

@@ -102,16 +102,19 @@ job "gvfx-guardian" {
       kill_timeout = "10s"
 
       config {
-        args        = ["/local/guardian.mjs", "/local/settings.json"]
-        command     = "bun"
-        dns_servers = ["$${meta.tailnet_address}"]
-        image       = "oven/bun@sha256:0000000000000000000000000000000000000000000000000000000000000000"
-        init        = true
-        ports       = ["metrics"]
+        args           = ["/local/guardian.mjs", "/local/settings.json"]
+        auth_soft_fail = true
+        command        = "bun"
+        dns_servers    = ["$${meta.tailnet_address}"]
+        image          = "oven/bun@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        init           = true
+        ports          = ["metrics"]
+        ulimit         = [{ "nofile" = "16384" }]
       }
 
       env {
         CONSUL_HTTP_ADDR = "http://$${meta.tailnet_address}:8500"
+        NODE_NAME        = "$${node.unique.name}"
       }
 
       resources {

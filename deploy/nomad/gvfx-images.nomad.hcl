@@ -43,10 +43,12 @@ job "gvfx-images" {
 
       config {
         args               = ["exit 0"]
+        auth_soft_fail     = true
         dns_servers        = ["$${meta.tailnet_address}"]
         entrypoint         = ["/bin/sh", "-c"]
         image              = "registry.example.com/tv-goldviewfx-backend@${try(coalesce(jsondecode(file("images.lock.json")).backend.digest), "sha256:0000000000000000000000000000000000000000000000000000000000000000")}"
         image_pull_timeout = "30m"
+        ulimit             = [{ "nofile" = "16384" }]
       }
 
       resources {
@@ -84,10 +86,12 @@ job "gvfx-images" {
 
       config {
         args               = ["exit 0"]
+        auth_soft_fail     = true
         dns_servers        = ["$${meta.tailnet_address}"]
         entrypoint         = ["/bin/sh", "-c"]
         image              = "registry.example.com/tv-goldviewfx-frontend@${try(coalesce(jsondecode(file("images.lock.json")).frontend.digest), "sha256:0000000000000000000000000000000000000000000000000000000000000000")}"
         image_pull_timeout = "30m"
+        ulimit             = [{ "nofile" = "16384" }]
       }
 
       resources {
@@ -125,10 +129,12 @@ job "gvfx-images" {
 
       config {
         args               = ["exit 0"]
+        auth_soft_fail     = true
         dns_servers        = ["$${meta.tailnet_address}"]
         entrypoint         = ["/bin/sh", "-c"]
         image              = "registry.example.com/tv-goldviewfx-rl-service@${try(coalesce(jsondecode(file("images.lock.json")).rlService.digest), "sha256:0000000000000000000000000000000000000000000000000000000000000000")}"
         image_pull_timeout = "30m"
+        ulimit             = [{ "nofile" = "16384" }]
       }
 
       resources {
@@ -166,10 +172,12 @@ job "gvfx-images" {
 
       config {
         args               = ["exit 0"]
+        auth_soft_fail     = true
         dns_servers        = ["$${meta.tailnet_address}"]
         entrypoint         = ["/bin/sh", "-c"]
         image              = "ghcr.io/get-convex/convex-backend@sha256:0000000000000000000000000000000000000000000000000000000000000000"
         image_pull_timeout = "30m"
+        ulimit             = [{ "nofile" = "16384" }]
       }
 
       resources {
@@ -207,10 +215,12 @@ job "gvfx-images" {
 
       config {
         args               = ["exit 0"]
+        auth_soft_fail     = true
         dns_servers        = ["$${meta.tailnet_address}"]
         entrypoint         = ["/bin/sh", "-c"]
         image              = "postgres@sha256:0000000000000000000000000000000000000000000000000000000000000000"
         image_pull_timeout = "30m"
+        ulimit             = [{ "nofile" = "16384" }]
       }
 
       resources {
@@ -248,10 +258,12 @@ job "gvfx-images" {
 
       config {
         args               = ["exit 0"]
+        auth_soft_fail     = true
         dns_servers        = ["$${meta.tailnet_address}"]
         entrypoint         = ["/bin/sh", "-c"]
         image              = "pgsty/silo@sha256:0000000000000000000000000000000000000000000000000000000000000000"
         image_pull_timeout = "30m"
+        ulimit             = [{ "nofile" = "16384" }]
       }
 
       resources {
@@ -289,10 +301,12 @@ job "gvfx-images" {
 
       config {
         args               = ["exit 0"]
+        auth_soft_fail     = true
         dns_servers        = ["$${meta.tailnet_address}"]
         entrypoint         = ["/bin/sh", "-c"]
         image              = "haproxy@sha256:0000000000000000000000000000000000000000000000000000000000000000"
         image_pull_timeout = "30m"
+        ulimit             = [{ "nofile" = "16384" }]
       }
 
       resources {
@@ -330,10 +344,12 @@ job "gvfx-images" {
 
       config {
         args               = ["exit 0"]
+        auth_soft_fail     = true
         dns_servers        = ["$${meta.tailnet_address}"]
         entrypoint         = ["/bin/sh", "-c"]
         image              = "restic/restic@sha256:0000000000000000000000000000000000000000000000000000000000000000"
         image_pull_timeout = "30m"
+        ulimit             = [{ "nofile" = "16384" }]
       }
 
       resources {
@@ -371,10 +387,12 @@ job "gvfx-images" {
 
       config {
         args               = ["exit 0"]
+        auth_soft_fail     = true
         dns_servers        = ["$${meta.tailnet_address}"]
         entrypoint         = ["/bin/sh", "-c"]
         image              = "oven/bun@sha256:0000000000000000000000000000000000000000000000000000000000000000"
         image_pull_timeout = "30m"
+        ulimit             = [{ "nofile" = "16384" }]
       }
 
       resources {
@@ -412,10 +430,12 @@ job "gvfx-images" {
 
       config {
         args               = ["exit 0"]
+        auth_soft_fail     = true
         dns_servers        = ["$${meta.tailnet_address}"]
         entrypoint         = ["/bin/sh", "-c"]
         image              = "prom/prometheus@sha256:0000000000000000000000000000000000000000000000000000000000000000"
         image_pull_timeout = "30m"
+        ulimit             = [{ "nofile" = "16384" }]
       }
 
       resources {
@@ -453,10 +473,12 @@ job "gvfx-images" {
 
       config {
         args               = ["exit 0"]
+        auth_soft_fail     = true
         dns_servers        = ["$${meta.tailnet_address}"]
         entrypoint         = ["/bin/sh", "-c"]
         image              = "prometheuscommunity/postgres-exporter@sha256:0000000000000000000000000000000000000000000000000000000000000000"
         image_pull_timeout = "30m"
+        ulimit             = [{ "nofile" = "16384" }]
       }
 
       resources {

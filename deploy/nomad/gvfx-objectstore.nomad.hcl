@@ -109,10 +109,12 @@ job "gvfx-objectstore" {
       kill_timeout = "1m"
 
       config {
-        dns_servers = ["$${meta.tailnet_address}"]
-        entrypoint  = ["/bin/sh", "/local/start.sh"]
-        image       = "pgsty/silo@sha256:0000000000000000000000000000000000000000000000000000000000000000"
-        ports       = ["s3"]
+        auth_soft_fail = true
+        dns_servers    = ["$${meta.tailnet_address}"]
+        entrypoint     = ["/bin/sh", "/local/start.sh"]
+        image          = "pgsty/silo@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        ports          = ["s3"]
+        ulimit         = [{ "nofile" = "16384" }]
       }
 
       env {
@@ -187,9 +189,11 @@ job "gvfx-objectstore" {
       }
 
       config {
-        dns_servers = ["$${meta.tailnet_address}"]
-        entrypoint  = ["/bin/sh", "/local/buckets.sh"]
-        image       = "pgsty/silo@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        auth_soft_fail = true
+        dns_servers    = ["$${meta.tailnet_address}"]
+        entrypoint     = ["/bin/sh", "/local/buckets.sh"]
+        image          = "pgsty/silo@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        ulimit         = [{ "nofile" = "16384" }]
       }
 
       env {

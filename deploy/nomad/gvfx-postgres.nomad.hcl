@@ -109,10 +109,12 @@ job "gvfx-postgres" {
       kill_timeout = "1m"
 
       config {
-        dns_servers = ["$${meta.tailnet_address}"]
-        entrypoint  = ["/bin/bash", "/local/start.sh"]
-        image       = "postgres@sha256:0000000000000000000000000000000000000000000000000000000000000000"
-        ports       = ["postgres"]
+        auth_soft_fail = true
+        dns_servers    = ["$${meta.tailnet_address}"]
+        entrypoint     = ["/bin/bash", "/local/start.sh"]
+        image          = "postgres@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        ports          = ["postgres"]
+        ulimit         = [{ "nofile" = "16384" }]
 
         args = [
           "postgres",
@@ -123,11 +125,17 @@ job "gvfx-postgres" {
           "-c",
           "hba_file=/local/pg_hba.conf",
           "-c",
+          "client_connection_check_interval=2s",
+          "-c",
           "max_slot_wal_keep_size=4096MB",
           "-c",
           "wal_compression=lz4",
           "-c",
           "checkpoint_timeout=30min",
+        ]
+
+        sysctl = [
+          { "net.ipv4.tcp_keepalive_time" = "5", "net.ipv4.tcp_keepalive_intvl" = "2", "net.ipv4.tcp_keepalive_probes" = "9", "net.ipv4.tcp_retries2" = "6" },
         ]
       }
 
@@ -260,9 +268,11 @@ job "gvfx-postgres" {
       }
 
       config {
-        dns_servers = ["$${meta.tailnet_address}"]
-        entrypoint  = ["/bin/bash", "/local/roles.sh"]
-        image       = "postgres@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        auth_soft_fail = true
+        dns_servers    = ["$${meta.tailnet_address}"]
+        entrypoint     = ["/bin/bash", "/local/roles.sh"]
+        image          = "postgres@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+        ulimit         = [{ "nofile" = "16384" }]
       }
 
       env {

@@ -96,10 +96,12 @@ job "gvfx-rl-service" {
       kill_timeout = "20m"
 
       config {
-        dns_servers = ["$${meta.tailnet_address}"]
-        image       = "registry.example.com/tv-goldviewfx-rl-service@${try(coalesce(jsondecode(file("images.lock.json")).rlService.digest), "sha256:0000000000000000000000000000000000000000000000000000000000000000")}"
-        init        = true
-        ports       = ["http"]
+        auth_soft_fail = true
+        dns_servers    = ["$${meta.tailnet_address}"]
+        image          = "registry.example.com/tv-goldviewfx-rl-service@${try(coalesce(jsondecode(file("images.lock.json")).rlService.digest), "sha256:0000000000000000000000000000000000000000000000000000000000000000")}"
+        init           = true
+        ports          = ["http"]
+        ulimit         = [{ "nofile" = "16384" }]
       }
 
       env {

@@ -104,13 +104,18 @@ job "gvfx-worker" {
       kill_timeout = "28s"
 
       config {
-        args        = ["/local/worker-lease.mjs", "/local/worker-lease.json", "--", "bun", "run", "src/jobs/worker.ts"]
-        command     = "bun"
-        dns_servers = ["$${meta.tailnet_address}"]
-        image       = "registry.example.com/tv-goldviewfx-backend@${try(coalesce(jsondecode(file("images.lock.json")).backend.digest), "sha256:0000000000000000000000000000000000000000000000000000000000000000")}"
-        init        = true
-        ports       = ["metrics"]
-        sysctl      = [{ "net.ipv4.tcp_retries2" = "6" }]
+        args           = ["/local/worker-lease.mjs", "/local/worker-lease.json", "--", "bun", "run", "src/jobs/worker.ts"]
+        auth_soft_fail = true
+        command        = "bun"
+        dns_servers    = ["$${meta.tailnet_address}"]
+        image          = "registry.example.com/tv-goldviewfx-backend@${try(coalesce(jsondecode(file("images.lock.json")).backend.digest), "sha256:0000000000000000000000000000000000000000000000000000000000000000")}"
+        init           = true
+        ports          = ["metrics"]
+        ulimit         = [{ "nofile" = "16384" }]
+
+        sysctl = [
+          { "net.ipv4.tcp_keepalive_time" = "5", "net.ipv4.tcp_keepalive_intvl" = "2", "net.ipv4.tcp_keepalive_probes" = "9", "net.ipv4.tcp_retries2" = "6" },
+        ]
       }
 
       env {

@@ -69,9 +69,11 @@ Fix: docs/guides/postgres.md#a-corrupt-page" >&2
 }
 
 started=$(date -u +%Y-%m-%dT%H:%M:%SZ)
+# Fails within 30 s if the data node dies.
+keepalive="keepalives_idle=5 keepalives_interval=2 keepalives_count=9"
 # Without tcp_user_timeout, a frozen client whose slot exceeds maxSlotWal blocks the server's checkpoints.
 run "pg_basebackup" naming_corruption watched timeout "$STEP_SECONDS" pg_basebackup \
-  --dbname="$POSTGRES_SERVER connect_timeout=10 options='-c tcp_user_timeout=60s'" --no-password \
+  --dbname="$POSTGRES_SERVER connect_timeout=10 $keepalive options='-c tcp_user_timeout=60s'" --no-password \
   --pgdata="$folder" --format=plain --wal-method=stream --checkpoint=fast \
   --manifest-checksums=SHA256 --label="gvfx $NOMAD_ALLOC_ID"
 finished=$(date -u +%Y-%m-%dT%H:%M:%SZ)
