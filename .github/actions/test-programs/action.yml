@@ -13,11 +13,11 @@ runs:
         copy hashicorp/vault:2.0.1 /bin/vault
         copy oven/bun:1-debian /usr/local/bin/bun
         copy restic/restic:0.18.1 /usr/bin/restic
-        copy pgsty/silo:RELEASE.2026-10-26T00-00-00Z /usr/bin/silo
-        copy pgsty/silo:RELEASE.2026-10-26T00-00-00Z /usr/bin/mc
+        copy pgsty/silo:RELEASE.2026-11-12T00-00-00Z /usr/bin/silo
+        copy pgsty/silo:RELEASE.2026-11-12T00-00-00Z /usr/bin/mc
         sudo ln -s silo /usr/local/bin/minio
         copy prom/prometheus:v3.14.0 /bin/promtool
-        for image in debian:bookworm-slim postgres:17-bookworm pgsty/silo:RELEASE.2026-10-26T00-00-00Z; do
+        for image in debian:bookworm-slim registry:3 postgres:17-bookworm pgsty/silo:RELEASE.2026-11-12T00-00-00Z; do
           docker pull --quiet "$image"
         done
     # The containment tests run a worker from the checkout as "nobody", in a user namespace.
