@@ -1,13 +1,12 @@
 /** The scenarios of docs/guides/acceptance.md that need a migrated platform. Each command is typed on the laptop. */
 import { setTimeout as pause } from "node:timers/promises";
-import { APP_DATABASE } from "../../constructs/jobs/postgres";
 import { FEED_NAMES, SECTIONS } from "../../contracts/markets";
 import { JOBS } from "../../contracts/services";
-import { quoted } from "../../contracts/shell";
 import { launchChromium } from "../../scripts/build/screenshot/chromium";
 import type { CoverageReport } from "../../scripts/data/backfill/report";
 import type { AcceptanceResult } from "../../scripts/health/acceptance/result";
-import { environment, eventually, gvfxLab, inMachine } from "./lab-fixture";
+import { askPostgres } from "./exchange-account";
+import { environment, eventually, gvfxLab } from "./lab-fixture";
 import { onLaptop, type } from "./laptop";
 import { expectAlert } from "./received-alerts";
 import { log } from "./sequence";
@@ -87,9 +86,7 @@ export async function restartDataPlaneUnderLoad(): Promise<void> {
 
 /** Restores to a moment between two writes, each of a row in Postgres and a file in Convex. */
 export async function restoreDatabaseAndFiles(): Promise<void> {
-  const psql = `docker exec $(docker ps -qf 'name=^postgres-[0-9a-f]{8}-') psql -U postgres -d ${APP_DATABASE} -XAtqc`;
-  const query = async (sql: string) =>
-    (await inMachine(environment.dataPlane.node, "sh", "-ec", `${psql} ${quoted(sql)}`)).output.trim();
+  const query = (sql: string) => askPostgres(environment.dataPlane.node, sql);
   await query("DROP TABLE IF EXISTS e2e_marks; CREATE TABLE e2e_marks AS SELECT 'before' AS mark");
   const kept = await storeModel();
   await pause(1_000);

@@ -5,14 +5,16 @@ import type { AccountReport } from "../../lab/doubles/exchange/account";
 import type { AccountChanges, ApiKey } from "../../lab/doubles/exchange/account-switches";
 import { comparePositions } from "../../runtime/shared/position-comparison";
 import { request } from "../../scripts/systems/http";
+import { findPostgresServerCommand } from "../../scripts/systems/platform-postgres";
 import { environment, eventually, inMachine } from "./lab-fixture";
 
 const ACCOUNT = "http://127.0.0.1:18080/lab/account";
 
 /** Queries the app's database without Nomad, whose address is lost with the data node. */
-async function askPostgres(node: string, sql: string): Promise<string> {
-  const script = `docker exec $(docker ps -qf 'name=^postgres-[0-9a-f]{8}-') psql -U postgres -d ${APP_DATABASE} -XAtc "$0"`;
-  return (await inMachine(node, "sh", "-c", script, sql)).output;
+export async function askPostgres(node: string, sql: string): Promise<string> {
+  const findServer = findPostgresServerCommand({ ...environment, dataPlane: { ...environment.dataPlane, node } });
+  const script = `docker exec $(${findServer}) psql -U postgres -d ${APP_DATABASE} -XAtqc "$0"`;
+  return (await inMachine(node, "sh", "-c", script, sql)).output.trim();
 }
 
 export async function changeAccount(changes: AccountChanges): Promise<void> {
