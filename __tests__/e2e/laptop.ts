@@ -69,7 +69,7 @@ async function installDockerfileDoubles(): Promise<void> {
   );
   await send(`docker save ${backend} ${frontend} ${rlService}`, "docker load");
   for (const [name, image] of Object.entries({ backend, frontend, "rl-service": rlService })) {
-    const dockerfile = `FROM ${image}\nARG REVISION\nLABEL org.opencontainers.image.revision=$REVISION\n`;
+    const dockerfile = `FROM ${image}\nCOPY bun.lock /\nARG REVISION\nLABEL org.opencontainers.image.revision=$REVISION\n`;
     await send("cat", `cat >${CLONE}/images/${name}/Dockerfile`, dockerfile);
   }
 }
