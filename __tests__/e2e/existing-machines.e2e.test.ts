@@ -172,13 +172,16 @@ describeUnless(labMissing(), "existing machines", () => {
     expect((await listRepositories()).match(/tv-goldviewfx/g)).toHaveLength(3);
   });
 
-  step("doctor passes once its printed fixes are applied to Consul and the firewall", 10, async () => {
+  step("doctor finds no fault once its printed fixes are applied to Consul and the firewall", 10, async () => {
     await type(doctor, { accept: [1] });
     expect(await applyDoctorsFixes(".consul-settings")).toBe(3);
     expect(await applyDoctorsFixes(".consul-tokens")).toBe(3);
     expect(await applyDoctorsFixes(".autopilot")).toBe(1);
-    expect(await applyDoctorsFixes(".firewall")).toBeGreaterThanOrEqual(2);
-    await type(doctor);
+    expect(await applyDoctorsFixes(".firewall")).toBe(2);
+    // Only foundation selects an exit node, so the public address cannot be checked yet.
+    await type(doctor, { accept: [3] });
+    const open = (await readDoctorsFindings()).filter(({ verdict }) => ["fail", "inconclusive"].includes(verdict));
+    expect(open.map(({ id }) => id)).toEqual(["server-1.public-address", "server-2.public-address"]);
   });
 
   step("a failed switch restores the former cluster, also on a node whose SSH session is lost", 10, async () => {
@@ -216,6 +219,7 @@ describeUnless(labMissing(), "existing machines", () => {
     log(`  init, doctor and deploy took ${secondsSince(began)} s`);
     expect(output).toMatch(/reports[^]*client-1|client-1[^]*reports/);
     await awaitHealthy();
+    await type(doctor);
     const commit = (await onLaptop(`git -C ${APP_CHECKOUT} rev-parse --short=7 HEAD`)).output.trim();
     expect(await type(status)).toMatch(new RegExp(`commit +${commit}`));
     const written = await onLaptop("git ls-files --modified --others --exclude-standard | sort");
