@@ -188,7 +188,7 @@ describeUnless(labMissing(), "existing machines", () => {
     theirs = await readTheirs();
     await addExchangeKey({ apiKey: "lab-key", secretKey: "lab-secret" });
     const secrets = "BINGX_API_KEY=lab-key\nBINGX_SECRET_KEY=lab-secret\nALERT_TOKEN=lab-token\n";
-    await onLaptop(`cat >${APP_CHECKOUT}/.env`, { input: secrets });
+    await onLaptop(`cat >${APP_CHECKOUT}/backend/.env`, { input: secrets });
     await plantAtSwitch("server-2", "exit 1");
     await plantAtSwitch("server-1", 'for pid in $(pgrep -f "[.]gvfx-rollout/apply-"); do kill -KILL $pid; done');
 
