@@ -239,7 +239,7 @@ describeUnless(labMissing(), "existing machines", () => {
   });
 
   check("cdktf diff app is empty, and a second deploy changes nothing", 6, async () => {
-    const [, prepareShell, diff] = readReadmeCommands("ordinary CDKTF stacks");
+    const [, prepareShell, diff] = readReadmeCommands("## With cdktf alone", "docs/guides/deploy.md");
     expect(await type(`${prepareShell}; ${diff} --skip-provider-lock`)).toContain("No changes.");
     expect(await type(`${prepareShell}; nomad job status`)).toContain("gvfx-api");
     expect(await type(`${prepareShell}; ${GVFX} deploy --yes`)).not.toContain("Apply complete");
