@@ -14,6 +14,7 @@ import { createCommandHints } from "../../systems/connect";
 import { resolveCutoverSideUrls, type CutoverSide } from "../../systems/sides";
 import { assessLease, type LeaseStatus } from "../../worker/assess";
 import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
+import type { WorkerState } from "../../worker/sources";
 import { readLease } from "../../worker/read-lease";
 import type { ExpectedMarketSectionState, MarketSectionCheckOptions } from "./sections";
 import type { SmokeOptions } from "./smoke";
@@ -71,7 +72,7 @@ export async function resolveSmokeOptions(
           const { workers } = await readLease(createWorkerLeaseClients(connection).sources);
           if ("problem" in workers) throw new Error(workers.problem);
           const runs = workers.flatMap((worker) => ("state" in worker ? [worker.state] : []));
-          return runs.find(({ childPid }) => childPid !== null)?.publicAddress;
+          return selectPublicAddress(runs);
         },
       }),
     wait: async (time, ended) => {
@@ -148,4 +149,9 @@ export function rlServiceAddresses(connection: Connection, side: CutoverSide): s
     nomad: env.ports.rlService,
     legacy: env.legacy.ports.rlService,
   });
+}
+
+/** Before the handover, the worker's allocation is in standby, and already looks up its address. */
+export function selectPublicAddress(states: readonly WorkerState[]): WorkerState["publicAddress"] {
+  return (states.find(({ childPid }) => childPid !== null) ?? states.at(0))?.publicAddress;
 }

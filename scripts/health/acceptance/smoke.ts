@@ -235,7 +235,7 @@ function publicAddressCheck(
       const found = await ask().catch((error: Error) => error);
       if (found instanceof Error) return inconclusive(found.message, see);
       if (!found?.address)
-        return inconclusive(found ? "the address is not reported" : "no Nomad worker is running", see);
+        return inconclusive(found ? "the address is not reported" : "the worker has no allocation on Nomad", see);
       return found.expected
         ? pass(found.address)
         : fail(`orders come from ${found.address}, which is not in egress.addresses: they are refused`, see);
