@@ -2,7 +2,7 @@ import { Duration } from "../../../contracts/units";
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
 import { expectTranscript } from "../../command/transcript";
 import { acceptanceCommands } from "../../../scripts/health/acceptance/command";
-import { describeTwoWorkers } from "../../../scripts/health/acceptance/options";
+import { describeTwoWorkers, selectPublicAddress } from "../../../scripts/health/acceptance/options";
 import type { LeaseStatus } from "../../../scripts/worker/assess";
 import { formatAcceptanceResult } from "../../../scripts/health/acceptance/report";
 import {
@@ -217,6 +217,13 @@ test("if the exchange has an allowlist, the worker's address must be on it", asy
     "public-address": expect.stringMatching(/203\.0\.113\.9.*refused/),
   });
   expect(Object.keys(wrong(await smoke(from(null, null))))).toEqual(["public-address"]);
+});
+
+test("the address is the running worker's, or before the handover that of the standby", () => {
+  const state = (childPid: number | null, address: string) => ({ childPid, publicAddress: { address } }) as never;
+  const [standby, running] = [state(null, "198.51.100.7"), state(12, "198.51.100.8")];
+  const selected = [[standby], [standby, running], []].map((states) => selectPublicAddress(states)?.address);
+  expect(selected).toEqual(["198.51.100.7", "198.51.100.8", undefined]);
 });
 
 test("0 of 0 pairs and feeds is inconclusive", async () => {
