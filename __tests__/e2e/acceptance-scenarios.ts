@@ -1,5 +1,7 @@
 /** The scenarios of docs/guides/acceptance.md that need a migrated platform. Each command is typed on the laptop. */
 import { setTimeout as pause } from "node:timers/promises";
+import type { Route } from "playwright-core";
+import { FRONTEND_PROXY_PREFIX } from "../../contracts/http";
 import { FEED_NAMES, SECTIONS } from "../../contracts/markets";
 import { JOBS } from "../../contracts/services";
 import { launchChromium } from "../../scripts/build/screenshot/chromium";
@@ -109,6 +111,14 @@ export async function restoreDatabaseAndFiles(): Promise<void> {
   await awaitHealthy();
 }
 
+/** A double of the frontend's route that asks BingX itself. The API's candles have the same form, and a lower limit. */
+function redirectToStoredCandles(route: Route): Promise<void> {
+  const url = new URL(route.request().url());
+  url.pathname = `${FRONTEND_PROXY_PREFIX}/bingx/market-data/candles`;
+  url.searchParams.set("limit", String(Math.min(5_000, Number(url.searchParams.get("limit")))));
+  return route.continue({ url: url.href });
+}
+
 /** Opens each section in Chromium, and selects each of its pairs, which must then show its own candles. */
 export async function browseSections(): Promise<void> {
   // The frontend's name leads to a published port of the lab. No other name resolves.
@@ -118,8 +128,7 @@ export async function browseSections(): Promise<void> {
       const pairs = environment.markets[section];
       const page = await browser.newPage();
       page.setDefaultTimeout(60_000);
-      // This route asks BingX itself. Without it, the page falls back to the stored candles.
-      await page.route(/\/api\/bingx\/candles/, (route) => route.abort());
+      await page.route(/\/api\/bingx\/candles/, redirectToStoredCandles);
       const errors: Error[] = [];
       page.on("pageerror", (error) => errors.push(error));
       const response = await page.goto(`http://${JOBS.frontend}.service.consul:3000/${section}`);
