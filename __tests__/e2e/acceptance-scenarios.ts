@@ -32,9 +32,30 @@ export async function expectAllFeeds(): Promise<void> {
   );
 }
 
+/** Makes Nomad place the worker on the app node without data, whose loss the worker can survive. */
+async function moveWorkerOffDataNode(workers: WorkerWatch): Promise<void> {
+  const { node } = environment.dataPlane;
+  if ((await workers.expectOneWorker("nomad")).machine !== node) return;
+  const token = "terraform -chdir=cdktf.out/stacks/foundation output -raw management-token";
+  const nomad = async (command: string) =>
+    (await onLaptop(`eval "$(${GVFX} open --env)"; NOMAD_TOKEN=$(${token}) nomad ${command}`)).output.trim();
+  const id = await nomad(`node status -t '{{range .}}{{if eq .Name "${node}"}}{{.ID}}{{end}}{{end}}'`);
+  await nomad(`node eligibility -disable ${id}`);
+  try {
+    await nomad(`job restart -yes -reschedule ${JOBS.worker}`);
+    await eventually(120, () => expect(workers.list().at(-1)?.machine).not.toBe(node));
+  } finally {
+    await nomad(`node eligibility -enable ${id}`);
+  }
+  await awaitHealthy();
+}
+
 /** Kills a node with its Consul and Nomad servers, and asserts the page, the worker's failover and the recovery. */
 export async function loseNode(node: string, workers: WorkerWatch): Promise<void> {
+  const isSpareNode = node !== environment.dataPlane.node && node !== environment.witness.name;
+  if (isSpareNode) await moveWorkerOffDataNode(workers);
   const before = await workers.expectOneWorker("nomad");
+  if (isSpareNode) expect(before.machine).toBe(node);
   const since = new Date();
   await gvfxLab("break", "kill", node);
   try {

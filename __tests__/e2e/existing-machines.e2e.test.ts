@@ -297,7 +297,6 @@ describeUnless(labMissing(), "existing machines", () => {
 
   check("a node fails during RL inference and training", 20, loseNodeDuringTraining);
 
-  // The worker stays where it is, so one of the app nodes is killed with it.
   for (const node of [...NODES].reverse())
     step(`ingestion: ${node} is killed with both of its servers, and returns`, 15, async () =>
       loseNode(node, await workers()),
