@@ -280,6 +280,7 @@ describeUnless(labMissing(), "existing machines", () => {
 
   const cutover = (command: string, state: string, side: CutoverSide): void =>
     step(`cutover ${command} leaves one worker, on ${side}`, 25, async () => {
+      await expectOneWorker(side === "nomad" ? "legacy" : "nomad");
       await type(`${GVFX} cutover ${command}`);
       expect(await readCutoverState()).toBe(state);
       await expectOneWorker(side);
