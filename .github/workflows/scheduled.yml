@@ -23,7 +23,7 @@ jobs:
       - uses: ./.github/actions/test-programs
       - if: matrix.set == 'programs'
         run: node scripts/lab/images.mjs
-      - if: matrix.set == 'app-functions' || matrix.set == 'market-data' || matrix.set == 'app-images' || matrix.set == 'release' || matrix.set == 'app-work' || matrix.set == 'exchange' || matrix.set == 'positions' || matrix.set == 'real-convex'
+      - if: matrix.set == 'app-functions' || matrix.set == 'market-data' || matrix.set == 'app-images' || matrix.set == 'release' || matrix.set == 'app-work' || matrix.set == 'exchange' || matrix.set == 'existing' || matrix.set == 'positions' || matrix.set == 'real-convex'
         run: git clone --depth 1 -- "${GVFX_APP_REPOSITORY:?set this repository variable to the clone URL of the app}" "$RUNNER_TEMP/app"
         env:
           GVFX_APP_REPOSITORY: ${{ vars.GVFX_APP_REPOSITORY }}
@@ -33,4 +33,4 @@ jobs:
         env:
           SET: ${{ matrix.set }}
           CONVEX: ${{ matrix.set == 'real-convex' && 'official' || '' }}
-          APP: ${{ (matrix.set == 'app-functions' || matrix.set == 'market-data' || matrix.set == 'app-images' || matrix.set == 'release' || matrix.set == 'app-work' || matrix.set == 'exchange' || matrix.set == 'positions' || matrix.set == 'real-convex') && format('{0}/app', runner.temp) || '' }}
+          APP: ${{ (matrix.set == 'app-functions' || matrix.set == 'market-data' || matrix.set == 'app-images' || matrix.set == 'release' || matrix.set == 'app-work' || matrix.set == 'exchange' || matrix.set == 'existing' || matrix.set == 'positions' || matrix.set == 'real-convex') && format('{0}/app', runner.temp) || '' }}
