@@ -8,11 +8,12 @@ import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import type { JobSpec, PeriodicGroup, SingletonGroup, TaskSpec } from "../nomad/spec";
 import { toExchange } from "./app";
 import { inheritedSettings } from "./app-environment";
+import { literalTask } from "./literal-task";
 import { PRIORITY } from "./policies";
 import { appDatabaseTemplate } from "./postgres";
 import { secretAccess } from "./secret-syntax";
 
-/** The fields in which the tasks of backend jobs differ. Their program is Bun. */
+/** The fields in which the tasks of backend jobs differ. Their program is Bun, and `args` and `env` are literal. */
 export type BackendJobTask = Pick<
   TaskSpec,
   "name" | "args" | "env" | "resources" | "ports" | "templates" | "readsConsul"
@@ -50,6 +51,6 @@ export function backendJob(
     namespace: env.nomad.namespace,
     priority: group.kind === "periodic" ? PRIORITY.backup : PRIORITY.app,
     rationale,
-    group: { ...group, constraints: onAppNodes(env), tasks: [first, ...others] },
+    group: { ...group, constraints: onAppNodes(env), tasks: [literalTask(first), ...others.map(literalTask)] },
   };
 }

@@ -1,6 +1,7 @@
 /** Stores the market catalog and each service's tuning as Nomad variables. */
 import { Variable } from "@cdktf/provider-nomad/lib/variable";
 import { Construct } from "constructs";
+import { escapeTemplates } from "../../contracts/escaping";
 import { MARKET_VARIABLE, TUNED_SERVICES, tuningVariable } from "../../contracts/variables";
 import type { Environment } from "../../environments/schema";
 import { marketVariableItems, tuningValues } from "./app-environment";
@@ -19,7 +20,9 @@ export class AppVariables extends Construct {
       items: marketVariableItems(environment),
     });
     const tuning = TUNED_SERVICES.flatMap((service) => {
-      const items = tuningValues(environment, service);
+      const items = Object.fromEntries(
+        Object.entries(tuningValues(environment, service)).map(([key, value]) => [key, escapeTemplates(value)]),
+      );
       // Skip a service without tuning: Nomad rejects an empty variable, and no template would read it.
       return Object.keys(items).length === 0
         ? []

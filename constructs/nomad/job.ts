@@ -2,10 +2,13 @@
 import { Job } from "@cdktf/provider-nomad/lib/job";
 import { TerraformLocal, type ITerraformDependable, type TerraformResourceLifecycle } from "cdktf";
 import { Construct } from "constructs";
+import { escapeJsonDocument } from "../../contracts/escaping";
 import { UNPINNED_DIGEST } from "../../contracts/images";
 import { Duration } from "../../contracts/units";
 import { renderJobJson } from "./render";
 import { runsAtTimes, type GroupSpec, type JobSpec, type PeriodicGroup, type SysbatchGroup } from "./spec";
+
+export { escapeTemplates, unescapeTemplates } from "../../contracts/escaping";
 
 export interface NomadJobProps {
   readonly job: JobSpec;
@@ -36,7 +39,7 @@ export class NomadJob extends Construct {
         : []),
     ];
     this.resource = new Job(this, "job", {
-      jobspec: escapeTemplates(renderJobJson(job)),
+      jobspec: escapeJsonDocument(renderJobJson(job)),
       json: true,
       // Wait for the deployment. With the default `detach = true`, the apply returns before the deployment is healthy,
       // and hides an auto-revert.
@@ -116,14 +119,4 @@ function unpinnedImagePrecondition(
         `gvfx images resolve ROLE=TAG for existing images; review images.lock.json, and deploy again.`,
     },
   ];
-}
-
-/** Escapes `${` and `%{`, so that Terraform does not interpolate expressions that are meant for Nomad. */
-export function escapeTemplates(text: string): string {
-  return text.replace(/([$%])\{/g, "$1$1{");
-}
-
-/** Reverses `escapeTemplates`. */
-export function unescapeTemplates(text: string): string {
-  return text.replace(/([$%])\1\{/g, "$1{");
 }

@@ -17,6 +17,7 @@ import { validateBackupSettings } from "./backup-checks";
 import { validateCoverageWindows } from "./coverage-checks";
 import { isTailnetAddress } from "./fields";
 import { validateNomadAdoption, validateExistingConsulAgents } from "./layout-checks";
+import { validateTexts, validateTuningSize } from "./text-checks";
 import { validateOnlineLearningPair, validateDatabaseSwitches, validateTuning } from "./tuning-checks";
 
 export interface ValidationFinding {
@@ -73,6 +74,8 @@ const CHECKS: readonly CrossCheck[] = [
   { needs: ["dataMove", "tuning"], check: validateMarketDataArchive },
   { needs: ["app"], check: validateAppDeclarations },
   { needs: ["tuning"], check: validateDatabaseSwitches },
+  { needs: [], check: validateTexts },
+  { needs: ["tuning"], check: validateTuningSize },
   {
     needs: ["nodes", "witness"],
     check: ({ nodes, witness }) => {

@@ -1,4 +1,5 @@
 /** Writes HCL in the layout of `nomad fmt`. */
+import { escapeTemplates } from "../../../contracts/escaping";
 
 /** An attribute, or the lines of a block. */
 export type HclBodyItem =
@@ -97,5 +98,5 @@ function escapeInterpolation(text: string): string {
     throw new Error(
       `${JSON.stringify(changed)} is not in Unicode form NFC\nHCL normalizes strings, so the job would differ.\nFix: use precomposed characters`,
     );
-  return text.replace(/([$%])\{/g, "$1$1{");
+  return escapeTemplates(text);
 }

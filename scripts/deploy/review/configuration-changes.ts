@@ -210,8 +210,13 @@ function describeResource(
 
 /** Returns a resource's arguments as Terraform would see them. An absent `lifecycle` equals an empty one. */
 function normalizeArguments(block: JsonObject = {}): JsonObject {
-  const { jobspec } = block;
-  return { lifecycle: {}, ...block, ...(typeof jobspec === "string" ? { jobspec: unescapeTemplates(jobspec) } : {}) };
+  const { jobspec, items } = block;
+  return {
+    lifecycle: {},
+    ...block,
+    ...(typeof jobspec === "string" ? { jobspec: unescapeTemplates(jobspec) } : {}),
+    ...(items ? { items: JSON.parse(unescapeTemplates(JSON.stringify(items))) as JsonObject } : {}),
+  };
 }
 
 function parseJob(jobspec: unknown): JsonObject | undefined {

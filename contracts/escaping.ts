@@ -1,0 +1,34 @@
+/**
+ * Escapes text for each program that would otherwise evaluate it on the way to a process. Text that has no escape is
+ * refused by environments/schema/text-checks.ts.
+ */
+
+/** Escapes `${` and `%{` for HCL, which evaluates the strings of Terraform and those of a Nomad task's `config`. */
+export function escapeTemplates(text: string): string {
+  return text.replace(/([$%])\{/g, "$1$1{");
+}
+
+/** Reverses `escapeTemplates`. */
+export function unescapeTemplates(text: string): string {
+  return text.replace(/([$%])\1\{/g, "$1{");
+}
+
+/**
+ * Escapes a JSON document for a string of Terraform. Terraform normalizes strings, which would merge a combining mark
+ * with the last letter of an escape sequence before it, such as `\n`.
+ */
+export function escapeJsonDocument(json: string): string {
+  return escapeTemplates(json.replace(/\p{M}/gu, toUnicodeEscapes));
+}
+
+/**
+ * Quotes a value for an env file that Nomad renders from a template. It escapes what the template function `toJSON`
+ * does, and also template delimiters and combining marks.
+ */
+export function quoteEnvFileValue(value: string): string {
+  return JSON.stringify(value).replace(/[<>&\u2028\u2029{\p{M}]/gu, toUnicodeEscapes);
+}
+
+function toUnicodeEscapes(text: string): string {
+  return text.replace(/[^]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}
