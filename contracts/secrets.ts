@@ -255,6 +255,14 @@ export interface SecretDeclarations {
   };
 }
 
+/** Folder of the secrets in an environment's `app.secrets`. */
+export const DECLARED_SECRETS_FOLDER = "app/declared/";
+
+/** Returns whether a secret is an optional one of `app.secrets`. Its readers start even if its path does not exist. */
+export function mayHaveNoPath({ path, required }: Secret): boolean {
+  return !required && path.startsWith(DECLARED_SECRETS_FOLDER);
+}
+
 /**
  * Returns an environment's catalog: SECRETS with its `app.secrets`, and its `app.jobs` as readers. Each declared secret
  * has its own path, so that it stays in place when its readers change.
@@ -263,7 +271,7 @@ export function secretsOf({ app }: SecretDeclarations): readonly Secret[] {
   if (!app) return SECRETS;
   const declared = Object.entries(app.secrets ?? {}).map(([field, { services = [], required }]): Secret => ({
     field,
-    path: `app/declared/${field}`,
+    path: `${DECLARED_SECRETS_FOLDER}${field}`,
     readers: services.map((service) => APP_SERVICE_JOB[service]),
     origin: "operator",
     required,
@@ -289,7 +297,8 @@ export const SECRET_NAME = /(PASSWORD|PASSPHRASE|SECRET|TOKEN|API_KEY|PRIVATE_KE
  * indefinitely for a missing path.
  */
 export function pathsThatMustExist(catalog: readonly Secret[] = SECRETS): string[] {
-  return [...new Set(catalog.filter((secret) => secret.readers.length > 0).map((secret) => secret.path))].sort();
+  const awaited = catalog.filter((secret) => secret.readers.length > 0 && !mayHaveNoPath(secret));
+  return [...new Set(awaited.map((secret) => secret.path))].sort();
 }
 
 /** Returns the secrets that a job may read. */

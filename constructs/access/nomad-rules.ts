@@ -1,4 +1,5 @@
 /** Nomad ACL rules for each role and job. Rules use exact names instead of globs wherever the name is known. */
+import { REPORTED_RUNS_VARIABLE } from "../../contracts/declared-runs";
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { REHEARSAL_STATUS_VARIABLE } from "../../contracts/backup-rehearsal";
 import { STREAM_STATUS_VARIABLE } from "../../contracts/backup-stream";
@@ -15,7 +16,7 @@ import {
 import { hostVolume, VOLUME_JOBS } from "../../contracts/volumes";
 import type { AppService } from "../../contracts/services";
 import { policyText } from "./policy-text";
-import { SECRET_HISTORY } from "./secret-rights";
+import { ALL_SECRETS, SECRET_HISTORY } from "./secret-rights";
 
 /** The subset of Nomad's namespace capabilities that the platform grants. */
 export type NamespaceCapability =
@@ -35,6 +36,7 @@ export type NamespaceCapability =
   | "read-fs"
   | "alloc-exec"
   | "alloc-lifecycle"
+  | "deregister-job"
   | "force-periodic-job";
 export type VariableCapability = "list" | "read" | "write" | "destroy";
 
@@ -129,6 +131,8 @@ export function operatorRules(namespace: string, secrets: readonly string[] = []
             ...variableRules(CATALOG_VARIABLES, ["read", "write", "destroy"]).path,
             ...variableRules([LEDGER_GLOB, ...BACKUP_VARIABLES], ["read"]).path,
             ...variableRules(secrets, ["read", "write"]).path,
+            // Lets `secrets check` find undeclared secrets.
+            ...variableRules(secrets.length > 0 ? [ALL_SECRETS] : [], ["read"]).path,
             ...variableRules(secrets.length > 0 ? [SECRET_HISTORY] : [], ["read", "write", "destroy"]).path,
           },
         },
@@ -215,17 +219,25 @@ export function cutoverOperatorRules(
  *   another.
  * - `read-job` and `evaluate-job` replace a system job's failed allocation (docs/decisions/0011-system-jobs.md). An
  *   evaluation does not change the job. Nomad grants both only for an entire namespace.
+ * - `deregister-job` stops a declared job's run that cannot start, and so blocks the later ones. It purges nothing.
  * - Node read access shows whether a failed allocation's node is still up. The guardian takes no action on a lost node.
  */
 export function guardianJobRules(namespace: string): NomadRules {
   return {
     namespace: {
       [namespace]: {
-        capabilities: ["read-job", "evaluate-job", "revert-job", "tag-job-version", "alloc-lifecycle"],
+        capabilities: [
+          "read-job",
+          "evaluate-job",
+          "revert-job",
+          "tag-job-version",
+          "alloc-lifecycle",
+          "deregister-job",
+        ],
         variables: {
           path: {
             ...variableRules([`${GUARDIAN_LEDGER}/*`], ["read", "write", "destroy"]).path,
-            ...variableRules([INCIDENTS_VARIABLE], ["read", "write"]).path,
+            ...variableRules([INCIDENTS_VARIABLE, REPORTED_RUNS_VARIABLE], ["read", "write"]).path,
             ...variableRules(BACKUP_VARIABLES, ["read"]).path,
           },
         },

@@ -4,6 +4,9 @@ import type { Environment } from "../../environments/schema";
 
 const HISTORY_PREFIX = "secret-history";
 
+/** Glob that matches all secrets, including those that are no longer declared. */
+export const ALL_SECRETS = secretVariable("*");
+
 /** Glob that matches the saved previous versions of all secrets. No job reads them. */
 export const SECRET_HISTORY = `${HISTORY_PREFIX}/*`;
 

@@ -1,6 +1,12 @@
 /** Template syntax for reading secrets from Vault, or from Nomad Variables in an environment without Vault. */
 import { vaultRole } from "../../contracts/identity";
-import { type Secret, secretsOf, secretVariable } from "../../contracts/secrets";
+import {
+  DECLARED_SECRETS_FOLDER,
+  mayHaveNoPath,
+  type Secret,
+  secretsOf,
+  secretVariable,
+} from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import type { TaskSpec } from "../nomad/spec";
@@ -25,20 +31,26 @@ export interface SecretSyntax {
 
 /** Returns the template syntax of the environment's secret store. */
 export function secretSyntax({ vault, app }: Pick<Environment, "vault" | "app">): SecretSyntax {
-  return vault ? vaultSyntax(vault.kvMount) : variableSyntax(secretsOf({ app }));
+  return vault ? vaultSyntax(vault.kvMount, secretsOf({ app })) : variableSyntax(secretsOf({ app }));
 }
 
 /**
  * Returns the template syntax for Vault.
  * @param mount path of the KV version 2 mount
  */
-export function vaultSyntax(mount: string): SecretSyntax {
+export function vaultSyntax(mount: string, catalog: readonly Secret[] = []): SecretSyntax {
   const open = (path: string): string => `{{ with secret "${mount}/data/${path}" }}`;
   return {
     store: "Vault",
     envFile: "secrets/vault.env",
     open,
-    block: (path, body) => `${open(path)}${body}{{ end }}`,
+    block(path, body) {
+      const block = `${open(path)}${body}{{ end }}`;
+      const optional = catalog.find((secret) => secret.path === path && mayHaveNoPath(secret));
+      if (!optional) return block;
+      // `secret` blocks forever on a missing path, whereas `secrets` lists a missing folder as empty.
+      return `{{ if secrets "${mount}/metadata/${DECLARED_SECRETS_FOLDER}" | contains "${optional.field}" }}${block}{{ end }}`;
+    },
     required: (field) => `.Data.data.${field}`,
     optional: (field) => `index .Data.data "${field}"`,
   };

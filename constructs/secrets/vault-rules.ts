@@ -1,5 +1,12 @@
 /** Vault policies for the jobs and the operator. They use exact paths, without wildcards. */
-import { type Secret, secretPathsFor, SECRETS } from "../../contracts/secrets";
+import {
+  DECLARED_SECRETS_FOLDER,
+  mayHaveNoPath,
+  type Secret,
+  secretPathsFor,
+  SECRETS,
+  secretsFor,
+} from "../../contracts/secrets";
 import { JOBS, type JobName } from "../../contracts/services";
 import { policyText } from "../access/policy-text";
 
@@ -19,7 +26,7 @@ export const RAFT_SNAPSHOT_PATH = "sys/storage/raft/snapshot";
 
 /**
  * Returns Vault rules that let a job read the current version of its secrets. With `raftSnapshots`, the backup job may
- * also take Vault snapshots.
+ * also take Vault snapshots. A reader of an optional declared secret lists their names, to see whether it is stored.
  */
 export function jobRules(
   mount: string,
@@ -30,16 +37,30 @@ export function jobRules(
     ...secretPathsFor(job, secrets).map((path) => `${mount}/data/${path}`),
     ...(job === JOBS.backup && raftSnapshots ? [RAFT_SNAPSHOT_PATH] : []),
   ];
-  return { path: Object.fromEntries(paths.map((path) => [path, { capabilities: ["read"] as const }])) };
+  return {
+    path: {
+      ...Object.fromEntries(paths.map((path) => [path, { capabilities: ["read"] as const }])),
+      ...(secretsFor(job, secrets).some(mayHaveNoPath) && {
+        [`${mount}/metadata/${DECLARED_SECRETS_FOLDER}`]: { capabilities: ["list"] as const },
+      }),
+    },
+  };
 }
 
 /**
  * Returns the operator's policy: read and write every secret in the catalog, and read its version history. Delete is
- * not granted, because a missing secret stops the jobs that read it.
+ * not granted, because a missing secret stops the jobs that read it. Listing lets `secrets check` find undeclared ones.
+ * @param sharedMount whether the mount also holds others' secrets, in which case its root may not be listed
  */
-export function operatorRules(mount: string, catalog: readonly Secret[] = SECRETS): VaultRules {
+export function operatorRules(mount: string, catalog: readonly Secret[] = SECRETS, sharedMount = false): VaultRules {
   const paths = [...new Set(catalog.map((secret) => secret.path))];
-  const folders = [...new Set(paths.map((path) => path.slice(0, path.lastIndexOf("/") + 1)))];
+  const folders = [
+    ...new Set([
+      ...paths.map((path) => path.slice(0, path.lastIndexOf("/") + 1)),
+      DECLARED_SECRETS_FOLDER,
+      ...(sharedMount ? [] : [""]),
+    ]),
+  ];
   return {
     path: {
       ...Object.fromEntries(

@@ -80,7 +80,7 @@ export class VaultWorkloads extends Construct {
 
     new Policy(this, "operator", {
       name: vaultOperatorPolicy(props.namespace),
-      policy: vaultPolicyText(operatorRules(props.kvMount, props.secrets)),
+      policy: vaultPolicyText(operatorRules(props.kvMount, props.secrets, props.existingKvMount)),
     });
   }
 

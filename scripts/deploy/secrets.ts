@@ -18,11 +18,10 @@ import { MissingCredential } from "../systems/credentials";
 export async function describeMissingSecrets(connection: Connection, jobs: readonly string[]): Promise<string[]> {
   const paths = jobs.length === 0 ? undefined : await readPathsIfCredentialed(connection);
   if (!paths) return [];
-  return missingSecretsByJob(computeSecretsState(connection.env, paths)).flatMap(({ job, lacks, without }) => {
-    // With Vault, a template also waits for the path of an optional secret.
-    const awaited = without.filter(
-      ({ secret }) => connection.env.vault && connection.env.app?.secrets?.[secret.field] && !paths.get(secret.path),
-    );
+  const stored = computeSecretsState(connection.env, paths);
+  return missingSecretsByJob(stored).flatMap(({ job, lacks, without }) => {
+    // With Vault, a template also waits for a deleted path, and for a missing path of the platform.
+    const awaited = without.filter(({ secret }) => connection.env.vault && stored.missingPaths.includes(secret.path));
     const fields = [...lacks, ...awaited].flatMap(({ secret, state }) => (state === "missing" ? [secret.field] : []));
     return jobs.includes(job) && fields.length > 0 ? [`${job} lacks ${fields.join(", ")}`] : [];
   });

@@ -3,7 +3,7 @@
  * Variables.
  */
 import { ProblemError } from "../../contracts/problem";
-import { secretVariable } from "../../contracts/secrets";
+import { DECLARED_SECRETS_FOLDER, secretVariable } from "../../contracts/secrets";
 import type { Environment } from "../../environments/schema";
 
 export type SecretFields = Readonly<Record<string, string>>;
@@ -19,9 +19,15 @@ export interface StoredSecret {
   readonly undelete?: string;
 }
 
+/** The paths below a folder. It is complete only if `unlisted` is empty. */
+export interface SecretListing {
+  readonly paths: readonly string[];
+  readonly unlisted: readonly { readonly path: string; readonly reason: string }[];
+}
+
 /**
- * Reads and writes secrets by catalog path, such as "app/trading". Both methods throw `RejectedToken` for an expired or
- * unknown token.
+ * Reads and writes secrets by catalog path, such as "app/trading". `read` and `write` throw `RejectedToken` for an
+ * expired or unknown token.
  */
 export interface SecretStore {
   /** Reads a secret. @returns undefined when the path does not exist @throws SecretAccessDenied */
@@ -32,17 +38,24 @@ export interface SecretStore {
    * @throws SecretAccessDenied, or SecretWriteConflict
    */
   write(path: string, fields: SecretFields, before: StoredSecret | undefined): Promise<void>;
+  /** Lists the paths at any depth below a folder, which is empty or ends with a slash. Never throws. */
+  list(folder: string): Promise<SecretListing>;
 }
 
 /** The token is valid, but may not read or write a path. */
 export class SecretAccessDenied extends ProblemError {
-  constructor(env: SecretStoreSettings, path: string, operation: "read" | "write") {
+  /** @param reason the store's message, which is shown if it says more than "permission denied" */
+  constructor(env: SecretStoreSettings, path: string, operation: "read" | "write", reason = "") {
     const location = secretDisplayPath(env, path);
     const instead = env.vault ? "one that may read, create and update it" : "the operator's token";
+    const detail = /^$|(^|: )permission denied$/i.test(reason) ? "" : ` (${reason})`;
+    const grant = path.startsWith(DECLARED_SECRETS_FOLDER)
+      ? ". A newly declared secret needs a deploy of foundation first"
+      : "";
     super(
       "secret-denied",
       { path: location },
-      `the token in ${secretTokenVariable(env)} may not ${operation} ${location}; use ${instead}`,
+      `the token in ${secretTokenVariable(env)} may not ${operation} ${location}${detail}; use ${instead}${grant}`,
     );
   }
 }

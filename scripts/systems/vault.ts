@@ -6,13 +6,12 @@ import {
   estimateClockOffset,
   parseJsonBody,
   request,
-  requireJson,
-  UnexpectedResponse,
   type ClockOffset,
   type HttpResponse,
   type RequestOptions,
   type TransportOptions,
 } from "./http";
+import { requireStoreSuccess } from "./store-error";
 
 export interface VaultHealth {
   readonly initialized: boolean;
@@ -60,6 +59,8 @@ const mountOfSchema = z.object({ data: mountSchema.extend({ path: z.string() }) 
 const unversionedSchema = z.object({ data: z.record(z.string(), z.unknown()) });
 const capabilitiesSchema = z.object({ data: z.record(z.string(), z.union([z.array(z.string()), z.unknown()])) });
 
+const keysSchema = z.object({ data: z.object({ keys: z.array(z.string()) }) });
+
 const secretSchema = z.object({
   data: z.object({
     data: z.record(z.string(), z.unknown()).nullable(),
@@ -93,6 +94,9 @@ const ISOLATION_REASONS: Readonly<Record<number, string>> = {
   530: "was removed from its cluster",
 };
 
+/** Vault's reason for refusing a write to a secret that has changed since it was read. */
+export const CHECK_AND_SET_FAILED = "check-and-set parameter did not match";
+
 export const vaultCurlHint = (address: string): string => `curl ${address}/v1/sys/health`;
 
 export class VaultClient {
@@ -107,7 +111,7 @@ export class VaultClient {
   async health(): Promise<VaultHealth> {
     const sentAt = Date.now();
     const response = await this.send("/v1/sys/health");
-    if (!HEALTH_STATUSES.includes(response.status)) throw new UnexpectedResponse(response.status, "Vault's health");
+    if (!HEALTH_STATUSES.includes(response.status)) requireStoreSuccess(response, "Vault's health");
     const health = healthSchema.parse(parseJsonBody(response, "Vault's health"));
     return {
       initialized: health.initialized,
@@ -163,8 +167,8 @@ export class VaultClient {
   async mountOf(path: string): Promise<(VaultMount & { readonly path: string }) | undefined> {
     const response = await this.send(`/v1/sys/internal/ui/mounts/${path}`);
     if (response.status === 403) await this.requireValidToken();
-    if (response.status !== 200) return undefined;
-    const { data } = mountOfSchema.parse(parseJsonBody(response, `Vault's mount of ${path}`));
+    if ([400, 403, 404].includes(response.status)) return undefined;
+    const { data } = mountOfSchema.parse(requireJson(response, `Vault's mount of ${path}`));
     return { ...data, path: data.path.replace(/\/$/, "") };
   }
 
@@ -215,7 +219,17 @@ export class VaultClient {
   ): Promise<void> {
     const data = { ...before?.fields, ...before?.otherFields, ...fields };
     const response = await this.send(`/v1/${mount}/data/${path}`, { options: { cas: before?.version ?? 0 }, data });
-    if (response.status !== 200) throw new UnexpectedResponse(response.status, `Writing Vault's secret ${path}`);
+    // Callers recognize a conflict by its fixed message, which masking a short value could garble.
+    const sent = response.text.includes(CHECK_AND_SET_FAILED) ? [] : Object.values({ ...before?.fields, ...fields });
+    requireStoreSuccess(response, `Writing Vault's secret ${path}`, sent);
+  }
+
+  /** Lists the names in a folder of a KV version 2 mount. A subfolder's name ends with a slash. */
+  async listSecrets(mount: string, folder: string): Promise<string[]> {
+    const encoded = folder.split("/").map(encodeURIComponent).join("/");
+    const response = await this.send(`/v1/${mount}/metadata/${encoded}?list=true`);
+    if (response.status === 404) return [];
+    return keysSchema.parse(requireJson(response, "Vault's list of secrets")).data.keys;
   }
 
   private async listMounts(path: string, what: string): Promise<ReadonlyMap<string, VaultMount> | undefined> {
@@ -249,6 +263,10 @@ export class VaultClient {
       );
     return request(active.href, options);
   }
+}
+
+function requireJson(response: HttpResponse, what: string): unknown {
+  return parseJsonBody(requireStoreSuccess(response, what), what);
 }
 
 /** Returns a secret's string and number fields, converted to strings. */

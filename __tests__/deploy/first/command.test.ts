@@ -68,6 +68,7 @@ function happen(event: string): void {
 }
 
 const store: SecretStore = {
+  list: () => Promise.reject(new Error("a deploy lists no secrets")),
   read: async (path) => stored.get(path),
   async write(path, fields, before) {
     happen("secrets");

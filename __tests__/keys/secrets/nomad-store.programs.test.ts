@@ -9,6 +9,7 @@ import { parseEnvironment } from "../../../environments/parse";
 import type { Environment } from "../../../environments/schema";
 import { pollUntil } from "../../../scripts/command/poll";
 import { rotateSecrets } from "../../../scripts/keys/secrets/rotate";
+import type { UndeclaredSecrets } from "../../../scripts/keys/secrets/undeclared";
 import { connect } from "../../../scripts/systems/connect";
 import { openAdminKeyStore } from "../../../scripts/systems/convex/admin-key-store";
 import { RejectedToken } from "../../../scripts/systems/credentials";
@@ -138,6 +139,23 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
     expect((await secrets(args, text)).status).toBe(0);
     expect(await secrets(args, "x".repeat(70_000))).toEqual({ status: 2, output: expect.stringContaining("65536") });
     expect(await value("ALERT_TOKEN")).toBe(text);
+  });
+
+  test("check names undeclared secrets, or says that it may not list them, and its commands remove them", async () => {
+    const check = async (role: string): Promise<UndeclaredSecrets> =>
+      JSON.parse((await secrets(["check", "--json"], "", { NOMAD_TOKEN: tokens[role] })).output) as UndeclaredSecrets;
+    await put("var/secrets/app/declared/OLD", { Items: { OLD: "first-value" } });
+    await put("var/secrets/app/worker", { Items: { STRAY: "second-value" } });
+    const found = await check("gvfx-operator");
+    expect(found).toMatchObject({
+      undeclared: [{ path: "app/declared/OLD" }, { path: "app/worker", field: "STRAY" }],
+      unlisted: [],
+    });
+    expect(JSON.stringify(found)).not.toContain("-value");
+    expect((await check("gvfx-cutover-operator")).unlisted[0]).toMatchObject({ path: "*" });
+    const variables = { PATH: process.env.PATH, ...server.variables, NOMAD_TOKEN: tokens.management };
+    for (const { remove } of found.undeclared) execFileSync("sh", ["-c", remove], { env: variables });
+    expect(await check("gvfx-operator")).toMatchObject({ undeclared: [], unlisted: [] });
   });
 
   test("an unknown token is named as such", async () => {

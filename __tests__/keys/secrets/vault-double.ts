@@ -16,6 +16,11 @@ export class KeyValueDouble implements VaultKvClient {
     return { path, type: "kv", options: { version: "2" } };
   }
 
+  async listSecrets(_mount: string, folder: string): Promise<string[]> {
+    const below = [...this.paths.keys()].filter((path) => path.startsWith(folder));
+    return [...new Set(below.map((path) => path.slice(folder.length).replace(/\/.*/, "/")))];
+  }
+
   async readSecret(_mount: string, path: string): Promise<VaultSecret | undefined> {
     if (this.unreadable.has(path)) throw new UnexpectedResponse(403, `Vault's secret ${path}`);
     return this.paths.get(path);
@@ -29,7 +34,7 @@ export class KeyValueDouble implements VaultKvClient {
   ): Promise<void> {
     const version = before?.version ?? 0;
     if (this.racedAt === path || version !== (this.paths.get(path)?.version ?? 0))
-      throw new UnexpectedResponse(400, `Writing Vault's secret ${path}`);
+      throw new UnexpectedResponse(400, path, "check-and-set parameter did not match the current version");
     this.paths.set(path, { fields: { ...before?.fields, ...fields }, version: version + 1 });
     this.writes.push(path);
   }

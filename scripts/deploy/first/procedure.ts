@@ -6,6 +6,7 @@ import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Environment } from "../../../environments/schema";
 import { UserError } from "../../command/errors";
+import { errorMessage } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
 import { kitCreateCommandLine } from "../../keys/kit/status";
 import { writeCaFile } from "../../keys/rotation/files";
@@ -121,16 +122,16 @@ function createSteps(env: Environment, options: FirstDeployOptions): RunnablePro
   let connection = options.connect();
 
   /**
-   * Reads the stored secrets. Returns an empty map before the store exists, and undefined while a half-applied
-   * foundation leaves Nomad unreachable.
+   * Reads the stored secrets. Returns an empty map before the store exists, and the reason if Nomad fails, as it
+   * does after a half-applied foundation.
    */
-  const readStored = async (): Promise<ReadonlyMap<string, SecretPathReadResult> | undefined> => {
+  const readStored = async (): Promise<ReadonlyMap<string, SecretPathReadResult> | string> => {
     if (env.vault) return readSecretPaths(connection.secrets(SECRET_STORE_PERMISSIONS), env);
     const manager = await connectWithManagementToken();
     try {
       return manager ? await readSecretPaths(manager.secrets(SECRET_STORE_PERMISSIONS), env) : new Map();
-    } catch {
-      return undefined;
+    } catch (error) {
+      return errorMessage(error).split("\n")[0];
     }
   };
 
@@ -158,7 +159,8 @@ function createSteps(env: Environment, options: FirstDeployOptions): RunnablePro
       title: "your secrets",
       async run() {
         const stored = await readStored();
-        if (!stored) return "Nomad is not responding yet; they are checked after foundation";
+        if (typeof stored === "string")
+          return `they are checked after foundation, because Nomad cannot be read yet: ${stored}`;
         secrets = await collectSecrets(env, stored, secrets);
         return "no required secret is missing";
       },

@@ -15,6 +15,7 @@ import type { JobRestarter } from "./rotate";
 import { addRestartCommand, addRotateCommand } from "./rotate-command";
 import { readSecretPaths, computeSecretsState, type SecretStoreState } from "./state";
 import { secretsExitCode, formatSecretsState } from "./text";
+import { findUndeclaredSecrets, formatUndeclaredSecrets, type UndeclaredSecrets } from "./undeclared";
 
 export interface SecretsDependencies extends Omit<CommandIo, "readFile">, ValueSourceDependencies {
   /** Opens the secret store. @default the environment's store */
@@ -27,13 +28,25 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
   const given = new SecretValueSource(io, io.variables ?? process.env);
   const { store: storeOf = openStore, restarter = createJobRestarter } = io;
   const run = createCommandActionFactory(environment, io);
-  const report = ({ env, printResult }: CommandContext, state: SecretStoreState): number => {
+  const report = ({ env, printResult }: CommandContext, state: SecretStoreState, extra?: UndeclaredSecrets): number => {
     const secrets = state.secrets.map(({ secret: { field, path, readers, origin }, ...rest }) => ({
       ...{ field, path, readers, origin },
       ...rest,
     }));
-    printResult({ secrets, missingPaths: state.missingPaths, deletedPaths: [...state.deletedPaths.keys()] }, () =>
-      formatSecretsState(env, state),
+    printResult(
+      {
+        secrets,
+        missingPaths: state.missingPaths,
+        deletedPaths: [...state.deletedPaths.keys()],
+        cookiesProblem: state.cookiesProblem,
+        ...extra,
+      },
+      () => {
+        // The summary stays the last line.
+        const lines = formatSecretsState(env, state).split("\n");
+        if (extra) lines.splice(-1, 0, ...formatUndeclaredSecrets(env, extra));
+        return lines.join("\n");
+      },
     );
     return secretsExitCode(state);
   };
@@ -48,13 +61,16 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
 
   command
     .command("check")
-    .description("list each job's missing secrets")
+    .description("list each job's missing secrets, and stored secrets that nothing declares")
     .option("--json", "print the result as JSON", false)
     .addHelpText("after", "\nExit status: 0 all required secrets exist, 1 some are missing, 2 error.")
     .action(
-      run(async (task) =>
-        report(task, computeSecretsState(task.env, await readSecretPaths(storeOf(task.connection), task.env))),
-      ),
+      run(async (task) => {
+        const { env, connection } = task;
+        const store = storeOf(connection);
+        const stored = await readSecretPaths(store, env);
+        return report(task, computeSecretsState(env, stored), await findUndeclaredSecrets(env, store, stored));
+      }),
     );
 
   command

@@ -2,11 +2,12 @@
  * Determines which secrets the store has, and which jobs are affected by the missing ones. The resulting state holds no
  * secret values.
  */
-import { type Secret, type SecretDeclarations, secretsOf } from "../../../contracts/secrets";
+import { mayHaveNoPath, type Secret, type SecretDeclarations, secretsOf } from "../../../contracts/secrets";
 import { jobsOf, type JobName } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { needsAlertToken } from "../../../runtime/shared/alert-destination";
 import { SecretAccessDenied, type SecretStore, type StoredSecret } from "../../systems/secret-store";
+import { findStoredCookiesProblem } from "./cookies";
 import { requireSecretDerivationRule } from "./values";
 
 /**
@@ -30,6 +31,8 @@ export interface SecretStoreState {
   readonly missingPaths: readonly string[];
   /** Soft-deleted paths, each with the command that restores it. Their secrets count as missing. */
   readonly deletedPaths: ReadonlyMap<string, string>;
+  /** Why the app cannot log in with TradingView's stored cookies, if that is so. */
+  readonly cookiesProblem?: string;
 }
 
 /** Returns the secrets that are optional in the catalog, but required by features that the environment enables. */
@@ -50,8 +53,9 @@ function secretsRequiredByFeatures(env: Environment): ReadonlySet<string> {
  */
 export type SecretPathReadResult = StoredSecret | undefined | "unreadable";
 
-const isMissingOrDeleted = (at: SecretPathReadResult): boolean =>
-  at === undefined || (at !== "unreadable" && at.deleted === true);
+/** A deleted path blocks even the readers of an optional declared secret, because Vault still lists it. */
+const blocksReaders = (secret: Secret, at: SecretPathReadResult): boolean =>
+  secret.readers.length > 0 && (at === undefined ? !mayHaveNoPath(secret) : at !== "unreadable" && at.deleted === true);
 
 /** Reads every path in the secret catalog from the store. */
 export async function readSecretPaths(
@@ -94,6 +98,7 @@ export function computeSecretsState(
       required: secret.required || needed.has(secret.field),
     })),
     jobs: jobsOf(env),
+    cookiesProblem: findStoredCookiesProblem(values.TRADINGVIEW_COOKIES),
     deletedPaths: new Map(
       [...paths].flatMap(([path, at]) => {
         const undelete = at !== "unreadable" && at?.undelete;
@@ -103,7 +108,7 @@ export function computeSecretsState(
     missingPaths: [
       ...new Set(
         secretsOf(env)
-          .filter(({ readers, path }) => readers.length > 0 && isMissingOrDeleted(paths.get(path)))
+          .filter((secret) => blocksReaders(secret, paths.get(secret.path)))
           .map(({ path }) => path),
       ),
     ],

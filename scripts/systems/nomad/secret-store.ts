@@ -3,18 +3,22 @@ import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
 import { secretVariable } from "../../../contracts/secrets";
 import { secretHistoryVariable } from "../../../constructs/access/secret-rights";
+import { errorMessage } from "../../command/format";
 import { RejectedToken } from "../credentials";
-import { requireJson, requireStatus200 } from "../http";
+import { parseJsonBody, type HttpResponse } from "../http";
 import {
   SecretWriteConflict,
   SecretAccessDenied,
   secretDisplayPath,
   type SecretFields,
+  type SecretListing,
   type SecretStore,
   type StoredSecret,
 } from "../secret-store";
+import { readStoreReason, requireStoreSuccess } from "../store-error";
 import { NomadApi, type NomadEndpoint } from "./api";
 import { variableSchema } from "./schemas";
+import { NomadVariablesClient } from "./variables";
 
 /**
  * Dummy item for a path without secrets. Nomad rejects a variable without items, and a template blocks on a missing
@@ -39,8 +43,9 @@ export class NomadSecretStore implements SecretStore {
     // the first server, is down.
     const response = await this.api.send(`/v1/var/${secretVariable(path)}`, { hedged: true });
     if (response.status === 404) return undefined;
-    if (response.status === 403) throw await this.explainDenial(path, "read");
-    const { Items, ModifyIndex } = storedSchema.parse(requireJson(response, `Nomad's ${secretVariable(path)}`));
+    if (response.status === 403) throw await this.explainDenial(path, "read", response);
+    const what = `Nomad's ${secretVariable(path)}`;
+    const { Items, ModifyIndex } = storedSchema.parse(parseJsonBody(requireStoreSuccess(response, what), what));
     const fields = Object.fromEntries(Object.entries(Items).filter(([name]) => name !== PLACEHOLDER));
     return { fields, version: ModifyIndex };
   }
@@ -61,6 +66,21 @@ export class NomadSecretStore implements SecretStore {
       throw new SecretWriteConflict(NOMAD_STORE_SETTINGS, path);
   }
 
+  async list(folder: string): Promise<SecretListing> {
+    let paths: string[] = [];
+    try {
+      const variables = await new NomadVariablesClient(this.api.endpoint).list(secretVariable(folder).slice(0, -1));
+      paths = variables.map((variable) => variable.slice(secretVariable("").length));
+      // Nomad silently omits what the token may not list. Only a rule for the whole folder allows reading an unused
+      // name in it, and the right to read includes the right to list.
+      await this.read(`${folder}unused-name`);
+      return { paths, unlisted: [] };
+    } catch (error) {
+      const reason = error instanceof SecretAccessDenied ? "this token may not list all of it" : errorMessage(error);
+      return { paths, unlisted: [{ path: `${folder}*`, reason }] };
+    }
+  }
+
   /**
    * Writes a variable with check-and-set.
    * @param index its expected ModifyIndex; 0 if it must not exist
@@ -72,8 +92,8 @@ export class NomadSecretStore implements SecretStore {
       body: { Namespace: this.api.endpoint.namespace, Path: variable, Items: items },
     });
     if (response.status === 409) return false;
-    if (response.status === 403) throw await this.explainDenial(path, "write");
-    requireStatus200(response, `Writing Nomad's ${variable}`);
+    if (response.status === 403) throw await this.explainDenial(path, "write", response);
+    requireStoreSuccess(response, `Writing Nomad's ${variable}`, Object.values(items));
     return true;
   }
 
@@ -81,9 +101,10 @@ export class NomadSecretStore implements SecretStore {
    * Returns the error for a 403 response. Looks up the token, because Nomad returns 403 both for an unknown token and
    * for a missing permission.
    */
-  private async explainDenial(path: string, operation: "read" | "write"): Promise<Error> {
+  private async explainDenial(path: string, operation: "read" | "write", denial: HttpResponse): Promise<Error> {
     const { status } = await this.api.send("/v1/acl/token/self");
-    if (status !== 403 && status !== 404) return new SecretAccessDenied(NOMAD_STORE_SETTINGS, path, operation);
+    if (status !== 403 && status !== 404)
+      return new SecretAccessDenied(NOMAD_STORE_SETTINGS, path, operation, readStoreReason(denial));
     return new RejectedToken(
       "Nomad does not accept the token: it has expired, was replaced, or belongs to another cluster.\n" +
         "Fix: export the operator's token as NOMAD_TOKEN, or unset it to use the one in a local Terraform state",

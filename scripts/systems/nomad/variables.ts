@@ -1,6 +1,7 @@
 /** Lists, reads, creates and locks Nomad variables. */
 import { z } from "zod";
 import { parseJsonBody, type HttpResponse } from "../http";
+import { readStoreReason } from "../store-error";
 import { NomadApi, type NomadEndpoint } from "./api";
 import { variableSchema } from "./schemas";
 
@@ -99,10 +100,11 @@ export class NomadVariablesClient {
 
   private requireSuccess(response: HttpResponse, what: string): HttpResponse {
     if (response.status === 200 || response.status === 204) return response;
-    throw new Error(
-      `Nomad answered ${response.status} to ${what}` +
-        `${response.status === 403 ? ": permission denied; use the cutover operator's (terraform output -raw operator-nomad-token of the cutover stack)" : ""}`,
-    );
+    const reason =
+      response.status === 403
+        ? "permission denied; use the cutover operator's (terraform output -raw operator-nomad-token of the cutover stack)"
+        : readStoreReason(response);
+    throw new Error(`Nomad answered ${response.status} to ${what}${reason && `: ${reason}`}`);
   }
 
   private send(

@@ -1,0 +1,21 @@
+/** The reason in a secret store's failed response. */
+import { UnexpectedResponse } from "../../../scripts/systems/http";
+import { readStoreReason } from "../../../scripts/systems/store-error";
+import { KeyValueDouble } from "./vault-double";
+
+test.each([
+  [403, '{"errors":["1 error occurred:\\n\\t* permission denied\\n\\n"]}', "permission denied"],
+  [500, "No cluster leader\n", "No cluster leader"],
+  [400, '{"errors":["invalid value top\\"secret"]}', "invalid value ***"],
+  [500, 'invalid value "top\\"secret"', 'invalid value "***"'],
+  [409, '{"Items":{"KEY":"another secret"}}', ""],
+])("status %d with %j", (status, text, reason) => {
+  expect(readStoreReason({ status, text, headers: {}, clockOffset: undefined }, ['top"secret'])).toBe(reason);
+});
+
+test("Vault's status 400 for another reason is not reported as a conflict", async () => {
+  const vault = new KeyValueDouble();
+  const refusal = new UnexpectedResponse(400, "Vault", "the mount is being upgraded");
+  vault.writeSecret = () => Promise.reject(refusal);
+  await expect(vault.store.write("app/trading", { A: "b" }, undefined)).rejects.toBe(refusal);
+});

@@ -1,0 +1,85 @@
+/** Finds stored secrets that neither the platform nor `app.secrets` declares. The result holds names, never values. */
+import { BACKUP_KEY_BEFORE, DECLARED_SECRETS_FOLDER, secretsOf, secretVariable } from "../../../contracts/secrets";
+import { quoted } from "../../../contracts/shell";
+import type { Environment } from "../../../environments/schema";
+import { gvfxInvocation } from "../../command/invocation";
+import { secretDisplayPath, type SecretListing, type SecretStore } from "../../systems/secret-store";
+import type { SecretPathReadResult } from "./state";
+
+interface UndeclaredSecret {
+  readonly path: string;
+  /** Set if the path is declared, and only this field is not. */
+  readonly field?: string;
+  /** The command that removes it. */
+  readonly remove: string;
+}
+
+export interface UndeclaredSecrets {
+  readonly undeclared: readonly UndeclaredSecret[];
+  /** Folders and paths that may hold further undeclared secrets. */
+  readonly unlisted: SecretListing["unlisted"];
+}
+
+/** @param stored the contents of the declared paths */
+export async function findUndeclaredSecrets(
+  env: Environment,
+  store: SecretStore,
+  stored: ReadonlyMap<string, SecretPathReadResult>,
+): Promise<UndeclaredSecrets> {
+  const catalog = secretsOf(env);
+  const isDeclared = (path: string, field: string): boolean =>
+    catalog.some((one) => one.path === path && one.field === (field === BACKUP_KEY_BEFORE ? "BACKUP_KEY" : field));
+  // The rest of a shared mount belongs to others.
+  const { paths, unlisted } = await store.list(env.vault?.existingKvMount ? DECLARED_SECRETS_FOLDER : "");
+  const fields = [...stored].flatMap(([path, at]) =>
+    Object.keys(at === "unreadable" ? {} : (at?.fields ?? {}))
+      .filter((field) => !isDeclared(path, field))
+      .map((field) => ({ path, field, remove: buildRemoveCommand(env, path, field) })),
+  );
+  return {
+    undeclared: [
+      ...paths.filter((path) => !stored.has(path)).map((path) => ({ path, remove: buildRemoveCommand(env, path) })),
+      ...fields,
+    ],
+    unlisted: [
+      ...unlisted,
+      ...[...stored].flatMap(([path, at]) =>
+        at === "unreadable" ? { path, reason: "this token may not read its fields" } : [],
+      ),
+    ],
+  };
+}
+
+const shellWord = (text: string): string => (/^[\w./-]+$/.test(text) ? text : quoted(text));
+
+function buildRemoveCommand({ vault, nomad }: Environment, path: string, field?: string): string {
+  if (vault) {
+    const namespace = vault.namespace ? `-namespace=${vault.namespace} ` : "";
+    const target = `${namespace}-mount=${vault.kvMount} ${shellWord(path)}`;
+    return field === undefined
+      ? `vault kv metadata delete ${target}`
+      : `vault kv patch -remove-data=${shellWord(field)} ${target}`;
+  }
+  const target = `-namespace=${nomad.namespace} ${secretVariable(path)}`;
+  if (field === undefined) return `nomad var purge ${target}`;
+  // Nomad refuses a variable without items.
+  const filter = `del(.Items[${JSON.stringify(field)}]) | .Items.PLACEHOLDER = "empty"`;
+  return `nomad var get -out=json ${target} | jq ${quoted(filter)} | nomad var put -in=json -out=none -`;
+}
+
+export function formatUndeclaredSecrets(env: Environment, { undeclared, unlisted }: UndeclaredSecrets): string[] {
+  const section = (title: string, lines: readonly string[]): string[] =>
+    lines.length === 0 ? [] : [`  ${title}`, ...lines.map((line) => `    ${line}`)];
+  return [
+    ...section(
+      `stored, but not declared; declare each in app.secrets, or remove it with ${env.vault ? "an administrator's" : "the management"} token`,
+      undeclared.map(
+        ({ path, field, remove }) => `${field ? `${field} in ` : ""}${secretDisplayPath(env, path)}: ${remove}`,
+      ),
+    ),
+    ...section(
+      `not checked for undeclared secrets; the operator's token needs the current policy: ${gvfxInvocation(env.name)} deploy foundation`,
+      unlisted.map(({ path, reason }) => `${secretDisplayPath(env, path)}: ${reason}`),
+    ),
+  ];
+}

@@ -1,0 +1,36 @@
+/** Turns a failed response of Vault or Nomad into an error that includes the server's reason. */
+import { z } from "zod";
+import { parseJson } from "../command/json";
+import { UnexpectedResponse, type HttpResponse } from "./http";
+
+/** Keeps a proxy's error page from filling the terminal. */
+const MAX_REASON_LENGTH = 400;
+
+const vaultErrorSchema = z.object({ errors: z.array(z.string()) });
+
+/**
+ * Returns the reason in a failed response as one line, or an empty string if it gives none.
+ * @param sent secret values of the request, which are masked if the server repeats them
+ */
+export function readStoreReason({ status, text }: HttpResponse, sent: readonly string[] = []): string {
+  // Any other successful response, or any other JSON, may contain secrets.
+  const json = parseJson(text);
+  const errors = vaultErrorSchema.safeParse(json).data?.errors.join("; ");
+  const reason = errors ?? (status >= 300 && json === undefined ? text : "");
+  return sent
+    .flatMap((value) => (value === "" ? [] : [value, JSON.stringify(value).slice(1, -1)]))
+    .sort((a, b) => b.length - a.length)
+    .reduce((masked, value) => masked.replaceAll(value, "***"), reason)
+    .replace(/^\d+ errors? occurred:\s+\*/, "")
+    .replace(/[\s\p{Cc}]+/gu, " ")
+    .trim()
+    .slice(0, MAX_REASON_LENGTH);
+}
+
+/** Returns the response if its status is 200. @throws UnexpectedResponse with the server's reason otherwise */
+export function requireStoreSuccess(response: HttpResponse, what: string, sent?: readonly string[]): HttpResponse {
+  const { status } = response;
+  if (status === 200) return response;
+  const reason = readStoreReason(response, sent);
+  throw new UnexpectedResponse(status, what, reason ? `${what} answered with status ${status}: ${reason}` : undefined);
+}
