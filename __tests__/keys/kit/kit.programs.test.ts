@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { parseEnvironment } from "../../../environments/parse";
 import type { Environment } from "../../../environments/schema";
+import { restoreCutoverRecords } from "../../../scripts/keys/kit/cutover";
 import { readSecrets } from "../../../scripts/keys/kit/secrets";
 import { readKitStatus } from "../../../scripts/keys/kit/status";
 import { fillMissingSecrets } from "../../../scripts/keys/secrets/fill";
@@ -117,6 +118,14 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
     await kv.set("gvfx/worker-owner", "legacy");
     expect(await restore()).toMatchObject({ status: 0 });
     expect((await kv.read("gvfx/worker-owner"))?.value).toBe("legacy");
+  });
+
+  test("restores the switches below a changed namespace", async () => {
+    const keys = { "former/worker-owner": "nomad", "former/traffic": "nomad" };
+    await wipe();
+    expect((await restoreCutoverRecords(as("management"), { keys, ledger: {} })).failures).toEqual([]);
+    const values = await kv.readAll("gvfx/worker-owner", "gvfx/traffic");
+    expect(values.map(({ Value }) => Value)).toEqual(["nobody", "nomad"]);
   });
 
   test("becomes stale when states, secrets or the ledger change", async () => {

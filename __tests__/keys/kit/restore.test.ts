@@ -77,6 +77,24 @@ describe("files", () => {
     expect((await restore()).status).toBe(0);
   });
 
+  test("a file that cannot be written does not stop the others", () => {
+    const outside = resolve("../states/foundation.tfstate");
+    const kit = {
+      ...KIT,
+      files: new Map([["blocked/file", Buffer.from("a")], [outside, Buffer.from("b")], ...KIT.files]),
+    };
+    put("blocked", "a file in place of the folder");
+    const run = (): string[] => restoreFiles(kit, "refuse", () => env, NOW);
+    expect(run).toThrow(problem("kit-file-not-written", { path: "blocked/file" }));
+    expect(run).toThrow(`${outside} was not written`);
+    expect(readFileSync(FOUNDATION, "utf8")).toBe(stateText(7));
+  });
+
+  test("a state whose folder has changed is named with its new path", () => {
+    const lines = restoreFiles(KIT, "refuse", () => ({ ...env, backend: { kind: "local", folder: "states" } }), NOW);
+    expect(lines).toContainEqual(expect.stringMatching(`${FOUNDATION}.* states/foundation.tfstate`));
+  });
+
   test("a path outside the folder is written only where the environment names it", () => {
     const path = resolve("../states/foundation.tfstate");
     const kit = { ...KIT, files: new Map([[path, Buffer.from(stateText(1))]]) };
@@ -172,6 +190,36 @@ describe("secrets", () => {
     expect([vault.field("BINGX_API_KEY"), vault.field("BACKUP_KEY")]).toEqual(["rotated", "it's the key"]);
     await restoreSecrets(env, vault.store, KIT.secrets, "overwrite");
     expect([vault.field("BINGX_API_KEY"), vault.field("BINGX_SECRET_KEY")]).toEqual(["bingx", "added"]);
+  });
+
+  test("a secret that is no longer declared is named, and the others are restored", async () => {
+    const vault = new KeyValueDouble();
+    const secrets = { "app/declared/OLD_KEY": { OLD_KEY: "old" }, "app/declared/UNSET": {}, ...KIT.secrets };
+    const { undeclared, failures } = await restoreSecrets(env, vault.store, secrets, "refuse");
+    expect([undeclared, failures]).toEqual([["OLD_KEY (app/declared/OLD_KEY)"], []]);
+    expect([(await readSecrets(env, vault.store)).secrets, vault.writes.length]).toEqual([KIT.secrets, 3]);
+  });
+
+  test("a secret whose path has changed is restored to its current path", async () => {
+    const vault = new KeyValueDouble();
+    const secrets = { "app/declared/OPENAI_API_KEY": { OPENAI_API_KEY: "a" }, "app/worker": { BINGX_API_KEY: "b" } };
+    expect(await restoreSecrets(env, vault.store, secrets, "refuse")).toMatchObject({ undeclared: [], failures: [] });
+    expect((await readSecrets(env, vault.store)).secrets).toEqual({
+      "app/trading": { OPENAI_API_KEY: "a", BINGX_API_KEY: "b" },
+      "app/worker": {},
+    });
+  });
+
+  test.each(["read", "write"])("a path that fails to %s is named, and not reported as written", async (operation) => {
+    const vault = new KeyValueDouble();
+    if (operation === "read") vault.unreadable.add("app/trading");
+    else vault.racedAt = "app/trading";
+    const { lines, failures } = await restoreSecrets(env, vault.store, KIT.secrets, "refuse");
+    expect([vault.writes, failures]).toEqual([
+      ["ops/backup", "ops/alert"],
+      [expect.stringMatching(/^BINGX_API_KEY: /)],
+    ]);
+    expect(lines.join()).not.toContain("BINGX_API_KEY");
   });
 
   test("the kit of another environment is refused", async () => {

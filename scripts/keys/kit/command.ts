@@ -182,15 +182,28 @@ async function restoreToCluster(
       `the kit belongs to "${kit.environment}", not to "${env.name}". Nothing was written.\nFix: set GVFX_ENV, or name another kit`,
     );
   const store = connection.secrets("read, create and update the secrets");
-  write((await restoreSecrets(env, store, kit.secrets, onConflict)).join("\n"));
-  const lines = await restoreCutoverRecords(connection, kit.cutover).catch((error: unknown) => {
-    throw new Error(
-      `the secrets are restored, but not the cutover's switches and ledger: ${errorMessage(error)}\n` +
-        `Fix: repeat the command with the management tokens of Consul and Nomad`,
-      { cause: error },
-    );
-  });
-  for (const line of lines) write(line);
+  const secrets = await restoreSecrets(env, store, kit.secrets, onConflict);
+  for (const line of secrets.lines) write(line);
+  const cutover = await restoreCutoverRecords(connection, kit.cutover);
+  for (const line of cutover.lines) write(line);
+
+  const section = (title: string, items: readonly string[], fix: string): string[] =>
+    items.length === 0 ? [] : [title, ...items.map((item) => item.replace(/^/gm, "  ")), `Fix: ${fix}`];
+  const message = [
+    ...section(
+      "these secrets were not restored, because the environment no longer declares them:",
+      secrets.undeclared,
+      "none, if you removed them on purpose. For a renamed one, see docs/guides/recovery-kit.md",
+    ),
+    ...section("these secrets were not restored:", secrets.failures, "correct the cause, and repeat the command"),
+    ...section(
+      "these records of the cutover were not restored:",
+      cutover.failures,
+      "repeat the command with the management tokens of Consul and Nomad",
+    ),
+  ].join("\n");
+  if (secrets.failures.length + cutover.failures.length > 0) throw new Error(message);
+  if (secrets.undeclared.length > 0) throw new UserError(message, { problems: secrets.undeclared });
 }
 
 function formatKitSummary({ backend }: Environment, file: string, { files, secrets, revision }: RecoveryKit): string {

@@ -6,6 +6,7 @@ import { EVIDENCE_GATES } from "../../../constructs/cutover/evidence";
 import { kvPaths } from "../../../contracts/kv";
 import { CUTOVER_VARIABLES } from "../../../contracts/variables";
 import { isDeepStrictEqual } from "node:util";
+import { errorMessage } from "../../command/format";
 import type { Connection } from "../../systems/connection";
 import { ConsulCluster } from "../../systems/consul/cluster";
 import { NomadVariablesClient } from "../../systems/nomad/variables";
@@ -43,30 +44,49 @@ export async function readCutoverRecords(connection: Connection): Promise<Cutove
 }
 
 /**
- * Recreates the missing cutover keys and ledger entries, without changing existing ones. Returns a message for each
- * change.
+ * Recreates the missing cutover keys and ledger entries, without changing existing ones. A failure of Consul does not
+ * stop the ledger.
+ * @returns a message for each change, and for each part that failed
  */
 export async function restoreCutoverRecords(
   connection: Connection,
   { keys, ledger }: CutoverRecords,
-): Promise<string[]> {
-  const { workerOwner } = kvPaths(connection.env.nomad.namespace);
-  const consul = openConsul(connection);
+): Promise<{ readonly lines: readonly string[]; readonly failures: readonly string[] }> {
   const lines: string[] = [];
-  for (const key of listCutoverKeys(connection).filter((known) => Object.hasOwn(keys, known))) {
-    // Restore the worker's owner key as "nobody": no worker may start before the operator has restored the data, and
-    // checked that no other worker runs.
-    const value = key === workerOwner ? "nobody" : keys[key];
-    if (await consul.write(key, value, undefined))
-      lines.push(`created in Consul: ${key}${key.endsWith(".record") ? "" : ` = ${value}`}`);
+  const failures: string[] = [];
+  const report = (line: string | undefined): void => void (line && lines.push(line));
+  try {
+    for (const [key, value] of Object.entries(keys)) report(await restoreKey(connection, key, value));
+  } catch (error) {
+    failures.push(`the switches and evidence: ${errorMessage(error)}`);
   }
+  try {
+    if (Object.keys(ledger).length > 0) report(await restoreLedger(connection, ledger));
+  } catch (error) {
+    failures.push(`the ledger: ${errorMessage(error)}`);
+  }
+  return { lines, failures };
+}
 
+async function restoreKey(connection: Connection, savedKey: string, savedValue: string): Promise<string | undefined> {
+  const { namespace } = connection.env.nomad;
+  // A key starts with the namespace, which may have changed since the kit was created.
+  const key = savedKey.replace(/^[^/]+/, namespace);
+  if (!listCutoverKeys(connection).includes(key)) return `not restored, because this release has no such key: ${key}`;
+  // Restore the worker's owner key as "nobody": no worker may start before the operator has restored the data, and
+  // checked that no other worker runs.
+  const value = key === kvPaths(namespace).workerOwner ? "nobody" : savedValue;
+  if (!(await openConsul(connection).write(key, value, undefined))) return undefined;
+  return `created in Consul: ${key}${key.endsWith(".record") ? "" : ` = ${value}`}`;
+}
+
+async function restoreLedger(connection: Connection, ledger: CutoverRecords["ledger"]): Promise<string | undefined> {
   const present = await readLedger(connection);
   const missing = Object.keys(ledger).filter((path) => path.startsWith(`${CUTOVER_VARIABLES}/`) && !present[path]);
-  if (missing.length === 0) return lines;
+  if (missing.length === 0) return undefined;
   if (Object.entries(present).some(([path, items]) => !isDeepStrictEqual(items, ledger[path])))
-    return [...lines, "the cutover's ledger has entries that the kit lacks, so it was not changed"];
+    return "the cutover's ledger has entries that the kit lacks, so it was not changed";
   const variables = new NomadVariablesClient(connection.nomad("management"));
   for (const path of missing) await variables.create(path, ledger[path]);
-  return [...lines, `created in Nomad: ${missing.length} entries of the cutover's ledger`];
+  return `created in Nomad: ${missing.length} entries of the cutover's ledger`;
 }

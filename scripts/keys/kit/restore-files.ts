@@ -1,18 +1,26 @@
 /** Writes a kit's files. All conflicts are found before the first write. */
 import { copyFileSync, chmodSync, constants, existsSync, readFileSync } from "node:fs";
-import { isAbsolute } from "node:path";
+import { basename, isAbsolute } from "node:path";
 import { ProblemError } from "../../../contracts/problem";
+import { errorMessage } from "../../command/format";
 import { replaceFile } from "../../systems/replace-file";
 import { decoded } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import type { RecoveryKit } from "./archive";
 import { conflictError, type KitConflictPolicy } from "./conflict";
-import { isEmptyTerraformState, isTerraformStatePath, listKitPaths, parseTerraformState } from "./files";
+import {
+  isEmptyTerraformState,
+  isTerraformStatePath,
+  listKitPaths,
+  listStateFiles,
+  parseTerraformState,
+} from "./files";
 
 /**
  * Writes a kit's files to disk. The environment file may itself be in the kit, so it is loaded only when needed: to
- * authorize a path outside the working directory.
+ * authorize a path outside the working directory, and to find files that it no longer uses.
  * @returns one status line per file
+ * @throws ProblemError if a file was not written, after writing all the others
  */
 export function restoreFiles(
   kit: RecoveryKit,
@@ -20,7 +28,18 @@ export function restoreFiles(
   environment: () => Environment,
   now: Date,
 ): string[] {
-  const files = [...kit.files].map(([path, content]) => ({ path, content, found: compareWithDisk(path, content) }));
+  const failures: { readonly path: string; readonly error: unknown }[] = [];
+  const attempt = <T>(path: string, work: () => T): T[] => {
+    try {
+      return [work()];
+    } catch (error) {
+      failures.push({ path, error });
+      return [];
+    }
+  };
+  const files = [...kit.files].flatMap(([path, content]) =>
+    attempt(path, () => ({ path, content, found: compareWithDisk(path, content) })),
+  );
   const conflicts = files.flatMap(({ path, found }) => (typeof found === "object" ? `${path}: ${found.differs}` : []));
   if (conflicts.length > 0 && onConflict === "refuse") throw conflictError(conflicts);
 
@@ -28,7 +47,7 @@ export function restoreFiles(
   // Write files outside the working directory last. Their paths must appear in the environment file, which may itself
   // have to be restored first.
   files.sort((a, b) => Number(isAbsolute(a.path)) - Number(isAbsolute(b.path)));
-  return files.map(({ path, content, found }) => {
+  const restore = ({ path, content, found }: (typeof files)[number]): string => {
     if (found === "same") return `unchanged  ${path}`;
     if (found !== "absent" && onConflict === "keep") return `kept       ${path}: ${found.differs}`;
     if (isAbsolute(path)) requirePathInEnvironment(path, environment);
@@ -41,7 +60,43 @@ export function restoreFiles(
     chmodSync(former, 0o600);
     replaceFile(path, content, { secret: true });
     return `replaced   ${path} (${found.differs}); the previous file is ${former}`;
-  });
+  };
+  const lines = files.flatMap((file) => attempt(file.path, () => restore(file)));
+  const present = [...kit.files.keys()].filter((path) => !failures.some((failure) => failure.path === path));
+  lines.push(...describeUnusedFiles(kit, present, environment));
+  if (failures.length === 0) return lines;
+  const [first] = failures;
+  throw new ProblemError(
+    first.error instanceof ProblemError ? first.error.id : "kit-file-not-written",
+    { path: first.path },
+    [
+      ...lines,
+      ...failures.map(({ path, error }) =>
+        error instanceof ProblemError
+          ? error.message
+          : `${path} was not written: ${errorMessage(error)}.\nFix: correct the cause, and repeat the command`,
+      ),
+    ].join("\n"),
+  );
+}
+
+/** Names the restored files that the environment does not read, because it was edited after the kit was created. */
+function describeUnusedFiles(kit: RecoveryKit, paths: readonly string[], environment: () => Environment): string[] {
+  let env: Environment;
+  try {
+    env = environment();
+  } catch {
+    // Restoring files needs no environment.
+    return [];
+  }
+  if (env.name !== kit.environment) return [];
+  const used = listKitPaths(env);
+  return paths
+    .filter((path) => !used.includes(path))
+    .map((path) => {
+      const moved = listStateFiles(env).find((state) => basename(state) === basename(path));
+      return `not in use ${path}: the environment ${moved ? `reads ${moved}; move it there` : "no longer names this path"}`;
+    });
 }
 
 function compareWithDisk(path: string, content: Buffer): "absent" | "same" | { readonly differs: string } {
@@ -68,7 +123,7 @@ function requirePathInEnvironment(path: string, environment: () => Environment):
   throw new ProblemError(
     "kit-path-outside",
     { path },
-    `${path} was not written: it is outside this folder, and ${why}. The kit's files inside this folder are restored.\n` +
+    `${path} was not written: it is outside this folder, and ${why}.\n` +
       `Fix: set GVFX_ENV and repeat the command, or take outside${path} from the archive (docs/guides/recovery-kit.md)`,
   );
 }

@@ -1,11 +1,10 @@
 /** Copies the secret store's contents into a recovery kit, and back. */
-import { ProblemError } from "../../../contracts/problem";
 import { secretsOf } from "../../../contracts/secrets";
 import type { Environment } from "../../../environments/schema";
-import { UserError } from "../../command/errors";
+import { errorMessage } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
-import { secretDisplayPath, type SecretStore } from "../../systems/secret-store";
-import { missingSecretsByJob, computeSecretsState } from "../secrets/state";
+import { secretDisplayPath, type SecretStore, type StoredSecret } from "../../systems/secret-store";
+import { missingSecretsByJob, computeSecretsState, readSecretPaths } from "../secrets/state";
 import type { KitSecrets } from "./archive";
 import { conflictError, type KitConflictPolicy } from "./conflict";
 
@@ -33,55 +32,119 @@ export async function readSecrets(
   };
 }
 
+export interface SecretRestoreResult {
+  /** Status lines, which name fields but never values. */
+  readonly lines: readonly string[];
+  /** The kit's secrets that were left out, because the environment has no path for them. */
+  readonly undeclared: readonly string[];
+  /** The secrets that could not be stored, by path and with the reason. */
+  readonly failures: readonly string[];
+}
+
+type FieldsByPath = Map<string, Record<string, string>>;
+
 /**
- * Writes a kit's secrets to the store, keeping fields that only the store has. Safe to repeat.
- * @returns status lines, which name fields but never values
+ * Assigns a kit's secrets to the paths that they have now. A field outside the catalog, such as the former backup keys,
+ * stays at its path if that is still in use.
+ */
+function locateSecrets(env: Environment, secrets: KitSecrets): { located: FieldsByPath; undeclared: string[] } {
+  const catalog = secretsOf(env);
+  const located: FieldsByPath = new Map(listSecretPaths(env).flatMap((path) => (secrets[path] ? [[path, {}]] : [])));
+  const undeclared: string[] = [];
+  for (const [former, fields] of Object.entries(secrets))
+    for (const [field, value] of Object.entries(fields)) {
+      const current = catalog.find((secret) => secret.field === field)?.path;
+      const path = current !== undefined && secrets[current]?.[field] === undefined ? current : former;
+      if (listSecretPaths(env).includes(path)) located.set(path, { ...located.get(path), [field]: value });
+      else undeclared.push(`${field} (${former})`);
+    }
+  return { located, undeclared };
+}
+
+/**
+ * Writes a kit's secrets to the store, keeping fields that only the store has. A path that fails does not stop the
+ * others. Safe to repeat.
+ * @throws UserError before any write, if a stored value differs and `onConflict` is "refuse"
  */
 export async function restoreSecrets(
   env: Environment,
   store: SecretStore,
   secrets: KitSecrets,
   onConflict: KitConflictPolicy,
-): Promise<string[]> {
-  const unknown = Object.keys(secrets).filter((path) => !listSecretPaths(env).includes(path));
-  if (unknown.length > 0)
-    throw new UserError(
-      `the kit has secrets in ${unknown.join(", ")}, which neither this release nor app.secrets declares. Nothing was written.\n` +
-        `Fix: check out the revision that created the kit`,
-    );
-  const stored = await readAllSecretPaths(env, store);
-  const plans = Object.entries(secrets).map(([path, fields]) => {
-    const before = stored.get(path);
-    const changed = Object.keys(fields).filter((field) => before?.fields[field] !== fields[field]);
-    const different = changed.filter((field) => before?.fields[field]);
-    const written = onConflict === "keep" ? changed.filter((field) => !different.includes(field)) : changed;
-    return { path, fields, before, different, written };
-  });
+): Promise<SecretRestoreResult> {
+  const { located, undeclared } = locateSecrets(env, secrets);
+  const failed = new Map<string, string[]>();
+  const fail = (path: string, fields: readonly string[], error: unknown): void => {
+    const names = fields.length > 0 ? fields : [secretDisplayPath(env, path)];
+    failed.set(errorMessage(error), [...(failed.get(errorMessage(error)) ?? []), ...names]);
+  };
+
+  const stored = new Map<string, StoredSecret | undefined>();
+  await Promise.all(
+    [...located].map(([path, fields]) =>
+      store.read(path).then(
+        (secret) => stored.set(path, secret),
+        (error: unknown) => fail(path, Object.keys(fields), error),
+      ),
+    ),
+  );
+  const plans = [...located]
+    .filter(([path]) => stored.has(path))
+    .map(([path, fields]) => {
+      const before = stored.get(path);
+      const changed = Object.keys(fields).filter((field) => before?.fields[field] !== fields[field]);
+      const different = changed.filter((field) => before?.fields[field]);
+      const wanted = onConflict === "keep" ? changed.filter((field) => !different.includes(field)) : changed;
+      return { path, fields, before, different, wanted };
+    })
+    // BACKUP_KEY goes first, in case the command is interrupted: nothing can replace it.
+    .sort((a, b) => Number("BACKUP_KEY" in b.fields) - Number("BACKUP_KEY" in a.fields));
   const different = plans.flatMap((plan) => plan.different);
   if (different.length > 0 && onConflict === "refuse") throw conflictError(different);
 
-  for (const { path, fields, before, written } of plans) {
+  const written: string[] = [];
+  for (const { path, fields, before, wanted } of plans) {
     // Create a path even if it has no fields, because a job's template blocks until the path exists.
-    if (written.length === 0 && before && !before.deleted) continue;
-    await store.write(path, Object.fromEntries(written.map((field) => [field, fields[field]])), before);
-    const after = await store.read(path);
-    if (!after || written.some((field) => after.fields[field] !== fields[field]))
-      throw new ProblemError(
-        "kit-secret-not-stored",
-        { path },
-        `${secretDisplayPath(env, path)} does not hold what was just written.\nFix: repeat the command`,
-      );
+    if (wanted.length === 0 && before && !before.deleted) continue;
+    try {
+      await store.write(path, Object.fromEntries(wanted.map((field) => [field, fields[field]])), before);
+      const after = await store.read(path);
+      if (!after || wanted.some((field) => after.fields[field] !== fields[field]))
+        throw new Error(`${secretDisplayPath(env, path)} does not hold what was just written`);
+      written.push(...wanted);
+    } catch (error) {
+      fail(path, wanted, error);
+    }
   }
-  const written = plans.flatMap((plan) => plan.written);
-  return [
-    written.length > 0 ? `written: ${written.join(", ")}` : "no secret was missing",
-    ...(different.length === 0
-      ? []
-      : onConflict === "keep"
-        ? [`kept, although the kit has other values: ${different.join(", ")}`]
-        : [
-            `replaced, with the former values in the store's history: ${different.join(", ")}`,
-            `Running jobs keep their values until: ${gvfxInvocation(env.name)} secrets restart JOB`,
-          ]),
+
+  const gvfx = gvfxInvocation(env.name);
+  const replaced = different.filter((field) => written.includes(field));
+  const lines = [
+    written.length > 0 && `written: ${written.join(", ")}`,
+    written.length + failed.size + undeclared.length === 0 && "no secret of the kit was missing",
+    onConflict === "keep" && different.length > 0 && `kept, although the kit has other values: ${different.join(", ")}`,
+    replaced.length > 0 &&
+      `replaced, with the former values in the store's history: ${replaced.join(", ")}\n` +
+        `Running jobs keep their values until: ${gvfx} secrets restart JOB`,
+    failed.size === 0 && (await describeRemainingSecrets(env, store)),
   ];
+  return {
+    lines: lines.filter((line) => typeof line === "string"),
+    undeclared,
+    failures: [...failed].map(([reason, names]) => `${names.join(", ")}: ${reason}`),
+  };
+}
+
+/** Names the secrets that the environment requires after a restore, such as those declared after the kit was created. */
+async function describeRemainingSecrets(env: Environment, store: SecretStore): Promise<string | undefined> {
+  const gvfx = gvfxInvocation(env.name);
+  try {
+    const { secrets } = computeSecretsState(env, await readSecretPaths(store, env));
+    const remaining = secrets.flatMap(({ secret, required, state }) =>
+      required && state !== "present" ? `${secret.field} (${state})` : [],
+    );
+    return remaining.length > 0 ? `still required: ${remaining.join(", ")}.\nFix: ${gvfx} secrets init` : undefined;
+  } catch (error) {
+    return `not checked for further required secrets: ${errorMessage(error)}.\nFix: ${gvfx} secrets check`;
+  }
 }
