@@ -13,6 +13,7 @@ import { renderJob } from "../../constructs/nomad/render";
 import { secretReaderRules } from "../../constructs/secrets/variable-workloads";
 import { VaultWorkloads } from "../../constructs/secrets/vault-workloads";
 import { JOB_KEYS, JOBS, type JobKey } from "../../contracts/services";
+import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
 import type { Environment } from "../../environments/schema";
 import { describeTemplateChange } from "../../scripts/deploy/diff/template-changes";
@@ -103,6 +104,23 @@ test("all four stacks pass the guardrails without Vault, and foundation grants t
     expect(stacks).toEqual(["app", "cutover", "data-plane", "foundation"]);
     expect(stacks.filter((id) => /hashicorp\/vault|"vault_\w+":/.test(read(id)))).toEqual([]);
     expect(read("foundation").includes('"gvfx-secrets-gvfx-worker"')).toBe(true);
+  } finally {
+    rmSync(outdir, { recursive: true, force: true });
+  }
+});
+
+test("with Vault, the readers of an optional declared secret pass the guardrails", () => {
+  const outdir = mkdtempSync(join(tmpdir(), "gvfx-optional-"));
+  const declared = {
+    secrets: { HOOK_KEY: { services: ["api"], required: false } },
+    jobs: { report: { command: ["true"], memory: "512MiB", secrets: ["HOOK_KEY"] } },
+  };
+  try {
+    const app = new App({ outdir, stackTraces: false });
+    declareStacks(app, parseEnvironment("production", { ...production, app: declared }), pinned);
+    synthesizeGuarded(app);
+    const stack = readFileSync(join(outdir, "stacks", "app", "cdk.tf.json"), "utf8");
+    expect(stack.match(/gvfx\/metadata\/app\/declared\//g)).toHaveLength(2);
   } finally {
     rmSync(outdir, { recursive: true, force: true });
   }
