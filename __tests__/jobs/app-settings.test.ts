@@ -84,7 +84,7 @@ test.each<Record<string, string>>([{ TRADINGVIEW_USE_BROWSER: "true" }, { TRADIN
 test("a cookies file is stored without its local storage, and any other text is refused", async () => {
   const read = (text: string) =>
     new SecretValueSource({ readFile: () => text }, {}).value("TRADINGVIEW_COOKIES", { file: "f" });
-  const cookies = [{ name: "sessionid", value: "v", domain: "example.com" }];
+  const cookies = [{ name: "sessionid", value: "v", domain: "example.com", path: "/" }];
   expect(await read(JSON.stringify({ cookies, origins: [{}] }, null, 2))).toBe(JSON.stringify({ cookies }));
   expect(await read(JSON.stringify(cookies))).toBe(JSON.stringify(cookies));
   await expect(read("sessionid=v")).rejects.toThrow(problem("cookies-invalid"));

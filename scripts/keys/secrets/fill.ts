@@ -11,6 +11,7 @@ import {
   type SecretStore,
   type StoredSecret,
 } from "../../systems/secret-store";
+import { convertSecretValue } from "./cookies";
 import { readSecretPaths, computeSecretsState, secretValuesByField, type SecretPathReadResult } from "./state";
 import { requireSecretDerivationRule, generateSecretValue } from "./values";
 
@@ -53,7 +54,7 @@ export async function fillMissingSecrets(
     if (secret.origin === "derived") continue;
     const value =
       (await ask(secret, required)) ?? (secret.origin === "generated" ? generateSecretValue(secret.field) : undefined);
-    if (value !== undefined) add(secret, value);
+    if (value !== undefined) add(secret, convertSecretValue(secret.field, value));
   }
   for (const { secret, required } of absent) {
     const { of, make } =
@@ -82,7 +83,9 @@ export async function putSecrets(
   for (const [secret, value] of given) refuseSpaceInUrl(env, secret, value);
   const paths = await readSecretPaths(store, env);
   const before = secretValuesByField(paths, env);
-  const fresh: Record<string, string> = Object.fromEntries([...given].map(([{ field }, value]) => [field, value]));
+  const fresh: Record<string, string> = Object.fromEntries(
+    [...given].map(([{ field }, value]) => [field, convertSecretValue(field, value)]),
+  );
   const values = { ...before, ...fresh };
   for (const secret of secretsOf(env))
     if (

@@ -1,4 +1,5 @@
 /** Formats the report of missing secrets. It never includes a value. */
+import { TRADINGVIEW_COOKIES } from "../../../contracts/tradingview";
 import { pluralize } from "../../command/format";
 import { secretDisplayPath, secretStoreName, type SecretStoreSettings } from "../../systems/secret-store";
 import { missingSecretsByJob, type SecretStoreState, type SecretFieldState } from "./state";
@@ -55,6 +56,11 @@ export function formatSecretsState(env: SecretStoreSettings, state: SecretStoreS
     ...[...state.deletedPaths.keys()].map(
       (path) => `  ${secretDisplayPath(env, path)} is deleted and can be restored; its readers wait for it`,
     ),
+    ...(state.cookiesProblem
+      ? [
+          `  ${TRADINGVIEW_COOKIES} ${state.cookiesProblem}; store a new export: gvfx secrets rotate ${TRADINGVIEW_COOKIES} --file FILE`,
+        ]
+      : []),
     `${there} of ${pluralize(state.secrets.length, "secret")} are in ${secretStoreName(env)}; ` +
       (secretsExitCode(state) === 0
         ? "no required secret is missing"

@@ -1,14 +1,12 @@
 /** Reads a secret's value from a file, standard input, another Vault, or a prompt. */
-import { readFileSync } from "node:fs";
+import { resolve } from "node:path";
 import password from "@inquirer/password";
-import { decoded } from "../../../contracts/text-file";
+import { decoded, readText } from "../../../contracts/text-file";
 import { readStandardInput } from "../../command/standard-input";
 import type { ProcessEnvVariables } from "../../command/io";
 import { VaultClient } from "../../systems/vault";
-import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
-import { TRADINGVIEW_COOKIES } from "../../../contracts/tradingview";
-import { parseJson } from "../../command/json";
+import { convertSecretValue } from "./cookies";
 
 export interface ValueSourceDependencies {
   readonly readFile?: (path: string) => string;
@@ -36,7 +34,7 @@ export class SecretValueSource {
   private readonly otherVault: (address: string) => Pick<VaultClient, "readFields">;
 
   constructor(io: ValueSourceDependencies, variables: ProcessEnvVariables) {
-    this.readFile = io.readFile ?? ((path) => decoded(readFileSync(path)));
+    this.readFile = io.readFile ?? readInputFile;
     this.readInput = io.readInput ?? (() => decoded(readStandardInput()));
     this.otherVault = io.otherVault ?? ((address) => createSourceVaultClient(address, variables, this.readFile));
     this.prompt =
@@ -69,7 +67,7 @@ export class SecretValueSource {
           ? await this.readFromOtherVault(fromVault, from!, field)
           : await this.promptFor(field);
     if (text.trim() === "") throw new Error(`${field} would be empty; nothing was written`);
-    return field === TRADINGVIEW_COOKIES ? parseCookiesFile(text) : text;
+    return convertSecretValue(field, text);
   }
 
   private async promptFor(field: string): Promise<string> {
@@ -93,17 +91,25 @@ export class SecretValueSource {
   }
 }
 
-/** Returns the cookies of a file as compact JSON. Local storage is dropped, because a Nomad variable holds 64 KiB. */
-function parseCookiesFile(text: string): string {
-  const cookies = z.array(z.looseObject({ name: z.string(), value: z.string() }));
-  const { data } = z.union([cookies, z.object({ cookies })]).safeParse(parseJson(text));
-  if (data) return JSON.stringify(data);
-  throw new ProblemError(
-    "cookies-invalid",
-    {},
-    `the value of ${TRADINGVIEW_COOKIES} is not JSON with a list of cookies, so every sync would fail. Nothing was written.\n` +
-      "Fix: pass --file with the file that the app's scripts/tradingview-login.ts saves",
-  );
+const READ_FAILURES: Readonly<Record<string, readonly [what: string, fix: string]>> = {
+  ENOENT: ["does not exist", "correct the path"],
+  ENOTDIR: ["does not exist", "correct the path"],
+  EISDIR: ["is a folder", "name the file in it"],
+  EACCES: ["may not be read by this user", "correct its permissions"],
+};
+
+function readInputFile(path: string): string {
+  try {
+    return readText(path);
+  } catch (error) {
+    const { code = "", message } = error as NodeJS.ErrnoException;
+    const [what, fix] = READ_FAILURES[code] ?? [`cannot be read (${code || message})`, "name a readable file"];
+    throw new ProblemError(
+      "file-unreadable",
+      { path, code },
+      `${resolve(path)} ${what}, so nothing was done.\nFix: ${fix}`,
+    );
+  }
 }
 
 /** Returns a path for use in messages, showing "-" as "standard input". */
