@@ -1,6 +1,6 @@
 /** The additions to a task that runs the app's API or worker. */
 import { CORRECTIONS_VARIABLE } from "../../contracts/market-data-report";
-import { secretFor } from "../../contracts/secrets";
+import { secretFor, secretsFor, secretsOf } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
 import { TRADINGVIEW_COOKIES } from "../../contracts/tradingview";
 import type { Environment } from "../../environments/schema";
@@ -39,13 +39,27 @@ export function backendTask(env: Environment, job: JobName, task: TaskSpec): Tas
   return { ...preloaded, templates: [...templates, cookiesTemplate(env, job)] };
 }
 
+/** Gives the task of a declared job that names TradingView's cookies their file, and its path. */
+export function withNamedCookies<Task extends Pick<TaskSpec, "env" | "templates">>(
+  env: Environment,
+  job: JobName,
+  task: Task,
+): Task {
+  if (!secretsFor(job, secretsOf(env)).some(({ field }) => field === TRADINGVIEW_COOKIES)) return task;
+  return {
+    ...task,
+    env: { ...task.env, TRADINGVIEW_COOKIES_PATH: `/${COOKIES_PATH}` },
+    templates: [...(task.templates ?? []), cookiesTemplate(env, job)],
+  };
+}
+
 /** Without the secret, the file holds an empty list. Root owns it, and the image's user must read it. */
 function cookiesTemplate(env: Environment, job: JobName): TemplateSpec {
   const syntax = secretSyntax(env);
   const value = syntax.optional(TRADINGVIEW_COOKIES);
   const body = `{{ if ${value} }}{{ ${value} }}{{ else }}[]{{ end }}`;
   return {
-    data: `${syntax.block(secretFor(job, TRADINGVIEW_COOKIES).path, body)}\n`,
+    data: `${syntax.block(secretFor(job, TRADINGVIEW_COOKIES, secretsOf(env)).path, body)}\n`,
     destination: COOKIES_PATH,
     perms: "0644",
   };

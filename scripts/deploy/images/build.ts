@@ -5,7 +5,7 @@ import { APP_IMAGE_ROLES, nodePlatform, type AppImageRole } from "../../../contr
 import type { Environment } from "../../../environments/schema";
 import { resolveSourceFile } from "../../command/invocation";
 import { run } from "../../systems/run";
-import { usesBrowser } from "../../../contracts/tradingview";
+import { jobUsesBrowser, usesBrowser } from "../../../contracts/tradingview";
 
 /** Maps each of the app's image roles to its name in images/build.mjs. */
 const APP_IMAGE_NAMES: Readonly<Record<AppImageRole, string>> = {
@@ -38,8 +38,9 @@ export function localImageName(role: AppImageRole, tag: string): string {
 }
 
 /** Returns the arguments that add Chromium to the backend image, if the app's settings need it. */
-export function listBrowserArguments({ tuning }: Environment): string[] {
-  return [tuning.api, tuning.worker].some(usesBrowser) ? ["--build-arg", "BROWSER=chromium"] : [];
+export function listBrowserArguments({ tuning, app }: Environment): string[] {
+  const isUsed = [tuning.api, tuning.worker].some(usesBrowser) || Object.values(app?.jobs ?? {}).some(jobUsesBrowser);
+  return isUsed ? ["--build-arg", "BROWSER=chromium"] : [];
 }
 
 export function listBuildArguments(

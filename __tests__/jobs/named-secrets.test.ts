@@ -1,0 +1,49 @@
+/** The secrets that a declared job can name. */
+import { declaredJobs } from "../../constructs/jobs/declared";
+import { ENV_CONTRACT } from "../../contracts/env";
+import { UNPINNED_IMAGES } from "../../contracts/images";
+import { secretPathsFor, SECRETS, secretsOf } from "../../contracts/secrets";
+import { production } from "../../environments/example";
+import { parseEnvironment } from "../../environments/parse";
+import { listBrowserArguments } from "../../scripts/deploy/images/build";
+
+const naming = (key: string, secrets: object = {}) =>
+  parseEnvironment("test", {
+    ...production,
+    app: { secrets, jobs: { a: { command: ["true"], memory: "1GiB", secrets: [key] } } },
+  });
+const taskOf = (key: string) => declaredJobs(naming(key), UNPINNED_IMAGES)[0].group.tasks[0];
+const isAppSecret = (key: string): boolean => ENV_CONTRACT.some((entry) => entry.key === key);
+const FIELDS = SECRETS.map(({ field }) => field).filter((field) => field !== "TRADINGVIEW_COOKIES");
+
+test("a job that names the cookies gets their file, its path and a browser; no other job does", () => {
+  const env = naming("TRADINGVIEW_COOKIES");
+  const task = taskOf("TRADINGVIEW_COOKIES");
+  expect(task.env!.TRADINGVIEW_COOKIES_PATH).toBe("/secrets/tradingview-cookies.json");
+  expect(task.templates!.filter(({ data }) => data.includes('"TRADINGVIEW_COOKIES"'))).toEqual([
+    { data: expect.stringContaining("app/trading"), destination: "secrets/tradingview-cookies.json", perms: "0644" },
+  ]);
+  expect(secretPathsFor("gvfx-job-a", secretsOf(env))).toContain("app/trading");
+  expect(listBrowserArguments(env)).toContain("BROWSER=chromium");
+
+  expect(JSON.stringify(taskOf("OPENAI_API_KEY"))).not.toContain("tradingview-cookies.json");
+  expect(listBrowserArguments(naming("OPENAI_API_KEY"))).toEqual([]);
+});
+
+test.each(FIELDS.filter(isAppSecret))("a job receives %s", (key) => {
+  expect(taskOf(key).templates!.some(({ data, asEnv }) => asEnv && data.includes(`${key}=`))).toBe(true);
+});
+
+test.each([...FIELDS.filter((key) => !isAppSecret(key)), "BINGX_BASE_URL", "NOMAD_TOKEN", "NEXT_PUBLIC_API_TOKEN"])(
+  "%s is refused, without the advice of a declaration that would be refused too",
+  (key) => {
+    expect(() => naming(key)).toThrow(`app.jobs.a.secrets`);
+    expect(() => naming(key)).not.toThrow("declare it");
+    expect(() => naming(key, { [key]: { required: true } })).toThrow(`app.secrets.${key}`);
+  },
+);
+
+test("an unknown secret gets the advice to declare it, which works", () => {
+  expect(() => naming("NEW_KEY")).toThrow("declare it");
+  expect(naming("NEW_KEY", { NEW_KEY: { required: true } }).app!.jobs!.a.secrets).toEqual(["NEW_KEY"]);
+});

@@ -1,0 +1,16 @@
+/** Explains why a declared job cannot have a secret that it names. */
+import { ENV_CONTRACT } from "../../contracts/env";
+import { SECRETS } from "../../contracts/secrets";
+
+/**
+ * Returns the error for a name that is not a secret of the app. It advises a declaration only if one would be accepted.
+ * @param keyError why no secret may have this name, if that is so
+ */
+export function describeUnavailableSecret(key: string, keyError: string | false | undefined): string {
+  if (keyError) return `${key} ${keyError}`;
+  if (SECRETS.some(({ field }) => field === key))
+    return `${key} is the platform's own secret, which no declared job may read; remove it, or declare a secret with another name`;
+  if (ENV_CONTRACT.some((entry) => entry.key === key))
+    return `${key} is a setting, not a secret; remove it here, and set it in the job's tuning`;
+  return `${key} is not a secret of the app; correct the name, or declare it: app: { secrets: { ${key}: { required: true } } }`;
+}
