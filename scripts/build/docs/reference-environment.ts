@@ -8,7 +8,7 @@ import { groupBy } from "../../command/collections";
 import { findFieldComments, buildFieldNamesKey, readSchemaComments, type SchemaComments } from "./schema-comments";
 
 interface EnvironmentFieldRow {
-  /** Dotted path of the field, such as "nomad.certificateRenewal" or "nodes[].ssh.port". */
+  /** Dotted path of the field, such as "nomad.certificateRenewal", "nodes[].ssh.port" or "app.jobs.NAME.memory". */
   readonly path: string;
   /** The union variant that the field belongs to, such as "kind: hcp". Empty for the default variant. */
   readonly variant: string;
@@ -27,6 +27,7 @@ interface ZodDefinition {
   readonly innerType?: z.ZodType;
   readonly defaultValue?: unknown;
   readonly element?: z.ZodType;
+  readonly valueType?: z.ZodType;
   readonly in?: z.ZodType;
   readonly options?: readonly z.ZodType[];
   readonly shape?: Readonly<Record<string, z.ZodType>>;
@@ -114,24 +115,30 @@ export function buildEnvironmentFieldRows(comments: SchemaComments): Environment
     ];
   };
 
+  /** Returns the row of a list or record, and the rows of its entries' fields. */
+  const collectionRows = (field: Field, schema: z.ZodType): EnvironmentFieldRow[] => {
+    const isList = zodDefinition(field.schema).type === "array";
+    const entry: Field = {
+      schema,
+      path: isList ? `${field.path}[]` : `${field.path}.NAME`,
+      variant: field.variant,
+      fallback: isList ? valueAtFieldPath(field.fallback, [0]) : undefined,
+    };
+    return [
+      buildFieldRow({ ...field, fallback: undefined, templated: true }, formatType(field.schema)),
+      ...(zodDefinition(schema).shape ? members(entry).flatMap(walk) : walk(entry)),
+    ];
+  };
+
   const walk = (field: Field): EnvironmentFieldRow[] => {
-    const { type, innerType, defaultValue, element, discriminator, options } = zodDefinition(field.schema);
+    const { type, innerType, defaultValue, element, valueType, discriminator, options } = zodDefinition(field.schema);
     if (type === "optional") return walk({ ...field, schema: innerType!, optional: true });
     if (type === "prefault") return walk({ ...field, schema: innerType!, fallback: field.fallback ?? defaultValue });
+    if (type === "pipe" && hasFields(field.schema)) return walk({ ...field, schema: zodDefinition(field.schema).in! });
     if (type === "object") return objectRows(field);
     if (discriminator !== undefined) return variantRows(field, discriminator, options!);
-    if (element && zodDefinition(element).type === "object") {
-      const item = {
-        ...field,
-        schema: element,
-        path: `${field.path}[]`,
-        fallback: valueAtFieldPath(field.fallback, [0]),
-      };
-      return [
-        buildFieldRow({ ...field, fallback: undefined, templated: true }, "list"),
-        ...members(item).flatMap(walk),
-      ];
-    }
+    const entry = element ?? valueType;
+    if (entry && hasFields(entry)) return collectionRows(field, entry);
     return [buildFieldRow(field, formatType(field.schema))];
   };
 
@@ -165,6 +172,13 @@ function buildFieldRow(
     default: optional ? "none" : "required",
     notes: shown ? [`Example: ${formatInlineJson(example)}.`] : [],
   };
+}
+
+/** Returns whether a schema is an object, or holds objects at any depth. */
+function hasFields(schema: z.ZodType): boolean {
+  const { shape, discriminator, element, valueType, innerType, in: input } = zodDefinition(schema);
+  const inner = element ?? valueType ?? innerType ?? input;
+  return shape !== undefined || discriminator !== undefined || (inner !== undefined && hasFields(inner));
 }
 
 function findExample(schema: z.ZodType): unknown {
@@ -232,6 +246,7 @@ export function renderEnvironmentPage(root: string): string {
     "- Parentheses give the type and the default. A **required** field must be set, unless an optional object that contains it is omitted.",
     '- In a default, `<name>` stands for that field\'s value. For the name "production", ' +
       "`gvfx-<name>` is `gvfx` and `jwt-nomad-<name>` is `jwt-nomad`, except in `backend.workspacePrefix`.",
+    "- In a path, `[]` stands for each item of a list, and `NAME` for a name that you choose.",
     "- A field marked like (kind: hcp) belongs to that variant of its object. Unmarked fields belong to the default variant.",
     '- A duration is a string such as `"30s"`, `"1h30m"` or `"365d"`. A size is a string such as `"512MiB"`.',
     "",
