@@ -17,3 +17,9 @@ export function cronEvery(interval: Duration): string {
   }
   throw new RangeError(`${interval} divides neither an hour nor a day evenly; use for example "10m" or "6h"`);
 }
+
+/** Returns a declared job's cron expression, if it has a schedule. A week begins on Sunday, as in cron's `@weekly`. */
+export function findJobCron({ every, cron }: { every?: Duration; cron?: string }): string | undefined {
+  if (!every) return cron;
+  return every.hours === 7 * DAY.hours ? "0 0 * * 0" : cronEvery(every);
+}

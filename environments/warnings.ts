@@ -1,9 +1,12 @@
 /** Finds settings that are valid, but probably not what the operator wants. */
 import { isOn } from "../contracts/app-store";
 import { DEFAULT_CANDLE_INTERVALS } from "../contracts/candle-interval";
+import { findShiftedHours } from "../contracts/cron";
 import { findAliasPairs, ingestedPairs, resolvePair } from "../contracts/markets";
+import { findJobCron } from "../contracts/schedule";
 import { TRADINGVIEW_COOKIES } from "../contracts/tradingview";
 import type { Environment } from "./schema";
+import { findShellSyntax, formatAsShellCommand } from "./schema/shell-syntax";
 
 export interface EnvironmentWarning {
   readonly what: string;
@@ -40,10 +43,35 @@ function findTooManyTopics(pairs: number, worker: Environment["tuning"]["worker"
   ];
 }
 
+function findUnevaluatedShellSyntax(app: Environment["app"]): EnvironmentWarning[] {
+  return Object.entries(app?.jobs ?? {}).flatMap(([name, { command }]) => {
+    const syntax = findShellSyntax(command);
+    return syntax
+      ? [
+          {
+            what: `app.jobs.${name}.command runs without a shell, so its program receives ${syntax} as text`,
+            fix: `if a shell should evaluate it, use sh -c: ${formatAsShellCommand(command)}`,
+          },
+        ]
+      : [];
+  });
+}
+
+function findShiftedSchedules(app: Environment["app"]): EnvironmentWarning[] {
+  return Object.entries(app?.jobs ?? {}).flatMap(([name, job]) => {
+    const cron = findJobCron(job);
+    return (cron && job.timeZone ? findShiftedHours(cron, job.timeZone) : []).map((hour) => ({
+      what: `app.jobs.${name} runs between ${hour}:00 and ${hour}:59 in ${job.timeZone}. On a day when the clocks change, Nomad skips that run or launches two`,
+      fix: "choose another hour, or remove timeZone to use UTC",
+    }));
+  });
+}
+
 export function listEnvironmentWarnings({
   markets,
   tuning,
-}: Pick<Environment, "markets" | "tuning">): EnvironmentWarning[] {
+  app,
+}: Pick<Environment, "markets" | "tuning" | "app">): EnvironmentWarning[] {
   const pairs = ingestedPairs(markets);
   return [
     ...findAliasPairs(pairs).map((alias) => ({
@@ -51,6 +79,8 @@ export function listEnvironmentWarnings({
       fix: `remove ${alias} from markets.bingxOverride; it still charts`,
     })),
     ...findTooManyTopics(pairs.length, tuning.worker),
+    ...findShiftedSchedules(app),
+    ...findUnevaluatedShellSyntax(app),
     ...(["api", "worker"] as const)
       .filter((section) => tuning[section].TRADINGVIEW_COOKIES_PATH)
       .map((section) => ({

@@ -145,8 +145,10 @@ describe("holders", () => {
       "revert-job",
       "tag-job-version",
       "alloc-lifecycle",
+      "deregister-job",
     ]);
     expect(variables(granted)).toEqual({
+      "gvfx/guardian/runs": ["read", "write"],
       "gvfx/cutover/guardian/*": ["read", "write", "destroy"],
       "gvfx/guardian/incidents": ["read", "write"],
       "gvfx/backup/status": ["read"],
@@ -162,9 +164,11 @@ describe("holders", () => {
       "revert-job",
       "tag-job-version",
       "alloc-lifecycle",
+      "deregister-job",
       "write gvfx/cutover/guardian/*",
       "destroy gvfx/cutover/guardian/*",
       "write gvfx/guardian/incidents",
+      "write gvfx/guardian/runs",
     ]);
   });
 

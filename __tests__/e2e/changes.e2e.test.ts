@@ -38,7 +38,7 @@ import { commandsIn, GVFX, Operator, stepsIn } from "./runbook";
 import { restoreOperator } from "./runbook-data-node";
 import { check, log, step } from "./sequence";
 
-const JOB = "gvfx-job-backfill";
+const JOB = "gvfx-job-summary";
 const SECRET = "WEBHOOK_SIGNING_KEY";
 
 const ENVIRONMENT_FILE = "environments/lab.ts";
@@ -53,6 +53,12 @@ function useEnvironment(fields: object): string {
 
 function useGuideExample(age = "30"): string {
   const { app } = evaluate(DECLARATIONS);
+  // The app's double has no trading summary, and these tests need a run that lasts.
+  Object.assign(app.jobs.summary, {
+    command: ["bun", "run", "scripts/bingx-full-backfill.ts"],
+    timeout: "24h",
+    tuning: { BINGX_FULL_BACKFILL_ENABLED: "true" },
+  });
   const tuning = { ...lab.tuning, api: { ...lab.tuning.api, SIGNAL_MAX_AGE_MIN: age } };
   const acceptedDifferences = [...(lab.legacy.acceptedDifferences ?? []), "SIGNAL_MAX_AGE_MIN"];
   return useEnvironment({ app, tuning, legacy: { ...lab.legacy, acceptedDifferences } });
@@ -189,7 +195,7 @@ describeUnless(labMissing(), "changes", () => {
     expect(await inRun("printenv", SECRET, "SIGNAL_MAX_AGE_MIN")).toBe("first\n30");
     const since = new Date();
     await signalScript("KILL");
-    await expectAlert(since, 120, new RegExp(`^warning the last run of ${JOB} failed`));
+    await expectAlert(since, 120, new RegExp(`^warning a run of ${JOB} on \\S+ was killed`));
   });
 
   check("rotation: overtaken by another, whose value the API and the next run have", 10, async () => {

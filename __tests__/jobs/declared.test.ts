@@ -15,7 +15,7 @@ import { PeriodicRunMonitor } from "../../runtime/guardian/run-monitor";
 import { synthesize } from "../../synth";
 import { DECLARATIONS, evaluate } from "./guide-example";
 
-const JOB = "gvfx-job-backfill";
+const JOB = "gvfx-job-summary";
 const parse = (fields: object) => parseEnvironment("test", { ...production, ...fields });
 const job = (fields: object) => ({ app: { jobs: { a: { command: ["true"], memory: "1GiB", ...fields } } } });
 const { backup } = production.dataPlane;
@@ -82,7 +82,7 @@ test.each([
   ["app.jobs.a.command", "worker", job({ command: ["bun", "run", "jobs"] })],
   ["app.jobs.a.command", "separately", job({ command: ["bun run a.ts"] })],
   ["app.jobs.a.every", "divides", job({ every: "7h" })],
-  ["app.jobs.a.secrets", "not a secret of the app", job({ secrets: ["BACKUP_KEY"] })],
+  ["app.jobs.a.secrets", "the platform's own secret", job({ secrets: ["BACKUP_KEY"] })],
   ["app.jobs.a.tuning.BINGX_WS_ENABLED", "worker only", job({ tuning: { BINGX_WS_ENABLED: "true" } })],
 ])("refuses %s: %s", (path, text, fields) => {
   const findings = [expect.objectContaining({ path, message: expect.stringContaining(text) })];

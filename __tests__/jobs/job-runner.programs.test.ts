@@ -11,12 +11,14 @@ import { describeUnless } from "../systems/terraform/terraform";
 describeUnless(HAS_BUN ? postgresMissing() : "Bun is not installed", "the job runner", () => {
   let postgres: PostgresServer;
   let cwd: string;
+  let runs = 0;
 
   async function runJob(script: string, variables = {}, onLine = (_: string): unknown => undefined) {
     const env = {
       BUN_OPTIONS: `--preload=${cwd}/app-preload.mjs`,
       GVFX_WORK_FOLDER: join(cwd, "work"),
       GVFX_JOB: "test",
+      NOMAD_JOB_ID: `test/periodic-${runs++}`,
       GVFX_JOB_PORT: "0",
       GVFX_JOB_TIMEOUT_MS: "100000",
       TIMESCALE_URL: `postgres://gvfx:a@127.0.0.1:${postgres.port}/gvfx`,
@@ -27,7 +29,7 @@ describeUnless(HAS_BUN ? postgresMissing() : "Bun is not installed", "the job ru
     const { status } = await run("bun", ["run", "./job-runner.mjs", "sh", "-c", script], {
       cwd,
       env,
-      accept: [0, 1, 7, 124],
+      accept: [0, 1, 7, 120, 121, 122, 123, 124, 143],
       onLine: collect,
     });
     return [status, output];
@@ -55,9 +57,26 @@ describeUnless(HAS_BUN ? postgresMissing() : "Bun is not installed", "the job ru
     expect([results.map(([status]) => status), readFileSync(join(cwd, "log"), "utf8")]).toEqual([[0, 7], "()()"]);
   });
 
+  test("three simultaneous starts of one run start its command once", async () => {
+    const results = await Promise.all([1, 2, 3].map(() => runJob("printf x >>once", { NOMAD_JOB_ID: "test/same" })));
+    expect(results.map(([status]) => status).sort()).toEqual([0, 121, 121]);
+    expect(readFileSync(join(cwd, "once"), "utf8")).toBe("x");
+  });
+
+  test("a command's status never passes for the runner's, and a stopped command has not succeeded", async () => {
+    expect(await runJob("exit 121")).toEqual([1, expect.stringContaining("ended with 121")]);
+    expect(await runJob("trap 'exit 0' TERM; kill $PPID; sleep 600 & wait")).toEqual([
+      143,
+      expect.stringContaining("ended with 0"),
+    ]);
+  });
+
   test("a run is stopped when it loses its lock, and at its timeout", async () => {
     const disconnect = () => postgres.sql("SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory'");
-    expect(await runJob("echo started; sleep 600", {}, disconnect)).toEqual([1, expect.stringContaining("was lost")]);
+    expect(await runJob("echo started; sleep 600", {}, disconnect)).toEqual([
+      123,
+      expect.stringContaining("lost the connection"),
+    ]);
     expect(await runJob("sleep 600", { GVFX_JOB_TIMEOUT_MS: "1000" })).toEqual([
       124,
       expect.stringContaining("timeout"),
@@ -70,10 +89,10 @@ describeUnless(HAS_BUN ? postgresMissing() : "Bun is not installed", "the job ru
 
   test.each([
     [0, { GVFX_JOB_OWNER: "legacy", GVFX_JOB_SCHEDULED: "true" }],
-    [1, { GVFX_JOB_OWNER: "legacy" }],
-    [1, { TIMESCALE_URL: "postgres://gvfx:a@127.0.0.1:1/gvfx" }],
+    [120, { GVFX_JOB_OWNER: "legacy" }],
+    [122, { TIMESCALE_URL: "postgres://gvfx:a@127.0.0.1:1/gvfx" }],
   ])("runs nothing, and exits with %d: %j", async (status, variables) => {
-    expect(await runJob("touch ran", variables)).toEqual([status, expect.stringContaining("not run")]);
+    expect(await runJob("touch ran", variables)).toEqual([status, expect.stringContaining("not start")]);
     expect(existsSync(join(cwd, "ran"))).toBe(false);
   });
 });

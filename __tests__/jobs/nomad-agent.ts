@@ -30,6 +30,7 @@ export class NomadAgent {
   readonly folder = mkdtempSync(join(tmpdir(), "gvfx-nomad-"));
   private readonly token = randomUUID();
   address = "";
+  rpcAddress = "";
   private process: ChildProcess | undefined;
 
   /** @param persistent keeps the Raft state on disk, without which Nomad takes no snapshot */
@@ -38,9 +39,10 @@ export class NomadAgent {
     private readonly persistent = false,
   ) {}
 
-  async start(variables: Record<string, string> = {}): Promise<void> {
+  async start(variables: Record<string, string> = {}, settings = ""): Promise<void> {
     const [http, rpc, serf, unused] = await freePorts(4);
     this.address = `http://127.0.0.1:${http}`;
+    this.rpcAddress = `127.0.0.1:${rpc}`;
     const config = join(this.folder, "agent.hcl");
     writeFileSync(
       config,
@@ -58,6 +60,7 @@ client {
     "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean,consul,vault"
   }
 }
+${settings}
 `,
     );
     this.process = spawn(

@@ -17,11 +17,12 @@ export interface WrittenCommand {
   readonly words: readonly string[];
 }
 
-/** Matches the start of a command, but not gvfx as a namespace or alias, or cdktf as a word in a sentence. */
+/** Matches the start of a command, but not gvfx as a namespace, a mount or an alias, or cdktf as a word in a sentence. */
 const PROGRAM = new RegExp(
   /npm run (?:-s |--silent )?[\w:]+|npm (?:start|test|ci)\b|npx (?:--no-install )?(?:gvfx|cdktf)\b|/.source +
     /(?<!(?:-namespace|\bmc\b.*) |[\w./@:‹|-])/.source +
-    /(?:gvfx(?= [a-z‹<…])(?! double of| lab authority)|cdktf(?= (?:deploy|destroy|diff|get|list|synth)\b))/.source,
+    /(?:(?<!=)gvfx(?= [a-z‹<…])(?! double of| lab authority)|cdktf(?= (?:deploy|destroy|diff|get|list|synth)\b))/
+      .source,
 );
 /** Matches the end of a command in a sentence: punctuation, or a word that continues the sentence. */
 const SENTENCE =

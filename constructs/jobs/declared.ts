@@ -1,13 +1,15 @@
 /** The jobs of the environment's `app.jobs`. See docs/decisions/0033-declared-jobs.md. */
 import type { ImageLock } from "../../contracts/images";
 import { kvPaths } from "../../contracts/kv";
+import { findJobCron } from "../../contracts/schedule";
 import { declaredJobId } from "../../contracts/services";
+import { TRADINGVIEW_COOKIES } from "../../contracts/tradingview";
 import { Duration, port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import type { DeclaredJob } from "../../environments/schema/app";
 import type { JobSpec, TemplateSpec } from "../nomad/spec";
 import { backendJob, type BackendJobTask } from "./backend-job";
-import { withPreload } from "./backend-task";
+import { withNamedCookies, withPreload } from "./backend-task";
 import { RESTART_BEFORE_NEXT_RUN } from "./policies";
 import { programText } from "./program";
 import { secretEnvTemplate } from "./templates";
@@ -20,24 +22,27 @@ export function declaredJobs(env: Environment, lock: ImageLock): JobSpec[] {
   return Object.entries(env.app?.jobs ?? {}).map(([name, job]) =>
     backendJob(env, lock, {
       id: declaredJobId(name),
-      rationale: `${job.every ? `every ${job.every}` : "on demand"}, one run at a time, for at most ${job.timeout}; no retry: the command may not be idempotent`,
+      rationale: `${job.every ? `every ${job.every}` : (job.cron ?? "on demand")}, one run at a time, for at most ${job.timeout}; no retry: the command may not be idempotent`,
       group: {
         kind: "periodic",
         name,
         interval: job.every ?? Duration.days(1),
-        onDemand: !job.every,
+        onDemand: !findJobCron(job),
+        cron: findJobCron(job),
+        timeZone: job.timeZone,
+        paused: job.paused,
         ports: [{ label: "report", to: REPORT_PORT }],
         services: [],
         restart: { ...RESTART_BEFORE_NEXT_RUN, attempts: 0 },
       },
-      tasks: [withPreload(runnerTask(env, name, job), env)],
+      tasks: [withPreload(withNamedCookies(env, declaredJobId(name), runnerTask(env, name, job)), env)],
     }),
   );
 }
 
 function runnerTask(env: Environment, name: string, job: DeclaredJob): BackendJobTask {
   const id = declaredJobId(name);
-  const secrets = [...new Set(job.secrets)];
+  const secrets = [...new Set(job.secrets)].filter((field) => field !== TRADINGVIEW_COOKIES);
   const owner: TemplateSpec = {
     data: `GVFX_JOB_OWNER={{ keyOrDefault "${kvPaths(env.nomad.namespace).workerOwner}" "legacy" }}\n`,
     destination: "local/owner.env",
@@ -50,7 +55,7 @@ function runnerTask(env: Environment, name: string, job: DeclaredJob): BackendJo
       ...job.tuning,
       GVFX_JOB: id,
       GVFX_JOB_PORT: String(REPORT_PORT),
-      GVFX_JOB_SCHEDULED: String(job.every !== undefined),
+      GVFX_JOB_SCHEDULED: String(findJobCron(job) !== undefined),
       GVFX_JOB_TIMEOUT_MS: String(job.timeout.milliseconds),
     },
     templates: [

@@ -2,12 +2,21 @@
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { STREAM_STATUS_VARIABLE } from "../../contracts/backup-stream";
 import { kvPaths, type KvPaths } from "../../contracts/kv";
-import { type JobName, JOBS, jobsOf, listDeclaredJobs, listJobRecords, SYSTEM_JOBS } from "../../contracts/services";
+import {
+  declaredJobId,
+  type JobName,
+  JOBS,
+  jobsOf,
+  listDeclaredJobs,
+  listJobRecords,
+  SYSTEM_JOBS,
+} from "../../contracts/services";
 import { Duration, type Port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import type { AlertSettings } from "../../runtime/guardian/alerts";
 import type { StreamMonitorSettings } from "../../runtime/guardian/backup-stream-monitor";
 import type { AppWorkSettings, OutageDetectionSettings, PositionSettings } from "../../runtime/guardian/config";
+import type { DeclaredJobSettings } from "../../runtime/guardian/declared-run-monitor";
 import type { StorageMonitorSettings } from "../../runtime/guardian/storage-monitor";
 import { numericWorkerSetting } from "../../environments/worker-tuning";
 import { outageSettings } from "./guardian-outages";
@@ -94,6 +103,7 @@ export interface GuardianSettings {
   readonly ledgerRetentionMs: number;
   readonly addressCheckingJob?: JobName;
   readonly periodicJobs: Readonly<Record<string, string>>;
+  readonly declaredJobs?: DeclaredJobSettings;
 }
 
 /** The port, URLs, Consul keys and ledger path that the guardian uses. */
@@ -250,7 +260,13 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
     },
     storage: storageSettings(env),
     ...(env.egress && { addressCheckingJob: JOBS.worker }),
-    periodicJobs: selectMonitoredJobs(listJobRecords(env)),
+    periodicJobs: selectMonitoredJobs(listJobRecords({ ...env, app: undefined })),
+    declaredJobs: Object.fromEntries(
+      Object.entries(env.app?.jobs ?? {}).map(([name, { onFailure, paused = false }]) => [
+        declaredJobId(name),
+        { severity: onFailure, paused },
+      ]),
+    ),
     ledgerRetentionMs: env.cutover.watch.plus(LEDGER_MARGIN).milliseconds,
     systemJobs: {
       ...appNodeFilter(env),

@@ -11,6 +11,7 @@ import {
   type PortSpec,
   runsAtTimes,
   type ServiceSpec,
+  type SysbatchGroup,
   type TaskSpec,
   type TemplateSpec,
 } from "./spec";
@@ -46,16 +47,13 @@ function jobType(group: GroupSpec): Pick<ApiJob, "Type" | "Periodic"> {
 /** Nomad cannot force a disabled schedule, so an on-demand job is scheduled for the last day that cron can name. */
 const NEVER = "0 0 0 31 12 * 2099";
 
-function renderPeriodic({
-  interval,
-  onDemand,
-}: Pick<PeriodicGroup, "interval" | "onDemand">): NonNullable<ApiJob["Periodic"]> {
+function renderPeriodic(group: PeriodicGroup | SysbatchGroup): NonNullable<ApiJob["Periodic"]> {
   return {
-    Enabled: true,
-    Specs: [onDemand ? NEVER : cronEvery(interval)],
+    Enabled: !group.paused,
+    Specs: [group.onDemand ? NEVER : (group.cron ?? cronEvery(group.interval))],
     SpecType: "cron",
     ProhibitOverlap: true,
-    TimeZone: "UTC",
+    TimeZone: group.timeZone ?? "UTC",
   };
 }
 

@@ -83,6 +83,12 @@ export interface PeriodicGroup extends GroupBase {
   readonly interval: Duration;
   /** Suspends the schedule, so that only `nomad job periodic force` starts a run. @default scheduled */
   readonly onDemand?: boolean;
+  /** A cron expression that replaces `interval`. @default none */
+  readonly cron?: string;
+  /** IANA time zone of the schedule. @default UTC */
+  readonly timeZone?: string;
+  /** Lets no run start, not even a forced one. @default false */
+  readonly paused?: boolean;
   /**
    * Runs the tasks independently, so that one failure does not stop the others.
    * @default the tasks share one allocation and fail together

@@ -179,6 +179,7 @@ job "gvfx-guardian" {
               "maxLagMs": 120000,
               "variable": "gvfx/backup/stream"
             },
+            "declaredJobs": {},
             "environment": "production",
             "givenUpJobs": {
               "alertAfter": 3,

@@ -8,11 +8,14 @@ import {
   WORKER_ONLY_KEYS,
   type EnvEntry,
 } from "../../contracts/env";
-import { cronEvery } from "../../contracts/schedule";
 import { SECRET_NAME, SECRETS, secretsOf } from "../../contracts/secrets";
+import { TRADINGVIEW_COOKIES } from "../../contracts/tradingview";
 import type { Environment } from "../schema";
 import type { DeclaredJob } from "./app";
 import type { ValidationFinding } from "./cross-checks";
+import { describeUnavailableSecret } from "./job-secret-checks";
+import { findConditional, formatAsShellCommand } from "./shell-syntax";
+import { checkSchedule } from "./schedule-checks";
 import { findTuningError } from "./tuning-checks";
 
 /** Variables that control the lease, the preload or the task itself. */
@@ -67,11 +70,20 @@ function checkJob(job: DeclaredJob, contract: readonly EnvEntry[]): (readonly [f
   const command = job.command.join(" ");
   const secrets = contract.filter(({ secret, key }) => secret && !findKeyError(key)).map(({ key }) => key);
   const assigned = secrets.find((key) => command.includes(`${key}=`));
-  const unknown = job.secrets?.filter((key) => !secrets.includes(key)) ?? [];
+  const conditional = findConditional(job.command);
+  const unknown = job.secrets?.filter((key) => !secrets.includes(key) && key !== TRADINGVIEW_COOKIES) ?? [];
   return [
     ["command", WORKER_COMMAND.test(command) && "starts the worker, of which only one may run; name a script"],
     ["command", !/^\S+$/.test(job.command[0]) && 'must list each word separately, as in ["bun", "run", "FILE"]'],
-    ["command", command.includes("${") && "has ${, which Nomad would interpolate; write $NAME"],
+    [
+      "command",
+      job.command[0].startsWith("-") && "starts with an option, so no program would run. Fix: name the program first",
+    ],
+    [
+      "command",
+      conditional &&
+        `has the shell operator ${conditional}, but runs without a shell, so the command after it would never run. Fix: use sh -c: ${formatAsShellCommand(job.command)}`,
+    ],
     ["command", assigned && `sets the secret ${assigned} in plain text; name it in the job's secrets`],
     ["memory", job.memory.mib < MIN_MEMORY_MIB && `is too small to start Bun; use at least ${MIN_MEMORY_MIB}MiB`],
     [
@@ -79,26 +91,12 @@ function checkJob(job: DeclaredJob, contract: readonly EnvEntry[]): (readonly [f
       (job.timeout.seconds < 1 || job.timeout.hours > MAX_TIMEOUT_DAYS * 24) &&
         `must be between 1s and ${MAX_TIMEOUT_DAYS}d`,
     ],
-    ["every", findScheduleError(job)],
-    ...unknown.map(
-      (key) =>
-        [
-          "secrets",
-          `${key} is not a secret of the app; correct the name, or declare it: app: { secrets: { ${key}: { required: true } } }`,
-        ] as const,
-    ),
+    ...checkSchedule(job),
+    ...unknown.map((key) => ["secrets", describeUnavailableSecret(key, findKeyError(key))] as const),
     ...Object.entries(job.tuning ?? {}).map(
       ([key, value]) => [`tuning.${key}`, findSettingError(key, value, contract)] as const,
     ),
   ];
-}
-
-function findScheduleError({ every }: DeclaredJob): Message {
-  try {
-    return void (every && cronEvery(every));
-  } catch (error) {
-    return (error as Error).message;
-  }
 }
 
 function findSettingError(key: string, value: string, contract: readonly EnvEntry[]): Message {

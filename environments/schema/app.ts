@@ -13,19 +13,28 @@ const secretSchema = z.strictObject({
 
 const jobSchema = z.strictObject({
   /** Program and arguments. They run in the backend's folder, without a shell. */
-  command: withExample(z.array(z.string()).min(1), ["bun", "run", "scripts/bingx-full-backfill.ts"]),
+  command: withExample(z.array(z.string()).min(1), ["bun", "run", "scripts/report.ts"]),
   /** Memory reservation and limit. */
   memory: size("1GiB"),
   /** CPU reservation, in MHz. */
   cpuMhz: count(200).prefault(200),
-  /** Time between runs, from midnight UTC. Must divide an hour or a day. If omitted, the job runs only on demand. */
+  /**
+   * Time between runs, from midnight. Must divide an hour or a day, or be `7d`, which runs on Sundays. If omitted,
+   * `cron` applies.
+   */
   every: duration("6h").optional(),
+  /** Schedule as five cron fields, instead of `every`. If omitted, and without `every`, the job runs only on demand. */
+  cron: withExample(z.string(), "30 4 * * mon-fri").optional(),
+  /** IANA time zone of the schedule. If omitted, UTC. */
+  timeZone: withExample(z.string(), "Europe/Berlin").optional(),
+  /** Lets no run start, not even a forced one. A run in progress continues. If omitted, the job is not paused. */
+  paused: z.boolean().optional(),
   /** Time after which a run is stopped, and fails. */
   timeout: duration("24h").prefault("24h"),
-  /** The app's secrets that the job receives. It always has `TIMESCALE_URL`. */
+  /** The app's secrets that the job receives. If omitted, it has only `TIMESCALE_URL`. */
   secrets: withExample(z.array(z.string()), ["OPENAI_API_KEY"]).optional(),
-  /** Settings of this job alone. */
-  tuning: envVariablesSchema({ BINGX_FULL_BACKFILL_ENABLED: "true" }).optional(),
+  /** Settings of this job alone. If omitted, none. */
+  tuning: envVariablesSchema({ LOG_LEVEL: "debug" }).optional(),
   /** Severity of the alert for a failed run. */
   onFailure: withExample(z.enum(["warning", "critical"]), "warning").prefault("warning"),
 });

@@ -1,4 +1,5 @@
 /** The guardian's settings and credentials. */
+import type { DeclaredJobSettings } from "./declared-run-monitor";
 import type { AlertSecrets } from "../shared/alert-destination";
 import type { AlertSettings } from "./alerts";
 import type { BackupMonitorSettings } from "./backup-monitor";
@@ -38,6 +39,7 @@ export interface GuardianConfig {
   ledgerRetentionMs: number;
   /** Severity of a failed run that has not reported itself, by periodic job. */
   periodicJobs: Readonly<Record<string, string>>;
+  declaredJobs?: DeclaredJobSettings;
   /** The job that exits on a node whose public address is not allowed. Omitted without `egress`. */
   addressCheckingJob?: string;
   /** Health check URL of the legacy API. Omitted once legacy is retired. */

@@ -11,6 +11,7 @@ import { ProcedureClaimTracker } from "./claims";
 import type { GuardianConfig, GuardianCredentials } from "./config";
 import type { ClockAndLogger } from "./clock-and-logger";
 import { CutoverSwitches } from "./cutover-switches";
+import { DeclaredRunMonitor } from "./declared-run-monitor";
 import { DuplicateWorkerGuard } from "./duplicate-workers";
 import type { IncidentNotifier } from "./incident";
 import { JobRepairs } from "./job-repairs";
@@ -64,6 +65,7 @@ export class Guardian {
   private readonly backupStream: BackupStreamMonitor;
   private readonly storage: StorageMonitor;
   private readonly runs: PeriodicRunMonitor;
+  private readonly declaredRuns: DeclaredRunMonitor;
   private readonly checkAddresses: () => Promise<void>;
   private readonly ledgerRetention: LedgerRetention;
   private readonly rollback: AutoRollback;
@@ -159,6 +161,9 @@ export class Guardian {
     );
     this.runs = pages.register(
       (alert) => new PeriodicRunMonitor(settings.periodicJobs, nomad, runtime, alert.bind(null, "failed-run")),
+    );
+    this.declaredRuns = pages.register(
+      (alert) => new DeclaredRunMonitor(settings.declaredJobs ?? {}, nomad, runtime, alert.bind(null, "failed-run")),
     );
     this.checkAddresses = pages.register((alert) =>
       createUnlistedAddressCheck(settings.addressCheckingJob, nomad, runtime, alert.bind(null, "egress")),
@@ -287,6 +292,7 @@ export class Guardian {
     void this.backupStream.check();
     void this.storage.check();
     void this.runs.check();
+    void this.declaredRuns.check();
     void this.checkAddresses();
     void this.ledgerRetention.pruneIfDue();
     await this.samples.readIngestion(fresh);

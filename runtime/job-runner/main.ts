@@ -1,13 +1,22 @@
-/** Runs a declared job's command: one run at a time, within a time limit, and only while the app runs on Nomad. */
+/**
+ * Runs a declared job's command: at most once per run, one run at a time, within a time limit, and only while the app
+ * runs on Nomad.
+ */
 import { spawn, type ChildProcess } from "node:child_process";
 import { createServer } from "node:http";
 import { constants } from "node:os";
+import { findRunnerFailure, RUNNER_FAILURES, type RunnerFailure } from "../../contracts/declared-runs";
 import { requireEnvVariable } from "../shared/environment";
 import { describeError } from "../shared/errors";
 import { readWorkReport, WORK_FOLDER_VARIABLE } from "../shared/work-report";
 import { acquireRunLock } from "./run-lock";
+import { hasStarted, recordStart } from "./run-starts";
+import { openSession } from "./session";
+
+const STOPPED_STATUS = 128 + constants.signals.SIGTERM;
 
 let child: ChildProcess | undefined;
+let isStopping = false;
 
 function signalCommand(signal: NodeJS.Signals): void {
   try {
@@ -23,14 +32,42 @@ function exit(status: number, message: string): never {
   process.exit(status);
 }
 
+function fail({ status, cause }: RunnerFailure, error?: unknown): never {
+  exit(status, `the run ${cause}${error ? `: ${describeError(error)}` : ""}`);
+}
+
+/** Waits until this run may start its command, and records that it does. */
+async function claimRun(url: string, job: string, run: string): Promise<void> {
+  const onLost = (): never => fail(RUNNER_FAILURES.lockLost);
+  const session = await openSession(url, () => child && onLost());
+  // The first check does not wait for the lock, which a lost node's session may still hold.
+  if (await hasStarted(session, run)) fail(RUNNER_FAILURES.alreadyStarted);
+  await acquireRunLock(session, job, onLost);
+  if (!(await recordStart(session, run))) fail(RUNNER_FAILURES.alreadyStarted);
+}
+
+/** A command that was stopped has not succeeded, and a command's status must not pass for one of the runner's. */
+function exitAfterCommand(code: number | null, signal: NodeJS.Signals | null): never {
+  const status = code ?? 128 + constants.signals[signal!];
+  exit(
+    isStopping ? STOPPED_STATUS : findRunnerFailure(status) ? 1 : status,
+    `the command ended with ${code ?? signal}`,
+  );
+}
+
 async function runJob([command, ...args]: readonly string[]): Promise<void> {
   // Until the cutover, a data move may be filling and comparing the stores.
-  if (process.env.GVFX_JOB_OWNER === "legacy")
-    exit(process.env.GVFX_JOB_SCHEDULED === "true" ? 0 : 1, "not run, because legacy owns the worker");
+  if (process.env.GVFX_JOB_OWNER === "legacy") {
+    const { status, cause } = RUNNER_FAILURES.legacyOwnsWorker;
+    exit(process.env.GVFX_JOB_SCHEDULED === "true" ? 0 : status, `the run ${cause}`);
+  }
 
-  const timeoutMs = Number(requireEnvVariable("GVFX_JOB_TIMEOUT_MS"));
-  setTimeout(() => exit(124, `stopped after ${timeoutMs / 1_000} s. Fix: raise the job's timeout`), timeoutMs);
-  process.on("SIGTERM", () => (child ? signalCommand("SIGTERM") : exit(143, "stopped before the command started")));
+  setTimeout(() => fail(RUNNER_FAILURES.timeout), Number(requireEnvVariable("GVFX_JOB_TIMEOUT_MS")));
+  process.on("SIGTERM", () => {
+    if (!child) exit(STOPPED_STATUS, "stopped before the command started");
+    isStopping = true;
+    signalCommand("SIGTERM");
+  });
 
   // Without this report, the guardian could not tell the command's ingest locks from those of a dead holder.
   const folder = requireEnvVariable(WORK_FOLDER_VARIABLE);
@@ -38,14 +75,11 @@ async function runJob([command, ...args]: readonly string[]): Promise<void> {
     Number(requireEnvVariable("GVFX_JOB_PORT")),
   );
 
-  await acquireRunLock(requireEnvVariable("TIMESCALE_URL"), requireEnvVariable("GVFX_JOB"), () =>
-    exit(1, "stopped, because the connection to Postgres that holds the job's lock was lost"),
-  );
+  const [url, job, run] = ["TIMESCALE_URL", "GVFX_JOB", "NOMAD_JOB_ID"].map((name) => requireEnvVariable(name));
+  await claimRun(url, job, run).catch((error: unknown) => fail(RUNNER_FAILURES.noDatabase, error));
   child = spawn(command, args, { stdio: "inherit", detached: true })
-    .on("error", (error) => exit(127, `${command} could not be started: ${describeError(error)}`))
-    .on("exit", (code, signal) =>
-      exit(code ?? 128 + constants.signals[signal!], `the command ended with ${code ?? signal}`),
-    );
+    .on("error", (error) => fail(RUNNER_FAILURES.notExecutable, error))
+    .on("exit", exitAfterCommand);
 }
 
 runJob(process.argv.slice(2)).catch((error: unknown) => exit(1, `not run: ${describeError(error)}`));

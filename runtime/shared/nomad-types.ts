@@ -74,6 +74,12 @@ export interface Allocation {
   TaskStates?: Record<string, TaskState> | null;
 }
 
+/** An evaluation that waits for a node on which it can place an allocation. */
+export interface BlockedEvaluation {
+  JobID: string;
+  FailedTGAllocs?: Record<string, Partial<Record<"DimensionExhausted" | "ConstraintFiltered", object | null>>> | null;
+}
+
 export interface NomadVariable {
   Items?: Record<string, string>;
   ModifyIndex?: number;

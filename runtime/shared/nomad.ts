@@ -4,6 +4,7 @@ import { sendHttpRequest, tryParseJson, type HttpResponse } from "./http";
 import type {
   Allocation,
   AllocationWithPorts,
+  BlockedEvaluation,
   Deployment,
   Job,
   JobVersion,
@@ -105,6 +106,17 @@ export class NomadClient {
     return (
       (await this.get(`/v1/allocations?filter=${encodeURIComponent(`JobID matches "^(${ids.join("|")})/"`)}`)) ?? []
     );
+  }
+
+  /** Returns the evaluations of the periodic jobs' runs that no node can take. */
+  async listBlockedRuns(ids: readonly string[]): Promise<BlockedEvaluation[]> {
+    const filter = `JobID matches "^(${ids.join("|")})/" and Status == "blocked"`;
+    return (await this.get(`/v1/evaluations?filter=${encodeURIComponent(filter)}`)) ?? [];
+  }
+
+  /** Stops one run of a periodic job, like `nomad job stop`. */
+  stopRun(id: string): Promise<void> {
+    return this.send("DELETE", `/v1/job/${encodeURIComponent(id)}`);
   }
 
   /** Returns the jobs' allocations whose tasks are not known to have ended. */

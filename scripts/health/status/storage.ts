@@ -5,7 +5,7 @@
 import { selectMonitoredJobs, storageSettings } from "../../../constructs/jobs/guardian-storage";
 import { REHEARSAL_STATUS_VARIABLE } from "../../../contracts/backup-rehearsal";
 import { DISK_USAGE_VARIABLE } from "../../../contracts/disk-usage";
-import { JOBS, listJobRecords } from "../../../contracts/services";
+import { DECLARED_JOB_PREFIX, JOBS, listJobRecords } from "../../../contracts/services";
 import { nodeWithoutData, type Environment } from "../../../environments/schema";
 import { parsePastTime } from "../../../runtime/shared/clock-skew";
 import {
@@ -49,8 +49,11 @@ export async function readStorageStatus(
     data: { ...disks.data, node: env.dataPlane.node },
     backup: { ...disks.backup, node: nodeWithoutData(env).name },
   };
-  const failures = (await nomad.lastRuns(Object.keys(selectMonitoredJobs(listJobRecords(env))))).flatMap(
-    ({ job, problem, isReported, hasOwnError }) => (problem && !(isReported && hasOwnError) ? [{ job, problem }] : []),
+  const monitored = Object.keys(selectMonitoredJobs(listJobRecords(env))).filter(
+    (job) => !env.app?.jobs?.[job.slice(DECLARED_JOB_PREFIX.length)]?.paused,
+  );
+  const failures = (await nomad.lastRuns(monitored)).flatMap(({ job, problem, isReported, hasOwnError }) =>
+    problem && !(isReported && hasOwnError) ? [{ job, problem }] : [],
   );
   if ((runs.lastFailure ?? "") > (runs.lastSuccess ?? ""))
     failures.unshift({ job: JOBS.backup, problem: `the backup failed at ${runs.lastFailure}: ${runs.failure}` });

@@ -107,11 +107,6 @@ const exportedCookieSchema = z.object({
   _crHasCrossSiteAncestor: flag,
 });
 
-/** Returns a secret's value as it is stored. Only the cookies are converted. @throws ProblemError if they cannot be */
-export function convertSecretValue(field: string, value: string): string {
-  return field === TRADINGVIEW_COOKIES ? convertCookiesFile(value) : value;
-}
-
 /**
  * Returns the unexpired cookies of a file as compact JSON. Local storage is dropped, because a Nomad variable holds
  * 64 KiB. So are other sites' cookies beside TradingView's: an export of a whole browser holds all of its logins.

@@ -11,7 +11,7 @@ import {
   type SecretStore,
   type StoredSecret,
 } from "../../systems/secret-store";
-import { convertSecretValue } from "./cookies";
+import { prepareSecretValue } from "./stored-value";
 import { readSecretPaths, computeSecretsState, secretValuesByField, type SecretPathReadResult } from "./state";
 import { requireSecretDerivationRule, generateSecretValue } from "./values";
 
@@ -54,7 +54,7 @@ export async function fillMissingSecrets(
     if (secret.origin === "derived") continue;
     const value =
       (await ask(secret, required)) ?? (secret.origin === "generated" ? generateSecretValue(secret.field) : undefined);
-    if (value !== undefined) add(secret, convertSecretValue(secret.field, value));
+    if (value !== undefined) add(secret, prepareSecretValue(secret.field, value));
   }
   for (const { secret, required } of absent) {
     const { of, make } =
@@ -84,7 +84,7 @@ export async function putSecrets(
   const paths = await readSecretPaths(store, env);
   const before = secretValuesByField(paths, env);
   const fresh: Record<string, string> = Object.fromEntries(
-    [...given].map(([{ field }, value]) => [field, convertSecretValue(field, value)]),
+    [...given].map(([{ field }, value]) => [field, prepareSecretValue(field, value)]),
   );
   const values = { ...before, ...fresh };
   for (const secret of secretsOf(env))

@@ -6,7 +6,7 @@ import { readStandardInput } from "../../command/standard-input";
 import type { ProcessEnvVariables } from "../../command/io";
 import { VaultClient } from "../../systems/vault";
 import { ProblemError } from "../../../contracts/problem";
-import { convertSecretValue } from "./cookies";
+import { prepareSecretValue } from "./stored-value";
 
 export interface ValueSourceDependencies {
   readonly readFile?: (path: string) => string;
@@ -67,7 +67,7 @@ export class SecretValueSource {
           ? await this.readFromOtherVault(fromVault, from!, field)
           : await this.promptFor(field);
     if (text.trim() === "") throw new Error(`${field} would be empty; nothing was written`);
-    return convertSecretValue(field, text);
+    return prepareSecretValue(field, text);
   }
 
   private async promptFor(field: string): Promise<string> {

@@ -126,7 +126,8 @@ export function createLegacyApiClient(
         for (let [page, read, announced] = [1, 0, 0]; ; page++) {
           const response = await send("GET", `/trades?mode=live&status=${status}&page=${page}&page_size=${PAGE_SIZE}`);
           const { data, total } = parseResponse(response, positionsSchema, "the legacy API's /trades");
-          if (data.length === 0 && read < Math.max(total, announced)) throw new Error("the legacy API's list of trades ended early");
+          if (data.length === 0 && read < Math.max(total, announced))
+            throw new Error("the legacy API's list of trades ended early");
           for (const { id, instrument, side, closed_at, position_size, quantity } of data) {
             const size = position_size ?? quantity ?? 0;
             if (!closed_at && size > 0) positions.push({ id, instrument, side, size });

@@ -1,5 +1,7 @@
 /** Client for Nomad's cluster and job status. It uses stale reads, which work without a leader. */
 import { z } from "zod";
+import { DECLARED_JOB_PREFIX } from "../../../contracts/services";
+import { findLastDeclaredRun } from "../../../runtime/guardian/declared-runs";
 import { findLastRuns, type EndedRun } from "../../../runtime/guardian/failed-runs";
 import { findOomKills, formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills";
 import { NomadApi, parseBody, type NomadEndpoint } from "./api";
@@ -166,7 +168,12 @@ export class NomadClient {
 
   /** Returns the newest ended run of each of these periodic jobs. */
   async lastRuns(jobs: readonly string[]): Promise<EndedRun[]> {
-    return findLastRuns(await this.listAllocations(), jobs);
+    const allocations = await this.listAllocations();
+    return jobs.flatMap((job) =>
+      job.startsWith(DECLARED_JOB_PREFIX)
+        ? findLastDeclaredRun(job, allocations, Date.now())
+        : findLastRuns(allocations, [job]),
+    );
   }
 
   private async listAllocations(): Promise<z.infer<typeof allocationsSchema>> {

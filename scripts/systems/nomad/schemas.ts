@@ -28,6 +28,7 @@ export const allocationsSchema = z.array(
     NodeID: z.string(),
     NodeName: z.string(),
     DesiredStatus: z.string(),
+    DesiredDescription: z.string().optional(),
     ClientStatus: z.string(),
     CreateIndex: z.number(),
     CreateTime: z.number(),

@@ -1,0 +1,118 @@
+/** Alerts for declared jobs, with a double of Nomad. jobs/declared-runs.programs.test.ts uses the real one. */
+import { DeclaredRunMonitor } from "../../runtime/guardian/declared-run-monitor";
+
+const JOB = "gvfx-job-a";
+const START = 1_800_000_000;
+const STARTED = { Type: "Started" };
+const ended = (code: number, details = {}) => ({
+  Type: "Terminated",
+  DisplayMessage: `Exit Code: ${code}`,
+  Details: { exit_code: String(code), ...details },
+});
+const allocation = (second: number, ClientStatus: string, ...Events: object[]) => ({
+  JobID: `${JOB}/periodic-${START + second}`,
+  NodeName: "n",
+  DesiredStatus: "run",
+  ClientStatus,
+  CreateIndex: second,
+  CreateTime: (START + second) * 1e9,
+  TaskStates: { run: { Events } },
+});
+const exited = (second: number, code: number) => allocation(second, code ? "failed" : "complete", STARTED, ended(code));
+
+function createGuardian(paused = false) {
+  const alerts: string[] = [];
+  const stopped: string[] = [];
+  let variable: object | undefined;
+  async function check(allocations: object[], second = 0, blocked: object[] = []) {
+    const nomadDouble = {
+      listBlockedRuns: async () => blocked,
+      listPeriodicAllocations: async () => allocations,
+      stopRun: async (id: string) => void stopped.push(id),
+      readVariable: async () => variable,
+      writeVariable: async (_: string, Items: object) => void (variable = { Items }),
+    };
+    const monitor = new DeclaredRunMonitor(
+      { [JOB]: { severity: "critical", paused } },
+      nomadDouble as never,
+      { now: () => (START + second) * 1_000, log() {} },
+      (severity, summary) => alerts.push(`${severity} ${summary}`),
+    );
+    await monitor.check();
+    return monitor.listOpenPages().map(({ id }) => id);
+  }
+  return { alerts, stopped, check, severities: () => alerts.map((alert) => alert.split(" ")[0]) };
+}
+
+test.each([
+  ["Exit Code: 7", exited(0, 7)],
+  ["Postgres was unavailable", exited(0, 122)],
+  ["timeout", exited(0, 124)],
+  ["program was not found", exited(0, 125)],
+  ["because it exceeded the job's memory", allocation(0, "failed", STARTED, ended(137, { oom_killed: "true" }))],
+  ["could not start: no image", allocation(0, "failed", { Type: "Driver Failure", DisplayMessage: "no image" })],
+  [
+    "Nomad stopped it (Preempted)",
+    { ...allocation(0, "complete", STARTED, ended(143)), DesiredStatus: "evict", DesiredDescription: "Preempted" },
+  ],
+])("the alert names the cause: %s", async (cause, run) => {
+  const guardian = createGuardian();
+  expect(await guardian.check([run])).toEqual([`failed-run:${JOB}`]);
+  expect([guardian.alerts, guardian.stopped]).toEqual([[expect.stringContaining(cause)], []]);
+});
+
+test("a failure is reported once, even if a later run succeeded before the guardian saw it", async () => {
+  const guardian = createGuardian();
+  const runs = [exited(0, 1), exited(60, 0)];
+  expect([await guardian.check(runs), await guardian.check(runs)]).toEqual([[], []]);
+  expect(guardian.severities()).toEqual(["critical", "info"]);
+});
+
+test("a page outlasts Nomad's record of the run, and an earlier success does not resolve it", async () => {
+  const guardian = createGuardian();
+  await guardian.check([exited(0, 0), exited(60, 1)]);
+  expect(await guardian.check([exited(0, 0)])).toHaveLength(1);
+  expect(guardian.severities()).toEqual(["critical"]);
+});
+
+test("the same cause alerts again after a day, and another cause at once", async () => {
+  const guardian = createGuardian();
+  await guardian.check([exited(0, 1), exited(86_399, 1)]);
+  expect(guardian.alerts).toHaveLength(1);
+  await guardian.check([exited(86_400, 1), exited(86_460, 124)]);
+  expect(guardian.alerts).toHaveLength(3);
+});
+
+test("a paused job has no open page", async () => {
+  expect(await createGuardian(true).check([exited(0, 1)])).toEqual([]);
+});
+
+test("a run whose node was lost before it started is left to its replacement", async () => {
+  const guardian = createGuardian();
+  await guardian.check([allocation(0, "lost")]);
+  await guardian.check([allocation(0, "lost"), { ...exited(0, 0), CreateIndex: 1 }]);
+  expect(guardian.alerts).toEqual([]);
+});
+
+test.each([
+  ["Downloading image", 600, [allocation(0, "pending", { Type: "Driver", DisplayMessage: "Downloading image" })], []],
+  [
+    "vault.read(a)",
+    120,
+    [allocation(0, "pending", { Type: "Template", DisplayMessage: "Missing: vault.read(a)" })],
+    [],
+  ],
+  ["no node is ready", 600, [], [{ JobID: `${JOB}/periodic-${START}` }]],
+])("a run that waits (%s) is stopped after %d s", async (cause, limit, allocations, blocked) => {
+  const guardian = createGuardian();
+  await guardian.check(allocations, limit, blocked);
+  expect([guardian.alerts, guardian.stopped]).toEqual([[], []]);
+  await guardian.check(allocations, limit + 1, blocked);
+  expect([guardian.alerts, guardian.stopped]).toEqual([[expect.stringContaining(cause)], [`${JOB}/periodic-${START}`]]);
+});
+
+test("a long run is never stopped", async () => {
+  const guardian = createGuardian();
+  await guardian.check([allocation(0, "running", STARTED)], 86_400);
+  expect([guardian.alerts, guardian.stopped]).toEqual([[], []]);
+});

@@ -1,0 +1,93 @@
+/** Checks a cron expression and its time zone for Nomad, which accepts some that never fire or mean something else. */
+
+interface Field {
+  readonly name: string;
+  readonly min: number;
+  readonly max: number;
+  /** Names of the values, from `min`. */
+  readonly names?: readonly string[];
+  /** Nomad's notation for the last day or the nth weekday of a month. */
+  readonly relative?: RegExp;
+}
+
+const MONTHS = "jan feb mar apr may jun jul aug sep oct nov dec".split(" ");
+const WEEKDAYS = "sun mon tue wed thu fri sat".split(" ");
+const FIELDS: readonly Field[] = [
+  { name: "minute", min: 0, max: 59 },
+  { name: "hour", min: 0, max: 23 },
+  { name: "day of the month", min: 1, max: 31, relative: /^lw?$/ },
+  { name: "month", min: 1, max: 12, names: MONTHS },
+  {
+    name: "day of the week",
+    min: 0,
+    max: 6,
+    names: WEEKDAYS,
+    relative: new RegExp(`^(7|([0-6]|${WEEKDAYS.join("|")})(l|#[1-5]))$`),
+  },
+];
+const ALIASES: Readonly<Record<string, string>> = {
+  "@hourly": "0 * * * *",
+  "@daily": "0 0 * * *",
+  "@weekly": "0 0 * * 0",
+  "@monthly": "0 0 1 * *",
+  "@yearly": "0 0 1 1 *",
+};
+const DAYS_IN_MONTH = [31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
+const HOUR_MS = 3_600_000;
+
+/**
+ * Returns the values of each of the five fields. A relative day has none.
+ * @throws RangeError if the expression is invalid or never fires
+ */
+export function parseCron(expression: string): number[][] {
+  const words = (expression.startsWith("@") ? (ALIASES[expression] ?? "") : expression).toLowerCase().split(/ +/);
+  if (words.length !== FIELDS.length)
+    throw new RangeError(
+      'needs five fields: minute, hour, day of the month, month and day of the week, as in "30 2 * * *"',
+    );
+  const values = FIELDS.map((field, index) => words[index].split(",").flatMap((item) => parseItem(item, field)));
+  const [, , days, months] = values;
+  if (days.length > 0 && months.every((month) => Math.min(...days) > DAYS_IN_MONTH[month - 1]))
+    throw new RangeError("names a day that none of its months has; use L for the last day");
+  return values;
+}
+
+function parseItem(item: string, { name, min, max, names = [], relative }: Field): number[] {
+  if (relative?.test(item)) return [];
+  const toNumber = (word = ""): number =>
+    /^\d\d?$/.test(word) ? Number(word) : names.includes(word) ? names.indexOf(word) + min : NaN;
+  const [, all, from, to, step] = /^(?:(\*)|(\w+)(?:-(\w+))?)(?:\/([1-9]\d?))?$/.exec(item) ?? [];
+  const first = all ? min : toNumber(from);
+  const last = all || (step && !to) ? max : toNumber(to ?? from);
+  const stride = Number(step ?? 1);
+  if (!(min <= first && first <= last && last <= max && stride <= max))
+    throw new RangeError(
+      `has "${item}" as its ${name}; use *, a value from ${min} to ${max}, an ascending range, or a step up to /${max}`,
+    );
+  return Array.from({ length: Math.floor((last - first) / stride) + 1 }, (_, index) => first + index * stride);
+}
+
+/** Returns whether Nomad can load a time zone. Unlike JavaScript, it accepts no offset, and no other capitalization. */
+export function isTimeZone(name: string): boolean {
+  try {
+    const { timeZone } = new Intl.DateTimeFormat("en", { timeZone: name }).resolvedOptions();
+    // An alias, such as Asia/Kolkata in some versions of Node, resolves to another name.
+    const isAlias = timeZone.toLowerCase() !== name.toLowerCase() && /^([A-Z][a-z]\w*|US)(\/[A-Z][\w-]*)+$/.test(name);
+    return isAlias || (timeZone === name && /^[A-Z]/.test(name));
+  } catch {
+    return false;
+  }
+}
+
+/** Returns the hours of a schedule that a change of the clocks skips or repeats. An hourly schedule has none. */
+export function findShiftedHours(expression: string, timeZone: string, from = Date.now()): number[] {
+  const [, hours] = parseCron(expression);
+  if (hours.length === 24) return [];
+  const format = new Intl.DateTimeFormat("en", { timeZone, hour: "numeric", hourCycle: "h23" });
+  const local = Array.from({ length: 366 * 24 }, (_, hour) => Number(format.format(from + hour * HOUR_MS)));
+  const shifted = local.slice(1).flatMap((hour, index) => {
+    const next = (local[index] + 1) % 24;
+    return hour === next ? [] : [hour === local[index] ? hour : next];
+  });
+  return hours.filter((hour) => shifted.includes(hour));
+}

@@ -1,0 +1,143 @@
+/** Works out from Nomad's records what became of a declared job's runs. Shared by the guardian and `gvfx status`. */
+import { findRunnerFailure, RUNNER_FAILURES } from "../../contracts/declared-runs";
+import type { BlockedEvaluation, DescribedEvent } from "../shared/nomad-types";
+import { findCauseEvent } from "./allocations";
+import type { EndedRun, RunAllocation } from "./failed-runs";
+import { findOomKills } from "./oom-kills";
+
+/** Outlasts an image pull, and a deploy, whose canaries may hold the memory that a run needs. */
+const START_TIMEOUT_MS = 600_000;
+/** Outlasts a leader election of the secret store. */
+const TEMPLATE_TIMEOUT_MS = 120_000;
+const MAX_DETAIL_LENGTH = 300;
+
+export interface DeclaredRunAllocation extends RunAllocation {
+  DesiredStatus: string;
+  DesiredDescription?: string;
+  /** In nanoseconds since the epoch. */
+  CreateTime: number;
+}
+
+interface Failure {
+  /** Completes "the run ...". */
+  readonly cause: string;
+  readonly node?: string;
+  /** Whether someone stopped the run, as a restore does. That leaves nothing to fix. */
+  readonly isDeliberate?: boolean;
+}
+
+export interface DeclaredRun {
+  readonly id: string;
+  /** In seconds since the epoch. */
+  readonly launchedAt: number;
+  readonly hasSucceeded: boolean;
+  readonly failure?: Failure;
+  /** Whether the run still waits to start, although it is too late. Until it is stopped, Nomad skips the later ones. */
+  readonly isOverdue: boolean;
+}
+
+/** Returns a job's runs, oldest first. */
+export function assessDeclaredRuns(
+  job: string,
+  allocations: readonly DeclaredRunAllocation[],
+  blocked: readonly BlockedEvaluation[],
+  now: number,
+): DeclaredRun[] {
+  const prefix = `${job}/periodic-`;
+  const ids = new Set([...allocations, ...blocked].map(({ JobID }) => JobID).filter((id) => id.startsWith(prefix)));
+  return [...ids].sort().map((id) => {
+    const launchedAt = Number(id.slice(prefix.length));
+    const own = allocations.filter(({ JobID }) => JobID === id).sort((a, b) => a.CreateIndex - b.CreateIndex);
+    if (own.some((allocation) => findExitStatus(allocation) === 0))
+      return { id, launchedAt, hasSucceeded: true, isOverdue: false };
+    const unplaced = blocked.find(({ JobID }) => JobID === id);
+    const overdue =
+      unplaced && now - launchedAt * 1_000 > START_TIMEOUT_MS
+        ? describeUnplaced(unplaced)
+        : own.filter((allocation) => isLate(allocation, now)).map(describeUnstarted)[0];
+    return { id, launchedAt, hasSucceeded: false, failure: findFailure(own) ?? overdue, isOverdue: Boolean(overdue) };
+  });
+}
+
+/** Returns the newest run that has succeeded or failed, if there is one. */
+export function findLastDeclaredRun(
+  job: string,
+  allocations: readonly DeclaredRunAllocation[],
+  now: number,
+): EndedRun[] {
+  const run = assessDeclaredRuns(job, allocations, [], now).findLast(
+    (it) => it.hasSucceeded || (it.failure && !it.failure.isDeliberate),
+  );
+  const problem = run?.failure && formatRunFailure(job, run.failure);
+  return run ? [{ job, problem, isReported: false, hasOwnError: false }] : [];
+}
+
+export function formatRunFailure(job: string, { cause, node }: Failure): string {
+  return `a run of ${job}${node ? ` on ${node}` : ""} ${cause}`;
+}
+
+const listEvents = ({ TaskStates }: RunAllocation): readonly DescribedEvent[] => TaskStates?.run?.Events ?? [];
+const hasStarted = (allocation: RunAllocation): boolean =>
+  listEvents(allocation).some(({ Type }) => Type === "Started");
+
+function findExitStatus(allocation: RunAllocation): number {
+  return Number(listEvents(allocation).findLast(({ Type }) => Type === "Terminated")?.Details?.exit_code);
+}
+
+/** Returns what the task's templates still waited for when it last tried to start. */
+function findMissingInput(allocation: RunAllocation): string | undefined {
+  const last = listEvents(allocation).findLast(({ Type }) => /^(Template|Driver)/.test(Type));
+  return /^Missing: (.*)/.exec(last?.DisplayMessage ?? "")?.[1];
+}
+
+function isLate(allocation: DeclaredRunAllocation, now: number): boolean {
+  const timeout = findMissingInput(allocation) ? TEMPLATE_TIMEOUT_MS : START_TIMEOUT_MS;
+  const isWaiting = allocation.ClientStatus === "pending" && allocation.DesiredStatus === "run";
+  return isWaiting && now - allocation.CreateTime / 1e6 > timeout;
+}
+
+/** @param allocations a run's allocations, oldest first. Each later one replaces a lost one */
+function findFailure(allocations: readonly DeclaredRunAllocation[]): Failure | undefined {
+  const isLost = ({ ClientStatus, DesiredDescription = "" }: DeclaredRunAllocation): boolean =>
+    ClientStatus === "lost" || DesiredDescription.includes("is lost");
+  const interrupted = allocations.find((allocation) => isLost(allocation) && hasStarted(allocation));
+  if (interrupted) return { cause: RUNNER_FAILURES.alreadyStarted.cause, node: interrupted.NodeName };
+
+  const last = allocations.at(-1);
+  if (!last || !["complete", "failed"].includes(last.ClientStatus)) return undefined;
+  if (!hasStarted(last)) return describeUnstarted(last);
+  const failure = findRunnerFailure(findExitStatus(last));
+  const { NodeName } = failure === RUNNER_FAILURES.alreadyStarted ? allocations[0] : last;
+  if (!failure && last.DesiredDescription?.includes("not needed"))
+    return { cause: "was interrupted by a restore or by nomad job stop", node: NodeName, isDeliberate: true };
+  return { cause: failure?.cause ?? describeEnd(last), node: NodeName };
+}
+
+function describeEnd(allocation: DeclaredRunAllocation): string {
+  if (allocation.DesiredStatus !== "run")
+    return `was interrupted, because Nomad stopped it (${allocation.DesiredDescription})`;
+  const kill = findOomKills(allocation).at(-1);
+  if (kill) return `was killed, ${kill.confirmed ? "because" : "possibly because"} it exceeded the job's memory`;
+  return `failed: ${describeLastEvent(allocation)}`;
+}
+
+function describeUnstarted(allocation: DeclaredRunAllocation): Failure {
+  const missing = findMissingInput(allocation);
+  const reason = missing
+    ? `a secret or key is missing or may not be read (${missing}); run gvfx secrets check`
+    : `${allocation.ClientStatus === "failed" ? "" : "its task got no further than: "}${describeLastEvent(allocation)}`;
+  return { cause: `could not start: ${reason}`, node: allocation.NodeName };
+}
+
+function describeLastEvent({ TaskStates, DesiredDescription }: DeclaredRunAllocation): string {
+  const message = findCauseEvent(TaskStates?.run)?.DisplayMessage || DesiredDescription || "Nomad reports no reason";
+  return message.slice(0, MAX_DETAIL_LENGTH);
+}
+
+function describeUnplaced({ FailedTGAllocs }: BlockedEvaluation): Failure {
+  const [metrics] = Object.values(FailedTGAllocs ?? {});
+  const exhausted = Object.keys(metrics?.DimensionExhausted ?? {}).join(" and ");
+  const constraints = Object.keys(metrics?.ConstraintFiltered ?? {}).join("; ");
+  if (exhausted) return { cause: `could not start: no node has room for it (${exhausted})` };
+  return { cause: `could not start: no node is ready and eligible for it${constraints && ` (${constraints})`}` };
+}

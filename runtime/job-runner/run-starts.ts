@@ -1,0 +1,29 @@
+/**
+ * Records in Postgres which runs have started. Nomad starts a run's task again when its node is lost or restarts,
+ * whatever the job's restart and reschedule policies say.
+ */
+import type { Session } from "./session";
+
+/** The schema is not the app's, and is not named after its role, which would put it on the app's search path. */
+const TABLE = "gvfx_jobs.starts";
+/** Longer than any run may last. */
+const RETENTION = "30 days";
+
+export async function hasStarted(session: Session, run: string): Promise<boolean> {
+  const [{ found }] = await session.unsafe(`SELECT to_regclass('${TABLE}') IS NOT NULL AS found`);
+  // Two jobs' first runs may coincide, and IF NOT EXISTS alone does not prevent a conflict.
+  if (!found)
+    await session.unsafe(`DO $$ BEGIN
+      PERFORM pg_advisory_xact_lock(hashtextextended('${TABLE}', 0));
+      CREATE SCHEMA IF NOT EXISTS gvfx_jobs;
+      CREATE TABLE IF NOT EXISTS ${TABLE} (run text PRIMARY KEY, started_at timestamptz NOT NULL DEFAULT now());
+    END $$`);
+  return (await session.unsafe(`SELECT run FROM ${TABLE} WHERE run = $1`, [run])).length > 0;
+}
+
+/** Returns false if the run had already started. */
+export async function recordStart(session: Session, run: string): Promise<boolean> {
+  await session.unsafe(`DELETE FROM ${TABLE} WHERE started_at < now() - interval '${RETENTION}'`);
+  const insert = `INSERT INTO ${TABLE} (run) VALUES ($1) ON CONFLICT DO NOTHING RETURNING run`;
+  return (await session.unsafe(insert, [run])).length > 0;
+}

@@ -1,0 +1,23 @@
+/** Turns a value that the operator supplies into the one to store. */
+import { ProblemError } from "../../../contracts/problem";
+import { quoteEnvFileValue } from "../../../contracts/escaping";
+import { TRADINGVIEW_COOKIES } from "../../../contracts/tradingview";
+import { convertCookiesFile } from "./cookies";
+
+/** Nomad reads a line of an env file, with its key, into 64 KiB. */
+const MAX_QUOTED_BYTES = 65_000;
+
+/** @throws ProblemError if the secret's readers could not start with the value */
+export function prepareSecretValue(field: string, value: string): string {
+  if (field === TRADINGVIEW_COOKIES) return convertCookiesFile(value);
+  const reason = value.includes("\0")
+    ? "contains a NUL byte"
+    : Buffer.byteLength(quoteEnvFileValue(value)) > MAX_QUOTED_BYTES && `is longer than ${MAX_QUOTED_BYTES} bytes`;
+  if (!reason) return value;
+  throw new ProblemError(
+    "secret-not-deliverable",
+    { field },
+    `${field} ${reason}, so no task could receive it as an environment variable; nothing was written.\n` +
+      "Fix: check that you gave the right file. Encode a binary value as base64",
+  );
+}
