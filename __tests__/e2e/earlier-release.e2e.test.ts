@@ -2,7 +2,7 @@
  * Upgrades a release's lab to HEAD as docs/guides/upgrading.md says, with that release's environment file, state, lock
  * file and data: `npm run test:earlier-release`. The app and Convex are that release's doubles.
  */
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { run } from "../../scripts/systems/run";
@@ -12,15 +12,30 @@ import { eventually, labMissing } from "./lab-fixture";
 import { check, log, step } from "./sequence";
 import { readVerifiedModels, storeModel, type StoredModel } from "./stored-models";
 
-const RELEASE = process.env.GVFX_E2E_RELEASE ?? "28dc2425";
+const RELEASE = process.env.GVFX_E2E_RELEASE ?? "be006e79";
 const ENVIRONMENT_FILE = "environments/lab.ts";
 const LOCK_FILE = ".gvfx/lab/images.lock.json";
+const SECRET = "REPORT_KEY";
+/** A job that shows whether it received its secret, without logging the value. */
+const APP = {
+  secrets: { [SECRET]: { required: true } },
+  jobs: {
+    report: {
+      command: ["sh", "-c", `test "$${SECRET}" = stored-before && echo report has its secret`],
+      memory: "256MiB",
+      every: "1m",
+      secrets: [SECRET],
+    },
+  },
+};
 
 describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
   let clone: string;
   let lock: string;
   let model: StoredModel;
   let backup: string;
+  /** Releases before 1.1.0 cannot declare a job or a secret. */
+  let declares: boolean;
 
   const inClone = (line: string, quiet = false) => {
     const [program, ...args] = line.split(" ");
@@ -31,6 +46,13 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
   const gvfx = (command: string, quiet = false) => inClone(`node scripts/gvfx.mjs ${command}`, quiet);
   const readJson = async (command: string) => JSON.parse((await gvfx(`${command} --json`, true)).output);
   const awaitHealthy = () => eventually(420, async () => void (await gvfx("status", true)));
+  const awaitRun = async () => {
+    const since = Date.now();
+    await eventually(240, async () => {
+      const seconds = Math.ceil((Date.now() - since) / 1_000);
+      expect((await gvfx(`logs gvfx-job-report --since ${seconds}s`, true)).output).toContain("report has its secret");
+    });
+  };
 
   beforeAll(() => void (clone = mkdtempSync(join(tmpdir(), "gvfx-upgrade-"))));
   afterAll(async () => {
@@ -39,11 +61,20 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
     rmSync(clone, { recursive: true, force: true });
   }, 300_000);
 
-  step("the release deploys its lab, stores data and backs it up", 25, async () => {
+  step("the release deploys its lab, stores data and backs it up", 35, async () => {
     await run("git", ["clone", "--quiet", ".", clone]);
     await inClone(`git checkout --quiet ${RELEASE}`);
     await inClone("npm ci --no-audit --no-fund", true);
     await gvfx("lab up");
+    declares = existsSync(join(clone, "environments/schema/app.ts"));
+    if (declares) {
+      appendFileSync(join(clone, ENVIRONMENT_FILE), `Object.assign(lab, ${JSON.stringify({ app: APP })});\n`);
+      writeFileSync(join(clone, ".gvfx/lab/report-key"), "stored-before");
+      await gvfx("deploy foundation --yes");
+      await gvfx(`secrets put ${SECRET} --file .gvfx/lab/report-key`);
+      await gvfx("deploy --yes");
+      await awaitRun();
+    }
     await insertRow("e2e_upgrade", { written: "before" });
     model = await storeModel();
     await awaitHealthy();
@@ -52,14 +83,16 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
   });
 
   step("HEAD deploys every stack, and the data is still there", 30, async () => {
-    await inClone("git checkout --quiet -");
-    await inClone(`git checkout --quiet ${RELEASE} -- ${ENVIRONMENT_FILE}`);
+    const settings = readFileSync(join(clone, ENVIRONMENT_FILE));
+    await inClone("git checkout --quiet --force -");
+    writeFileSync(join(clone, ENVIRONMENT_FILE), settings);
     await inClone("npm ci --no-audit --no-fund", true);
     await gvfx("deploy --yes");
     await awaitHealthy();
     await gvfx("status");
     expect(await readRows("e2e_upgrade")).toEqual([expect.objectContaining({ written: "before" })]);
     expect(await readVerifiedModels()).toEqual([model]);
+    if (declares) await awaitRun();
   });
 
   check("nothing is left to deploy, the lock file is unchanged, and the app works", 10, async () => {
