@@ -1,19 +1,25 @@
 import {
   GUARDIAN_ROLLBACK_KV_FLAGS,
   CutoverSwitches,
+  isRollbackUnfinished,
   type CutoverSwitchChange,
 } from "../../runtime/guardian/cutover-switches";
 import { nonEmpty } from "../non-empty";
-import { double, KEYS, TOKENS, type Double } from "./doubles";
+import { double, KEYS, TOKENS, type Answer, type Double, type Request } from "./doubles";
 import { ConsulKvDouble } from "../consul/kv-double";
 
 let consul: Double;
 let kv: ConsulKvDouble;
 const moves: CutoverSwitchChange[] = [];
 
-async function start(owner: string, traffic: string): Promise<{ rollBack(): Promise<string> }> {
+/** @param intercept answers a request in place of the KV store */
+async function start(
+  owner: string,
+  traffic: string,
+  intercept?: (request: Request) => Answer | undefined,
+): Promise<{ rollBack(): Promise<string> }> {
   kv = new ConsulKvDouble({ [KEYS.workerOwner]: owner, [KEYS.traffic]: traffic });
-  consul = await double(kv.answer);
+  consul = await double((request) => intercept?.(request) ?? kv.answer(request));
   moves.length = 0;
   const switches = new CutoverSwitches({ address: consul.url, token: TOKENS.CONSUL_HTTP_TOKEN }, KEYS);
   return { rollBack: () => switches.rollBack((move) => void moves.push(move)) };
@@ -97,5 +103,44 @@ test("changes nothing while Consul is unreachable", async () => {
   kv.outage = () => true;
   await expect(rollBack()).rejects.toThrow("answered 500");
   expect(kv.writes).toEqual([]);
-  expect(GUARDIAN_ROLLBACK_KV_FLAGS).toBeGreaterThan(0);
+});
+
+test.each([KEYS.workerOwner, KEYS.traffic])("gives up after three refused writes of %s", async (key) => {
+  const isWrite = ({ method, path }: Request): boolean => method === "PUT" && path.endsWith(key);
+  const { rollBack } = await start("nomad", "nomad", (request) =>
+    isWrite(request) ? { status: 200, body: "false" } : undefined,
+  );
+  await expect(rollBack()).rejects.toThrow(`${key} changed 3 times`);
+  expect(consul.requests.filter(isWrite)).toHaveLength(3);
+  expect(moves.map((move) => move.key)).not.toContain(key);
+});
+
+test("changes nothing if a switch has no value", async () => {
+  const { rollBack } = await start("nomad", "nomad", ({ path }) =>
+    path.endsWith(KEYS.traffic) ? { status: 200, body: [{ Value: null }] } : undefined,
+  );
+  await expect(rollBack()).rejects.toThrow("without a value");
+  expect(kv.writes).toEqual([]);
+});
+
+test("only a write declares a content type", async () => {
+  await (await start("nomad", "nomad")).rollBack();
+  const sent = consul.requests.map(({ method, headers }) => `${method} ${headers["content-type"]}`);
+  expect(new Set(sent)).toEqual(new Set(["GET undefined", "PUT text/plain"]));
+});
+
+test.each([
+  [true, {}, {}],
+  [false, { value: "legacy" }, {}],
+  [false, { flags: 0 }, {}],
+  [false, {}, { value: "legacy" }],
+  // One transaction wrote both keys.
+  [false, {}, { index: 2 }],
+])("a rollback is unfinished: %s, if the owner has %j and the traffic %j", (expected, owner, traffic) => {
+  expect(
+    isRollbackUnfinished(
+      { value: "nobody", index: 2, flags: GUARDIAN_ROLLBACK_KV_FLAGS, ...owner },
+      { value: "nomad", index: 1, flags: 0, ...traffic },
+    ),
+  ).toBe(expected);
 });

@@ -61,6 +61,15 @@ describe("a ratio", () => {
     );
   });
 
+  test("a sample from the future does not count", () => {
+    expect(evaluateTrigger(TRIGGER, probes(0, 20), NOW - 1)).toMatchObject({ verdict: "inconclusive", attempted: 19 });
+  });
+
+  test("the reason for missing data is that of the newest sample without data", () => {
+    const samples = [{ at: NOW - 30_000, missing: "timed out" }, ...missing(18), ...probes(1, 0)];
+    expect(evaluateTrigger(TRIGGER, samples, NOW).reason).toMatch(/answered 401$/);
+  });
+
   test("a sample counts until it is as old as the window", () => {
     const old: TriggerSample = { at: NOW - 300_000, error: true };
     const trigger = { ...TRIGGER, minimumSamples: 1 };

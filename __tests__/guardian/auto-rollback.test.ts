@@ -1,0 +1,150 @@
+/** The decision to roll back, against doubles of Consul, legacy's API and the health observer. */
+import { AutoRollback } from "../../runtime/guardian/auto-rollback";
+import { CutoverSwitches } from "../../runtime/guardian/cutover-switches";
+import type { HealthObserver } from "../../runtime/guardian/observer";
+import { ConsulKvDouble } from "../consul/kv-double";
+import { double, KEYS, type Double } from "./doubles";
+
+const NOW = 1_000_000;
+const BOTH_MOVES = [`${KEYS.workerOwner}=nobody`, `${KEYS.traffic}=legacy`];
+
+let kv: ConsulKvDouble;
+let consul: Double;
+let legacy: Double;
+let legacyStatus: number;
+let claim: string | undefined;
+
+beforeEach(async () => {
+  kv = new ConsulKvDouble({ [KEYS.workerOwner]: "nomad", [KEYS.traffic]: "nomad" });
+  [legacyStatus, claim] = [200, undefined];
+  [consul, legacy] = await Promise.all([double(kv.answer), double(() => ({ status: legacyStatus }))]);
+});
+afterEach(() => Promise.all([consul.close(), legacy.close()]));
+
+function createRollback(settings: object = {}, dataPlaneDownAt = -Infinity) {
+  const switches = new CutoverSwitches({ address: consul.url, token: "token" }, KEYS);
+  let claimRead: string | undefined;
+  const observerDouble = {
+    settings: {
+      mode: "act",
+      keys: KEYS,
+      legacyHealthUrl: legacy.url,
+      sources: { probeTimeoutMs: 60_000 },
+      ...settings,
+    },
+    switches,
+    dataPlaneDownAt,
+    readClaims: async () => void (claimRead = claim),
+    claims: { findConflict: () => claimRead },
+  } as unknown as HealthObserver;
+  const alerts: { kind: string; severity: string; summary: string }[] = [];
+  const append = jest.fn();
+  const rollback = new AutoRollback(
+    observerDouble,
+    { now: () => NOW, log: () => undefined },
+    (kind, severity, summary) => void alerts.push({ kind, severity, summary }),
+    { append },
+  );
+  return {
+    rollback,
+    alerts,
+    append,
+    runRound: async (...reasons: string[]) => rollback.rollBackIfRequired(reasons, await switches.read()),
+    listPages: () => rollback.listOpenPages().map(({ id }) => id),
+  };
+}
+
+test("a failing trigger moves both switches, and each move is recorded and alerted", async () => {
+  const { rollback, runRound, alerts, append, listPages } = createRollback();
+  expect(listPages()).toEqual([]);
+  expect(await runRound("a", "b")).toMatchObject({ owner: { value: "nobody" }, traffic: { value: "legacy" } });
+  expect([kv.writes, rollback.moves, listPages()]).toEqual([BOTH_MOVES, 2, []]);
+  expect(append.mock.calls).toEqual([
+    ["rollback", { key: KEYS.workerOwner, from: "nomad", to: "nobody", because: "a; b", mode: "act" }],
+    ["rollback", { key: KEYS.traffic, from: "nomad", to: "legacy", because: "a; b", mode: "act" }],
+  ]);
+  expect(alerts).toEqual([
+    { kind: "rollback", severity: "critical", summary: expect.stringContaining("Start the legacy worker") },
+    { kind: "rollback", severity: "critical", summary: expect.stringContaining("Traffic now goes to legacy") },
+  ]);
+});
+
+test.each([
+  ["no trigger fails", "nomad", []],
+  ["legacy owns the worker", "legacy", ["errors"]],
+  ["the operator has set the owner to nobody", "nobody", ["errors"]],
+])("nothing is checked, moved or alerted while %s", async (_title, owner, reasons) => {
+  kv.set(KEYS.workerOwner, owner);
+  const { runRound, alerts } = createRollback();
+  expect(await runRound(...reasons)).toBeUndefined();
+  expect([legacy.requests, kv.writes, alerts]).toEqual([[], [], []]);
+});
+
+test("nothing is moved before the switches have been read", async () => {
+  expect(await createRollback().rollback.rollBackIfRequired(["errors"], undefined)).toBeUndefined();
+  expect(kv.writes).toEqual([]);
+});
+
+test("a rollback that another client overtakes is not reported as complete", async () => {
+  kv.beforeWrite = (key) => kv.set(key, "legacy");
+  const { runRound, alerts } = createRollback();
+  expect([await runRound("errors"), alerts]).toEqual([undefined, []]);
+});
+
+test("a rollback is withheld with one warning for each obstacle, and starts when none is left", async () => {
+  const { runRound, alerts, listPages } = createRollback();
+  legacyStatus = 503;
+  await runRound("errors");
+  await runRound("errors");
+  claim = "a restore is running";
+  expect(await runRound("errors")).toBeUndefined();
+  expect([kv.writes, listPages()]).toEqual([[], ["rollback-withheld"]]);
+  expect(alerts).toEqual([
+    { kind: "rollback-withheld", severity: "warning", summary: expect.stringContaining("legacy's API is down") },
+    { kind: "rollback-withheld", severity: "warning", summary: expect.stringContaining(claim) },
+  ]);
+  [legacyStatus, claim] = [200, undefined];
+  await runRound("errors");
+  expect([kv.writes, listPages()]).toEqual([BOTH_MOVES, []]);
+  expect(alerts.slice(2).map(({ kind }) => kind)).toEqual(["rollback", "rollback"]);
+});
+
+test("a retired legacy host is never rolled back to, and the page closes when the trigger recovers", async () => {
+  const { runRound, alerts, listPages } = createRollback({ legacyHealthUrl: undefined });
+  await runRound("errors");
+  expect([kv.writes, alerts.map(({ summary }) => summary)]).toEqual([[], [expect.stringContaining("retired")]]);
+  await runRound();
+  expect(listPages()).toEqual([]);
+});
+
+test("a failed rollback pages once, and is completed even if the trigger has recovered", async () => {
+  const { runRound, alerts, append, listPages } = createRollback();
+  kv.outage = ({ method, path }) => method === "PUT" && path.endsWith(KEYS.traffic);
+  expect([await runRound("errors"), await runRound("errors")]).toEqual([undefined, undefined]);
+  expect(alerts.slice(1)).toMatchObject([{ kind: "rollback-failed", severity: "critical" }]);
+  expect(listPages()).toEqual(["rollback-failed"]);
+  kv.outage = undefined;
+  await runRound();
+  expect(kv.writes).toEqual(BOTH_MOVES);
+  expect(append.mock.lastCall[1].because).toContain("interrupted");
+  await runRound();
+  expect(listPages()).toEqual([]);
+});
+
+test.each([
+  ["an error from 30 s after a data plane outage does not require", 30_000, true, false],
+  ["a later error requires", 30_001, true, true],
+  ["a later success does not require", 30_001, false, false],
+])("%s a rollback", (_title, sinceOutageMs, error, isRequired) => {
+  const trigger = { windowMs: 300_000, threshold: 0, minimumSamples: 1, missingData: "inconclusive" } as const;
+  const { rollback } = createRollback({}, NOW - sinceOutageMs);
+  expect(rollback.isRollbackRequired(trigger, [{ at: NOW, error }])).toBe(isRequired);
+});
+
+test.each([
+  [{ mode: "act" }, /^The guardian rolls back/],
+  [{ mode: "advise" }, /Fix: gvfx cutover roll-back$/],
+  [{ legacyHealthUrl: undefined }, /^$/],
+])("the advice with %j says who rolls back", (settings, advice) => {
+  expect(createRollback(settings).rollback.formatAdvice()).toMatch(advice);
+});
