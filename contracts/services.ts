@@ -335,10 +335,7 @@ export const CONTAINER_KEYS = JOB_KEYS.filter((key) => getServiceRecord(key).con
 export function containerOf(key: ContainerKey): Container {
   return getServiceRecord(key).container!;
 }
-/**
- * Keys in SERVICES of the single-container services and the optional jobs. No other job in their Terraform stack
- * depends on these jobs.
- */
+/** @deprecated Keys of the single-container services and the optional jobs. Use `CONTAINER_KEYS` or `jobsOf`. */
 export const ADDED_KEYS = JOB_KEYS.filter((key) => getServiceRecord(key).container ?? getServiceRecord(key).onlyWith);
 /** Builds a record with one value for each single-container service. */
 export function byContainer<T>(

@@ -33,11 +33,6 @@ const SOURCES = [
   "package-lock.json",
 ];
 
-/**
- * The only parts of scripts/ that synth imports. Its bundle's freshness check skips the hundreds of other files there.
- */
-const SYNTH_SCRIPTS = ["scripts/bundle.cjs", "scripts/command", "scripts/systems"];
-
 /** Returns the paths of an entry point's source files, relative to the repository root. */
 function sourceFiles(entry) {
   const files = [];
@@ -50,7 +45,7 @@ function sourceFiles(entry) {
       else if (/\.(ts|mjs|cjs|json|sh|awk|css|html)$/.test(item.name)) files.push(child);
     }
   };
-  for (const source of [...SOURCES, ...(entry === "main.ts" ? SYNTH_SCRIPTS : ["scripts", "images"])]) {
+  for (const source of [...SOURCES, ...(entry === "main.ts" ? ["scripts/bundle.cjs"] : ["scripts", "images"])]) {
     if (!existsSync(join(root, source))) continue;
     if (/\.[a-z]+$/.test(source)) files.push(source);
     else walk(source);

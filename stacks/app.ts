@@ -3,16 +3,18 @@
  * them.
  */
 import type { Construct } from "constructs";
-import { declaredJobs } from "../constructs/jobs/declared";
 import type { ImageLock } from "../contracts/images";
-import { ADDED_KEYS, JOBS, jobsOf } from "../contracts/services";
 import type { Environment } from "../environments/schema";
 import { gatewayJob } from "../constructs/gateway/job";
 import { apiJob, frontendJob, rlServiceJob } from "../constructs/jobs/app";
-import { JOB_BUILDERS } from "../constructs/jobs/catalog";
+import { binanceBackfillJob, binanceJob } from "../constructs/jobs/binance";
+import { containerJobs } from "../constructs/jobs/container";
+import { declaredJobs } from "../constructs/jobs/declared";
 import { imagesJob } from "../constructs/jobs/prepull";
+import { trimJob } from "../constructs/jobs/trim";
 import { AppVariables } from "../constructs/jobs/variables";
 import { workerJob } from "../constructs/jobs/worker";
+import { metricsJob } from "../constructs/metrics/job";
 import { NomadJob } from "../constructs/nomad/job";
 import { nomadProvider } from "../constructs/nomad/provider";
 import { configureBackend } from "../constructs/state/backend";
@@ -29,19 +31,19 @@ export class AppStack extends PlatformStack {
   constructor(scope: Construct, id: string, props: AppStackProps) {
     super(scope, id);
     const { environment, images } = props;
-    const requireImageDigests = environment.requireImageDigests;
 
     configureBackend(this, environment.backend);
     nomadProvider(this, { environment, caPem: props.nomadCaPem });
 
     const variables = new AppVariables(this, "variables", { environment }).resources;
-    const deploy = { preventDestroy: false, requireImageDigests, dependsOn: variables };
+    const deploy = { preventDestroy: false, requireImageDigests: environment.requireImageDigests };
+    const afterVariables = { ...deploy, dependsOn: variables };
 
     // Pre-pulls all images, including the data plane's. It has no dependencies, and nothing depends on it.
-    new NomadJob(this, "images", { job: imagesJob(environment, images), preventDestroy: false, requireImageDigests });
-    new NomadJob(this, "rl-service", { job: rlServiceJob(environment, images), ...deploy });
-    const api = new NomadJob(this, "api", { job: apiJob(environment, images), ...deploy });
-    new NomadJob(this, "frontend", { job: frontendJob(environment, images), ...deploy });
+    new NomadJob(this, "images", { job: imagesJob(environment, images), ...deploy });
+    new NomadJob(this, "rl-service", { job: rlServiceJob(environment, images), ...afterVariables });
+    const api = new NomadJob(this, "api", { job: apiJob(environment, images), ...afterVariables });
+    new NomadJob(this, "frontend", { job: frontendJob(environment, images), ...afterVariables });
     new NomadJob(this, "worker", {
       job: workerJob(environment, images),
       ...deploy,
@@ -49,13 +51,18 @@ export class AppStack extends PlatformStack {
       dependsOn: [...variables, api.resource],
       preventDestroy: environment.protect,
     });
-    const deployed = jobsOf(environment);
-    const added = ADDED_KEYS.filter((key) => deployed.includes(JOBS[key])).map((key) =>
-      JOB_BUILDERS[key](environment, images),
-    );
-    for (const job of [...added, ...declaredJobs(environment, images)])
-      new NomadJob(this, job.id.replace("gvfx-", ""), { job, preventDestroy: false, requireImageDigests });
     // The gateway does not depend on the services: it routes to each one as soon as that is registered in Consul.
-    new NomadJob(this, "gateway", { job: gatewayJob(environment, images), preventDestroy: false, requireImageDigests });
+    new NomadJob(this, "gateway", { job: gatewayJob(environment, images), ...deploy });
+
+    if (environment.metrics) new NomadJob(this, "metrics", { job: metricsJob(environment, images), ...deploy });
+    if (environment.marketDataRetention) new NomadJob(this, "trim", { job: trimJob(environment, images), ...deploy });
+    if (environment.binance) {
+      new NomadJob(this, "binance", { job: binanceJob(environment, images), ...deploy });
+      new NomadJob(this, "binance-backfill", { job: binanceBackfillJob(environment, images), ...deploy });
+    }
+
+    // The operator's own jobs: single-container services in contracts/services.ts, and the environment's `app.jobs`.
+    for (const job of [...containerJobs(environment, images), ...declaredJobs(environment, images)])
+      new NomadJob(this, job.id.replace("gvfx-", ""), { job, ...deploy });
   }
 }

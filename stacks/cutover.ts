@@ -3,7 +3,6 @@
  * that switch the worker and the traffic, the guardian job, the cutover's ACL tokens, and preconditions on the cutover
  * gates' verdicts.
  */
-import { TerraformOutput } from "cdktf";
 import type { Construct } from "constructs";
 import type { ImageLock } from "../contracts/images";
 import type { Environment } from "../environments/schema";
@@ -85,8 +84,5 @@ export class CutoverStack extends PlatformStack {
         lifecycle: { precondition: evidence.requires("watch", "Retiring legacy (legacy.retired)") },
       });
     }
-  }
-  private addTokenOutput(name: string, value: string, description: string): void {
-    new TerraformOutput(this, name, { value, sensitive: true, description }).overrideLogicalId(name);
   }
 }

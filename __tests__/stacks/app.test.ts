@@ -1,4 +1,5 @@
-import { environment } from "../jobs/worked-example";
+import { jobsOf as listJobNames } from "../../contracts/services";
+import { environment, everything } from "../jobs/worked-example";
 import { constraintsOf, formatJob, jobsById, omitJobspecs } from "./snapshot";
 import { synthesizeStacks } from "./synthesized";
 
@@ -21,6 +22,12 @@ test("the worker starts through the lease program", () => {
 
 test.each(["gvfx-api", "gvfx-frontend"])("%s has two replicas, updated one at a time and reverted on failure", (id) => {
   expect(jobs[id].TaskGroups).toMatchObject([{ Count: 2, Update: { MaxParallel: 1, AutoRevert: true } }]);
+});
+
+test("every job that an environment enables is in exactly one stack", () => {
+  const { app, cutover, "data-plane": dataPlane } = synthesizeStacks(everything);
+  const declared = [dataPlane, app, cutover].flatMap((each) => Object.keys(jobsById(each)));
+  expect(declared.sort()).toEqual([...listJobNames(everything)].sort());
 });
 
 test("every app node runs a gateway", () => {

@@ -2,12 +2,38 @@
 import type { ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
-import type { Tailnet } from "../tailnet";
+import type { Tailnet, TailnetProps } from "../tailnet";
+import { hasTailnet } from "../tailnet/policy";
 import { WitnessDevice } from "../tailnet/witness-device";
-import type { WitnessName } from "../tailnet/witness-name";
+import { WitnessName } from "../tailnet/witness-name";
 import { ConsulTrust } from "./consul-trust";
 import type { AppClusterNode, ClusterNode, MadeWitness, WitnessClusterNode } from "./node";
 import { Witness } from "./witness";
+
+/** Provides a witness that is not yet on the tailnet. */
+export interface WitnessSource {
+  /** Settings of the single-use auth key with which it joins. */
+  readonly key: Pick<TailnetProps, "witnessKeyDescription" | "witnessKeyLife">;
+  join(tailnet: Tailnet): {
+    /** Its address and host key. @default those in the environment */
+    readonly made?: MadeWitness;
+    /** Returns the resource after which its agents can be installed. */
+    prepare(nodes: readonly ClusterNode[]): ITerraformDependable;
+  };
+}
+
+/** Returns the source of a witness on Vultr, or undefined if the environment has none there. */
+export function vultrWitness(scope: Construct, environment: Environment): WitnessSource | undefined {
+  if (!hasTailnet(environment) || !environment.vultr.enabled) return undefined;
+  const device = new WitnessName(scope, "witness-name", environment);
+  return {
+    key: { witnessKeyDescription: device.keyDescription },
+    join(tailnet) {
+      const made = new WitnessMachine(scope, "witness", { environment, tailnet, device });
+      return { made, prepare: (nodes) => made.trustConsul(nodes) };
+    },
+  };
+}
 
 export interface WitnessMachineProps {
   readonly environment: Environment;

@@ -1,6 +1,6 @@
 /** Builds the job of a plain container service from its record in contracts/services.ts. */
 import { imageReference, type ImageLock } from "../../contracts/images";
-import { containerOf, JOBS, type ContainerKey } from "../../contracts/services";
+import { CONTAINER_KEYS, jobsOf, containerOf, JOBS, type ContainerKey } from "../../contracts/services";
 import { Duration, port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
@@ -63,4 +63,9 @@ export function containerJob(key: ContainerKey, env: Environment, lock: ImageLoc
       ],
     },
   };
+}
+
+/** Returns the jobs of the single-container services that an environment deploys. */
+export function containerJobs(env: Environment, lock: ImageLock): JobSpec[] {
+  return CONTAINER_KEYS.filter((key) => jobsOf(env).includes(JOBS[key])).map((key) => containerJob(key, env, lock));
 }

@@ -7,13 +7,27 @@ import { Fn, type ITerraformDependable, type LocalExecProvisioner } from "cdktf"
 import { Construct } from "constructs";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
+import type { WitnessSource } from "../cluster/witness-machine";
 import type { Tailnet, TailnetProps } from "../tailnet";
 import { lastingKeyDescription } from "../tailnet/witness-name";
 import { TerraformData } from "../state/terraform-data";
+import type { LabLogin } from "./login";
 import { containerName } from "./names";
 
 /** File in which the witness expects its auth key (lab/tailnet-node). */
 const AUTH_KEY_PATH = "/var/lib/tailscale/key";
+
+/** Returns the source of the lab's witness, or undefined if it has a `tailnetName` and so has already joined. */
+export function labWitness(scope: Construct, environment: Environment, login: LabLogin): WitnessSource | undefined {
+  const machineId = login.machines[environment.witness.name];
+  if (environment.witness.tailnetName || !machineId) return undefined;
+  return {
+    key: labWitnessKey(environment, machineId),
+    join: (tailnet) => ({
+      prepare: () => new WitnessJoin(scope, "witness-join", { environment, tailnet, machineId }).joined,
+    }),
+  };
+}
 
 export interface WitnessJoinProps {
   readonly environment: Environment;

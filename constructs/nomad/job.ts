@@ -120,3 +120,8 @@ function unpinnedImagePrecondition(
     },
   ];
 }
+
+/** Returns the specifications of all Nomad jobs below `scope`. */
+export function listJobSpecs(scope: Construct): JobSpec[] {
+  return scope.node.findAll().flatMap((job) => (job instanceof NomadJob ? [job.spec] : []));
+}

@@ -3,6 +3,8 @@ import {
   DefaultTokenResolver,
   StringConcat,
   TerraformLocal,
+  TerraformOutput,
+  type TerraformOutputConfig,
   TerraformProvider,
   TerraformStack,
   Tokenization,
@@ -33,6 +35,17 @@ export abstract class PlatformStack extends TerraformStack {
 
   override toTerraform(): ReturnType<TerraformStack["toTerraform"]> {
     return withFastResolution(() => super.toTerraform());
+  }
+
+  /** Declares an output whose Terraform name is exactly `name`. */
+  protected addOutput(name: string, config: TerraformOutputConfig): TerraformOutput {
+    const output = new TerraformOutput(this, name, config);
+    output.overrideLogicalId(name);
+    return output;
+  }
+
+  protected addTokenOutput(name: string, value: string, description: string): TerraformOutput {
+    return this.addOutput(name, { value, sensitive: true, description });
   }
 }
 

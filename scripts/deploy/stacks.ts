@@ -11,7 +11,7 @@ import { describeFailedPlan } from "./diff/failed-plan";
 import { readPlan } from "./diff/plan";
 import { mapAddressesToConstructPaths } from "./diff/planner";
 import { listDestructiveChanges, formatDiffText, type StackPlanOutcome } from "./diff/report";
-import { requireExistingState } from "../systems/terraform/former-states";
+import { requireExistingState } from "../../constructs/state/former-states";
 import { gvfxInvocation } from "../command/invocation";
 import { isDisposableEnvironment } from "../systems/connect";
 import { RunFailed } from "../systems/run";

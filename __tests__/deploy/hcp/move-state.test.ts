@@ -6,7 +6,7 @@ import type { Environment } from "../../../environments/schema";
 import { HcpDouble } from "../../../lab/doubles/hcp/server";
 import { HcpClient } from "../../../scripts/systems/hcp";
 import { hcpCommand } from "../../../scripts/deploy/hcp/command";
-import { requireExistingState } from "../../../scripts/systems/terraform/former-states";
+import { requireExistingState } from "../../../constructs/state/former-states";
 import { parsed } from "../../command/parsed";
 import { problem } from "../../command/problem";
 import { expectTranscript, type Said } from "../../command/transcript";

@@ -12,7 +12,7 @@ export function renderGuardrailsPage(): string {
   return [
     "# Guardrails",
     "",
-    "Guardrails check every resource of every stack in its final form, whichever construct created it (synth.ts).",
+    "Guardrails check every resource of every stack in its final form, whichever construct created it (stacks/platform.ts).",
     "On a violation, `cdktf synth` fails with the rule's id, the consequence and the fix.",
     "Each test case is a planted defect that the rule must catch.",
     "",

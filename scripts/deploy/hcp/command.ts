@@ -10,7 +10,7 @@ import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
 import { gvfxInvocation } from "../../command/invocation";
 import { pluralize } from "../../command/format";
 import { HcpClient } from "../../systems/hcp";
-import { findUnmigratedLocalStates, findLeftoverStateFiles } from "../../systems/terraform/former-states";
+import { findUnmigratedLocalStates, findLeftoverStateFiles } from "../../../constructs/state/former-states";
 import { initializeHcp } from "./init";
 import { migrateStatesToHcp } from "./move";
 import { formatRemainingSteps } from "./remaining-steps";

@@ -9,7 +9,7 @@ import { z } from "zod";
 import { parseJson } from "../../command/json";
 import { pluralize } from "../../command/format";
 import { HcpError, type HcpClient } from "../../systems/hcp";
-import { MOVED_STATE_SUFFIX, type UnmigratedLocalState } from "../../systems/terraform/former-states";
+import { MOVED_STATE_SUFFIX, type UnmigratedLocalState } from "../../../constructs/state/former-states";
 import { UserError } from "../../command/errors";
 
 const stateSchema = z.object({

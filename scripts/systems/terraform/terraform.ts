@@ -7,7 +7,7 @@ import type { STACK_IDS } from "../../../contracts/stacks";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { terraformBinary } from "./binary";
-import { requireExistingState } from "./former-states";
+import { requireExistingState } from "../../../constructs/state/former-states";
 import { createRunWaitReasonLogger } from "./hcp-run-waits";
 import { withInterruptSignal } from "../../command/interrupt";
 import { CommandInterrupted } from "../../command/errors";

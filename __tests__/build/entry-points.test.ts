@@ -1,0 +1,34 @@
+/** The entry points stay independent of the CLI, and the stacks stay readable. */
+import { readdirSync, readFileSync } from "node:fs";
+import { buildSync } from "esbuild";
+
+/** Returns every source file that the entry points load, directly or through other files. */
+function listLoadedFiles(entryPoints: string[]): string[] {
+  const options = { bundle: true, metafile: true, write: false, outdir: "unused" } as const;
+  const { metafile } = buildSync({ entryPoints, platform: "node", format: "esm", packages: "external", ...options });
+  return Object.keys(metafile.inputs);
+}
+
+test("main.ts loads the stacks, and nothing of the CLI", () => {
+  const files = listLoadedFiles(["main.ts"]);
+  expect(files).toContain("stacks/platform.ts");
+  expect(files.filter((file) => file.startsWith("scripts/"))).toEqual([]);
+});
+
+test("images/ loads only its own files", () => {
+  const programs = readdirSync("images").flatMap((name) => (/\.[cm]?[jt]s$/.test(name) ? `images/${name}` : []));
+  expect(programs).toContain("images/build.mjs");
+  expect(listLoadedFiles(programs).sort()).toEqual(programs.sort());
+});
+
+test("main.ts assigns to no property but the exit code", () => {
+  expect(readFileSync("main.ts", "utf8").match(/\w+(\.\w+)+(?= \W*= )/g)).toEqual(["process.exitCode"]);
+});
+
+test("the foundation stack does not mention the lab", () => {
+  expect(readFileSync("stacks/foundation.ts", "utf8")).not.toMatch(/\blab(\b|[A-Z])|Lab(\b|[A-Z])/);
+});
+
+test("no stack takes its jobs from the catalog", () => {
+  expect(listLoadedFiles(["stacks/platform.ts"])).not.toContain("constructs/jobs/catalog.ts");
+});

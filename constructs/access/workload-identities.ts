@@ -1,0 +1,55 @@
+/** Lets each job log in to Consul and read its secrets with its Nomad workload identity. */
+import type { ITerraformDependable } from "cdktf";
+import type { Construct } from "constructs";
+import { secretsOf } from "../../contracts/secrets";
+import { listDeclaredJobs } from "../../contracts/services";
+import type { Environment } from "../../environments/schema";
+import { ConsulWorkloads } from "../consul/consul-workloads";
+import { consulJwksUrl } from "../consul/jwks";
+import { VariableWorkloads } from "../secrets/variable-workloads";
+import { VaultWorkloads } from "../secrets/vault-workloads";
+
+export interface WorkloadIdentitiesProps {
+  readonly environment: Environment;
+  /** PEM of the CA with which Consul and Vault verify Nomad's JWKS endpoint. */
+  readonly jwksCaPem: string;
+  /** The Nomad namespace of the jobs. */
+  readonly namespace: ITerraformDependable;
+  /** Complete once Nomad's ACL system is bootstrapped. */
+  readonly dependsOn: ITerraformDependable[];
+}
+
+/** Declares its constructs directly in `scope`, because a parent construct would change their Terraform addresses. */
+export function declareWorkloadIdentities(scope: Construct, props: WorkloadIdentitiesProps): ConsulWorkloads {
+  const { environment, jwksCaPem, dependsOn } = props;
+  const {
+    nomad: { namespace },
+    consul,
+    vault,
+    protect,
+  } = environment;
+  const secrets = secretsOf(environment);
+  const workloads = { namespace, jwksCaPem, protect, dependsOn };
+  if (vault)
+    new VaultWorkloads(scope, "vault-workloads", {
+      ...workloads,
+      secrets,
+      kvMount: vault.kvMount,
+      existingKvMount: vault.existingKvMount,
+      authPath: vault.authPath,
+      tokenPeriod: vault.tokenPeriod,
+      consulDomain: consul.domain,
+      raftSnapshots: environment.dataPlane.backup.clusterSnapshots.vault?.permitted ?? false,
+    });
+  else new VariableWorkloads(scope, "variable-workloads", { namespace, secrets, dependsOn: [props.namespace] });
+  return new ConsulWorkloads(scope, "consul-workloads", {
+    ...workloads,
+    domain: consul.domain,
+    jwksUrl: consulJwksUrl(environment),
+    appNodes: environment.nodes.map((node) => node.name),
+    declaredJobs: listDeclaredJobs(environment).map(({ job }) => job),
+    // Once the legacy host is retired, the guardian cannot roll back to it, and so needs no write access to the
+    // cutover's Consul keys.
+    guardianMode: environment.legacy.retired ? "advise" : environment.cutover.guardianMode,
+  });
+}

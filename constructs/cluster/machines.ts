@@ -1,0 +1,49 @@
+/** Prepares the cluster's three machines for the rollout: the tailnet, the witness and the ownership check. */
+import type { ITerraformDependable } from "cdktf";
+import type { Construct } from "constructs";
+import type { Environment } from "../../environments/schema";
+import { labLogin, type LabLogin } from "../lab/login";
+import { labWitness } from "../lab/witness-join";
+import { Tailnet } from "../tailnet";
+import { hasTailnet } from "../tailnet/policy";
+import { clusterNodes, type ClusterNode } from "./node";
+import { OwnershipCheck } from "./ownership-check";
+import { vultrWitness } from "./witness-machine";
+
+export interface MachinesProps {
+  readonly environment: Environment;
+  /** SSH credentials for a lab's machines. @default the environment's host keys and the operator's SSH agent */
+  readonly lab?: LabLogin;
+}
+
+export interface Machines {
+  readonly nodes: readonly ClusterNode[];
+  /** Private SSH key for all nodes. Undefined for the operator's SSH agent. */
+  readonly sshPrivateKey?: string;
+  /** Complete once every machine is on the tailnet and may be changed. */
+  readonly ready: ITerraformDependable[];
+}
+
+/** Declares its constructs directly in `scope`, because a parent construct would change their Terraform addresses. */
+export function prepareMachines(scope: Construct, { environment, lab }: MachinesProps): Machines {
+  const login = lab && labLogin(scope, lab);
+  const source = vultrWitness(scope, environment) ?? (login && labWitness(scope, environment, login));
+  const tailnet = hasTailnet(environment) ? new Tailnet(scope, "tailnet", { environment, ...source?.key }) : undefined;
+  const newWitness = tailnet && source?.join(tailnet);
+  const nodes = clusterNodes(environment, newWitness?.made, login?.hostKeys);
+
+  const ownership = new OwnershipCheck(scope, "ownership", {
+    env: environment,
+    nodes: nodes.filter(({ role }) => role === "app" || !newWitness),
+    sshPrivateKey: login?.sshPrivateKey,
+    dependsOn: tailnet && [tailnet.policy],
+  });
+  tailnet?.changeDevicesAfter(ownership.passed);
+
+  const ready = [
+    ...ownership.passed,
+    ...(tailnet ? [tailnet.policy, ...tailnet.nodes] : []),
+    ...(newWitness ? [newWitness.prepare(nodes)] : []),
+  ];
+  return { nodes, sshPrivateKey: login?.sshPrivateKey, ready };
+}

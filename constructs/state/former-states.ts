@@ -1,0 +1,99 @@
+/**
+ * Finds local state files from before an environment moved to HCP Terraform. While one exists, its workspace must not
+ * start with an empty state, or every resource would be created again.
+ */
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { dirname, join, relative, resolve } from "node:path";
+import * as z from "zod";
+import { ProblemError } from "../../contracts/problem";
+import { STACK_IDS } from "../../contracts/stacks";
+import { gvfxInvocation } from "../../environments/invocation";
+import { outputFolder } from "../../environments/output";
+import type { Environment } from "../../environments/schema";
+import { rememberedBackend } from "./initialization";
+
+type StackId = (typeof STACK_IDS)[number];
+
+export interface UnmigratedLocalState {
+  readonly stack: StackId;
+  readonly file: string;
+}
+
+/** Suffix added to a state file's name after it has been uploaded to its workspace. */
+export const MOVED_STATE_SUFFIX = ".moved";
+
+const localBackendSchema = z.object({ type: z.literal("local"), config: z.object({ path: z.string() }) });
+const emptyStateSchema = z.object({
+  resources: z.array(z.unknown()).length(0),
+  outputs: z.object({}).strict().optional(),
+});
+
+/**
+ * Returns the folders that may hold a stack's old local state: that of the last initialized backend, and this
+ * repository's default.
+ */
+function formerStateFolders(env: Environment, stack: string): string[] {
+  const outdir = outputFolder(env.name);
+  const { data } = localBackendSchema.safeParse(rememberedBackend(outdir, stack));
+  const remembered = data && relative("", dirname(resolve(outdir, "stacks", stack, data.config.path)));
+  return [...new Set([...(remembered === undefined ? [] : [remembered]), join(".gvfx", "state", env.name)])];
+}
+
+function isEmptyState(file: string): boolean {
+  const text = readFileSync(file, "utf8");
+  try {
+    return emptyStateSchema.safeParse(JSON.parse(text)).success;
+  } catch {
+    // A damaged file may be the only record of the resources.
+    return false;
+  }
+}
+
+/** Returns each stack's non-empty local state file, if it has one. @param folder an additional folder to search */
+export function findUnmigratedLocalStates(env: Environment, folder?: string): UnmigratedLocalState[] {
+  return STACK_IDS.flatMap((stack) => {
+    const files = [...(folder === undefined ? [] : [folder]), ...formerStateFolders(env, stack)].map((at) =>
+      join(at, `${stack}.tfstate`),
+    );
+    const file = files.find((path) => existsSync(path) && !isEmptyState(path));
+    return file === undefined ? [] : [{ stack, file }];
+  });
+}
+
+/**
+ * Lists the state files and backups left by Terraform and by a state move. They still contain secrets.
+ * @param folder an additional folder to search
+ */
+export function findLeftoverStateFiles(env: Environment, folder?: string): string[] {
+  const copies = STACK_IDS.flatMap((stack) =>
+    [...(folder === undefined ? [] : [folder]), ...formerStateFolders(env, stack)]
+      .filter((at) => existsSync(at))
+      .flatMap((at) =>
+        readdirSync(at)
+          .filter((name) => name.startsWith(`${stack}.tfstate`))
+          .map((name) => join(at, name)),
+      ),
+  );
+  return [...new Set(copies)];
+}
+
+/**
+ * Refuses to use HCP Terraform while local state files have not been moved to it.
+ * @param stack the only stack to check.
+ * @default all
+ * @throws Error that names the command for moving the states
+ */
+export function requireExistingState(env: Environment, stack?: string): void {
+  if (env.backend.kind !== "hcp") return;
+  const files = findUnmigratedLocalStates(env).flatMap((former) =>
+    stack === undefined || former.stack === stack ? [former.file] : [],
+  );
+  if (files.length === 0) return;
+  throw new ProblemError(
+    "former-states",
+    { files },
+    `"${env.name}" keeps its states in HCP Terraform, and ${files.join(", ")} ${files.length === 1 ? "is" : "are"} still here.\n` +
+      `A workspace that starts empty would create everything a second time, so nothing was done.\n` +
+      `Fix: ${gvfxInvocation(env.name)} hcp move-state`,
+  );
+}

@@ -1,0 +1,20 @@
+/** The gvfx command line that a message suggests for an environment. */
+import { quoted } from "../contracts/shell";
+import { DEFAULT_ENVIRONMENT, environmentSelector } from "./load";
+import { IN_CHECKOUT } from "./source-root";
+
+/** The command that runs gvfx here, without the GVFX_ENV prefix. */
+export const GVFX_BASE_COMMAND = IN_CHECKOUT ? "npm run gvfx --" : "npx gvfx";
+
+/** Quotes a word of a suggested command line, unless a shell would read it unchanged. */
+export function quoteIfNeeded(word: string): string {
+  return /^[\w@:,./+-]+$/.test(word) ? word : quoted(word);
+}
+
+/** Returns the command that runs gvfx for the named environment, for example "GVFX_ENV=staging npm run gvfx --". */
+export function gvfxInvocation(name: string): string {
+  const selector = environmentSelector(name);
+  return selector === DEFAULT_ENVIRONMENT
+    ? GVFX_BASE_COMMAND
+    : `GVFX_ENV=${quoteIfNeeded(selector)} ${GVFX_BASE_COMMAND}`;
+}

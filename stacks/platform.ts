@@ -1,0 +1,57 @@
+/** The platform: its four stacks in the order of their deployment, and the guardrails over all of them. */
+import { Annotations, type App } from "cdktf";
+import { Guardrails } from "../constructs/guardrails/guardrails";
+import { requireSecretsDelivered } from "../constructs/jobs/secret-delivery";
+import { recordImageVersions } from "../constructs/nomad/image-versions";
+import { listJobSpecs } from "../constructs/nomad/job";
+import type { ImageLock } from "../contracts/images";
+import type { Rotation } from "../contracts/rotation";
+import { secretsOf } from "../contracts/secrets";
+import { authorityOf, imageLock, rotationOf } from "../environments/files";
+import type { Environment } from "../environments/schema";
+import { listEnvironmentWarnings } from "../environments/warnings";
+import { AppStack } from "./app";
+import { CutoverStack } from "./cutover";
+import { DataPlaneStack } from "./data-plane";
+import { FoundationStack } from "./foundation";
+import { LabStack } from "./lab";
+
+/**
+ * Declares an environment's stacks in `app`, and applies the guardrails to all of its stacks, including those added
+ * earlier or later.
+ */
+export function declareStacks(
+  app: App,
+  environment: Environment,
+  images: ImageLock = imageLock(environment),
+  rotation: Rotation = rotationOf(environment),
+): void {
+  // A lab has a fifth stack, which creates its machines.
+  const lab = environment.lab && new LabStack(app, "lab", { environment, lab: environment.lab });
+  const foundation = new FoundationStack(app, "foundation", { environment, rotation, lab: lab?.login });
+  if (lab) foundation.addDependency(lab);
+  // If the CA certificate is already known, embed it in each stack. Otherwise use a cross-stack reference to
+  // foundation's output.
+  const shared = { environment, images, nomadCaPem: authorityOf(environment) ?? foundation.nomadCaPem };
+
+  const dataPlane = new DataPlaneStack(app, "data-plane", shared);
+  dataPlane.addDependency(foundation);
+
+  const application = new AppStack(app, "app", shared);
+  application.addDependency(dataPlane);
+
+  const cutover = new CutoverStack(app, "cutover", shared);
+  cutover.addDependency(application);
+
+  const jobStacks = [dataPlane, application, cutover];
+  requireSecretsDelivered(environment, jobStacks.flatMap(listJobSpecs));
+  for (const stack of jobStacks) recordImageVersions(stack, listJobSpecs(stack), images);
+  for (const { what, fix } of listEnvironmentWarnings(environment))
+    Annotations.of(application).addWarning(`${what}. Fix: ${fix}`);
+
+  Guardrails.on(app, {
+    protect: environment.protect,
+    secrets: secretsOf(environment),
+    pairsOverridden: environment.markets.bingxOverride !== undefined,
+  });
+}
