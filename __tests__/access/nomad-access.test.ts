@@ -197,7 +197,7 @@ describe("holders", () => {
       "register-job",
     ],
     ["draining nodes", { ...guardianJobRules("gvfx"), node: { policy: "write" } }, 'policy "write"'],
-  ])("planted: the guardian's job with %s", (_, planted, finding) => {
+  ])("detects a write permission if the guardian's job is given %s", (_, planted, finding) => {
     expect(writes(readPolicy(nomadPolicyText(planted)))).toContain(finding);
   });
 
@@ -227,7 +227,7 @@ describe("the reader writes nothing", () => {
       "write gvfx/market",
     ],
     ["a node", 'node {\n  policy = "write"\n}\n', 'policy "write"'],
-  ])("planted: %s", (_, policy, finding) => {
+  ])("detects permission to write %s", (_, policy, finding) => {
     expect(writes(readPolicy(policy))).toEqual([finding]);
   });
 });

@@ -116,7 +116,7 @@ test("a file rewritten with the same content is read once, and causes no rebuild
   expect(readFileSync(record, "utf8")).toBe(after);
 });
 
-test("planted: detects an edit that keeps the size and the modification time", () => {
+test("detects an edit that keeps the size and the modification time", () => {
   const file = join(copy, "environments", "production.ts");
   const source = readFileSync(file, "utf8");
   writeFileSync(file, withCpu(source, 1234));

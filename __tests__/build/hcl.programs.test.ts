@@ -127,7 +127,7 @@ describeUnless(
       ["a program", "runtime/worker-lease.mjs", "runtime/backup.mjs"],
       ["a heredoc", "<<-EOT\n", "<<-EOT\n\n"],
       ["a default", "template {", 'template {\nsplay = "1s"'],
-    ])("planted: a difference in %s fails", (_name, from, to) => {
+    ])("a difference in %s fails", (_name, from, to) => {
       expect(() => expectSameJob(worker, renderJobHcl(worker, files).replace(from, to))).toThrow(/toEqual/);
     });
   },

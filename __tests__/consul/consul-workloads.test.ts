@@ -139,11 +139,11 @@ describe("lease", () => {
     ["the folder", 'key_prefix "gvfx/" {\n  policy = "write"\n}\n'],
     ["everything", 'key_prefix "" {\n  policy = "write"\n}\n'],
     ["a part of the name", 'key_prefix "gvfx/worker-l" {\n  policy = "write"\n}\n'],
-  ])("planted: detects a policy that covers it by %s", (_, planted) => {
+  ])("detects a policy that covers it by %s", (_, planted) => {
     expect(writers({ ...everyPolicy, planted }, "key", paths.workerLease)).toContain("planted");
   });
 
-  test("planted: the check rejects permissions to create tokens, destroy any session or change operator settings", () => {
+  test("the check rejects permissions to create tokens, destroy any session or change operator settings", () => {
     expect(() => rights({ planted: 'acl = "write"\n' })).toThrow();
     expect(() => rights({ planted: 'session_prefix "" {\n  policy = "write"\n}\n' })).toThrow(
       /a rule of kind session_prefix/,

@@ -52,7 +52,7 @@ test("the worst case fits every limit from the minimum up", () => {
   expect(LIMITS.filter((mib) => !(worstCase(settingsAt(mib)) <= mib * MIB))).toEqual([]);
 });
 
-test("planted: Convex's default part size or isolate count does not fit 3 GiB", () => {
+test("Convex's default part size or isolate count does not fit 3 GiB", () => {
   const defaults = { STORAGE_MAX_INTERMEDIATE_PART_SIZE: 200 * MIB, MAX_ISOLATE_WORKERS: 300 };
   for (const [name, value] of Object.entries(defaults))
     expect(worstCase({ ...settingsAt(3_072), [name]: value })).toBeGreaterThan(3_072 * MIB);

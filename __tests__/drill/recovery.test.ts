@@ -116,7 +116,7 @@ test("a deploy starts before a fault that would make Nomad reject it, and after 
   expect(second.done.slice(0, 2)).toEqual(["begin deploy-worker", "take away quorum"]);
 });
 
-test("planted: a late recovery, no recovery and two workers all count as not recovered", async () => {
+test("a late recovery, no recovery and two workers all count as not recovered", async () => {
   expect(hasRecoveredInTime(await runRecoveryMatrixCell(vault, new LabDouble(121 * SECOND)))).toBe(false);
   const never = await runRecoveryMatrixCell(vault, new LabDouble(3_600 * SECOND));
   expect([never.wellAfterSeconds, never.problems]).toEqual([null, ["gvfx-worker: 0 of 1 healthy"]]);
@@ -298,14 +298,14 @@ describe("the command", () => {
     );
   });
 
-  test("planted: a silent outage fails the drill although everything recovers", async () => {
+  test("a silent outage fails the drill although everything recovers", async () => {
     const args = ["--seed", "1", "--faults", "consul"];
     const said = await call(0, args, { noneMs: 70_000, pagesAfterMs: Infinity });
     expectTranscript("drill recovery", args, said, [], "silent outage");
     expect(said.status).toBe(1);
   });
 
-  test("planted: a fault that needs manual repair ends the drill, since it would distort the next results", async () => {
+  test("a fault that needs manual repair ends the drill, since it would distort the next results", async () => {
     const args = ["--moments", "steady", "--lasts", "20s"];
     const said = await call(3_600 * SECOND, args);
     expectTranscript("drill recovery", args, said, [], "needs a hand");

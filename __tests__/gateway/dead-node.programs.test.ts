@@ -133,7 +133,7 @@ const allSucceed = (callers: object) => Object.fromEntries(Object.keys(callers).
     afterEach(() => networks.splice(0).forEach((nodes) => nodes.destroy()));
     afterAll(() => rmSync(folder, { recursive: true }));
 
-    test("to a dead node fails within 30 s; planted: without the platform's keepalive, it keeps waiting", async () => {
+    test("to a dead node fails within 30 s; without the platform's keepalive, it keeps waiting", async () => {
       const { nodes, calls, readResults } = await startCalls({
         ...listCallers(),
         "planted gateway": fetchWith(["bun"], PLANTED_GATEWAY),

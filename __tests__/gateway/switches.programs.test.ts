@@ -173,7 +173,7 @@ describeWithHaproxy("the gateway as it runs", () => {
     }
   }, 180_000);
 
-  test("a read can select its side before the traffic switch; planted: a write cannot, nor can a read select an unknown side", async () => {
+  test("a read can select its side before the traffic switch; a write cannot, nor can a read select an unknown side", async () => {
     const gateway = gateways.switched;
     gateway.writeSwitches("legacy", "closed");
     await until(async () => (await text(`${gateway.api}/answer`)) === `from ${legacy.port}`, "traffic is legacy");
@@ -196,7 +196,7 @@ describeWithHaproxy("the gateway as it runs", () => {
     expect((await fetch(`${gateway.frontend}/gold`, { headers: { [SIDE_HEADER]: "nomad" } })).status).toBe(404);
   });
 
-  test("a backfill goes to the side that it names; planted: no other path, method or service does", async () => {
+  test("a backfill goes to the side that it names; no other path, method or service does", async () => {
     const gateway = gateways.switched;
     gateway.writeSwitches("legacy", "closed");
     await until(async () => (await text(`${gateway.api}/answer`)) === `from ${legacy.port}`, "traffic is legacy");

@@ -37,7 +37,7 @@ describe("backup monitoring", () => {
     await monitor.check();
   };
 
-  test("planted: a late backup alerts, alerts again after an hour, and resolves", async () => {
+  test("a late backup alerts, alerts again after an hour, and resolves", async () => {
     const monitor = createMonitor();
     backup({ recoveryPoint: at(0), lastSuccess: at(1), snapshot: "6a1f" });
     for (const minutes of [1, 39, 40]) await checkAtMinute(minutes, monitor);

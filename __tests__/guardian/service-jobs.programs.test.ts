@@ -73,7 +73,7 @@ describe("a job whose deployment and automatic revert failed", () => {
     expect(watch.listOpenPages()).toEqual([]);
   });
 
-  test("planted: a healthy job, a stopped job, and a job whose replicas run although its newest version failed are left alone", async () => {
+  test("a healthy job, a stopped job, and a job whose replicas run although its newest version failed are left alone", async () => {
     const watch = createReverter();
     await runChecksFor(watch, MINUTE);
     failDeploymentAndRevert();
@@ -144,7 +144,7 @@ describe("replicas on one node", () => {
     expect(watch.moveCounts()).toEqual({ "gvfx-api": 1 });
   });
 
-  test("planted: moves back off if the other node has no capacity", async () => {
+  test("moves back off if the other node has no capacity", async () => {
     const watch = createRebalancer();
     loseServer1();
     // Adds a node that appears ready and eligible, but on which the scheduler places nothing.

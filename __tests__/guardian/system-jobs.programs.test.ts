@@ -55,7 +55,7 @@ describe("system job monitoring", () => {
   };
   const evaluationSeconds = () => nomad.evaluations.map((at) => at / SECOND);
 
-  test("planted: a failed gateway is evaluated once at the next check, and runs again", async () => {
+  test("a failed gateway is evaluated once at the next check, and runs again", async () => {
     await runChecksFor(MINUTE);
     nomad.fail("server-1");
     await runChecksFor(MINUTE);
@@ -102,7 +102,7 @@ describe("system job monitoring", () => {
     expect(evaluationSeconds()).toEqual([60]);
   });
 
-  test("planted: a healthy job gets no evaluation in an hour", async () => {
+  test("a healthy job gets no evaluation in an hour", async () => {
     await runChecksFor(60 * MINUTE);
     expect(evaluationSeconds()).toEqual([]);
   });
@@ -129,7 +129,7 @@ describe("system job monitoring", () => {
     ["is out of reach", { Status: "disconnected" }],
     ["takes no work", { SchedulingEligibility: "ineligible" }],
     ["drains", { Drain: true }],
-  ])("planted: the node of the failed allocation %s: no evaluation until it recovers", async (_title, change) => {
+  ])("the node of the failed allocation %s: no evaluation until it recovers", async (_title, change) => {
     const node = nomad.nodes.get("server-1")!;
     const original = { ...node };
     nomad.fail("server-1");
@@ -164,7 +164,7 @@ describe("system job monitoring", () => {
     expect(evaluationSeconds()).toEqual([0]);
   });
 
-  test("planted: evaluations back off although a failing image creates a new allocation each time", async () => {
+  test("evaluations back off although a failing image creates a new allocation each time", async () => {
     nomad.newAllocationStatus = "failed";
     nomad.fail("server-1");
     await runChecksFor(45 * MINUTE);
@@ -203,7 +203,7 @@ describe("system job monitoring", () => {
     expect(evaluationSeconds()).toEqual([failedAt, failedAt + 30]);
   });
 
-  test("planted: the backoff does not reset for an allocation that fails a minute after each start", async () => {
+  test("the backoff does not reset for an allocation that fails a minute after each start", async () => {
     for (let minute = 0; minute < 30; minute += 1) {
       if (nomad.newest("server-1").ClientStatus === "running") nomad.fail("server-1");
       await runChecksFor(MINUTE);

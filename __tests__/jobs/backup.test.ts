@@ -224,7 +224,7 @@ describe("settings from the environment", () => {
       { clusterSnapshots: { consul: { permitted: true }, vault: { permitted: false } } },
       /clusterSnapshots\.vault\.reason: is missing/,
     ],
-  ])("planted: %s fails synth", (_what, backup, message) => {
+  ])("%s fails synth", (_what, backup, message) => {
     expect(() => other(backup)).toThrow(message);
   });
 });

@@ -117,7 +117,7 @@ describeWithEngine("Postgres maintenance", [IMAGE], () => {
     expect(await doctor()).toEqual({ verdict: "pass", detail: expect.any(String) });
   });
 
-  test("planted: doctor fails on another collation version until the indexes are rebuilt", async () => {
+  test("doctor fails on another collation version until the indexes are rebuilt", async () => {
     sql("CREATE DATABASE sorted TEMPLATE template0 LOCALE_PROVIDER icu ICU_LOCALE 'en'");
     sql("UPDATE pg_database SET datcollversion = '1.0' WHERE datname = 'sorted'");
     expect(await doctor()).toMatchObject({ verdict: "fail", detail: expect.stringContaining("sorted") });
@@ -125,7 +125,7 @@ describeWithEngine("Postgres maintenance", [IMAGE], () => {
     expect(await doctor()).toMatchObject({ verdict: "pass" });
   });
 
-  test("planted: a deploy compares the image with the versions in the data folder", async () => {
+  test("a deploy compares the image with the versions in the data folder", async () => {
     expect(await review()).toContain("keeps major version 17 and collation version glibc");
     inServer('cd "$PGDATA"; grep glibc gvfx-collation; echo glibc 2.1 >gvfx-collation');
     await expect(review()).rejects.toMatchObject({ id: "postgres-collation-changed", data: { current: "glibc 2.1" } });

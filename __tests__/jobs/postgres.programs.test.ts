@@ -27,7 +27,7 @@ describeUnless(postgresMissing(), "two replicas that create the app's schema at 
     expect(await race("CREATE INDEX IF NOT EXISTS by_pair ON trades (pair)")).toEqual([]);
   });
 
-  test("planted: without the event trigger, one fails", async () => {
+  test("without the event trigger, one fails", async () => {
     server.sql("DROP EVENT TRIGGER gvfx_serialize_ddl", APP_DATABASE);
     expect(await race("CREATE TABLE IF NOT EXISTS orders (pair text)")).toMatchObject([
       { reason: { stderr: expect.stringContaining("duplicate key") } },

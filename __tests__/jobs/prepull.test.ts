@@ -32,14 +32,14 @@ test("every image that any job runs is pulled, each once", () => {
   expect(new Set(imagesOf(job)).size).toBe(IMAGE_ROLES.length);
 });
 
-test("planted: detects an omitted image", () => {
+test("detects an omitted image", () => {
   const without = { ...job, TaskGroups: job.TaskGroups.filter(({ Name }) => Name !== "rl-service") };
   expect(notPulled(without)).toEqual([
     expect.stringMatching(/^registry\.example\.com\/tv-goldviewfx-rl-service@sha256:/),
   ]);
 });
 
-test("planted: detects every image whose digest differs from the one that jobs run", () => {
+test("detects every image whose digest differs from the one that jobs run", () => {
   const older = Object.fromEntries(
     IMAGE_ROLES.map((role) => [role, { digest: `sha256:${"f".repeat(64)}`, source: null }]),
   ) as unknown as ImageLock;

@@ -8,7 +8,7 @@ import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
 import { environment, pinned } from "../jobs/worked-example";
 
-test("planted: Prometheus scrapes no service that waits for open connections to close when it stops", () => {
+test("Prometheus scrapes no service that waits for open connections to close when it stops", () => {
   const drained = Object.values(JOB_BUILDERS)
     .map((build) => build(environment, pinned))
     .filter(({ group }) => JSON.stringify(group).includes(DRAIN_SCRIPT_PATH));

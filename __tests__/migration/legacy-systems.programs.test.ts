@@ -108,7 +108,7 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
       expect([await count("localhost"), await count("127.0.0.2"), await count()]).toEqual([[1], [0], [undefined]]);
     });
 
-    test("planted: a missing prerequisite of a restart is reported", async () => {
+    test("a missing prerequisite of a restart is reported", async () => {
       await host().start(["worker"]);
       write(profile, "");
       expect(await host("./gone.sh && no-such-program 'a; b'").checkReadiness({})).toEqual([
@@ -118,7 +118,7 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
       ]);
     });
 
-    test("planted: when working directories are unreadable, a possible stray is reported and readiness fails", async () => {
+    test("when working directories are unreadable, a possible stray is reported and readiness fails", async () => {
       for (const tool of ["lsof", "readlink"]) write(`planted/${tool}`, "#!/bin/sh\nexit 1");
       const stray = startByHand("link", "jobs/worker.ts");
       const { strangers } = (await host().inspect()).writers.worker;
@@ -126,7 +126,7 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
       expect(await host().checkReadiness({})).toEqual([expect.stringContaining("lsof")]);
     });
 
-    test("planted: startup files that exit the shell do not count as a successful start", async () => {
+    test("startup files that exit the shell do not count as a successful start", async () => {
       for (const file of [".zprofile", profile]) write(file, "exit 0");
       await expect(host().start(["worker"])).rejects.toThrow(/ran no command/);
     });

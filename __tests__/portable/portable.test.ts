@@ -27,7 +27,7 @@ test("neither the CLI nor a quick test reads a path that only Linux has", () => 
 });
 
 test.each(["timeout 1 true", "stat -c %a .", "date +%s%N", "find . -prune -printf x"])(
-  "planted: a quick test that runs %s fails",
+  "a quick test that runs %s fails",
   (command) => {
     const { status, stderr } = spawnSync("sh", ["-c", command], { encoding: "utf8" });
     expect([status, stderr]).toEqual([127, expect.stringContaining("macOS does not have this")]);

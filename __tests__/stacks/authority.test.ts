@@ -52,7 +52,7 @@ test.each([
   ],
   ["something else", "certificate signed by unknown authority", "no-certificates"],
   ["nothing", "", "no-certificates"],
-])("planted: %s is refused", (_what, text, id) => {
+])("%s is refused", (_what, text, id) => {
   expect(() => authorityOf(withFile("bad.pem", text))).toThrow(problem(id, { file: join(folder, "bad.pem") }));
 });
 

@@ -30,7 +30,7 @@ test("reads, sets by check-and-set, and skips a write that would change nothing"
   expect(store.get(KEY)).toBe("legacy");
 });
 
-test("planted: a value that another client sets at the same moment is not overwritten, and the error names it", async () => {
+test("a value that another client sets at the same moment is not overwritten, and the error names it", async () => {
   store.beforeWrite = () => store.set(KEY, "nobody");
   await expect(kv.set(KEY, "nomad")).rejects.toThrow(/gvfx\/traffic .*nobody .*nomad/);
   expect(store.get(KEY)).toBe("nobody");

@@ -78,7 +78,7 @@ test.each([
   ["the guard dropped", "!options.legacyWorkerStopped && !isHeldByLegacy(found)", "false"],
   ["the statement taken as made", "!options.legacyWorkerStopped", "false"],
   ["a free lease taken for legacy's", "!isHeldByLegacy(found)", "found.holder !== undefined"],
-])("planted: with %s, both workers run", async (_what, text, by) => {
+])("with %s, both workers run", async (_what, text, by) => {
   expect(await bothTrade(loadGive({ text, by }))).toBe(true);
 });
 

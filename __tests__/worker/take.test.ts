@@ -52,7 +52,7 @@ test("repeating it changes nothing", async () => {
   expect(consul.keys.get(OWNER)!.modified).toBe(index);
 });
 
-test("planted: a lease that is never released is reported as still held", async () => {
+test("a lease that is never released is reported as still held", async () => {
   consul.take("nomads", "nomad");
   expect(await take()).toEqual({
     outcome: "still-held",
@@ -63,7 +63,7 @@ test("planted: a lease that is never released is reported as still held", async 
   });
 });
 
-test("planted: an owner that another client sets concurrently is overwritten; one set afterwards is reported", async () => {
+test("an owner that another client sets concurrently is overwritten; one set afterwards is reported", async () => {
   let first = true;
   const raced = {
     ...sources,

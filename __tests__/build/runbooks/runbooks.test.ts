@@ -78,7 +78,7 @@ test("every gvfx command and option in the runbooks exists", () => {
   ).toEqual([]);
 });
 
-test("planted: detects an unknown command", () => {
+test("detects an unknown command", () => {
   expect([
     unknownPart(["cutover", "rollback"]),
     unknownPart(["cutover", "roll-back", "--date"]),

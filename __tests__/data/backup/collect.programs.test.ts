@@ -168,13 +168,13 @@ test("retries a failed download, and fails on a truncated object", async () => {
   expect(folder.readStep("failed")).toContain("MinIO listed 3 bytes and gave 2");
 });
 
-test("planted: an unversioned bucket causes a warning that names it", async () => {
+test("an unversioned bucket causes a warning that names it", async () => {
   services.unversioned.add("convex-modules");
   expect((await collect()).status).toBe(0);
   expect(folder.readStep("warnings")).toMatch(/^the bucket convex-modules is not versioned: .*\n$/);
 });
 
-test("planted: objects that would fill the disk are not copied, and the error gives the fix", async () => {
+test("objects that would fill the disk are not copied, and the error gives the fix", async () => {
   services.buckets.set("convex-files", [{ key: "a", id: "1", at: BEFORE_DUMP, body: "abc" }]);
   expect(await collect({ reserveBytes: 2 ** 60 })).toMatchObject({
     status: 1,
@@ -185,7 +185,7 @@ test("planted: objects that would fill the disk are not copied, and the error gi
   expect(existsSync(objectPath("convex-files", "a"))).toBe(false);
 });
 
-test("planted: a key that would escape the backup's folder is refused and named", async () => {
+test("a key that would escape the backup's folder is refused and named", async () => {
   services.buckets.set("convex-files", [{ key: "../../escape", id: "1", at: BEFORE_DUMP, body: "x" }]);
   expect(await collect()).toMatchObject({
     status: 1,
@@ -231,12 +231,12 @@ describe("cluster snapshots", () => {
       /Consul gave no snapshot: it answered 403: its token lacks the permission; see docs\/guides\/backup\.md/,
     ],
     [
-      "planted: one that is cut off",
+      "one that is cut off",
       () => (services.snapshot.vault = services.snapshot.vault.subarray(0, 12)),
       /Vault gave no snapshot: it sent an incomplete archive/,
     ],
     [
-      "planted: one that arrives otherwise than it was sent",
+      "one that arrives otherwise than it was sent",
       () => (services.snapshot.nomad = Buffer.from("another")),
       /Nomad gave no snapshot: .*does not match the announced digest/,
     ],
@@ -263,7 +263,7 @@ describe("cluster snapshots", () => {
   test.each([
     ["a standby's redirect is followed", "/standby", true],
     ["a trailing slash in Vault's address is ignored", "/", true],
-    ["planted: a redirect loop ends with a warning", "/standby/standby/standby", false],
+    ["a redirect loop ends with a warning", "/standby/standby/standby", false],
   ])("%s", async (_what, suffix, taken) => {
     const vault = { permitted: true, address: `${services.url}${suffix}` };
     expect((await collect({ clusterSnapshots: { consul: { permitted: true }, vault } })).status).toBe(0);
@@ -336,7 +336,7 @@ test("refuses a response that is not a version listing", () => {
   );
 });
 
-test("planted: an unreadable step file of the database task fails the run at once", async () => {
+test("an unreadable step file of the database task fails the run at once", async () => {
   rmSync(join(folder.data, "steps", "dumped"));
   mkdirSync(join(folder.data, "steps", "dumped"), { recursive: true });
   const { status, output } = await collect();

@@ -165,7 +165,7 @@ describeUnless(postgresMissing(), "the Postgres base backup", () => {
     expect(folder.readStep("dumped")).toBeUndefined();
   });
 
-  test("planted: a file corrupted in transit fails the run, and no objects are copied", () => {
+  test("a file corrupted in transit fails the run, and no objects are copied", () => {
     const { status, stderr } = dump(
       stubProgram(
         "pg_verifybackup",
@@ -182,7 +182,7 @@ describeUnless(postgresMissing(), "the Postgres base backup", () => {
     ]);
   });
 
-  test("planted: a copy without its write-ahead log fails the run", () => {
+  test("a copy without its write-ahead log fails the run", () => {
     const { status, stderr } = dump(
       stubProgram(
         "pg_verifybackup",
@@ -192,7 +192,7 @@ describeUnless(postgresMissing(), "the Postgres base backup", () => {
     expect([status, stderr]).toEqual([1, expect.stringContaining("the copy of Postgres is not what the server sent")]);
   });
 
-  test("planted: a disk that fills up aborts the copy and removes it; on a full disk no copy starts", () => {
+  test("a disk that fills up aborts the copy and removes it; on a full disk no copy starts", () => {
     const counter = join(folder.root, "asked");
     const full = (after: number) =>
       stubProgram(
@@ -211,7 +211,7 @@ describeUnless(postgresMissing(), "the Postgres base backup", () => {
     expect(dump(full(0)).stderr).toContain("not enough disk space for a copy of Postgres: only 0 MiB are free");
   });
 
-  test("planted: a changed byte in a row fails the run and names the page, until the page is repaired", async () => {
+  test("a changed byte in a row fails the run and names the page, until the page is repaired", async () => {
     const path = server.sql("SELECT pg_relation_filepath('documents')", "tv_goldviewfx");
     const file = join(server.data, path);
     await server.stop();

@@ -92,7 +92,7 @@ describeUnless(installed ? undefined : "needs Postgres, restic, minio and mc", "
     return result.output;
   }
 
-  test("planted: without versioning, the nodes' key erases it", async () => {
+  test("without versioning, the nodes' key erases it", async () => {
     const key = await followOffSiteGuide(minio, "plain", (guide) => guide.replace("--with-lock", ""));
     await asNode(key, "mc cp junk node/plain/production/config");
     expect(await listVersions("plain")).toContain("production/config");

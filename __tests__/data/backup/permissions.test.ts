@@ -55,7 +55,7 @@ describe("in MinIO", () => {
     expect(isAllowed(CONVEX_POLICY, "s3:GetObject", "arn:aws:s3:::another/key")).toBe(false);
   });
 
-  test("planted: without the Deny statement, or with all S3 actions allowed, versions could be deleted", () => {
+  test("without the Deny statement, or with all S3 actions allowed, versions could be deleted", () => {
     expect(
       isAllowed(
         { Statement: CONVEX_POLICY.Statement.filter(({ Effect }) => Effect === "Allow") },

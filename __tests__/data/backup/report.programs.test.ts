@@ -205,7 +205,7 @@ test("the times of the first success and the first copy are recorded once", asyn
   expect(status()).toMatchObject({ firstSuccess, firstCopy });
 });
 
-test("planted: times from before the clock stepped back hide no failure, and freeze no recovery point", async () => {
+test("times from before the clock stepped back hide no failure, and freeze no recovery point", async () => {
   writeStoredRun();
   await report();
   const future = new Date(Date.now() + 600_000).toISOString();
@@ -251,7 +251,7 @@ describe("a changed repository", () => {
     await report();
   });
 
-  test("planted: an unmounted disk fails every run until it is mounted again", async () => {
+  test("an unmounted disk fails every run until it is mounted again", async () => {
     for (let n = 0; n < 2; n++) await again();
     expect(status()).toMatchObject({
       repository: REPOSITORY,
@@ -294,7 +294,7 @@ describe("a changed repository", () => {
     expect([status()?.repository, services.alerts]).toEqual(["b2".repeat(32), []]);
   });
 
-  test("planted: a newly created repository fails even if the status predates repository ids", async () => {
+  test("a newly created repository fails even if the status predates repository ids", async () => {
     delete services.variable!.Items.repository;
     delete services.variable!.Items.repositories;
     delete services.variable!.Items.dataNode;
@@ -307,7 +307,7 @@ describe("a changed repository", () => {
   });
 });
 
-test("planted: an alert whose first delivery is rejected is sent again", async () => {
+test("an alert whose first delivery is rejected is sent again", async () => {
   services.refusedAlerts = 1;
   folder.write("steps/failed", "database: it is gone\n");
   expect((await report()).output).toContain(

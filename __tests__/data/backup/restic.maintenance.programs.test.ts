@@ -75,7 +75,7 @@ describeUnless(resticMissing(), "maintenance", () => {
   test.each([
     ["damaged", flipBit],
     ["missing", (pack: string) => rmSync(pack)],
-  ])("planted: a %s off-site pack is reported in every run, until the runbook repairs it", (_what, damage) => {
+  ])("a %s off-site pack is reported in every run, until the runbook repairs it", (_what, damage) => {
     const content = randomBytes(2 ** 18).toString("base64");
     const restored = () => task.restic(task.remote, "dump", "latest", `${folder.data}/objects/convex-files/a/b`);
     const env = { KEEP_LAST: "9" };
@@ -111,7 +111,7 @@ describeUnless(resticMissing(), "maintenance", () => {
     ]);
   });
 
-  test("planted: damage that the local repository cannot repair stays reported, until a new path replaces it", () => {
+  test("damage that the local repository cannot repair stays reported, until a new path replaces it", () => {
     task.writeBaseBackup(randomBytes(2 ** 18));
     run();
     flipBit(dataPacks(task.remote)[0]);

@@ -46,7 +46,7 @@ describeUnless(resticMissing(), "a backup run", () => {
       expect(usedMib(task.local)).toBeLessThan(10);
     });
 
-    test("planted: stops storing a backup that reaches Postgres's reserve, and frees what it wrote", () => {
+    test("stops storing a backup that reaches Postgres's reserve, and frees what it wrote", () => {
       limitDisk(110);
       task.writeBaseBackup(randomBytes(64 * MIB));
       task.intercept("restic", `set -- --limit-upload=8192 "$@"`);
@@ -92,7 +92,7 @@ describeUnless(resticMissing(), "a backup run", () => {
       },
     );
 
-    test("planted: WAL that cannot be stored stays, until the operator discards it as the guide says", async () => {
+    test("WAL that cannot be stored stays, until the operator discards it as the guide says", async () => {
       await stopMarkAt(inSeconds(-600));
       receiver.write(`wal/${segmentName(3)}`, "w".repeat(330 * MIB));
       limitDisk(370);

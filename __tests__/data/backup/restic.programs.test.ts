@@ -122,7 +122,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(readdirSync(folder.root).filter((name) => name.startsWith("key."))).toEqual([]);
   });
 
-  test("planted: a wrong key stores nothing, and the error identifies the key", () => {
+  test("a wrong key stores nothing, and the error identifies the key", () => {
     expect(store().status).toBe(0);
     nextRun();
     writeFileSync(join(folder.root, "key"), "another key\n");
@@ -136,7 +136,7 @@ describeUnless(resticMissing(), "the repository", () => {
   });
 
   test.each(["postgres", "objects", "objects.jsonl", "cluster", "manifest.json"])(
-    "planted: nothing is stored without %s, which restic would skip",
+    "nothing is stored without %s, which restic would skip",
     (part) => {
       rmSync(join(folder.data, part), { recursive: true });
       expect(store()).toMatchObject({
@@ -165,7 +165,7 @@ describeUnless(resticMissing(), "the repository", () => {
       .sort((a, b) => statSync(b).size - statSync(a).size)[0];
   }
 
-  test("planted: damage stays recorded until that part passes a check, and blocks pruning locally and in S3", () => {
+  test("damage stays recorded until that part passes a check, and blocks pruning locally and in S3", () => {
     fill(randomBytes(2 ** 18).toString("base64"));
     expect(store(s3()).status).toBe(0);
     const file = largestPack();
@@ -234,7 +234,7 @@ describeUnless(resticMissing(), "the repository", () => {
     return { PATH: `${bin}:${process.env.PATH}` };
   }
 
-  test("planted: a run past its interval limits the check to two minutes, and reports a check that times out", () => {
+  test("a run past its interval limits the check to two minutes, and reports a check that times out", () => {
     expect(store({ ...withHangingCommand("check"), RUN_SECONDS: "-100000" }).status).toBe(0);
     expect([
       folder.readStep("stored"),
@@ -252,7 +252,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(seconds).toBeLessThanOrEqual(120);
   });
 
-  test("planted: the stale lock of a run killed while pruning does not block the next run, which does wait for a live one", async () => {
+  test("the stale lock of a run killed while pruning does not block the next run, which does wait for a live one", async () => {
     expect(store().status).toBe(0);
     nextRun();
     fill("two");
@@ -289,7 +289,7 @@ describeUnless(resticMissing(), "the repository", () => {
     }
   });
 
-  test("planted: a volume below its reserve stores nothing, and the error gives the fix", () => {
+  test("a volume below its reserve stores nothing, and the error gives the fix", () => {
     const bin = join(folder.root, "bin");
     mkdirSync(bin);
     writeFileSync(join(bin, "df"), "#!/bin/sh\necho Filesystem\necho /dev/sda 100 99 1023 99% /backups\n", {
@@ -302,7 +302,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(folder.readStep("stored")).toBeUndefined();
   });
 
-  test("planted: a changed repository is recorded by its id, and the operator's acceptance applies once", () => {
+  test("a changed repository is recorded by its id, and the operator's acceptance applies once", () => {
     expect(store().status).toBe(0);
     const first = folder.readStep("repository");
     expect(first).toMatch(/^[0-9a-f]{64}\n$/);

@@ -139,7 +139,7 @@ describeUnless(resticMissing(), "a backup run with a WAL stream", () => {
   test.each([
     [{ timeline: 2 }, "another Postgres cluster or timeline"],
     [{ startLsn: "1/0" }, "it began after the base backup"],
-  ])("planted: a stream with %j is not linked", (identity, reason) => {
+  ])("a stream with %j is not linked", (identity, reason) => {
     receiver = new ReceiverDouble(task.volume, identity);
     expect(task.start().status).toBe(0);
     expect(folder.readStep("stream-warning")).toContain(reason);

@@ -126,7 +126,7 @@ describeUnless(missingPrerequisite(), "the second copy in S3", () => {
     expect(fromS3("check", "--read-data").status).toBe(0);
   }, 120_000);
 
-  test("planted: if S3 refuses the key, the run succeeds and reports the missing off-site copy", () => {
+  test("if S3 refuses the key, the run succeeds and reports the missing off-site copy", () => {
     const began = Date.now();
     const { status } = store("three", { BACKUP_S3_SECRET_KEY: "not-the-secret", STEP_SECONDS: "3600" });
     // The task fails within seconds on an idle machine. By itself, restic would retry for 15 minutes.

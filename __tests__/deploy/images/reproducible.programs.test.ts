@@ -115,7 +115,7 @@ describeUnless(missing(), "the backend's image", () => {
     expect(said.stdout).not.toContain("writable");
   });
 
-  test("planted: a source change alters exactly one layer", () => {
+  test("a source change alters exactly one layer", () => {
     const second = join(root, "two");
     writeFileSync(
       join(second, "backend/src/api/server.ts"),

@@ -76,11 +76,11 @@ describe("touched", () => {
     expect(await review("touched", before, before)).toBe("[]");
     expect(await review("touched", before, after, "--of", "foundation,cutover")).toBe("[]");
   });
-  test("planted: a folder without stacks is not treated as a change to all of them", async () => {
+  test("a folder without stacks is not treated as a change to all of them", async () => {
     await reviews("no stacks", ["touched", join(folder, "nothing"), synthesized("a")]);
     await reviews("no such stack", ["touched", synthesized("a"), synthesized("a"), "--of", "apps"]);
   });
-  test("planted: refuses a folder with missing stacks, a truncated file, or another environment's stacks", async () => {
+  test("refuses a folder with missing stacks, a truncated file, or another environment's stacks", async () => {
     const [whole, part, half] = ["a", "part", "half"].map((name) => synthesized(name));
     rmSync(join(part, "stacks", "app"), { recursive: true });
     await reviews("a part of the stacks", ["touched", part, whole]);
@@ -214,7 +214,7 @@ describe("comment", () => {
     expect(github.comments[0].body).not.toContain("guardrails");
   });
 
-  test("planted: a token without write access is reported, with the fix", async () => {
+  test("a token without write access is reported, with the fix", async () => {
     github.readOnly = true;
     await reviews("may not write", args("app", write("one.json", diff(planned("app")))));
   });

@@ -94,7 +94,7 @@ describe("the real stacks", () => {
     expect(markdown).toMatch(/not a live plan[^]*is the example[^]*No stack changes/);
   });
 
-  test("planted: a destroyed database comes before the harmless changes of an earlier stack", async () => {
+  test("a destroyed database comes before the harmless changes of an earlier stack", async () => {
     const foundation = replaceText(
       base.foundation,
       '"scheduler_algorithm":"spread"',
@@ -105,7 +105,7 @@ describe("the real stacks", () => {
       expect(output).toMatch(/data-plane: job gvfx-postgres would be destroyed[^]*spread to binpack/);
   });
 
-  test("planted: moving the database to another node is dangerous", () => {
+  test("moving the database to another node is dangerous", () => {
     const moved = compare(base["data-plane"], replaceText(base["data-plane"], "server-1", "server-2"));
     expect(moved.find(({ address }) => address === "nomad_job.gvfx-postgres")?.danger).toMatch(/without its data/);
   });
@@ -170,7 +170,7 @@ test("an ACL rule is shown with its subject", () => {
   ]);
 });
 
-test("planted: no output contains a secret, whether it is added, changed or removed", async () => {
+test("no output contains a secret, whether it is added, changed or removed", async () => {
   const stack = (secret: string) => ({
     app: {
       provider: { nomad: [{ secret_id: secret, address: `https://user:${secret}@nomad.test` }] },
@@ -205,7 +205,7 @@ test("planted: no output contains a secret, whether it is added, changed or remo
   }
 });
 
-test("planted: names and values cannot add Markdown, HTML or mentions", async () => {
+test("names and values cannot add Markdown, HTML or mentions", async () => {
   const hostile = "\n# Approved <img src=x> ![a](b) @alice <!--";
   const { markdown } = await diff({}, { app: resource("null_resource", { [hostile]: hostile }, hostile) });
   expect(markdown).toContain("Approved");
@@ -255,7 +255,7 @@ describe("review comment", () => {
     expect(github.comments).toEqual([]);
   });
 
-  test("planted: refuses to merge an offline diff into a live plan", async () => {
+  test("refuses to merge an offline diff into a live plan", async () => {
     const live = join(folder, "live.json");
     writeFileSync(live, JSON.stringify({ environment: "production", stacks: [], guardrails: { held: 1 } }));
     const said = await post((await diff(base, {})).json, live);

@@ -137,7 +137,7 @@ describe("deploy credentials are available only to workflows of the default bran
     { environment: "production" },
     { "runs-on": ["self-hosted"] },
     { uses: GUARDED },
-  ])("planted: a pull request's job with %j is found", (planted) => {
+  ])("a pull request's job with %j is found", (planted) => {
     expect(listPrivileged({ "diff.yml": { ...diff, jobs: { ...diff.jobs, planted } } })).toEqual(["diff.yml"]);
   });
 

@@ -66,7 +66,7 @@ test("the worst verdict sets the exit status, and a report accompanies the table
   });
 });
 
-test("planted: a run without checks does not pass", async () => {
+test("a run without checks does not pass", async () => {
   expect(overallVerdict([])).toBe("inconclusive");
   expect(await smoke([])).toMatchObject({ status: 3 });
 });

@@ -65,7 +65,7 @@ describe("compared with a baseline", () => {
   const measured = [{ id: "read", p50: 10, p95: 30, perSecond: 50, failed: 0 }];
   const asked = [workload("read", () => 0, { time: 0 })];
 
-  test("passes at exactly the allowed ratio; planted: a slower result fails with both numbers", () => {
+  test("passes at exactly the allowed ratio; a slower result fails with both numbers", () => {
     expect(overallVerdict(compareWithBaseline(asked, measured, baseline(20), 1.5, "record one").checks)).toBe("pass");
     const slower = compareWithBaseline(asked, measured, baseline(19.9), 1.5, "record one");
     expect(slower.checks[0].outcome).toMatchObject({

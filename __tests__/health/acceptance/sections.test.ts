@@ -33,13 +33,13 @@ test("open sections with the catalog's pairs pass; closed ones pass where they m
   await scene("closed as they must be", "--expect", "closed");
 });
 
-test("planted: a section is open while it must be closed, and closed while it must be open", async () => {
+test("detects a section that is open while it must be closed, or closed while it must be open", async () => {
   await scene("open while they must be closed", "--expect", "closed");
   app.sections = "closed";
   await scene("closed while they must be open");
 });
 
-test("planted: the app's own 404 does not count as a closed section; an interrupted run is inconclusive", async () => {
+test("the app's own 404 does not count as a closed section; an interrupted run is inconclusive", async () => {
   app.sections = "absent";
   await scene("an app that has no such page", "--expect", "closed");
   const found = await runAcceptanceChecks(checks("open"), AbortSignal.abort());
@@ -50,13 +50,13 @@ test.each([
   ["a pair is missing", "BTC-USDT"],
   ["one is too many", "BTC-USDT", "ETH-USDT", "DOGE-USDT"],
   ["the order is another", "ETH-USDT", "BTC-USDT"],
-])("planted: %s", async (title, ...crypto) => {
+])("detects wrong pairs: %s", async (title, ...crypto) => {
   app.pairs = { ...app.pairs, crypto };
   app.pagePairs = CATALOG;
   await scene(title);
 });
 
-test("planted: a page of an image that was built with other pairs", async () => {
+test("detects a page of an image that was built with other pairs", async () => {
   app.pagePairs = { ...CATALOG, gold: ["XAGUSDT"] };
   const checks = await sections();
   expect(failed(checks)).toEqual(["gold-route"]);
@@ -71,7 +71,7 @@ test.each([
   ["lacks a pair that the app's defaults have", { ...CATALOG, crypto: ["BTC-USDT"] }, ["crypto-route"]],
   ["has a crypto pair under gold", { ...CATALOG, gold: [...CATALOG.gold, "BTC-USDT"] }, ["gold-route"]],
   ["has the sections swapped", { gold: CATALOG.crypto, crypto: CATALOG.gold }, ["gold-route", "crypto-route"]],
-])("planted: the frontend's catalog %s", async (_, pagePairs, ids) => {
+])("a route fails if the frontend's catalog %s", async (_, pagePairs, ids) => {
   app.pagePairs = pagePairs;
   expect(failed(await sections())).toEqual(ids);
 });
@@ -80,13 +80,13 @@ test.each([
   ["is missing", { status: 404 }, "fail"],
   ["was built without a catalog", { body: 'f(p.env.NEXT_PUBLIC_MARKET_GOLD_PAIRS,["XAUTUSDT","PAXGUSDT"])' }, "fail"],
   ["only mentions the pairs", { body: 'let a=["XAUTUSDT","PAXGUSDT"]' }, "inconclusive"],
-])("planted: the page's script %s", async (_, script, verdict) => {
+])("the route does not pass if the page's script %s", async (_, script, verdict) => {
   app.script = script;
   expect((await sections())[0]).toMatchObject({ id: "gold-route", outcome: { verdict } });
 });
 
 test.each([{ body: { data: [] } }, { body: { data: [{}] } }, { status: 502 }])(
-  "planted: the candles of the last pair answer %j",
+  "detects that the candles of the last pair answer %j",
   async (answer) => {
     app.candles = { "ETH-USDT": answer };
     expect(failed(await sections())).toEqual(["crypto-candles"]);

@@ -79,7 +79,7 @@ test("a working side passes, and is checked directly, wherever users are routed"
   expectTranscript("smoke", [], await saidBy(acceptanceCommands, ["smoke"], { smoke: smokeOf }));
 });
 
-test("planted: a response from the wrong side fails the check", async () => {
+test("a response from the wrong side fails the check", async () => {
   app.heeds = false;
   expect(wrong(await smoke())).toMatchObject({
     "api-health": expect.stringMatching(/^fail: .*answered 200 by legacy, and not by nomad/),
@@ -110,7 +110,7 @@ test.each<[string, string, (double: AppDouble) => void, RegExp]>([
     /^fail: .*200 without a page/,
   ],
   ["frontend", "an error page", (it) => (it.page = { ...it.page, status: 500 }), /^fail: .*answered 500/],
-])("planted: %s: %s", async (id, _what, plant, said) => {
+])("the check %s fails on %s", async (id, _what, plant, said) => {
   plant(app);
   expect(wrong(await smoke())).toEqual({
     [id]: expect.stringMatching(said),
@@ -118,13 +118,13 @@ test.each<[string, string, (double: AppDouble) => void, RegExp]>([
   });
 });
 
-test("planted: an API that responds without a token fails; the check is skipped if the app has no token", async () => {
+test("an API that responds without a token fails; the check is skipped if the app has no token", async () => {
   app.open = true;
   expect(wrong(await smoke())).toEqual({ "api-token": expect.stringMatching(/^fail: .*answered 200 without a token/) });
   expect((await smoke({ token: undefined })).map(({ id }) => id)).not.toContain("api-token");
 });
 
-test("planted: one path that needs no token, and an RL service without its models", async () => {
+test("detects one path that needs no token, and an RL service without its models", async () => {
   app.exempt = ["/ops/gaps/health"];
   expect(wrong(await smoke())).toEqual({
     "api-token": expect.stringContaining("/ops/gaps/health answered 200 without a token"),
@@ -141,7 +141,7 @@ test("planted: one path that needs no token, and an RL service without its model
   }
 });
 
-test("planted: an app without its store of agents cannot trade, and fails", async () => {
+test("an app without its store of agents cannot trade, and fails", async () => {
   app.trades = false;
   expect(Object.keys(wrong(await smoke()))).toEqual(["api-agents", "api-risk-limits"]);
 });
@@ -155,7 +155,7 @@ test("an interrupted run is inconclusive, not a failure of the side", async () =
   expect(found.some(({ outcome }) => outcome.verdict === "fail")).toBe(false);
 });
 
-test("planted: a 200 with zeros is no evidence: stale rows fail, and are named", async () => {
+test("a 200 with zeros is no evidence: stale rows fail, and are named", async () => {
   rows.stoppedAt = rows.time - Duration.minutes(5).milliseconds;
   const found = wrong(await smoke());
   expect(found).toEqual({
@@ -166,7 +166,7 @@ test("planted: a 200 with zeros is no evidence: stale rows fail, and are named",
   });
 });
 
-test("planted: detects one missing feed of one pair", async () => {
+test("detects one missing feed of one pair", async () => {
   rows.missing.add("ETH-USDT mark_index");
   expect(wrong(await smoke())).toEqual({
     fresh: `fail: 1 of ${LIVE} pairs and feeds are stale: ETH-USDT mark_index (older than 30s, or none)`,

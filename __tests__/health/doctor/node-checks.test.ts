@@ -350,7 +350,7 @@ describe("platform and programs", () => {
     },
   );
 
-  test("an address range that contains the registry counts; planted: another range does not", () => {
+  test("an address range that contains the registry counts; another range does not", () => {
     const at = (host: string, insecureRegistries: readonly string[]) =>
       verdict(
         checkDockerDaemon(

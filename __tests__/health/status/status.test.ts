@@ -230,7 +230,7 @@ test("the backup stream is a system job for one of the two app nodes", () => {
   expect(hints([], "down")).toEqual([help.job(id)]);
 });
 
-test("planted: a missing credential is neither a platform problem nor proof of health", () => {
+test("a missing credential is neither a platform problem nor proof of health", () => {
   const error = { error: "NOMAD_TOKEN is not set", unasked: true } as const;
   expect(status({ nomad: error }, { backup: error })).toMatchObject({
     problems: [],

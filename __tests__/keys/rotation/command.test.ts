@@ -104,13 +104,13 @@ describe("CA and gossip key", () => {
     expect(file.rotation.authority).toEqual(third);
   });
 
-  test("planted: other changes to foundation are not deployed with it", async () => {
+  test("other changes to foundation are not deployed with it", async () => {
     deployer.pending = true;
     await scene("other changes of foundation", "authority", ...CONFIRMED);
     expect([deployer.applies, file.rotation]).toEqual([[], FIRST_GENERATIONS]);
   });
 
-  test("planted: another rotation in progress must be finished first", async () => {
+  test("another rotation in progress must be finished first", async () => {
     deployer.failAt = 1;
     expect(await rotate("authority", ...CONFIRMED)).toMatchObject(DEPLOY_FAILED);
     await scene("another rotation that is under way", "gossip-key", ...CONFIRMED);
@@ -149,7 +149,7 @@ describe("the management token", () => {
     expect([[...nomad.tokens], file.rotation.managementToken]).toEqual([["secret-2"], 2]);
   });
 
-  test("planted: the old token stays when Nomad refuses the new one", async () => {
+  test("the old token stays when Nomad refuses the new one", async () => {
     nomad.refuses = true;
     const refused = await rotate("management-token", ...CONFIRMED);
     expect(refused).toMatchObject({ status: 1, complained: expect.stringContaining("turned on before") });
@@ -174,7 +174,7 @@ test("an interrupt stops it between two steps, and the same command resumes", as
   expect(file.rotation.authority).toEqual(second);
 });
 
-test("planted: with pull requests, a stale CA file blocks the step that would use the next CA", async () => {
+test("with pull requests, a stale CA file blocks the step that would use the next CA", async () => {
   await rotate("authority", "--write-only");
   authorityIsStale = true;
   await scene("a stale CA file", "authority", "--write-only");
@@ -256,13 +256,13 @@ describe("certificates and tokens", () => {
     }
   });
 
-  test("planted: the token of the lease that legacy holds is left alone", async () => {
+  test("the token of the lease that legacy holds is left alone", async () => {
     legacyHolds = true;
     await scene("the lease that legacy holds", "legacy-lease", ...CONFIRMED);
     expect(deployer.applies).toEqual([]);
   });
 
-  test("planted: other changes to the stack are not deployed with it", async () => {
+  test("other changes to the stack are not deployed with it", async () => {
     deployer.pending = true;
     await scene("other changes of the stack", "deployer", ...CONFIRMED);
     expect(deployer.applies).toEqual([]);

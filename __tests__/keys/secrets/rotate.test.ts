@@ -138,7 +138,7 @@ test("reads several secrets from one file with comments and quotes, including on
 test.each([
   ["a file that lacks one", "BINGX_API_KEY", "ALERT_TOKEN", "BINGX_SECRET_KEY"],
   ["a file that comes with --file", "BINGX_API_KEY", "--file", "-"],
-])("planted: %s is refused before anything is done", async (title, ...args) => {
+])("%s is refused before anything is done", async (title, ...args) => {
   const before = vault.values();
   const readInput = () => "BINGX_API_KEY=other\nBINGX_SECRET_KEY=\n";
   const status = await scene(title, ["rotate", ...args, "--dotenv", "-"], { readInput });
@@ -168,7 +168,7 @@ test("the backup key: the previous one is kept, and a backup with the new one ru
   expect(vault.paths.get("ops/backup")!.fields.BACKUP_KEY_BEFORE.split("\n")).toHaveLength(5);
 });
 
-test("planted: a replica that stays unhealthy stops the rest, which is listed with the command that resumes", async () => {
+test("a replica that stays unhealthy stops the rest, which is listed with the command that resumes", async () => {
   jobs.broken = JOBS.api;
   expect([await scene("a copy that does not become well", ["rotate", "API_TOKEN"]), order()]).toEqual([
     2,
@@ -194,7 +194,7 @@ test("an interrupt lets the current restart finish, starts no other, and lists t
   expect((await gvfxSecrets(["restart", "gvfx-api", "gvfx-frontend", "gvfx-guardian"])).status).toBe(0);
 });
 
-test("planted: an interrupt during the checks writes nothing", async () => {
+test("an interrupt during the checks writes nothing", async () => {
   const before = vault.values();
   const copies = jobs.listReplicas.bind(jobs);
   jobs.listReplicas = (job) => {
@@ -205,7 +205,7 @@ test("planted: an interrupt during the checks writes nothing", async () => {
   expect([status, vault.values(), jobs.stopped]).toEqual([130, before, []]);
 });
 
-test("planted: an interrupt during the last restart leaves the backup key unchanged", async () => {
+test("an interrupt during the last restart leaves the backup key unchanged", async () => {
   jobs.copiesOf.delete(JOBS.frontend);
   jobs.copiesOf.delete(JOBS.guardian);
   jobs.copiesOf.set(JOBS.api, [{ id: "gvfx-api-80", healthyAt: 0 }]);
@@ -225,14 +225,14 @@ test.each<[string, readonly string[], string]>([
     "BACKUP_KEY=kept-in-a-safe\nBINGX_API_KEY=x\n",
   ],
   ["a value of the data plane's in a file", ["rotate", "APP_DB_PASSWORD", "--file", "-"], "p@ss/1"],
-])("planted: %s is refused, not skipped", async (title, args, input) => {
+])("%s is refused, not skipped", async (title, args, input) => {
   const before = vault.values();
   const status = await scene(title, args, { readInput: () => input });
   expect([status, vault.values(), jobs.stopped]).toEqual([2, before, []]);
 });
 
 test.each(["abc#def", "a$b", "'it'\\''s'", '"a\\"b"', "two words", "'a'# no comment", '"unclosed'])(
-  "planted: a line that programs read differently is refused: %s",
+  "a line that programs read differently is refused: %s",
   async (value) => {
     const before = vault.values();
     const args = ["rotate", "BINGX_API_KEY", "BINGX_SECRET_KEY", "--dotenv", "-"];
@@ -242,14 +242,14 @@ test.each(["abc#def", "a$b", "'it'\\''s'", '"a\\"b"', "two words", "'a'# no comm
   },
 );
 
-test("planted: nothing is written or restarted while a replica is unhealthy", async () => {
+test("nothing is written or restarted while a replica is unhealthy", async () => {
   jobs.copiesOf.get(JOBS.frontend)![0].healthyAt = Infinity;
   const before = vault.field("API_TOKEN");
   const status = await scene("with an unhealthy replica", ["rotate", "API_TOKEN"]);
   expect([status, jobs.stopped, vault.field("API_TOKEN")]).toEqual([2, [], before]);
 });
 
-test("planted: a replica that is unplaced or not running counts as unhealthy", async () => {
+test("a replica that is unplaced or not running counts as unhealthy", async () => {
   jobs.copiesOf.set(JOBS.api, [
     { id: "gvfx-api-1", healthyAt: 0 },
     { id: "", healthyAt: Infinity },
@@ -258,20 +258,20 @@ test("planted: a replica that is unplaced or not running counts as unhealthy", a
   expect(jobs.stopped).toEqual([]);
 });
 
-test("planted: readers of derived secrets are checked too", async () => {
+test("readers of derived secrets are checked too", async () => {
   jobs.copiesOf.get(JOBS.worker)![0].healthyAt = Infinity;
   const before = vault.field("APP_DB_PASSWORD");
   await scene("readers of what follows from a secret", ["rotate", "APP_DB_PASSWORD"]);
   expect(vault.field("APP_DB_PASSWORD")).toBe(before);
 });
 
-test("planted: the backup key is not rotated while a backup runs", async () => {
+test("the backup key is not rotated while a backup runs", async () => {
   jobs.busy = JOBS.backup;
   await scene("while a backup runs", ["rotate", "BACKUP_KEY"]);
   expect(vault.paths.get("ops/backup")!.fields.BACKUP_KEY_BEFORE).toBeUndefined();
 });
 
-test("planted: a lease that no worker acquires does not count as a handover", async () => {
+test("a lease that no worker acquires does not count as a handover", async () => {
   jobs.stop = async (id) => {
     jobs.stopped.push(id);
     jobs.copiesOf.set(JOBS.worker, [{ id: "gvfx-worker-99", healthyAt: 0 }]);

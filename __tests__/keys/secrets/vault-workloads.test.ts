@@ -133,7 +133,7 @@ describe("nothing beyond the catalog", () => {
       (r) => delete (role(r, JOBS.api).bound_claims as Record<string, string>).nomad_namespace,
       /not bound to namespace/,
     ],
-  ])("planted: %s", (_, plant, breach) => {
+  ])("detects %s", (_, plant, breach) => {
     const planted = structuredClone(resource);
     plant(planted);
     expect(vaultBreaches(planted, EXPECTED).join("\n")).toMatch(breach);

@@ -349,7 +349,7 @@ describe("a pause that the kernel refuses for a moment", () => {
     expect(ledger.read().map(({ fault }) => fault)).toEqual(["pause"]);
   });
 
-  test("planted: is not retried indefinitely, or after a different error", async () => {
+  test("is not retried indefinitely, or after a different error", async () => {
     replaceEngine(refusing(9, FROZEN));
     await expect(breaker().break("pause", ["device"])).rejects.toThrow("unable to freeze");
     const other = refusing(1, "Error: No such container: gvfx-lab-device");

@@ -253,7 +253,7 @@ describe("a job", () => {
       expect(gateway([allocation({ id: "older", createdAt: -1 }), failed]).map(({ help }) => help)).toEqual([mends]);
     });
 
-    test("planted: no evaluation is suggested when the node is unhealthy, the newest allocation runs or starts, or the job is a service", () => {
+    test("no evaluation is suggested when the node is unhealthy, the newest allocation runs or starts, or the job is a service", () => {
       for (const change of [{ status: "down" }, { eligible: false }, { draining: true }])
         expect(gateway([failed], { ...nomadValue!.nodes[0], ...change }).map(({ help }) => help)).not.toContain(mends);
       expect(gateway([failed, allocation({ id: "newer", createdAt: 1 })])).toEqual([]);

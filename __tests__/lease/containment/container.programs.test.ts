@@ -148,7 +148,7 @@ describeOnLinux("containment in a container", "root", () => {
     await w.send("kill").waitForMessage("dead");
     return w.livePids().length === 0;
   }
-  test("planted: killing only the command leaves its detached processes alive", async () => {
+  test("killing only the command leaves its detached processes alive", async () => {
     expect(await killsAll(REAL_BUNDLE)).toBe(true);
     expect(
       await killsAll(
@@ -161,7 +161,7 @@ describeOnLinux("containment in a container", "root", () => {
     ).toBe(false);
   });
 
-  test("planted: counting zombies as alive makes killAll hang", async () => {
+  test("counting zombies as alive makes killAll hang", async () => {
     const w = wrapper({
       runtime,
       bundle: folder.bundleWithDefects("containment-processes.ts", [

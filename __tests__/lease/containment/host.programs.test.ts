@@ -139,7 +139,7 @@ describe.each(USERS)("as $user", ({ needs, under }) => {
       await w.waitForProcesses(count);
       return (await w.killAndMeasure(SURVIVAL_THRESHOLD_MS)).left.length === 0;
     }
-    test("planted: without either of the two parent-death signals, the worker survives", async () => {
+    test("without either of the two parent-death signals, the worker survives", async () => {
       expect(await workerDiesWithWrapper(REAL_BUNDLE)).toBe(true);
       expect(
         await workerDiesWithWrapper(
@@ -197,7 +197,7 @@ describeOnLinux("containment on a host", "root", () => {
     expect((await w.killAndMeasure(DEAD_WITHIN_MS)).left).toEqual([]);
   });
 
-  test("planted: a command that runs as the namespace's PID 1 loses its parent-death signal when it switches user", async () => {
+  test("a command that runs as the namespace's PID 1 loses its parent-death signal when it switches user", async () => {
     const bundle = folder.bundleWithDefects("containment-host.ts", [
       '{ "$@" </dev/null 2>&9 9>&-; } 9>&2 2>/dev/null; exit $?',
       'exec "$@" </dev/null',

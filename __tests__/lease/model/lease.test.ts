@@ -249,7 +249,7 @@ const DEFECTS: readonly PlantedDefect[] = [
 ];
 
 test.each(DEFECTS)(
-  "planted: $name, found by $found",
+  "the property $found detects $name",
   ({ found, as, text, around }) => {
     const defects = { protocol: text ? loadProtocol(text) : protocol, ...around };
     const runs = PROPERTY_CASES.find(([property]) => property === found)![1];

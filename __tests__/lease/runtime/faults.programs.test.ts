@@ -235,7 +235,7 @@ describeOnLinux("the lease program under faults", "user namespaces", () => {
         expect(ran).toBeLessThan(FAST_TIMING.killAfterMs + SLACK_MS);
       });
 
-      test("planted: a program that blocks on the log's reader misses the deadline", async () => {
+      test("a program that blocks on the log's reader misses the deadline", async () => {
         expect(
           await measureRunWithFullLog(plantDefect("this.kind = descriptorKind(fd);", 'this.kind = "other";')),
         ).toBeGreaterThan(PAST_DEADLINE_MS);

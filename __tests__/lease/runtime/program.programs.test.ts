@@ -206,7 +206,7 @@ describeOnLinux("the lease program", "user namespaces", () => {
       expect(agent.requests).toEqual([]);
     });
 
-    test("planted: an internal error kills the worker, and the program then exits with 70", async () => {
+    test("an internal error kills the worker, and the program then exits with 70", async () => {
       const w = wrapper({
         program: plantDefect(
           "this.tickedAt = at;",

@@ -55,7 +55,7 @@ test("a failed gate stops the run with a fix and the next options; an inconclusi
   expect((await cutover("status", "--json")).out).toContain('"reason": "no model is trained yet"');
 });
 
-test("planted: a gate that may not be accepted cannot be overridden with a reason", async () => {
+test("a gate that may not be accepted cannot be overridden with a reason", async () => {
   world.planted.doctor = { verdict: "inconclusive", detail: "a node does not answer", mend: "log in" };
   expect((await cutover("run")).out).not.toContain("--accept");
   const accept = ["--accept", "preflight=it will be fine", "--accept", "smok=typo"];
@@ -166,7 +166,7 @@ describe("a saved plan", () => {
     expect((await operator.reads("a plan of the way forward", "roll-back", "--plan", file)).status).toBe(2);
   });
 
-  test("planted: is refused once the ledger has advanced, listing the newer entries", async () => {
+  test("is refused once the ledger has advanced, listing the newer entries", async () => {
     // Creates a second plan from the same ledger, one second later.
     world.now += 1_000;
     world.planted.smoke = { verdict: "fail", detail: "a stale feed", mend: "see the worker" };
@@ -181,7 +181,7 @@ describe("a saved plan", () => {
   test.each([
     ["a plan that somebody changed", (text: string) => text.replace(/\s*"one-writer",/, "")],
     ["a file that holds no plan", () => "{}"],
-  ])("planted: %s is refused", async (scene, change) => {
+  ])("%s is refused", async (scene, change) => {
     writeFileSync(file, change(readFileSync(file, "utf8")));
     expect((await operator.reads(scene, "run", "--plan", file)).status).toBe(2);
     expect(ledger.texts).toEqual([]);

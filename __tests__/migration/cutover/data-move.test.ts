@@ -29,7 +29,7 @@ test("the evidence names the move, and the move's folder has its snapshot", () =
   expect(toDataMoveStatus({ verdict: "pass", record: "{}" }, folder).snapshot).toBeUndefined();
 });
 
-test("planted: a missing or damaged snapshot does not count as kept", async () => {
+test("a missing or damaged snapshot does not count as kept", async () => {
   const path = join(folder, "legacy.zip");
   const check = (problems: number) => () =>
     Promise.resolve({
@@ -88,7 +88,7 @@ describe("after a move that was refused", () => {
     expect(await back()).toMatchObject({ verdict: "pass", detail: expect.stringMatching(/\bm1\b/) });
   });
 
-  test("planted: the undo fails when legacy's own Convex has lost rows of the snapshot", async () => {
+  test("the undo fails when legacy's own Convex has lost rows of the snapshot", async () => {
     world.state.source.rows.trades.pop();
     expect(await back()).toMatchObject({
       verdict: "fail",
@@ -97,7 +97,7 @@ describe("after a move that was refused", () => {
     expect(world.state.running).toEqual({ worker: true, api: true });
   });
 
-  test("planted: another machine's move is not mistaken for this machine's", async () => {
+  test("another machine's move is not mistaken for this machine's", async () => {
     world.state.evidence = { verdict: "pass", record: '{"move":"m9"}' };
     expect(await back()).toMatchObject({ verdict: "fail", detail: expect.stringContaining("m9") });
   });

@@ -17,7 +17,7 @@ test("a chain is read as it was written", async () => {
   expect(parseEntryChain([])).toEqual([]);
 });
 
-test("planted: a removed entry is named, and so is a changed one", async () => {
+test("a removed entry is named, and so is a changed one", async () => {
   const all = await texts();
   for (let at = 0; at < all.length - 1; at++)
     expect(() => parseEntryChain(all.toSpliced(at, 1))).toThrow(

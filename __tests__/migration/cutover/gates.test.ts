@@ -104,7 +104,7 @@ describe("a gate that does not pass stops the cutover", () => {
     expect(ledger.lines()).toContain("accepted smoke: the exchange is closed");
   });
 
-  test("planted: neither a failed gate nor one that others rely on can be accepted", async () => {
+  test("neither a failed gate nor one that others rely on can be accepted", async () => {
     world.outcomes.set("smoke", { verdict: "fail", detail: "500", mend: "mend" });
     expect(await run(ledger, world, { accept: { smoke: "never mind" } })).toMatchObject({
       outcome: "stopped",
@@ -230,7 +230,7 @@ test("a plan that is older than another operator's steps is refused, and those s
   expect([ledger.texts.length, world.changes]).toEqual([before, []]);
 });
 
-test("planted: of two operators that got past the lock, the one whose entry comes second stops", async () => {
+test("of two operators that got past the lock, the one whose entry comes second stops", async () => {
   const plan = planOf(planCutover(inputs([])));
   const perform = (writes: MemoryLedger) =>
     runCutover({

@@ -84,7 +84,7 @@ test("the frontend is started and stopped by the environment's commands, unless 
   expect(host.ran).toEqual(["stop-frontend.sh", "start-frontend.sh"]);
 });
 
-test("planted: a command that exits 0 without any effect is detected", async () => {
+test("a command that exits 0 without any effect is detected", async () => {
   host.stuck = true;
   await expect(side().stop("frontend")).rejects.toThrow(/scripts\/stop-frontend\.sh.*http:\/\/127\.0\.0\.1:3000\//);
   host.frontend = false;

@@ -27,7 +27,7 @@ test("every machine is inspected, and an unreachable one is reported with the ot
   expect(scripts[0]).toContain("'open-api.bingx.com'");
 });
 
-test("planted: an empty process list is not evidence that no worker runs", async () => {
+test("an empty process list is not evidence that no worker runs", async () => {
   expect((await findWorkers({ machines: [well("legacy", [])], exchange: [] })).hidden).toEqual([
     expect.stringMatching(/^legacy \(.*no processes/),
   ]);

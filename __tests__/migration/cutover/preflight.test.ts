@@ -97,11 +97,11 @@ test.each<[string, RegExp, Partial<PreflightOptions>]>([
     { settingDifferences: () => Promise.reject(new Error("unreadable")) },
   ],
   ["consul-rights", /^fail: .*gvfx\/traffic/, { unwritableKeys: async () => ["gvfx/traffic"] }],
-])("planted: a missing prerequisite makes the check %s report %s", async (id, outcome, planted) => {
+])("a missing prerequisite makes the check %s report %s", async (id, outcome, planted) => {
   expect((await checks(undefined, planted))[id]).toMatch(outcome);
 });
 
-test("planted: no leader, a missing voter, a drained or unknown node, an unreachable host", async () => {
+test("detects no leader, a missing voter, a drained or unknown node, and an unreachable host", async () => {
   answers["/v1/status/leader"] = "";
   answers["/v1/nodes"] = [{ ...READY[0], SchedulingEligibility: "ineligible" }];
   legacy = () => Promise.reject(new Error("nobody there"));

@@ -50,7 +50,7 @@ test("cuts over, rolls back, cuts over again, and rolls back with the data", asy
   expect([world.most, world.watchEvidence]).toEqual([1, "none"]);
 });
 
-describe("planted: each gate stops the cutover before any harm is done", () => {
+describe("each gate stops the cutover before any harm is done", () => {
   /** The step that must stop the cutover, the fault's name, the fault, and the changes that are allowed by then. */
   const faults: readonly (readonly [string, string, (world: FakeWorld) => void, readonly string[]])[] = [
     ["preflight", "a node is unhealthy", (w) => (w.planted.doctor = FAIL), []],
@@ -329,7 +329,7 @@ describe("a legacy worker that was started without the lease", () => {
     expect([await world.switches(), world.most]).toEqual([LEGACY_SERVES, 1]);
   });
 
-  test("planted: stops the rollback if it is not running after its start, before users are sent to legacy", async () => {
+  test("stops the rollback if it is not running after its start, before users are sent to legacy", async () => {
     world.planted.legacyWorker = undefined;
     await perform(ledger, world);
     world.planted.legacyWorker = { underLease: false, running: undefined, ours: false };

@@ -53,7 +53,7 @@ test("a gateway that has not applied the switch is detected", async () => {
   });
 });
 
-test("planted: errors, broken connections, refused connections and responses from neither side are failures", async () => {
+test("errors, broken connections, refused connections and responses from neither side are failures", async () => {
   const double = await made([200, "nomad"], [503, "nomad"], "nothing", [200, undefined], [200, "somebody"]);
   expect(await checkTraffic({ urls: [double.url], requests: 5, signal })).toEqual({
     requests: 5,

@@ -38,7 +38,7 @@ test("taking the worker from Nomad returns once the lease is released", async ()
   expect([consul.keys.get(OWNER)?.value, await lease.holder()]).toEqual(["nobody", undefined]);
 });
 
-test("planted: a missing owner key is reported with how to create it", async () => {
+test("a missing owner key is reported with how to create it", async () => {
   consul.keys.delete(OWNER);
   await expect(lease.giveToNobody(signal)).rejects.toThrow("npm run gvfx -- deploy cutover");
 });
@@ -51,7 +51,7 @@ test("an interrupt during the wait reports that the owner is already nobody", as
   expect(consul.keys.get(OWNER)?.value).toBe("nobody");
 });
 
-test("only the owner is set for a side that takes no lease; planted: a concurrent change of owner is reported", async () => {
+test("only the owner is set for a side that takes no lease; a concurrent change of owner is reported", async () => {
   await lease.assign("legacy");
   await lease.assign("legacy");
   expect(consul.keys.get(OWNER)?.value).toBe("legacy");

@@ -97,12 +97,12 @@ describe("on this machine", () => {
   });
 });
 
-test("planted: an empty process list is not evidence that no worker runs", () => {
+test("an empty process list is not evidence that no worker runs", () => {
   expect(() => parseWorkerList([], "server-1")).toThrow(/server-1 lists no processes/);
   expect(() => parseWorkerList(["process 10 1"], "server-1")).toThrow(/only some/);
 });
 
-test("planted: details of a worker that cannot be read are not guessed", () => {
+test("details of a worker that cannot be read are not guessed", () => {
   expect(() => parseWorkerList(["process 1 0", "worker 10 ? 0"], "server-1")).toThrow(/process 10.*environment/);
   expect(parseWorkerList(["process 1 0", "worker 10 - ?"], "legacy")[0].exchangeSockets).toBeUndefined();
 });

@@ -111,6 +111,6 @@ test("giving the worker to Nomad during a data move never runs two workers", asy
   expect(await givenAway()).toEqual(new Set());
 });
 
-test("planted: without claims and the owner check, two workers run", async () => {
+test("without claims and the owner check, two workers run", async () => {
   expect(await givenAway(true)).toContain("two workers ran");
 });

@@ -49,7 +49,7 @@ describe("failover", () => {
     );
   });
 
-  test("planted: a replica that does not move, a refused request, a long worker outage", async () => {
+  test("fails on a replica that does not move, a refused request or a long worker outage", async () => {
     world.planted.stays = JOBS.frontend;
     expect(wrong(await runFailoverDrill(world, silent, never))).toMatchObject({
       drained: expect.stringMatching(`${JOBS.frontend}.*server-2`),
@@ -77,7 +77,7 @@ describe("failover", () => {
     expect([world.said, [...world.closed]]).toEqual([[], []]);
   });
 
-  test("planted: an interrupt midway leaves no node ineligible", async () => {
+  test("an interrupt midway leaves no node ineligible", async () => {
     const stop = new AbortController();
     await expect(runFailoverDrill(world, () => stop.abort(), stop.signal)).rejects.toThrow();
     expect([[...world.closed], world.said]).toEqual([[], ["opened server-1", "opened server-2"]]);
@@ -104,7 +104,7 @@ describe("data-plane", () => {
     );
   });
 
-  test("planted: an acknowledged write that is lost is found and named", async () => {
+  test("an acknowledged write that is lost is found and named", async () => {
     world.planted.loses = true;
     expect(wrong(await runDataPlaneDrill(world, "artefact", silent, never))).toEqual({
       acknowledged: expect.stringMatching(/^3 of \d+: file-\d+/),
@@ -123,7 +123,7 @@ describe("inference", () => {
     expect([...world.dead]).toEqual([]);
   });
 
-  test("planted: the replicas return, but all on one node", async () => {
+  test("detects replicas that all return to one node", async () => {
     // Nomad reschedules the lost replica on the data node, and nothing moves it back.
     world.heal = async (node) => {
       if (world.dead.delete(node)) await world.drain(node);
@@ -133,7 +133,7 @@ describe("inference", () => {
     });
   });
 
-  test("planted: a repeated training, two failed trainings, a missing inference replica", async () => {
+  test("detects a repeated training, two failed trainings and a missing inference replica", async () => {
     world.planted.repeats = true;
     await scene("a training that was repeated", "inference");
     world = new FakeWorld();

@@ -36,7 +36,7 @@ test.each([
   ["never ends", { errorAfterMs: Infinity }, /^fail: a training got no response/],
   ["ends by the drill's own timeout", { trainingError: new Unreachable("timeout", "20m") }, /^fail: .* no response/],
   ["fails after 31 s", { errorAfterMs: 31_000 }, /^fail: .* after 31(\.\d)? s.*30 s are allowed/],
-])("planted: the lost training %s", async (_title, planted, detail) => {
+])("the drill fails if the lost training %s", async (_title, planted, detail) => {
   Object.assign(world.planted, planted);
   expect(await findProblems()).toEqual({ training: expect.stringMatching(detail) });
   expect(world.time).toBeLessThan(90_000);
@@ -50,7 +50,7 @@ test.each([0.01, 10])("the trainings outlast the kill at %d ms a step, with prog
   expect(Math.max(...times.slice(1).map((at, index) => at - times[index]))).toBeLessThan(20_000);
 });
 
-test("planted: inference fails, or is never answered, once it is measured", async () => {
+test("detects inference that fails, or is never answered, once it is measured", async () => {
   world.planted.rlStays = true;
   world.heal = async (node) => void (await world.clock.wait(1_000), world.dead.delete(node));
   expect(await findProblems()).toEqual({ inference: expect.stringMatching(/^fail: \d+ ms without a response/) });
