@@ -1,4 +1,4 @@
-/** Tests that the functions, classes and constants exported by releases 10bdb83, 6530c7e and 4f862bd still exist. */
+/** Every function, class and constant that a release exported still exists. record-exports.mjs adds a release. */
 import { createRequire } from "node:module";
 import released from "./released-exports.json";
 
