@@ -32,8 +32,8 @@ export function planted(key: JobKey, edits: Edits): ReadJob {
   return job as ReadJob;
 }
 
-const GROUP = "TaskGroups.0";
-const TASK = `${GROUP}.Tasks.0`;
+export const GROUP = "TaskGroups.0";
+export const TASK = `${GROUP}.Tasks.0`;
 const TEMPLATE = `${TASK}.Templates.0.EmbeddedTmpl`;
 const WORKER_PROGRAM = ["run", "src/jobs/worker.ts"];
 const SECOND_TASK = rendered("worker").TaskGroups![0].Tasks![0];
@@ -70,9 +70,9 @@ export function lease(to: {
 }
 
 /** Returns edits that replace the first template with one of environment variables. */
-const env = (text: string): Edits => ({ [TEMPLATE]: text, [`${TASK}.Templates.0.Envvars`]: true });
-const script = (text: string): Edits => ({ [TEMPLATE]: text, [`${TASK}.Templates.0.Envvars`]: false });
-const fromVault = (text: string): string => `{{ with secret "gvfx/data/app/api-token" }}\n${text}\n{{ end }}\n`;
+export const env = (text: string): Edits => ({ [TEMPLATE]: text, [`${TASK}.Templates.0.Envvars`]: true });
+export const script = (text: string): Edits => ({ [TEMPLATE]: text, [`${TASK}.Templates.0.Envvars`]: false });
+export const fromVault = (text: string): string => `{{ with secret "gvfx/data/app/api-token" }}\n${text}\n{{ end }}\n`;
 const fromVariable = (text: string): string => `{{ with nomadVar "secrets/app/api-token" }}\n${text}\n{{ end }}\n`;
 
 export const DEFECTS: readonly (readonly [rule: string, defect: string, key: JobKey, edits: Edits])[] = [
@@ -117,6 +117,12 @@ export const DEFECTS: readonly (readonly [rule: string, defect: string, key: Job
     "the constraint on another attribute",
     "gateway",
     { [`${GROUP}.Constraints`]: [{ LTarget: "${meta.class}", Operand: "!=", RTarget: "witness" }] },
+  ],
+  [
+    "no-witness",
+    "the constraint against another class",
+    "api",
+    { [`${GROUP}.Constraints`]: [{ LTarget: "${node.class}", Operand: "!=", RTarget: "app" }] },
   ],
   ["single-worker", "count 2", "worker", { [`${GROUP}.Count`]: 2 }],
   ["single-worker", "scaling up to 2", "worker", { [`${GROUP}.Scaling`]: { Min: 1, Max: 2, Enabled: true } }],

@@ -20,6 +20,7 @@ import { MARKET_VARIABLE } from "../../contracts/variables";
 import type { JobKey } from "../../contracts/services";
 import { declareStacks, synthesizeGuarded } from "../../synth";
 import { environment, pinned } from "../jobs/worked-example";
+import { BATCH, planted } from "./defects";
 
 function synth(build: (stack: TerraformStack) => void, { pairsOverridden = false, protect = true } = {}): string {
   const outdir = mkdtempSync(join(tmpdir(), "gvfx-guardrails-"));
@@ -212,6 +213,73 @@ const DEFECTS: readonly (readonly [string, (stack: TerraformStack) => void, RegE
 
 test.each(DEFECTS)("synth refuses %s", (_name, build, expected) => {
   expect(() => synth(build)).toThrow(expected);
+});
+
+/** Declares the worker's job with a progress deadline of 15 minutes. */
+const withLongDeadline = (timeout: string) =>
+  raw({
+    jobspec: escapeTemplates(
+      renderJobJson(worker()).replace(/"ProgressDeadline":\d+/, '"ProgressDeadline":900000000000'),
+    ),
+    timeouts: { create: timeout, update: timeout },
+  });
+const variable = (path: string, items: Record<string, string>) => (stack: TerraformStack) =>
+  void new Variable(stack, "variable", { path, items });
+
+test.each<[string, (stack: TerraformStack) => void]>([
+  ["timeouts just above the deadline", withLongDeadline("901s")],
+  [
+    "a batch job that the apply does not wait for",
+    raw({ jobspec: escapeTemplates(JSON.stringify(planted("rlService", BATCH))), detach: true, timeouts: undefined }),
+  ],
+  ["a stateless job without prevent_destroy", unprotectedJob("api")],
+  ["the witness without prevent_destroy", bare("vultr_instance")],
+  [
+    "a protected resource with prevent_destroy",
+    (stack) =>
+      void new TerraformResource(stack, "mount", {
+        terraformResourceType: "vault_mount",
+        lifecycle: { preventDestroy: true },
+      }),
+  ],
+  ["the catalog's own pairs", variable(MARKET_VARIABLE, marketVariableItems(environment))],
+  ["pairs in another variable", variable("gvfx/other", { BINGX_MARKET_DATA_PAIRS: "BTC-USDT" })],
+  ["a job's own secrets in its policy", policy("secrets/ops/backup", ofJob("gvfx-backup"))],
+  ["a policy that lists secrets", policy("secrets/*", ofJob("gvfx-guardian"), "list")],
+  ["a policy that denies secrets", policy("secrets/*", ofJob("gvfx-guardian"), "deny")],
+  ["an operator's policy that reads secrets", policy("secrets/*", { name: "gvfx-operator" })],
+])("synth accepts %s", (_name, build) => {
+  expect(() => synth(build)).not.toThrow();
+});
+
+test.each<[string, (stack: TerraformStack) => void, RegExp]>([
+  ["timeouts equal to the deadline", withLongDeadline("15m"), /\[waits-for-health\]/],
+  ["JSON that is not a job", raw({ jobspec: "{}" }), /\[readable-jobs\]/],
+  ["a secret outside the catalog in a policy", policy("secrets/other", ofJob("gvfx-api")), /\[own-secrets\]/],
+  ["a glob that covers only replaced secrets", policy("*/backup/1", ofJob("gvfx-backup")), /\[own-secrets\]/],
+])("synth also refuses %s", (_name, build, expected) => {
+  expect(() => synth(build)).toThrow(expected);
+});
+
+test("a job that was moved is checked at its new address only", () => {
+  const move = (stack: TerraformStack): void => {
+    const jobspec = escapeTemplates(renderJobJson(worker()));
+    new Job(stack, "new", { jobspec, ...sound }).addMoveTarget("worker");
+    new Job(stack, "old", { jobspec: "unreadable" }).moveTo("worker");
+  };
+  expect(synth(move)).not.toContain("unreadable");
+});
+
+test.each(["stack", "app", "app, before the stack exists"])("guardrails on the %s report a violation once", (scope) => {
+  const app = new App({ stackTraces: false });
+  const props = { protect: true, pairsOverridden: false };
+  if (scope.includes("before")) Guardrails.on(app, props);
+  const stack = new TerraformStack(app, "stack");
+  bare("vault_mount")(stack);
+  if (!scope.includes("before")) Guardrails.on(scope === "app" ? app : stack, props);
+  for (const aspect of Aspects.of(stack).all) for (const node of stack.node.findAll()) aspect.visit(node);
+  const errors = app.node.findAll().flatMap(({ node }) => node.validate());
+  expect(errors.filter((error) => error.startsWith("[protected]"))).toHaveLength(1);
 });
 
 test("every rule has the planted defects that it names", () => {

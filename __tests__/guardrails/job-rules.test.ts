@@ -1,8 +1,6 @@
 import { JOB_RULES, jobViolations } from "../../constructs/guardrails/rules";
 import { JOB_KEYS } from "../../contracts/services";
-import { BATCH, DEFECTS, lease, planted, rendered, type Edits } from "./defects";
-
-const TASK = "TaskGroups.0.Tasks.0";
+import { BATCH, DEFECTS, lease, planted, rendered, TASK, type Edits } from "./defects";
 
 test.each(JOB_KEYS)("%s passes every rule", (key) => {
   expect(jobViolations(rendered(key))).toEqual([]);

@@ -164,7 +164,7 @@ function findDisallowedFields(shape: Shape, value: unknown, where: string): stri
     return [];
   }
   if ("oneOf" in shape)
-    return typeof value === "string" && shape.oneOf.includes(value)
+    return shape.oneOf.includes(value as string)
       ? []
       : [`${where} is ${JSON.stringify(value)}: the guardrails cannot check it. Fix: use ${shape.oneOf.join(" or ")}`];
   if ("listOf" in shape) {

@@ -23,6 +23,7 @@ export const JOB_RULES: readonly JobRule[] = [
       "the constraint turned round",
       "one group of several without the constraint",
       "the constraint on another attribute",
+      "the constraint against another class",
     ],
     check: (job) =>
       groups(job, (group) => [
