@@ -1,4 +1,6 @@
 /** The runner of declared jobs, with real Bun and Postgres. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,31 +9,39 @@ import { run } from "../../scripts/systems/run";
 import { postgresMissing, PostgresServer } from "../data/backup/postgres-server";
 import { HAS_BUN } from "../data/convex/double-process";
 import { describeUnless } from "../systems/terraform/terraform";
+import { waitUntil } from "../wait";
+
+/** A process in the background, which reports if nothing stops it. */
+const LINGER = "(sleep 20; echo survived) &";
 
 describeUnless(HAS_BUN ? postgresMissing() : "Bun is not installed", "the job runner", () => {
   let postgres: PostgresServer;
   let cwd: string;
   let runs = 0;
 
-  async function runJob(script: string, variables = {}, onLine = (_: string): unknown => undefined) {
-    const env = {
-      BUN_OPTIONS: `--preload=${cwd}/app-preload.mjs`,
-      GVFX_WORK_FOLDER: join(cwd, "work"),
-      GVFX_JOB: "test",
-      NOMAD_JOB_ID: `test/periodic-${runs++}`,
-      GVFX_JOB_PORT: "0",
-      GVFX_JOB_TIMEOUT_MS: "100000",
-      TIMESCALE_URL: `postgres://gvfx:a@127.0.0.1:${postgres.port}/gvfx`,
-      ...variables,
-    };
+  const createEnv = () => ({
+    BUN_OPTIONS: `--preload=${cwd}/app-preload.mjs`,
+    GVFX_WORK_FOLDER: join(cwd, "work"),
+    GVFX_JOB: "test",
+    NOMAD_JOB_ID: `test/periodic-${runs++}`,
+    GVFX_JOB_PORT: "0",
+    GVFX_JOB_TIMEOUT_MS: "100000",
+    TIMESCALE_URL: `postgres://gvfx:a@127.0.0.1:${postgres.port}/gvfx`,
+  });
+
+  /** @param script for a shell, or a command and its arguments */
+  async function runJob(script: string | string[], variables = {}, onLine = (_: string): unknown => undefined) {
+    const env = { ...createEnv(), ...variables };
     let output = "";
     const collect = (line: string) => void ((output += `${line}\n`), onLine(line));
-    const { status } = await run("bun", ["run", "./job-runner.mjs", "sh", "-c", script], {
+    const command = typeof script === "string" ? ["sh", "-c", script] : script;
+    const { status } = await run("bun", ["run", "./job-runner.mjs", ...command], {
       cwd,
       env,
-      accept: [0, 1, 7, 120, 121, 122, 123, 124, 143],
+      accept: [0, 1, 7, 120, 121, 122, 123, 124, 125, 137, 143],
       onLine: collect,
     });
+    expect(output).not.toContain("survived");
     return [status, output];
   }
 
@@ -65,19 +75,52 @@ describeUnless(HAS_BUN ? postgresMissing() : "Bun is not installed", "the job ru
 
   test("a command's status never passes for the runner's, and a stopped command has not succeeded", async () => {
     expect(await runJob("exit 121")).toEqual([1, expect.stringContaining("ended with 121")]);
-    expect(await runJob("trap 'exit 0' TERM; kill $PPID; sleep 600 & wait")).toEqual([
+    expect(await runJob(`trap 'exit 0' TERM; ${LINGER} kill $PPID; wait`)).toEqual([
       143,
       expect.stringContaining("ended with 0"),
     ]);
   });
 
+  test.each<[string, string | string[], number]>([
+    ["is killed by a signal", "kill -KILL $$", 137],
+    ["does not exist", ["./missing"], 125],
+    ["leaves a process behind", `${LINGER} exit 7`, 7],
+  ])("the run of a command that %s ends with its own status", async (_title, script, status) => {
+    expect((await runJob(script))[0]).toBe(status);
+  });
+
+  test("while a run holds the lock, a second start of it fails at once, and a waiting run can be stopped", async () => {
+    const sameRun = { NOMAD_JOB_ID: "test/holder" };
+    const holder = runJob("touch held; until [ -e release ]; do sleep 0.1; done", sameRun);
+    const release = () => writeFileSync(join(cwd, "release"), "");
+    try {
+      await waitUntil(() => existsSync(join(cwd, "held")), "the first run", { ms: 60_000, everyMs: 50 });
+      const releaseIfWaiting = (line: string) => line.includes("waiting") && release();
+      expect(await runJob("true", sameRun, releaseIfWaiting)).toEqual([121, expect.not.stringContaining("waiting")]);
+
+      const waiter = spawn("bun", ["./job-runner.mjs", "touch", "waited"], {
+        cwd,
+        env: { ...process.env, ...createEnv() },
+      });
+      const exit = once(waiter, "exit");
+      await once(waiter.stderr, "data");
+      waiter.kill("SIGTERM");
+      const timer = setTimeout(release, 20_000);
+      expect(await exit.finally(() => clearTimeout(timer))).toEqual([143, null]);
+      expect(existsSync(join(cwd, "waited"))).toBe(false);
+    } finally {
+      release();
+      await holder;
+    }
+  });
+
   test("a run is stopped when it loses its lock, and at its timeout", async () => {
     const disconnect = () => postgres.sql("SELECT pg_terminate_backend(pid) FROM pg_locks WHERE locktype = 'advisory'");
-    expect(await runJob("echo started; sleep 600", {}, disconnect)).toEqual([
+    expect(await runJob(`${LINGER} echo started; wait`, {}, disconnect)).toEqual([
       123,
       expect.stringContaining("lost the connection"),
     ]);
-    expect(await runJob("sleep 600", { GVFX_JOB_TIMEOUT_MS: "1000" })).toEqual([
+    expect(await runJob(`${LINGER} wait`, { GVFX_JOB_TIMEOUT_MS: "1000" })).toEqual([
       124,
       expect.stringContaining("timeout"),
     ]);
