@@ -49,7 +49,7 @@ async function testMutant(
   writeFileSync(path, mutant.source);
   try {
     for (const [file, ms] of [...baseline].sort((a, b) => cost(a) - cost(b))) {
-      const { timedOut, failures } = await sandbox.runTest(file, timeoutFor(ms));
+      const { timedOut, failures } = await sandbox.runTest(file, timeoutFor(ms), ignoredFailures);
       if (timedOut) return ["timeout", file];
       const failure = failures.find(({ title, message }) => !ignoredFailures?.test(`${title}\n${message}`));
       if (failure) return ["caught", `${file}: ${failure.title}`];

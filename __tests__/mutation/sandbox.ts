@@ -56,16 +56,18 @@ export class Sandbox {
   }
 
   /** Runs one test file. Snapshots and transcripts are updated, so that a difference in them fails no test. */
-  async runTest(file: string, timeoutMs: number): Promise<TestRun> {
+  async runTest(file: string, timeoutMs: number, ignoredFailures?: RegExp): Promise<TestRun> {
     const report = join(this.folder, "report.json");
     rmSync(report, { force: true });
-    const config = file.endsWith(".programs.test.ts") ? "__tests__/jest/programs.cjs" : "jest.config.js";
+    const config = file.endsWith(".programs.test.ts")
+      ? ["--config", "__tests__/jest/programs.cjs", "--env", join(__dirname, "first-failure.cjs")]
+      : [];
     const [command, ...args] = [
       ...(this.isIsolated ? UNSHARE : []),
-      ...[process.execPath, "node_modules/jest/bin/jest.js", "--config", config, "--runTestsByPath", file],
+      ...[process.execPath, "node_modules/jest/bin/jest.js", ...config, "--runTestsByPath", file],
       ...["--runInBand", "--updateSnapshot", "--forceExit", "--json", "--outputFile", report],
     ];
-    const env = { ...process.env, TMPDIR: join(this.folder, "t") };
+    const env = { ...process.env, TMPDIR: join(this.folder, "t"), GVFX_IGNORED_FAILURES: ignoredFailures?.source };
     const startedAt = performance.now();
     const jest = spawn(command, args, { cwd: this.root, env, stdio: "ignore", detached: true });
     this.stopTest = () => process.kill(-jest.pid!, "SIGKILL");
