@@ -64,6 +64,14 @@ describe("images", () => {
     expect(images({ images: pinned })).toMatchSnapshot();
   });
 
+  test("are left to the first deploy only if each has a tag to resolve", () => {
+    expect(images({})).toMatch(/yet: push the app's 3, and the first deploy pins the rest$/);
+    expect(images({ images: model.images.filter(({ tag }) => tag === null) })).toMatch(/yet: push the app's 3$/);
+    expect(images({ images: model.images.map((image) => ({ ...image, tag: "v1" })) })).toMatch(
+      /yet: the first deploy pins them$/,
+    );
+  });
+
   test("are deployed without a digest where the environment says so", () => {
     expect(images({ requireImageDigests: false })).toMatchSnapshot();
   });

@@ -53,16 +53,21 @@ export function buildOverviewLines(model: PlatformModel): OverviewLine[] {
     },
     {
       about: "images",
-      text: imagesText(unpinned.length, model.images.length, model.requireImageDigests),
+      text: imagesText(unpinned, model.images.length, model.requireImageDigests),
       attention: unpinned.length > 0 && model.requireImageDigests,
     },
   ];
 }
 
-function imagesText(unpinned: number, all: number, required: boolean): string {
-  if (unpinned === 0) return `all ${all} are pinned by digest`;
-  const which = `${unpinned} of ${all} have no digest yet`;
-  return required ? `${which}: the first deploy pins them` : `${which}; this environment deploys them unpinned`;
+function imagesText(unpinned: PlatformModel["images"], all: number, required: boolean): string {
+  if (unpinned.length === 0) return `all ${all} are pinned by digest`;
+  const which = `${unpinned.length} of ${all} have no digest yet`;
+  if (!required) return `${which}; this environment deploys them unpinned`;
+  // The first deploy can pin only an image with a known tag, and the app's images have none until they are pushed.
+  const unbuilt = unpinned.filter(({ tag }) => tag === null).length;
+  if (unbuilt === 0) return `${which}: the first deploy pins them`;
+  const rest = unbuilt < unpinned.length ? ", and the first deploy pins the rest" : "";
+  return `${which}: push the app's ${unbuilt}${rest}`;
 }
 
 interface MergedCrossStackReference extends CrossStackReference {

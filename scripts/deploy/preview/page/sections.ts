@@ -139,11 +139,11 @@ function renderImagesSection(model: PlatformModel): Html {
   const rows = model.images.map(({ repository, digest: pinned, tag, jobs: users }) => [
     renderCode(repository),
     pinned ? html`<span class="state">pinned</span>` : html`<span class="state attention">no digest</span>`,
-    pinned ? renderCode(pinned) : `to be resolved from ${tag}`,
+    pinned ? renderCode(pinned) : tag ? `to be resolved from ${tag}` : "to be built and pushed",
     users.join(", "),
   ]);
   const consequence = model.requireImageDigests
-    ? "The first deploy pins an image that has none; any other deploy refuses it."
+    ? "Pushing the app's images pins them, and the first deploy pins the others. Later deploys refuse an unpinned image."
     : "This environment deploys images without a digest, too.";
   return html`<p>Digests are kept in images.lock.json. ${consequence}</p>${renderHtmlTable("images", ["image", "state", "digest", "run by"], rows)}`;
 }
