@@ -59,6 +59,6 @@ export function describeUnreadRows(unread: UnreadRows): string[] {
     const counts = Object.entries(tables).map(
       ([table, rows]) => `${table} ${rows}${table === "trades" ? " (except for statistics)" : ""}`,
     );
-    return `With ${key} on, the app does not read these rows in Convex, and nothing copies them to Postgres: ${counts.join(", ")}`;
+    return `With ${key} on, the app does not read these rows in Convex, and the move does not copy them to Postgres: ${counts.join(", ")}`;
   });
 }
