@@ -38,8 +38,8 @@ try {
   const start = fastestRunSeconds(9, "node", ["-e", "0"]);
   const memory = peakMemory("node", app);
   const cdktf = join("node_modules", ".bin", "cdktf");
+  const throughCdktf = fastestRunSeconds(3, cdktf, ["synth", "--output", outdir]);
   const template = fastestRunSeconds(3, cdktf, ["synth", "--app", "npx tsx main.ts", "--output", outdir]);
-  const tsx = fastestRunSeconds(3, "npx", ["tsx", "main.ts"]);
   const growth = JSON.parse(
     spawnSync("node", [bundle.freshBundle("scripts/build/bench/growth.ts").file], { cwd: root, env, encoding: "utf8" })
       .stdout,
@@ -48,8 +48,8 @@ try {
     ["synth of all four stacks, what cdktf.json runs", `${ours.toFixed(2)} s`, ours <= 0.5],
     ["that is", `${(ours / start).toFixed(1)} times the start of Node itself`, true],
     ["its peak memory", `${memory.toFixed(0)} MB`, memory < 150],
-    ["cdktf synth with tsx, as in cdktf's template, takes", `${(template / ours).toFixed(1)} times as long`, true],
-    ["tsx main.ts alone takes", `${(tsx / ours).toFixed(1)} times as long`, true],
+    ["cdktf synth", `${throughCdktf.toFixed(2)} s`, true],
+    ["with tsx, as in cdktf's template, it takes", `${(template / throughCdktf).toFixed(1)} times as long`, true],
     [
       `10 times the services (${growth.jobs * 10} jobs) take`,
       `${(growth.x10 / growth.x1).toFixed(1)} times as long`,
