@@ -1,0 +1,73 @@
+/** Checks the README's length, and each of its excerpts against the code or output that it shows. */
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { App } from "cdktf";
+import { UNPINNED_IMAGES } from "../../../contracts/images";
+import { parseEnvironment } from "../../../environments/parse";
+import { reviewCommand } from "../../../scripts/deploy/review/command";
+import { declareStacks } from "../../../synth";
+import { parsed } from "../../command/parsed";
+import { colocated } from "../../environments/colocated";
+import { somebodys } from "../../environments/somebody";
+
+const readme = readFileSync("README.md", "utf8");
+const blocks = [...readme.matchAll(/```\w+\r?\n([^]*?)```/g)].map(([, block]) => block);
+const folder = mkdtempSync(join(tmpdir(), "gvfx-readme-"));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+function findBlock(text: string): string {
+  const block = blocks.find((candidate) => candidate.includes(text));
+  if (block === undefined) throw new Error(`README.md has no code block with "${text}"`);
+  return block;
+}
+
+/** Evaluates the lines of an environment file in the block that contains `text`. */
+const readFields = (text: string) => new Function(`return {${findBlock(text)}}`)() as Record<string, unknown>;
+const parseWith = (fields: object) => parseEnvironment("production", somebodys({ ...colocated, ...fields }));
+
+function synthesize(name: string, fields: object): App {
+  const app = new App({ outdir: join(folder, name), stackTraces: false });
+  declareStacks(app, parseWith(fields), UNPINNED_IMAGES);
+  app.synth();
+  return app;
+}
+
+const { resources, ...otherFields } = readFields("resources:");
+const before = synthesize("before", otherFields);
+
+test("the README has at most 800 words", () => {
+  expect(readme.trim().split(/\s+/).length).toBeLessThanOrEqual(800);
+});
+
+test("the table has every stack, with its dependencies", () => {
+  const rows = [...readme.matchAll(/^\| `([\w-]+)` \|([^|]*)\|/gm)];
+  const listed = rows.map(([, stack, dependencies]) => [stack, dependencies.match(/[\w-]+/g) ?? []]);
+  expect(listed).toEqual(Object.values(before.manifest.stacks).map(({ name, dependencies }) => [name, dependencies]));
+});
+
+test("the witness assertion is a test of the app stack", () => {
+  expect(readFileSync("__tests__/stacks/app.test.ts", "utf8")).toContain(findBlock("node.class != witness"));
+});
+
+test("the diff is the offline diff of adding the environment's resources line", async () => {
+  const after = synthesize("after", { ...otherFields, resources });
+  const written: string[] = [];
+  const write = (text: string): void => void written.push(text);
+  const command = reviewCommand(() => parseWith(otherFields), { variables: {}, write });
+  await parsed(command, ["diff", before.outdir, after.outdir], write);
+  expect(written.join("\n").split("\n\n")).toContain(findBlock("app: ").trimEnd());
+});
+
+test("the backend line gives each stack a workspace in HCP Terraform", () => {
+  const { outdir, manifest } = synthesize("hcp", readFields("backend:"));
+  const clouds = Object.values(manifest.stacks).map(
+    ({ synthesizedStackPath }) => JSON.parse(readFileSync(join(outdir, synthesizedStackPath), "utf8")).terraform.cloud,
+  );
+  expect(clouds).toMatchObject(
+    ["foundation", "data-plane", "app", "cutover"].map((stack) => ({
+      organization: "acme",
+      workspaces: { name: `gvfx-${stack}` },
+    })),
+  );
+});
