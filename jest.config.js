@@ -1,4 +1,8 @@
 const { availableParallelism } = require("node:os");
+const { isolateRun } = require("./__tests__/jest/isolation.cjs");
+
+// These tests have no lab, so every tailnet address is forbidden.
+isolateRun(["100.64.0.0/10"]);
 
 // The workers inherit this. A larger young generation saves garbage collections during syntheses.
 process.env.NODE_OPTIONS = `--max-semi-space-size=64 ${process.env.NODE_OPTIONS ?? ""}`;

@@ -44,10 +44,10 @@ beforeAll(() => {
 
 /** Runs the executable that npx would start. */
 function gvfx(args: readonly string[], GVFX_ENV?: string) {
-  const { PATH, HOME } = process.env;
+  const { PATH, HOME, TMPDIR, NODE_OPTIONS, JEST_WORKER_ID } = process.env;
   const { status, stdout, stderr } = spawnSync(join(folder, "node_modules/.bin/gvfx"), args, {
     cwd: folder,
-    env: { PATH, HOME, GVFX_ENV },
+    env: { PATH, HOME, TMPDIR, NODE_OPTIONS, JEST_WORKER_ID, GVFX_ENV },
     encoding: "utf8",
   });
   return { status, stdout, stderr: stderr.trim() };

@@ -1,3 +1,5 @@
+require("./isolation.cjs").isolateRun();
+
 /**
  * Tests that run real programs (Terraform with its providers, Nomad, Consul, HAProxy, a browser), if they are
  * installed.
@@ -7,6 +9,7 @@ module.exports = {
   rootDir: "../..",
   roots: ["<rootDir>/__tests__"],
   testMatch: ["**/*.programs.test.ts"],
+  setupFilesAfterEnv: ["<rootDir>/__tests__/jest/after-each.cjs"],
   transform: {
     "\\.ts$|/age-encryption/.+\\.js$": [
       "@swc/jest",

@@ -203,7 +203,8 @@ echo "4096 bytes (4.1 kB, 4.0 KiB) copied, $1 s, 3.5 MB/s" >&2`;
 }
 
 /**
- * Returns a double of bash, through which the probe makes every connection. It maps tailnet addresses to this machine.
+ * Returns a double of bash, through which the probe makes every connection. It maps tailnet addresses to this machine;
+ * one without a route is unreachable.
  */
 function bash(rest: string, routes: Readonly<Record<string, number>>): string {
   const cases = Object.entries(routes).map(([from, port]) => `  '${from}') host=127.0.0.1 port=${port} ;;`);
@@ -211,6 +212,7 @@ function bash(rest: string, routes: Readonly<Record<string, number>>): string {
 script=$2 host=$3 port=$4
 case "$host $port" in
 ${cases.join("\n")}
+  100.*) echo "connect: Network is unreachable" >&2; exit 1 ;;
 esac
 exec bash -c "$script" "$host" "$port" "$5"`;
 }
