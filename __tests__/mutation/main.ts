@@ -17,6 +17,7 @@ interface Options {
 type Baseline = ReadonlyMap<string, number>;
 type Outcome = "caught" | "timeout" | "survived";
 
+const JEST_TIMEOUT = /Exceeded timeout of \d+ ms/;
 const BASELINE_TIMEOUT_MS = 20 * 60_000;
 /** Allows for a machine that has become busier since the baseline. */
 const timeoutFor = (baselineMs: number): number => 3 * baselineMs + 30_000;
@@ -34,7 +35,7 @@ async function runBaseline(sandbox: Sandbox, { tests }: Subject): Promise<Baseli
   return durations;
 }
 
-/** Runs the test files until one fails: quick ones first, and of those, the ones that import the mutated file. */
+/** Runs the test files until one fails. Those that are quick or import the mutated file run first. */
 async function testMutant(
   sandbox: Sandbox,
   { ignoredFailures }: Subject,
@@ -52,7 +53,7 @@ async function testMutant(
       const { timedOut, failures } = await sandbox.runTest(file, timeoutFor(ms), ignoredFailures);
       if (timedOut) return ["timeout", file];
       const failure = failures.find(({ title, message }) => !ignoredFailures?.test(`${title}\n${message}`));
-      if (failure) return ["caught", `${file}: ${failure.title}`];
+      if (failure) return [JEST_TIMEOUT.test(failure.message) ? "timeout" : "caught", `${file}: ${failure.title}`];
     }
     return ["survived", ""];
   } finally {
