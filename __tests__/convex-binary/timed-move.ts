@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { STORE_SWITCHES } from "../../contracts/app-store";
 import { silentProgress } from "../../scripts/command/progress";
 import { buildImportModeSql } from "../../scripts/data/convex/import-mode";
-import { formatBytes } from "../../scripts/data/convex/size";
 import { diffSnapshots } from "../../scripts/data/snapshot/diff";
 import { reduceSnapshot } from "../../scripts/data/snapshot/reduce";
 import { formatImportCosts } from "../../scripts/migration/data-move/bench-usage";
@@ -16,6 +15,7 @@ import type { DataMoveStepContext } from "../../scripts/migration/data-move/step
 import { createConvexAdminClient } from "../../scripts/migration/data-move/world/convex-side";
 import { createCachingValidator } from "../../scripts/migration/data-move/world/snapshot-validator";
 import { createGitRunner, extractFunctions } from "../../scripts/systems/app/repository";
+import { formatBytes } from "../../scripts/command/format";
 import { log } from "../e2e/sequence";
 import { environment } from "../jobs/worked-example";
 import { FakeWorld, SETTINGS } from "../migration/data-move/fake-world";

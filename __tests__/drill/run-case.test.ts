@@ -169,10 +169,10 @@ describe("confirming a fault that should not disturb the worker", () => {
     scene.cutOff = { from: began + 3_000, to: began + 7_000 };
     expect(notHeld(await run(cut, scene))).toEqual([]);
     scene.cutOff = undefined;
-    expect(notHeld(await run(cut, scene))).toEqual([["cut-off", "1000 ms"]]);
+    expect(notHeld(await run(cut, scene))).toEqual([["cut-off", "1.0 s"]]);
     // Neither a gap before the fault nor a total absence of orders counts as a partition.
     scene.cutOff = { from: scene.time, to: scene.time + 3_000 };
-    expect(notHeld(await run(cut, scene))).toEqual([["cut-off", "1000 ms"]]);
+    expect(notHeld(await run(cut, scene))).toEqual([["cut-off", "1.0 s"]]);
     scene.cutOff = { from: 0, to: Infinity };
     expect(notHeld(await run(cut, scene))).toEqual([["cut-off", "0 ms"]]);
   });

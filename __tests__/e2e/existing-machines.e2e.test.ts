@@ -261,7 +261,7 @@ describeUnless(labMissing(), "existing machines", () => {
 
   check("without Vault, a restore on the backup node replays the stream up to seconds ago", 8, async () => {
     await eventually(RECOVER_WITHIN_S, async () =>
-      expect((await onLaptop(`${GVFX} status`)).output).toMatch(/^ +lag +\d+ s$/m),
+      expect((await onLaptop(`${GVFX} status`)).output).toMatch(/^ +lag +(\d+\.\d s|1 min( \d+ s)?)$/m),
     );
     const report = JSON.parse((await onLaptop(`${GVFX} data restore --rehearse --json`)).output) as RestoreReport;
     expect(report).toMatchObject({ verdict: "proven", problems: [], replay: { stream: expect.any(String) } });

@@ -274,7 +274,10 @@ for (const [runtime, command] of RUNTIMES) {
       incidents()!.state = JSON.stringify({ ...readState(), checkpoint: earlier });
       await runUntilCheckpoint();
       await runUntilCheckpoint();
-      const notice = { severity: "warning", summary: expect.stringMatching(/^No guardian ran for (up to )?3\d\d s/) };
+      const notice = {
+        severity: "warning",
+        summary: expect.stringMatching(/^No guardian ran for (up to )?[56] min( \d+ s)?,/),
+      };
       expect(harness.alerts.filter(({ kind }) => kind === "monitoring-gap")).toMatchObject([notice]);
       expect(harness.nomad.of("monitoring-gap")).toMatchObject([notice]);
     });

@@ -1,9 +1,10 @@
 /** Tests the dashboard's status cards, time axis and event detection. */
 import { screen } from "../../constructs/metrics/screen";
 import type { Mark } from "../../contracts/dashboard";
-import { formatDuration, formatTimeAxisLabels, formatTime } from "../../runtime/dashboard/format";
+import { formatTimeAxisLabels, formatTime } from "../../runtime/dashboard/format";
 import { buildStatusCards, type PrometheusInstantSample } from "../../runtime/dashboard/state";
 import { findTimelineEvents, computeQueryWindow, type PrometheusRangeSeries } from "../../runtime/dashboard/timeline";
+import { formatDuration } from "../../runtime/shared/format";
 import { environment } from "../jobs/worked-example";
 
 const { state } = screen(environment);

@@ -4,6 +4,7 @@
 import { createHash, randomUUID } from "node:crypto";
 import { existsSync, mkdirSync, rmSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { formatBytes } from "../shared/format";
 import type { ObjectVersion } from "./mirror-events";
 import type { S3Client } from "./s3";
 import { readTrimmedFile, replaceFileAtomically, fsyncFolder } from "./stream-files";
@@ -122,10 +123,9 @@ export class MirrorFolder {
   #requireFreeSpace(bytes: number): void {
     const { bavail, bsize } = statfsSync(this.folder);
     if (bavail * bsize - this.#pendingBytes - bytes >= this.reserveBytes) return;
-    const mib = (n: number) => Math.floor(n / 2 ** 20);
     throw new Error(
-      `not enough disk space for the next object (${mib(bytes)} MiB): ${mib(bavail * bsize)} MiB are free on the ` +
-        `backup volume, and ${mib(this.reserveBytes)} MiB are reserved for Nomad and Consul. ` +
+      `not enough disk space for the next object (${formatBytes(bytes)}): ${formatBytes(bavail * bsize)} are free on the ` +
+        `backup volume, and ${formatBytes(this.reserveBytes)} are reserved for Nomad and Consul. ` +
         "Fix: free space on the backup node (docs/guides/backup.md)",
     );
   }

@@ -9,6 +9,7 @@ import { dirname, join } from "node:path";
 import { Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { retry } from "../shared/retry";
+import { formatBytes } from "../shared/format";
 import type { S3Client, ListedObjectVersion } from "./s3";
 
 /**
@@ -160,10 +161,9 @@ function requireFreeSpace(folder: string, bytes: number, reserve: number): void 
   const { bavail, bsize } = statfsSync(folder);
   const free = bavail * bsize;
   if (free - bytes >= reserve) return;
-  const mib = (n: number) => Math.floor(n / 2 ** 20);
   throw new Error(
-    `not enough disk space for the next objects (${mib(bytes)} MiB): ${mib(free)} MiB are free on the disk of ` +
-      `Nomad's data folder, and ${mib(reserve)} MiB are reserved for the Nomad and Consul servers that share it. ` +
+    `not enough disk space for the next objects (${formatBytes(bytes)}): ${formatBytes(free)} are free on the disk of ` +
+      `Nomad's data folder, and ${formatBytes(reserve)} are reserved for the Nomad and Consul servers that share it. ` +
       "Fix: free disk space on this node (docs/guides/backup.md), or give it a larger disk",
   );
 }

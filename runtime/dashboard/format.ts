@@ -1,23 +1,6 @@
 /** Formats values and times for the metrics page. */
 import type { Panel } from "../../contracts/dashboard";
-
-const DURATION_UNITS: readonly (readonly [string, number])[] = [
-  ["d", 86_400],
-  ["h", 3600],
-  ["min", 60],
-  ["s", 1],
-];
-
-/** Formats a duration in its two largest units, such as "1 h 2 min". */
-export function formatDuration(seconds: number): string {
-  if (seconds > 0 && seconds < 1) return `${Math.round(seconds * 1000)} ms`;
-  const whole = Math.round(seconds);
-  const first = DURATION_UNITS.findIndex(([, size]) => whole >= size);
-  if (first < 0) return "0 s";
-  const [[unit, size], next] = DURATION_UNITS.slice(first);
-  const rest = next ? Math.floor((whole % size) / next[1]) : 0;
-  return `${Math.floor(whole / size)} ${unit}${rest > 0 ? ` ${rest} ${next[0]}` : ""}`;
-}
+import { formatBytes, formatDuration } from "../shared/format";
 
 const DAY_FORMAT: Intl.DateTimeFormatOptions = { month: "short", day: "numeric" };
 const MINUTE_FORMAT: Intl.DateTimeFormatOptions = { hour: "2-digit", minute: "2-digit", hourCycle: "h23" };
@@ -37,7 +20,7 @@ export function formatTimeAxisLabels(times: readonly number[]): string[] {
 export const FORMATTERS_BY_UNIT: Readonly<Record<Panel["unit"], (value: number) => string>> = {
   seconds: formatDuration,
   days: (value) => `${Math.round(value)} d`,
-  bytes: (value) => (value < 2 ** 30 ? `${Math.round(value / 2 ** 20)} MiB` : `${(value / 2 ** 30).toFixed(1)} GiB`),
+  bytes: formatBytes,
   percent: (value) => `${value.toFixed(value < 10 ? 1 : 0)} %`,
   perSecond: (value) => `${value.toFixed(value < 10 ? 1 : 0)}/s`,
   count: (value) => String(Math.round(value)),

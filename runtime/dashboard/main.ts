@@ -1,6 +1,7 @@
 /** Entry point of the metrics page page: runs the Prometheus queries defined in screen.json and renders the results. */
 import type { Screen } from "../../contracts/dashboard";
-import { formatDuration, formatTime } from "./format";
+import { formatDuration } from "../shared/format";
+import { formatTime } from "./format";
 import { drawGraph } from "./graph";
 import { buildStatusCards, type PrometheusInstantSample } from "./state";
 import {

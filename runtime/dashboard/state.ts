@@ -1,6 +1,7 @@
 /** Computes the metrics page's status cards. Missing data is shown as unknown, never as healthy. */
 import type { CurrentState } from "../../contracts/dashboard";
-import { formatDuration, formatTime } from "./format";
+import { formatDuration } from "../shared/format";
+import { formatTime } from "./format";
 
 /** One element of a Prometheus instant query's result. `value` is `[Unix time, value]`. */
 export interface PrometheusInstantSample {

@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
 import { describeError } from "../shared/errors";
 import { tryParseJson } from "../shared/http";
+import { formatDuration } from "../shared/format";
 import type { ClockAndLogger } from "./clock-and-logger";
 import type { IncidentNotifier } from "./incident";
 
@@ -134,7 +135,7 @@ export class MonitoringGapMonitor {
     this.notify(
       "monitoring-gap",
       "warning",
-      `No guardian ran for ${bound}${formatDuration(gapMs)}, from ${startBound}${formatTime(from)} to ${formatTime(to)}. ` +
+      `No guardian ran for ${bound}${formatDuration(gapMs / 1_000)}, from ${startBound}${formatTime(from)} to ${formatTime(to)}. ` +
         `${causes[cause]}. Ingestion and trading may have stopped without a page. ` +
         "Fix: run gvfx status, and check that the agent runs and that the positions match the exchange's.",
       { from: new Date(from).toISOString(), to: new Date(to).toISOString(), cause },
@@ -162,8 +163,4 @@ function measureGap(before: Checkpoint, after: Checkpoint): { gapMs: number; reb
 
 function formatTime(at: number): string {
   return `${new Date(at).toISOString().slice(0, 19).replace("T", " ")} UTC`;
-}
-
-function formatDuration(ms: number): string {
-  return ms < 600_000 ? `${Math.round(ms / 1_000)} s` : `${Math.round(ms / 60_000)} min`;
 }

@@ -5,6 +5,7 @@
 import { DISKS, type Disk, type DiskUsage } from "../../contracts/disk-usage";
 import { parsePastTime } from "./clock-skew";
 import { tryParseJson } from "./http";
+import { formatBytes } from "./format";
 
 export const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
@@ -92,13 +93,13 @@ function forecastDisk(
   const { totalBytes, freeBytes, measuredAt, peaks } = usage;
   if (!(now - parsePastTime(measuredAt, now) <= STALE_AFTER_MS))
     return { state: "unmeasured", text: `no current measurement; the last is dated ${measuredAt}` };
-  const free = `${formatGibibytes(freeBytes)} free`;
+  const free = `${formatBytes(freeBytes)} free`;
   if (freeBytes < minFreeBytes) return { state: "full", freeBytes, daysUntilFull: 0, text: `full (${free})` };
   // The unfinished cycle may not have reached its peak, so the previous one counts too.
   const freeAtPeak = Math.max(0, totalBytes - Math.max(...peaks.slice(-2).map(([, used]) => used)));
   const sudden = findSuddenGrowth(usage, freeBytes - reserveBytes, freeAtPeak - reserveBytes);
   if (sudden) {
-    const rate = `${formatGibibytes(sudden.growthBytesPerDay)} a day`;
+    const rate = `${formatBytes(sudden.growthBytesPerDay)} a day`;
     const text = `full within ${sudden.daysUntilFull + 1} d at the recent ${rate} (${free})`;
     return { ...sudden, state: "growing", freeBytes, text };
   }
@@ -108,13 +109,12 @@ function forecastDisk(
 
   const growthBytesPerDay = estimateDailyGrowth(finished);
   const known = { freeBytes, growthBytesPerDay };
-  const space = `${free}, ${formatGibibytes(freeAtPeak)} at the last peak, ${formatGibibytes(reserveBytes)} reserved`;
+  const space = `${free}, ${formatBytes(freeAtPeak)} at the last peak, ${formatBytes(reserveBytes)} reserved`;
   if (freeAtPeak <= reserveBytes)
     return { ...known, state: "full", daysUntilFull: 0, text: `full at the last peak (${space})` };
   if (growthBytesPerDay <= 0) return { ...known, state: "steady", text: `not growing (${space})` };
   const daysUntilFull = Math.floor((freeAtPeak - reserveBytes) / growthBytesPerDay);
-  const when =
-    daysUntilFull > 365 ? "over a year" : `${daysUntilFull} d at ${formatGibibytes(growthBytesPerDay)} a day`;
+  const when = daysUntilFull > 365 ? "over a year" : `${daysUntilFull} d at ${formatBytes(growthBytesPerDay)} a day`;
   return { ...known, state: "growing", daysUntilFull, text: `full in ${when} (${space})` };
 }
 
@@ -147,5 +147,3 @@ function estimateDailyGrowth(peaks: DiskUsage["peaks"]): number {
     .slice(OUTLIERS, -OUTLIERS);
   return Math.round(rates.reduce((sum, rate) => sum + rate, 0) / rates.length);
 }
-
-const formatGibibytes = (bytes: number): string => `${Number((bytes / 2 ** 30).toPrecision(3))} GiB`;

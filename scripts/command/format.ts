@@ -1,4 +1,4 @@
-/** Formats tables, times, counts and errors. */
+/** Formats tables, durations, sizes, counts and errors. */
 
 type Rows = readonly (readonly string[])[];
 
@@ -15,11 +15,29 @@ export function formatTable(rows: Rows): string[] {
   return formatColumns(rows).map((line) => `  ${line}`);
 }
 
-/** Formats a duration, for example "4.2 s" or "3 min 12 s". */
-export function formatElapsed(ms: number): string {
-  return ms < 60_000
-    ? `${(ms / 1_000).toFixed(1)} s`
-    : `${Math.floor(ms / 60_000)} min ${Math.floor((ms % 60_000) / 1_000)} s`;
+const DURATION_UNITS = [
+  ["d", 86_400_000],
+  ["h", 3_600_000],
+  ["min", 60_000],
+  ["s", 1_000],
+] as const;
+
+/**
+ * Formats a duration in at most two units, for example "4.2 s", "3 min 12 s" or "2 d".
+ * @param style "precise" is for measurements: it uses only milliseconds and seconds, as in "240 ms" or "86.5 s"
+ */
+export function formatDuration(ms: number, style?: "precise"): string {
+  if (style === "precise" && Math.round(ms) < 1_000) return `${Math.round(ms)} ms`;
+  if (style === "precise" || !(ms >= 60_000)) return `${(ms / 1_000).toFixed(1)} s`;
+  const [[unit, length], [nextUnit, nextLength]] = DURATION_UNITS.filter(([, each]) => ms >= each);
+  const rest = Math.floor((ms % length) / nextLength);
+  return `${Math.floor(ms / length)} ${unit}${rest > 0 ? ` ${rest} ${nextUnit}` : ""}`;
+}
+
+/** Formats a size in the binary units of the environment file, for example "3 KiB", "230 MiB" or "1.5 GiB". */
+export function formatBytes(bytes: number): string {
+  if (bytes < 2 ** 20) return `${Math.ceil(bytes / 2 ** 10)} KiB`;
+  return bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MiB` : `${(bytes / 2 ** 30).toFixed(1)} GiB`;
 }
 
 /** Formats a count with its noun, for example "1 job" or "8 jobs". */

@@ -2,7 +2,7 @@
  * Displays the progress of long operations: a bar on a terminal, a line every few seconds in a log, and nothing with
  * --json.
  */
-import { formatElapsed } from "./format";
+import { formatDuration } from "./format";
 
 export interface ProgressReporter {
   /**
@@ -80,7 +80,7 @@ export function createTerminalProgress(stream: ProgressStream, clock: () => numb
         running.delete(step);
         clear();
         stream.write(
-          `${mark} ${what}${note === undefined ? "" : `: ${note}`} (${formatElapsed(clock() - step.began)})\n`,
+          `${mark} ${what}${note === undefined ? "" : `: ${note}`} (${formatDuration(clock() - step.began)})\n`,
         );
         draw();
       };
@@ -112,7 +112,7 @@ interface RunningStep {
 }
 
 function formatRunningStep({ what, total, done, began }: RunningStep, now: number): string {
-  const took = formatElapsed(now - began);
+  const took = formatDuration(now - began);
   if (total === undefined || total <= 0) return `${what}${done > 0 ? `: ${formatAmount(done)}` : ""}, ${took}`;
   const share = Math.min(1, done / total);
   const cells = Math.floor(share * BAR_CELLS);
@@ -127,7 +127,7 @@ function formatRunningStep({ what, total, done, began }: RunningStep, now: numbe
  */
 function formatRemainingTime(share: number, elapsedMs: number): string {
   if (elapsedMs < 1_000 || share < MIN_FRACTION_FOR_ESTIMATE || share >= 1) return "";
-  return `, about ${formatElapsed((elapsedMs * (1 - share)) / share)} left`;
+  return `, about ${formatDuration((elapsedMs * (1 - share)) / share)} left`;
 }
 
 const formatAmount = (n: number): string => n.toLocaleString("en-US");

@@ -1,5 +1,5 @@
 /** Runs every repetition of every drill case, and saves the report after each run. */
-import { formatElapsed } from "../command/format";
+import { formatDuration } from "../command/format";
 import type { DrillCase } from "./case";
 import type { DrillProgressDisplay } from "./progress";
 import {
@@ -99,5 +99,5 @@ export function formatRunOutcome(run: DrillCaseRun): string {
 }
 
 function formatMeasures({ overlapMs, longestGapMs }: WorkerUptimeMeasurements): string {
-  return `two workers at once for ${formatElapsed(overlapMs)}, no worker for ${formatElapsed(longestGapMs)}`;
+  return `two workers at once for ${formatDuration(overlapMs)}, no worker for ${formatDuration(longestGapMs)}`;
 }

@@ -1,4 +1,5 @@
 /** Checks one run of a drill case against the case's expectations for the leased worker. */
+import { formatDuration } from "../command/format";
 import type { CaseExpectations } from "./case";
 import type { DrillCaseRun, ExpectationResult } from "./result";
 
@@ -40,20 +41,20 @@ export function evaluateExpectations(
       id: "two",
       what: allowed === 0 ? "no worker overlap" : `worker overlap below ${allowed} ms`,
       held: allowed === 0 ? lease.overlapAtMostMs === 0 : lease.overlapAtMostMs < allowed,
-      found: `${formatMs(lease.overlapMs)} observed, at most ${formatMs(lease.overlapAtMostMs)}`,
+      found: `${formatDuration(lease.overlapMs, "precise")} observed, at most ${formatDuration(lease.overlapAtMostMs, "precise")}`,
       ...frozen,
     },
     {
       id: "two-at-exchange",
       what: allowed === 0 ? "no overlap at the exchange" : `overlap at the exchange below ${allowed} ms`,
       held: allowed === 0 ? lease.connectionOverlapMs === 0 : lease.connectionOverlapMs < allowed,
-      found: formatMs(lease.connectionOverlapMs),
+      found: formatDuration(lease.connectionOverlapMs, "precise"),
     },
     {
       id: "two-between",
       what: "no overlap between cases",
       held: overlapBeforeMs === 0,
-      found: `${formatMs(overlapBeforeMs)} since the previous case`,
+      found: `${formatDuration(overlapBeforeMs, "precise")} since the previous case`,
     },
     {
       id: "order-twice",
@@ -91,7 +92,7 @@ export function evaluateExpectations(
             id: "gap",
             what: `gap of at most ${gap}`,
             held: lease.longestGapMs <= gap.milliseconds,
-            found: formatMs(lease.longestGapMs),
+            found: formatDuration(lease.longestGapMs, "precise"),
             ...at(lease.longestGapMs, gap.milliseconds),
           },
         ]
@@ -114,7 +115,7 @@ export function evaluateExpectations(
             id: "cut-off",
             what: `the partition took effect: no order from the worker for at least ${expected.silentFor}`,
             held: silentForMs >= expected.silentFor.milliseconds,
-            found: formatMs(silentForMs),
+            found: formatDuration(silentForMs, "precise"),
           },
         ]
       : []),
@@ -126,7 +127,7 @@ export function evaluateExpectations(
             held: lease.undisturbed,
             found: lease.undisturbed
               ? "undisturbed"
-              : `${lease.starts} started, gap of ${formatMs(lease.longestGapMs)}`,
+              : `${lease.starts} started, gap of ${formatDuration(lease.longestGapMs, "precise")}`,
           },
         ]
       : []),
@@ -147,11 +148,7 @@ export function evaluateExpectations(
       found:
         recoveredMs === null
           ? "not in time"
-          : `after ${formatMs(recoveredMs)}${lease.downForMs === null ? ", but no worker ran at the end" : ""}`,
+          : `after ${formatDuration(recoveredMs, "precise")}${lease.downForMs === null ? ", but no worker ran at the end" : ""}`,
     },
   ];
-}
-
-function formatMs(value: number): string {
-  return value >= 10_000 ? `${(value / 1_000).toFixed(1)} s` : `${Math.round(value)} ms`;
 }

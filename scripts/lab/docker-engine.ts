@@ -6,6 +6,7 @@ import type { ProcessEnvVariables } from "../command/io";
 import { parseJson } from "../command/json";
 import { DockerClient } from "../systems/docker";
 import { readDockerContextVariables } from "../systems/docker-context";
+import { formatBytes } from "../command/format";
 
 /** The first major version with cgroup v2 and private cgroup namespaces (20.10). */
 const MIN_MAJOR_VERSION = 20;
@@ -65,7 +66,7 @@ function checkEngineInfo(info: z.output<typeof infoSchema>, defaultPlatform: str
     refuse(
       "memory",
       engine,
-      `it has ${(info.MemTotal / 2 ** 30).toFixed(1)} GiB of memory, and the lab needs 4 GiB`,
+      `it has ${formatBytes(info.MemTotal)} of memory, and the lab needs 4 GiB`,
       "raise the limit in Docker Desktop's Settings > Resources, or: colima stop && colima start --memory 6",
     );
   const isArm = (text: string): boolean => /arm|aarch64/.test(text);

@@ -8,11 +8,11 @@ import { ProblemError } from "../../contracts/problem";
 import type { Duration } from "../../contracts/units";
 import { UserError } from "../command/errors";
 import { workerDisplayName, type LeaseCommandHints } from "../worker/assess";
-import { formatElapsed } from "../command/format";
 import { handOverWorker, type HandoverOptions } from "../worker/handover";
 import type { LeaseStateApi, WorkerOwnerConsulKey } from "../worker/sources";
 import type { CutoverSide } from "../systems/sides";
 import { formatHandoverResult } from "../worker/text";
+import { formatDuration } from "../command/format";
 
 interface InitialHandoverOptions extends Pick<HandoverOptions, "now" | "wait" | "say" | "claim"> {
   readonly commands: LeaseCommandHints;
@@ -62,8 +62,8 @@ export async function handOverWorkerOnce(
   if (result.outcome === "already") return "nomad has it already";
   if (result.outcome === "given")
     return result.changed
-      ? `${result.from} -> nomad; ${workerDisplayName("nomad")} runs after ${formatElapsed(result.tookMs)}`
-      : `nomad has it already; ${workerDisplayName("nomad")} runs after ${formatElapsed(result.tookMs)}`;
+      ? `${result.from} -> nomad; ${workerDisplayName("nomad")} runs after ${formatDuration(result.tookMs)}`
+      : `nomad has it already; ${workerDisplayName("nomad")} runs after ${formatDuration(result.tookMs)}`;
   throw new Error(formatHandoverResult(result, "nomad", commands));
 }
 

@@ -9,7 +9,7 @@ import {
   REJECTION_FIXES,
   type PositionComparison,
 } from "../../runtime/shared/position-comparison";
-import { formatElapsed, formatTable } from "../command/format";
+import { formatDuration, formatTable } from "../command/format";
 import { readPositions, readPositionsWithLegacyBooks } from "../systems/app/positions";
 import type { Connection } from "../systems/connection";
 import { createConsulHaltStore } from "./halt-store";
@@ -98,7 +98,7 @@ export function formatPositionTable(status: PositionsStatus, now: Date): string[
     remarks[it.verdict],
   ]);
   return [
-    `Positions ${summarize(status)}, read ${formatElapsed(Math.max(0, +now - at))} ago.`,
+    `Positions ${summarize(status)}, read ${formatDuration(Math.max(0, +now - at))} ago.`,
     ...(rows.length > 0 ? formatTable([["symbol", "side", "app", "exchange", ""], ...rows]) : []),
   ];
 }

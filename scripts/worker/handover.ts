@@ -4,6 +4,7 @@
  * all state, so a handover can be interrupted and repeated at any time.
  */
 import { Duration } from "../../contracts/units";
+import { formatDuration } from "../command/format";
 import {
   assessLease,
   parseLegacyOrNomad,
@@ -15,7 +16,6 @@ import { isHeldByLegacy } from "./legacy-stop-guard";
 import { readLease, type LeaseObservation, type WorkersWithoutLeaseLister } from "./read-lease";
 import type { OwnerAndLeaseConsulKeys, LeaseStateApi, WorkerOwnerConsulKey } from "./sources";
 import type { CutoverSide } from "../systems/sides";
-import { formatElapsed } from "../command/format";
 import type { HeldClaim } from "../procedure/claims";
 import { withLocks, type ActiveClaim } from "../procedure/lock-lifetime";
 
@@ -237,7 +237,7 @@ async function waitForHolder(
   const onKeys = ({ lease }: OwnerAndLeaseConsulKeys): void => {
     if (held !== undefined && releasedAfterMs === undefined && lease.session !== held) {
       releasedAfterMs = now() - began;
-      say(`the lease was released after ${formatElapsed(releasedAfterMs)}`);
+      say(`the lease was released after ${formatDuration(releasedAfterMs)}`);
     }
   };
   while (!signal?.aborted) {

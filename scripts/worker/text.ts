@@ -1,6 +1,6 @@
 /** Formats the lease's status and a handover's result for the operator. */
 import { workerDisplayName, type LeaseCommandHints, type LeaseStatus } from "./assess";
-import { formatTable, formatElapsed } from "../command/format";
+import { formatDuration, formatTable } from "../command/format";
 import type { HandoverResult } from "./handover";
 import { LEGACY_STOPPED_FLAG, formatLegacyStopUnconfirmed } from "./legacy-stop-guard";
 import { CUTOVER_SIDES, type CutoverSide } from "../systems/sides";
@@ -70,7 +70,7 @@ function workerRows({ workers }: LeaseStatus["seen"]): [string, string][] {
     return [
       "worker",
       `${where}: ${phase} since ${since}${reason ? `, ${reason}` : ""}; ` +
-        `${childPid === null ? "no worker process" : `worker PID ${childPid}`}${remainingMs === null ? "" : `; ${formatElapsed(remainingMs)} left unless renewed`}`,
+        `${childPid === null ? "no worker process" : `worker PID ${childPid}`}${remainingMs === null ? "" : `; ${formatDuration(remainingMs)} left unless renewed`}`,
     ];
   });
 }
@@ -86,10 +86,10 @@ export function formatHandoverResult(result: HandoverResult, to: CutoverSide, co
       const released =
         result.releasedAfterMs === undefined
           ? ""
-          : `; the previous holder released the lease after ${formatElapsed(result.releasedAfterMs)}`;
+          : `; the previous holder released the lease after ${formatDuration(result.releasedAfterMs)}`;
       return result.changed
-        ? `Handed over: ${result.status.runs}. The handover took ${formatElapsed(result.tookMs)}${released}.`
-        : `The owner was already ${to}; nothing was changed. ${result.status.runs}, after ${formatElapsed(result.tookMs)} of waiting.`;
+        ? `Handed over: ${result.status.runs}. The handover took ${formatDuration(result.tookMs)}${released}.`
+        : `The owner was already ${to}; nothing was changed. ${result.status.runs}, after ${formatDuration(result.tookMs)} of waiting.`;
     }
     case "refused":
       if (result.why === "legacy-unproven") return formatLegacyStopUnconfirmed(result.status, commands);
@@ -111,7 +111,7 @@ export function formatHandoverResult(result: HandoverResult, to: CutoverSide, co
         : "Interrupted; nothing was changed.";
     case "not-taken":
       return [
-        `${workerDisplayName(to)} has not acquired the lease within ${formatElapsed(result.waitedMs)}. ` +
+        `${workerDisplayName(to)} has not acquired the lease within ${formatDuration(result.waitedMs)}. ` +
           `The owner ${result.changed ? `was ${result.from} and is` : "is"} ${to}; it is not reverted automatically.`,
         ...(result.status ? [`  may run  ${result.status.mayRun}`, `  runs     ${result.status.runs}`] : []),
         ...(result.lastError ? [`  the last Consul query failed: ${result.lastError.message}`] : []),

@@ -144,7 +144,7 @@ test("a feed without history is judged by its longest silence", () => {
   const quiet = every(5_000, "ticker").filter((time) => time < NOW - 70_000 || time > NOW - 30_000);
   expect(assessFeedCoverage("BTC-USDT", "ticker", quiet, settings, NOW)).toMatchObject({
     verdict: "fail",
-    reasons: [expect.stringMatching(/ 50 s, .* 30 s, /)],
+    reasons: [expect.stringMatching(/ 50\.0 s, .* 30\.0 s, /)],
     series: [{ gapCount: 1, longestSilenceMs: 50_000 }],
   });
   expect(

@@ -1,11 +1,6 @@
 import fc from "../../properties";
 import { intervalMs } from "../../../contracts/candle-interval";
-import {
-  analyzeCandleSeries,
-  formatTimeSpan,
-  MAX_LISTED_GAPS,
-  analyzeTimeSeries,
-} from "../../../scripts/data/backfill/series";
+import { analyzeCandleSeries, MAX_LISTED_GAPS, analyzeTimeSeries } from "../../../scripts/data/backfill/series";
 
 const MINUTE = 60_000;
 /** 2026-01-01T00:00:00Z: a whole minute, hour and day. */
@@ -172,15 +167,4 @@ describe("feeds without a fixed interval", () => {
       gapCount: 0,
     });
   });
-});
-
-test("durations are formatted as human-readable text", () => {
-  expect([400, 5_000, 125_000, 3_600_000, 8.5 * 3_600_000, 30 * 86_400_000].map(formatTimeSpan)).toEqual([
-    "0.4 s",
-    "5 s",
-    "2 min 5 s",
-    "1 h",
-    "8 h 30 min",
-    "30 d",
-  ]);
 });

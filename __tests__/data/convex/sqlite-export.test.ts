@@ -66,7 +66,7 @@ describe("1 GB on a 16 GB Mac", () => {
   const check = (backend: object) => requireSafeToRead(convex(sqlite(backend), { candles: 2_100_000 }), {});
 
   test("needs only the restart if 14 GB are not wired", async () => {
-    await expect(check({ mac: "process", availableBytes: 14e9 })).rejects.toThrow(/SIZE=4200000 [^;]* GB in total\. /);
+    await expect(check({ mac: "process", availableBytes: 14e9 })).rejects.toThrow(/SIZE=4200000 [^;]* GiB in total\. /);
     await expect(check({ mac: "process", availableBytes: 14e9, exportPageSize: 4_200_000 })).resolves.toBeUndefined();
   });
 

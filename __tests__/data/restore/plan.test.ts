@@ -142,7 +142,7 @@ const refusals: readonly (readonly [string, Partial<RestoreFacts>, Partial<Resto
     "no room",
     { nodes: [node("server-1", { freeBytes: 2 ** 30 }), node("server-2")] },
     {},
-    /1024 MiB.*1690 MiB.*--discard-old --to server-1/,
+    /1\.0 GiB.*1\.7 GiB.*--discard-old --to server-1/,
   ],
   [
     "backups on a node that does not answer",

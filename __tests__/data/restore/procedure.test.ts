@@ -55,7 +55,7 @@ test("in place: the data is verified, then swapped between stop and start, and t
     references: 1,
     convex: [{ name: "bingx_trades", rows: 7 }],
   });
-  expect(formatReport(report, ["x.json"])).toMatch(/01234567.*10 min 0 s.*bingx_trades +7 +bb.*x\.json$/s);
+  expect(formatReport(report, ["x.json"])).toMatch(/01234567.*10 min before.*bingx_trades +7 +bb.*x\.json$/s);
 });
 
 test("a rehearsal is late when the backup is older than its interval allows", async () => {

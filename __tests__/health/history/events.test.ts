@@ -64,8 +64,8 @@ test("a lost node: its downtime, the jobs that stopped, and where they resumed",
   expect(formatEventHistory(environment, found, new Date(EVENING), new Date(MORNING))).toBe(
     [
       "production, since 01-09 21:00:00 UTC",
-      "  01-10 03:00:00  server-2     was down for 65 s",
-      "  01-10 03:00:00  gvfx-worker  had no running allocation for 18 s, then ran on server-1",
+      "  01-10 03:00:00  server-2     was down for 1 min 5 s",
+      "  01-10 03:00:00  gvfx-worker  had no running allocation for 18.0 s, then ran on server-1",
       "Nomad takes up to 16s to detect a lost node, so the node and its jobs may have been down that much longer.",
     ].join("\n"),
   );

@@ -440,7 +440,7 @@ describe("the command", () => {
     await parsed(command, ["--since", "6h"], (text) => void lines.push(text));
     expect(process.exitCode).toBe(0);
     expect(lines.join("\n")).toMatch(
-      /gvfx-api +deployed\n.* witness +alert NodeAway for 30 s\nNot checked: guardian's ledger: no answer$/,
+      /gvfx-api +deployed\n.* witness +alert NodeAway for 30\.0 s\nNot checked: guardian's ledger: no answer$/,
     );
     await parsed(command, ["--since", "6h", "--json"], (text) => void lines.push(text));
     expect(JSON.parse(lines.at(-1)!)).toMatchObject({

@@ -64,10 +64,15 @@ test.each<[string, Parameters<typeof collect>[0], RegExp, number]>([
   ["no backup", {}, /local restore rehearsal +not yet/, 0],
   ["a recent first backup", { runs: { firstSuccess: ago(30) } }, /local restore rehearsal +not yet/, 0],
   ["an old first backup", { runs: { firstSuccess: ago(31) } }, /local.* overdue; none has passed/, 1],
-  ["a recent success", { results: { s3LastSuccess: ago(174) } }, /off-site restore rehearsal +passed 7 d ago/, 0],
-  ["an old success", { results: { s3LastSuccess: ago(175) } }, /off-site.* overdue; last passed 7 d ago/, 1],
+  ["a recent success", { results: { s3LastSuccess: ago(174) } }, /off-site restore rehearsal +passed 7 d 6 h ago/, 0],
+  ["an old success", { results: { s3LastSuccess: ago(175) } }, /off-site.* overdue; last passed 7 d 7 h ago/, 1],
   ["a success in the future", { results: { localLastSuccess: ago(-1) } }, /local.* not in the past/, 1],
-  ["a failure", { results: FAILED }, /failed; last passed 25 h ago[^]*a page is damaged\n +Fix: .*rehearsals\.md/, 1],
+  [
+    "a failure",
+    { results: FAILED },
+    /failed; last passed 1 d 1 h ago[^]*a page is damaged\n +Fix: .*rehearsals\.md/,
+    1,
+  ],
   ["S3 no longer configured", { results: { s3LastFailure: ago(1) }, s3: false }, /not yet\n +Postgres/, 0],
   ["the backup node down", { results: { localLastSuccess: ago(40) }, node: "down" }, /Fix: .*server-2 is up/, 1],
 ])("reports the rehearsal status with %s", async (_, given, text, problems) => {

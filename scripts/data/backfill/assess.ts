@@ -2,11 +2,11 @@
 import type { CandleSpan } from "../../../contracts/market-data-report";
 import { FEED_RECORDS, FEEDS, hasPair, type Feed } from "../../../contracts/markets";
 import type { Environment } from "../../../environments/schema";
-import { pluralize } from "../../command/format";
+import { formatDuration, pluralize } from "../../command/format";
 import { worstVerdict } from "../../command/verdict";
 import { intervalMs } from "../../../contracts/candle-interval";
 import { type PairFeedCoverage, type CoverageVerdict, type SeriesCoverage } from "./report";
-import { analyzeCandleSeries, formatTimeSpan, analyzeTimeSeries, type CoverageTimeWindow } from "./series";
+import { analyzeCandleSeries, analyzeTimeSeries, type CoverageTimeWindow } from "./series";
 
 export type CoverageSettings = Environment["coverage"];
 
@@ -61,7 +61,7 @@ export function assessCandleCoverage(
       return {
         series,
         verdict: "fail",
-        reason: `${interval}: no candles in the last ${formatTimeSpan(now - window.from)}`,
+        reason: `${interval}: no candles in the last ${formatDuration(now - window.from)}`,
       };
     return series.missing === 0
       ? { series, verdict: "pass" }
@@ -91,14 +91,14 @@ export function assessFeedCoverage(
     const ahead = describeClockSkew(series, now);
     if (ahead) return { series, verdict: "inconclusive", reason: ahead };
     if (series.rows === 0)
-      return { series, verdict: "fail", reason: `no rows in the last ${formatTimeSpan(now - window.from)}` };
+      return { series, verdict: "fail", reason: `no rows in the last ${formatDuration(now - window.from)}` };
     if (series.gapCount === 0) return { series, verdict: "pass" };
     const { from, to } = series.gaps[0];
     return {
       series,
       verdict: "fail",
       reason:
-        `silent for up to ${formatTimeSpan(series.longestSilenceMs)}, more than ${formatTimeSpan(allowed.milliseconds)}, ` +
+        `silent for up to ${formatDuration(series.longestSilenceMs)}, more than ${formatDuration(allowed.milliseconds)}, ` +
         `${series.gapCount === 1 ? "once" : `${series.gapCount} times`}: the first from ${from} to ${to}`,
     };
   };
@@ -108,7 +108,7 @@ export function assessFeedCoverage(
 function describeClockSkew({ newest }: SeriesCoverage, now: number): string | undefined {
   const ahead = newest === undefined ? 0 : Date.parse(newest) - now;
   return ahead > MAX_ROW_TIME_IN_FUTURE_MS
-    ? `its newest row is dated ${newest}, ${formatTimeSpan(ahead)} ahead of the clock where Convex runs: either a clock or the row's timestamp is wrong`
+    ? `its newest row is dated ${newest}, ${formatDuration(ahead)} ahead of the clock where Convex runs: either a clock or the row's timestamp is wrong`
     : undefined;
 }
 

@@ -124,19 +124,3 @@ export function analyzeTimeSeries(
     longestSilenceMs: longest,
   };
 }
-
-/** Formats a duration with at most two units: "4 d 3 h", "2 min 5 s", "0.4 s". */
-export function formatTimeSpan(ms: number): string {
-  const units: readonly (readonly [string, number])[] = [
-    ["d", DAY_MS],
-    ["h", 3_600_000],
-    ["min", 60_000],
-    ["s", 1_000],
-  ];
-  const first = units.findIndex(([, length]) => ms >= length);
-  if (first === -1) return `${(ms / 1_000).toFixed(1)} s`;
-  const [name, length] = units[first];
-  const next = units[first + 1];
-  const rest = next ? Math.floor((ms % length) / next[1]) : 0;
-  return `${Math.floor(ms / length)} ${name}${rest > 0 ? ` ${rest} ${next[0]}` : ""}`;
-}

@@ -1,9 +1,8 @@
 /** Formats the coverage report for the terminal. */
 import type { Environment } from "../../../environments/schema";
 import { FEED_NAMES, FEED_RECORDS } from "../../../contracts/markets";
-import { pluralize, formatColumns } from "../../command/format";
+import { formatColumns, formatDuration, pluralize } from "../../command/format";
 import { type PairFeedCoverage, type CoverageReport, type CoverageVerdict } from "./report";
-import { formatTimeSpan } from "./series";
 import type { ReportReading } from "./worker-report";
 
 const VERDICT_LABELS: Readonly<Record<CoverageVerdict, string>> = {
@@ -34,8 +33,8 @@ export function formatCoverage(report: CoverageReport, settings: Environment["co
     `Coverage of ${pluralize(pairs.length, "pair")} in ${FEED_NAMES.length} feeds of "${report.environment}" at ` +
       `${report.at}, by ${report.side}'s ${describeMarketDataStore(report.convex)}`,
     `Counted: candles (${settings.intervals.join(", ")}) and funding rates of the last ` +
-      `${formatTimeSpan(settings.history.milliseconds)}, ` +
-      `the others of the last ${formatTimeSpan(settings.live.milliseconds)}.`,
+      `${formatDuration(settings.history.milliseconds)}, ` +
+      `the others of the last ${formatDuration(settings.live.milliseconds)}.`,
     "",
     ...formatColumns([header, ...rows], (column) => header[column] === "rows"),
     "",
@@ -91,7 +90,7 @@ function formatCellStatistics({ series }: PairFeedCoverage): string[] {
     gaps === 0 ? "none" : missing === undefined ? String(gaps) : `${gaps} (${missing} missing)`,
     // For candles, show the longest gap of the shortest candle interval. In a long interval, such as 1d, the longest
     // gap is merely the time between two candles.
-    formatTimeSpan(Math.min(...series.map(({ longestSilenceMs }) => longestSilenceMs))),
+    formatDuration(Math.min(...series.map(({ longestSilenceMs }) => longestSilenceMs))),
   ];
 }
 

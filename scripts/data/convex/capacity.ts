@@ -1,9 +1,10 @@
 /** Checks whether the data node and the backup node have the disk space for an import. Performs no I/O. */
 import { IMPORT_MAX_WAL_MIB } from "../../../contracts/postgres";
 import { BACKUP_DISK_RESERVE } from "../../../contracts/volumes";
+import { formatBytes } from "../../command/format";
 import type { Disk, StorageUsage } from "./platform-storage";
 import { BACKUP_COMPRESSION, IMPORT_BYTES, POSTGRES_COPY_BYTES, computeCost } from "./reference-figures";
-import { formatBytes, type ConvexDataSize } from "./size";
+import { type ConvexDataSize } from "./size";
 
 /** WAL that Postgres keeps between checkpoints, in addition to what the slot retains. */
 const CHECKPOINT_WAL_BYTES = IMPORT_MAX_WAL_MIB * 2 ** 20;

@@ -81,9 +81,6 @@ export async function estimateDataSize(
   return computeDataSize(tables, { bytes: fileBytes }, await readIndexCounts(instance));
 }
 
-export const formatBytes = (bytes: number): string =>
-  bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(1)} GB`;
-
 function serializedSize(document: ConvexDocument): number {
   const line = JSON.stringify(document, (_key, value: unknown) => {
     if (typeof value === "bigint") return Number(value);

@@ -5,11 +5,10 @@
 import { Option } from "commander";
 import { Duration } from "../../../contracts/units";
 import { UserError } from "../../command/errors";
-import { formatElapsed } from "../../command/format";
 import type { ConvexInstance } from "../../systems/convex/instance";
 import { EXPORT_PAGE_SIZE_VARIABLE, type SqliteConvexBackend } from "../../systems/legacy/convex-backend";
+import { formatBytes, formatDuration } from "../../command/format";
 import { SQLITE_ROW_LOAD } from "./reference-figures";
-import { formatBytes } from "./size";
 
 /** The longest that one export may spend loading rows again. A restart with a larger page avoids that time entirely. */
 const MAX_RELOAD_TIME = Duration.minutes(5);
@@ -83,7 +82,7 @@ export function findSqliteExportProblems(plan: SqliteExportPlan, acceptLowMemory
   if (reloadMs > MAX_RELOAD_TIME.milliseconds)
     problems.push(
       `legacy's Convex is on SQLite and exports ${exportPageSize} rows at a time, loading the rest of the table for each page: ` +
-        `every export would block it for about ${formatElapsed(reloadMs)}. ` +
+        `every export would block it for about ${formatDuration(reloadMs)}. ` +
         `Fix: ${restart}, such as in front of \`npx convex dev\`. ${START_MEMORY_NOTE}`,
     );
   return problems;

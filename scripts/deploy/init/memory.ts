@@ -2,7 +2,8 @@
  * Raises the memory limits of the app's jobs to the amounts that the app needs, as far as the app nodes' memory allows.
  */
 import type { Environment } from "../../../environments/schema";
-import { formatMib, planMemory } from "../../systems/app/memory-limits";
+import { Size } from "../../../contracts/units";
+import { planMemory } from "../../systems/app/memory-limits";
 import type { EnvironmentFieldOverride } from "./overrides";
 
 /**
@@ -16,5 +17,8 @@ export function fitMemoryLimits(
   if (!totalsMib.every((total) => total !== undefined)) return [];
   return planMemory(env, totalsMib)
     .limits.filter(({ currentMib, fittedMib }) => fittedMib > currentMib)
-    .map(({ key, fittedMib }) => ({ path: ["resources", key, "memoryMax"], value: formatMib(fittedMib) }));
+    .map(({ key, fittedMib }) => ({
+      path: ["resources", key, "memoryMax"],
+      value: Size.mebibytes(fittedMib).toString(),
+    }));
 }

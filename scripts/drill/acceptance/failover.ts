@@ -5,7 +5,7 @@
 import { jobsOf } from "../../../contracts/services";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
 import type { CheckResult, AcceptanceMeasurement, TimelineLane } from "../../health/acceptance/result";
-import { errorMessage } from "../../command/format";
+import { errorMessage, formatDuration } from "../../command/format";
 import { createProgressReporter } from "../progress";
 import {
   findFailingTargets,
@@ -267,7 +267,7 @@ export async function waitUntilNoProblems(
     signal.throwIfAborted();
     const found = await problems().catch((error: unknown) => [errorMessage(error)]);
     const took = clock.now() - began;
-    if (found.length === 0) return pass(`${(took / 1_000).toFixed(1)} s`);
+    if (found.length === 0) return pass(formatDuration(took));
     if (took >= ms) return fail(`after ${(took / 1_000).toFixed(0)} s: ${found.join("; ")}`, "see why: gvfx why");
     report(`waiting, ${(took / 1_000).toFixed(0)} of ${ms / 1_000} s: ${found.join("; ")}`);
     await clock.wait(POLL_INTERVAL_MS);

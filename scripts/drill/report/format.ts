@@ -1,5 +1,5 @@
 /** Formats times, commits and descriptions for the drill report. */
-import { pluralize } from "../../command/format";
+import { formatDuration, pluralize } from "../../command/format";
 import type { CarriedOverRuns, WorkerJobPolicy } from "../result";
 
 /** One-line description of each worker policy that the drill compares. */
@@ -11,8 +11,7 @@ export const WORKER_POLICY_DESCRIPTIONS: Readonly<Record<WorkerJobPolicy, string
 
 /** Formats a duration no more precisely than it was measured, with a non-breaking space: "240 ms", "9.3 s", "312 s". */
 export function formatDurationMs(ms: number): string {
-  if (Math.round(ms) < 1_000) return `${Math.round(ms)}\u00a0ms`;
-  return ms < 99_950 ? `${(ms / 1_000).toFixed(1)}\u00a0s` : `${Math.round(ms / 1_000)}\u00a0s`;
+  return formatDuration(ms, "precise").replaceAll(" ", "\u00a0");
 }
 
 /** Formats a duration, or returns the text `never` if it is null or undefined. */

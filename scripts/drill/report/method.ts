@@ -1,8 +1,7 @@
 /** Renders the report's sections on method, test doubles, settings, and cases that were not run. */
 import { renderHtmlTable } from "../../deploy/preview/page/table";
 import { html, type Html } from "../../deploy/preview/page/html";
-import { Size } from "../../../contracts/units";
-import { pluralize } from "../../command/format";
+import { formatBytes, pluralize } from "../../command/format";
 import { countMissingRuns } from "../analysis-summary";
 import { WORKER_FROZEN_AFTER_MS, HEARTBEAT_TICK_MS, type DrillReport } from "../result";
 import { describeEarlierRuns, formatUtcTime, WORKER_POLICY_DESCRIPTIONS } from "./format";
@@ -61,7 +60,7 @@ export function renderSettingsSection({ settings, machine, commit, createdAt, ea
     ["cases", settings.cases.join(", ")],
     [
       "machine",
-      `${machine.cores} cores, ${(machine.memoryBytes / Size.gibibytes(1).bytes).toFixed(1)} GiB, kernel ${machine.kernel}, Docker ${machine.engine}`,
+      `${machine.cores} cores, ${formatBytes(machine.memoryBytes)}, kernel ${machine.kernel}, Docker ${machine.engine}`,
     ],
   ];
   return html`${renderHtmlTable("settings", ["run", "is"], facts)}

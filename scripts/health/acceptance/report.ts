@@ -6,7 +6,7 @@ import { renderHtmlDocument } from "../../deploy/preview/page/document";
 import { html, type Html } from "../../deploy/preview/page/html";
 import { PREVIEW_PAGE_CSS as BASE } from "../../deploy/preview/page/style";
 import { renderHtmlTable } from "../../deploy/preview/page/table";
-import { pluralize } from "../../command/format";
+import { formatDuration, pluralize } from "../../command/format";
 import { formatVerdict } from "../../command/verdict";
 import type { AcceptanceResult, AcceptanceMeasurement, TimelineLane } from "./result";
 
@@ -126,9 +126,8 @@ const ROW_HEIGHT = 26;
 function timelineHtml(lanes: readonly TimelineLane[]): Html {
   const end = Math.max(1, ...lanes.flatMap(({ stretches }) => stretches.map(({ to }) => to)));
   const x = (at: number): string => (LABEL_WIDTH + (at / end) * CHART_WIDTH).toFixed(1);
-  const seconds = (ms: number): string => `${(ms / 1_000).toFixed(1)} s`;
   return html`<svg viewBox="0 0 ${String(LABEL_WIDTH + CHART_WIDTH + 10)} ${String(lanes.length * ROW_HEIGHT + 20)}" \
-role="img" aria-label="Who ran, and what was done, over ${seconds(end)}">
+role="img" aria-label="Who ran, and what was done, over ${formatDuration(end)}">
 ${lanes.map(
   (
     { label, stretches },
@@ -137,7 +136,7 @@ ${lanes.map(
 ${stretches.map(
   ({ from, to, kind, what }) => html`<rect x="${x(from)}" y="${String(row * ROW_HEIGHT + 5)}" \
 width="${Math.max(1.5, ((to - from) / end) * CHART_WIDTH).toFixed(1)}" height="16" fill="${COLOURS[kind]}">\
-<title>${what}: ${seconds(from)} to ${seconds(to)}</title></rect>
+<title>${what}: ${formatDuration(from)} to ${formatDuration(to)}</title></rect>
 `,
 )}`,
 )}</svg>
@@ -145,7 +144,7 @@ ${renderHtmlTable(
   "stretches",
   ["what", "from", "to", "which"],
   lanes.flatMap(({ label, stretches }) =>
-    stretches.map(({ from, to, what, kind }) => [`${label}: ${what}`, seconds(from), seconds(to), kind]),
+    stretches.map(({ from, to, what, kind }) => [`${label}: ${what}`, formatDuration(from), formatDuration(to), kind]),
   ),
 )}`;
 }

@@ -7,12 +7,12 @@ import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
 import { FEEDS, mayBeEmpty, type Feed } from "../../../contracts/markets";
 import { FRONTEND_PROXY_PREFIX } from "../../../contracts/http";
 import { Duration } from "../../../contracts/units";
-import { formatElapsed } from "../../command/format";
 import { parseJsonBody, type HttpResponse } from "../../systems/http";
 import type { MarketDataReader } from "../../data/backfill/market-data";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
 import type { WorkerState } from "../../worker/sources";
 import type { CutoverSide } from "../../systems/sides";
+import { formatDuration } from "../../command/format";
 import { formatTruncatedList, type AcceptanceCheck } from "./result";
 import { sendAppRequest } from "../../systems/app/request";
 
@@ -405,7 +405,7 @@ async function checkNewRowsArrive(options: SmokeOptions, signal: AbortSignal): P
     await options.wait(Duration.ms(Math.ceil(options.apart.milliseconds / NEW_ROW_READS)), signal);
     after = await look();
   }
-  if (after > before) return pass(`${pair} has rows that are ${formatElapsed(after - before)} newer`);
+  if (after > before) return pass(`${pair} has rows that are ${formatDuration(after - before)} newer`);
   return (await options.workerRuns())
     ? fail(
         `${pair}: no new row of order book or ticker within ${options.apart.toString()}, although a worker runs`,

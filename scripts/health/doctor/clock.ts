@@ -2,6 +2,7 @@
 import type { Duration } from "../../../contracts/units";
 import type { ClockOffset } from "../../systems/http";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
+import { formatDuration } from "../../command/format";
 
 /**
  * Evaluates a clock offset. It is inconclusive if the uncertainty spans the limit.
@@ -18,8 +19,8 @@ export function checkClockOffset(
   const distance = Math.abs(offset.milliseconds);
   const seen =
     distance <= offset.uncertainty
-      ? `matches this machine within ${formatMilliseconds(offset.uncertainty)}`
-      : `${formatMilliseconds(distance)} ${offset.milliseconds < 0 ? "behind" : "ahead of"} this machine (±${formatMilliseconds(offset.uncertainty)})`;
+      ? `matches this machine within ${formatDuration(Math.ceil(offset.uncertainty), "precise")}`
+      : `${formatDuration(distance, "precise")} ${offset.milliseconds < 0 ? "behind" : "ahead of"} this machine (±${formatDuration(Math.ceil(offset.uncertainty), "precise")})`;
   if (distance - offset.uncertainty > limit.milliseconds)
     return fail(`${seen}, more than ${limit}: ${consequence}`, mend);
   if (distance + offset.uncertainty > limit.milliseconds)
@@ -28,12 +29,4 @@ export function checkClockOffset(
       `Run gvfx doctor again over a faster connection; ${mend}`,
     );
   return pass(seen);
-}
-
-function formatMilliseconds(value: number): string {
-  return value >= 10_000
-    ? `${(value / 1_000).toFixed(1)} s`
-    : value >= 10
-      ? `${Math.round(value)} ms`
-      : `${value.toFixed(1)} ms`;
 }

@@ -1,7 +1,6 @@
 /** Formats the output of `gvfx status --since`, one line per event. */
 import type { Environment } from "../../../environments/schema";
-import { formatTable } from "../../command/format";
-import { formatTimeSpan } from "../status/report";
+import { formatDuration, formatTable } from "../../command/format";
 import type { HistoryEvent } from "./events";
 
 /** Maximum number of events to print, so that the output is quick to read during an incident. */
@@ -46,7 +45,7 @@ function abbreviateJobList(who: string): string {
 
 function describeEvent({ at, until, what, then }: HistoryEvent, now: number): string {
   const lasted =
-    until === undefined ? `for ${formatTimeSpan(now - at)} (ongoing)` : `for ${formatTimeSpan(until - at)}`;
+    until === undefined ? `for ${formatDuration(now - at)} (ongoing)` : `for ${formatDuration(until - at)}`;
   switch (what) {
     case "away":
       return `was down ${lasted}`;

@@ -8,7 +8,8 @@ import { CLOCK_FIX, isInFuture, parsePastTime } from "../../../runtime/shared/cl
 import { formatRange } from "../../data/restore/select/ranges";
 import type { CommandHints } from "../../systems/connection";
 import type { NomadClient } from "../../systems/nomad/client";
-import { formatTimeSpan, type ObservedPlatform, type StatusProblem } from "./report";
+import { formatBytes, formatDuration } from "../../command/format";
+import { type ObservedPlatform, type StatusProblem } from "./report";
 
 /**
  * Age at which the backup stream's report is stale. Allows for a Nomad leader election and for this machine's clock
@@ -89,10 +90,10 @@ export function assessContinuousBackup(
       ];
     if (Number.isNaN(markAge)) return isNew ? undefined : [`nothing has been received${why}`];
     if (markAge > maxLag.milliseconds)
-      return [`the lag is ${formatTimeSpan(markAge)}, over the limit of ${formatTimeSpan(maxLag.milliseconds)}${why}`];
+      return [`the lag is ${formatDuration(markAge)}, over the limit of ${formatDuration(maxLag.milliseconds)}${why}`];
     if (stream.base || age <= lateAfter.milliseconds) return undefined;
     return [
-      `the stream has had no base backup for over ${formatTimeSpan(lateAfter.milliseconds)}, so it cannot be restored`,
+      `the stream has had no base backup for over ${formatDuration(lateAfter.milliseconds)}, so it cannot be restored`,
       JOBS.backup,
     ];
   }
@@ -127,8 +128,8 @@ export function formatContinuousBackupRows({
       : "no current range; `data backups` lists earlier ones";
   const rows = [
     ["recoverable", range ? formatRange(range) : withoutRange],
-    ["lag", lagSeconds === undefined ? "no recovery point yet" : formatTimeSpan(lagSeconds * 1_000)],
-    ...(backlog ? [["off-site backlog", `about ${Math.ceil(backlog / 2 ** 20)} MiB`]] : []),
+    ["lag", lagSeconds === undefined ? "no recovery point yet" : formatDuration(lagSeconds * 1_000)],
+    ...(backlog ? [["off-site backlog", `about ${formatBytes(backlog)}`]] : []),
   ];
   if (!singleNode) return rows;
   const copy = singleNode.offSite ? "and copied to S3" : "AND NOWHERE ELSE: set dataPlane.backup.s3";

@@ -2,9 +2,9 @@
 import type { HistoryRepairProgress, MarketDataReport } from "../../../contracts/market-data-report";
 import { Duration } from "../../../contracts/units";
 import { findMarketDataFaults } from "../../../runtime/guardian/market-data-pages";
-import { formatTable, pluralize } from "../../command/format";
+import { formatDuration, formatTable, pluralize } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
-import { formatTimeSpan, type QueryResult, type StatusProblem } from "./report";
+import { type QueryResult, type StatusProblem } from "./report";
 
 /** Twice the time that a first comparison takes if rows differ. */
 const FIRST_COMPARISON_WITHIN = Duration.minutes(3);
@@ -22,7 +22,7 @@ export function judgeMarketData(report: MarketDataReport, now: Date): MarketData
     verdict,
     text,
   });
-  const age = (time: number): string => formatTimeSpan(Math.max(0, +now - time));
+  const age = (time: number): string => formatDuration(Math.max(0, +now - time));
   if (isPaused) return judge("not-checked", "the candles are paused in the app");
   if (!comparison && +now - startedAt < FIRST_COMPARISON_WITHIN.milliseconds)
     return judge("comparing", `still comparing: the worker started ${age(startedAt)} ago`);

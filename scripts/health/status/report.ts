@@ -5,6 +5,7 @@ import type { Duration } from "../../../contracts/units";
 import type { NomadAllocation, NomadJob, NomadNode, NomadServer } from "../../systems/nomad/client";
 import type { LeaseStatus } from "../../worker/assess";
 import { formatLeaseAlarm } from "../../worker/text";
+import { formatDuration } from "../../command/format";
 
 /** A query's value, or the reason why it is unavailable. */
 export type QueryResult<T> =
@@ -386,11 +387,11 @@ export interface ExpiringItem {
 export function findStalenessProblems(ages: readonly DataFreshness[], now: Date): StatusProblem[] {
   return ages.flatMap(({ what, since, firstDue, atMost, help }) => {
     if (firstDue && now < firstDue) return [];
-    if (since === undefined) return [{ what: `${what}: none within ${formatTimeSpan(atMost.milliseconds)}`, help }];
+    if (since === undefined) return [{ what: `${what}: none within ${formatDuration(atMost.milliseconds)}`, help }];
     const age = now.getTime() - since.getTime();
     const most = atMost.milliseconds;
     return age > most
-      ? [{ what: `${what}: ${formatTimeSpan(age)} old, over the limit of ${formatTimeSpan(most)}`, help }]
+      ? [{ what: `${what}: ${formatDuration(age)} old, over the limit of ${formatDuration(most)}`, help }]
       : [];
   });
 }
@@ -401,22 +402,9 @@ export function findExpiryProblems(ends: readonly ExpiringItem[], now: Date): St
     if (left > renewWithin.milliseconds) return [];
     return [
       {
-        what: left > 0 ? `${what} expires in ${formatTimeSpan(left)}` : `${what} expired ${formatTimeSpan(-left)} ago`,
+        what: left > 0 ? `${what} expires in ${formatDuration(left)}` : `${what} expired ${formatDuration(-left)} ago`,
         help,
       },
     ];
   });
-}
-
-const TIME_UNITS = [
-  ["d", 86_400_000],
-  ["h", 3_600_000],
-  ["min", 60_000],
-  ["s", 1_000],
-] as const;
-
-/** Formats a duration in the largest unit that yields at least two: "47 h", "3 d". */
-export function formatTimeSpan(milliseconds: number): string {
-  const [unit, length] = TIME_UNITS.find(([, each]) => milliseconds >= 2 * each) ?? TIME_UNITS[TIME_UNITS.length - 1];
-  return `${Math.floor(milliseconds / length)} ${unit}`;
 }

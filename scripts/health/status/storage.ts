@@ -22,11 +22,11 @@ import {
   REHEARSAL_TITLES,
   type RehearsalAssessment,
 } from "../../../runtime/guardian/rehearsals";
-import { formatTable } from "../../command/format";
+import { formatDuration, formatTable } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
 import type { CommandHints } from "../../systems/connection";
 import type { NomadClient } from "../../systems/nomad/client";
-import { formatTimeSpan, type ObservedPlatform, type QueryResult, type StatusProblem } from "./report";
+import { type ObservedPlatform, type QueryResult, type StatusProblem } from "./report";
 import { formatQueryError } from "./text";
 
 export interface StorageStatus {
@@ -106,6 +106,6 @@ export function formatStorageSection(storage: QueryResult<StorageStatus>, now: D
 function formatRehearsal({ state, lastSuccess }: RehearsalAssessment, now: number): string {
   if (!lastSuccess) return state === "pending" ? "not yet" : `${state}; none has passed`;
   const age = now - parsePastTime(lastSuccess, now);
-  const when = Number.isNaN(age) ? `at ${lastSuccess}` : `${formatTimeSpan(Math.max(0, age))} ago`;
+  const when = Number.isNaN(age) ? `at ${lastSuccess}` : `${formatDuration(Math.max(0, age))} ago`;
   return state === "passed" ? `passed ${when}` : `${state}; last passed ${when}`;
 }

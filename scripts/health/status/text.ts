@@ -1,12 +1,11 @@
 /** Formats a platform's status for the terminal. */
 import { isInFuture } from "../../../runtime/shared/clock-skew";
-import { formatTable, pluralize } from "../../command/format";
+import { formatDuration, formatTable, pluralize } from "../../command/format";
 import type { KitFreshnessStatus } from "../../keys/kit/status";
 import type { LeaseStatus } from "../../worker/assess";
 import { formatLeaseAlarm } from "../../worker/text";
 import { formatContinuousBackupRows, type ContinuousBackupStatus } from "./continuous-backup";
 import {
-  formatTimeSpan,
   type DataFreshness,
   type ExpiringItem,
   type JobStatus,
@@ -125,10 +124,10 @@ export function formatFreshnessAndExpiry(
       since
         ? isInFuture(+since, +now)
           ? "dated in the future"
-          : `${formatTimeSpan(Math.max(0, now.getTime() - since.getTime()))} old`
+          : `${formatDuration(Math.max(0, now.getTime() - since.getTime()))} old`
         : firstDue && now < firstDue
-          ? `none yet; the first is due within ${formatTimeSpan(firstDue.getTime() - now.getTime())}`
-          : `none within ${formatTimeSpan(atMost.milliseconds)}`,
+          ? `none yet; the first is due within ${formatDuration(firstDue.getTime() - now.getTime())}`
+          : `none within ${formatDuration(atMost.milliseconds)}`,
     ]),
     ...ends.map(({ what, at }) => [what, `expires ${at.toISOString().slice(0, 10)}`]),
   ];

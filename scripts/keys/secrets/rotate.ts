@@ -8,6 +8,7 @@ import { restartCausesDowntime, RESTART_DOWNTIME } from "../../procedure/downtim
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { ProcedureStepSequence } from "../../procedure/step";
 import { secretStoreName, type SecretStore } from "../../systems/secret-store";
+import { formatDuration } from "../../command/format";
 import { putSecrets } from "./fill";
 import { readSecretPaths, computeSecretsState } from "./state";
 import { requireSecretDerivationRule, generateSecretValue } from "./values";
@@ -259,7 +260,7 @@ class RollingRestart {
           ? handOverWorker(id, count, restarter)
           : replaceReplica(job, id, count, restarter));
         const which = count > 1 ? `replica ${round} of ${count} ` : "";
-        say(`${job}: ${which}${isWorker ? "handed over" : "restarted"} (${(took / 1_000).toFixed(1)} s)`);
+        say(`${job}: ${which}${isWorker ? "handed over" : "restarted"} (${formatDuration(took)})`);
       },
     }));
   }

@@ -2,9 +2,9 @@
 import { convexDatabase } from "../../../constructs/jobs/postgres";
 import { containerName } from "../../../constructs/lab/names";
 import type { Environment } from "../../../environments/schema";
-import { formatColumns } from "../../command/format";
+import { formatBytes, formatColumns } from "../../command/format";
 import { IMPORT_BYTES, computeCost } from "../../data/convex/reference-figures";
-import { formatBytes, type ConvexDataSize } from "../../data/convex/size";
+import { type ConvexDataSize } from "../../data/convex/size";
 import { run } from "../../systems/run";
 
 interface DataNodeUsage {

@@ -1,12 +1,11 @@
 /** Formats the estimate of a data move's trading halt for the terminal. */
-import { formatElapsed, formatTable } from "../../command/format";
-import { formatBytes } from "../../data/convex/size";
+import { formatBytes, formatDuration, formatTable } from "../../command/format";
 import type { TradingHaltEstimate, StepEstimate } from "./estimate";
 import type { MoveSettings } from "./step";
 
 export function formatEstimateSummary({ seconds, size: { convexBytes, postgresBytes } }: TradingHaltEstimate): string {
   const postgres = postgresBytes > 0 ? ` and ${formatBytes(postgresBytes)} in Postgres` : "";
-  return `Estimated trading halt: ${formatElapsed(seconds * 1_000)}, for ${formatBytes(convexBytes)} in Convex${postgres}`;
+  return `Estimated trading halt: ${formatDuration(seconds * 1_000)}, for ${formatBytes(convexBytes)} in Convex${postgres}`;
 }
 
 export function formatEstimate(
@@ -18,8 +17,8 @@ export function formatEstimate(
   return [
     formatEstimateSummary(estimate),
     ...formatTable([
-      ...steps.map((step) => [step.step, formatElapsed(step.seconds * 1_000), formatBasis(step)]),
-      ["other steps", formatElapsed(fixedSeconds * 1_000), `${quietFor} of dataMove.quietFor, a stop and a start`],
+      ...steps.map((step) => [step.step, formatDuration(step.seconds * 1_000), formatBasis(step)]),
+      ["other steps", formatDuration(fixedSeconds * 1_000), `${quietFor} of dataMove.quietFor, a stop and a start`],
     ]),
     `  Open orders can add ${ordersWithin}, and the worker's first write ${writesWithin}.`,
     ...(isImportGuessed

@@ -1,7 +1,7 @@
 /** Summarizes a data move's status, and formats it for the terminal. */
 import type { TradingHalt } from "../../../runtime/guardian/halt-record";
-import { formatElapsed } from "../../command/format";
 import { formatImportBackup, type ImportBackupResult } from "../../data/convex/import-backup";
+import { formatDuration } from "../../command/format";
 import type { TradingHaltEstimate } from "./estimate";
 import type { JournalEntry } from "./journal";
 import { latestHaltEstimate } from "./measurements";
@@ -131,7 +131,7 @@ export function formatStatus(status: MoveStatus): string {
       .filter(({ state }) => !over || state !== "waiting")
       .map(
         ({ title, state, seconds: took }) =>
-          `  ${STEP_MARKS[state]}  ${title}${took === undefined ? "" : `, ${formatElapsed(took * 1_000)}`}`,
+          `  ${STEP_MARKS[state]}  ${title}${took === undefined ? "" : `, ${formatDuration(took * 1_000)}`}`,
       ),
     ...formatHaltDurations(status),
     ...(status.backup && status.state === "finished" ? formatImportBackup(status.backup) : []).map(
@@ -153,7 +153,7 @@ export function formatHaltDurations({ now, halt, haltedSeconds, stoppedSeconds }
   const line = (what: string, took: number | undefined, isOngoing: boolean): string[] =>
     took === undefined
       ? []
-      : [`  ${what} ${isOngoing ? "FOR" : "for"} ${formatElapsed(took * 1_000)}${isOngoing ? " NOW" : ""}`];
+      : [`  ${what} ${isOngoing ? "FOR" : "for"} ${formatDuration(took * 1_000)}${isOngoing ? " NOW" : ""}`];
   return [
     ...line("legacy worker and API stopped", stoppedSeconds, now.stopped),
     ...(halt && !now.halted ? [] : line("trading halted", haltedSeconds, now.halted)),

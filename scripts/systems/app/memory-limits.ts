@@ -63,11 +63,6 @@ export function planMemory({ nodes, resources, dataPlane }: Environment, totalsM
   return { limits, smallNodes };
 }
 
-/** Formats a size in the environment file's syntax, such as "4GiB" or "512MiB". */
-export function formatMib(mib: number): string {
-  return mib % MIB_PER_GIB === 0 ? `${mib / MIB_PER_GIB}GiB` : `${mib}MiB`;
-}
-
 function sum(values: readonly number[]): number {
   return values.reduce((total, value) => total + value, 0);
 }

@@ -1,5 +1,5 @@
 /** Reduces the output of one Terraform run to progress, warnings and errors. */
-import { formatElapsed, pluralize } from "../../command/format";
+import { formatDuration, pluralize } from "../../command/format";
 
 /** Where a run's summary goes. */
 export interface SummaryOutput {
@@ -121,7 +121,7 @@ export class OutputSummary {
       .map(([address, lines]) => (lines.length > 0 ? `${address} (${lines.at(-1)})` : address));
     const others = this.pending.size - names.length;
     const parts = [
-      `running for ${formatElapsed(Date.now() - this.began)}`,
+      `running for ${formatDuration(Date.now() - this.began)}`,
       ...(this.completed > 0 ? [`${pluralize(this.completed, "operation")} done`] : []),
       ...(names.length > 0 ? [`waiting for ${names.join(", ")}${others > 0 ? ` and ${others} more` : ""}`] : []),
     ];

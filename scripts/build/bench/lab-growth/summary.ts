@@ -1,6 +1,6 @@
 /** Computes and formats hourly rates from the samples of `npm run bench:growth`. */
 import { Duration } from "../../../../contracts/units";
-import { formatColumns, formatCount, formatElapsed } from "../../../command/format";
+import { formatColumns, formatCount, formatDuration } from "../../../command/format";
 import type { GrowthSample } from "./samples";
 
 type NumbersByName = Readonly<Record<string, number>>;
@@ -125,7 +125,7 @@ export function formatGrowth({ samples, elapsedMs, last, perHour, memory }: Grow
     ]),
   ];
   return [
-    `${samples} samples over ${formatElapsed(elapsedMs)}, with market data in ${last.marketData}`,
+    `${samples} samples over ${formatDuration(elapsedMs)}, with market data in ${last.marketData}`,
     ...[storage, rows, convex, tasks].map((table) => formatColumns(table, (column) => column > 0).join("\n")),
   ].join("\n\n");
 }

@@ -1,11 +1,11 @@
 /** `gvfx data backups`: prints the recoverable time ranges, the backup lag, and the base backups. */
-import { formatColumns, pluralize } from "../../../command/format";
+import { formatColumns, formatDuration, pluralize } from "../../../command/format";
 import type { RestoreCommandContext } from "../context";
 import { findNewestRestorePoint } from "../select/points";
 import { findBackups, readManifests } from "../select/points-source";
 import { formatRange, recoverableRanges } from "../select/ranges";
 import { FUTURE_POINT_WARNING } from "./report";
-import { formatBackupAge, formatRestorePoints } from "./text";
+import { formatRestorePoints } from "./text";
 import { recoveryTargetTime } from "../types";
 
 /** Number of backups listed without `--all`, chosen to fit one terminal screen. */
@@ -45,7 +45,10 @@ export async function printBackupList(
     const summary = formatColumns([
       ...ranges.map((range) => ["recoverable", formatRange(range)]),
       ...(ranges.length === 0 ? [["recoverable", "no range: each backup below restores one moment only"]] : []),
-      ["lag", `${formatLag(lagSeconds ?? 0)}: the newest recovery point is ${recoveryPoint?.toISOString()}`],
+      [
+        "lag",
+        `${formatDuration((lagSeconds ?? 0) * 1_000)}: the newest recovery point is ${recoveryPoint?.toISOString()}`,
+      ],
     ]);
     write(
       [
@@ -56,6 +59,3 @@ export async function printBackupList(
   }
   return bases.length > 0 ? 0 : 1;
 }
-
-const formatLag = (seconds: number): string =>
-  seconds < 600 ? `${seconds.toFixed(1)} s` : formatBackupAge(seconds * 1_000);

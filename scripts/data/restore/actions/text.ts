@@ -1,5 +1,6 @@
 /** Formats restore plans, restore points and reports for the terminal. */
 import type { BackupManifest } from "../../../../contracts/backup";
+import { formatBytes, formatDuration } from "../../../command/format";
 import { isRecoveryPointTooOld, type RestoreReport } from "./report";
 import {
   recoveryTargetTime,
@@ -27,7 +28,7 @@ export function formatRestorePoints(
   const rows = listed.map(({ point, manifest }) => [
     shortSnapshotId(point),
     point.time.toISOString().replace(/\.\d+Z$/, "Z"),
-    formatBackupAge(now.getTime() - point.time.getTime()),
+    formatDuration(now.getTime() - point.time.getTime()),
     ...formatManifestCells(manifest),
   ]);
   const head = ["snapshot", "stored at", "age", "holds all before", "Postgres", "objects", "cluster"];
@@ -43,8 +44,8 @@ function formatManifestCells(manifest: BackupManifest | null | undefined): strin
   const count = buckets.reduce((sum, { objects }) => sum + objects, 0);
   return [
     manifest.postgres.startedAt.replace(/\.\d+Z$/, "Z"),
-    `${manifest.postgres.version}, ${formatByteSize(manifest.postgres.bytes)}`,
-    `${count}, ${formatByteSize(buckets.reduce((sum, bucket) => sum + bucket.bytes, 0))}`,
+    `${manifest.postgres.version}, ${formatBytes(manifest.postgres.bytes)}`,
+    `${count}, ${formatBytes(buckets.reduce((sum, bucket) => sum + bucket.bytes, 0))}`,
     taken.join(" ") || "none",
   ];
 }
@@ -60,7 +61,7 @@ export function formatPlan({ request, folder, steps, notes }: RestorePlan, now: 
   const replayed = point.replay ? `, replayed to ${point.replay.to.toISOString()}` : "";
   return [
     `Restore backup ${shortSnapshotId(point)} of ${point.time.toISOString()}${replayed} ` +
-      `(${formatBackupAge(now.getTime() - recoveryTargetTime(point).getTime())} old) from ` +
+      `(${formatDuration(now.getTime() - recoveryTargetTime(point).getTime())} old) from ` +
       `${from.kind === "s3" ? "S3" : from.node}, ${what}`,
     `  ${steps.map(({ kind }) => kind).join(" > ")}`,
     ...notes.map((note) => `  Note: ${note}`),
@@ -102,8 +103,8 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
     `${verdict}: backup ${report.snapshot.slice(0, 8)} of "${report.environment}", from ${report.from} to ${report.target} (${report.mode})`,
     ...(recoveryPoint
       ? [
-          `  recovery point  ${recoveryPoint}, ${formatSeconds(recoveryPointAgeSeconds!)} before the restore ` +
-            `began${isRecoveryPointTooOld(report) ? ` — LATE: the interval allows ${formatSeconds(recoveryPointLimitSeconds!)}` : ""}`,
+          `  recovery point  ${recoveryPoint}, ${formatDuration(recoveryPointAgeSeconds! * 1_000)} before the restore ` +
+            `began${isRecoveryPointTooOld(report) ? ` — LATE: the interval allows ${formatDuration(recoveryPointLimitSeconds! * 1_000)}` : ""}`,
         ]
       : []),
     ...(lastCommit ? [`  last commit     ${lastCommit.time}, at ${lastCommit.lsn}`] : []),
@@ -113,7 +114,7 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
     ),
     ...(postgres
       ? [
-          `  Postgres        ${postgres.version}, ${postgres.files} files, ${formatByteSize(postgres.bytes)}, ` +
+          `  Postgres        ${postgres.version}, ${postgres.files} files, ${formatBytes(postgres.bytes)}, ` +
             `system identifier ${postgres.systemIdentifier}; ` +
             `${tables.length} tables with ${tables.reduce((sum, { rows }) => sum + rows, 0)} rows`,
         ]
@@ -129,7 +130,7 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
     ...convex.map(({ name, rows, hash }) => `    ${name.padEnd(28)} ${String(rows).padStart(9)}  ${hash}`),
     ...objects.map(
       ({ bucket, objects: count, bytes: size, digest }) =>
-        `  ${bucket.padEnd(24)} ${String(count).padStart(6)} objects, ${formatByteSize(size)}, ${digest}`,
+        `  ${bucket.padEnd(24)} ${String(count).padStart(6)} objects, ${formatBytes(size)}, ${digest}`,
     ),
     ...(problems.length > 0
       ? [`  ${problems.length} problems:`, ...truncateList(problems.map((problem) => `    ${problem}`))]
@@ -163,22 +164,4 @@ function alignColumns(rows: readonly (readonly string[])[]): string[] {
       .join("  ")
       .trimEnd(),
   );
-}
-
-export function formatBackupAge(milliseconds: number): string {
-  const minutes = Math.max(0, Math.floor(milliseconds / 60_000));
-  const [days, hours] = [Math.floor(minutes / 1_440), Math.floor((minutes % 1_440) / 60)];
-  return days > 0 ? `${days}d ${hours}h` : hours > 0 ? `${hours}h ${minutes % 60}m` : `${minutes}m`;
-}
-
-function formatSeconds(count: number): string {
-  return count < 120 ? `${Math.round(count)} s` : `${Math.floor(count / 60)} min ${Math.round(count % 60)} s`;
-}
-
-function formatByteSize(count: number): string {
-  return count < 2 ** 20
-    ? `${Math.ceil(count / 2 ** 10)} KiB`
-    : count < 2 ** 30
-      ? `${(count / 2 ** 20).toFixed(1)} MiB`
-      : `${(count / 2 ** 30).toFixed(2)} GiB`;
 }

@@ -4,6 +4,7 @@
  * renames, and restarts them. A backup that cannot be restored therefore causes no downtime.
  */
 import { DATA_PLANE_JOBS, JOBS } from "../../../../contracts/services";
+import { formatBytes } from "../../../command/format";
 import { restoreLockFolder, lockHeldProblem } from "../node/owner";
 import {
   discardOldDataCommandLine,
@@ -203,7 +204,7 @@ function diskSpaceProblems(
     ? []
     : [
         {
-          what: `${name} has ${formatMebibytes(freeBytes)} free at ${volumesRoot}, and this restore needs ${formatMebibytes(needed)}: it is written alongside the existing data`,
+          what: `${name} has ${formatBytes(freeBytes)} free at ${volumesRoot}, and this restore needs ${formatBytes(needed)}: it is written alongside the existing data`,
           fix: `free disk space on ${name}; to delete what earlier restores left: ${discardOldDataCommandLine(gvfx, environment, name)}`,
         },
       ];
@@ -346,8 +347,4 @@ function describeRecord(record: RestorePointWithSource | undefined): string {
 
 function describeJobPlacement({ id, node, state }: JobFacts): string {
   return `${id}: ${state === "absent" ? "absent" : node === undefined ? "not pinned" : `pinned to ${node}`}`;
-}
-
-function formatMebibytes(bytes: number): string {
-  return `${Math.ceil(bytes / 2 ** 20)} MiB`;
 }

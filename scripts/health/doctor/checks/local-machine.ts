@@ -4,11 +4,10 @@ import type { Environment } from "../../../../environments/schema";
 import { MIN_TERRAFORM_VERSION } from "../../../deploy/preview/prerequisites";
 import { run } from "../../../systems/run";
 import { terraformBinary } from "../../../systems/terraform/binary";
+import { formatBytes } from "../../../command/format";
 import type { DoctorCheck, DoctorCheckSelection } from "../check";
 import { fail, pass } from "../../../command/outcome";
 import { compareVersions } from "../versions";
-
-const GIB = 2 ** 30;
 
 export function localMachineChecks(env: Environment, { forDeploy }: DoctorCheckSelection = {}): DoctorCheck[] {
   const deployChecks = [TERRAFORM_CHECK, ...(env.lab ? [] : [SSH_AGENT_CHECK])];
@@ -64,7 +63,7 @@ function diskSpaceChecks({ dataMove, legacy }: Pick<Environment, "dataMove" | "l
       needs: [],
       async run() {
         const { bavail, bsize } = await statfs(".");
-        const free = `${((bavail * bsize) / GIB).toFixed(1)} GiB are free`;
+        const free = `${formatBytes(bavail * bsize)} are free`;
         return bavail * bsize >= dataMove.room.bytes
           ? pass(free)
           : fail(

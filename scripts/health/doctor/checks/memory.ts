@@ -1,8 +1,9 @@
 /** Compares the app's memory limits with what it needs and what the app nodes have. */
 import type { Environment } from "../../../../environments/schema";
+import { Size } from "../../../../contracts/units";
 import { inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import { passWithWarning, type DoctorCheck } from "../check";
-import { formatMib, planMemory } from "../../../systems/app/memory-limits";
+import { planMemory } from "../../../systems/app/memory-limits";
 import { listNodesToProbe } from "../probe/plan";
 
 export function memoryCheck(env: Environment): DoctorCheck {
@@ -34,11 +35,11 @@ export function checkMemorySufficient(env: Environment, totalsMib: readonly numb
   const { limits, smallNodes } = planMemory(env, totalsMib);
   const low = limits.filter(({ currentMib, neededMib }) => currentMib < neededMib);
   if (low.length + smallNodes.length === 0)
-    return pass(limits.map(({ key, currentMib }) => `${key} ${formatMib(currentMib)}`).join(", "));
+    return pass(limits.map(({ key, currentMib }) => `${key} ${Size.mebibytes(currentMib)}`).join(", "));
   const findings = [
     ...low.map(
       ({ key, currentMib, neededMib }) =>
-        `${key} is limited to ${formatMib(currentMib)}, and the app's own job has ${formatMib(neededMib)}`,
+        `${key} is limited to ${Size.mebibytes(currentMib)}, and the app's own job has ${Size.mebibytes(neededMib)}`,
     ),
     ...smallNodes.map(
       ({ name, totalMib, neededMib }) =>
@@ -48,7 +49,7 @@ export function checkMemorySufficient(env: Environment, totalsMib: readonly numb
   const fixes = [
     ...low
       .filter(({ currentMib, fittedMib }) => fittedMib > currentMib)
-      .map(({ key, fittedMib }) => `set resources.${key}.memoryMax to "${formatMib(fittedMib)}"`),
+      .map(({ key, fittedMib }) => `set resources.${key}.memoryMax to "${Size.mebibytes(fittedMib)}"`),
     ...(smallNodes.length > 0
       ? [`add memory to ${smallNodes.map(({ name }) => name).join(" and ")}, then run gvfx doctor again`]
       : []),

@@ -4,6 +4,7 @@ import { Size, type Duration } from "../../../../contracts/units";
 import { BACKUP_DISK_RESERVE } from "../../../../contracts/volumes";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { formatBytes } from "../../../command/format";
 import type { DiskFacts, DockerFacts, NodeFacts } from "../probe/facts";
 import { volumesRoot, type ProbedNode } from "../probe/plan";
 import {
@@ -90,7 +91,7 @@ export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: Node
       short
         .map(
           ({ disk, paths, needed }) =>
-            `${formatGibibytes(disk.freeBytes)} free for ${paths.join(", ")}, which need ${formatGibibytes(needed.bytes)} (${disk.filesystem})`,
+            `${formatBytes(disk.freeBytes)} free for ${paths.join(", ")}, which need ${formatBytes(needed.bytes)} (${disk.filesystem})`,
         )
         .join("; "),
       `On ${node.name}: df -h; docker system df; free space, or mount a dedicated disk at the path`,
@@ -116,8 +117,8 @@ export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: Node
     const bytes = paths.reduce((sum, path) => sum + forecast.get(path)!, 0);
     // A deployed node already holds a part of the forecast, so its whole disk counts. `gvfx status` follows its growth.
     const available = disk.freeBytes + (facts.marked ? disk.usedBytes : 0);
-    const has = `${formatGibibytes(available)} ${facts.marked ? "in total" : "free"}`;
-    return available < bytes ? `${has} for ${paths.join(", ")}, forecast to need ${formatGibibytes(bytes)}` : [];
+    const has = `${formatBytes(available)} ${facts.marked ? "in total" : "free"}`;
+    return available < bytes ? `${has} for ${paths.join(", ")}, forecast to need ${formatBytes(bytes)}` : [];
   });
   if (outgrown.length > 0)
     return passWithWarning(
@@ -125,12 +126,8 @@ export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: Node
       `Enlarge the disk of ${node.name}, or keep less market data and fewer backups: docs/guides/disk-space.md`,
     );
   return pass(
-    measured.map(({ disk, paths }) => `${formatGibibytes(disk.freeBytes)} free for ${paths.join(", ")}`).join("; "),
+    measured.map(({ disk, paths }) => `${formatBytes(disk.freeBytes)} free for ${paths.join(", ")}`).join("; "),
   );
-}
-
-function formatGibibytes(bytes: number): string {
-  return `${(bytes / 2 ** 30).toFixed(1)} GiB`;
 }
 
 export function syncLatencyOutcome(

@@ -1,6 +1,7 @@
 /** Gate evaluations that several cutover steps share. */
 import { fail, inconclusive, type CheckOutcome } from "../../../command/outcome";
 import type { HandoverResult } from "../../../worker/handover";
+import { formatDuration } from "../../../command/format";
 import type { CutoverSettings } from "../settings";
 import type { WorkerInventory } from "../world";
 
@@ -10,7 +11,7 @@ export function judgeWorkerHandover(result: HandoverResult, { commands }: Cutove
     case "given":
       return {
         verdict: "pass",
-        detail: `${result.from} -> ${result.status.owner}: ${result.status.runs}, ${(result.tookMs / 1_000).toFixed(1)} s after the owner changed`,
+        detail: `${result.from} -> ${result.status.owner}: ${result.status.runs}, ${formatDuration(result.tookMs)} after the owner changed`,
       };
     case "already":
       return { verdict: "pass", detail: result.status.runs };

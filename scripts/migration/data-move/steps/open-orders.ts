@@ -1,7 +1,7 @@
 /** Finds stuck orders before the halt, and waits for open ones to settle, so that the copy contains their outcomes. */
 import { UNSETTLED_AFTER_MS } from "../../../../contracts/positions";
 import { describeUnsettledOrder, RECONCILE_RUNBOOK } from "../../../../runtime/shared/position-comparison";
-import { formatElapsed, pluralize } from "../../../command/format";
+import { formatDuration, pluralize } from "../../../command/format";
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import type { DataMoveClients, LegacyOrder } from "../world";
 
@@ -68,4 +68,4 @@ export async function settleOrders(
 }
 
 const describeOrder = (order: LegacyOrder): string =>
-  `${describeUnsettledOrder(order)} after ${formatElapsed(order.ageMs)}`;
+  `${describeUnsettledOrder(order)} after ${formatDuration(order.ageMs)}`;

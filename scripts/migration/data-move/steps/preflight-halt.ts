@@ -1,7 +1,7 @@
 /** The preflight's findings about the trading halt: how long it takes, and what it puts at risk. */
 import { STORE_SWITCHES } from "../../../../contracts/app-store";
-import { formatElapsed } from "../../../command/format";
 import { describeSqliteExport, type SqliteExportPlan } from "../../../data/convex/sqlite-export";
+import { formatDuration } from "../../../command/format";
 import { ARCHIVED_TABLES, estimateTradingHalt, type TradingHaltEstimate } from "../estimate";
 import { formatEstimate } from "../estimate-format";
 import {
@@ -66,7 +66,7 @@ export function describeHaltEstimate(
 ): string[] {
   if (!estimate)
     return [`The trading halt could not be estimated: ${estimateError ?? "legacy's data could not be inspected"}`];
-  const format = (seconds: number): string => formatElapsed(seconds * 1_000);
+  const format = (seconds: number): string => formatDuration(seconds * 1_000);
   return [
     ...formatEstimate(estimate, settings),
     ...(alternatives

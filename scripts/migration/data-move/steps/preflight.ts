@@ -12,6 +12,7 @@ import { findSqliteExportProblems } from "../../../data/convex/sqlite-export";
 import { CONVEX_URL_VARIABLE, TRADING_STORE_VARIABLE, TIMESCALE_URL_VARIABLE } from "../../../systems/legacy/variables";
 import { compareSettings, type SettingDifference } from "../../../systems/legacy/settings/compare";
 import { formatDifferences } from "../../../systems/legacy/settings/report";
+import { formatBytes } from "../../../command/format";
 import { readLegacySettings } from "../../legacy-settings";
 import type { DataMoveStepResults } from "../facts";
 import { createMoveRefusalError, type MoveSettings, type DataMoveStep, type DataMoveStepContext } from "../step";
@@ -201,7 +202,7 @@ export async function runPreflight({
   ] as const) {
     if (bytes !== undefined && bytes < settings.room.bytes)
       problems.push(
-        `${formatGib(bytes)} are free ${where}, and a move needs ${settings.room} (dataMove.room): ` +
+        `${formatBytes(bytes)} are free ${where}, and a move needs ${settings.room} (dataMove.room): ` +
           `an export that fills the disk would fail during the freeze. Fix: free disk space, or lower dataMove.room if the data is known to be smaller`,
       );
   }
@@ -309,7 +310,6 @@ function hostProblems({ writers }: HostStatus, settings: MoveSettings): string[]
 }
 
 const totalRows = (counts: ReadonlyMap<string, number>): number => [...counts.values()].reduce((sum, n) => sum + n, 0);
-const formatGib = (bytes: number): string => `${(bytes / 2 ** 30).toFixed(1)} GiB`;
 
 function describeLargestTables(counts: ReadonlyMap<string, number>): string {
   const sorted = [...counts].sort((a, b) => b[1] - a[1]);
