@@ -58,7 +58,7 @@ const LAB_VARIANTS: Readonly<Record<string, EnvironmentFile>> = {
 
 export { DEFAULT_ENVIRONMENT };
 
-export function environmentNames(): string[] {
+function environmentNames(): string[] {
   return Object.keys(ENVIRONMENTS);
 }
 

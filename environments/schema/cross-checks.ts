@@ -35,7 +35,7 @@ interface CrossCheck {
  * Returns the number of concurrent connections that Postgres must allow. The API counts twice, because a canary
  * deployment runs both versions.
  */
-export function requiredPostgresConnections(
+function requiredPostgresConnections(
   env: Pick<Environment, "dataPlane" | "replicas" | "binance" | "metrics" | "app">,
 ): {
   readonly total: number;

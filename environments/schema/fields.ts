@@ -119,7 +119,7 @@ export const url = (example: string, protocol: RegExp = /^https?$/) =>
  * Returns the schema of a URL that receives secrets. It must use HTTPS or a tailnet address, because tailnet traffic is
  * encrypted.
  */
-export const encryptedUrl = (example: string) =>
+const encryptedUrl = (example: string) =>
   withExample(
     z
       .url({ protocol: /^https?$/ })
