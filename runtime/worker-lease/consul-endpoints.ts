@@ -158,7 +158,7 @@ export class ConsulEndpoints {
           timeoutMs: remainingMs(),
         });
         inFlight.set(endpoint, abort);
-        if (order.length > 0) hedge = setTimeout(tryNext, HEDGE_DELAY_MS);
+        hedge = setTimeout(tryNext, HEDGE_DELAY_MS);
         response.then(
           (result) => {
             if (settled) return;

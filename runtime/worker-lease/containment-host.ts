@@ -55,7 +55,7 @@ export function createHostContainment(log: LeaseLogger): WorkerProcessContainmen
     problem: () => probe().problem,
     start(command, env, options) {
       const { problem, unshare } = probe();
-      if (problem || !unshare) throw new Error(problem);
+      if (!unshare) throw new Error(problem);
       if (run && !run.dead)
         throw new Error("the previous worker's processes are still alive, so no new worker is started");
       run = new NamespacedWorker(

@@ -39,7 +39,7 @@ function buildMetricsSnapshot(
     phase: state.phase,
     running: state.running,
     remainingMs: msUntilKillDeadline(settings, state, at),
-    sinceRenewalMs: state.session === null || state.renewedAt === -Infinity ? null : at - state.renewedAt,
+    sinceRenewalMs: state.renewedAt === -Infinity ? null : at - state.renewedAt,
     counts,
     fenced: fence?.state === "armed",
     addressExpected: publicAddress?.expected ?? null,

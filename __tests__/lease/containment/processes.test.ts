@@ -1,9 +1,15 @@
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { delimiter, join } from "node:path";
-import { shellExitCode, findProgram, resolveCommandProgramPath } from "../../../runtime/worker-lease/containment-child";
+import { delimiter, join, relative } from "node:path";
+import {
+  shellExitCode,
+  findProgram,
+  findSystemTool,
+  resolveCommandProgramPath,
+} from "../../../runtime/worker-lease/containment-child";
 import { findUnshareCommand } from "../../../runtime/worker-lease/containment-namespace";
 import { isAlive, formatProcesses, parseProcStat } from "../../../runtime/worker-lease/containment-processes";
+import { replace } from "../../replace";
 
 let folder: string;
 beforeEach(() => {
@@ -68,7 +74,15 @@ describe("a command", () => {
     // A directory also has execute permission, but is not a program.
     expect(findProgram(folder, undefined)).toBeUndefined();
     // Relative PATH entries are ignored, so the working directory is never searched.
-    expect(findProgram("package.json", ".")).toBeUndefined();
+    expect(findProgram("echo", relative(process.cwd(), folder))).toBeUndefined();
+  });
+
+  it("is searched in the system's directories without a PATH, and a tool also after the PATH", () => {
+    expect(findProgram("sh", undefined)).toMatch(/\/bin\/sh$/);
+    replace(process, "env", { PATH: folder });
+    expect(findSystemTool("sh")).toMatch(/\/bin\/sh$/);
+    const own = program("sh");
+    expect(findSystemTool("sh")).toBe(own);
   });
 
   it("is refused if it is not found, and the error lists the searched paths", () => {
@@ -78,6 +92,7 @@ describe("a command", () => {
     expect(() => resolveCommandProgramPath(["./no-such"], {})).toThrow(
       /^\.\/no-such cannot be started: no executable file of that name$/,
     );
+    expect(() => resolveCommandProgramPath(["no-such"], {})).toThrow("in PATH (/usr/local/bin:/usr/bin:");
     expect(() => resolveCommandProgramPath([], {})).toThrow("no command was given; give one after --");
   });
 
@@ -86,6 +101,7 @@ describe("a command", () => {
     [7, null, 7],
     [null, "SIGTERM", 143],
     [null, "SIGKILL", 137],
+    [null, null, 128],
   ])("that exits with code %s and signal %s has exit status %i", (code, signal, result) => {
     expect(shellExitCode(code, signal)).toBe(result);
   });
@@ -156,11 +172,23 @@ describe("a PID namespace", () => {
     );
   });
 
+  it.each([
+    [0, false],
+    [1_000, true],
+  ])("of user %d is in a user namespace: %s", (user, expected) => {
+    replace(process, "geteuid", () => user);
+    const setpriv = program("setpriv", "exit 7");
+    expect(findUnshareCommand({ tool: () => setpriv }).unshare?.includes("--user")).toBe(expected);
+  });
+
   it("is refused if the required tools are missing", () => {
     expect(
       findUnshareCommand({ root: true, tool: (name) => (name === "unshare" ? undefined : name), read: () => undefined })
         .problem,
     ).toMatch(/^unshare not found\. .*apt-get install util-linux$/);
+    expect(findUnshareCommand({ tool: (name) => (name === "setpriv" ? undefined : name) }).problem).toMatch(
+      /^setpriv not found/,
+    );
     expect(findUnshareCommand({ root: true, tool: () => undefined, read: () => undefined }).problem).toMatch(
       /^setpriv and unshare not found/,
     );

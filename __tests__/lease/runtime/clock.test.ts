@@ -1,5 +1,6 @@
-import { readFileSync } from "node:fs";
+import fs, { readFileSync } from "node:fs";
 import { suspendAwareClock, estimatedBootClock } from "../../../runtime/worker-lease/clock";
+import { replace } from "../../replace";
 
 /**
  * Returns a suspend-aware clock on fake sources that the test advances. The fake boot clock has a resolution of 10 ms.
@@ -87,3 +88,43 @@ const linux = process.platform === "linux";
     expect(Math.abs(passed - (uptime() - startedAt))).toBeLessThan(25);
   },
 );
+
+test("ignores a reading without the time since boot, and a monotonic clock that steps back", () => {
+  let [monotonic, boot]: [number, number | undefined] = [0, 1_000];
+  const clock = suspendAwareClock({ monotonic: () => monotonic, boot: () => boot });
+  const read = (...sources: [number, number | undefined]) => (([monotonic, boot] = sources), clock());
+  expect([read(100, undefined), read(90, 1_090), read(200, 6_200), read(300, 1_300)]).toEqual([100, 100, 5_200, 5_300]);
+  boot = undefined;
+  const unbooted = suspendAwareClock({ monotonic: () => monotonic, boot: () => boot });
+  [monotonic, boot] = [400, 9_000];
+  expect(unbooted()).toBe(100);
+});
+
+test("a jump of the wall clock counts from 51 ms", () => {
+  let wall = 7_000;
+  const clock = estimatedBootClock({ monotonic: () => 100, wall: () => wall });
+  expect([50, 51].map((jump) => ((wall += jump), clock()))).toEqual([100, 151]);
+});
+
+test.each([
+  ["linux", "70.25 9.00\n", 60_000],
+  ["linux", "unreadable", 0],
+  ["darwin", "70.25 9.00\n", 5_000],
+])("on %s, after the uptime %j and a wall-clock jump of 5 s, %d ms have passed", (platform, uptime, passed) => {
+  let [text, wall] = ["10.25 1.00\n", 0];
+  const { openSync, readSync, closeSync } = fs;
+  const descriptor = 9_999;
+  replace(process, "platform", platform);
+  replace(performance, "now", () => 0);
+  replace(Date, "now", () => wall);
+  replace(fs, "openSync", (path: string, flags: string) =>
+    path === "/proc/uptime" ? descriptor : openSync(path, flags),
+  );
+  replace(fs, "closeSync", (fd: number) => fd === descriptor || closeSync(fd));
+  replace(fs, "readSync", (fd: number, into: Buffer, ...rest: [number, number, number]) =>
+    fd === descriptor ? into.write(text.slice(rest[2]), rest[0]) : readSync(fd, into, ...rest),
+  );
+  const clock = suspendAwareClock();
+  [text, wall] = [uptime, 5_000];
+  expect(clock()).toBe(passed);
+});

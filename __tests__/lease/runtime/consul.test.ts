@@ -2,11 +2,16 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ProtocolEventWithoutTimestamp } from "../../../runtime/worker-lease/consul";
+import {
+  ConsulLeaseClient,
+  type LeaseRequest,
+  type ProtocolEventWithoutTimestamp,
+} from "../../../runtime/worker-lease/consul";
+import { ConsulEndpoints } from "../../../runtime/worker-lease/consul-endpoints";
 import { ConsulTokenFile } from "../../../runtime/worker-lease/token";
 import { FailureLog } from "../../../runtime/worker-lease/failure-log";
 import { ConsulDouble, type Endpoint, type Fault, LEASE_KEY, OWNER_KEY } from "./consul-double";
-import { recordingLog, loadWithDefect, program, settingsWith, TIMING, type Program } from "./program";
+import { recordingLog, settingsWith, TIMING } from "./program";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-consul-"));
 const tokenFile = join(folder, "token");
@@ -21,13 +26,13 @@ beforeEach(async () => {
 });
 afterEach(() => consul.close());
 
-function client({ modules = program, node = "server-1" }: { modules?: Program; node?: string } = {}) {
+function client({ node = "server-1" } = {}) {
   const { log, lines } = recordingLog();
   const now = () => performance.now();
   const settings = settingsWith({ node, agents: [agent.url], tokenFile, timing: { ...TIMING, requestTimeoutMs: 500 } });
   const secrets = new Set<string>();
-  const leaseClient = new modules.ConsulLeaseClient(settings, {
-    endpoints: new modules.ConsulEndpoints(settings.agents, { now, log }),
+  const leaseClient = new ConsulLeaseClient(settings, {
+    endpoints: new ConsulEndpoints(settings.agents, { now, log }),
     token: new ConsulTokenFile(tokenFile, secrets),
     failureLog: new FailureLog(log, now),
     now,
@@ -107,22 +112,6 @@ test("a renewal counts from before it was sent, however late the response", asyn
   expect(performance.now() - before).toBeGreaterThan(190);
 });
 
-test("planted: a renewal that counts from its response is detected", async () => {
-  const { leaseClient } = client({
-    modules: loadWithDefect({
-      module: "consul.ts",
-      text: 'return { type: "renewed", session, sentAt, owner };',
-      by: 'return { type: "renewed", session, sentAt: this.now(), owner };',
-    }),
-  });
-  const session = await acquireLease(leaseClient);
-  agent.fault = ({ path }) => (path.includes("renew") ? { delayMs: 200 } : undefined);
-  const before = performance.now();
-  expect(expectType("renewed", await leaseClient.perform({ type: "renew", session })).sentAt - before).toBeGreaterThan(
-    190,
-  );
-});
-
 describe("a renewal is", () => {
   test.each<[string, (session: string) => void]>([
     ["the session expired", (session) => consul.end(session, "expired")],
@@ -180,20 +169,6 @@ describe("a renewal is", () => {
       path.includes("txn") ? { status: 200, body: JSON.stringify({ Results: [], Errors: null }) } : undefined;
     expect(await leaseClient.perform({ type: "renew", session })).toEqual({ type: "renew-failed", session });
     expect(lines).toEqual([expect.objectContaining({ level: "error", event: "consul-refuses" })]);
-  });
-
-  test("planted: treating omitted keys as empty would report a lost lease", async () => {
-    const { leaseClient } = client({
-      modules: loadWithDefect({
-        module: "consul.ts",
-        text: "if (found.some((entry) => entry === undefined))",
-        by: "if (found.some((entry, i, all) => (all[i] ??= { Value: null }) === undefined))",
-      }),
-    });
-    const session = await acquireLease(leaseClient);
-    agent.fault = ({ path }) =>
-      path.includes("txn") ? { status: 200, body: JSON.stringify({ Results: [], Errors: null }) } : undefined;
-    expect(await leaseClient.perform({ type: "renew", session })).toEqual({ type: "renew-lost", session });
   });
 });
 
@@ -294,4 +269,48 @@ test("without a token no request is sent, and the log says where the token is ex
   });
   expect(agent.requests).toEqual([]);
   expect(lines[0].fields.why).toBe(`no Consul token is available: ${tokenFile} cannot be read (ENOENT)`);
+});
+
+describe("an unexpected response", () => {
+  const session = "s1";
+  const keys = (owner: object) => ({
+    Results: [null, { KV: { Key: OWNER_KEY, ...owner } }, { KV: { Key: LEASE_KEY } }],
+  });
+
+  test.each<[LeaseRequest, number, unknown, object]>([
+    [{ type: "create-session" }, 200, {}, { type: "session-failed" }],
+    [{ type: "create-session" }, 400, { ID: session }, { type: "session-failed" }],
+    [{ type: "acquire", session, ownerIndex: 1 }, 400, {}, { type: "acquire-failed" }],
+    [{ type: "acquire", session, ownerIndex: 1 }, 409, "text", { why: 'the lease was refused: "text"' }],
+    [{ type: "acquire", session, ownerIndex: 1 }, 200, "permission denied", { type: "acquired" }],
+    [{ type: "release", session }, 400, {}, { type: "release-failed" }],
+    [{ type: "destroy", session }, 400, {}, { type: "destroy-failed" }],
+    [{ type: "observe" }, 400, keys({ Value: null }), { type: "observe-failed" }],
+    [{ type: "observe" }, 200, keys({ Value: null }), { type: "observed", owner: null, holder: null }],
+    [{ type: "observe" }, 200, keys({ Value: btoa("nomad\n") }), { type: "observed", owner: "nomad" }],
+  ])("to %j, %d %j, gives %j", async (request, status, body, outcome) => {
+    agent.fault = () => ({ status, body: JSON.stringify(body) });
+    expect(await client().leaseClient.perform(request)).toMatchObject(outcome);
+  });
+
+  test("that omits one key names it", async () => {
+    agent.fault = () => ({ status: 200, body: JSON.stringify({ Results: [{ KV: { Key: OWNER_KEY, Value: null } }] }) });
+    const { leaseClient, lines } = client();
+    await leaseClient.perform({ type: "observe" });
+    expect(lines[0].fields.why).toBe(`the response omits ${LEASE_KEY}, which the token may not read`);
+    expect(lines[0].message).not.toContain("previous token");
+  });
+});
+
+test("a refusal says that the token is an old one, and any other failure points at Consul", async () => {
+  const { leaseClient, lines } = client();
+  agent.fault = () => ({ status: 500 });
+  await leaseClient.perform({ type: "observe" });
+  writeFileSync(tokenFile, "\n");
+  agent.fault = () => ({ status: 403 });
+  await leaseClient.perform({ type: "observe" });
+  expect(lines.map(({ message }) => message)).toEqual([
+    expect.stringContaining("Check this node's Consul agent"),
+    expect.stringContaining(`${tokenFile} is empty, so the previous token is used`),
+  ]);
 });

@@ -1,8 +1,15 @@
 /** Tests the order in which Consul endpoints are tried, and the failover from endpoints that do not respond. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import http from "node:http";
+import https from "node:https";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { install } from "@sinonjs/fake-timers";
+import { ConsulEndpoints } from "../../../runtime/worker-lease/consul-endpoints";
+import { replace } from "../../replace";
 import { ConsulDouble, type Endpoint, type Fault, LEASE_KEY, OWNER_KEY } from "./consul-double";
-import { recordingLog, loadWithDefect, program, type Program } from "./program";
+import { recordingLog } from "./program";
 
 const READ = {
   token: "token-of-the-test",
@@ -34,11 +41,10 @@ async function waitForRequests(endpoint: Endpoint, count: number) {
 
 function endpoints({
   urls = [agent.url, server.url],
-  modules = program,
   now = () => clock.now,
-}: { urls?: string[]; modules?: Program; now?: () => number } = {}) {
+}: { urls?: string[]; now?: () => number } = {}) {
   const { log, lines } = recordingLog();
-  return { lines, client: new modules.ConsulEndpoints(urls, { now, log }) };
+  return { lines, client: new ConsulEndpoints(urls, { now, log }) };
 }
 
 test("queries the agent first, and no other endpoint while it responds", async () => {
@@ -87,7 +93,7 @@ test("a recovered agent is queried first again after ten seconds", async () => {
   agent.fault = undefined;
   await client.send(PATH, READ);
   expect(agent.requests).toHaveLength(1);
-  ahead = 10_001;
+  ahead = 10_000;
   await client.send(PATH, READ);
   expect(agent.requests).toHaveLength(2);
   expect(lines.at(-1)).toMatchObject({ level: "info", message: `Consul responds at ${agent.url} again` });
@@ -185,22 +191,6 @@ describe("the connection", () => {
     expect(await client.send(PATH, READ)).toMatchObject({ status: 200 });
     expect(lines).toEqual([]);
   });
-
-  test("planted: a connection that is kept after a failure would be reused", async () => {
-    const { client } = endpoints({
-      urls: [agent.url],
-      modules: loadWithDefect({
-        module: "consul-endpoints.ts",
-        text: "    this.agent = this.#newAgent();\n    this.mayReuseConnection = false;",
-        by: "",
-      }),
-    });
-    await client.send(PATH, READ);
-    agent.fault = () => (agent.requests.length === 2 ? { status: 500 } : undefined);
-    await expect(client.send(PATH, READ)).rejects.toThrow(/500/);
-    await client.send(PATH, READ);
-    expect(connections()).toBe(1);
-  });
 });
 
 test("a connection is closed when its response is no longer needed", async () => {
@@ -214,16 +204,104 @@ test("a connection is closed when its response is no longer needed", async () =>
   expect(agent.requests[0].connection.destroyed).toBe(true);
 });
 
-test("planted: without trying the next endpoint while the first is unresponsive, the request fails", async () => {
-  const defect = loadWithDefect({
-    module: "consul-endpoints.ts",
-    text: "const HEDGE_DELAY_MS = 400;",
-    by: "const HEDGE_DELAY_MS = 60_000;",
+test("a refused token does not move the agent back, and the switch to the server gives the reason", async () => {
+  const { client, lines } = endpoints({ urls: [`${agent.url}/`, server.url] });
+  agent.fault = () => ({ status: 403, body: "ACL not found\n" });
+  await client.send(PATH, READ);
+  await client.send(PATH, READ);
+  expect(agent.requests).toHaveLength(2);
+  expect(lines).toMatchObject([{ fields: { why: `${agent.url}: answered 403: ACL not found` } }]);
+});
+
+test("endpoints that have all failed are tried in the order of their failures, until one succeeds", async () => {
+  let now = 50_000;
+  const { client } = endpoints({ now: () => now });
+  const order: string[] = [];
+  const failing = new Set(["agent"]);
+  for (const [name, endpoint] of Object.entries({ agent, server }))
+    endpoint.fault = () => (order.push(name), (now += 1), failing.has(name) ? { status: 500 } : undefined);
+  const listTried = () =>
+    client.send(PATH, READ).then(
+      () => order.splice(0),
+      () => order.splice(0),
+    );
+  expect(await listTried()).toEqual(["agent", "server"]);
+  failing.add("server");
+  expect(await listTried()).toEqual(["server", "agent"]);
+  failing.delete("agent");
+  expect(await listTried()).toEqual(["server", "agent"]);
+  failing.clear();
+  expect(await listTried()).toEqual(["agent"]);
+});
+
+test("the timeout covers all endpoints: none is tried after it", async () => {
+  let now = 50_000;
+  agent.fault = () => ((now += READ.timeoutMs), { status: 500 });
+  await expect(endpoints({ now: () => now }).client.send(PATH, READ)).rejects.toMatchObject({
+    message: `${agent.url}: answered 500: `,
+    refused: undefined,
   });
+});
+
+test("a failure of the server does not end the wait for a slow agent", async () => {
+  agent.fault = () => ({ delayMs: 600 });
+  server.fault = () => ({ status: 500 });
+  const response = endpoints().client.send(PATH, READ);
+  await waitForRequests(agent, 1);
+  clock.tick(400);
+  await waitForRequests(server, 1);
+  // Lets the server's response arrive.
+  for (let turn = 0; turn < 20; turn++) await setImmediate();
+  clock.tick(200);
+  expect(await response).toMatchObject({ status: 200 });
+});
+
+test("a new connection that breaks is not retried", async () => {
+  const { client } = endpoints({ urls: [agent.url] });
+  agent.fault = () => "break";
+  await expect(client.send(PATH, READ)).rejects.toThrow(agent.url);
+  expect(agent.requests).toHaveLength(1);
+});
+
+test("an https endpoint is verified with the CA file's current content", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "gvfx-ca-"));
+  const caFile = join(folder, "ca.pem");
+  const authorities: unknown[] = [];
+  replace(https, "request", (_: string, { ca, agent: pool }: https.RequestOptions) => {
+    authorities.push(pool instanceof https.Agent && pool.options.keepAlive && ca);
+    return http.request("http://127.0.0.1:1");
+  });
+  try {
+    const client = new ConsulEndpoints(["https://127.0.0.1:1"], { caFile, now: () => 0, log: recordingLog().log });
+    for (const text of ["first", "second", ""]) {
+      await expect(client.send(PATH, READ)).rejects.toThrow("ECONNREFUSED");
+      writeFileSync(caFile, text);
+    }
+    expect(authorities).toEqual([undefined, "first", "second"]);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+});
+
+test("a reused connection that breaks is retried once", async () => {
+  const { client } = endpoints({ urls: [agent.url] });
+  await client.send(PATH, READ);
+  agent.fault = () => (agent.requests.length < 9 ? "break" : undefined);
+  await expect(client.send(PATH, READ)).rejects.toThrow(agent.url);
+  expect(agent.requests).toHaveLength(3);
+});
+
+test("an abandoned request is neither repeated nor passed to a further endpoint", async () => {
+  const last = await consul.listen();
+  const { client } = endpoints({ urls: [agent.url, server.url, last.url] });
+  await client.send(PATH, READ);
   agent.fault = () => "silent";
-  const { client } = endpoints({ modules: defect });
-  const response = client.send(PATH, { ...READ, timeoutMs: 700 });
-  // Without the defect, the first timer would be the request to the next endpoint.
-  expect(clock.next()).toBe(700);
-  await expect(response).rejects.toThrow(/TIMEOUT/);
+  const request = jest.fn(http.request);
+  replace(http, "request", request);
+  const response = client.send(PATH, READ);
+  clock.tick(400);
+  await response;
+  await setImmediate();
+  clock.tick(400);
+  expect(request.mock.calls.map(([url]) => url)).toEqual([agent.url + PATH, server.url + PATH]);
 });

@@ -4,7 +4,7 @@
  */
 import { PassThrough } from "node:stream";
 import { KillTimerFence } from "../../../runtime/worker-lease/fence";
-import { recordingLog, loadWithDefect, program, type Program } from "./program";
+import { recordingLog } from "./program";
 import { flushPromises, createLoopFixture } from "./loop-fixture";
 
 afterEach(() => jest.useRealTimers());
@@ -12,13 +12,13 @@ afterEach(() => jest.useRealTimers());
 const FENCED = { fenced: true };
 
 test("the fence gets its first deadline at the worker's start, counted from before the session was requested", async () => {
-  const { startUntilActive, actions } = createLoopFixture(program, FENCED);
+  const { startUntilActive, actions } = createLoopFixture(FENCED);
   await startUntilActive();
   expect(actions).toEqual(['start bun worker.ts {"A":"1","FENCE":"1"}', "fence at 9000"]);
 });
 
 test("a successful renewal extends the deadline, and a failed one does not", async () => {
-  const { startUntilActive, advance, actions, answers } = createLoopFixture(program, FENCED);
+  const { startUntilActive, advance, actions, answers } = createLoopFixture(FENCED);
   await startUntilActive();
   await advance(2_000);
   expect(actions.slice(2)).toEqual(["fence at 10000", "fence at 11000"]);
@@ -27,28 +27,16 @@ test("a successful renewal extends the deadline, and a failed one does not", asy
   expect(actions.slice(4)).toEqual([]);
 });
 
-test("planted: a deadline that counts from the response is too late", async () => {
-  const late = async (modules: Program) => {
-    const { startUntilActive, advance, actions, answers } = createLoopFixture(modules, FENCED);
-    await startUntilActive();
-    answers.renew = ({ session }) => ({ type: "renewed", session, sentAt: 500, owner: "nomad" });
-    await advance(1_000);
-    return actions.at(-1);
-  };
-  expect(await late(program)).toBe("fence at 9500");
-  expect(
-    await late(
-      loadWithDefect({
-        module: "protocol.ts",
-        text: "Math.max(state.renewedAt, event.sentAt)",
-        by: "Math.max(state.renewedAt, at)",
-      }),
-    ),
-  ).toBe("fence at 10000");
+test("a deadline counts from the renewal's request, not from its response", async () => {
+  const { startUntilActive, advance, actions, answers } = createLoopFixture(FENCED);
+  await startUntilActive();
+  answers.renew = ({ session }) => ({ type: "renewed", session, sentAt: 500, owner: "nomad" });
+  await advance(1_000);
+  expect(actions.at(-1)).toBe("fence at 9500");
 });
 
 test("a SIGKILL after the deadline is attributed to the fence, and the program returns to standby", async () => {
-  const { startUntilActive, advance, suspend, exitWorker, exits, loop, answers } = createLoopFixture(program, FENCED);
+  const { startUntilActive, advance, suspend, exitWorker, exits, loop, answers } = createLoopFixture(FENCED);
   await startUntilActive();
   await advance(1_000);
   answers.observe = () => ({ type: "observed", owner: "nomad", ownerIndex: 9, holder: "s9" });
@@ -60,7 +48,7 @@ test("a SIGKILL after the deadline is attributed to the fence, and the program r
 });
 
 test("a SIGKILL before the deadline, such as an out-of-memory kill, counts as the worker's own exit", async () => {
-  const { startUntilActive, advance, exitWorker, exits } = createLoopFixture(program, FENCED);
+  const { startUntilActive, advance, exitWorker, exits } = createLoopFixture(FENCED);
   await startUntilActive();
   await advance(1_000);
   await exitWorker(137);
@@ -69,7 +57,7 @@ test("a SIGKILL before the deadline, such as an out-of-memory kill, counts as th
 });
 
 test("a worker whose fence is not armed is killed, and the program exits with 126", async () => {
-  const { startUntilActive, unarmed, advance, actions, exits, lines, loop } = createLoopFixture(program, FENCED);
+  const { startUntilActive, unarmed, advance, actions, exits, lines, loop } = createLoopFixture(FENCED);
   await startUntilActive();
   await unarmed("its fence was not armed");
   await advance(1_000);
@@ -171,4 +159,39 @@ test.each([
 ])("reports why a fence is unavailable: %j", (parts, why) => {
   expect(createFence(parts).fence.problem()).toMatch(why);
   expect(createFence().fence.problem()).toBeUndefined();
+});
+
+test("a worker without a channel is refused", () => {
+  const { fence, started } = createFence();
+  expect(() => fence.guard({ ...started, channel: undefined }, 9_500, () => undefined)).toThrow("has no channel");
+});
+
+test("only the first confirmation arms the fence, and a broken channel is no error", () => {
+  jest.useFakeTimers();
+  const { fence, started, lines } = createFence();
+  expect(fence.state).toBe("none");
+  fence.guard(started, 9_500, () => undefined);
+  started.channel.emit("data", "other\n");
+  started.channel.emit("error", new Error("EPIPE"));
+  expect(fence.state).toBe("arming");
+  for (let count = 0; count < 2; count++) started.channel.emit("data", "armed\n");
+  expect([fence.state, lines.length]).toEqual(["armed", 1]);
+});
+
+test("a previous worker's confirmation, exit and timeout do not affect the next worker's fence", async () => {
+  jest.useFakeTimers();
+  const unarmed: string[] = [];
+  const [previous, next] = [createFence(), createFence()];
+  const { fence } = previous;
+  fence.guard(previous.started, 9_500, () => unarmed.push("previous"));
+  fence.guard(next.started, 9_500, () => unarmed.push("next"));
+  previous.started.channel.emit("data", "armed\n");
+  previous.end();
+  await flushPromises();
+  jest.advanceTimersByTime(30_000);
+  expect([fence.state, unarmed]).toEqual(["arming", ["next"]]);
+  next.end();
+  await flushPromises();
+  fence.renew(10_500);
+  expect(next.writtenDeadlines).toHaveLength(1);
 });

@@ -52,7 +52,7 @@ test("if the worker cannot be started, the program releases the lease and exits 
     "release",
     "destroy",
   ]);
-  expect(exits).toEqual([126]);
+  expect([exits, loop.counts.kill]).toEqual([[126], 0]);
   expect(lines).toContainEqual(
     expect.objectContaining({
       level: "error",
@@ -121,4 +121,61 @@ test("forwards the worker's signals while it runs, and tolerates a failure to fo
   loop.forwardSignal("SIGUSR1");
   expect(exits).toEqual([]);
   expect(loop.state.phase).toBe("active");
+});
+
+test.each<[string, (fixture: ReturnType<typeof createLoopFixture>) => Promise<unknown>, string[]]>([
+  ["exits when asked", ({ exitWorker }) => exitWorker(0), []],
+  ["ignores the request", ({ advance }) => advance(20_100), ["killing"]],
+])("the stop of a worker that %s warns of the phases %j", async (_, end, warned) => {
+  const fixture = createLoopFixture();
+  await fixture.startUntilActive();
+  fixture.loop.dispatch({ type: "stop", signal: "SIGTERM" });
+  await end(fixture);
+  expect(fixture.lines.filter(({ level }) => level === "warning").map(({ fields }) => fields.to)).toEqual(warned);
+});
+
+test("the kill after a drain for another owner is a warning, although the worker has exited", async () => {
+  const { startUntilActive, exitWorker, answers, lines, loop } = createLoopFixture();
+  await startUntilActive();
+  answers.observe = () => undefined;
+  loop.dispatch({ type: "renewed", session: "s1", sentAt: 0, owner: "legacy" });
+  await exitWorker(0);
+  expect(lines.find(({ fields }) => fields.to === "killing")?.level).toBe("warning");
+});
+
+test("the lease is released only after the killed worker's exit is reported, or a second later", async () => {
+  const { startUntilActive, advance, containment, loop, lines } = createLoopFixture();
+  await startUntilActive();
+  containment.killAll = async () => undefined;
+  loop.dispatch({ type: "stop", signal: "SIGTERM" });
+  loop.dispatch({ type: "renew-lost", session: "s1" });
+  await flushPromises();
+  await advance(900);
+  expect(loop.state.phase).toBe("killing");
+  await advance(100);
+  loop.forwardSignal("SIGHUP");
+  expect([loop.state.phase, loop.child]).toEqual(["done", undefined]);
+  expect(lines.at(-1)?.message).toContain("no worker runs");
+});
+
+test("a stop in standby ends the ticks", () => {
+  const { loop, exits, answers } = createLoopFixture();
+  answers.observe = () => undefined;
+  loop.run();
+  loop.dispatch({ type: "stop", signal: "SIGTERM" });
+  loop.run();
+  const dispatch = jest.spyOn(loop, "dispatch");
+  jest.advanceTimersByTime(5_000);
+  expect([exits, dispatch.mock.calls]).toEqual([[0], []]);
+});
+
+test("after an internal error, events and further errors have no effect, and a failed kill still exits", async () => {
+  const { startUntilActive, containment, loop, exits, actions, lines } = createLoopFixture();
+  await startUntilActive();
+  containment.killAll = () => Promise.reject(new Error("no /proc"));
+  const error = new Error("first");
+  await Promise.all([loop.fail(error), loop.fail(new Error("second"))]);
+  loop.dispatch({ type: "stop", signal: "SIGTERM" });
+  expect([exits, actions.slice(1), loop.health().detail]).toEqual([[70], [], "an internal error; see the log"]);
+  expect(lines.slice(-2)).toMatchObject([{ fields: { stack: error.stack } }, { event: "kill-failed" }]);
 });

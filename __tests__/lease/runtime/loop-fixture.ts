@@ -1,7 +1,8 @@
 /** Runs the real loop and protocol with a fake containment, Consul client and clock that the test controls. */
 import type { LeaseRequest, ProtocolEventWithoutTimestamp } from "../../../runtime/worker-lease/consul";
 import type { StartedWorker } from "../../../runtime/worker-lease/containment";
-import { recordingLog, program, settingsWith, type Program } from "./program";
+import { LeaseLoop } from "../../../runtime/worker-lease/loop";
+import { recordingLog, settingsWith } from "./program";
 
 type Responder<Request> = (request: Request) => ProtocolEventWithoutTimestamp | undefined;
 type Responders = { [Request in LeaseRequest as Request["type"]]: Responder<Request> };
@@ -10,7 +11,7 @@ export const flushPromises = async () => {
   for (let i = 0; i < 20; i += 1) await Promise.resolve();
 };
 
-export function createLoopFixture(modules: Program = program, { fenced = false }: { readonly fenced?: boolean } = {}) {
+export function createLoopFixture({ fenced = false }: { readonly fenced?: boolean } = {}) {
   jest.useFakeTimers();
   let at = 0;
   const { log, lines } = recordingLog();
@@ -59,7 +60,7 @@ export function createLoopFixture(modules: Program = program, { fenced = false }
     },
     renew: (deadline: number) => void actions.push(`fence at ${deadline}`),
   };
-  const loop = new modules.LeaseLoop({
+  const loop = new LeaseLoop({
     settings: settingsWith(),
     command: ["bun", "worker.ts"],
     environment: { A: "1" },

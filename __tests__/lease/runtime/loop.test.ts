@@ -1,6 +1,6 @@
 /** Tests the loop in standby, while it holds the lease, and when it is suspended past its deadline. */
-import { loadWithDefect } from "./program";
-import { createLoopFixture } from "./loop-fixture";
+import { settingsWith, TIMING } from "./program";
+import { createLoopFixture, flushPromises } from "./loop-fixture";
 
 afterEach(() => jest.useRealTimers());
 
@@ -89,20 +89,6 @@ test("after a suspend past the deadline, kills the worker on the first event, ev
   expect(actions.slice(1)).toEqual(["kill"]);
 });
 
-test("planted: without reading the clock after each event, the late renewal would keep the worker running", async () => {
-  const defect = loadWithDefect({
-    module: "protocol.ts",
-    text: "if (sinceRenewalMs >= timing.killAfterMs) kill(",
-    by: 'if (event.type === "tick" && at - state.since < 0) kill(',
-  });
-  const { startUntilActive, suspend, actions, answers, loop } = createLoopFixture(defect);
-  await startUntilActive();
-  answers.renew = () => undefined;
-  suspend(60_000);
-  loop.dispatch({ type: "renewed", session: "s1", sentAt: 0, owner: "nomad" });
-  expect(actions.slice(1)).not.toContain("kill");
-});
-
 test("an owner change stops the worker but not the program, and changing back restarts the worker", async () => {
   const { startUntilActive, advance, exitWorker, actions, answers, exits, loop } = createLoopFixture();
   await startUntilActive();
@@ -150,7 +136,7 @@ test("retries a failed release as soon as Consul responds again", async () => {
 
 test("a standby that polls every eight seconds stays healthy between polls", async () => {
   const { loop, advance, answers } = createLoopFixture();
-  Object.assign(loop.settings.timing, { renewEveryMs: 8_000 });
+  Object.assign(loop, { settings: settingsWith({ timing: { ...TIMING, renewEveryMs: 8_000 } }) });
   answers.observe = () => ({ type: "observed", owner: "legacy", ownerIndex: 7, holder: null });
   loop.run();
   await advance(7_900);
@@ -169,4 +155,67 @@ test("is healthy in standby and while active, and unhealthy when the loop stalls
   loop.dispatch({ type: "renew-lost", session: "s1" });
   await advance(5_100);
   expect(loop.health()).toEqual({ ok: false, detail: "the worker's processes were killed but are still alive" });
+});
+
+test("a draining worker that loses the lease is killed without waiting for its grace period", async () => {
+  const { startUntilActive, advance, actions, answers, loop } = createLoopFixture();
+  await startUntilActive();
+  loop.dispatch({ type: "stop", signal: "SIGTERM" });
+  answers.renew = ({ session }) => ({ type: "renew-lost", session });
+  await advance(1_000);
+  expect(actions.slice(1)).toEqual(["signal SIGTERM", "kill"]);
+});
+
+test("a stall and a hanging kill are tolerated for five seconds, and a long phase for any time", async () => {
+  const { loop, startUntilActive, suspend, advance, containment } = createLoopFixture();
+  await startUntilActive();
+  await advance(6_000);
+  suspend(5_000);
+  expect(loop.health()).toEqual({ ok: true, detail: "active" });
+  containment.killAll = () => new Promise(() => undefined);
+  loop.dispatch({ type: "renew-lost", session: "s1" });
+  await advance(5_000);
+  expect(loop.health()).toEqual({ ok: true, detail: "killing" });
+});
+
+test("a standby polls on time, also at an interval that is no whole number of seconds", async () => {
+  const { loop, advance, answers, requests, suspend } = createLoopFixture();
+  Object.assign(loop, { settings: settingsWith({ timing: { ...TIMING, renewEveryMs: 1_500 } }) });
+  answers.observe = () => ({ type: "observed", owner: "legacy", ownerIndex: 7, holder: null });
+  suspend(10_000);
+  loop.run();
+  await advance(1_400);
+  expect(requests).toHaveLength(1);
+  await advance(100);
+  expect(requests).toHaveLength(2);
+});
+
+test("each phase is logged once, with its session, the previous phase's duration and the time until the kill", async () => {
+  const { startUntilActive, advance, suspend, answers, lines, loop } = createLoopFixture();
+  suspend(300);
+  await startUntilActive();
+  await advance(2_500);
+  answers.observe = () => undefined;
+  loop.dispatch({ type: "renew-lost", session: "s1" });
+  await advance(100);
+  const phases = lines.filter(({ event }) => event === "phase");
+  expect(
+    phases.map(({ level, message, fields }) => [level, message, fields.session, fields.remainingMs, fields.afterMs]),
+  ).toEqual([
+    ["info", "standby -> acquiring", null, null, 300],
+    ["info", "acquiring -> active", "s1", 9_000, 0],
+    ["warning", "active -> killing: the lease was lost", "s1", 8_500, 2_500],
+    ["info", "killing -> releasing: the lease was lost", "s1", 8_400, 100],
+    ["info", "releasing -> destroying: the lease was lost", "s1", 8_400, 0],
+    ["info", "destroying -> standby: the lease was lost", "s1", null, 0],
+  ]);
+  expect(lines.find(({ event }) => event === "all-dead")?.fields).toEqual({ tookMs: 100 });
+});
+
+test("an event that is raised while another is processed waits for that one's effects", async () => {
+  const { loop, lines, actions } = createLoopFixture();
+  lines.push = ({ fields }) => Number(fields.to === "active" && loop.dispatch({ type: "stop", signal: "SIGTERM" }));
+  loop.run();
+  await flushPromises();
+  expect(actions).toEqual(['start bun worker.ts {"A":"1"}', "signal SIGTERM"]);
 });

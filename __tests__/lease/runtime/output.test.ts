@@ -178,3 +178,12 @@ test("a persistent problem is logged when it begins, changes and ends, and every
     },
   ]);
 });
+
+test("a problem's duration counts from its first failure", () => {
+  const { log, lines } = recordingLog();
+  const times = [7_000, 37_000, 38_000];
+  const failures = new FailureLog(log, () => times.shift()!);
+  for (let count = 0; count < 2; count++) failures.reportFailure("consul", "warning", "consul-fails", "m", {});
+  failures.reportRecovery("consul");
+  expect(lines.map(({ fields }) => fields.lastsMs ?? fields.lastedMs)).toEqual([0, 30_000, 31_000]);
+});

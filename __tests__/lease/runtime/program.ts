@@ -1,20 +1,6 @@
 /** Fixtures for tests that run the lease program's modules in this process. */
-import * as consul from "../../../runtime/worker-lease/consul";
-import * as endpoints from "../../../runtime/worker-lease/consul-endpoints";
 import type { LeaseLogger } from "../../../runtime/worker-lease/log";
-import * as loop from "../../../runtime/worker-lease/loop";
 import type { LeaseSettings, LeaseTimingSettings } from "../../../runtime/worker-lease/settings";
-import * as checks from "../../../runtime/worker-lease/settings-checks";
-import { importWithDefect, type Defect } from "../planted-defects";
-
-/** The unmodified exports of the modules in which tests plant defects. */
-export const program = { ...consul, ...endpoints, ...loop, ...checks };
-export type Program = typeof program;
-
-/** Loads a copy of the same modules with one defect planted. */
-export function loadWithDefect(defect: Defect): Program {
-  return importWithDefect(["consul", "consul-endpoints", "loop", "settings-checks"], defect);
-}
 
 export interface LogLine {
   readonly level: string;

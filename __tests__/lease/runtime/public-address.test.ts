@@ -1,6 +1,7 @@
 /** Tests that the lease is neither acquired nor kept from a public address that is not on the API key's allowlist. */
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
+import { install } from "@sinonjs/fake-timers";
 import type { ProtocolEventWithoutTimestamp } from "../../../runtime/worker-lease/consul";
 import { PublicAddressMonitor, withPublicAddressCheck } from "../../../runtime/worker-lease/public-address";
 import { recordingLog } from "./program";
@@ -135,6 +136,7 @@ test.each([
   ["one fast wrong answer loses against two right ones", [UNLISTED, LISTED, LISTED], true],
   ["a tie stops no worker", [UNLISTED, LISTED], true],
   ["one fast right answer loses against two wrong ones", [LISTED, UNLISTED, UNLISTED], false],
+  ["a tie among three services stops no worker", [UNLISTED, LISTED, "none"], true],
   ["an IPv6 answer decides nothing", ["2001:db8::1"], null],
 ])("%s", async (_, answers, expected) => {
   server.removeAllListeners("request").on("request", ({ url }, response) => {
@@ -150,4 +152,57 @@ test.each([
   );
   await address.refreshIfDue();
   expect(address.expected).toBe(expected);
+});
+
+test("the limits count from the change of the address", async () => {
+  now = 50_000;
+  reportedAddress = "unknown";
+  const { deliver } = createLease();
+  expect(await deliver(FREE, 14_999)).toMatchObject({ type: "observe-failed" });
+  expect(await deliver(FREE, 1)).toEqual(FREE);
+  reportedAddress = UNLISTED;
+  await deliver(FREE, 499);
+  await deliver(FREE, 599);
+  expect(shutdownReasons).toEqual([]);
+  await deliver(FREE, 1);
+  expect(shutdownReasons).toHaveLength(1);
+  expect(await deliver(FREE, 60_000)).toMatchObject({ type: "observe-failed" });
+});
+
+test.each<[ProtocolEventWithoutTimestamp, number]>([
+  [{ ...FREE, holder: "another" }, 1],
+  [{ type: "observe-failed" }, 0],
+])("%j passes unchanged, and starts %d lookups", async (outcome, lookups) => {
+  const { address } = createLease();
+  reportedAddress = UNLISTED;
+  const refresh = jest.spyOn(address, "refreshIfDue");
+  const lease = { perform: async () => outcome };
+  expect(await withPublicAddressCheck(lease, "nomad", address).perform({ type: "observe" })).toBe(outcome);
+  await Promise.all(refresh.mock.results.map(({ value }) => value));
+  expect(lookupCount).toBe(lookups);
+  expect(withPublicAddressCheck(lease, "nomad")).toBe(lease);
+});
+
+test("concurrent callers share a lookup, which does not wait for the slower half of the services", async () => {
+  server.removeAllListeners("request").on("request", ({ url }, response) => {
+    if (url === "/fast") response.end(((lookupCount += 1), LISTED));
+  });
+  const askedAt = ["fast", "silent"].map(
+    (path) => `http://127.0.0.1:${(server.address() as AddressInfo).port}/${path}`,
+  );
+  const address = new PublicAddressMonitor(
+    { addresses: [LISTED], askedAt },
+    { now: () => now, log: recordingLog().log, shutDown: () => undefined },
+  );
+  // The silent service's request cannot time out.
+  const clock = install({ toFake: ["setTimeout", "clearTimeout"] });
+  await Promise.all([address.refreshIfDue(), address.refreshIfDue()]).finally(() => clock.uninstall());
+  expect([address.address, lookupCount]).toEqual([LISTED, 1]);
+});
+
+test("an address in an error response is not believed", async () => {
+  server.removeAllListeners("request").on("request", (_, response) => response.writeHead(503).end(LISTED));
+  const { address } = createLease();
+  await address.refreshIfDue();
+  expect(address.address).toBeNull();
 });

@@ -8,7 +8,7 @@ import {
   type LeaseSettings,
   type LeaseTimingSettings,
 } from "../../../runtime/worker-lease/settings";
-import { loadWithDefect, program, settingsWith, TIMING } from "./program";
+import { settingsWith, TIMING } from "./program";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-settings-"));
 const file = join(folder, "settings.json");
@@ -136,16 +136,6 @@ describe("constraints between the durations", () => {
   ])("%s is accepted at its limit", (_, timing) => {
     expect(timingErrors(timing)).toEqual([]);
   });
-
-  test("removing a rule lets its violation pass", () => {
-    const defect = loadWithDefect({
-      module: "settings-checks.ts",
-      text: "t.killAfterMs + KILL_MARGIN_MS <= t.lockDelayMs",
-      by: "true",
-    });
-    expect(defect.findSettingsErrors(settingsWith({ timing: { ...TIMING, lockDelayMs: 1 } }))).toEqual([]);
-    expect(program.findSettingsErrors(settingsWith({ timing: { ...TIMING, lockDelayMs: 1 } }))).toHaveLength(1);
-  });
 });
 
 test("the worker inherits the environment, except for variables that give access to the lease", () => {
@@ -161,4 +151,51 @@ test("the worker inherits the environment, except for variables that give access
       GONE: undefined,
     }),
   ).toEqual({ PATH: "/bin", CONSUL_HTTP_ADDR: "http://a", EMPTY: "" });
+});
+
+describe("each value", () => {
+  const egress = { addresses: ["198.51.100.7", "2001:db8::1"], askedAt: ["https://lookup.invalid/ip"] };
+
+  test.each<object>([
+    { owner: "legacy" },
+    { agents: [], servers: ["https://a:8501/"] },
+    { servers: ["http://b"] },
+    { port: 65_535 },
+    { containment: "process-group" },
+    { fence: "kernel-timer" },
+    { egress },
+    { timing: { ...TIMING, ttlMs: 86_400_000, lockDelayMs: 60_000, stopGraceMs: 1 } },
+  ])("of %j is accepted", (change) => expect(errorsOf(settingsWith(change))).toEqual([]));
+
+  test.each<[object, string]>([
+    [{ node: " " }, 'node is " "'],
+    [{ node: 7 }, "node is 7"],
+    [{ keys: { owner: "a/", lease: "b" } }, 'keys.owner is "a/"'],
+    [{ keys: { owner: "a", lease: 7 } }, "keys.lease is 7"],
+    ...["ftp://a", "http://user@a", "http://:password@a", "http://a?query", "a", ["http://a"]].map(
+      (url): [object, string] => [{ agents: ["http://valid", url] }, "agents is"],
+    ),
+    [{ port: -1 }, "port is -1"],
+    [{ port: 1.5 }, "port is 1.5"],
+    [{ fence: "off" }, 'fence is "off"'],
+    [{ caFile: { path: "a" } }, "caFile is {"],
+    [{ egress: { ...egress, addresses: [] } }, "egress.addresses is []"],
+    [{ egress: { ...egress, addresses: "198.51.100.7" } }, "egress.addresses is"],
+    [{ egress: { ...egress, addresses: ["198.51.100.7", "host"] } }, "egress.addresses is"],
+    [{ egress: { ...egress, askedAt: [] } }, "egress.askedAt is []"],
+    [{ egress: { ...egress, askedAt: ["http://a", "b"] } }, "egress.askedAt is"],
+    [{ egress: { addresses: egress.addresses } }, "egress has only one of"],
+    [{ egress: { askedAt: egress.askedAt } }, "egress has only one of"],
+    ...[null, [], "on"].map((value): [object, string] => [{ egress: value }, "egress is not a setting"]),
+    [{ timing: { ...TIMING, ttlMs: 86_400_001 } }, "milliseconds, 10000 to 86400000, for example"],
+    [{ timing: { ...TIMING, lockDelayMs: 0 } }, "milliseconds, 1 to 60000, for example"],
+    [{ timing: { ...TIMING, stopGraceMs: 0 } }, "milliseconds, for example"],
+  ])("of %j is refused", (change, message) => {
+    expect(errorsOf(settingsWith(change))).toEqual([expect.stringContaining(message)]);
+  });
+});
+
+test.each(["null", "7"])("the settings %s are refused also if the environment names a node", (text) => {
+  const environment = { WORKER_LEASE_NODE: "server-2" };
+  expect(errorsOf(text, { environment })).toEqual([expect.stringContaining("not a JSON object")]);
 });

@@ -18,7 +18,15 @@ afterEach(() =>
 const portOf = (server: Server) => (server.address() as AddressInfo).port;
 
 /** Starts the status server for a fake loop that is in standby, or has been active for 4 s and renewed 1.5 s ago. */
-async function startServer({ active, changes = {} }: { active: boolean; changes?: Partial<LeaseSettings> }) {
+async function startServer({
+  active,
+  changes = {},
+  parts = {},
+}: {
+  active: boolean;
+  changes?: Partial<LeaseSettings>;
+  parts?: object;
+}) {
   const { log, lines } = recordingLog();
   const settings = settingsWith({ address: "127.0.0.1", ...changes });
   const state = active
@@ -31,6 +39,7 @@ async function startServer({ active, changes = {} }: { active: boolean; changes?
     child: active ? { pid: 42 } : undefined,
     counts: { renewed: 5, "renew-failed": 2, "renew-lost": 1, acquired: 3, start: 4, kill: 6 },
     health: () => ({ ok: active, detail: "d" }),
+    ...parts,
   };
   const server = await startStatusServer(settings, loop as unknown as LeaseLoop, new FailureLog(log, () => 0));
   open.push(server);
@@ -78,6 +87,7 @@ test("/state returns the full lease state", async () => {
     version: "source",
   });
   expect(Date.parse(String(state.since))).toBeGreaterThanOrEqual(began - 4_001);
+  expect(Date.parse(String(state.since))).toBeLessThanOrEqual(Date.now() - 4_000);
   expect(JSON.parse((await (await startServer({ active: false })).get("/state")).text)).toMatchObject({
     phase: "standby",
     session: null,
@@ -170,4 +180,35 @@ test("a port in use is an error", async () => {
   await expect(startServer({ active: true, changes: { port: portOf(server) } })).rejects.toMatchObject({
     code: "EADDRINUSE",
   });
+});
+
+test.each([
+  ["armed", true, [1, 1]],
+  ["arming", false, [0, 0]],
+])("a fence that is %s and the public address are reported", async (fence, expected, [armed, listed]) => {
+  const parts = { fence: { state: fence }, publicAddress: { address: "198.51.100.7", expected } };
+  const { get } = await startServer({ active: true, parts, changes: { node: 'a"\\\n' } });
+  expect(JSON.parse((await get("/state?any")).text)).toMatchObject({
+    fence,
+    publicAddress: "198.51.100.7",
+    publicAddressExpected: expected,
+  });
+  const { text } = await get("/metrics");
+  for (const part of [`fence_armed ${armed}\n`, `public_address_expected ${listed}\n`, 'node="a\\"\\\\\\n"'])
+    expect(text).toContain(part);
+  expect(text).not.toContain("child_metrics_up");
+});
+
+test("the worker's metrics are logged as recovered", async () => {
+  const statuses = [500, 200];
+  const childMetricsUrl = await serveWorkerMetrics((respond) => respond(statuses.shift()!, ""));
+  const { get, lines } = await startServer({ active: true, changes: { childMetricsUrl } });
+  for (let count = 0; count < 2; count++) await get("/metrics");
+  expect(lines.map(({ event }) => event)).toEqual(["child-metrics-fail", "child-metrics-answers"]);
+});
+
+test("listens on the configured address only, and survives the error of a connection", async () => {
+  const { server, get } = await startServer({ active: true });
+  server.emit("error", new Error("EMFILE"));
+  expect([(server.address() as AddressInfo).address, (await get("/healthz")).status]).toEqual(["127.0.0.1", 200]);
 });

@@ -3,8 +3,11 @@ import { createServer as http, type Server as HttpServer } from "node:http";
 import { createServer, type AddressInfo, type Server } from "node:net";
 import type { LeaseRequest, ProtocolEventWithoutTimestamp } from "../../../runtime/worker-lease/consul";
 import { withDataStoreChecks } from "../../../runtime/worker-lease/data-stores";
-import { recordingLog } from "./program";
+import { replace } from "../../replace";
+import { createWait } from "../../wait";
+import { recordingLog, type LogLine } from "./program";
 
+const until = createWait({ ms: 10_000, everyMs: 5 });
 const FREE = { type: "observed", owner: "nomad", ownerIndex: 1, holder: null } as const;
 const ACQUIRE: LeaseRequest = { type: "acquire", session: "a", ownerIndex: 1 };
 const [READY, STARTING] = ["R\0\0\0\x08\0\0\0\0", "E\0\0\0\x20SFATAL\0VFATAL\0C57P03\0Mstarting\0\0"];
@@ -13,6 +16,7 @@ let postgres: Server;
 let convex: HttpServer;
 let postgresReply: string;
 let version: number;
+let lines: LogLine[];
 let runs: { id: string; status: string; trigger: string; started_at: string }[];
 const portOf = (server: Server | HttpServer) => (server.address() as AddressInfo).port;
 
@@ -46,6 +50,8 @@ afterEach(() => {
  * succeed.
  */
 function createLease(environment: Record<string, string> = {}, observed: ProtocolEventWithoutTimestamp = FREE) {
+  const recording = recordingLog();
+  ({ lines } = recording);
   return withDataStoreChecks(
     {
       perform: async (request) =>
@@ -55,7 +61,7 @@ function createLease(environment: Record<string, string> = {}, observed: Protoco
     },
     {
       owner: "nomad",
-      log: recordingLog().log,
+      log: recording.log,
       environment: {
         CONVEX_URL: `http://127.0.0.1:${portOf(convex)}`,
         TIMESCALE_URL: `postgres://a:b@127.0.0.1:${portOf(postgres)}/c`,
@@ -109,7 +115,7 @@ test("also closes a run of a worker whose clock was an hour ahead", async () => 
 test("acquiring the lease closes abandoned scheduled runs, and no other runs", async () => {
   runs = [run("left"), run("manual", { trigger: "manual" }), run("new", { started_at: inMinutes(1) })];
   await createLease().perform(ACQUIRE);
-  while (runs[0].status === "running") await new Promise((next) => setTimeout(next, 5));
+  await until(() => lines.length, "the runs are closed");
   expect(runs.map(({ status }) => status)).toEqual(["abandoned", "running", "running"]);
 });
 
@@ -132,4 +138,72 @@ test("an invalid Postgres URL is reported without its password", async () => {
     why: expect.stringContaining("TIMESCALE_URL is not a valid URL"),
   });
   expect(JSON.stringify(outcome)).not.toContain("hunter2");
+});
+
+test.each([
+  ["", true],
+  ["0", true],
+  [" OFF ", true],
+  ["no", true],
+  ["1", false],
+])("with the flag %j, the lease is free without Postgres: %s", async (flag, isFree) => {
+  postgresReply = STARTING;
+  const environment = { TIMESCALE_MARKET_DATA_ENABLED: flag, TIMESCALE_OTHER_ENABLED: "false", NEWS_ENABLED: "true" };
+  expect((await observeWith(FREE, environment)).type).toBe(isFree ? "observed" : "observe-failed");
+});
+
+test("Postgres gets a valid startup message, and closing the connection is no answer", async () => {
+  let received: Buffer | undefined;
+  postgres
+    .removeAllListeners("connection")
+    .on("connection", (socket) => socket.once("data", (data) => ((received = data), socket.end())));
+  expect(await observeWith(FREE, { CONVEX_URL: `http://127.0.0.1:${portOf(convex)}//` })).toEqual({
+    type: "observe-failed",
+    why: "the worker is not started until its data stores respond: Postgres at 127.0.0.1: it closed the connection",
+  });
+  expect(received?.toString("latin1")).toBe("\0\0\0\x13\0\x03\0\0user\0gvfx\0\0");
+});
+
+test("closes the running runs that started before now, or more than five minutes ahead, and does so once", async () => {
+  const now = Date.now();
+  replace(Date, "now", () => now);
+  const lease = createLease();
+  runs = [-1, 0, 300_000, 300_001].map((ms) => run(String(ms), { started_at: new Date(now + ms).toISOString() }));
+  runs.push(run("finished", { status: "succeeded" }));
+  await lease.perform(ACQUIRE);
+  await until(() => lines.length, "the runs are closed");
+  expect(runs.map(({ status }) => status)).toEqual(["abandoned", "running", "running", "abandoned", "succeeded"]);
+  await lease.perform({ type: "release", session: "a" });
+  runs = [run("the next worker's")];
+  await lease.perform({ type: "release", session: "a" });
+  expect([runs[0].status, lines]).toMatchObject(["running", [{ event: "runs-ended", fields: { ended: 2 } }]]);
+});
+
+test("a renewal and a poll close no run of the running worker", async () => {
+  const lease = createLease({}, { ...FREE, holder: "a" });
+  runs = [run("left")];
+  await lease.perform(ACQUIRE);
+  await until(() => lines.length, "the runs are closed");
+  runs = [run("ours")];
+  await lease.perform({ type: "renew", session: "a" });
+  await lease.perform({ type: "observe" });
+  // A request that is answered after any that the two have caused.
+  await observeWith(FREE);
+  expect(runs[0].status).toBe("running");
+});
+
+test("without Convex, nothing waits for it, and no run is closed", async () => {
+  const lease = createLease({ CONVEX_URL: "" });
+  expect(await lease.perform({ type: "observe" })).toEqual(FREE);
+  await lease.perform(ACQUIRE);
+  await lease.perform({ type: "release", session: "a" });
+  expect(lines).toEqual([]);
+});
+
+test("an unreachable Convex withholds the lease, but does not prevent its release", async () => {
+  const lease = createLease({ CONVEX_URL: "http://127.0.0.1:1" });
+  expect(await lease.perform({ type: "observe" })).toMatchObject({ why: expect.stringContaining("ECONNREFUSED") });
+  await lease.perform(ACQUIRE);
+  expect(await lease.perform({ type: "release", session: "a" })).toMatchObject({ type: "released" });
+  expect(lines).toContainEqual(expect.objectContaining({ level: "warning", event: "runs-left" }));
 });
