@@ -1,10 +1,14 @@
 /** The comparison and its rounds on a fake clock, with doubles of the app and the exchange. */
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import type { MarketDataReport } from "../../contracts/market-data-report";
-import { loadAppFunctions } from "../../runtime/app-preload/app-functions";
+import { createExportLoader, loadAppFunctions } from "../../runtime/app-preload/app-functions";
 import { SampleComparison } from "../../runtime/app-preload/comparison";
+import type { ExchangeCandle } from "../../runtime/app-preload/exchange-client";
 import { MarketDataChecks } from "../../runtime/app-preload/market-data-checks";
-import { HOUR_MS, MINUTE_MS, toIso } from "../../runtime/app-preload/time";
-import { clock, createMarket, finish, useFakeClock } from "./app-double";
+import { HOUR_MS, MINUTE_MS, pause, toIso } from "../../runtime/app-preload/time";
+import { clock, createMarket, finish, toRow, useFakeClock } from "./app-double";
 
 const PAIRS = ["BTC-USDT", "ETH-USDT"];
 const START = Date.UTC(2027, 0, 31, 12, 10, 20);
@@ -82,7 +86,10 @@ describe("the rounds", () => {
     const state = { config, compare: async () => ({ rows: 1, differing: [] }), problem: undefined as unknown };
     const [report, minutes]: [Partial<MarketDataReport>, number[]] = [{}, []];
     const comparison = { run: () => (minutes.push((Date.now() - START) / MINUTE_MS), state.compare()) };
-    const repair = { run: jest.fn(async (_: number, __: boolean) => undefined), describeProgress: () => undefined };
+    const repair = {
+      run: jest.fn(async (_: number, __: boolean, ___: () => Promise<boolean>) => undefined),
+      describeProgress: () => undefined,
+    };
     void new MarketDataChecks(
       { getIngestionConfig: async (_, __, feed) => (feed === of ? state.config : null) },
       comparison,
@@ -116,6 +123,42 @@ describe("the rounds", () => {
     await clock.tickAsync(21 * MINUTE_MS);
     expect(minutes).toHaveLength(5);
     expect(minutes.filter((_, round) => repair.run.mock.calls[round][1])).toEqual(expected);
+  });
+
+  test("give the repair the rest of the round, or of a minute after a failure, which is logged once", async () => {
+    const { state, repair, report } = start(null);
+    await clock.tickAsync(MINUTE_MS);
+    expect(report.comparison).toMatchObject({ at: START, validUntil: START + 15 * MINUTE_MS });
+    const error = jest.spyOn(console, "error").mockImplementation(() => undefined);
+    state.compare = () => Promise.reject(new Error("refused"));
+    await clock.tickAsync(5 * MINUTE_MS);
+    expect(repair.run.mock.calls.map(([deadline]) => (deadline - START) / MINUTE_MS)).toEqual([4.75, 5.75, 6.75]);
+    expect(error.mock.calls).toEqual([["gvfx: the market data check failed: refused"]]);
+  });
+
+  test("read the operator's pause every 15 s during a repair", async () => {
+    const { state, repair } = start(null);
+    const answers: boolean[] = [];
+    repair.run.mockImplementationOnce(async (_, __, mayContinue) => {
+      state.config = { enabled: false };
+      for (const ms of [14_999, 1]) answers.push(await pause(ms).then(mayContinue));
+    });
+    await clock.tickAsync(15_000);
+    expect(answers).toEqual([true, false]);
+  });
+
+  test("raise no alert early for an interval beyond the range of a timer", async () => {
+    const { state } = start({ enabled: true, refresh_interval_seconds: 30 * 86_400 });
+    await clock.tickAsync(MINUTE_MS);
+    expect(state.problem).toBeUndefined();
+  });
+
+  test("move the alert when the operator lengthens the interval", async () => {
+    const { state } = start(null);
+    await clock.tickAsync(MINUTE_MS);
+    state.config = { enabled: true, refresh_interval_seconds: 3_600 };
+    await clock.tickAsync(30 * MINUTE_MS);
+    expect(state.problem).toBeUndefined();
   });
 
   test("repeat a failed comparison after a minute", async () => {
@@ -160,4 +203,80 @@ test("a function that the app lacks is named", async () => {
   const { app, missing } = await loadAppFunctions(load);
   expect(missing).toEqual(["runBingxMarketDataIngest in src/services/bingx_market_data_ingest"]);
   expect(() => app.runBingxMarketDataIngest({ trigger: "schedule" })).toThrow("the app lacks runBingxMarketDataIngest");
+});
+
+describe("a scripted comparison", () => {
+  const candle = (time: number): ExchangeCandle => ({ time, open: "1", high: "1", low: "1", close: "1", volume: "1" });
+  const [OLDEST, A, B, C] = [60, 3, 2, 1].map((minutes) => START - 20_000 - minutes * MINUTE_MS);
+
+  /** The app stores nothing, so a row differs whenever it is served. @param script the open times of each answer */
+  function create(script: number[][], intervals = ["1m"]) {
+    for (const pair of PAIRS)
+      for (const interval of intervals) market.candles(pair, interval).set(OLDEST, toRow(candle(OLDEST), "bingx_rest"));
+    market.app.backfillBingxCandleWindow = async () => undefined;
+    const listClosedCandles = jest.fn(async (..._: unknown[]) => (script.shift() ?? [OLDEST]).map(candle));
+    return {
+      listClosedCandles,
+      comparison: new SampleComparison(PAIRS, intervals, market.app, { listClosedCandles } as never, 5_000),
+    };
+  }
+
+  test.each<[string, number[][], number, boolean]>([
+    ["is repaired", [[A], []], 2, false],
+    ["returns once", [[A], [A], []], 3, false],
+    ["returns twice", [[A], [A], [A]], 3, true],
+    ["returns twice while candles close", [[A], [A, B], [B, C]], 3, true],
+    ["returns twice with a new candle between", [[A], [A], [B], [B]], 4, true],
+    ["never affects the same candle", [[A], [B], [C], [A], [A], [A]], 4, false],
+  ])("of a difference that %s", async (_, script, attempts, isLasting) => {
+    const { comparison, listClosedCandles } = create(script);
+    const result = await finish(comparison.run(false));
+    expect([result.rows, result.differing, "example" in result]).toEqual([
+      1,
+      isLasting ? ["BTC-USDT 1m"] : [],
+      isLasting,
+    ]);
+    expect([listClosedCandles.mock.calls.length, Date.now() - START]).toEqual([attempts, (attempts - 1) * 10_000]);
+  });
+
+  test("takes each interval from another pair in each round, and requests no candle before the oldest", async () => {
+    const { comparison, listClosedCandles } = create([[], [], [], []], ["1m", "1h"]);
+    for (let round = 0; round < 2; round++) await expect(finish(comparison.run(false))).rejects.toThrow("no closed");
+    const recent = START - 3.5 * MINUTE_MS;
+    expect(listClosedCandles.mock.calls).toEqual([
+      [PAIRS[0], "1m", recent, START],
+      [PAIRS[1], "1h", OLDEST, START],
+      [PAIRS[1], "1m", recent, START],
+      [PAIRS[0], "1h", OLDEST, START],
+    ]);
+  });
+
+  test("forgets a difference that has ended, with or without funding", async () => {
+    const { comparison } = create([[A], [A], [A], [A], []]);
+    expect((await finish(comparison.run(false))).differing).toEqual(["BTC-USDT 1m"]);
+    expect((await finish(comparison.run(false))).differing).toEqual([]);
+  });
+
+  test("requests no funding without stored rates, and clears funding once it is equal", async () => {
+    const comparison = new SampleComparison([PAIRS[0]], [], market.app, market.createClient(), 5_000);
+    await expect(finish(comparison.run(true))).rejects.toThrow("no closed candle");
+    expect(market.requests).toEqual([]);
+    const time = Date.UTC(2027, 0, 31, 8);
+    market.rates.set(time, { pair: PAIRS[0], funding_time: toIso(time), funding_rate: 9 });
+    jest.spyOn(market.app, "upsertBingxFundingRates").mockResolvedValue([]);
+    expect((await finish(comparison.run(true))).differing).toEqual(["BTC-USDT funding"]);
+    jest.restoreAllMocks();
+    expect(await finish(comparison.run(true))).toEqual({ rows: 1, differing: [] });
+  });
+});
+
+test("an export is loaded from the app's folder, and is undefined if its module fails", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "gvfx-app-"));
+  try {
+    writeFileSync(join(folder, "module.mjs"), "export const answer = 42;");
+    const load = createExportLoader(join(folder, "src/jobs/worker.ts"));
+    expect([await load("module.mjs", "answer"), await load("missing.mjs", "answer")]).toEqual([42, undefined]);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
 });

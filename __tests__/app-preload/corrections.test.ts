@@ -1,11 +1,12 @@
 /** The corrections on a fake clock. The app is a double, with and without its faults. */
-import { gunzipSync, gzipSync } from "node:zlib";
+import zlib, { gunzipSync, gzipSync } from "node:zlib";
 import { DAY_MS } from "../../contracts/candle-interval";
 import { FUNDING_PATH, KLINES_PATH } from "../../runtime/app-preload/exchange-client";
 import { KlineCorrection } from "../../runtime/app-preload/kline-correction";
 import { refreshFunding, skipEmptyKlineRequests } from "../../runtime/app-preload/request-corrections";
 import type { Fetch } from "../../runtime/app-preload/lock-tracker";
 import { HOUR_MS, MINUTE_MS, toIso } from "../../runtime/app-preload/time";
+import { replace } from "../replace";
 import { clock, createMarket, EXCHANGE_URL, useFakeClock } from "./app-double";
 
 const BTC = "BTC-USDT";
@@ -133,5 +134,147 @@ describe("kline requests", () => {
     expect(market.requests).toHaveLength(1);
     clock.tick(10 * MINUTE_MS);
     expect(await get(send, KLINES_PATH, `interval=1m&limit=5&endTime=${MONTH}`)).toHaveLength(5);
+  });
+});
+
+describe("the limits of the request corrections", () => {
+  const NOW = MINUTE + 1_000;
+  const urlOf = (path: string, query: string) => `${EXCHANGE_URL}${path}?symbol=${BTC}&${query}`;
+  const answering = (body: object) => jest.fn<ReturnType<Fetch>, Parameters<Fetch>>(async () => Response.json(body));
+
+  test.each([
+    ["that end a minute ago", urlOf(FUNDING_PATH, `endTime=${NOW - MINUTE_MS}`), { code: 0 }, 2],
+    ["that end later", urlOf(FUNDING_PATH, `endTime=${NOW - MINUTE_MS + 1}`), { code: 0 }, 1],
+    ["that are refused", urlOf(FUNDING_PATH, "endTime=1"), { code: 100410 }, 1],
+    ["in a Request object", new Request(urlOf(FUNDING_PATH, "endTime=1")), { code: 0 }, 1],
+    ["on another path", urlOf(KLINES_PATH, "endTime=1"), { code: 0 }, 1],
+  ])(
+    "a request for funding rates %s is followed by a refresh only if it asked for old ones and got none",
+    async (_, input, body, count) => {
+      const send = answering(body);
+      expect(await (await refreshFunding(send)(input)).json()).toEqual(body);
+      expect(send).toHaveBeenCalledTimes(count);
+    },
+  );
+
+  test.each([
+    urlOf(KLINES_PATH, `startTime=${NOW}`),
+    urlOf(KLINES_PATH, "startTime=1&endTime=2"),
+    urlOf(KLINES_PATH, "limit=5"),
+    urlOf(FUNDING_PATH, "endTime=1"),
+  ])("%s gets the exchange's own refusal", async (url) => {
+    expect(await (await skipEmptyKlineRequests(answering({ code: 1 }))(url)).json()).toEqual({ code: 1 });
+  });
+
+  test.each([
+    [{ code: 0, data: [] }, 90 * MINUTE_MS],
+    [{ code: 1 }, 7.5 * MINUTE_MS],
+    [undefined, 7.5 * MINUTE_MS],
+  ])("after the answer %j, older candles are not requested for %d ms", async (body, ms) => {
+    jest.spyOn(Math, "random").mockReturnValue(0.5);
+    const send = jest.fn(async () => (body ? Response.json(body) : Promise.reject(new Error("unreachable"))));
+    const skipping = skipEmptyKlineRequests(send);
+    const counts: number[] = [];
+    for (const [wait, end] of [
+      [0, 1],
+      [ms - 1, 1],
+      [1, 1],
+      [0, 2],
+    ]) {
+      clock.tick(wait);
+      expect(await (await skipping(urlOf(KLINES_PATH, `endTime=${end}`))).json()).toMatchObject({ code: 0, data: [] });
+      counts.push(send.mock.calls.length);
+    }
+    expect(counts).toEqual([1, 1, 2, 3]);
+  });
+});
+
+describe("a single message", () => {
+  const zip = (data: unknown, interval = "1m") =>
+    gzipSync(JSON.stringify({ dataType: `${BTC}@kline_${interval}`, data }));
+
+  function connect() {
+    const correction = new KlineCorrection("1m");
+    const socket = new (correction.wrap(EventTarget as never))("");
+    return {
+      decide: (parser?: unknown) => void correction.decide(async () => parser, market.app, ["ETH-USDT", BTC], 5_000),
+      /** Returns what the app's listener receives. */
+      deliver(data: unknown): unknown[] {
+        const received: unknown[] = [];
+        const listener = (event: MessageEvent) => received.push(event.data);
+        socket.addEventListener("message", listener);
+        socket.dispatchEvent(new MessageEvent("message", { data }));
+        socket.removeEventListener("message", listener);
+        return received;
+      },
+    };
+  }
+  const listDecisions = () =>
+    (console.log as jest.Mock).mock.calls.map(([line]) => line.split(" is ").slice(1).join(" is "));
+
+  test.each([
+    ["text", "Ping"],
+    ["no gzip", Buffer.from("@kline_1m")],
+    ["another feed", gzipSync('{"dataType":"BTC-USDT@trade"}')],
+    ["no JSON", gzipSync("@kline_1m")],
+    ["an unknown interval", zip([{ T: MINUTE }], "1y")],
+    ["no candles", zip(null)],
+    ["a candle with both times", zip([{ T: MINUTE }, { t: MINUTE, T: MINUTE }])],
+    ["a candle without a time", zip([{ T: MINUTE }, {}])],
+  ])("with %s passes unchanged, even before the decision", (_, data) => {
+    expect(connect().deliver(data)[0]).toBe(data);
+  });
+
+  test("keeps its binary type, and may hold its candle outside a list", async () => {
+    const { decide, deliver } = connect();
+    decide();
+    await clock.tickAsync(0);
+    const frame = zip({ T: MINUTE });
+    const [[bytes], [buffer]] = [deliver(frame), deliver(new Uint8Array(frame).buffer)];
+    expect([Buffer.isBuffer(bytes), buffer instanceof ArrayBuffer]).toEqual([true, true]);
+    expect(JSON.parse(String(gunzipSync(bytes as Buffer))).data).toEqual({ t: MINUTE, T: MINUTE + MINUTE_MS });
+  });
+
+  test("is unzipped once, and not at all if it is text or the correction is off", async () => {
+    const { decide, deliver } = connect();
+    decide();
+    await clock.tickAsync(0);
+    const unzip = jest.fn(gunzipSync);
+    replace(zlib, "gunzipSync", unzip);
+    const counts = ["Ping", zip([{ T: MINUTE }]), zip([{ T: MINUTE + DAY_MS }]), zip([{ T: MINUTE }])].map(
+      (data) => (deliver(data), unzip.mock.calls.length),
+    );
+    expect(counts).toEqual([0, 1, 2, 2]);
+  });
+
+  test("that is more than two minutes ahead turns the correction off for good", async () => {
+    const { decide, deliver } = connect();
+    const ahead = (ms: number) => zip([{ T: MINUTE }, { T: Date.now() + 2 * MINUTE_MS + ms }]);
+    expect(deliver(ahead(0))).toEqual([]);
+    const frames = [ahead(1), zip([{ T: MINUTE }])];
+    expect(deliver(frames[0])[0]).toBe(frames[0]);
+    decide();
+    decide(() => [{ open_time: toIso(Date.UTC(2026, 0)) }]);
+    await clock.tickAsync(5_000);
+    expect(deliver(frames[1])[0]).toBe(frames[1]);
+    expect([listDecisions(), clock.countTimers()]).toEqual([["off: the exchange sends close times"], 0]);
+  });
+
+  test("turns the correction on once its streamed row has been read twice", async () => {
+    const { decide, deliver } = connect();
+    const store = (time: number, source: string) =>
+      market
+        .candles(BTC, "1m")
+        .set(time, { open_time: toIso(time), open: 1, high: 1, low: 1, close: 1, volume: 1, source });
+    decide();
+    await clock.tickAsync(10_000);
+    deliver(zip([{ T: MINUTE }]));
+    store(MINUTE + MINUTE_MS, "bingx_rest");
+    await clock.tickAsync(10_000);
+    store(MINUTE, "bingx_ws");
+    await clock.tickAsync(5_000);
+    expect(listDecisions()).toEqual([]);
+    await clock.tickAsync(5_000);
+    expect(listDecisions()).toEqual(["on: the app does not read T as the open time"]);
   });
 });

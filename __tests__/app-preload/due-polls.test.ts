@@ -1,5 +1,6 @@
 /** The polls on a fake clock, with a double of the app's schedule. */
 import { FEED_NAMES } from "../../contracts/markets";
+import type { AppFunctions } from "../../runtime/app-preload/app-functions";
 import { pollWhenDue } from "../../runtime/app-preload/due-polls";
 import { pause, toIso } from "../../runtime/app-preload/time";
 import { clock, useFakeClock } from "./app-double";
@@ -39,4 +40,39 @@ test("hourly feeds get one attempt an hour", async () => {
 test("a paused feed does not delay the others, and no attempt is made if all are paused", async () => {
   expect(await simulate(100, 60, ["candles"])).toEqual([20, 86].map((second) => [second, 6]));
   expect(await simulate(7_200, 60, FEED_NAMES)).toEqual([]);
+});
+
+describe("a poll", () => {
+  type Due = Awaited<ReturnType<AppFunctions["shouldRunIngestion"]>>;
+  const dueAt = (ms: number): Due => ({ allowed: false, reason: "interval", nextRunAt: toIso(ms) });
+
+  /** Returns the time of the schedule's second reading. @param first the candles' state; `others` is the rest's */
+  async function findNextReading(first: Due, others: Due, ingest = async (): Promise<unknown[]> => []) {
+    const times: number[] = [];
+    void pollWhenDue({
+      shouldRunIngestion: async ({ feed }) => (feed === "candles" ? (times.push(Date.now()), first) : others),
+      runBingxMarketDataIngest: ingest,
+    });
+    await clock.tickAsync(120_000);
+    return times[1];
+  }
+
+  test.each<[string, Due, Due, number]>([
+    ["waits for feeds that are due within ten seconds", dueAt(20_000), dueAt(30_000), 30_250],
+    ["does not wait for later feeds", dueAt(20_000), dueAt(30_001), 20_250],
+    ["reads a changed schedule after two minutes", dueAt(600_000), dueAt(600_000), 120_000],
+    ["waits for a running ingest", { ...dueAt(90_000), reason: "running" }, dueAt(90_000), 15_250],
+    ["waits for a feed without a time", { allowed: false }, dueAt(90_000), 15_250],
+    ["is not started for a feed that the app still refuses", dueAt(-5), dueAt(90_000), 251],
+    ["is repeated after 15 s if it got no lock", { allowed: true }, { allowed: true }, 15_000],
+  ])("%s", async (_, first, others, next) => expect(await findNextReading(first, others)).toBe(next));
+
+  test("is followed at once by the next reading, or a minute after its failure", async () => {
+    const due = { allowed: true };
+    const error = jest.spyOn(console, "error").mockImplementation(() => undefined);
+    expect(await findNextReading(due, due, () => Promise.reject(new Error("refused")))).toBe(60_000);
+    expect(error).toHaveBeenCalledWith("gvfx: the poll failed: refused");
+    clock.reset();
+    expect(await findNextReading(due, due, async () => ["summary"])).toBe(250);
+  });
 });

@@ -1,7 +1,8 @@
 /** The preload's reading of the positions, with answers in the shapes of BingX's documents. */
-import { POSITIONS_PATH } from "../../contracts/positions";
+import { POSITIONS_PATH, POSITIONS_TIMEOUT_MS } from "../../contracts/positions";
 import { createPositionsReader, servePositions } from "../../runtime/app-preload/positions";
 import { books, long, short } from "../trading/readings";
+import { finish, useFakeClock } from "./app-double";
 
 const ENV = { BINGX_API_KEY: "the-key", BINGX_SECRET_KEY: "the-secret", BINGX_BASE_URL: "http://127.0.0.1:1" };
 
@@ -89,4 +90,76 @@ test("the route needs the API's token, and leaves the app's routes alone", async
   expect(await get(POSITIONS_PATH, "Bearer token")).toBe('{"hasKey":false}');
   expect(await get(POSITIONS_PATH, "Bearer other")).toContain("Unauthorized");
   expect(await get("/trades", "")).toBe("app");
+});
+
+test("without an API key, a secret alone reads nothing", async () => {
+  const fail = () => Promise.reject(new Error("called"));
+  expect(await createPositionsReader({ BINGX_SECRET_KEY: "s" }, fail, fail)()).toEqual({ hasKey: false });
+});
+
+test.each([[null], [{ positionSide: "LONG", positionAmt: "1" }]])("the position %j is an error", async (row) => {
+  expect(await setUp(() => ({ code: 0, data: [row] })).readExchange()).toEqual({
+    error: "the exchange's positions have an unknown format",
+  });
+});
+
+test("an answer without a list, and an unreachable exchange, are no rejections", async () => {
+  expect(await setUp(() => ({ code: 0 })).readExchange()).toEqual({ error: expect.stringContaining("without a list") });
+  const { readExchange } = setUp(() => {
+    throw new Error("no timestamp");
+  });
+  expect(await readExchange()).toEqual({ error: "the exchange is unreachable: no timestamp" });
+});
+
+describe("on a fake clock", () => {
+  useFakeClock(1_000_000);
+
+  test.each([
+    [[long(1), long(2, "ETH-USDT")], false, 1, false],
+    [[long(1), short(2)], true, 2, false],
+    [[long(1), short(2)], false, 2, true],
+  ])(
+    "the account's mode is read only for books with both sides: %j, %s",
+    async (positions, dualSidePosition, count, isOneWay) => {
+      const answer = ({ pathname }: URL) => ({ code: 0, data: pathname.endsWith("/dual") ? { dualSidePosition } : [] });
+      const { requests, readExchange } = setUp(answer, books(positions));
+      expect(await finish(readExchange())).toEqual({ positions: [], isOneWay });
+      expect(requests.map(({ searchParams }) => searchParams.get("recvWindow"))).toEqual(Array(count).fill("5000"));
+    },
+  );
+
+  const [first, second, failure] = [books([long(1)]), books(), new Error("Postgres is down")];
+  test.each([
+    [
+      [first, second],
+      [first, second],
+    ],
+    [[failure, second], { error: failure.message }],
+    [[first, failure], { error: failure.message }],
+  ])("the books are read before and after the exchange: %j", async (answers, app) => {
+    const left = [...answers];
+    const read = createPositionsReader(
+      { ...ENV, BINGX_RECV_WINDOW: "900" },
+      async (url) => Response.json({ code: 0, data: String(url).includes("recvWindow=900&") && [] }),
+      async () => (left[0] instanceof Error ? Promise.reject(left.shift()) : (left.shift() as typeof first)),
+    );
+    expect(await finish(read())).toEqual({
+      hasKey: true,
+      at: 1_000_000,
+      app,
+      exchange: { positions: [], isOneWay: false },
+    });
+  });
+});
+
+test("without a token the route is open, to GET only, and outlasts Bun's idle timeout", async () => {
+  const handle = servePositions(
+    () => new Response("app"),
+    async () => ({ hasKey: false }),
+  );
+  const server = { timeout: jest.fn() };
+  const send = async (method: string) =>
+    (await handle(new Request(`http://api${POSITIONS_PATH}`, { method }), server)).text();
+  expect([await send("GET"), await send("POST")]).toEqual(['{"hasKey":false}', "app"]);
+  expect(server.timeout.mock.calls).toEqual([[expect.any(Request), POSITIONS_TIMEOUT_MS / 1_000]]);
 });

@@ -1,6 +1,8 @@
 /** The repair on a fake clock, with doubles of the app and the exchange. */
 import { candleCloseTime, DAY_MS } from "../../contracts/candle-interval";
+import { findGaps, readCandles, storeCandles } from "../../runtime/app-preload/candle-rows";
 import type { ExchangeCandle } from "../../runtime/app-preload/exchange-client";
+import { fillFundingGaps } from "../../runtime/app-preload/funding-repair";
 import { MarketDataRepair } from "../../runtime/app-preload/market-data-repair";
 import { HOUR_MS, MINUTE_MS, toIso } from "../../runtime/app-preload/time";
 import { clock, createMarket, finish, toRow, useFakeClock } from "./app-double";
@@ -169,4 +171,129 @@ test.each([
   ["2027-02-28T16:00Z", 31],
 ])("the month that opens at %s has %d days", (open, days) => {
   expect(candleCloseTime(Date.parse(open), "1M")).toBe(Date.parse(open) + days * DAY_MS);
+});
+
+describe("the order of the work", () => {
+  /** Records the requests to an exchange that serves nothing. */
+  function createRecording(intervals: string[], pairs = [BTC]) {
+    const requests: string[] = [];
+    const exchange = {
+      listClosedCandles: async (_: string, interval: string, __: number, to: number) => (
+        requests.push(`${interval} ${to > START ? "recent" : "old"}`),
+        []
+      ),
+      listFundingRates: async () => (requests.push("funding"), []),
+    };
+    for (const time of [0, 24 * HOUR_MS])
+      market.rates.set(time, { pair: BTC, funding_time: toIso(time), funding_rate: 0 });
+    return { requests, repair: new MarketDataRepair(pairs, intervals, market.app, exchange as never) };
+  }
+
+  test("is recent candles from the shortest interval, funding, and old candles from the longest", async () => {
+    for (const interval of ["1m", "5m"]) await market.storeShifted(BTC, interval, 600);
+    const { repair, requests } = createRecording(["1m", "5m"]);
+    await run(repair);
+    expect([...new Set(requests)]).toEqual(["1m recent", "5m recent", "funding", "5m old", "1m old"]);
+  });
+
+  test("has no old candles at its deadline, and nothing while it may not continue", async () => {
+    await market.storeShifted(BTC, "5m", 600);
+    const { repair, requests } = createRecording(["5m"]);
+    await finish(repair.run(Infinity, true, async () => false));
+    expect([requests, repair.describeProgress()?.percent]).toEqual([[], 0]);
+    await run(repair, 0);
+    expect(requests).toEqual(["5m recent", "funding"]);
+  });
+
+  test("has funding once an hour, if the round includes it", async () => {
+    const { repair, requests } = createRecording(["1m"]);
+    const counts: number[] = [];
+    for (const [ms, withFunding] of [
+      [0, false],
+      [0, true],
+      [HOUR_MS - 1, true],
+      [1, true],
+    ] as const) {
+      clock.tick(ms);
+      await finish(repair.run(Infinity, withFunding, async () => true));
+      counts.push(requests.length);
+    }
+    expect([counts, repair.describeProgress()]).toEqual([[0, 1, 1, 2], undefined]);
+  });
+});
+
+test("holes are listed newest first, and separate ones are not joined", async () => {
+  const served = await market.storeShifted(BTC, "5m", 990);
+  const holes = [900, 20, 10].map((at) => ({ from: served[at].time, to: served[at + 2].time }));
+  market.exchange.configure({ holes });
+  for (const { from } of holes) for (const time of [from, from + 5 * MINUTE_MS]) market.candles(BTC, "5m").delete(time);
+  const repair = create("5m");
+  await run(repair);
+  expect(repair.describeProgress()!.holes).toMatchObject(holes);
+});
+
+test.each<[number[], number[][]]>([
+  [[0, 12], []],
+  [[0, 13], [[0, 13]]],
+  [[0, 4, 10], []],
+  [[0, 4, 11], [[4, 11]]],
+  [
+    [0, 1_000],
+    [
+      [40, 1_000],
+      [0, 40],
+    ],
+  ],
+  [[0, 960], [[0, 960]]],
+])("between the funding rates at the hours %j, the spans %j are requested", async (hours, spans) => {
+  const times = hours.map((hour) => hour * HOUR_MS);
+  for (const time of times) market.rates.set(time, { pair: BTC, funding_time: toIso(time), funding_rate: 0 });
+  // Serves a rate at both ends of the span, and just before it.
+  const listFundingRates = jest.fn(async (_: string, from: number, to: number) =>
+    [from, from + 1, to].map((fundingTime) => ({ fundingTime, fundingRate: "1" })),
+  );
+  const upsert = jest.spyOn(market.app, "upsertBingxFundingRates");
+  const added = await fillFundingGaps(market.app, { listFundingRates } as never, BTC);
+  expect(listFundingRates.mock.calls).toEqual(spans.map(([from, to]) => [BTC, from * HOUR_MS - 1, to * HOUR_MS]));
+  const rate = { pair: BTC, funding_rate: 1, funding_time: toIso(40 * HOUR_MS), source: "bingx_rest" };
+  expect([added, upsert.mock.calls]).toEqual(spans.length > 1 ? [1, [[[rate]]]] : [0, []]);
+});
+
+test.each<[number[], number[][]]>([
+  [[], [[0, 5]]],
+  [[4, 3, 2, 1, 0], []],
+  [
+    [1, 2, 3],
+    [
+      [0, 1],
+      [4, 5],
+    ],
+  ],
+  [[0.5, 2, 3, 4], []],
+  [[0, 1, 3, 4], [[2, 3]]],
+])("in five minutes, candles at the minutes %j leave the gaps %j", (minutes, gaps) => {
+  const toMs = (minute: number) => minute * MINUTE_MS + START;
+  expect(findGaps(minutes.map(toMs), "1m", { from: toMs(0), to: toMs(5) })).toEqual(
+    gaps.map(([from, to]) => ({ from: toMs(from), to: toMs(to) })),
+  );
+});
+
+test("a span's end is excluded when candles are read, and the last candle is included when they are stored", async () => {
+  const [series, served] = [{ pair: BTC, interval: "1m" }, await market.storeShifted(BTC, "1m", 3)];
+  const stored = await readCandles(market.app, series, { from: served[0].time, to: served[2].time });
+  expect([...stored.keys()]).toEqual([served[0].time, served[1].time]);
+  const backfill = jest.spyOn(market.app, "backfillBingxCandleWindow");
+  await storeCandles(market.app, series, served);
+  expect(backfill.mock.calls).toMatchObject([
+    [{ startTime: toIso(served[0].time), endTime: toIso(served[2].time + 1) }],
+  ]);
+});
+
+test("added funding rates count as repaired rows", async () => {
+  await market.storeShifted(BTC, "1m", 10);
+  for (const time of [8, -16].map((hour) => Date.UTC(2027, 0, 31, hour)))
+    market.rates.set(time, { pair: BTC, funding_time: toIso(time), funding_rate: 0 });
+  const repair = create("1m");
+  await run(repair);
+  expect(repair.describeProgress()!.repairedRows).toBe(12);
 });

@@ -58,8 +58,9 @@ export class LockTracker {
   }
 
   private async release(id: string, send: () => Promise<Response>): Promise<Response> {
-    const [key, released] = [...this.runs].find(([, run]) => run.id === id) ?? [];
-    if (!key || !released) return send();
+    const found = [...this.runs].find(([, run]) => run.id === id);
+    if (!found) return send();
+    const [key, released] = found;
     let isReleased = false;
     try {
       const response = await send();

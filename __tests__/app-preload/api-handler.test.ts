@@ -1,0 +1,71 @@
+/** The marker by which a drain sees the API's writes, on a fake clock. */
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { ORDINARY_TIMEOUT } from "../../contracts/http";
+import { RL_SERVICE_WRITES } from "../../contracts/http-writes";
+import { wrapApiHandler } from "../../runtime/app-preload/api-handler";
+import { WORK_REPORT_PATH } from "../../runtime/shared/work-report";
+import { clock, useFakeClock } from "./app-double";
+
+useFakeClock(0);
+let root: string;
+beforeEach(() => void (root = mkdtempSync(join(tmpdir(), "gvfx-handler-"))));
+afterEach(() => rmSync(root, { recursive: true }));
+
+function createApi(folder = join(root, "task/work")) {
+  const pending: ((response: Response | Promise<never>) => void)[] = [];
+  const handle = wrapApiHandler(() => new Promise((resolve) => pending.push(resolve)), folder);
+  return {
+    handle,
+    isBusy: () => existsSync(join(folder, "busy")),
+    /** Starts a request, and returns the function that ends it. */
+    begin(method: string, path = "/risk-limits") {
+      const response = handle(new Request(`http://api${path}`, { method }), undefined);
+      const resolve = pending.at(-1)!;
+      return (answer: Response | Promise<never> = new Response()) => (resolve(answer), response);
+    },
+  };
+}
+
+test("a predecessor's marker is removed, and the work report is served without the app", async () => {
+  writeFileSync(join(root, "busy"), "");
+  const { handle, isBusy } = createApi(root);
+  const response = await handle(new Request(`http://api${WORK_REPORT_PATH}`), undefined);
+  expect([isBusy(), await response.json()]).toEqual([false, { held: [], dropped: [], acquiring: [], problems: {} }]);
+});
+
+test.each(["GET", "HEAD", "OPTIONS"])("%s is no write", async (method) => {
+  const { begin, isBusy } = createApi();
+  const [end, answer] = [begin(method), new Response()];
+  expect(isBusy()).toBe(false);
+  expect(await end(answer)).toBe(answer);
+});
+
+test("the marker exists until the last write has ended, even with an error", async () => {
+  const { begin, isBusy } = createApi();
+  const [first, second] = [begin("POST"), begin("PATCH")];
+  await first();
+  expect(isBusy()).toBe(true);
+  await expect(second(Promise.reject(new Error("failed")))).rejects.toThrow("failed");
+  expect([isBusy(), clock.countTimers()]).toEqual([false, 0]);
+});
+
+test("the end of a write succeeds although its marker is already gone", async () => {
+  const end = createApi(root).begin("POST");
+  rmSync(join(root, "busy"));
+  expect((await end()).status).toBe(200);
+});
+
+test.each([
+  ["/risk-limits", false],
+  [RL_SERVICE_WRITES.find(({ long }) => long)!.path, false],
+  ["/agents/a1/training?force=1", true],
+])("a write to %s counts beyond the ordinary timeout: %s", (path, isLong) => {
+  const { begin, isBusy } = createApi();
+  begin("POST", path);
+  clock.tick(ORDINARY_TIMEOUT.milliseconds - 1);
+  expect(isBusy()).toBe(true);
+  clock.tick(1);
+  expect(isBusy()).toBe(isLong);
+});
