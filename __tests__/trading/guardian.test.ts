@@ -15,6 +15,8 @@ const OFF = { enabled: false, reason: null };
 let platform: PlatformDouble;
 let guardian: TradingHaltEnforcer;
 let alerts: string[];
+let logged: string[];
+let now: number;
 
 const store = (record: HaltRecord) => platform.kv.set(KEYS.tradingHalt, formatHaltRecord(record));
 async function check(times = 2) {
@@ -24,14 +26,17 @@ async function check(times = 2) {
   }
 }
 
-beforeEach(async () => {
-  [platform, alerts] = [await PlatformDouble.start(), []];
-  guardian = new TradingHaltEnforcer(
-    { api: platform.url("server-1"), apiToken: API_TOKEN, key: KEYS.tradingHalt, idleIntervalMs: 0 },
+const createGuardian = (idleIntervalMs: number) =>
+  new TradingHaltEnforcer(
+    { api: platform.url("server-1"), apiToken: API_TOKEN, key: KEYS.tradingHalt, idleIntervalMs },
     new CutoverSwitches({ address: platform.url("consul-1"), token: "t" }, KEYS),
-    { now: Date.now, log: () => undefined },
+    { now: () => now, log: (level, message) => void logged.push(`${level} ${message}`) },
     (kind, severity, _summary, { reason }) => alerts.push(`${kind} ${severity} ${reason}`),
   );
+
+beforeEach(async () => {
+  [platform, alerts, logged, now] = [await PlatformDouble.start(), [], [], 0];
+  guardian = createGuardian(0);
 });
 afterEach(() => platform.close());
 
@@ -129,4 +134,100 @@ test.each([
   const rest = { overall: "pass", procedures: [], systemJobs: { evaluations: {}, failed: {} } };
   const text = formatMetrics({ ...empty, ...rest, switches: { workerOwner: "", traffic: "" }, tradingHalt });
   expect(text.split("\n").filter((line) => line.startsWith("gvfx_guardian_trading_halted"))).toEqual(lines);
+});
+
+describe("a check", () => {
+  const SET = ["info turned the app's kill switch on, because trading is halted"];
+  const listWarnings = () => logged.filter((line) => line.startsWith("warning")).map((line) => line.split("set: ")[1]);
+
+  test("runs once in the idle interval without a halt, and every time during one", async () => {
+    guardian = createGuardian(15_000);
+    const counts: number[] = [];
+    for (const at of [50_000, 64_999, 65_000, 65_001]) {
+      now = at;
+      if (at === 65_000) store(HALTED);
+      await check(1);
+      counts.push(platform.servers.get("consul-1")!.requests.length);
+    }
+    expect(counts).toEqual([1, 1, 2, 3]);
+  });
+
+  test("does not overlap another", async () => {
+    await Promise.all([guardian.check(), guardian.check()]);
+    expect(platform.app.requests).toBe(1);
+  });
+
+  test("writes and logs only what a layer lacks", async () => {
+    store(HALTED);
+    await check();
+    expect([platform.kv.writes, logged, platform.app.requests]).toEqual([[], SET, 3]);
+  });
+
+  test("knows whether Consul was ever read", async () => {
+    platform.kv.outage = () => true;
+    await check(1);
+    expect([guardian.hasReadRecord, logged]).toEqual([false, []]);
+    platform.kv.outage = undefined;
+    await check(1);
+    expect(guardian.hasReadRecord).toBe(true);
+  });
+
+  test.each([
+    [500, [{ ModifyIndex: 1, Value: btoa(formatHaltRecord(RESUMED)) }]],
+    [200, []],
+  ])("keeps the halt, and writes nothing, after Consul's answer %d %j", async (status, body) => {
+    store(HALTED);
+    await check(1);
+    platform.kv.answer = () => ({ status, body });
+    await check();
+    expect([guardian.halt, listWarnings()]).toEqual([HALT, [`GET of ${KEYS.tradingHalt} answered ${status}`]]);
+  });
+
+  test.each<[string, number, unknown, string]>([
+    ["GET", 200, { id: "local-fallback", kill_switch: false }, "the app cannot read its kill switch"],
+    ["GET", 200, { id: "c1" }, "the app cannot read its kill switch"],
+    ["GET", 200, "<html>", "GET /agent/config answered 200"],
+    ["GET", 503, { id: "c1", kill_switch: true }, "GET /agent/config answered 503"],
+    ["POST", 200, { enabled: false }, "the kill switch is still off after it was set"],
+  ])("warns once for each outage in which %s answers %d %j", async (method, status, body, warning) => {
+    store(HALTED);
+    const answer = platform.app.answer.bind(platform.app);
+    for (const isFailing of [true, false, true]) {
+      platform.app.killSwitch = OFF;
+      platform.app.answer = (request) => (isFailing && request.method === method ? { status, body } : answer(request));
+      await check();
+    }
+    expect(listWarnings()).toEqual([warning, warning]);
+  });
+
+  test.each<[string, () => unknown, string[]]>([
+    ["succeeds", () => undefined, ["info stored the trading halt in Consul, for the gateways"]],
+    ["loses against another client", () => (platform.kv.beforeWrite = () => store(RESUMED)), []],
+    ["fails", () => (platform.kv.outage = ({ method }) => method === "PUT"), [expect.stringMatching(/PUT of .* 500$/)]],
+  ])("reports a write of the record that %s", async (_, arrange, lines) => {
+    platform.app.killSwitch = MARKED;
+    arrange();
+    await check(1);
+    expect(logged).toEqual(lines);
+  });
+
+  test("writes no record that it could not read", async () => {
+    platform.app.killSwitch = MARKED;
+    platform.kv.outage = ({ method }) => method === "GET";
+    await check(1);
+    expect(platform.servers.get("consul-1")!.requests.map(({ method }) => method)).toEqual(["GET"]);
+  });
+});
+
+test("announces a second halt, and the same one if it returns after its resume", async () => {
+  for (const record of [HALTED, RESUMED, HALTED, { ...HALTED, since: "2026-11-27T00:00:00.000Z", reason: "again" }]) {
+    store(record);
+    await check();
+  }
+  expect(alerts.map((alert) => alert.replace("trading-halt ", ""))).toEqual([
+    "warning bad fills",
+    "info bad fills",
+    "warning bad fills",
+    "warning again",
+  ]);
 });

@@ -1,0 +1,96 @@
+/** The halt's clients of Consul and of the kill switches, against doubles on loopback. */
+import { formatHaltRecord, type HaltRecord } from "../../runtime/guardian/halt-record";
+import { createTradingHaltClients } from "../../scripts/trading/access";
+import { createConsulHaltStore } from "../../scripts/trading/halt-store";
+import { runKillSwitchAction } from "../../scripts/trading/layers";
+import { KEYS } from "../guardian/doubles";
+import { environment } from "../jobs/worked-example";
+import { replace } from "../replace";
+import { AppDouble, PlatformDouble } from "./platform-double";
+
+const HALTED: HaltRecord = { state: "halted", since: "2026-11-26T03:00:00.000Z", reason: "bad fills" };
+let platform: PlatformDouble;
+beforeEach(async () => void (platform = await PlatformDouble.start()));
+afterEach(() => platform.close());
+
+const createStore = () => createConsulHaltStore(platform.connection());
+
+test.each([
+  ["pass", true],
+  ["fail", false],
+])("the data move's evidence %j means that the data has moved: %s", async (evidence, dataMoved) => {
+  platform.kv.set(`${KEYS.evidence}/data-move`, evidence);
+  expect(await createStore().read()).toEqual({ record: undefined, dataMoved });
+});
+
+test("an unchanged or absent record is not written", async () => {
+  platform.kv.set(KEYS.tradingHalt, formatHaltRecord(HALTED));
+  for (const change of [(record?: HaltRecord) => record, () => undefined])
+    expect((await createStore().update(change)).record).toEqual(HALTED);
+  expect(platform.kv.writes).toEqual([]);
+});
+
+test.each([
+  [2, { record: HALTED, dataMoved: true }],
+  [3, expect.stringContaining("another client keeps changing")],
+])("a write that loses %d times against another client gives %j", async (losses, result) => {
+  let left = losses;
+  platform.kv.beforeWrite = (key) => void (left-- > 0 && platform.kv.set(key, ""));
+  expect(
+    await createStore()
+      .update(() => HALTED)
+      .catch(String),
+  ).toEqual(result);
+});
+
+test("a denied key is reported before another server's failure", async () => {
+  platform.down.add("consul-1");
+  platform.kv.answer = () => ({ status: 403, body: "Permission denied" });
+  await expect(createStore().read()).rejects.toThrow("and after an upgrade deploy all stacks");
+});
+
+test("servers that stay silent are reported with the timeout, and failing ones with their error", async () => {
+  platform.kv.outage = () => true;
+  await expect(createStore().read()).rejects.toThrow("answered with status 500");
+  replace(AbortSignal, "timeout", () => AbortSignal.abort());
+  await expect(createStore().read()).rejects.toThrow("no server responded within 8s");
+});
+
+test("only passing gateways are listed, by the service's address or else the node's", async () => {
+  const instances = [
+    ["192.0.2.1", "192.0.2.11"],
+    ["", "192.0.2.12"],
+  ];
+  const body = instances.map(([own, node]) => ({
+    Service: { ID: "", Address: own },
+    Node: { Node: "", Address: node },
+    Checks: [],
+  }));
+  replace(platform, "health", () => ({ status: 200, body }));
+  expect(await createStore().listHealthyGateways()).toEqual(["192.0.2.1", "192.0.2.12"]);
+  const requests = ["consul-1", "consul-2"].flatMap((name) => platform.servers.get(name)!.requests);
+  expect(requests[0].query.has("passing")).toBe(true);
+});
+
+test.each([
+  [false, false, { platform: "unknown", legacy: "on" }],
+  [false, true, { platform: "on" }],
+  [true, false, { platform: "unknown" }],
+  [true, true, { platform: "unknown" }],
+])(
+  "with only legacy's API up, legacy retired (%s) and the data moved (%s), the switches are %j",
+  async (retired, dataMoved, states) => {
+    platform.legacy = Object.assign(new AppDouble(), { killSwitch: { enabled: true, reason: null } });
+    platform.down.add("server-1").add("server-2");
+    const connection = platform.connection({ ...environment, legacy: { ...environment.legacy, retired } });
+    const databases = createTradingHaltClients(connection).listDatabases(dataMoved);
+    const found = await Promise.all(databases.map((database) => runKillSwitchAction(database, { kind: "read" })));
+    expect(Object.fromEntries(found.map(({ database, state }) => [database, state]))).toEqual(states);
+  },
+);
+
+test("a procedure that moves no data does not block a resume", async () => {
+  const claim = { id: "cutover", kind: "cutover", by: "me@laptop", since: HALTED.since, run: "r", beat: null };
+  platform.kv.set(KEYS.claims, JSON.stringify([claim]));
+  expect(await createTradingHaltClients(platform.connection()).listBlockers()).toEqual([]);
+});
