@@ -1,13 +1,13 @@
 "use strict";
 /**
- * Runs the test sets in test-sets.cjs, and reports the tests that did not run.
+ * Runs the test sets in test-sets.cjs, and reports the tests that did not run. A set that changes the checkout fails.
  * Usage: `node .ci/run-tests.cjs [--list] [SET...]`. By default, it runs the sets that are required for every commit.
  */
 const { execFileSync, spawnSync } = require("node:child_process");
-const { existsSync, mkdtempSync, readFileSync } = require("node:fs");
-const { tmpdir } = require("node:os");
-const { join, relative } = require("node:path");
+const { existsSync, lstatSync, readFileSync } = require("node:fs");
+const { join, relative, resolve } = require("node:path");
 const { parseArgs } = require("node:util");
+const { createTemporaryFolder } = require("../__tests__/jest/temporary-folder.cjs");
 const { commit, scheduled } = require("./test-sets.cjs");
 
 const ROOT = join(__dirname, "..");
@@ -57,6 +57,32 @@ function runSet(name, output) {
   return { ok, lines };
 }
 
+/**
+ * Returns the modification time of each file that git does not ignore; none outside a repository. Unlike the content,
+ * it also shows an edit that was reverted.
+ */
+function readModificationTimes() {
+  const args = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
+  const files = spawnSync("git", args, { cwd: ROOT, encoding: "utf8" }).stdout?.split("\0").filter(Boolean) ?? [];
+  return new Map(files.map((file) => [file, lstatSync(resolve(ROOT, file), { throwIfNoEntry: false })?.mtimeMs]));
+}
+
+/** Runs a set, and fails it if a file of the checkout was created, edited or deleted meanwhile. */
+function runSetWithoutChanges(name, output) {
+  const before = readModificationTimes();
+  const result = runSet(name, output);
+  const after = readModificationTimes();
+  const changed = [...new Set([...before.keys(), ...after.keys()])].filter(
+    (file) => before.get(file) !== after.get(file),
+  );
+  if (changed.length === 0) return result;
+  const lines = [
+    `${name}: FAILED, the checkout changed while the tests ran: ${changed.join(", ")}`,
+    "  Fix: make the test work on a copy. If you edited the files yourself, run the set again",
+  ];
+  return { ok: false, lines: [...result.lines, ...lines] };
+}
+
 const { values, positionals } = parseArgs({ allowPositionals: true, options: { list: { type: "boolean" } } });
 const names = positionals.length > 0 ? positionals : Object.keys(commit);
 const unknown = names.filter((name) => !Object.hasOwn(SETS, name));
@@ -66,8 +92,8 @@ if (unknown.length > 0) {
 } else if (values.list) {
   console.log(JSON.stringify(Object.fromEntries(names.map((name) => [name, listFiles(name)])), null, 2));
 } else {
-  const reports = mkdtempSync(join(tmpdir(), "gvfx-reports-"));
-  const results = names.map((name) => runSet(name, join(reports, `${name}.json`)));
-  console.log([`\n== summary (reports in ${reports})`, ...results.flatMap(({ lines }) => lines)].join("\n"));
+  const reports = createTemporaryFolder();
+  const results = names.map((name) => runSetWithoutChanges(name, join(reports, `${name}.json`)));
+  console.log(["\n== summary", ...results.flatMap(({ lines }) => lines)].join("\n"));
   process.exitCode = results.every(({ ok }) => ok) ? 0 : 1;
 }

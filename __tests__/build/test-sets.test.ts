@@ -1,6 +1,6 @@
 /** Green CI means that the tests ran: every file is in a set, and skips fail or are reported. */
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse } from "yaml";
@@ -47,7 +47,10 @@ test("no test is retried", () => {
 
 describe("with doubles of the programs on PATH", () => {
   let folder: string;
-  beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), "gvfx-sets-"))));
+  beforeEach(() => {
+    folder = mkdtempSync(join(tmpdir(), "gvfx-sets-"));
+    writeDouble("git", `printf '%s\\0' "${folder}"/checkout-*`);
+  });
   afterEach(() => rmSync(folder, { recursive: true }));
   const writeDouble = (name: string, script: string) =>
     writeFileSync(join(folder, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
@@ -75,6 +78,24 @@ describe("with doubles of the programs on PATH", () => {
       echo '${JSON.stringify(report)}' >"$2"; exit ${count("failed")}`,
     );
     expect(run(set)).toMatchObject({ status, stdout: expect.stringContaining(`${count("passed")} passed`) });
+  });
+
+  test.each([
+    ["leaves the checkout alone", ":", 0],
+    ["edits a file and reverts it", "echo b >checkout-a; echo a >checkout-a", 1],
+    ["deletes a file", "rm checkout-a", 1],
+    ["creates a file", "touch checkout-b", 1],
+  ])("a passing set that %s", (_, change, status) => {
+    writeFileSync(join(folder, "checkout-a"), "a\n");
+    utimesSync(join(folder, "checkout-a"), 0, 0);
+    writeDouble(
+      "npm",
+      `case "$*" in *--listTests*) echo '["__tests__/a.programs.test.ts"]'; exit;; esac
+      while [ "$1" != --outputFile ]; do shift; done
+      echo '{"numPassedTests":1,"numFailedTests":0,"testResults":[]}' >"$2"; cd "${folder}"; ${change}`,
+    );
+    const { status: actual, stdout } = run("programs");
+    expect([actual, /the checkout changed.*checkout-[ab]/.test(stdout)]).toEqual([status, status === 1]);
   });
 
   test.each([
