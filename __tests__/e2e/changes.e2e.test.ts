@@ -1,9 +1,12 @@
 /**
  * `npm run test:changes`: an archiving data move and the cutover from a double of a Mac, and the guide to changing the
  * app. Each procedure is suspended while a newer command runs. The app and Convex are doubles.
+ * The commands run in a clone of HEAD, because the tests edit the lab's environment file.
  */
 import { spawnSync } from "node:child_process";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { APP_IMAGE_ROLES } from "../../contracts/images";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
@@ -41,13 +44,15 @@ import { check, log, step } from "./sequence";
 const JOB = "gvfx-job-summary";
 const SECRET = "WEBHOOK_SIGNING_KEY";
 
+const CHECKOUT = process.cwd();
+const CLONE = mkdtempSync(join(tmpdir(), "gvfx-changes-"));
 const ENVIRONMENT_FILE = "environments/lab.ts";
 const ORIGINAL = readFileSync(ENVIRONMENT_FILE, "utf8");
 
-/** Edits the lab's environment file until the tests end. @returns the value of GVFX_ENV */
+/** Edits the lab's environment file in the clone. @returns the value of GVFX_ENV */
 function useEnvironment(fields: object): string {
   const content = { rollout: { ...lab.rollout, watch: "30s" }, ...fields };
-  writeFileSync(ENVIRONMENT_FILE, `${ORIGINAL}Object.assign(lab, ${JSON.stringify(content)});\n`);
+  writeFileSync(join(CLONE, ENVIRONMENT_FILE), `${ORIGINAL}Object.assign(lab, ${JSON.stringify(content)});\n`);
   return lab.name;
 }
 
@@ -86,9 +91,16 @@ async function startRun(): Promise<void> {
 }
 
 describeUnless(labMissing(), "changes", () => {
+  beforeAll(async () => {
+    await run("git", ["clone", "--quiet", CHECKOUT, CLONE]);
+    // The lab's state and logs stay in the checkout, where the teardown reads them.
+    mkdirSync(".gvfx", { recursive: true });
+    for (const name of ["node_modules", ".gvfx"]) symlinkSync(join(CHECKOUT, name), join(CLONE, name));
+    process.chdir(CLONE);
+  });
   afterAll(() => {
     interruptCommands();
-    writeFileSync(ENVIRONMENT_FILE, ORIGINAL);
+    process.chdir(CHECKOUT);
   });
 
   step("lab: legacy runs the worker", 20, async () => {
