@@ -16,7 +16,13 @@ export const SUBJECTS: Readonly<Record<string, Subject>> = {
   },
   lease: {
     sources: ["runtime/worker-lease/"],
-    tests: ["lease/"],
+    // Without the model runs and the program tests, which would take minutes for each survivor.
+    tests: [
+      ...["clock", "consul", "endpoints", "fence", "fence-worker", "loop", "loop-ends", "main", "output", "protocol"],
+      ...["public-address", "settings", "status", "stores", "writer"],
+    ]
+      .map((name) => `lease/runtime/${name}.test`)
+      .concat("lease/containment/decisions.", "lease/containment/processes."),
     ignoredFailures: /adapt the planted defect/,
   },
   halt: {
@@ -24,16 +30,24 @@ export const SUBJECTS: Readonly<Record<string, Subject>> = {
       "runtime/guardian/trading-halt.ts",
       "runtime/guardian/halt-record.ts",
       "constructs/gateway/halt.ts",
+      "scripts/trading/access.ts",
       "scripts/trading/halt-store.ts",
       "scripts/trading/layers.ts",
       "scripts/trading/operations.ts",
       "scripts/trading/state.ts",
     ],
-    tests: ["trading/", "gateway/haproxy.", "gateway/switches."],
+    tests: [
+      ...["command", "guardian", "halt-record", "halt-store", "operations"].map((name) => `trading/${name}.`),
+      ...["gateway/halt-rules.", "gateway/protection."],
+    ],
   },
   preload: {
     sources: ["runtime/app-preload/"],
-    tests: ["app-preload/"],
+    // Without the program tests, which start Bun and Postgres.
+    tests: [
+      ...["api-handler", "comparison", "corrections", "due-polls", "exchange-client", "install", "lock-tracker"],
+      ...["positions", "repair", "series-repair"],
+    ].map((name) => `app-preload/${name}.test`),
   },
   "job-runner": {
     sources: ["runtime/job-runner/"],
