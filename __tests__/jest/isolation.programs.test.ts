@@ -109,9 +109,9 @@ describe("a test's temporary files are removed", () => {
 
   test.each(["SIGINT", "SIGKILL"])("after %s", async (signal) => {
     const { pid, read } = startJest(leaveFolder("await new Promise((resolve) => setTimeout(resolve, 90_000));"));
-    const left = await waitUntil(() => read("left"), "the folder", { ms: 60_000, retryErrors: true });
+    const left = await waitUntil(() => read("left"), "the folder", { ms: 60_000, everyMs: 100, retryErrors: true });
     expect(existsSync(left)).toBe(true);
     process.kill(-pid, signal);
-    await waitUntil(() => !existsSync(dirname(left)), "its removal", { ms: 30_000 });
+    await waitUntil(() => !existsSync(dirname(left)), "its removal", { ms: 30_000, everyMs: 100 });
   });
 });
