@@ -331,7 +331,7 @@ describe("nodes that cannot be logged in to", () => {
       [files, "‹files›"],
       // The doubled nodes show the host keys of the machine that runs the test.
       [/, before the others/g, ""],
-      [/\b[\d.]+ ms\b/g, "‹n› ms"],
+      [/\b[\d.]+ ms\b|(?<=machine within |±)\d\.\d s|\b\d\.\d s(?= behind| ahead)/g, "‹n› ms"],
       // The clocks are real: a reading can be just outside its uncertainty, and still pass.
       [/‹n› ms (behind|ahead of) this machine \(±‹n› ms\)/g, "matches this machine within ‹n› ms"],
       [/\b[\d.]+ GiB are free\b/g, "‹n› GiB are free"],
