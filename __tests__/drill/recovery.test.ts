@@ -23,6 +23,7 @@ import type { LoadTestResult } from "../../scripts/lab/load/tally";
 import { parsed } from "../command/parsed";
 import { expectTranscript } from "../command/transcript";
 import { double } from "../guardian/doubles";
+import { useEmptyFolder } from "../keys/kit/fixture";
 import { everything, withoutVault } from "../jobs/worked-example";
 
 const SECOND = 1_000;
@@ -255,6 +256,9 @@ describe("paging", () => {
 });
 
 describe("the command", () => {
+  // It writes its results below the working folder.
+  useEmptyFolder();
+
   async function call(comesBackAfterMs: number, args: readonly string[], lab: Partial<LabDouble> = {}) {
     const [written, complained]: string[][] = [[], []];
     const before = process.exitCode;
