@@ -1,7 +1,7 @@
 /** The runner of declared jobs, with real Bun and Postgres. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { programText } from "../../constructs/jobs/program";
@@ -67,8 +67,16 @@ describeUnless(HAS_BUN ? postgresMissing() : "Bun is not installed", "the job ru
     expect([results.map(([status]) => status), readFileSync(join(cwd, "log"), "utf8")]).toEqual([[0, 7], "()()"]);
   });
 
-  test("three simultaneous starts of one run start its command once", async () => {
-    const results = await Promise.all([1, 2, 3].map(() => runJob("printf x >>once", { NOMAD_JOB_ID: "test/same" })));
+  test("three starts of one run that wait for the lock together start its command once", async () => {
+    writeFileSync(join(cwd, "waiting"), "");
+    const holder = runJob("touch first; until grep -q xxx waiting; do sleep 0.1; done");
+    await waitUntil(() => existsSync(join(cwd, "first")), "the first run", { ms: 60_000, everyMs: 50 });
+    // Each start prints its first line when it begins to wait.
+    const countLine = () => appendFileSync(join(cwd, "waiting"), "x");
+    const results = await Promise.all(
+      [1, 2, 3].map(() => runJob("printf x >>once", { NOMAD_JOB_ID: "test/same" }, countLine)),
+    );
+    await holder;
     expect(results.map(([status]) => status).sort()).toEqual([0, 121, 121]);
     expect(readFileSync(join(cwd, "once"), "utf8")).toBe("x");
   });
