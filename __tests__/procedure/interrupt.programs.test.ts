@@ -187,6 +187,7 @@ function rotation(...what: string[]): Scenario {
       logError: silent,
       file: () => file,
       syncCaFile: async () => false,
+      certificateExpiry: async () => undefined,
       deployer: () => current.wrap(deployer, ["synthesize", "hasChanges", "apply", "outputs"]),
       management: () => current.wrap(nomad),
     });
