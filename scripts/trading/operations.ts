@@ -42,7 +42,8 @@ interface HaltOptions {
   readonly timeouts?: HaltTimeouts;
 }
 
-type ConsulResult = StoredHalt | { readonly error: string };
+/** What Consul stores, or only `error` if it could not be used. */
+type ConsulResult = Partial<StoredHalt> & { readonly error?: string };
 
 const captureConsulError = (request: Promise<StoredHalt>): Promise<ConsulResult> =>
   request.catch((error: unknown) => ({ error: firstErrorLine(error) }));
@@ -52,7 +53,7 @@ function buildTradingState(
   gateways: readonly GatewayHaltState[],
   killSwitches: readonly KillSwitchState[],
 ): TradingHaltState {
-  const record = "error" in consul ? undefined : consul.record;
+  const { record } = consul;
   const reasons = killSwitches.map(({ reason }) => reason);
   return {
     halt: findActiveHalt(record, reasons),
@@ -69,7 +70,7 @@ function buildTradingState(
  */
 export async function readTradingState(access: TradingHaltClients, known?: ConsulResult): Promise<TradingHaltState> {
   const consul = known ?? (await captureConsulError(access.store.read()));
-  const databases = access.listDatabases("dataMoved" in consul && consul.dataMoved);
+  const databases = access.listDatabases(consul.dataMoved ?? false);
   const gateways = Promise.all(access.gateways.map((gateway) => readGatewayHaltState(access.store, gateway)));
   const interruptedAfter = gateways.then((states) =>
     states.some(({ state }) => state === "down") ? INTERRUPTED_AFTER : undefined,
@@ -108,8 +109,7 @@ export async function haltTrading(
   );
 
   const { consulHeadStart } = options.timeouts ?? TIMEOUTS;
-  const early = await Promise.race([storing, sleep(consulHeadStart.milliseconds, undefined, { ref: false })]);
-  const stored = early && "record" in early ? early : undefined;
+  const stored = await Promise.race([storing, sleep(consulHeadStart.milliseconds, undefined, { ref: false })]);
   const halt = findActiveHalt(stored?.record, []) ?? wanted;
   const states = await Promise.all(
     access.listDatabases(stored?.dataMoved ?? false).map(async (database) => {
@@ -132,8 +132,7 @@ export async function haltTrading(
   const enabled = states.find(({ state }) => state === "on");
   // Consul may have answered only now that the data has moved, so that legacy and the platform share one kill switch.
   // Report only that switch then, so that legacy's stopped API does not make the halt appear partial.
-  const isShared = "dataMoved" in consul && consul.dataMoved;
-  return buildTradingState(consul, await draining, isShared && enabled ? [enabled] : states);
+  return buildTradingState(consul, await draining, consul.dataMoved && enabled ? [enabled] : states);
 }
 
 function awaitGateway(
