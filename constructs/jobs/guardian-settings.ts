@@ -1,110 +1,19 @@
 /** Builds the settings passed to the guardian (runtime/guardian). Durations are in milliseconds. */
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { STREAM_STATUS_VARIABLE } from "../../contracts/backup-stream";
-import { kvPaths, type KvPaths } from "../../contracts/kv";
-import {
-  declaredJobId,
-  type JobName,
-  JOBS,
-  jobsOf,
-  listDeclaredJobs,
-  listJobRecords,
-  SYSTEM_JOBS,
-} from "../../contracts/services";
+import { kvPaths } from "../../contracts/kv";
+import { declaredJobId, JOBS, jobsOf, listDeclaredJobs, listJobRecords, SYSTEM_JOBS } from "../../contracts/services";
 import { Duration, type Port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
-import type { AlertSettings } from "../../runtime/guardian/alerts";
-import type { StreamMonitorSettings } from "../../runtime/guardian/backup-stream-monitor";
-import type { AppWorkSettings, OutageDetectionSettings, PositionSettings } from "../../runtime/guardian/config";
-import type { DeclaredJobSettings } from "../../runtime/guardian/declared-run-monitor";
-import type { StorageMonitorSettings } from "../../runtime/guardian/storage-monitor";
+import type { GuardianConfig } from "../../runtime/guardian/config";
+import type { RollbackTriggerRule } from "../../runtime/guardian/verdict";
 import { numericWorkerSetting } from "../../environments/worker-tuning";
 import { outageSettings } from "./guardian-outages";
 import { selectMonitoredJobs, storageSettings } from "./guardian-storage";
 import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
 import { serviceUrl } from "./app-environment";
 
-interface TriggerSettings {
-  readonly windowMs: number;
-  readonly threshold: number;
-  readonly minimumSamples: number;
-  readonly missingData: "fail" | "inconclusive";
-}
-
-export interface GuardianSettings {
-  readonly environment: string;
-  readonly namespace: string;
-  readonly mode: "advise" | "act";
-  readonly port: number;
-  readonly sources: {
-    readonly api: string;
-    readonly rlService: string;
-    readonly probeTimeoutMs: number;
-    readonly readTimeoutMs: number;
-    readonly runTimeoutMs: number;
-    readonly monitorIntervalMs: number;
-    readonly lookBackMs: number;
-  };
-  readonly triggers: Readonly<Record<keyof Environment["cutover"]["rollback"], TriggerSettings>>;
-  readonly keys: Pick<KvPaths, "workerOwner" | "workerLease" | "traffic" | "claims" | "tradingHalt">;
-  readonly ledger: string;
-  readonly alerts: AlertSettings;
-  readonly outages: OutageDetectionSettings;
-  readonly appWork: AppWorkSettings;
-  readonly positions?: PositionSettings;
-  /** Legacy's health URL, which must respond before the guardian rolls back. Omitted once legacy is retired. */
-  readonly legacyHealthUrl?: string;
-  /** The backup's status variable in Nomad, the age at which a backup is late, and whether S3 copies are expected. */
-  readonly backup: { readonly variable: string; readonly lateAfterMs: number; readonly copies: boolean };
-  readonly backupStream: StreamMonitorSettings;
-  readonly storage: StorageMonitorSettings;
-  /**
-   * Settings for replacing a system job's failed allocation by forcing an evaluation, as `nomad job eval` does. This
-   * runs in both guardian modes, because it moves neither the worker nor traffic, and has no effect on a healthy job.
-   */
-  readonly systemJobs: {
-    readonly ids: readonly JobName[];
-    /**
-     * Names of the app nodes, to which the guardian restricts itself. Set only in an adopted cluster, which also has
-     * other Nomad clients.
-     */
-    readonly nodes?: readonly string[];
-    readonly lookIntervalMs: number;
-    readonly firstPauseMs: number;
-    readonly longestPauseMs: number;
-    readonly alertAfter: number;
-  };
-  /**
-   * Settings for reverting a job to its last healthy version after Nomad has stopped retrying it, which happens when a
-   * deployment and its auto-revert fail for the same reason. This runs in both guardian modes.
-   */
-  readonly givenUpJobs: {
-    readonly ids: readonly JobName[];
-    readonly lookIntervalMs: number;
-    readonly firstPauseMs: number;
-    readonly longestPauseMs: number;
-    readonly alertAfter: number;
-  };
-  /** Settings for rebalancing replicated services across the nodes after a lost node returns. */
-  readonly spread: {
-    readonly ids: readonly JobName[];
-    /**
-     * Names of the app nodes, to which the guardian restricts itself. Set only in an adopted cluster, which also has
-     * other Nomad clients.
-     */
-    readonly nodes?: readonly string[];
-    readonly lookIntervalMs: number;
-    readonly settledMs: number;
-    readonly longestPauseMs: number;
-  };
-  readonly probeIntervalMs: number;
-  readonly readIntervalMs: number;
-  readonly summaryIntervalMs: number;
-  readonly ledgerRetentionMs: number;
-  readonly addressCheckingJob?: JobName;
-  readonly periodicJobs: Readonly<Record<string, string>>;
-  readonly declaredJobs?: DeclaredJobSettings;
-}
+export type GuardianSettings = GuardianConfig;
 
 /** The port, URLs, Consul keys and ledger path that the guardian uses. */
 export interface GuardianPlaces {
@@ -319,7 +228,7 @@ export function guardianSummaryInterval({ cutover }: Environment): Duration {
 
 type RollbackTrigger = Environment["cutover"]["rollback"]["apiErrorRatio"];
 
-function triggerSettings({ window, threshold, minimumSamples, missingData }: RollbackTrigger): TriggerSettings {
+function triggerSettings({ window, threshold, minimumSamples, missingData }: RollbackTrigger): RollbackTriggerRule {
   return { windowMs: window.milliseconds, threshold, minimumSamples, missingData };
 }
 

@@ -52,6 +52,7 @@ export interface GuardianConfig {
   backup: BackupMonitorSettings;
   backupStream: StreamMonitorSettings;
   storage: StorageMonitorSettings;
+  /** This repair and the next two run in both modes, because they move neither the worker nor traffic. */
   systemJobs: SystemJobSettings;
   givenUpJobs: FailedDeploymentSettings;
   spread: RebalanceSettings;
