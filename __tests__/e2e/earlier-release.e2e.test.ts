@@ -46,6 +46,10 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
   const gvfx = (command: string, quiet = false) => inClone(`node scripts/gvfx.mjs ${command}`, quiet);
   const readJson = async (command: string) => JSON.parse((await gvfx(`${command} --json`, true)).output);
   const awaitHealthy = () => eventually(420, async () => void (await gvfx("status", true)));
+  const expectData = async () => {
+    expect(await readRows("e2e_upgrade")).toEqual([expect.objectContaining({ written: "before" })]);
+    expect(await readVerifiedModels()).toEqual([model]);
+  };
   const awaitRun = async () => {
     const since = Date.now();
     await eventually(240, async () => {
@@ -88,16 +92,20 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
     writeFileSync(join(clone, ENVIRONMENT_FILE), settings);
     await inClone("npm ci --no-audit --no-fund", true);
     await gvfx("deploy --yes");
-    await awaitHealthy();
-    await gvfx("status");
-    expect(await readRows("e2e_upgrade")).toEqual([expect.objectContaining({ written: "before" })]);
-    expect(await readVerifiedModels()).toEqual([model]);
+    await eventually(120, expectData);
     if (declares) await awaitRun();
   });
 
-  check("nothing is left to deploy, the lock file is unchanged, and the app works", 10, async () => {
+  check("nothing is left to deploy, and the lock file is unchanged", 5, async () => {
     await gvfx("diff");
     expect(readFileSync(join(clone, LOCK_FILE), "utf8")).toBe(lock);
+  });
+
+  // An earlier double of the app lacks functions that the real app has, and that the preload calls.
+  step("with HEAD's doubles, the lab is healthy and the app works", 20, async () => {
+    await gvfx("lab up");
+    await awaitHealthy();
+    await expectData();
     await eventually(120, async () => void (await gvfx("smoke")));
   });
 
