@@ -174,7 +174,7 @@ test("comments and formatting in runtime/ change no stack, and an edit of its co
   cpSync(join(root, "runtime"), runtime, { recursive: true });
 });
 
-test.each(["scripts/command/json.ts", "scripts/build/lazy-archiver.cjs"])("an edit of %s reaches synth", (path) => {
+test.each(["stacks/platform.ts", "scripts/build/lazy-archiver.cjs"])("an edit of %s reaches synth", (path) => {
   const source = readFileSync(join(copy, path), "utf8");
   appendFileSync(join(copy, path), 'console.log("edited");');
   expect(synth().stdout).toBe("edited\n");

@@ -69,16 +69,19 @@ export class Sandbox {
     ];
     const env = { ...process.env, TMPDIR: join(this.folder, "t"), GVFX_IGNORED_FAILURES: ignoredFailures?.source };
     const startedAt = performance.now();
-    const jest = spawn(command, args, { cwd: this.root, env, stdio: "ignore", detached: true });
+    const jest = spawn(command, args, { cwd: this.root, env, stdio: ["ignore", "ignore", "pipe"], detached: true });
+    let errors = "";
+    jest.stderr.on("data", (chunk: Buffer) => (errors = (errors + chunk).slice(-2_000)));
     this.stopTest = () => process.kill(-jest.pid!, "SIGKILL");
     const timer = setTimeout(this.stopTest, timeoutMs);
-    await once(jest, "exit");
+    const [code, signal] = await once(jest, "exit");
     clearTimeout(timer);
     this.stopTest = undefined;
 
     const durationMs = performance.now() - startedAt;
     const run = { timedOut: durationMs >= timeoutMs, durationMs, skipped: 0 };
-    if (!existsSync(report)) return { ...run, failures: [{ title: "(the file)", message: "Jest did not finish" }] };
+    if (!existsSync(report))
+      return { ...run, failures: [{ title: "(the file)", message: `Jest ended with ${code ?? signal}\n${errors}` }] };
     const result = JSON.parse(readFileSync(report, "utf8")) as JestReport;
     return { ...run, skipped: result.numPendingTests, failures: listFailures(result) };
   }

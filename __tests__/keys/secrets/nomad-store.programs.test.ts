@@ -137,7 +137,14 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
     const text = ' "quoted" $x\n{{ second line }} é';
     const args = ["put", "ALERT_TOKEN", "--overwrite", "--file", "-"];
     expect((await secrets(args, text)).status).toBe(0);
-    expect(await secrets(args, "x".repeat(70_000))).toEqual({ status: 2, output: expect.stringContaining("65536") });
+    expect(await secrets(args, "x".repeat(70_000))).toEqual({ status: 2, output: expect.stringContaining("65000") });
+    // Each of these fits an environment variable, but they share a Nomad variable.
+    const large = "x".repeat(40_000);
+    expect((await secrets(["put", "OPENAI_API_KEY", "--overwrite", "--file", "-"], large)).status).toBe(0);
+    expect(await secrets(["put", "TELEGRAM_SESSION", "--overwrite", "--file", "-"], large)).toEqual({
+      status: 2,
+      output: expect.stringContaining("65536"),
+    });
     expect(await value("ALERT_TOKEN")).toBe(text);
   });
 
