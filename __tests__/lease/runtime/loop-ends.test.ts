@@ -123,10 +123,10 @@ test("forwards the worker's signals while it runs, and tolerates a failure to fo
   expect(loop.state.phase).toBe("active");
 });
 
-test.each<[string, (fixture: ReturnType<typeof createLoopFixture>) => Promise<unknown>, string[]]>([
-  ["exits when asked", ({ exitWorker }) => exitWorker(0), []],
-  ["ignores the request", ({ advance }) => advance(20_100), ["killing"]],
-])("the stop of a worker that %s warns of the phases %j", async (_, end, warned) => {
+test.each<[string, string[], (fixture: ReturnType<typeof createLoopFixture>) => Promise<unknown>]>([
+  ["exits when asked", [], ({ exitWorker }) => exitWorker(0)],
+  ["ignores the request", ["killing"], ({ advance }) => advance(20_100)],
+])("the stop of a worker that %s warns of the phases %j", async (_, warned, end) => {
   const fixture = createLoopFixture();
   await fixture.startUntilActive();
   fixture.loop.dispatch({ type: "stop", signal: "SIGTERM" });
