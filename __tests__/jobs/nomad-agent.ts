@@ -73,7 +73,7 @@ ${settings}
       ],
       {
         stdio: "ignore",
-        env: { PATH: process.env.PATH, ...variables },
+        env: { PATH: process.env.PATH, TMPDIR: tmpdir(), ...variables },
       },
     );
     await waitFor("the ACL bootstrap", () => this.call("POST", "acl/bootstrap", { BootstrapSecret: this.token }));

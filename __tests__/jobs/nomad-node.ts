@@ -45,7 +45,7 @@ client {
     this.process = spawn("nomad", ["agent", "-config", config], {
       cwd: this.folder,
       stdio: "ignore",
-      env: { PATH: process.env.PATH, GOMAXPROCS: "1" },
+      env: { PATH: process.env.PATH, TMPDIR: tmpdir(), GOMAXPROCS: "1" },
     });
     await this.awaitStatus("ready");
   }

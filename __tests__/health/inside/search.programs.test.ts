@@ -5,6 +5,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { cutoverOperatorRules, operatorRules, readerRules } from "../../../constructs/access/nomad-rules";
 import { NomadTaskLogs, type LoggedTask } from "../../../scripts/systems/nomad/task-logs";
@@ -127,7 +128,10 @@ client {
 }
 `,
     );
-    const second = spawn("nomad", ["agent", "-config", file], { stdio: "ignore", env: { PATH: process.env.PATH } });
+    const second = spawn("nomad", ["agent", "-config", file], {
+      stdio: "ignore",
+      env: { PATH: process.env.PATH, TMPDIR: tmpdir() },
+    });
     const exited = once(second, "exit");
     try {
       await deploy("gvfx-frontend", "true", 1, "dc2");
