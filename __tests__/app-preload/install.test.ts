@@ -1,4 +1,4 @@
-/** What the preload installs in each kind of process, with doubles of Bun, libc, /proc and the app. */
+/** Tests the preload's installation in each kind of process, with doubles of Bun, libc, /proc and the app. */
 import fs from "node:fs";
 import modules from "node:module";
 import { tmpdir } from "node:os";

@@ -76,7 +76,7 @@ test.each<[string, Reply[], Reply[], string[]]>([
   ["of an unknown holder is kept while an allocation requests one", [], [{}, { acquiring: ["candles"] }], []],
   ["is released although another type of lock is requested", [], [{ acquiring: ["trades"] }], ["run"]],
   ["is released although another ingest is held", [], [{ held: ["candles/t2"] }], ["run"]],
-  ["is released when its holder is lost, whoever else is silent", [{ held: [INGEST] }], ["lost", "silent"], ["run"]],
+  ["is released when its holder is lost, even if another is silent", [{ held: [INGEST] }], ["lost", "silent"], ["run"]],
   ["is released when its holder has dropped it", [], [{ dropped: [INGEST] }, "silent"], ["run"]],
   ["of an unknown holder is released although a lost allocation is silent", [], [{}, "lost"], ["run"]],
 ])("a lock %s", async (_title, earlier, later, released) => {

@@ -42,7 +42,7 @@ interface HaltOptions {
   readonly timeouts?: HaltTimeouts;
 }
 
-/** What Consul stores, or only `error` if it could not be used. */
+/** The halt state in Consul, or only `error` if the request failed. */
 type ConsulResult = Partial<StoredHalt> & { readonly error?: string };
 
 const captureConsulError = (request: Promise<StoredHalt>): Promise<ConsulResult> =>

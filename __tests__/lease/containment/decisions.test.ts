@@ -1,4 +1,4 @@
-/** What each containment refuses, starts, signals and waits for, on a double of the kernel. */
+/** Tests how each containment starts, signals and kills a worker, on a double of the kernel. */
 import { createContainment, type WorkerProcessContainment } from "../../../runtime/worker-lease/containment";
 import { reload, replace } from "../../replace";
 import { recordingLog, type LogLine } from "../runtime/program";

@@ -29,7 +29,7 @@ export interface ProcessDouble {
 
 class ChildDouble extends EventEmitter {
   readonly stdin = new PassThrough();
-  /** What was written to descriptor 3. */
+  /** The data written to file descriptor 3. */
   readonly received: string[] = [];
   readonly stdio = [
     this.stdin,

@@ -107,7 +107,7 @@ describe("in standby", () => {
     expectStep(stateIn("standby", { previousSession: session }), event, { reason });
   });
 
-  test("a lock that the previous session still holds is released, whoever the owner is", () => {
+  test("a lock that the previous session still holds is released, regardless of the owner", () => {
     const change = { ...enters("releasing", "the previous session still held the lease"), session };
     const event = { ...FREE, owner: "legacy", holder: session };
     expectStep(stateIn("standby", { previousSession: session }), event, change, RELEASE);
