@@ -137,6 +137,8 @@ export interface StreamStatus {
   /** Time at which the latest break in the WAL chain was detected. `broken` holds its cause. */
   readonly brokenAt?: string;
   readonly broken?: string;
+  /** Describes a lag above the limit that neither an import nor a stopped data plane explains. The guardian pages for it. */
+  readonly late?: string;
 }
 
 /** File in the streams folder with the Unix time until which an import explains the stream's lag. */

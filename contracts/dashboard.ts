@@ -57,6 +57,8 @@ export interface CurrentState {
 export interface Screen {
   readonly environment: string;
   readonly state: CurrentState;
+  /** Query of the guardian's open pages. */
+  readonly pages: string;
   readonly sections: readonly Section[];
   readonly marks: readonly Mark[];
 }

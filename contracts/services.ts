@@ -178,7 +178,7 @@ const SERVICES = {
     registers: [],
     runs: "system",
     appImage: null,
-    reads: ["data/postgres-backup", "data/objectstore-backup", "ops/alert"],
+    reads: ["data/postgres-backup", "data/objectstore-backup"],
     writes: "nothing",
     onFailure: "recovery",
   },

@@ -15,7 +15,7 @@ export const CUTOVER_VARIABLES = "gvfx/cutover";
 /** Path prefix of the ledger entries that the guardian writes. The operator writes all other entries. */
 export const GUARDIAN_LEDGER = `${CUTOVER_VARIABLES}/guardian`;
 
-/** Path of the Nomad variable that lists the unresolved incidents for which the guardian has paged the operator. */
+/** Path of the Nomad variable that holds the guardian's state: open pages, undelivered alerts and its checkpoint. */
 export const INCIDENTS_VARIABLE = "gvfx/guardian/incidents";
 
 /** Services that read the market catalog. */

@@ -122,6 +122,7 @@ describe("holders", () => {
     expect(variables(rules("gvfx-operator"))).toEqual({
       ...variables(rules("gvfx-deployer")),
       "gvfx/cutover/*": ["read"],
+      "gvfx/guardian/silences": ["read", "write"],
       "gvfx/backup/status": ["read"],
       "gvfx/backup/stream": ["read"],
       "gvfx/backup/rehearsal": ["read"],
@@ -151,6 +152,7 @@ describe("holders", () => {
       "gvfx/guardian/runs": ["read", "write"],
       "gvfx/cutover/guardian/*": ["read", "write", "destroy"],
       "gvfx/guardian/incidents": ["read", "write"],
+      "gvfx/guardian/silences": ["read"],
       "gvfx/backup/status": ["read"],
       "gvfx/backup/stream": ["read"],
       "gvfx/backup/rehearsal": ["read"],

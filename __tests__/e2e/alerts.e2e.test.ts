@@ -45,7 +45,7 @@ async function deployVariant(job: JobSpec, edit = (text: string) => text): Promi
 const loosenRules = (text: string) =>
   text
     .replace(/(\\"for\\": \\")\w+/g, "$11s")
-    .replace(/(disk_used_percent\)|gvfx_postgres_connections|feed_age_seconds\{[^}]*\}) > \d+/g, "$1 > 0")
+    .replace(/(\^30\)\)\)|gvfx_postgres_connections|feed_age_seconds\{[^}]*\}) > \d+/g, "$1 > 0")
     .replace(/expiration_seconds\) < \d+/g, "$&000");
 
 async function writeRetryQueue(change: object): Promise<void> {

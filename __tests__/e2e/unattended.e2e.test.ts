@@ -76,7 +76,7 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
     } finally {
       await sh(backupNode, `cp -al ${VOLUME}/hidden/. ${VOLUME}/restic/data; rm -r ${VOLUME}/hidden`);
     }
-    await expectAlert(since, 0, /^critical the restore rehearsal .*cannot be restored/);
+    await expectAlert(since, 300, /^critical the restore rehearsal .*cannot be restored/);
     expect(await unhealthyStatus()).toContain("cannot be restored");
     await rehearse(["local"]);
     await expectAlert(since, 660, /^info .*passes again/);
@@ -153,7 +153,7 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
     await operator.logIn(section("Check"));
     await operator.awaitChecks(commandsIn(section("Check")), 120);
     // The lab's nodes cannot upgrade packages.
-    const [halt, , , reboot, wait, resume] = stepsIn(section("Action"));
+    const [halt, , , , reboot, wait, , resume] = stepsIn(section("Action"));
     await operator.follow(halt);
     await operator.follow(reboot, { on: dataNode, accept: [0, 255] });
     // A container exits instead of rebooting.

@@ -1,12 +1,12 @@
 /** The agent's pauses, from a double of the app's responses to the operator's alerts. */
-import { AgentPauseTracker, type HandledPauses } from "../../runtime/guardian/agent-pauses";
+import { reportAgentPauses } from "../../runtime/guardian/agent-pauses";
 import { readAgentRuns } from "../../runtime/guardian/agent-runs";
+import { PageRecorder } from "./page-recorder";
 
 let now: number;
 let app: Record<"runs" | "audit" | "status" | "alerts", Record<string, unknown>[]>;
 let alerts: string[];
-let handled: HandledPauses;
-let tracker: AgentPauseTracker;
+let recorder: PageRecorder;
 
 const iso = () => new Date(now).toISOString();
 const audit = (action: string) =>
@@ -17,18 +17,13 @@ const read = () =>
     const name = /(\w+)(\?|$)/.exec(path)![1] as keyof typeof app;
     return name === "audit" ? { data: app.audit } : app[name];
   });
-const restart = () =>
-  (tracker = new AgentPauseTracker(
-    "http://app",
-    () => now,
-    (severity, text) => alerts.push(`${severity} ${text}`),
-  ));
 async function advance(seconds: number) {
-  for (const end = now + seconds * 1_000; now < end; now += 16_000) tracker.update(await read(), handled);
+  for (const end = now + seconds * 1_000; now < end; now += 16_000)
+    reportAgentPauses(recorder.pages, recorder.memory, await read(), "http://app");
 }
 
 beforeEach(() => {
-  [now, alerts, handled] = [Date.UTC(2027, 0), [], {}];
+  [now, alerts] = [Date.UTC(2027, 0), []];
   app = {
     runs: [{ id: "r1", pair: "XAUTUSDT", mode: "paper", status: "running" }],
     audit: [],
@@ -37,7 +32,10 @@ beforeEach(() => {
   };
   audit("start");
   now += 60_000;
-  restart();
+  recorder = new PageRecorder(
+    () => now,
+    ({ severity, summary }) => alerts.push(`${severity} ${summary}`),
+  );
 });
 
 test("the app's pause pages once, with its cause, even after the feed has recovered and the guardian has restarted", async () => {
@@ -50,13 +48,13 @@ test("the app's pause pages once, with its cause, even after the feed has recove
       "29400 s for funding, and 300 s for open interest, index price and trades; then, " +
       "when it is safe to trade, press Resume at http://app/rl-agent",
   ]);
-  restart();
+  recorder.restart();
   await advance(3_600);
-  expect(tracker.listOpenPages(await read(), handled)).toMatchObject([{ id: "agent:r1" }]);
+  expect(recorder.pages.list()).toMatchObject([{ id: "agent:r1" }]);
   setStatus("running");
   await advance(32);
   expect(alerts.slice(1)).toEqual(["info Resolved: the agent's paper run r1 on XAUTUSDT is running."]);
-  expect(tracker.listOpenPages(await read(), handled)).toEqual([]);
+  expect(recorder.pages.list()).toEqual([]);
 });
 
 test("the operator's pause pages nobody, although it is audited late and later leaves the log", async () => {
@@ -69,7 +67,7 @@ test("the operator's pause pages nobody, although it is audited late and later l
   await advance(600);
   setStatus("stopped");
   await advance(32);
-  expect([alerts, handled]).toEqual([[], {}]);
+  expect([alerts, recorder.memory.pauses]).toEqual([[], {}]);
 });
 
 test("a run that a decision pauses right after the operator's resume pages", async () => {
@@ -81,6 +79,15 @@ test("a run that a decision pauses right after the operator's resume pages", asy
   audit("decision");
   await advance(600);
   expect(alerts).toEqual([expect.stringContaining("a decision failed a check")]);
+});
+
+test("a run that is resumed and paused again between two checks pages again", async () => {
+  setStatus("paused");
+  await advance(32);
+  audit("resume");
+  setStatus("paused");
+  await advance(600);
+  expect(alerts.map((alert) => alert.split(" ")[0])).toEqual(["critical", "critical"]);
 });
 
 test("a pause pages within two minutes while the audit log is unreadable", async () => {

@@ -1,7 +1,14 @@
 /** Alert formats and the delivery queue. The destination is a double. */
 import { createServer, type AddressInfo } from "node:net";
-import { AlertQueue } from "../../runtime/guardian/alerts";
-import { buildAlertRequest, sendAlert, sendHeartbeat } from "../../runtime/shared/alert-destination";
+import { Outbox } from "../../runtime/guardian/paging/outbox";
+import { resolveUrl, sendAlert, sendHeartbeat } from "../../runtime/shared/alert-destination";
+import {
+  buildAlertRequests,
+  selectFormat,
+  type Alert,
+  type AlertSecrets,
+  type DestinationSettings,
+} from "../../runtime/shared/alert-formats";
 import { checkEndpoint } from "../../runtime/guardian/probes";
 import { double, type Double } from "./doubles";
 
@@ -20,6 +27,12 @@ const URLS = {
   telegram: "https://api.telegram.org/bot1:x/sendMessage?chat_id=-100&parse_mode=HTML",
   ntfy: "https://ntfy.sh/topic",
 };
+
+function buildRequests(settings: DestinationSettings, secrets: AlertSecrets, alert: Alert) {
+  const url = resolveUrl(settings.destination, secrets);
+  return buildAlertRequests(selectFormat(settings, url), url, secrets, alert);
+}
+const buildAlertRequest = (...args: Parameters<typeof buildRequests>) => buildRequests(...args)[0];
 
 describe("building alert requests", () => {
   const build = (ALERT_URL: string, summary = ALERT.summary) =>
@@ -45,7 +58,7 @@ describe("building alert requests", () => {
 
   test("formats an alert for Discord", () => {
     const { url, body } = build(URLS.discord);
-    expect(url.search).toBe("?wait=true");
+    expect(url.href).toBe("https://discord.com/api/v10/webhooks/1/x?wait=true");
     expect(JSON.parse(body)).toMatchObject({
       content: expect.stringContaining(String.raw`\<!channel\> @everyone \*a\_b\* & \[c\](d)`),
       allowed_mentions: { parse: [] },
@@ -63,6 +76,7 @@ describe("building alert requests", () => {
       chat_id: "-100",
       text: HEADER + ALERT.summary,
       link_preview_options: { is_disabled: true },
+      disable_notification: false,
     });
   });
 
@@ -96,8 +110,107 @@ describe("building alert requests", () => {
     "http://example.com/hunter2",
     "http://100.64.0.1.example.com/hunter2",
     "https://api.telegram.org/bothunter2/sendMessage",
+    "https://events.pagerduty.com/v2/enqueue?key=hunter2",
   ])("the URL %j is refused without being quoted", (url) => expect(() => build(url)).toThrow(/^(?!.*hunter2).*Fix:/));
 });
+
+test.each([
+  ["discord", { body: expect.stringContaining('"flags":4100') }, { body: expect.stringContaining('"flags":4}') }],
+  [
+    "telegram",
+    { body: expect.stringContaining('"disable_notification":true') },
+    { body: expect.stringContaining('"disable_notification":false') },
+  ],
+  ["ntfy", { headers: { "x-priority": "2" } }, { headers: { "x-priority": "5" } }],
+] as const)("a notice to %s is quiet, and a critical page is not", (format, quiet, loud) => {
+  const build = (severity: string) => buildAlertRequest({ destination: URLS[format] }, {}, { ...ALERT, severity });
+  expect([build("info"), build("critical")]).toMatchObject([quiet, loud]);
+});
+
+describe("PagerDuty", () => {
+  const destination = "https://events.eu.pagerduty.com/v2/enqueue?routing_key=key";
+  const build = (alert: Partial<Alert>) =>
+    buildRequests({ destination }, { ALERT_TOKEN: "token" }, { ...ALERT, ...alert }).map(({ url, body, headers }) => ({
+      url: url.href,
+      headers,
+      ...JSON.parse(body),
+    }));
+  const page = (revision: number, id = "positions:books") => ({ id, revision });
+
+  test("gets a page as an event of the Events API v2", () => {
+    expect(build({ change: "new", pages: [page(1)], summary: "😀".repeat(2_000) })).toEqual([
+      {
+        url: "https://events.eu.pagerduty.com/v2/enqueue",
+        routing_key: "key",
+        event_action: "trigger",
+        dedup_key: "lab/positions:books",
+        payload: {
+          summary: expect.stringMatching(/^lab: .{1,1018}…$/),
+          source: "lab",
+          severity: "critical",
+          timestamp: ALERT.at,
+          class: "outage",
+          custom_details: expect.objectContaining({ kind: "outage" }),
+        },
+      },
+    ]);
+  });
+
+  test.each<[string, Partial<Alert>, string[]]>([
+    [
+      "a worse page opens a new incident first",
+      { change: "worse", pages: [page(2)] },
+      ["trigger lab/positions:books#2", "resolve lab/positions:books"],
+    ],
+    [
+      "a reminder repeats each key",
+      { change: "reminder", pages: [page(2), page(1, "outage")] },
+      ["trigger lab/positions:books#2", "trigger lab/outage"],
+    ],
+    [
+      "a resolution resolves the last key",
+      { change: "resolved", severity: "warning", pages: [page(3)] },
+      ["resolve lab/positions:books#3"],
+    ],
+    ["a repeated event has the same key", { kind: "rollback" }, [`trigger lab/rollback:${ALERT.at}`]],
+  ])("%s", (_, alert, events) => {
+    expect(build(alert).map((it) => `${it.event_action} ${it.dedup_key}`)).toEqual(events);
+  });
+
+  test("gets a notice as a change event, which opens no incident", () => {
+    expect(build({ severity: "info" })).toMatchObject([
+      { url: "https://events.eu.pagerduty.com/v2/change/enqueue", routing_key: "key" },
+    ]);
+  });
+});
+
+test.each([
+  ["Slack's header", { "retry-after": "30" }, "", 30_000],
+  ["Discord's body", { "retry-after": "2" }, { retry_after: 1.5 }, 1_500],
+  ["Telegram's body", {}, { ok: false, parameters: { retry_after: 9 } }, 9_000],
+  [
+    "a date",
+    { "retry-after": "Fri, 01 Jan 2100 00:00:00 GMT" },
+    "",
+    expect.closeTo(Date.UTC(2100, 0) - Date.now(), -7),
+  ],
+  ["nothing", {}, "", 0],
+])("a rate limit's pause is read from %s", async (_, headers, body, retryAfterMs) => {
+  const server = await double(() => ({ status: 429, headers, body }));
+  await expect(sendAlert({ destination: server.url }, {}, ALERT).finally(server.close)).rejects.toMatchObject({
+    retryAfterMs,
+  });
+});
+
+test.each(["OK (not found)", "OK (rate limited)", '{"ok":false,"msg":"Monitor not found or not active."}'])(
+  "a heartbeat that is answered with status 200 and %s is an error",
+  async (body) => {
+    const server = await double(() => ({ status: 200, body }));
+    await expect(
+      sendHeartbeat({ destination: server.url, deadManUrl: server.url }, {}).finally(server.close),
+    ).rejects.toThrow("200");
+  },
+);
 
 describe("a rejected delivery", () => {
   const PATH = "/bot123456:s3cr%2Bt-path/sendMessage?chat_id=-42&key=query-secret";
@@ -114,6 +227,7 @@ describe("a rejected delivery", () => {
     [{ ok: false, description: "Bad Request: chat not found" }, ": Bad Request: chat not found"],
     [{ message: "Unknown Webhook", code: 10_015 }, ": Unknown Webhook"],
     [{ code: 40_301, error: "forbidden" }, ": forbidden"],
+    [{ status: "invalid event", message: "Event object is invalid", errors: ["bad length"] }, ": bad length"],
     ["channel_is_archived\n", ": channel_is_archived"],
     ["<html><title>Blocked</title><p>long page", ": Blocked"],
     ["\u001b[2Jtwo\r\nlines", ": [2Jtwo lines"],
@@ -153,7 +267,8 @@ describe("a rejected delivery", () => {
 
 describe("the queue", () => {
   let server: Double;
-  let alerts: AlertQueue;
+  let alerts: Outbox;
+  const flush = () => alerts.flush({ ignorePause: true }).then(() => alerts.failure);
   let received: string[];
   let respond: (summary: string) => number;
   beforeEach(async () => {
@@ -164,12 +279,8 @@ describe("the queue", () => {
       if (status === 200) received.push(kind === "rejected" ? kind : summary);
       return { status };
     });
-    alerts = new AlertQueue(
-      { destination: server.url, deadManIntervalMs: 0 },
-      {},
-      { now: () => 0, log: () => undefined },
-    );
-    for (const summary of ["first", "second"]) alerts.send({ ...ALERT, summary });
+    alerts = new Outbox({ destination: server.url }, {}, { now: () => 0, log() {} }, () => undefined);
+    for (const summary of ["first", "second"]) alerts.backlog.add({ ...ALERT, summary });
   });
   afterEach(() => server.close());
 
@@ -180,7 +291,7 @@ describe("the queue", () => {
     [500, 3],
   ])("an alert rejected with %i is replaced by a notice on attempt %i", async (status, attempts) => {
     respond = (summary) => (summary === "first" ? status : 200);
-    for (let attempt = 0; attempt < attempts; attempt++) await alerts.flushNow();
+    for (let attempt = 0; attempt < attempts; attempt++) await flush();
     expect([received, alerts.failure]).toEqual([["rejected", "second"], undefined]);
   });
 
@@ -188,11 +299,30 @@ describe("the queue", () => {
     "no alert is lost while the destination answers every request with %i",
     async (status) => {
       respond = () => status;
-      for (let attempt = 0; attempt < 5; attempt++) expect(await alerts.flushNow()).toContain(`${status}`);
+      for (let attempt = 0; attempt < 5; attempt++) expect(await flush()).toContain(`${status}`);
       respond = () => 200;
-      expect([await alerts.flushNow(), received]).toEqual([undefined, ["first", "second"]]);
+      expect([await flush(), received]).toEqual([undefined, ["first", "second"]]);
     },
   );
+
+  test("an alert is not lost if the destination recovers just before the notice", async () => {
+    let failures = 3;
+    respond = () => (failures-- > 0 ? 503 : 200);
+    for (let attempt = 0; attempt < 3; attempt++) await flush();
+    expect(received).toEqual(["rejected", "first", "second"]);
+  });
+
+  test("a critical alert overtakes the others, except one about its own page", async () => {
+    respond = () => 200;
+    const pages = [{ id: "outage", revision: 1 }];
+    alerts.backlog.waiting.unshift(
+      { ...ALERT, severity: "info", summary: "notice" },
+      { ...ALERT, severity: "info", summary: "resolved", pages },
+    );
+    alerts.backlog.add({ ...ALERT, summary: "again", pages });
+    await flush();
+    expect(received).toEqual(["first", "second", "resolved", "again", "notice"]);
+  });
 
   test("a heartbeat to another origin carries no token", async () => {
     respond = () => 200;

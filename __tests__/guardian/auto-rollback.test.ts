@@ -4,6 +4,7 @@ import { CutoverSwitches } from "../../runtime/guardian/cutover-switches";
 import type { HealthObserver } from "../../runtime/guardian/observer";
 import { ConsulKvDouble } from "../consul/kv-double";
 import { double, KEYS, type Double } from "./doubles";
+import { PageRecorder } from "./page-recorder";
 
 const NOW = 1_000_000;
 const BOTH_MOVES = [`${KEYS.workerOwner}=nobody`, `${KEYS.traffic}=legacy`];
@@ -37,20 +38,19 @@ function createRollback(settings: object = {}, dataPlaneDownAt = -Infinity) {
     readClaims: async () => void (claimRead = claim),
     claims: { findConflict: () => claimRead },
   } as unknown as HealthObserver;
-  const alerts: { kind: string; severity: string; summary: string }[] = [];
-  const append = jest.fn();
-  const rollback = new AutoRollback(
-    observerDouble,
-    { now: () => NOW, log: () => undefined },
-    (kind, severity, summary) => void alerts.push({ kind, severity, summary }),
-    { append },
+  const alerts: Record<string, string>[] = [];
+  const { pages } = new PageRecorder(
+    () => NOW,
+    ({ kind, severity, summary }) => alerts.push({ kind, severity, summary }),
   );
+  const append = jest.fn();
+  const rollback = new AutoRollback(observerDouble, { now: () => NOW, log: () => undefined }, pages, { append });
   return {
     rollback,
     alerts,
     append,
     runRound: async (...reasons: string[]) => rollback.rollBackIfRequired(reasons, await switches.read()),
-    listPages: () => rollback.listOpenPages().map(({ id }) => id),
+    listPages: () => pages.list().map(({ id }) => id),
   };
 }
 
@@ -105,8 +105,9 @@ test("a rollback is withheld with one warning for each obstacle, and starts when
   ]);
   [legacyStatus, claim] = [200, undefined];
   await runRound("errors");
+  await runRound("errors");
   expect([kv.writes, listPages()]).toEqual([BOTH_MOVES, []]);
-  expect(alerts.slice(2).map(({ kind }) => kind)).toEqual(["rollback", "rollback"]);
+  expect(alerts.slice(2).map(({ kind }) => kind)).toEqual(["rollback", "rollback", "rollback-withheld"]);
 });
 
 test("a retired legacy host is never rolled back to, and the page closes when the trigger recovers", async () => {

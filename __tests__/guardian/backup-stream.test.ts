@@ -1,6 +1,9 @@
 /** Tests the guardian's monitoring of the backup stream's report, against a double of Nomad's variables. */
 import { BackupStreamMonitor } from "../../runtime/guardian/backup-stream-monitor";
 import { double, NomadVariables, type Double } from "./doubles";
+import { BackupVariables } from "../../runtime/guardian/backup-variables";
+import { NomadClient } from "../../runtime/shared/nomad";
+import { PageRecorder } from "./page-recorder";
 
 const START = Date.parse("2026-01-01T12:00:00Z");
 const SETTINGS = { job: "gvfx-backup-stream", variable: "gvfx/backup/stream", maxLagMs: 120_000, namespace: "gvfx" };
@@ -12,18 +15,18 @@ let nomad: NomadVariables;
 let server: Double;
 let alerts: [second: number, severity: string][];
 let watch: BackupStreamMonitor;
+let variables: BackupVariables;
+let pages: PageRecorder["pages"];
 
 beforeEach(async () => {
   [now, explained, alerts] = [0, false, []];
   nomad = new NomadVariables();
   server = await double(nomad.answer);
-  watch = new BackupStreamMonitor(
-    SETTINGS,
-    { address: server.url, token: "nomad-token" },
-    { now: () => START + now * 1_000, log: () => undefined },
-    (severity) => void alerts.push([now, severity]),
-    () => explained,
-  );
+  const clock = () => START + now * 1_000;
+  const client = new NomadClient({ address: server.url, token: "nomad-token" }, "gvfx");
+  variables = new BackupVariables([SETTINGS.variable], client, () => undefined);
+  ({ pages } = new PageRecorder(clock, ({ severity }) => alerts.push([now, severity])));
+  watch = new BackupStreamMonitor({ ...SETTINGS, backupVariable: "" }, variables, clock, pages);
 });
 afterEach(() => server.close());
 
@@ -31,12 +34,17 @@ const storeReport = (reported: number, until: number, more: Record<string, strin
   nomad.entries.set(SETTINGS.variable, { reportedAt: isoTimeAt(reported), until: isoTimeAt(until), ...more });
 
 async function checkAt(...seconds: number[]): Promise<void> {
-  for (now of seconds) await watch.check();
+  for (now of seconds) {
+    pages.setPlannedStates(explained ? ["planned-downtime"] : []);
+    await variables.refresh();
+    watch.report();
+    pages.remind();
+  }
 }
 
 test("a stale report pages after maxLag, again after an hour, and resolves", async () => {
   storeReport(10, 8);
-  await checkAt(10, 130, 131, 500, 3_731);
+  await checkAt(10, 129, 131, 500, 3_731);
   storeReport(3_740, 3_738);
   await checkAt(3_745, 3_760);
   expect(alerts).toEqual([
@@ -51,7 +59,7 @@ test.each([
   ["cannot be read", true],
 ])("a report that %s pages too", async (_, outage) => {
   nomad.outage = outage;
-  await checkAt(0, 120, 121);
+  await checkAt(0, 119, 121);
   expect(alerts).toEqual([[121, "critical"]]);
 });
 
@@ -67,10 +75,43 @@ test("a recovery point in the future is not a lag of zero", async () => {
   expect(watch.gauges()).toEqual({ max_lag_seconds: 120 });
 });
 
-test("does not page for a lag in a fresh report, which the stream's job pages for itself", async () => {
+test("does not page for a lag that the stream's job explains, as during an import", async () => {
   storeReport(600, 0);
   await checkAt(605);
   expect([alerts, watch.gauges().lag_seconds]).toEqual([[], 600]);
+});
+
+test("a lag that the stream's job reports pages once, and only a current recovery point resolves it", async () => {
+  storeReport(200, 0, { base: "r1", late: "the newest recovery point is 200 s old" });
+  await checkAt(200, 210);
+  // A restarted job reports no lag at first.
+  storeReport(220, 0);
+  await checkAt(220);
+  storeReport(240, 238);
+  await checkAt(240);
+  expect(alerts).toEqual([
+    [200, "critical"],
+    [240, "info"],
+  ]);
+});
+
+test("each break of the WAL chain pages once, until it has a base backup, and an old one does not", async () => {
+  const broken = (at: number) => ({ brokenAt: isoTimeAt(at), broken: "the slot is lost" });
+  for (const [second, more] of [
+    [0, { ...broken(-3_600), base: "r1" }],
+    [100, broken(90)],
+    [200, broken(90)],
+    [300, { ...broken(290), base: "r2" }],
+    [400, { ...broken(290), base: "r2" }],
+  ] as const) {
+    storeReport(second, second, more);
+    await checkAt(second);
+  }
+  expect(alerts).toEqual([
+    [100, "critical"],
+    [300, "critical"],
+    [400, "info"],
+  ]);
 });
 
 test("missing reports during an outage or a declared downtime do not page, and the job gets the full limit afterwards", async () => {
@@ -78,7 +119,7 @@ test("missing reports during an outage or a declared downtime do not page, and t
   explained = true;
   await checkAt(200, 900);
   explained = false;
-  await checkAt(910, 1_020, 1_021);
+  await checkAt(910, 1_019, 1_021);
   expect(alerts).toEqual([[1_021, "critical"]]);
 });
 

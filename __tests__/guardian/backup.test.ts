@@ -2,6 +2,9 @@
 import { BackupMonitor } from "../../runtime/guardian/backup-monitor";
 import { formatMetrics } from "../../runtime/guardian/metrics";
 import { double, NomadVariables, type Double } from "./doubles";
+import { BackupVariables } from "../../runtime/guardian/backup-variables";
+import { NomadClient } from "../../runtime/shared/nomad";
+import { PageRecorder } from "./page-recorder";
 
 const START = Date.parse("2026-01-01T12:00:00Z");
 const MINUTE = 60_000;
@@ -12,7 +15,7 @@ describe("backup monitoring", () => {
   let now = START;
   let nomad: NomadVariables;
   let server: Double;
-  let alerts: { severity: string; summary: string; facts: Record<string, string | number> }[];
+  let alerts: { severity: string; summary: string; facts: Record<string, string> }[];
   let log: string[];
 
   beforeEach(async () => {
@@ -24,13 +27,17 @@ describe("backup monitoring", () => {
   });
   afterEach(() => server.close());
 
-  const createMonitor = (settings = {}) =>
-    new BackupMonitor(
-      { ...SETTINGS, ...settings, namespace: "staging" },
-      { address: server.url, token: "nomad-token" },
-      { now: () => now, log: (_level, message) => log.push(message) },
-      (severity, summary, facts) => alerts.push({ severity, summary, facts }),
+  function createMonitor(settings = {}) {
+    const client = new NomadClient({ address: server.url, token: "nomad-token" }, "staging");
+    const variables = new BackupVariables([SETTINGS.variable], client, (_level, message) => log.push(message));
+    const { pages } = new PageRecorder(
+      () => now,
+      ({ severity, summary, ...facts }) => alerts.push({ severity, summary, facts }),
     );
+    const monitor = new BackupMonitor({ ...SETTINGS, ...settings, namespace: "staging" }, variables, () => now, pages);
+    const check = () => variables.refresh().then(() => (monitor.report(), pages.remind()));
+    return { check, pages, gauges: () => monitor.gauges() };
+  }
   const backup = (items: Record<string, string>) => nomad.entries.set(SETTINGS.variable, items);
   const checkAtMinute = async (minutes: number, monitor: { check(): Promise<void> }) => {
     now = START + minutes * MINUTE;
@@ -43,7 +50,7 @@ describe("backup monitoring", () => {
     for (const minutes of [1, 39, 40]) await checkAtMinute(minutes, monitor);
     expect(alerts).toEqual([]);
     for (const minutes of [41, 42, 100, 102]) await checkAtMinute(minutes, monitor);
-    expect(alerts.map(({ severity, summary }) => [severity, summary.split(":")[0]])).toEqual([
+    expect(alerts.map(({ severity, summary }) => [severity, /the newest[^:]*/.exec(summary)![0]])).toEqual([
       ["critical", "the newest backup is 41 min old, over the limit of 40 min"],
       ["critical", "the newest backup is 102 min old, over the limit of 40 min"],
     ]);
@@ -74,10 +81,59 @@ describe("backup monitoring", () => {
     expect(alerts[0].summary).toContain("The last run failed: database: the disk is full.");
   });
 
+  test("a failed run pages once for its cause, as the backup job, until a run succeeds", async () => {
+    const monitor = createMonitor();
+    for (const minute of [1, 16]) {
+      backup({
+        recoveryPoint: at(0),
+        lastSuccess: at(0),
+        lastFailure: at(minute),
+        failure: `database: lost at ${at(minute)}`,
+      });
+      await checkAtMinute(minute, monitor);
+    }
+    backup({ recoveryPoint: at(30), lastSuccess: at(31), lastFailure: at(16), failure: "database: lost" });
+    await checkAtMinute(31, monitor);
+    expect(alerts).toMatchObject([
+      {
+        severity: "critical",
+        summary: `the backup failed: database: lost at ${at(1)}`,
+        facts: { kind: "backup", source: "gvfx-backup" },
+      },
+      { severity: "info", summary: "the backup works again" },
+    ]);
+  });
+
+  test("an incomplete backup warns once for each missing part, also beside a failure", async () => {
+    const monitor = createMonitor();
+    const status = { recoveryPoint: at(0), lastSuccess: at(0) };
+    for (const warning of ["no snapshot", "no snapshot", "no snapshot; damaged"]) {
+      backup({ ...status, warning, ...(warning.includes("damaged") && { lastFailure: at(1), failure: "killed" }) });
+      await checkAtMinute(1, monitor);
+    }
+    backup(status);
+    await checkAtMinute(2, monitor);
+    expect(alerts.map(({ severity }) => severity)).toEqual(["warning", "critical", "warning", "info", "info"]);
+    expect(alerts[2].summary).toBe("the backup is incomplete: no snapshot; damaged");
+  });
+
+  test("a run on the data node warns only while a node is down", async () => {
+    const monitor = createMonitor();
+    backup({
+      recoveryPoint: at(0),
+      lastSuccess: at(0),
+      warning: "the run was on the data node, because server-2 is unavailable",
+    });
+    await checkAtMinute(1, monitor);
+    monitor.pages.raise("outage", "outage", { key: "node:server-2", severity: "critical", summary: "down" });
+    await checkAtMinute(2, monitor);
+    expect(alerts.map(({ severity }) => severity)).toEqual(["critical", "warning"]);
+  });
+
   test("a platform without any backup alerts after a grace period", async () => {
     const monitor = createMonitor();
     await checkAtMinute(0, monitor);
-    await checkAtMinute(40, monitor);
+    await checkAtMinute(39, monitor);
     expect(alerts).toEqual([]);
     await checkAtMinute(41, monitor);
     expect(alerts).toEqual([
@@ -93,7 +149,7 @@ describe("backup monitoring", () => {
     await checkAtMinute(39, monitor);
     expect([alerts, log]).toEqual([
       [],
-      [expect.stringContaining("the backup's status cannot be read: Nomad answered 500")],
+      [expect.stringContaining("gvfx/backup/status cannot be read: Nomad answered 500")],
     ]);
     await checkAtMinute(41, monitor);
     expect(alerts).toHaveLength(1);
@@ -103,7 +159,7 @@ describe("backup monitoring", () => {
   test("a late off-site copy alerts even if the local backup is fresh", async () => {
     backup({ recoveryPoint: at(0), lastSuccess: at(1), copied: at(-100), warning: "no off-site copy in S3: refused" });
     await checkAtMinute(2, createMonitor({ copies: true }));
-    expect(alerts).toEqual([
+    expect(alerts.filter(({ severity }) => severity === "critical")).toEqual([
       expect.objectContaining({
         severity: "critical",
         summary: expect.stringMatching(

@@ -1,5 +1,6 @@
 /** Alerts for declared jobs, with a double of Nomad. jobs/declared-runs.programs.test.ts uses the real one. */
 import { DeclaredRunMonitor } from "../../runtime/guardian/declared-run-monitor";
+import { PageRecorder } from "./page-recorder";
 
 const JOB = "gvfx-job-a";
 const START = 1_800_000_000;
@@ -20,26 +21,31 @@ const allocation = (second: number, ClientStatus: string, ...Events: object[]) =
 });
 const exited = (second: number, code: number) => allocation(second, code ? "failed" : "complete", STARTED, ended(code));
 
-function createGuardian(paused = false) {
+function createGuardian(paused = false, earlierRuns = {}) {
   const alerts: string[] = [];
   const stopped: string[] = [];
-  let variable: object | undefined;
+  let now = 0;
+  const recorder = new PageRecorder(
+    () => now,
+    ({ severity, summary }) => alerts.push(`${severity} ${summary}`),
+  );
   async function check(allocations: object[], second = 0, blocked: object[] = []) {
     const nomadDouble = {
       listBlockedRuns: async () => blocked,
       listPeriodicAllocations: async () => allocations,
       stopRun: async (id: string) => void stopped.push(id),
-      readVariable: async () => variable,
-      writeVariable: async (_: string, Items: object) => void (variable = { Items }),
+      readVariable: async () => ({ Items: { jobs: JSON.stringify(earlierRuns) } }),
     };
+    now = (START + second) * 1_000;
     const monitor = new DeclaredRunMonitor(
       { [JOB]: { severity: "critical", paused } },
       nomadDouble as never,
-      { now: () => (START + second) * 1_000, log() {} },
-      (severity, summary) => alerts.push(`${severity} ${summary}`),
+      { now: () => now, log() {} },
+      recorder.restart(),
+      recorder.memory,
     );
     await monitor.check();
-    return monitor.listOpenPages().map(({ id }) => id);
+    return recorder.listOpenIds();
   }
   return { alerts, stopped, check, severities: () => alerts.map((alert) => alert.split(" ")[0]) };
 }
@@ -75,12 +81,18 @@ test("a page outlasts Nomad's record of the run, and an earlier success does not
   expect(guardian.severities()).toEqual(["critical"]);
 });
 
-test("the same cause alerts again after a day, and another cause at once", async () => {
+test("the same cause is left to the reminders, and another cause pages at once", async () => {
   const guardian = createGuardian();
-  await guardian.check([exited(0, 1), exited(86_399, 1)]);
+  await guardian.check([exited(0, 1), exited(60, 1)]);
   expect(guardian.alerts).toHaveLength(1);
-  await guardian.check([exited(86_400, 1), exited(86_460, 124)]);
+  await guardian.check([exited(120, 1), exited(180, 124), exited(240, 2), exited(300, 1)]);
   expect(guardian.alerts).toHaveLength(3);
+});
+
+test("a failed run that 1.2.0 has reported is not reported again", async () => {
+  const guardian = createGuardian(false, { [JOB]: { handled: [START], open: { lastRun: START } } });
+  await guardian.check([exited(0, 1)]);
+  expect(guardian.alerts).toEqual([]);
 });
 
 test("a paused job has no open page", async () => {

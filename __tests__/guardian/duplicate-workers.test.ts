@@ -2,6 +2,7 @@
 import { DuplicateWorkerGuard } from "../../runtime/guardian/duplicate-workers";
 import type { TriggerResult, TriggerVerdict } from "../../runtime/guardian/verdict";
 import { double, type Double } from "./doubles";
+import { PageRecorder } from "./page-recorder";
 
 let api: Double;
 let killSwitch: { on: boolean; reason: string | undefined };
@@ -9,6 +10,14 @@ let fails: boolean;
 let store: "healthy" | "unreadable" | "read-only";
 let alerts: string[];
 let guard: DuplicateWorkerGuard;
+function createGuard(): DuplicateWorkerGuard {
+  let now = 0;
+  const { pages } = new PageRecorder(
+    () => now,
+    ({ severity, summary }) => alerts.push(`${severity}: ${summary}`),
+  );
+  return new DuplicateWorkerGuard({ api: api.url, readTimeoutMs: 1_000 }, "token", pages, () => (now += 1));
+}
 beforeEach(async () => {
   [killSwitch, fails, alerts] = [{ on: false, reason: undefined }, false, []];
   store = "healthy";
@@ -24,9 +33,7 @@ beforeEach(async () => {
     killSwitch = { on: enabled, reason };
     return { status: 200, body: { enabled, reason } };
   });
-  guard = new DuplicateWorkerGuard({ api: api.url, readTimeoutMs: 1_000 }, "token", (severity, summary) =>
-    alerts.push(`${severity}: ${summary}`),
-  );
+  guard = createGuard();
 });
 afterEach(() => api.close());
 
@@ -44,7 +51,7 @@ test("halts trading once, reports the return to one worker, and leaves the kill 
     await guard.check(resultWithVerdict(verdict), "nomad");
   expect([killSwitch.on, countPosts(), alerts.length]).toEqual([true, 1, 2]);
   expect(alerts[0]).toMatch(
-    /^critical: TWO WORKERS run .*Trading was halted: the kill switch of gold is on\. .*stop the legacy worker/,
+    /^critical: TWO WORKERS run .*Trading was halted: the kill switch of gold is on, .*stop the legacy worker/,
   );
   expect(alerts[1]).toMatch(/^warning: One worker runs again\. Trading stays halted/);
 });
@@ -57,6 +64,36 @@ test("retries if the API does not set the kill switch, and reports the failure o
   fails = false;
   await guard.check(resultWithVerdict("fail"), "nomad");
   expect([killSwitch.on, alerts.length]).toEqual([true, 2]);
+});
+
+test("a kill switch that the operator clears while two workers run is set, and pages, again", async () => {
+  await guard.check(resultWithVerdict("fail"), "nomad");
+  killSwitch = { on: false, reason: undefined };
+  await guard.check(resultWithVerdict("fail"), "nomad");
+  expect([killSwitch.on, alerts.length]).toEqual([true, 2]);
+});
+
+test("a new guardian resolves the page only once it could have found a second worker", async () => {
+  let now = 0;
+  const recorder = new PageRecorder(
+    () => now,
+    () => undefined,
+  );
+  const start = () =>
+    new DuplicateWorkerGuard(
+      { api: api.url, readTimeoutMs: 1_000, monitorIntervalMs: 300_000 },
+      "token",
+      recorder.restart(),
+      () => now,
+    );
+  await start().check(resultWithVerdict("fail"), "nomad");
+  guard = start();
+  const open: string[][] = [];
+  for (now of [899_000, 900_000]) {
+    await guard.check(resultWithVerdict("pass"), "nomad");
+    open.push(recorder.listOpenIds());
+  }
+  expect(open).toEqual([["two-workers"], []]);
 });
 
 test("a kill switch that is already on keeps its reason", async () => {
@@ -86,7 +123,7 @@ describe("together with the app's circuit breaker", () => {
     trip: () => (killSwitch = { on: true, reason: BREAKER }),
     cooldown: () => killSwitch.reason === BREAKER && clear(),
     clear,
-    restart: () => (guard = new DuplicateWorkerGuard({ api: api.url, readTimeoutMs: 1_000 }, "token", () => undefined)),
+    restart: () => (guard = createGuard()),
     unreadable: () => (store = "unreadable"),
     readOnly: () => (store = "read-only"),
     healthy: () => (store = "healthy"),

@@ -153,12 +153,11 @@ describe("rounds are frequent enough for every trigger", () => {
   });
 });
 
-test("reads only the alert token and the API token; the alert token is shared only with the backup jobs, which send their own alerts", () => {
+test("reads only the alert token and the API token; the alert token is shared only with the backup's runs, which alert if Nomad is down", () => {
   expect(secretPathsFor(JOBS.guardian)).toEqual(["app/api-token", "ops/alert"]);
   expect(SECRETS.find((secret) => secret.field === "ALERT_TOKEN")?.readers).toEqual([
     JOBS.guardian,
     JOBS.backup,
-    JOBS.backupStream,
     JOBS.backupRehearsal,
   ]);
   expect(SECRETS.find((secret) => secret.field === "API_TOKEN")?.readers).toEqual([

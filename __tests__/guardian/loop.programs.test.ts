@@ -91,11 +91,17 @@ class GuardianHarness {
         apiErrorRatio: trigger(0.4, 6),
         rlErrorRatio: trigger(0.4, 3),
       },
-      alerts: { destination: `${alerts.url}/alerts`, deadManUrl: `${alerts.url}/alive`, deadManIntervalMs: 400 },
+      alerts: {
+        destination: `${alerts.url}/alerts`,
+        deadManUrl: `${alerts.url}/alive`,
+        deadManIntervalMs: 400,
+        repeatIntervalMs: 3_600_000,
+      },
       legacyHealthUrl: legacy.url,
       appWork: { convex: convex.url, frontend: "http://app", jobs: ["gvfx-api"], hasAgent: true, intervalMs: 15_000 },
       outages: {
         endpoints: [{ id: "service:convex", title: "Convex", url: convex.url }],
+        dataNode: "server-1",
         workerJob: "gvfx-worker",
         sideHeader: "x-gvfx-side",
         variable: "gvfx/guardian/incidents",
@@ -244,7 +250,7 @@ for (const [runtime, command] of RUNTIMES) {
         harness.nomad.entries.get("gvfx/guardian/incidents")?.state.includes(`"id":"${id}"`);
       await harness.get("/alerts/test", "POST");
       harness.convexStatus = 503;
-      await harness.waitFor("the stored pages", () => isStored("outage:service:convex") && isStored("late:backup"));
+      await harness.waitFor("the stored pages", () => isStored("outage") && isStored("late:backup"));
       expect(await listPages()).toEqual(expect.arrayContaining(["outage:service:convex", "late:backup"]));
       expect(await harness.get("/pages")).not.toContain("test alert");
 

@@ -28,10 +28,13 @@ function start(node: string = "server-1"): MonitoringGapMonitor {
       readNode: () => ({ node, bootId: `${node} ${bootedAt[node]}`, uptimeMs: elapsed - bootedAt[node] }),
       readStoredState: () => (isNomadUp ? Promise.resolve(stored) : Promise.reject(new Error("no leader"))),
       findDowntimeEnd: () => downtimeUntil,
-      listPaged: () => paged,
     },
     { now, log: () => undefined },
-    (kind, severity, summary, facts) => void alerts.push({ kind, severity, summary, ...facts }),
+    {
+      notify: ({ facts, ...message }) => void alerts.push({ ...message, ...facts }),
+      listOpenKeys: () => paged,
+      hasSilence: () => false,
+    },
   ));
 }
 

@@ -10,6 +10,7 @@ import { TradingHaltEnforcer } from "../../runtime/guardian/trading-halt";
 import { environment } from "../jobs/worked-example";
 import { double, KEYS, type Double } from "./doubles";
 import { ConsulKvDouble } from "../consul/kv-double";
+import { PageRecorder } from "./page-recorder";
 
 const SETTINGS = outageSettings(environment);
 const CLAIM = { kind: "cutover", by: "operator@laptop", run: "r" };
@@ -19,8 +20,9 @@ let server: Double;
 let kv: ConsulKvDouble;
 let down: Set<string>;
 let dataAt: number;
-let stored: string | undefined;
-let delivered: boolean;
+let recorder: PageRecorder;
+let observer: HealthObserver;
+let tradingHalt: TradingHaltEnforcer;
 let alerts: Record<string, string>[];
 let evidence: unknown[];
 let outages: OutageMonitor;
@@ -29,7 +31,7 @@ function startGuardian() {
   const endpoints = SETTINGS.endpoints.map((endpoint) => ({ ...endpoint, url: `${server.url}/${endpoint.id}` }));
   const sources = { api: server.url, probeTimeoutMs: 30_000, readTimeoutMs: 30_000 };
   const access = { address: server.url, token: "" };
-  const observer = new HealthObserver(
+  observer = new HealthObserver(
     { namespace: "gvfx", keys: KEYS, sources, outages: { ...SETTINGS, endpoints } } as never,
     { nomad: access, apiToken: "" } as never,
     () => now,
@@ -37,15 +39,20 @@ function startGuardian() {
     new ProcedureClaimTracker(() => now),
   );
   const runtime = { now: () => now, log: () => undefined };
-  const notify = (kind: string, severity: string, summary: string, facts: object) =>
-    void alerts.push({ kind, severity, summary, ...facts });
+  const [pages, { memory }] = [recorder.restart(), recorder];
   const haltSettings = { api: server.url, apiToken: "", key: KEYS.tradingHalt, idleIntervalMs: 0 };
+  tradingHalt = new TradingHaltEnforcer(haltSettings, observer.switches, runtime, pages, memory);
   outages = new OutageMonitor(
-    observer,
+    {
+      observer,
+      pages,
+      memory,
+      ledger: { append: (_kind, { verdict }) => evidence.push(verdict) },
+      isHalted: () => tradingHalt.halt !== undefined,
+      readNode: () => ({ node: "server-1", uptimeMs: Infinity }),
+      describePositions: () => undefined,
+    },
     runtime,
-    notify,
-    { append: (_kind, { verdict }) => evidence.push(verdict) },
-    new TradingHaltEnforcer(haltSettings, observer.switches, runtime, notify),
   );
 }
 
@@ -55,8 +62,9 @@ async function advance(seconds: number, eachCheck = () => {}) {
     eachCheck();
     if (!down.has("worker") && !down.has("exchange")) dataAt = now;
     kv.set(KEYS.workerLease, "", down.has("worker") || down.has("lease") ? undefined : "7d1f");
-    await Promise.all([outages.observer.poll(), outages.syncIncidents(delivered), outages.tradingHalt.check()]);
+    await Promise.all([observer.poll(), tradingHalt.check()]);
     outages.evaluate();
+    tradingHalt.announce();
   }
 }
 const renew = (claim: object) => () => kv.set(KEYS.claims, JSON.stringify([{ ...CLAIM, beat: now, ...claim }]));
@@ -65,16 +73,18 @@ const severities = () => alerts.map(({ severity }) => severity);
 const ok = (body: unknown) => ({ status: 200, body });
 
 beforeEach(async () => {
-  [now, down, stored, delivered, alerts, evidence] = [Date.UTC(2026, 0), new Set(), undefined, true, [], []];
+  [now, down, alerts, evidence] = [Date.UTC(2026, 0), new Set(), [], []];
+  recorder = new PageRecorder(
+    () => now,
+    (alert) => alerts.push(alert),
+  );
   kv = new ConsulKvDouble({ [KEYS.workerOwner]: "nomad", [KEYS.traffic]: "nomad" });
   kv.set(KEYS.workerLease, "", "7d1f");
   kv.outage = () => down.has("consul");
   server = await double((request) => {
-    const { path, method, body } = request;
+    const { path } = request;
     if (path.startsWith("/v1/kv/")) return kv.answer(request);
     if (down.has(path.startsWith("/v1/") ? "nomad" : path.slice(1))) return { status: 503 };
-    if (method === "PUT") stored = body;
-    if (path.startsWith("/v1/var/")) return stored ? ok(stored) : { status: 404 };
     if (path === "/v1/nodes")
       return ok([
         { Name: "server-2", Status: "down" },
@@ -152,12 +162,12 @@ test.each([
   down = new Set(faults.split(" "));
   await advance(40);
   expect(alerts).toMatchObject([{ severity: "critical", causes, symptoms }]);
-  expect(outages.listReportedFindings().join(" ")).toBe(`${causes} ${symptoms}`.trim());
+  expect(outages.listOpenFindings().join(" ")).toBe(`${causes} ${symptoms}`.trim());
   await advance(32);
   down.clear();
   await advance(20);
   expect(severities()).toEqual(["critical", "info"]);
-  expect(outages.listReportedFindings()).toEqual([]);
+  expect(outages.listOpenFindings()).toEqual([]);
 });
 
 test("a short restart does not page, but is recorded as evidence", async () => {
@@ -179,7 +189,7 @@ test.each(["cutover", "backfill", "deploy", "drill"])(
     down.add("worker");
     await advance(24, renew({ kind }));
     expect(alerts).toMatchObject([{ kind: "one-worker", summary: expect.stringContaining("gvfx-worker is stopped") }]);
-    expect(outages.observer.claims.isInDowntime()).toBe(false);
+    expect(observer.claims.isInDowntime()).toBe(false);
   },
 );
 
@@ -215,25 +225,29 @@ test("the replacement of a guardian that was lost with its node pages on its fir
   startGuardian();
   await advance(4);
   expect(alerts).toMatchObject([{ causes: "node:server-2" }]);
-  expect(["server-2", "witness"].map((node) => outages.coversAlert({ alertname: "NodeAway", node }))).toEqual([
-    true,
-    false,
-  ]);
+  for (const node of ["server-2", "witness"])
+    recorder.pages.raise(`measured:NodeAway:${node}`, "measured", { severity: "critical", summary: node });
+  expect(alerts.slice(1)).toMatchObject([{ summary: "witness" }]);
 });
 
-test.each([
-  [true, ["critical", "info"]],
-  [false, ["critical", "critical", "info"]],
-])("after a restart, a page is repeated only if it was still queued (delivered: %s)", async (sent, expected) => {
-  delivered = sent;
-  down.add("vault");
-  await advance(28);
-  startGuardian();
-  await advance(28);
-  down.clear();
-  await advance(16);
-  expect(severities()).toEqual(expected);
-});
+test.each(["vault", "worker", "kill-switch"])(
+  "a restart neither repeats nor resolves the page for %s, even without Consul",
+  async (fault) => {
+    down.add(fault);
+    await advance(28);
+    startGuardian();
+    await advance(28);
+    down.add("consul");
+    startGuardian();
+    await advance(16);
+    down.delete("consul");
+    await advance(28);
+    expect(severities()).toEqual(["critical"]);
+    down.clear();
+    await advance(20);
+    expect(severities()).toEqual(["critical", "info"]);
+  },
+);
 
 // With the exchange down, the lease is held and the data is still fresh, as after a short power cut.
 test.each(["worker", "exchange", "kill-switch", ...SETTINGS.endpoints.map(({ id }) => id)])(
@@ -288,11 +302,11 @@ test("a missing owner pages, and giving the worker to legacy resolves nothing un
 });
 
 test("an unreadable Consul is no evidence of trading, and withholds the heartbeat", async () => {
-  expect(outages.findObservationFailure()).toBeUndefined();
+  expect(observer.findFailure()).toBeUndefined();
   down.add("consul");
   await advance(16);
-  expect([evidence, outages.findObservationFailure()]).toEqual([["pass", "inconclusive"], "consul cannot be read"]);
-  expect(outages.observer.claims.findConflict()).toBe("the claims cannot be read");
+  expect([evidence, observer.findFailure()]).toEqual([["pass", "inconclusive"], "consul cannot be read"]);
+  expect(observer.claims.findConflict()).toBe("the claims cannot be read");
 });
 
 test.each([
@@ -309,7 +323,7 @@ test.each([
 });
 
 test("API errors call for a rollback only when they outlast a data-plane outage", async () => {
-  const rollback = new AutoRollback(outages.observer, { now: () => now, log() {} }, () => {}, { append() {} });
+  const rollback = new AutoRollback(observer, { now: () => now, log() {} }, recorder.pages, { append() {} });
   const trigger = { windowMs: 300_000, threshold: 0.05, minimumSamples: 3, missingData: "inconclusive" } as const;
   const samples: { at: number; error: boolean }[] = [];
   const sample = (error: boolean) => () => void samples.push({ at: now, error });
@@ -322,15 +336,4 @@ test("API errors call for a rollback only when they outlast a data-plane outage"
   expect(rollback.isRollbackRequired(trigger, samples)).toBe(false);
   await advance(12, sample(true));
   expect(rollback.isRollbackRequired(trigger, samples)).toBe(true);
-});
-
-test.each([
-  ["ENOENT: connect ENOENT /secrets/api.sock", []],
-  ["GET of /v1/nodes answered 500", ["critical"]],
-])("with a revoked Consul token and %s, the pages are %j and the heartbeat is withheld", async (nomad, pages) => {
-  outages.observer.checks.consul = () => Promise.reject(new Error("GET of gvfx/worker-lease answered 403"));
-  outages.observer.checks.nomad = () => Promise.reject(new Error(nomad));
-  await advance(40);
-  expect(severities()).toEqual(pages);
-  expect(outages.findObservationFailure()).toBeDefined();
 });

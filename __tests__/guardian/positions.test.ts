@@ -11,17 +11,15 @@ import {
 import { ProcedureClaimTracker } from "../../runtime/guardian/claims";
 import type { PositionSettings } from "../../runtime/guardian/config";
 import { CutoverSwitches } from "../../runtime/guardian/cutover-switches";
-import { formatHaltRecord } from "../../runtime/guardian/halt-record";
 import { formatMetrics, type MetricsSnapshot } from "../../runtime/guardian/metrics";
 import { HealthObserver } from "../../runtime/guardian/observer";
-import { OpenPageRegister } from "../../runtime/guardian/open-pages";
 import { OutageMonitor } from "../../runtime/guardian/outages";
 import { PositionMonitor } from "../../runtime/guardian/position-monitor";
-import { TradingHaltEnforcer } from "../../runtime/guardian/trading-halt";
 import { RECONCILE_RUNBOOK, REJECTION_FIXES } from "../../runtime/shared/position-comparison";
 import { ConsulKvDouble } from "../consul/kv-double";
 import { environment } from "../jobs/worked-example";
 import { double, KEYS, TOKENS, type Answer, type Double } from "./doubles";
+import { PageRecorder } from "./page-recorder";
 
 const NODES = ["server-1", "server-2"];
 const SETTINGS: PositionSettings = { job: "gvfx-api", exclude: [], dataMoveKey: KEYS.dataMove };
@@ -32,7 +30,7 @@ let kv: ConsulKvDouble;
 let cluster: Double;
 let replicas: Double[];
 let down: Set<string>;
-let variable: { body?: string; writes: number };
+let recorder: PageRecorder;
 let alerts: Record<string, string>[];
 let app: AppBooks | ReadFailure;
 let exchange: Position[];
@@ -40,7 +38,7 @@ let exchange: Position[];
 let failures: Record<string, ReadFailure>;
 /** What a node's replica answers, instead of a reading. Undefined closes the connection. */
 let overrides: Record<string, Answer | undefined>;
-let guardian: { outages: OutageMonitor; monitor: PositionMonitor; pages: OpenPageRegister };
+let guardian: { outages: OutageMonitor; monitor: PositionMonitor; observer: HealthObserver };
 
 const ok = (body: unknown): Answer => ({ status: 200, body });
 const long = (size: number, symbol = "XAUT-USDT"): Position => ({ symbol, side: "long", size });
@@ -59,7 +57,7 @@ const books = (positions: Position[] = [], orders: PendingOrder[] = []): AppBook
 const onAllNodes = <Value>(value: Value) => Object.fromEntries(NODES.map((node) => [node, value]));
 const rejection = (rejected: Rejection): ReadFailure => ({ error: "rejected", rejected });
 const sent = () => alerts.filter(({ kind }) => kind === "positions").map((it) => `${it.severity} ${it.condition}`);
-const openIds = () => guardian.pages.list().map(({ id }) => id);
+const openIds = () => recorder.listOpenIds();
 const countRequests = () => replicas.map(({ requests }) => requests.length);
 
 function startGuardian(settings: PositionSettings | null = SETTINGS): void {
@@ -77,28 +75,31 @@ function startGuardian(settings: PositionSettings | null = SETTINGS): void {
     new CutoverSwitches(access, KEYS),
     new ProcedureClaimTracker(runtime.now),
   );
-  const notify = (kind: string, severity: string, summary: string, facts: object) =>
-    void alerts.push({ kind, severity, summary, ...facts });
-  const haltSettings = { api: cluster.url, apiToken: "", key: KEYS.tradingHalt, idleIntervalMs: 0 };
-  const halt = new TradingHaltEnforcer(haltSettings, observer.switches, runtime, notify);
-  const pages = new OpenPageRegister(runtime.now, notify);
-  const describe = () => guardian.monitor.describeKnownPositions();
-  const outages = new OutageMonitor(observer, runtime, notify, { append: () => undefined }, halt, pages, describe);
-  const monitor = pages.register(
-    (alert) => new PositionMonitor(settings ?? undefined, TOKENS.API_TOKEN, outages, runtime, alert),
+  const [pages, { memory }] = [recorder.restart(), recorder];
+  const monitor = new PositionMonitor(settings ?? undefined, TOKENS.API_TOKEN, observer, runtime, pages, memory);
+  const outages = new OutageMonitor(
+    {
+      observer,
+      pages,
+      memory,
+      ledger: { append() {} },
+      isHalted: () => false,
+      readNode: () => ({ node: "server-1", uptimeMs: Infinity }),
+      describePositions: () => monitor.describeKnownPositions(),
+    },
+    runtime,
   );
-  guardian = { outages, monitor, pages };
+  guardian = { outages, monitor, observer };
 }
 
 async function runRounds(count: number, beforeEach: () => void = () => undefined): Promise<void> {
-  const { outages, monitor } = guardian;
+  const { outages, monitor, observer } = guardian;
   for (let round = 0; round < count; round += 1) {
     now += ROUND_MS;
     beforeEach();
-    await Promise.all([outages.observer.poll(), outages.syncIncidents(true)]);
+    await observer.poll();
     outages.evaluate();
     await monitor.check();
-    await outages.syncIncidents(true);
   }
 }
 
@@ -113,7 +114,11 @@ function scrape(): string[] {
 }
 
 beforeEach(async () => {
-  [now, down, variable, alerts] = [Date.UTC(2026, 0), new Set(), { writes: 0 }, []];
+  [now, down, alerts] = [Date.UTC(2026, 0), new Set(), []];
+  recorder = new PageRecorder(
+    () => now,
+    (alert) => alerts.push(alert),
+  );
   [app, exchange, failures, overrides] = [books(), [], {}, {}];
   kv = new ConsulKvDouble({ [KEYS.workerOwner]: "nomad", [KEYS.traffic]: "nomad" });
   kv.set(KEYS.workerLease, "", "7d1f");
@@ -137,12 +142,10 @@ beforeEach(async () => {
       AllocatedResources: { Shared: { Ports: [{ HostIP: "127.0.0.1", Value: new URL(replicas[index].url).port }] } },
     }));
   cluster = await double((request) => {
-    const { path, method, body } = request;
+    const { path } = request;
     if (down.has(path)) return { status: 403 };
     if (path.startsWith("/v1/kv/")) return kv.answer(request);
     if (down.has(path.startsWith("/v1/") ? "nomad" : path.slice(1))) return { status: 503 };
-    if (method === "PUT") variable = { body, writes: variable.writes + 1 };
-    if (path.startsWith("/v1/var/")) return variable.body ? ok(variable.body) : { status: 404 };
     if (path === "/v1/allocations") return ok(allocations());
     if (path === "/data-sources/status")
       return ok([{ source_type: "bingx_orderbook", last_seen_at: new Date(now), freshness_threshold_seconds: 60 }]);
@@ -153,9 +156,7 @@ beforeEach(async () => {
 afterEach(() => Promise.all([cluster, ...replicas].map((server) => server.close())));
 
 describe("the books", () => {
-  test("a difference pages once after 60 s, through a halt and a restart, until the books are equal", async () => {
-    kv.set(KEYS.tradingHalt, formatHaltRecord({ state: "halted", since: "2026-01-01T00:00:00Z", reason: "restore" }));
-    await guardian.outages.tradingHalt.check();
+  test("a difference pages once after 60 s, through a restart, until the books are equal", async () => {
     exchange = [long(2)];
     await runRounds(2);
     expect(sent()).toEqual([]);
@@ -165,7 +166,7 @@ describe("the books", () => {
         `Fix: ${RECONCILE_RUNBOOK}`,
     );
     startGuardian();
-    exchange = [long(3)];
+    [app, exchange] = [books([long(1)]), [long(3)]];
     await runRounds(6);
     expect([sent(), openIds()]).toEqual([["critical books"], ["positions:books"]]);
     app = books([long(3, "XAUTUSDT")]);
@@ -201,20 +202,20 @@ describe("the books", () => {
     expect([sent(), openIds()]).toEqual([["critical books"], ["positions:books"]]);
   });
 
-  test("an unsettled order pages at once; more faults in its symbol do not, and another symbol does", async () => {
+  test("an unsettled order pages at once; so do a second order and another symbol", async () => {
     app = books([long(1)], [order(120_000)]);
     await runRounds(1);
     expect(alerts[0].summary).toMatch(/is 0 at the exchange and 1 in the app; the entry of trade t1 .* is unsettled/);
     app = books([long(2)], [order(150_000), order(120_000, 1, "t2")]);
     await runRounds(4);
-    expect(sent()).toEqual(["critical books"]);
+    expect(sent()).toEqual(Array(2).fill("critical books"));
     exchange = [long(5, "ZEC-USDT")];
     await runRounds(4);
-    expect(sent()).toEqual(["critical books", "critical books"]);
-    expect(alerts[1].summary).toContain("exchange: ZEC-USDT long is 5");
+    expect(sent()).toEqual(Array(3).fill("critical books"));
+    expect(alerts[2].summary).toContain("exchange: ZEC-USDT long is 5");
     app = books(exchange);
     await runRounds(1);
-    expect([sent().slice(2), openIds()]).toEqual([["info books"], []]);
+    expect([sent().slice(3), openIds()]).toEqual([["info books"], []]);
   });
 
   test("many faults fit the smallest destination, and the metrics are bounded", async () => {
@@ -250,13 +251,6 @@ describe("the books", () => {
     await runRounds(2);
     expect(openIds()).toEqual(["positions:books"]);
   });
-
-  test("the state of an earlier release loads", async () => {
-    variable.body = JSON.stringify({ Items: { state: JSON.stringify({ pauses: {}, marketData: {}, pages: [] }) } });
-    exchange = [long(2)];
-    await runRounds(3);
-    expect([guardian.outages.hasLoaded(), sent()]).toEqual([true, ["critical books"]]);
-  });
 });
 
 describe("when it asks", () => {
@@ -281,7 +275,7 @@ describe("when it asks", () => {
     expect([alerts, countRequests()]).toEqual([[], [0, 0]]);
     kv.set(KEYS.claims, "[]");
     await runRounds(3);
-    expect([guardian.outages.explainsErrors(), sent()]).toEqual([true, ["critical books"]]);
+    expect(sent()).toEqual(["critical books"]);
   });
 
   test("every 30 s, and also while Nomad's servers are down", async () => {
@@ -412,9 +406,9 @@ describe("an outage page", () => {
 
   test("has the time of the last reading, which is stored only every ten minutes", async () => {
     await runRounds(2);
-    const { writes } = variable;
-    await runRounds(38);
-    expect(variable.writes - writes).toBe(1);
+    const stored = new Set<string>();
+    await runRounds(38, () => stored.add(JSON.stringify(recorder.memory)));
+    expect(stored.size).toBe(2);
     expect(await pageFor("service:postgres")).toContain("No position was open at the exchange at 2026-01-01 00:20:00");
   });
 

@@ -36,6 +36,8 @@ import { ServicesDouble } from "../data/backup/services-double";
 import { NomadAgent, waitFor } from "../jobs/nomad-agent";
 import { environment, pinned, withoutVault } from "../jobs/worked-example";
 import { describeUnless } from "../systems/terraform/terraform";
+import { BackupVariables } from "../../runtime/guardian/backup-variables";
+import { PageRecorder, recordPageLines } from "./page-recorder";
 
 jest.setTimeout(120_000);
 
@@ -96,9 +98,11 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
   }
 
   const guardianAlerts: string[] = [];
-  const monitor = new PeriodicRunMonitor(MONITORED_PERIODIC_JOBS, nomad, runtime, (severity, summary) =>
-    guardianAlerts.push(`${severity} ${summary}`),
-  );
+  const pages = recordPageLines(runtime.now, guardianAlerts);
+  const monitor = new PeriodicRunMonitor(MONITORED_PERIODIC_JOBS, nomad, runtime, pages);
+  const variables = new BackupVariables([BACKUP_STATUS_VARIABLE], nomad, runtime.log);
+  const backupSettings = { variable: BACKUP_STATUS_VARIABLE, lateAfterMs: Infinity, copies: false, namespace: "gvfx" };
+  const backups = new BackupMonitor(backupSettings, variables, runtime.now, pages);
   let lastRunAt = 0;
 
   async function run() {
@@ -111,13 +115,14 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     await waitFor("the run's end", async () =>
       /complete|failed/.test((await agent.call<RunAllocation[]>("GET", `job/${JobID}/allocations`))[0].ClientStatus),
     );
-    for (let n = 0; n < 2; n++, now += 60_000) await monitor.check();
+    for (let n = 0; n < 2; n++, now += 60_000) {
+      await variables.refresh();
+      backups.report();
+      await monitor.check();
+    }
     const client = new NomadClient({ addresses: [agent.address], namespace: "gvfx", token: guardian.token });
     return {
-      job: services.alerts
-        .splice(0)
-        .map(({ severity, summary }) => `${severity} ${summary}`)
-        .join("\n"),
+      job: services.alerts.splice(0),
       guardian: guardianAlerts.splice(0).join("\n"),
       status: (await readStorageStatus(environment, client, new Date())).failedRuns!.map(({ what }) => what).join("\n"),
     };
@@ -125,21 +130,20 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
   const SUCCESS = `echo '{"snapshot_id":"a"}' >stored`;
 
   test.each([
-    ["fails", "echo corrupt >failed; exit 1", /^critical .*corrupt$/, /^$/, /corrupt$/],
-    ["is killed", "exit 137", /^critical .*killed.*$/, /^warning .*SIGKILL.*$/, /SIGKILL/],
-    ["cannot start its report", SUCCESS, /^$/, /^critical .*task report.*missing-program.*$/, /missing-program/],
-    ["succeeds again", SUCCESS, /^info .*$/, /^info .*$/, /^$/],
+    ["fails", "echo corrupt >failed; exit 1", /^critical .*corrupt$/, /corrupt$/],
+    ["is killed", "exit 137", /^critical .*killed.*\nwarning .*SIGKILL.*$/, /SIGKILL/],
+    ["cannot start its report", SUCCESS, /^critical .*task report.*missing-program.*$/, /missing-program/],
+    ["succeeds again", SUCCESS, /^info .*\ninfo .*$/, /^$/],
     [
       "is incomplete",
       `echo no snapshot >warnings; ${SUCCESS}`,
       /^warning .*incomplete: no snapshot$/,
-      /^$/,
       /incomplete: no snapshot$/,
     ],
-  ])("a run that %s is reported once, and shown by status", async (what, script, job, byGuardian, status) => {
+  ])("a run that %s is reported once, and shown by status", async (what, script, byGuardian, status) => {
     await register(script, what.includes("cannot start") ? "/missing-program" : undefined);
     expect(await run()).toEqual({
-      job: expect.stringMatching(job),
+      job: [],
       guardian: expect.stringMatching(byGuardian),
       status: expect.stringMatching(status),
     });
@@ -157,9 +161,14 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     const client = new RuntimeNomadClient({ ...guardian, token: (await createToken("stream")).SecretID }, "gvfx");
     const settings = { backupJob: JOBS.backup, streamsFolder: join(agent.folder, "streams") };
     const retries = new OutageRetry(settings, client, () => ({ base: "a" }), runtime.log);
-    await waitFor("the repeated run", () => retries.retryIfDue().then(() => services.alerts.length > 0));
+    await waitFor("the repeated run", async () => {
+      await retries.retryIfDue();
+      await variables.refresh();
+      backups.report();
+      return guardianAlerts.length > 0;
+    });
     lastRunAt = Date.now();
-    expect(services.alerts.splice(0)).toMatchObject([{ severity: "info" }]);
+    expect(guardianAlerts).toContain("info the backup works again");
   });
 
   test.each([
@@ -190,7 +199,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
       settings,
       guardian,
       { ...runtime, now: Date.now },
-      (severity, summary) => alerts.push(`${severity} ${summary}`),
+      recordPageLines(Date.now, alerts),
       async () => false,
     );
     const nextAlert = () => waitFor("an alert", () => repair.check().then(() => alerts.shift()));
@@ -213,26 +222,29 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     await agent.call("POST", "jobs", { Job: { ID: JOBS.worker, TaskGroups: [{ Name: "a", Tasks }] } });
     await waitFor("the exit", async () => JSON.stringify(await nomad.allocations(JOBS.worker)).includes("Terminated"));
     await agent.call("DELETE", `job/${JOBS.worker}`);
-    const alert = jest.fn();
+    const alerts: string[] = [];
     let ahead = 0;
-    const { check } = createUnlistedAddressCheck(
+    const clock = () => Date.now() + ahead;
+    const check = createUnlistedAddressCheck(
       JOBS.worker,
       nomad,
-      { ...runtime, now: () => Date.now() + ahead },
-      alert,
+      { ...runtime, now: clock },
+      recordPageLines(clock, alerts),
     );
     for (ahead of [0, 60_000, 7_200_000]) await check();
-    expect(alert.mock.calls).toEqual([["critical", expect.stringContaining("egress.addresses"), expect.anything()]]);
+    expect(alerts).toEqual([
+      expect.stringMatching(/^critical .*egress.addresses/),
+      expect.stringMatching(/^info No longer/),
+    ]);
   });
 
   test("a late off-site copy pages", async () => {
-    const alert = jest.fn();
+    const alerts: string[] = [];
     await put(BACKUP_STATUS_VARIABLE, { recoveryPoint: new Date(now).toISOString(), copied: "2020-01-01T00:00:00Z" });
     const settings = { variable: BACKUP_STATUS_VARIABLE, lateAfterMs: 60_000, copies: true, namespace: "gvfx" };
-    await new BackupMonitor(settings, guardian, runtime, alert).check();
-    expect(alert.mock.calls).toEqual([
-      ["critical", expect.stringContaining("newest off-site copy"), expect.anything()],
-    ]);
+    await variables.refresh();
+    new BackupMonitor(settings, variables, runtime.now, recordPageLines(runtime.now, alerts)).report();
+    expect(alerts).toEqual([expect.stringMatching(/^critical the newest off-site copy/)]);
   });
 
   test("a snapshot's revision changes with what a restore needs, and with nothing else", async () => {
@@ -278,16 +290,10 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
   test("an overdue rehearsal and unmeasured disks warn, with the guardian's clock two days ahead", async () => {
     const subjects: object[] = [];
     await put(BACKUP_STATUS_VARIABLE, { firstSuccess: new Date(now).toISOString() });
-    const settings = { ...storageSettings(environment), namespace: "gvfx" };
-    const storage = new StorageMonitor(
-      settings,
-      guardian,
-      runtime,
-      (...alert) => subjects.push(alert[3]),
-      () => false,
-    );
+    const recorder = new PageRecorder(runtime.now, (alert) => subjects.push(alert));
     now += 2 * 86_400_000;
-    await storage.check();
+    await variables.refresh();
+    new StorageMonitor(storageSettings(environment), variables, runtime.now, recorder.pages).report();
     expect(subjects).toMatchObject([{ repository: "local" }, { disk: "data" }, { disk: "backup" }]);
   });
 });

@@ -5,6 +5,7 @@ import { FailedDeploymentReverter } from "../../runtime/guardian/failed-deployme
 import { ReplicaRebalancer } from "../../runtime/guardian/rebalancer";
 import { nonEmpty } from "../non-empty";
 import { double, NomadServiceJob, type Double } from "./doubles";
+import { recordPageLines } from "./page-recorder";
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
@@ -13,6 +14,7 @@ let now: number;
 let nomad: NomadServiceJob;
 let server: Double;
 let alerts: string[];
+let pages: ReturnType<typeof recordPageLines>;
 let log: string[];
 let busy: boolean;
 const runtime = { now: () => now, log: (level: string, message: string) => void log.push(`${level} ${message}`) };
@@ -41,7 +43,7 @@ describe("a job whose deployment and automatic revert failed", () => {
       },
       { address: server.url, token: "t" },
       runtime,
-      (severity, summary) => void alerts.push(`${severity} ${summary}`),
+      (pages = recordPageLines(() => now, alerts)),
       async () => busy,
     );
   /** Simulates a Vault outage in which both a deployment and Nomad's automatic revert fail. */
@@ -56,7 +58,7 @@ describe("a job whose deployment and automatic revert failed", () => {
     failDeploymentAndRevert();
     await runChecksFor(watch, 10 * MINUTE);
     expect(nomad.deployment.Status).toBe("failed");
-    expect(watch.listOpenPages()).toMatchObject([{ id: "job:gvfx-api" }]);
+    expect(pages.list()).toMatchObject([{ id: "job:gvfx-api" }]);
     nomad.healthy = true;
     await runChecksFor(watch, MINUTE);
     expect([nomad.deployment.Status, nomad.versions[0].spec]).toEqual(["successful", "old"]);
@@ -70,7 +72,7 @@ describe("a job whose deployment and automatic revert failed", () => {
       ),
       "info gvfx-api is running again",
     ]);
-    expect(watch.listOpenPages()).toEqual([]);
+    expect(pages.list()).toEqual([]);
   });
 
   test("a healthy job, a stopped job, and a job whose replicas run although its newest version failed are left alone", async () => {

@@ -7,6 +7,9 @@ import { StorageMonitor } from "../../runtime/guardian/storage-monitor";
 import { environment } from "../jobs/worked-example";
 import { DAY, GIB, HOUR, simulateDisk, START } from "./disk-history";
 import { double, NomadVariables, type Double } from "./doubles";
+import { BackupVariables } from "../../runtime/guardian/backup-variables";
+import { NomadClient } from "../../runtime/shared/nomad";
+import { PageRecorder } from "./page-recorder";
 
 const at = (hours: number): string => new Date(START + hours * HOUR).toISOString();
 let hour: number;
@@ -16,17 +19,28 @@ let alerts: string[];
 let nomad: NomadVariables;
 let server: Double;
 let monitor: StorageMonitor;
+let variables: BackupVariables;
+let pages: PageRecorder["pages"];
 
 beforeEach(async () => {
   [hour, isNodeDown, backupDiskGib, alerts] = [0, false, 100, []];
   nomad = new NomadVariables();
   server = await double(nomad.answer);
+  const clock = () => START + hour * HOUR;
+  const client = new NomadClient({ address: server.url, token: "nomad-token" }, "gvfx");
+  variables = new BackupVariables(
+    [BACKUP_STATUS_VARIABLE, REHEARSAL_STATUS_VARIABLE, DISK_USAGE_VARIABLE],
+    client,
+    () => undefined,
+  );
+  ({ pages } = new PageRecorder(clock, ({ kind, severity, repository, disk, condition }) =>
+    alerts.push([hour, kind, severity, repository, disk, condition].filter(Boolean).join(" ")),
+  ));
   monitor = new StorageMonitor(
-    { ...storageSettings(environment), rehearsals: { local: DAY, s3: 7 * DAY }, namespace: "gvfx" },
-    { address: server.url, token: "nomad-token" },
-    { now: () => START + hour * HOUR, log: () => undefined },
-    (kind, severity, _, facts) => void alerts.push([hour, kind, severity, ...Object.values(facts)].join(" ")),
-    () => isNodeDown,
+    { ...storageSettings(environment), rehearsals: { local: DAY, s3: 7 * DAY } },
+    variables,
+    clock,
+    pages,
   );
 });
 afterEach(() => server.close());
@@ -37,25 +51,42 @@ async function checkAt(...hours: number[]): Promise<void> {
     const data = simulateDisk("server-1", hour / 24, () => 10);
     const backup = simulateDisk("server-2", hour / 24, Math.floor, backupDiskGib);
     if (!isNodeDown) nomad.entries.set(DISK_USAGE_VARIABLE, { data, backup });
-    await monitor.check();
+    const node = { key: "node:server-2", severity: "critical", summary: "", delayMs: Infinity } as const;
+    pages.report("outage", isNodeDown ? [node] : [], { kind: "outage", describeRecovery: () => "up" });
+    await variables.refresh();
+    monitor.report();
+    pages.remind();
   }
 }
 
-test("an overdue rehearsal warns daily, and only a success resolves it", async () => {
+test("an overdue rehearsal warns daily, a failed one pages, and only a success resolves them", async () => {
   nomad.entries.set(REHEARSAL_STATUS_VARIABLE, { localLastSuccess: at(0), s3LastSuccess: at(0) });
-  await checkAt(30, 31, 32);
-  nomad.entries.set(REHEARSAL_STATUS_VARIABLE, { localLastSuccess: at(0), localLastFailure: at(33) });
-  await checkAt(34, 55);
+  await checkAt(30, 31, 32, 54, 55);
+  nomad.entries.set(REHEARSAL_STATUS_VARIABLE, { localLastSuccess: at(0), localLastFailure: at(55) });
+  await checkAt(55.5);
   nomad.entries.set(REHEARSAL_STATUS_VARIABLE, { localLastSuccess: at(56) });
   await checkAt(56, 57);
-  expect(alerts).toEqual(["31 backup warning local", "55 backup warning local", "56 backup info local"]);
+  expect(alerts).toEqual([
+    "31 backup warning local",
+    "55 backup warning local",
+    "55.5 backup critical local",
+    "56 backup info local",
+  ]);
 });
 
-test("the first off-site rehearsal counts from the first copy, and a new failure is left to the job's alert", async () => {
+test("a failed rehearsal pages again only if its task or step differs", async () => {
+  for (const localFailure of ["fetch: restore: pack a1", "fetch: restore: pack zz", "database: recovery: bad page"]) {
+    nomad.entries.set(REHEARSAL_STATUS_VARIABLE, { localLastFailure: at(0), localFailure });
+    await checkAt(hour + 0.25);
+  }
+  expect(alerts).toEqual(["0.25 backup critical local", "0.75 backup critical local"]);
+});
+
+test("the first off-site rehearsal counts from the first copy", async () => {
   nomad.entries.set(BACKUP_STATUS_VARIABLE, { firstSuccess: at(0), firstCopy: at(10) });
   nomad.entries.set(REHEARSAL_STATUS_VARIABLE, { localLastSuccess: at(160), localLastFailure: at(184) });
   await checkAt(184, 185);
-  expect(alerts).toEqual(["185 backup warning s3"]);
+  expect(alerts.filter((alert) => alert.includes("s3"))).toEqual(["185 backup warning s3"]);
   expect(monitor.gauges()).toEqual({
     'rehearsal_last_success{repository="local",state="failed"}': Date.parse(at(160)) / 1000,
     'rehearsal_last_success{repository="s3",state="overdue"}': 0,
@@ -70,7 +101,7 @@ test("is silent while a node is down, and gives the rehearsal two hours after it
   isNodeDown = true;
   await checkAt(40, 80);
   isNodeDown = false;
-  await checkAt(81, 82, 83);
+  await checkAt(81, 81.9, 83);
   expect(alerts).toEqual(["83 backup warning local"]);
 });
 
@@ -81,6 +112,15 @@ test("warns when a disk has 14 days left, and does not flap around that threshol
     await checkAt(hour + 1);
   }
   expect(alerts).toEqual(["242 disk warning backup filling", "246 disk info backup filling"]);
+});
+
+test("a filling disk warns again at 7 days, at 2, and when it is full", async () => {
+  hour = 240;
+  for (const daysLeft of [14, 8, 7, 8, 7, 2, 0]) {
+    backupDiskGib = 10 + 2 + daysLeft;
+    await checkAt(hour + 1);
+  }
+  expect(alerts.map((alert) => Number.parseInt(alert, 10))).toEqual([241, 243, 246, 247]);
 });
 
 test("reports that cannot be read give no gauge, and warn", async () => {

@@ -7,6 +7,7 @@ import { SystemJobRescheduler } from "../../runtime/guardian/system-jobs";
 import { environment, pinned } from "../jobs/worked-example";
 import { nonEmpty } from "../non-empty";
 import { double, NomadSystemJob, type Double } from "./doubles";
+import { PageRecorder } from "./page-recorder";
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
@@ -30,7 +31,8 @@ describe("system job monitoring", () => {
   let now: number;
   let nomad: NomadSystemJob;
   let server: Double;
-  let alerts: { severity: string; summary: string; facts: Record<string, string | number> }[];
+  let alerts: object[];
+  let pages: PageRecorder["pages"];
   let log: string[];
   let watch: SystemJobRescheduler;
 
@@ -44,7 +46,10 @@ describe("system job monitoring", () => {
       SETTINGS,
       { address: server.url, token: "nomad-token" },
       { now: () => now, log: (level, message) => log.push(`${level} ${message}`) },
-      (severity, summary, facts) => alerts.push({ severity, summary, facts }),
+      (pages = new PageRecorder(
+        () => now,
+        ({ severity, summary, ...facts }) => alerts.push({ severity, summary, facts }),
+      ).pages),
     );
   });
   afterEach(() => server.close());
@@ -81,7 +86,7 @@ describe("system job monitoring", () => {
       { ...SETTINGS, nodes: ["server-2"] },
       { address: server.url, token: "nomad-token" },
       runtime,
-      () => undefined,
+      pages,
     );
     nomad.fail("server-1");
     await runChecksFor(MINUTE);
@@ -104,6 +109,7 @@ describe("system job monitoring", () => {
 
   test("a healthy job gets no evaluation in an hour", async () => {
     await runChecksFor(60 * MINUTE);
+    pages.remind();
     expect(evaluationSeconds()).toEqual([]);
   });
 
@@ -181,18 +187,18 @@ describe("system job monitoring", () => {
     ]);
     await runChecksFor(60 * MINUTE);
     expect(alerts).toHaveLength(2);
-    expect(watch.listOpenPages()).toMatchObject([{ id: "job:gvfx-gateway" }]);
+    expect(pages.list()).toMatchObject([{ id: "job:gvfx-gateway" }]);
 
     // The image is fixed. The job counts as recovered after it has run for `longestPauseMs`, which also resets the
     // backoff.
     nomad.newAllocationStatus = "running";
     await runChecksFor(10 * MINUTE);
-    expect([watch.listOpenPages(), alerts.length]).toEqual([[], 2]);
+    expect([pages.list(), alerts.length]).toEqual([[], 2]);
     await runChecksFor(15 * MINUTE);
     expect(alerts.slice(2)).toEqual([
       expect.objectContaining({
         severity: "info",
-        summary: "gvfx-gateway has been running again on server-1 for 10 min",
+        summary: "Resolved: gvfx-gateway is no longer missing on server-1",
       }),
     ]);
     nomad.evaluations.length = 0;
@@ -201,6 +207,22 @@ describe("system job monitoring", () => {
     nomad.fail("server-1");
     await runChecksFor(MINUTE);
     expect(evaluationSeconds()).toEqual([failedAt, failedAt + 30]);
+  });
+
+  test("a new cause and a second node each page again, and a garbage-collected allocation does not", async () => {
+    nomad.errorStatusByMethod = { POST: 403 };
+    nomad.fail("server-1");
+    await runChecksFor(5 * MINUTE);
+    nomad.newest("server-1").ClientDescription = "No space left";
+    await runChecksFor(MINUTE);
+    nomad.garbageCollect("server-1");
+    nomad.fail("server-2");
+    await runChecksFor(15 * MINUTE);
+    expect(alerts).toMatchObject([
+      { facts: { node: "server-1" } },
+      { summary: expect.stringContaining("No space left") },
+      { facts: { node: "server-2" } },
+    ]);
   });
 
   test("the backoff does not reset for an allocation that fails a minute after each start", async () => {

@@ -4,6 +4,7 @@ import { ROLLBACK_TRIGGER_NAMES, type GuardianConfig, type RollbackTriggerName }
 import type { SwitchTracker } from "../../runtime/guardian/switch-tracker";
 import { TriggerEvaluator } from "../../runtime/guardian/trigger-evaluator";
 import type { TriggerSample, TriggerVerdict } from "../../runtime/guardian/verdict";
+import { PageRecorder } from "./page-recorder";
 
 const RULE = { windowMs: 1_000, threshold: 0, minimumSamples: 1, missingData: "inconclusive" };
 const SAMPLES: Record<TriggerVerdict, TriggerSample[]> = {
@@ -30,6 +31,11 @@ function evaluate(verdicts: readonly TriggerVerdict[], situation: Situation = {}
     Object.fromEntries(ROLLBACK_TRIGGER_NAMES.map((key) => [key, value])) as Record<RollbackTriggerName, T>;
   const samples = byTrigger(SAMPLES.pass);
   const [log, append, alert] = [jest.fn(), jest.fn(), jest.fn()];
+  const { pages } = new PageRecorder(() => 0, alert);
+  if (isOutage)
+    pages.report("outage", [{ key: "service:convex", severity: "critical", summary: "", delayMs: 1 }], {
+      kind: "outage",
+    });
   const evaluator = new TriggerEvaluator(
     { mode: "act", triggers: byTrigger(RULE) } as GuardianConfig,
     { now: () => 0, log },
@@ -39,18 +45,17 @@ function evaluate(verdicts: readonly TriggerVerdict[], situation: Situation = {}
       isRollbackRequired: (_, given) => isRequired && given === samples[name],
       formatAdvice: () => "ADVICE",
     } as AutoRollback,
-    { explainsErrors: () => isOutage },
     { append },
-    alert,
+    pages,
   );
   for (const verdict of verdicts) {
     samples[name] = SAMPLES[verdict];
     evaluator.evaluate();
   }
   const alerts = alert.mock.calls.map(
-    ([severity, summary]) => severity + (/ADVICE/.test(summary) ? " with advice" : ""),
+    ([{ severity, summary }]) => severity + (/ADVICE/.test(summary) ? " with advice" : ""),
   );
-  return { evaluator, log, append, alert, alerts };
+  return { pages, evaluator, log, append, alert, alerts };
 }
 
 const ADVISED = "critical with advice";
@@ -61,6 +66,9 @@ test.each<[TriggerVerdict[], Situation, alerts: string[], openPage: string[]]>([
   [["fail", "fail"], {}, [ADVISED], ["critical"]],
   [["inconclusive", "fail", "pass"], {}, [ADVISED, "info"], []],
   [["pass", "inconclusive", "inconclusive"], {}, ["warning"], ["warning"]],
+  // Too few samples resolve nothing.
+  [["pass", "fail", "inconclusive"], {}, [ADVISED], ["critical"]],
+  [["pass", "inconclusive", "fail"], {}, ["warning", ADVISED], ["critical"]],
   [["pass", "fail"], { owner: "legacy" }, ["critical"], ["critical"]],
   // Nomad's services are not probed while traffic goes to legacy, but the ingestion is still read.
   [["pass", "inconclusive"], { traffic: "legacy" }, [], []],
@@ -72,9 +80,9 @@ test.each<[TriggerVerdict[], Situation, alerts: string[], openPage: string[]]>([
   [["pass", "fail", "pass"], { isOutage: true }, [ADVISED, "info"], []],
   [["pass", "fail"], { isRequired: false }, [], []],
 ])("the verdicts %j with %j alert %j", (verdicts, situation, expected, openPage) => {
-  const { alerts, evaluator } = evaluate(verdicts, situation);
+  const { alerts, pages } = evaluate(verdicts, situation);
   expect(alerts).toEqual(expected);
-  expect(evaluator.listOpenPages().map(({ severity }) => severity)).toEqual(openPage);
+  expect(pages.list().map(({ severity }) => severity)).toEqual(openPage);
 });
 
 test("each change of a verdict is logged and recorded once, and a failure is logged as an error", () => {
@@ -87,7 +95,7 @@ test("each change of a verdict is logged and recorded once, and a failure is log
   ]);
   const levels = log.mock.calls.filter(([, line]) => line.startsWith("apiErrorRatio")).map(([level]) => level);
   expect(levels).toEqual(["info", "info", "error"]);
-  expect(alert.mock.lastCall[2]).toMatchObject({ trigger: "apiErrorRatio", previous: "pass", verdict: "fail" });
+  expect(alert.mock.lastCall[0]).toMatchObject({ trigger: "apiErrorRatio", previous: "pass", verdict: "fail" });
 });
 
 test.each<[TriggerVerdict, boolean, string[]]>([
@@ -104,7 +112,7 @@ test.each<[TriggerVerdict, boolean, string[]]>([
 );
 
 test("before the first evaluation, every verdict is inconclusive and no page is open", () => {
-  const { evaluator } = evaluate([]);
-  expect([evaluator.verdict(), evaluator.listOpenPages()]).toEqual(["inconclusive", []]);
+  const { evaluator, pages } = evaluate([]);
+  expect([evaluator.verdict(), pages.list()]).toEqual(["inconclusive", []]);
   expect(evaluator.collectMetrics().apiErrorRatio).toMatchObject({ verdict: "inconclusive", threshold: 0 });
 });

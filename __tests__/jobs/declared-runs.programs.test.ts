@@ -20,6 +20,7 @@ import { HAS_BUN } from "../data/convex/double-process";
 import { describeUnless } from "../systems/terraform/terraform";
 import { NomadAgent, waitFor } from "./nomad-agent";
 import { NomadNode } from "./nomad-node";
+import { PageRecorder } from "../guardian/page-recorder";
 
 jest.setTimeout(180_000);
 
@@ -60,6 +61,7 @@ describeUnless(hasNomad && HAS_BUN ? postgresMissing() : "needs Nomad and Bun on
     const id = `gvfx-job-${name}`;
     const file = join(agent.folder, `${name}.starts`);
     const alerts: string[] = [];
+    const recorder = new PageRecorder(Date.now, ({ severity, summary }) => alerts.push(`${severity} ${summary}`));
     const path = `job/${id}`;
     return {
       alerts,
@@ -101,13 +103,11 @@ describeUnless(hasNomad && HAS_BUN ? postgresMissing() : "needs Nomad and Bun on
           now: () => Date.now() + minutesLater * 60_000,
           log: (level: string, text: string) => void (level === "warning" && problems.push(text)),
         };
-        const settings = { [id]: { severity: "critical", paused: false } };
-        const monitor = new DeclaredRunMonitor(settings, nomad, runtime, (severity, summary) =>
-          alerts.push(`${severity} ${summary}`),
-        );
+        const settings = { [id]: { severity: "critical", paused: false } } as const;
+        const monitor = new DeclaredRunMonitor(settings, nomad, runtime, recorder.restart(), recorder.memory);
         await monitor.check();
         expect(problems).toEqual([]);
-        return monitor.listOpenPages();
+        return recorder.pages.list();
       },
     };
   }

@@ -14,6 +14,7 @@ import { findLastRuns, type RunAllocation } from "../../runtime/guardian/failed-
 import { PeriodicRunMonitor } from "../../runtime/guardian/run-monitor";
 import { synthesize } from "../../synth";
 import { DECLARATIONS, evaluate } from "./guide-example";
+import { PageRecorder } from "../guardian/page-recorder";
 
 const JOB = "gvfx-job-summary";
 const parse = (fields: object) => parseEnvironment("test", { ...production, ...fields });
@@ -107,8 +108,14 @@ test("a run that no node has room for alerts once, after ten minutes", async () 
     listPeriodicAllocations: async () => [],
     countPendingRuns: async () => 1,
   };
-  const monitor = new PeriodicRunMonitor({ [JOB]: "warning" }, nomadDouble as never, { now: () => now, log() {} }, () =>
-    alertedAt.push(now),
+  const monitor = new PeriodicRunMonitor(
+    { [JOB]: "warning" },
+    nomadDouble as never,
+    { now: () => now, log() {} },
+    new PageRecorder(
+      () => now,
+      () => alertedAt.push(now),
+    ).pages,
   );
   for (now of [0, 540_000, 660_000, 720_000]) await monitor.check();
   expect(alertedAt).toEqual([660_000]);

@@ -23,7 +23,6 @@ let address: string;
 function respond({ pathname, searchParams }: URL): object {
   const query = searchParams.get("query") ?? "";
   const [start, end] = ["start", "end"].map((name) => Number(searchParams.get(name)));
-  if (pathname.endsWith("/alerts")) return { alerts: [] };
   if (mode === "empty") return { result: [] };
   if (pathname.endsWith("/query")) return { result: current[query] ?? [sample(Date.now() / 1000 - HISTORY_SECONDS)] };
   if (definition.marks.some(({ expr }) => expr === query)) return { result: [] };
@@ -57,6 +56,15 @@ beforeEach(() => {
     [queries.positionSizes]: ["app", "exchange"].map((source) =>
       sample(2, { symbol: "XAUT-USDT", side: "long", source }),
     ),
+    [definition.pages]: [
+      sample(1, {
+        id: "storage:local",
+        severity: "warning",
+        summary: "Overdue",
+        silenced_until: "2027-01-04T00:00:00Z",
+      }),
+      sample(1, { id: "positions:books", severity: "critical", summary: "<b>The books differ</b>" }),
+    ],
     [queries.differences]: [sample(0)],
     [queries.unsettled]: [sample(0)],
     [queries.positionsAge]: [sample(12)],
@@ -92,16 +100,20 @@ describeUnless(CHROMIUM_EXECUTABLE ? undefined : "Chromium is not installed", "i
         "Nodes",
         "Backup lag",
         "Restore rehearsals",
-        "Active alerts",
+        "Open pages",
         "Events",
       ]);
       expect(await page.locator(".level").allTextContents()).toEqual(Array(7).fill("healthy"));
+      expect(await page.locator("#alerts li").allTextContents()).toEqual([
+        "positions:books <b>The books differ</b>.",
+        expect.stringMatching(/^storage:local Overdue\. Silenced until /),
+      ]);
       expect(Math.abs(Math.max(...graphSpans) - HISTORY_SECONDS)).toBeLessThanOrEqual(15);
       expect(await page.locator("canvas").count()).toBe(definition.sections.flatMap(({ panels }) => panels).length);
 
       mode = "failing";
       await page.getByRole("link", { name: "1h" }).click();
-      for (const place of [".card.unknown", "#alerts .critical", "#events .critical"])
+      for (const place of [".card.unknown", "#alerts li:has-text('Unknown')", "#events .critical"])
         await page.waitForSelector(place);
       expect(await page.locator(".level").allTextContents()).toEqual(Array(7).fill("unknown"));
       expect(await page.locator("canvas").count()).toBe(0);

@@ -1,7 +1,7 @@
 /** Reads the worker's report and the guardian's pages from doubles of Nomad and of the allocations. */
 import { JOBS } from "../../contracts/services";
 import { connect } from "../../scripts/systems/connect";
-import { readMarketDataReport, readOpenPages } from "../../scripts/systems/guardian";
+import { readMarketDataReport, readPageReport } from "../../scripts/systems/guardian";
 import { double, type Double } from "../guardian/doubles";
 import { environment } from "../jobs/worked-example";
 
@@ -42,9 +42,13 @@ test.each([
   await expect(readMarketDataReport(await serve(JOBS.worker, [pages]))).rejects.toThrow(message);
 });
 
-test("returns the guardian's pages", async () => {
+test("returns the pages of a guardian of 1.2.0, which has no silences", async () => {
   const pages = [{ id: "outage:api", severity: "critical", summary: "The API fails" }];
-  expect(await readOpenPages(await serve(JOBS.guardian, [{ "/pages": { pages, isComplete: true } }]))).toEqual(pages);
+  expect(await readPageReport(await serve(JOBS.guardian, [{ "/pages": { pages, isComplete: true } }]))).toEqual({
+    pages: [{ ...pages[0], conditions: {} }],
+    isComplete: true,
+    silences: [],
+  });
 });
 
 test.each<[string, [Record<string, object>][]]>([
@@ -52,5 +56,5 @@ test.each<[string, [Record<string, object>][]]>([
   ["earlier version", [[{}]]],
   ["predecessor", [[{ "/pages": { pages: [], isComplete: false } }]]],
 ])("a guardian that cannot list its pages is an error: %s", async (message, allocations) => {
-  await expect(readOpenPages(await serve(JOBS.guardian, ...allocations))).rejects.toThrow(message);
+  await expect(readPageReport(await serve(JOBS.guardian, ...allocations))).rejects.toThrow(message);
 });

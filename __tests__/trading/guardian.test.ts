@@ -5,6 +5,7 @@ import { CutoverSwitches } from "../../runtime/guardian/cutover-switches";
 import { TradingHaltEnforcer } from "../../runtime/guardian/trading-halt";
 import { KEYS } from "../guardian/doubles";
 import { API_TOKEN, PlatformDouble } from "./platform-double";
+import { PageRecorder } from "../guardian/page-recorder";
 
 const HALT = { since: "2026-11-26T03:00:00.000Z", reason: "bad fills" };
 const HALTED: HaltRecord = { state: "halted", ...HALT };
@@ -15,6 +16,7 @@ const OFF = { enabled: false, reason: null };
 let platform: PlatformDouble;
 let guardian: TradingHaltEnforcer;
 let alerts: string[];
+let recorder: PageRecorder;
 let logged: string[];
 let now: number;
 
@@ -31,11 +33,16 @@ const createGuardian = (idleIntervalMs: number) =>
     { api: platform.url("server-1"), apiToken: API_TOKEN, key: KEYS.tradingHalt, idleIntervalMs },
     new CutoverSwitches({ address: platform.url("consul-1"), token: "t" }, KEYS),
     { now: () => now, log: (level, message) => void logged.push(`${level} ${message}`) },
-    (kind, severity, _summary, { reason }) => alerts.push(`${kind} ${severity} ${reason}`),
+    recorder.pages,
+    recorder.memory,
   );
 
 beforeEach(async () => {
   [platform, alerts, logged, now] = [await PlatformDouble.start(), [], [], 0];
+  recorder = new PageRecorder(
+    () => now,
+    ({ kind, severity, reason }) => alerts.push(`${kind} ${severity} ${reason}`),
+  );
   guardian = createGuardian(0);
 });
 afterEach(() => platform.close());
@@ -60,7 +67,7 @@ test.each([
   ["resumed before", { ...RESUMED, since: "2026-01-01T00:00:00.000Z", resumedAt: "2026-01-02T00:00:00.000Z" }],
 ])("stores a halt that was ordered without Consul (%s), and keeps it until then", async (_name, record) => {
   if (record) store(record);
-  guardian.announced = record && { since: record.since, resumed: true };
+  recorder.memory.announced = record && { since: record.since, resumed: true };
   platform.setConsulDown(true);
   platform.app.killSwitch = MARKED;
   await check();

@@ -15,6 +15,7 @@ import {
 } from "../../contracts/variables";
 import { hostVolume, VOLUME_JOBS } from "../../contracts/volumes";
 import type { AppService } from "../../contracts/services";
+import { SILENCES_VARIABLE } from "../../runtime/guardian/paging/silences";
 import { policyText } from "./policy-text";
 import { ALL_SECRETS, SECRET_HISTORY } from "./secret-rights";
 
@@ -102,8 +103,8 @@ export function deployerRules(namespace: string): NomadRules {
 }
 
 /**
- * Returns the operator's rules: the deployer's, plus node drains, logs, exec, restarts, deployment control and
- * snapshots. The cutover ledger is read-only; only the cutover operator writes it.
+ * Returns the operator's rules: the deployer's, plus node drains, logs, exec, restarts, deployment control,
+ * silences and snapshots. The cutover ledger is read-only; only the cutover operator writes it.
  * @param secrets paths of the variables that hold secrets. `destroy` is not granted, because a missing secret stops the
  * jobs that read it
  */
@@ -130,7 +131,7 @@ export function operatorRules(namespace: string, secrets: readonly string[] = []
           path: {
             ...variableRules(CATALOG_VARIABLES, ["read", "write", "destroy"]).path,
             ...variableRules([LEDGER_GLOB, ...BACKUP_VARIABLES], ["read"]).path,
-            ...variableRules(secrets, ["read", "write"]).path,
+            ...variableRules([SILENCES_VARIABLE, ...secrets], ["read", "write"]).path,
             // Lets `secrets check` find undeclared secrets.
             ...variableRules(secrets.length > 0 ? [ALL_SECRETS] : [], ["read"]).path,
             ...variableRules(secrets.length > 0 ? [SECRET_HISTORY] : [], ["read", "write", "destroy"]).path,
@@ -152,7 +153,7 @@ export function readerRules(namespace: string): NomadRules {
     namespace: {
       [namespace]: {
         capabilities: PLAN_CAPABILITIES,
-        variables: variableRules([...CATALOG_VARIABLES, LEDGER_GLOB, ...BACKUP_VARIABLES], ["read"]),
+        variables: variableRules([...CATALOG_VARIABLES, LEDGER_GLOB, ...BACKUP_VARIABLES, SILENCES_VARIABLE], ["read"]),
       },
     },
     node: { policy: "read" },
@@ -211,7 +212,7 @@ export function cutoverOperatorRules(
  * Returns the rules for the guardian job's workload identity.
  *
  * - Variables: it appends to its part of the ledger, reads that back after a write with an unknown outcome, and reads
- *   the backup status. `destroy` deletes its own old entries, and does not reach the cutover's.
+ *   the backup status and the silences. `destroy` deletes its own old entries, and does not reach the cutover's.
  * - `revert-job` and `tag-job-version` restart jobs that Nomad has stopped retrying
  *   (docs/decisions/0017-failed-deployments.md).
  *   A revert needs a temporary version tag and access to the job's host volume, and cannot register new content.
@@ -238,7 +239,7 @@ export function guardianJobRules(namespace: string): NomadRules {
           path: {
             ...variableRules([`${GUARDIAN_LEDGER}/*`], ["read", "write", "destroy"]).path,
             ...variableRules([INCIDENTS_VARIABLE, REPORTED_RUNS_VARIABLE], ["read", "write"]).path,
-            ...variableRules(BACKUP_VARIABLES, ["read"]).path,
+            ...variableRules([SILENCES_VARIABLE, ...BACKUP_VARIABLES], ["read"]).path,
           },
         },
       },

@@ -9,7 +9,6 @@
 import { BACKUP_MOUNT } from "../../contracts/backup";
 import { STREAM_STATUS_VARIABLE, STREAMS_FOLDER } from "../../contracts/backup-stream";
 import { imageOfRole, imageReference, type ImageLock } from "../../contracts/images";
-import { ALERT_FIELDS } from "../../contracts/secrets";
 import { BACKED_UP_BUCKETS, JOBS, serviceName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
@@ -107,7 +106,6 @@ function walReceiverTask(env: Environment, lock: ImageLock): TaskSpec {
 }
 
 function objectMirrorTask(env: Environment, lock: ImageLock): TaskSpec {
-  const { destination, format } = env.alerts;
   const settings: MirrorSettings & DiskRecorderSettings = {
     environment: env.name,
     namespace: env.nomad.namespace,
@@ -125,7 +123,6 @@ function objectMirrorTask(env: Environment, lock: ImageLock): TaskSpec {
       nodes: { data: env.dataPlane.node, backup: nodeWithoutData(env).name },
       cycleMs: Math.max(env.dataPlane.backup.baseEvery.milliseconds, Duration.days(1).milliseconds),
     },
-    alerts: { destination, ...(format ? { format } : {}) },
   };
   return {
     ...sharedTaskSettings(env),
@@ -137,7 +134,7 @@ function objectMirrorTask(env: Environment, lock: ImageLock): TaskSpec {
     templates: [
       { data: programText("backup.mjs"), destination: "local/backup.mjs" },
       { data: `${stableJson(settings, 2)}\n`, destination: "local/settings.json" },
-      secretEnvTemplate(env, JOBS.backupStream, ["BACKUP_STORE_KEY_ID", "BACKUP_STORE_SECRET", ...ALERT_FIELDS]),
+      secretEnvTemplate(env, JOBS.backupStream, ["BACKUP_STORE_KEY_ID", "BACKUP_STORE_SECRET"]),
     ],
     resources: { cpuMhz: 100, memory: Size.mebibytes(128), memoryMax: Size.mebibytes(512) },
   };

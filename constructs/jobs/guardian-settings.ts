@@ -8,6 +8,7 @@ import type { Environment } from "../../environments/schema";
 import type { GuardianConfig } from "../../runtime/guardian/config";
 import type { RollbackTriggerRule } from "../../runtime/guardian/verdict";
 import { numericWorkerSetting } from "../../environments/worker-tuning";
+import { alertRules } from "../metrics/rules";
 import { outageSettings } from "./guardian-outages";
 import { selectMonitoredJobs, storageSettings } from "./guardian-storage";
 import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
@@ -52,6 +53,7 @@ const READ_INTERVAL = { longest: Duration.seconds(15), shortest: Duration.second
  */
 const SUMMARY_INTERVAL = { longest: Duration.hours(1), shortest: Duration.minutes(1) };
 const SUMMARIES_PER_WATCH = 50;
+const DEFAULT_REPEAT_INTERVAL = Duration.hours(1);
 /** How much longer than the cutover's watch the guardian keeps its routine entries. */
 const LEDGER_MARGIN = Duration.days(7);
 
@@ -156,7 +158,9 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
       ...(env.alerts.format ? { format: env.alerts.format } : {}),
       ...(env.alerts.deadManUrl === undefined ? {} : { deadManUrl: env.alerts.deadManUrl }),
       deadManIntervalMs: env.alerts.deadManInterval.milliseconds,
+      repeatIntervalMs: (env.alerts.repeatInterval ?? DEFAULT_REPEAT_INTERVAL).milliseconds,
     },
+    ...(env.metrics && { prometheusRules: prometheusRuleSettings(env) }),
     backup: {
       variable: BACKUP_STATUS_VARIABLE,
       lateAfterMs: env.dataPlane.backup.lateAfter.milliseconds,
@@ -206,6 +210,19 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
     readIntervalMs: interval(["duplicateIngestionRuns", "unresolvedConvexWriteFailures"], READ_INTERVAL),
     summaryIntervalMs: guardianSummaryInterval(env).milliseconds,
   };
+}
+
+function prometheusRuleSettings(env: Environment): GuardianSettings["prometheusRules"] {
+  return Object.fromEntries(
+    alertRules(env).map(({ alert, keepFiringFor, worseAt, ...rule }) => [
+      alert,
+      {
+        forMs: rule.for.milliseconds,
+        ...(keepFiringFor && { resolveAfterMs: keepFiringFor.milliseconds }),
+        ...(worseAt && { worseAt }),
+      },
+    ]),
+  );
 }
 
 function positionSettings({ positions, tuning, legacy, nomad }: Environment): Pick<GuardianSettings, "positions"> {

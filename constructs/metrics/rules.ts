@@ -17,6 +17,8 @@ export interface AlertRule {
    * once, so that `gvfx status` does not report a condition that has ended. @default no delay
    */
   readonly keepFiringFor?: Duration;
+  /** The values at which the alert pages again, from bad to worst. @default none */
+  readonly worseAt?: readonly number[];
   readonly severity: "warning" | "critical";
   /** The alert's text. It may use `$labels` and `$value` in Prometheus' template syntax. */
   readonly summary: string;
@@ -40,6 +42,8 @@ const DISK_ALERT_PERCENT = 85;
  * additional connections.
  */
 const CONNECTION_ALERT_RATIO = 0.9;
+/** Postgres keeps this many connections for superusers, so the app gets none of them. */
+const RESERVED_CONNECTIONS = 3;
 /** Minimum requests in five minutes for the error ratio alert. With fewer, a single error would distort the ratio. */
 const MIN_REQUESTS_FOR_ERROR_ALERT = 50;
 /** A condition that returns within this time is the same incident, and pages once. */
@@ -53,8 +57,7 @@ export function alertRules(env: Environment): AlertRule[] {
   const errors = env.cutover.rollback.apiErrorRatio.threshold;
   return [
     {
-      // The Outage alert is only for the metrics page. The guardian has already paged the operator for the outage, and
-      // does not forward this alert.
+      // The guardian has already paged for the outage, and ignores this alert.
       alert: "Outage",
       expr: OUTAGES,
       for: Duration.seconds(0),
@@ -87,6 +90,7 @@ export function alertRules(env: Environment): AlertRule[] {
       expr: `max by (status) (${FAILED_ORDERS}) - min by (status) (min_over_time(${FAILED_ORDERS}[10m])) > 0`,
       for: Duration.seconds(0),
       severity: "critical",
+      worseAt: [2, 5, 10, 20, 50, 100],
       summary: 'Failed orders in the last 10 minutes: {{ $value | printf "%.0f" }}',
       // The API places the orders. It also records one as failed if the exchange's reply is lost.
       help: `gvfx logs api; a failed order may have been filled, so see ${RECONCILE_RUNBOOK}`,
@@ -96,6 +100,7 @@ export function alertRules(env: Environment): AlertRule[] {
       expr: `${ERROR_RATIO} > ${errors} and sum(increase(haproxy_frontend_http_requests_total[5m])) > ${MIN_REQUESTS_FOR_ERROR_ALERT}`,
       for: Duration.minutes(1),
       severity: "critical",
+      worseAt: [0.25, 0.5, 0.9],
       summary: "{{ $value | humanizePercentage }} of user requests fail with a 5xx status",
       help: "gvfx status",
     },
@@ -104,6 +109,7 @@ export function alertRules(env: Environment): AlertRule[] {
       expr: `max by (node, disk) (${DISK_USED_PERCENT}) > ${DISK_ALERT_PERCENT}`,
       for: Duration.minutes(10),
       severity: "critical",
+      worseAt: [90, 95, 99],
       summary: '{{ $labels.disk }} on {{ $labels.node }} is {{ $value | printf "%.0f" }} % full',
       help: "gvfx doctor",
     },
@@ -113,6 +119,7 @@ export function alertRules(env: Environment): AlertRule[] {
       for: Duration.minutes(2),
       keepFiringFor: SAME_INCIDENT,
       severity: "warning",
+      worseAt: [env.dataPlane.postgres.maxConnections - RESERVED_CONNECTIONS],
       summary: `{{ $value }} of Postgres' ${env.dataPlane.postgres.maxConnections} connections are in use`,
       help: "gvfx status",
     },
@@ -121,6 +128,7 @@ export function alertRules(env: Environment): AlertRule[] {
       expr: `min by (node) (nomad_agent_tls_cert_expiration_seconds) < ${RENEW_WITHIN.seconds}`,
       for: Duration.minutes(10),
       severity: "warning",
+      worseAt: [7, 1].map((days) => Duration.days(days).seconds),
       summary: "Nomad's certificate on {{ $labels.node }} expires in {{ $value | humanizeDuration }}",
       help: `gvfx rotate certificates --confirm ${env.name}`,
     },
@@ -138,7 +146,7 @@ export function ruleFile(env: Environment): object {
       summary,
       help,
       ...(rest.groupSummary && { group_summary: rest.groupSummary }),
-      ...(rest.keepFiringFor && { resolve_after_seconds: `${rest.keepFiringFor.seconds}` }),
+      ...(rest.worseAt && { value: "{{ $value }}" }),
     },
   }));
   return { groups: [{ name: "platform", rules }] };

@@ -40,6 +40,7 @@ export function screen(env: Environment): Screen {
         rehearsals: `max by (repository, state) (${recentSamples("gvfx_backup_rehearsal_last_success")})`,
       },
     },
+    pages: `max by (id, severity, summary, silenced_until) (${recentSamples("gvfx_guardian_page")})`,
     marks: [
       {
         // Prometheus carries a sample forward for five minutes, so only the sample count reveals a gap.

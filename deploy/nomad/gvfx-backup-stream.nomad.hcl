@@ -471,9 +471,6 @@ job "gvfx-backup-stream" {
 
         data = <<-EOT
           {
-            "alerts": {
-              "destination": "https://alerts.example.com/hooks/gvfx"
-            },
             "backupJob": "gvfx-backup",
             "buckets": [
               "convex-files",
@@ -512,12 +509,6 @@ job "gvfx-backup-stream" {
         error_on_missing_key = true
 
         data = <<-EOT
-          {{ if nomadVarExists "secrets/ops/alert" }}{{ with nomadVar "secrets/ops/alert" }}
-          {{ if (index . "ALERT_TOKEN").Value }}ALERT_TOKEN={{ (index . "ALERT_TOKEN").Value | toJSON }}{{ end }}
-          {{ if (index . "ALERT_URL").Value }}ALERT_URL={{ (index . "ALERT_URL").Value | toJSON }}{{ end }}
-          {{ if (index . "BACKUP_DEAD_MAN_URL").Value }}BACKUP_DEAD_MAN_URL={{ (index . "BACKUP_DEAD_MAN_URL").Value | toJSON }}{{ end }}
-          {{ if (index . "DEAD_MAN_URL").Value }}DEAD_MAN_URL={{ (index . "DEAD_MAN_URL").Value | toJSON }}{{ end }}
-          {{ end }}{{ end }}
           {{ with nomadVar "secrets/data/objectstore-backup" }}
           BACKUP_STORE_KEY_ID={{ .BACKUP_STORE_KEY_ID.Value | toJSON }}
           BACKUP_STORE_SECRET={{ .BACKUP_STORE_SECRET.Value | toJSON }}

@@ -157,7 +157,8 @@ job "gvfx-guardian" {
             "alerts": {
               "deadManIntervalMs": 60000,
               "deadManUrl": "https://alerts.example.com/heartbeat/gvfx",
-              "destination": "https://alerts.example.com/hooks/gvfx"
+              "destination": "https://alerts.example.com/hooks/gvfx",
+              "repeatIntervalMs": 3600000
             },
             "appWork": {
               "convex": "http://gvfx-convex.service.consul:3210",
@@ -215,6 +216,7 @@ job "gvfx-guardian" {
             "namespace": "gvfx",
             "outages": {
               "checkIntervalMs": 4000,
+              "dataNode": "server-1",
               "endpoints": [
                 {
                   "id": "node:server-1",
@@ -278,6 +280,59 @@ job "gvfx-guardian" {
               "job": "gvfx-api"
             },
             "probeIntervalMs": 10000,
+            "prometheusRules": {
+              "CertificateEnds": {
+                "forMs": 600000,
+                "worseAt": [
+                  604800,
+                  86400
+                ]
+              },
+              "ConnectionsUsedUp": {
+                "forMs": 120000,
+                "resolveAfterMs": 900000,
+                "worseAt": [
+                  97
+                ]
+              },
+              "DiskFull": {
+                "forMs": 600000,
+                "worseAt": [
+                  90,
+                  95,
+                  99
+                ]
+              },
+              "ErrorsForUsers": {
+                "forMs": 60000,
+                "worseAt": [
+                  0.25,
+                  0.5,
+                  0.9
+                ]
+              },
+              "FeedsSilent": {
+                "forMs": 120000,
+                "resolveAfterMs": 900000
+              },
+              "NodeAway": {
+                "forMs": 60000
+              },
+              "OrdersFailed": {
+                "forMs": 0,
+                "worseAt": [
+                  2,
+                  5,
+                  10,
+                  20,
+                  50,
+                  100
+                ]
+              },
+              "Outage": {
+                "forMs": 0
+              }
+            },
             "readIntervalMs": 15000,
             "sources": {
               "api": "http://gvfx-api.service.consul:8787",

@@ -39,11 +39,21 @@ export const alertsSchema = z.strictObject({
   /** Webhook for alerts: HTTPS, or HTTP to a tailnet address. `{ secret }` reads the URL from the secret store. */
   destination: urlOrSecret("https://alerts.example.com/hooks/gvfx", "ALERT_URL"),
   /** Payload format. If omitted, it is detected from the destination's host, falling back to `"json"`. */
-  format: z.enum(["json", "slack", "discord", "telegram", "ntfy"]).optional(),
+  format: z.enum(["json", "slack", "discord", "telegram", "ntfy", "pagerduty"]).optional(),
   /** Dead man's switch for the guardian's heartbeat. If omitted, no heartbeat is sent. */
   deadManUrl: urlOrSecret("https://alerts.example.com/heartbeat/gvfx", "DEAD_MAN_URL").optional(),
   /** Heartbeat period that the receiver expects. The guardian sends twice per period. */
   deadManInterval: duration("60s"),
+  /**
+   * Time between the reminders of an open critical page. A warning repeats daily, or at this interval if it is longer.
+   * @default "1h"
+   */
+  repeatInterval: duration("1h")
+    .refine(
+      ({ seconds }) => seconds >= 60,
+      "must be at least 1m, or reminders would exceed the destination's rate limit",
+    )
+    .optional(),
 });
 
 const command = (example: string) => nonEmpty(example);

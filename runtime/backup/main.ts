@@ -61,11 +61,7 @@ async function runMirrorTask(file: string, log: (message: string) => void): Prom
     log(`${settings.environment}, program ${VERSION}`);
     const objects = new ObjectMirror(settings, readObjectstoreKey(), log);
     const mirrorProblem = () => objects.problem && redactSecrets(objects.problem);
-    const supervisor = new StreamSupervisor(
-      settings,
-      { nomad: readNomadConnection(), alertSecrets: process.env },
-      { now: Date.now, log, mirrorProblem },
-    );
+    const supervisor = new StreamSupervisor(settings, readNomadConnection(), { now: Date.now, log, mirrorProblem });
     const nomad = new NomadClient(readNomadConnection(), settings.namespace);
     const rehearsals = new RehearsalTrigger(settings, nomad, log);
     const retries = new OutageRetry(settings, nomad, () => supervisor.status(), log);

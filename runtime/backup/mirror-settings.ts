@@ -1,5 +1,3 @@
-import type { DestinationSettings } from "../shared/alert-destination";
-
 /** Settings that the gvfx-backup-stream job passes to its `mirror` task. */
 export interface MirrorSettings {
   environment: string;
@@ -23,5 +21,4 @@ export interface MirrorSettings {
   backupJob: string;
   /** Ids of the data-plane jobs that must be running for the recovery point to advance. */
   dataJobs: readonly string[];
-  alerts: DestinationSettings;
 }

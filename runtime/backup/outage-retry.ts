@@ -1,13 +1,24 @@
 /** Repeats a failed backup or rehearsal once an outage or a reboot is over, instead of leaving it to the schedule. */
-import { readdirSync } from "node:fs";
-import { dirname } from "node:path";
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { REHEARSAL_JOB } from "../../contracts/backup-rehearsal";
 import type { MirrorSettings } from "./mirror-settings";
 import type { NomadClient } from "../shared/nomad";
-import { PAGED_FILE_PREFIX } from "./paged-failure";
 import type { StreamStatus } from "./supervisor";
 
 const SUBJECTS = ["backup", "rehearsal"] as const;
+/** Starts the name of a file on the backup volume that marks a failed run. Earlier releases wrote the same files. */
+const FAILURE_FILE_PREFIX = "paged-";
+
+export function recordRunOutcome(volume: string, subject: "backup" | `rehearsal-${string}`, hasFailed: boolean): void {
+  const file = join(volume, FAILURE_FILE_PREFIX + subject);
+  try {
+    if (hasFailed) writeFileSync(file, "");
+    else rmSync(file, { force: true });
+  } catch {
+    // With a broken volume, the run is left to the schedule.
+  }
+}
 
 export class OutageRetry {
   /** The jobs whose last run has not been checked since the stream recovered. */
@@ -38,7 +49,7 @@ export class OutageRetry {
     this.#unchecked.shift();
     const hasFailed =
       Object.values(runs.at(-1)?.JobSummary?.Summary ?? {}).some(({ Complete }) => Complete === 0) ||
-      readdirSync(dirname(streamsFolder)).some((name) => name.startsWith(PAGED_FILE_PREFIX + subject));
+      readdirSync(dirname(streamsFolder)).some((name) => name.startsWith(FAILURE_FILE_PREFIX + subject));
     if (!hasFailed || !jobs.some(({ ID, Stop }) => ID === job && !Stop)) return;
     await this.nomad.forcePeriodicRun(job);
     this.log(`started a run of ${job}: the last one failed`);

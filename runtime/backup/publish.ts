@@ -1,5 +1,6 @@
-/** Publishes the outcome of a backup run or a rehearsal: its status variable in Nomad, and its alerts. */
-import { sendAlert, type AlertSecrets } from "../shared/alert-destination";
+/** Publishes the outcome of a backup run or a rehearsal in its status variable, from which the guardian pages. */
+import { sendAlert } from "../shared/alert-destination";
+import type { AlertSecrets } from "../shared/alert-formats";
 import { describeError } from "../shared/errors";
 import { retry } from "../shared/retry";
 import { NomadClient, type NomadConnection } from "../shared/nomad";
@@ -16,68 +17,41 @@ export interface ReportTaskCredentials {
 /** Items of a status variable: BackupStatus or RehearsalStatus in contracts/. */
 export type BackupStatusItems = Record<string, string>;
 
-/** A job's status variable in Nomad. Updates use check-and-set, and are retried. */
-export class StatusVariable {
-  private readonly path: string;
-  private readonly nomad: NomadClient;
-  private readonly pauseMs: number;
-
-  constructor(
-    { namespace, statusVariable }: Pick<BackupSettings, "namespace" | "statusVariable">,
-    { nomad }: ReportTaskCredentials,
-    { pauseMs = 2_000 }: BackupStepContext,
-  ) {
-    this.path = statusVariable;
-    this.nomad = new NomadClient(nomad, namespace);
-    this.pauseMs = pauseMs;
-  }
-
-  async update<Outcome extends { items: BackupStatusItems }>(
-    change: (items: BackupStatusItems) => Outcome,
-  ): Promise<{ before: BackupStatusItems; after: Outcome }> {
-    return retry(
-      async () => {
-        const variable = await this.nomad.readVariable(this.path);
-        const before = variable?.Items ?? {};
-        const after = change(before);
-        await this.nomad.writeVariable(this.path, after.items, variable?.ModifyIndex ?? 0);
-        return { before, after };
-      },
-      { attempts: MAX_ATTEMPTS, pauseMs: (attempt) => attempt * this.pauseMs },
-    );
-  }
+interface RunOutcome {
+  items: BackupStatusItems;
+  /** The alert for a failed or incomplete run. */
+  alert?: { source: string; severity: string; summary: string };
 }
 
-/** Returns whether the alert was delivered. */
-export async function sendAlertWithRetries(
-  { environment, namespace, alerts }: Pick<BackupSettings, "environment" | "namespace" | "alerts">,
-  { alertSecrets }: ReportTaskCredentials,
+/**
+ * Updates a job's status variable with check-and-set. If Nomad does not store it, the guardian cannot page for the run,
+ * so its alert is sent directly.
+ * @throws Error if the status was not stored, so that the run fails
+ */
+export async function publishOutcome<Outcome extends RunOutcome>(
+  settings: Pick<BackupSettings, "environment" | "namespace" | "alerts" | "statusVariable">,
+  { nomad: connection, alertSecrets }: ReportTaskCredentials,
   { now, log, pauseMs = 2_000 }: BackupStepContext,
-  severity: string,
-  summary: string,
-  items: BackupStatusItems,
-): Promise<boolean> {
-  const body = {
-    source: "gvfx-backup",
-    environment,
-    namespace,
-    at: new Date(now()).toISOString(),
-    kind: "backup",
-    severity,
-    summary,
-    ...items,
-  };
-  const onRetry = (error: unknown): void =>
-    log(`the alert cannot be delivered, and is sent again: ${describeError(error)}`);
+  change: (items: BackupStatusItems) => Outcome,
+): Promise<{ before: BackupStatusItems; after: Outcome }> {
+  const { environment, namespace, alerts, statusVariable } = settings;
+  const nomad = new NomadClient(connection, namespace);
+  const retries = { attempts: MAX_ATTEMPTS, pauseMs: (attempt: number) => attempt * pauseMs };
   try {
-    await retry(() => sendAlert(alerts, alertSecrets, body), {
-      attempts: MAX_ATTEMPTS,
-      pauseMs: (attempt) => attempt * pauseMs,
-      onRetry,
-    });
-    return true;
+    return await retry(async () => {
+      const variable = await nomad.readVariable(statusVariable);
+      const before = variable?.Items ?? {};
+      const after = change(before);
+      await nomad.writeVariable(statusVariable, after.items, variable?.ModifyIndex ?? 0);
+      return { before, after };
+    }, retries);
   } catch (error) {
-    log(`the alert cannot be delivered: ${describeError(error)}`);
-    return false;
+    const { items, alert } = change({});
+    const common = { ...items, environment, namespace, at: new Date(now()).toISOString(), kind: "backup" };
+    if (alert)
+      await retry(() => sendAlert(alerts, alertSecrets, { ...common, ...alert }), retries).catch((cause: unknown) =>
+        log(`the alert cannot be delivered: ${describeError(cause)}`),
+      );
+    throw error;
   }
 }

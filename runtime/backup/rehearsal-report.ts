@@ -8,16 +8,14 @@ import {
   VERIFIED_FILE_PREFIX,
 } from "../../contracts/backup-rehearsal";
 import { describeError } from "../shared/errors";
-import { PagedFailure } from "./paged-failure";
-import { sendAlertWithRetries, StatusVariable, type ReportTaskCredentials } from "./publish";
+import { recordRunOutcome } from "./outage-retry";
+import { publishOutcome, type ReportTaskCredentials } from "./publish";
 import { verifyRestoredObjects } from "./rehearsal-objects";
 import type { BackupRunFolder, BackupSettings, BackupStepContext, ReportContext } from "./run";
 import { replaceFileAtomically } from "./stream-files";
 
 const MAX_REASON_LENGTH = 400;
 const POLL_INTERVAL_MS = 500;
-/** Longer than the time between two rehearsals of a backup that fails. */
-const SAME_INCIDENT_MS = 86_400_000;
 
 export type RehearsalSettings = Pick<BackupSettings, "environment" | "namespace" | "alerts" | "volume">;
 
@@ -92,23 +90,13 @@ async function publishVerdict(
           Seconds: String(Math.round(context.now() / 1000 - Number(began))),
         };
   const subject = `the restore rehearsal from the ${repository === "s3" ? "off-site" : "local"} repository`;
-  const alert = (severity: string, summary: string): Promise<boolean> =>
-    sendAlertWithRetries(settings, access, context, severity, summary, { source: REHEARSAL_JOB, repository });
-  const paged = new PagedFailure(settings.volume, `rehearsal-${repository}`, SAME_INCIDENT_MS);
-  // A failure pages again only if its task or step differs. The details after those vary from run to run.
-  const isDelivered =
-    results.Failure === undefined ||
-    (await paged.page(results.Failure.split(": ", 2).join(), () =>
-      alert("critical", `${subject} failed: ${results.Failure}. See docs/guides/rehearsals.md`),
-    ));
-
-  const variable = new StatusVariable({ ...settings, statusVariable: REHEARSAL_STATUS_VARIABLE }, access, context);
-  const { before } = await variable.update((previous) => {
+  const summary = `${subject} failed: ${results.Failure}. See docs/guides/rehearsals.md`;
+  const alert =
+    results.Failure === undefined ? undefined : { source: REHEARSAL_JOB, severity: "critical", summary, repository };
+  recordRunOutcome(settings.volume, `rehearsal-${repository}`, alert !== undefined);
+  await publishOutcome({ ...settings, statusVariable: REHEARSAL_STATUS_VARIABLE }, access, context, (previous) => {
     const { [`${repository}Failure`]: _reason, [`${repository}LastFailure`]: _time, ...items } = previous;
     for (const [name, value] of Object.entries(results)) items[repository + name] = value;
-    return { items };
+    return { items, alert };
   });
-  if (!isDelivered) throw new Error("the failure has not reached the operator");
-  if (results.Failure === undefined && (paged.clear() || before[`${repository}Failure`] !== undefined))
-    await alert("info", `${subject} passes again`);
 }

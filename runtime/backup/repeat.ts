@@ -3,7 +3,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { describeError } from "../shared/errors";
 
 const POLL_INTERVAL_MS = 1_000;
-/** Delay before a failed action is retried. Long enough for the rate limits of the alert destinations. */
 const RETRY_DELAY_MS = 5_000;
 
 /** Runs `action` about once a second. Logs each new error once, after the words `failure`. */

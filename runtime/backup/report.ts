@@ -1,12 +1,12 @@
 /**
  * The backup job's `report` task, which ends every run, including a failed one. Records the outcome in a Nomad variable
- * for the guardian and the operator, and sends alerts.
+ * for the guardian and the operator.
  */
 import { sendHeartbeat } from "../shared/alert-destination";
 import { tryParseJson } from "../shared/http";
 import { describeError } from "../shared/errors";
-import { PagedFailure } from "./paged-failure";
-import { sendAlertWithRetries, StatusVariable, type BackupStatusItems, type ReportTaskCredentials } from "./publish";
+import { recordRunOutcome } from "./outage-retry";
+import { publishOutcome, type BackupStatusItems, type ReportTaskCredentials } from "./publish";
 import type { BackupRunFolder, BackupSettings, ReportContext } from "./run";
 import {
   latestIsoTimestamp,
@@ -18,8 +18,6 @@ import {
 /** A recovery point further ahead of this node's clock was left by a clock step. */
 const MAX_CLOCK_SKEW_MS = 120_000;
 const MAX_REASON_LENGTH = 400;
-/** Longer than a failing base backup takes, with its restarts. */
-const SAME_INCIDENT_MS = 4 * 3_600_000;
 /** Placeholder for a restic repository id that an earlier release did not record in the status. */
 const UNRECORDED_REPOSITORY_ID = "-";
 
@@ -67,7 +65,6 @@ function computeRunOutcome(
       ? before.recoveryPoint
       : latestIsoTimestamp([before.recoveryPoint, newestRecoveryPoint(table("local"))]);
     const warning = joinWarnings(storageWarnings) ?? before.warning;
-    // The failure has already paged, so a warning alerts only when it appears, not whenever its figures change.
     return {
       items: omitUndefined({
         ...before,
@@ -80,7 +77,7 @@ function computeRunOutcome(
         failure,
       }),
       failure,
-      warning: before.warning === undefined ? warning : undefined,
+      warning,
     };
   }
   // If this run used an unexpected restic repository, keep the expected id in the status, so that the next run detects
@@ -188,8 +185,8 @@ function failureReason(run: BackupRunFolder): string {
 }
 
 /**
- * Waits for the run's end, then pages, updates the backup status, and sends the other alerts and the heartbeat.
- * @throws Error if the page or the status was lost, so that the guardian reports the run
+ * Waits for the run's end, then updates the backup status and sends the heartbeat.
+ * @throws Error if the status was lost, so that the guardian reports the run
  */
 export async function runReportStep(
   run: BackupRunFolder,
@@ -198,31 +195,15 @@ export async function runReportStep(
   runtime: ReportContext,
 ): Promise<void> {
   await runtime.ended;
-  const compute = (items: BackupStatusItems): RunOutcome =>
-    computeRunOutcome(run, items, { ...settings, now: runtime.now() });
-  const alert = (severity: string, summary: string, { items }: RunOutcome): Promise<boolean> =>
-    sendAlertWithRetries(settings, access, runtime, severity, summary, items);
-  const warn = (outcome: RunOutcome): Promise<boolean> =>
-    alert("warning", `the backup is incomplete: ${outcome.warning}`, outcome);
-  // Page only on the first failure. The guardian and the dead man's switch cover the time until the recovery.
-  const paged = new PagedFailure(settings.volume, "backup", SAME_INCIDENT_MS);
-  const page = (outcome: RunOutcome): Promise<boolean> =>
-    paged.page("", () => alert("critical", `the backup failed: ${outcome.failure}`, outcome));
-
-  const local = compute({});
-  let isDelivered = local.failure === undefined || (await page(local));
-  const { before, after } = await new StatusVariable(settings, access, runtime)
-    .update(compute)
-    .catch(async (error: unknown) => {
-      if (local.warning !== undefined) await warn(local);
-      throw error;
-    });
+  const { before, after } = await publishOutcome(settings, access, runtime, (previous) => {
+    const outcome = computeRunOutcome(run, previous, { ...settings, now: runtime.now() });
+    const { failure, warning } = outcome;
+    recordRunOutcome(settings.volume, "backup", failure !== undefined);
+    const summary = failure ? `the backup failed: ${failure}` : `the backup is incomplete: ${warning}`;
+    const alert = { source: "gvfx-backup", severity: failure ? "critical" : "warning", summary };
+    return { ...outcome, ...((failure ?? warning) && { alert }) };
+  });
   const { failure, warning, items } = after;
-  // Only the previous status reveals a changed repository.
-  if (failure !== undefined && local.failure === undefined) isDelivered = await page(after);
-  if (failure === undefined && (paged.clear() || (before.lastFailure ?? "") > (before.lastSuccess ?? "")))
-    await alert("info", "the backup works again", after);
-  if (warning !== undefined && warning !== before.warning) await warn(after);
   if (failure === undefined && items.recoveryPoint !== before.recoveryPoint)
     await sendHeartbeat(settings.alerts, access.alertSecrets).catch((error) =>
       runtime.log(`the dead man's heartbeat cannot be sent: ${describeError(error)}`),
@@ -232,5 +213,4 @@ export async function runReportStep(
       ? `stored as ${items.snapshot}, recovery point ${items.recoveryPoint}${warning ? `; ${warning}` : ""}`
       : `failed: ${failure}`,
   );
-  if (!isDelivered) throw new Error("the failure has not reached the operator");
 }

@@ -1,7 +1,7 @@
 /** Settings of a backup run, and the shared folder through which the run's tasks exchange results. */
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { DestinationSettings } from "../shared/alert-destination";
+import type { DestinationSettings } from "../shared/alert-formats";
 
 /** Settings that the gvfx-backup job passes to its `collect` and `report` tasks. */
 export interface BackupSettings {

@@ -1,15 +1,12 @@
 /**
- * Supervises the current backup stream: publishes its status, alerts on a broken WAL chain or a stale recovery point,
- * and starts a base backup if the stream has none.
+ * Supervises the current backup stream: publishes its status, from which the guardian pages, and starts
+ * a base backup if the stream has none.
  */
-import { join } from "node:path";
-import { sendAlert, type AlertSecrets } from "../shared/alert-destination";
 import { tryParseJson } from "../shared/http";
-import { describeError } from "../shared/errors";
 import type { MirrorSettings } from "./mirror-settings";
 import { repeatForever } from "./repeat";
 import { NomadClient, type NomadConnection } from "../shared/nomad";
-import { readCurrentStream, readTrimmedFile, replaceFileAtomically } from "./stream-files";
+import { readCurrentStream, readTrimmedFile } from "./stream-files";
 
 /** Shorter than STREAM_STATUS_INTERVAL_MS, so that a lost request skips only one status update. */
 const NOMAD_TIMEOUT_MS = 5_000;
@@ -24,8 +21,6 @@ const STALL_THRESHOLD_MS = 10_000;
 const FIRST_BACKOFF_MS = 60_000;
 /** Maximum delay between forced backup runs. Within this time, the job's own schedule has also started a run. */
 const MAX_BACKOFF_MS = 1_800_000;
-/** File in the streams folder that records the alerts already sent, so that a restart does not repeat them. */
-const SENT_ALERTS_FILE = "alerted.json";
 
 /** Items of the stream's status variable in Nomad. The fields are documented in contracts/backup-stream.ts. */
 export interface StreamStatus {
@@ -36,11 +31,7 @@ export interface StreamStatus {
   problem?: string;
   brokenAt?: string;
   broken?: string;
-}
-
-interface SupervisorCredentials {
-  nomad: NomadConnection;
-  alertSecrets: AlertSecrets;
+  late?: string;
 }
 
 interface SupervisorContext {
@@ -49,21 +40,12 @@ interface SupervisorContext {
   mirrorProblem: () => string | undefined;
 }
 
-/** Alerts already sent: the time of the last reported WAL chain break, and whether a lag alert is active. */
-interface SentAlerts {
-  brokenAt?: string;
-  late?: boolean;
-}
-
 export class StreamSupervisor {
   readonly #nomad: NomadClient;
   #published = { at: -Infinity, phase: "" };
   #forcedRunBackoff = { notBefore: -Infinity, backoffMs: 0 };
-  #sentAlerts: SentAlerts | undefined;
-  /**
-   * The latest write of SENT_ALERTS_FILE. Writes are chained, because the break alert and the lag alert share the file.
-   */
-  #pendingWrite = Promise.resolve();
+  /** Describes the lag, while it exceeds the limit. */
+  #late: string | undefined;
   /**
    * Time from which the backup lag is measured: the latest of this process's start, the newest recovery point, and the
    * last time that the data plane was found down.
@@ -72,20 +54,19 @@ export class StreamSupervisor {
 
   constructor(
     private readonly settings: MirrorSettings,
-    private readonly access: SupervisorCredentials,
+    nomad: NomadConnection,
     private readonly runtime: SupervisorContext,
   ) {
-    this.#nomad = new NomadClient(access.nomad, settings.namespace, NOMAD_TIMEOUT_MS);
+    this.#nomad = new NomadClient(nomad, settings.namespace, NOMAD_TIMEOUT_MS);
     this.#lagStart = runtime.now();
   }
 
-  /** Runs each supervisor action in its own loop, so that a Nomad outage does not delay alerts, and vice versa. */
+  /** Runs each supervisor action in its own loop, so that a slow request delays no other. */
   async run(): Promise<void> {
     const { log } = this.runtime;
     await Promise.all([
       repeatForever("the status cannot be published", () => this.publishStatus(), log),
-      repeatForever("the alert about the broken WAL chain cannot be sent", () => this.alertOnChainBreak(), log),
-      repeatForever("the alert about the lag cannot be sent", () => this.alertOnLag(), log),
+      repeatForever("the lag cannot be checked", () => this.checkLag(), log),
       repeatForever("the base backup cannot be started", () => this.ensureBaseBackup(), log),
     ]);
   }
@@ -94,7 +75,7 @@ export class StreamSupervisor {
     const { streamsFolder, maxLagMs } = this.settings;
     const now = this.runtime.now();
     const [, brokenAt, broken] = /^(\S+)\s*(.*)/.exec(readTrimmedFile(streamsFolder, "broken") ?? "") ?? [];
-    const common = { reportedAt: new Date(now).toISOString(), brokenAt, broken };
+    const common = { reportedAt: new Date(now).toISOString(), brokenAt, broken, late: this.#late };
     const stream = readCurrentStream(streamsFolder);
     const receiverProblem = readTrimmedFile(streamsFolder, "problem");
     if (!stream) return { ...common, problem: receiverProblem ?? "no stream has begun: see the log of the task wal" };
@@ -115,50 +96,33 @@ export class StreamSupervisor {
 
   /**
    * Writes the stream's status to its Nomad variable every STREAM_STATUS_INTERVAL_MS, and immediately when a stream begins,
-   * breaks, or gets its first recovery point or a base backup.
+   * breaks, lags, or gets its first recovery point or a base backup.
    */
   async publishStatus(): Promise<void> {
     const { statusVariable } = this.settings;
     const status = this.status();
-    const phase = JSON.stringify([status.stream, status.until !== undefined, status.base, status.brokenAt]);
+    const phase = JSON.stringify([
+      status.stream,
+      status.until !== undefined,
+      status.base,
+      status.brokenAt,
+      !status.late,
+    ]);
     const at = this.runtime.now();
     if (phase === this.#published.phase && Math.abs(at - this.#published.at) < STREAM_STATUS_INTERVAL_MS) return;
     await this.#nomad.writeVariable(statusVariable, status);
     this.#published = { at, phase };
   }
 
-  /**
-   * Sends one critical alert per break in the WAL chain. The WAL receiver records only unexpected breaks, so neither
-   * the first stream nor a new stream after a restore causes an alert.
-   */
-  async alertOnChainBreak(): Promise<void> {
-    const status = this.status();
-    if (status.brokenAt === undefined || status.brokenAt === this.#readSentAlerts().brokenAt) return;
-    await this.#alert(
-      "critical",
-      `the WAL chain broke at ${status.brokenAt}: ${status.broken}. Newer writes cannot be restored until the next base backup, which starts by itself. See docs/guides/backup.md`,
-      status,
-    );
-    await this.#recordSentAlert({ brokenAt: status.brokenAt });
-  }
-
-  /**
-   * Sends one critical alert when the backup lag exceeds `maxLagMs`, and an info alert when the stream catches up. A
-   * recovery point in the future does not count as progress.
-   */
-  async alertOnLag(): Promise<void> {
+  /** Finds a lag above `maxLagMs` that nothing explains. A recovery point in the future does not count as progress. */
+  async checkLag(): Promise<void> {
     const { maxLagMs } = this.settings;
     const status = this.status();
     const now = this.runtime.now();
     const mark = status.until === undefined ? -Infinity : Date.parse(status.until);
     const inFuture = mark - now > maxLagMs;
     this.#lagStart = Math.min(now, Math.max(this.#lagStart, inFuture ? -Infinity : mark));
-    if (this.#readSentAlerts().late) {
-      if (inFuture || now - mark > Math.min(STALL_THRESHOLD_MS, maxLagMs)) return;
-      await this.#alert("info", "continuous backup has caught up", status);
-      return this.#recordSentAlert({ late: false });
-    }
-    if (now - this.#lagStart <= Math.min(STALL_THRESHOLD_MS, maxLagMs)) return;
+    if (now - this.#lagStart <= Math.min(STALL_THRESHOLD_MS, maxLagMs)) return void (this.#late = undefined);
     if (this.#isImporting() || (await this.#isDataPlaneDown())) this.#lagStart = now;
     if (now - this.#lagStart <= maxLagMs) return;
     const age =
@@ -166,8 +130,7 @@ export class StreamSupervisor {
         ? "continuous backup has no recovery point"
         : `the newest recovery point is ${Math.round(Math.abs(now - mark) / 1000)} s ${inFuture ? "in the future" : "old"}`;
     const risk = inFuture ? "the lag is unknown" : "if the data node is lost, so is everything written since";
-    await this.#alert("critical", `${age}: ${risk}. ${status.problem ?? "See docs/guides/backup.md"}`, status);
-    await this.#recordSentAlert({ late: true });
+    this.#late = `${age}: ${risk}. ${status.problem ?? "See docs/guides/backup.md"}`;
   }
 
   /** Forces a run of the periodic backup job if the stream has a recovery point but no base backup. */
@@ -221,35 +184,5 @@ export class StreamSupervisor {
     return (
       Number(read("import-until")) * 1_000 > this.runtime.now() && !read("problem") && !this.runtime.mirrorProblem()
     );
-  }
-
-  #readSentAlerts(): SentAlerts {
-    return (this.#sentAlerts ??=
-      tryParseJson<SentAlerts>(readTrimmedFile(this.settings.streamsFolder, SENT_ALERTS_FILE) ?? "") ?? {});
-  }
-
-  /** Records a sent alert in memory first and then on disk, so that a full disk does not cause repeated alerts. */
-  async #recordSentAlert(change: SentAlerts): Promise<void> {
-    this.#sentAlerts = { ...this.#readSentAlerts(), ...change };
-    const file = join(this.settings.streamsFolder, SENT_ALERTS_FILE);
-    this.#pendingWrite = this.#pendingWrite
-      .then(() => replaceFileAtomically(file, [Buffer.from(JSON.stringify(this.#sentAlerts))]))
-      .catch((error) => this.runtime.log(`a restart will repeat the alert: ${describeError(error)}`));
-    await this.#pendingWrite;
-  }
-
-  async #alert(severity: string, summary: string, status: StreamStatus): Promise<void> {
-    const { environment, namespace, alerts } = this.settings;
-    await sendAlert(alerts, this.access.alertSecrets, {
-      ...status,
-      source: "gvfx-backup-stream",
-      environment,
-      namespace,
-      at: new Date(this.runtime.now()).toISOString(),
-      kind: "backup",
-      severity,
-      summary,
-    });
-    this.runtime.log(`alerted: ${summary}`);
   }
 }

@@ -3,6 +3,8 @@ import type { Panel } from "../../contracts/dashboard";
 import { FORMATTERS_BY_UNIT, formatTimeAxisLabels } from "./format";
 import type { PrometheusRangeSeries, TimelineEvent, TimeWindow } from "./timeline";
 
+/** Upper limit for the axis font, in pixels. */
+const AXIS_CHARACTER_WIDTH = 8;
 const SERIES_COLOURS = [
   "#2f6fde",
   "#e07b00",
@@ -77,7 +79,8 @@ export function drawGraph(
       { ...axis, size: 30, space: 70, values: (_, ticks) => formatTimeAxisLabels(ticks) },
       {
         ...axis,
-        size: 76,
+        // Widen the axis for its longest label, such as "1 min 40 s".
+        size: (_, labels) => 20 + AXIS_CHARACTER_WIDTH * Math.max(7, ...(labels ?? []).map(({ length }) => length)),
         ...(stepped ? { splits: () => [0, 1] } : {}),
         // Omit fractional ticks of a count, because rounding would give adjacent ticks the same label.
         values: (_, ticks) => ticks.map((tick) => (unit === "count" && !Number.isInteger(tick) ? "" : format(tick))),

@@ -1,4 +1,4 @@
-/** Entry point of the metrics page page: runs the Prometheus queries defined in screen.json and renders the results. */
+/** Entry point of the metrics page: runs the Prometheus queries defined in screen.json and renders the results. */
 import type { Screen } from "../../contracts/dashboard";
 import { formatDuration } from "../shared/format";
 import { formatTime } from "./format";
@@ -12,12 +12,6 @@ import {
   type TimelineEvent,
   type TimeWindow,
 } from "./timeline";
-
-interface Alert {
-  state: string;
-  labels: Record<string, string>;
-  annotations: Record<string, string>;
-}
 
 const TIME_RANGES: Readonly<Record<string, number>> = {
   "1h": 3600,
@@ -102,25 +96,23 @@ async function showState(): Promise<void> {
   );
 }
 
-async function showAlerts(): Promise<void> {
-  const alerts = (await requestPrometheus<{ alerts: Alert[] }>("alerts")).alerts;
-  const items = alerts
-    .filter(({ state }) => state === "firing")
-    .map(({ labels, annotations: { summary, help } }) =>
-      createElement("li", labels.severity, `${summary}. `, createElement("code", "", help)),
-    );
+async function showPages(): Promise<void> {
+  const samples = await queryInstant(screen.pages);
+  const items = samples
+    .map(({ metric }) => metric)
+    .filter(({ id }) => id)
+    .sort((a, b) => `${a.severity} ${a.id}`.localeCompare(`${b.severity} ${b.id}`))
+    .map(({ id, severity, summary, silenced_until: until }) => {
+      const silence = until ? ` Silenced until ${formatTime(Date.parse(until) / 1000)}.` : "";
+      return createElement("li", severity, createElement("code", "", id), ` ${summary.replace(/\.?$/, ".")}${silence}`);
+    });
+  const [level, text] =
+    samples.length > 0
+      ? ["", "None. For all health checks, run "]
+      : ["critical", "Unknown: the guardian does not report. Run "];
   setChildren(
     "alerts",
-    ...(items.length > 0
-      ? items
-      : [
-          createElement(
-            "li",
-            "",
-            "None in Prometheus. For all health checks, run ",
-            createElement("code", "", "gvfx status"),
-          ),
-        ]),
+    ...(items.length > 0 ? items : [createElement("li", level, text, createElement("code", "", "gvfx status"))]),
   );
 }
 
@@ -188,7 +180,7 @@ async function refresh(): Promise<void> {
   );
   await Promise.all([
     showState(),
-    showAlerts().catch((error) => setChildren("alerts", createErrorItem(error))),
+    showPages().catch((error) => setChildren("alerts", createErrorItem(error))),
     showHistory(TIME_RANGES[selected]).catch((error) => clearHistory(error, TIME_RANGES[selected])),
   ]);
   document.querySelector("main")?.setAttribute("aria-busy", "false");

@@ -1,58 +1,42 @@
-/** Pages once when the app pauses a run of the trading agent. Only the operator resumes a run. */
+/** Reports the runs of the trading agent that the app has paused. Only the operator resumes a run. */
 import { adviseOnResume, describeAgentRun, nameAgentRun, type AgentRun } from "./agent-runs";
-import type { OpenPage } from "./open-pages";
-
-/** The pauses that were paged for, or that the operator made, by run ID. */
-export type HandledPauses = Record<string, { name: string; since: string; paged: boolean }>;
+import type { PageStore } from "./paging/store";
+import type { MonitorMemory } from "./state";
 
 /** How long a pause must last before it pages. The app audits the operator's pause only after it has stored it. */
-const PAGE_AFTER_MS = { operator: 0, app: 10_000, unknown: 60_000 };
+const PAGE_AFTER_MS = { app: 10_000, unknown: 60_000 };
 
-export class AgentPauseTracker {
-  private readonly firstSeen = new Map<string, number>();
-
-  /** @param frontend Base URL of the app's frontend. */
-  constructor(
-    private readonly frontend: string,
-    private readonly now: () => number,
-    private readonly alert: (severity: string, summary: string, facts: Record<string, string>) => void,
-  ) {}
-
-  /** Sends the alerts that are due, and records them in `handled`. */
-  update(runs: readonly AgentRun[], handled: HandledPauses): void {
-    const find = (id: string): AgentRun | undefined => runs.find((run) => run.id === id);
-    for (const id of this.firstSeen.keys()) if (!find(id)?.pause) this.firstSeen.delete(id);
-    for (const [id, { name, since, paged }] of Object.entries(handled)) {
-      const { pause, status = "stopped" } = find(id) ?? {};
-      // A run may have been resumed and paused again between two checks.
-      if (pause && !(Date.parse(pause.resumedAt ?? "") > Date.parse(since))) continue;
-      delete handled[id];
-      if (paged && !pause) this.alert("info", `Resolved: the agent's ${name} is ${status}.`, { run: id });
-    }
-    for (const run of runs) {
-      const { id, pair, pause } = run;
-      if (!pause || handled[id]) continue;
-      const seenAt = this.firstSeen.get(id) ?? this.now();
-      this.firstSeen.set(id, seenAt);
-      if (this.now() - seenAt < PAGE_AFTER_MS[pause.by]) continue;
-      this.firstSeen.delete(id);
-      // The two times come from different clocks. Keeping the later one prevents a repeated page.
-      const since = [pause.since, pause.resumedAt ?? ""].sort()[1];
-      handled[id] = { name: nameAgentRun(run), since, paged: pause.by !== "operator" };
-      if (handled[id].paged) this.alert("critical", this.formatPage(run), { run: id, pair });
-    }
+/** @param frontend Base URL of the app's frontend. */
+export function reportAgentPauses(
+  pages: PageStore,
+  memory: MonitorMemory,
+  runs: readonly AgentRun[],
+  frontend: string,
+): void {
+  const byOperator: NonNullable<MonitorMemory["pauses"]> = {};
+  for (const run of runs) {
+    const { id, pair, pause } = run;
+    const resumedAt = Date.parse(pause?.resumedAt ?? "") || 0;
+    const known = memory.pauses?.[id];
+    // A run may have been resumed and paused again between two checks.
+    const isKnown = known && !known.paged && resumedAt <= Date.parse(known.since);
+    if (!pause) pages.resolve(`agent:${id}`, `Resolved: the agent's ${nameAgentRun(run)} is ${run.status}.`);
+    else if (isKnown || pause.by === "operator") {
+      byOperator[id] = { since: isKnown ? known.since : pause.since };
+      pages.resolve(`agent:${id}`, `Resolved: you have paused the agent's ${nameAgentRun(run)}.`);
+    } else
+      pages.raise(`agent:${id}`, "agent", {
+        severity: "critical",
+        level: resumedAt,
+        summary: `The agent's ${describeAgentRun(run)}. It makes no decisions until you resume it. Fix: ${adviseOnResume(run, frontend)}`,
+        facts: { run: id, pair },
+        delayMs: PAGE_AFTER_MS[pause.by],
+      });
   }
-
-  listOpenPages(runs: readonly AgentRun[], handled: HandledPauses): OpenPage[] {
-    return Object.entries(handled).flatMap(([id, { name, paged }]) => {
-      const run = runs.find((one) => one.id === id);
-      const summary = run ? this.formatPage(run) : `The agent's ${name} was paused. See: gvfx trading status`;
-      return paged ? [{ id: `agent:${id}`, severity: "critical", summary }] : [];
-    });
-  }
-
-  private formatPage(run: AgentRun): string {
-    const advice = adviseOnResume(run, this.frontend);
-    return `The agent's ${describeAgentRun(run)}. It makes no decisions until you resume it. Fix: ${advice}`;
+  memory.pauses = byOperator;
+  for (const page of pages.listIds("agent:")) {
+    const id = page.slice("agent:".length);
+    if (!runs.some((run) => run.id === id))
+      pages.resolve(page, `Resolved: the agent's run ${id.slice(0, 8)} is stopped.`);
   }
 }

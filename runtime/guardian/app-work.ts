@@ -3,98 +3,87 @@
  * exchange's, and its processes report no problem.
  */
 import { describeError } from "../shared/errors";
-import { AgentPauseTracker } from "./agent-pauses";
+import { reportAgentPauses } from "./agent-pauses";
 import { readAgentRuns, type AgentRun } from "./agent-runs";
 import type { ClockAndLogger } from "./clock-and-logger";
 import type { AppWorkSettings } from "./config";
-import type { IncidentNotifier } from "./incident";
 import { IngestLockReaper } from "./lock-reaper";
-import { listMarketDataPages, updateMarketDataPages } from "./market-data-pages";
-import type { OutageMonitor } from "./outages";
+import { reportMarketData } from "./market-data-pages";
+import type { HealthObserver } from "./observer";
+import { identifyCause, type Condition } from "./paging/conditions";
+import type { PageStore } from "./paging/store";
 import { checkEndpoint } from "./probes";
+import type { MonitorMemory } from "./state";
 import { createThrottledCheck } from "./throttled-check";
-import type { OpenPage, PageSource } from "./open-pages";
 
-/** How long a check may fail, without an outage that explains it, before the operator is alerted. */
+/** How long a check may fail before the operator is alerted. */
 const ALERT_AFTER_MS = 300_000;
+const CHECK_NAMES = ["agent runs", "ingest locks"] as const;
 
-export class AppWorkMonitor implements PageSource {
+export class AppWorkMonitor {
   /** The agent's runs, or undefined while they cannot be read. */
   runs: AgentRun[] | undefined;
-  private readonly pauses: AgentPauseTracker;
   private readonly reaper: IngestLockReaper;
   private readonly checks: (() => Promise<void>)[];
-  private readonly failures = new Map<string, { since: number; text: string }>();
-  /** The text of each problem that was alerted. */
-  private readonly alerted = new Map<string, string>();
 
   constructor(
     private readonly settings: AppWorkSettings,
-    private readonly outages: OutageMonitor,
+    private readonly observer: HealthObserver,
     private readonly runtime: ClockAndLogger,
-    private readonly notify: IncidentNotifier,
+    private readonly pages: PageStore,
+    private readonly memory: MonitorMemory,
   ) {
-    this.pauses = new AgentPauseTracker(settings.frontend, runtime.now, (...alert) => notify("agent", ...alert));
-    this.reaper = new IngestLockReaper(settings, outages.observer.nomad, () => this.mayLegacyHoldLocks());
-    this.checks = Object.entries({
-      "agent runs": () => this.checkAgent(),
-      "ingest locks": () => this.checkLocks(),
-    }).map(([name, check]) =>
-      createThrottledCheck([name], settings.intervalMs, runtime.now, () => this.runCheck(name, check)),
+    this.reaper = new IngestLockReaper(settings, observer.nomad, () => this.mayLegacyHoldLocks());
+    this.checks = CHECK_NAMES.map((name) =>
+      createThrottledCheck([name], settings.intervalMs, runtime.now, () => this.runCheck(name)),
     );
   }
 
   async check(): Promise<void> {
     // Until Consul has been read, a data move or a restore may be running.
-    if (this.outages.observer.latest.owner === undefined) return;
-    await Promise.all(this.checks.map((check) => check()));
-    this.alertOnProblems();
-    const { observer, marketDataPages } = this.outages;
-    const seen = { owner: observer.latest.owner, report: this.reaper.marketData, now: this.runtime.now() };
-    if (this.outages.hasTriedToLoad())
-      updateMarketDataPages(marketDataPages, seen, (...alert) => this.notify("market-data", ...alert));
+    if (this.observer.latest.owner !== undefined) await Promise.all(this.checks.map((check) => check()));
   }
 
-  private async runCheck(name: string, check: () => Promise<void>): Promise<void> {
-    try {
-      await check();
-      this.failures.delete(name);
-    } catch (error) {
-      const text = `The guardian cannot check the ${name} (${describeError(error)}). Fix: run gvfx status`;
-      const previous = this.failures.get(name);
-      if (!previous) this.runtime.log("warning", text);
-      this.failures.set(name, { since: previous?.since ?? this.runtime.now(), text });
-    }
+  private async runCheck(problem: (typeof CHECK_NAMES)[number]): Promise<void> {
+    const error = await (problem === "agent runs" ? this.checkAgent() : this.checkLocks()).catch(describeError);
+    const id = `app:${problem}`;
+    // Before the cutover, the platform's Convex may have no functions.
+    if (!error || this.observer.latest.owner !== "nomad")
+      return this.pages.resolve(id, `No longer reported: ${problem}.`);
+    const summary = `The guardian cannot check the ${problem} (${error}). Fix: run gvfx status`;
+    if (this.pages.listIds(id).length === 0) this.runtime.log("warning", summary);
+    this.pages.raise(id, "app", { severity: "warning", summary, facts: { problem }, delayMs: ALERT_AFTER_MS });
   }
 
   private async checkAgent(): Promise<void> {
-    const { observer, handledPauses } = this.outages;
     try {
-      this.runs = this.settings.hasAgent ? await readAgentRuns((path) => observer.readApi(path)) : [];
+      this.runs = this.settings.hasAgent ? await readAgentRuns((path) => this.observer.readApi(path)) : [];
     } catch (error) {
       this.runs = undefined;
       throw error;
     }
-    if (this.outages.hasTriedToLoad()) this.pauses.update(this.runs, handledPauses);
+    reportAgentPauses(this.pages, this.memory, this.runs, this.settings.frontend);
   }
 
   private async checkLocks(): Promise<void> {
     // A data move and a restore verify that nothing writes to Convex.
-    if (this.outages.observer.claims.isInDowntime()) return;
+    if (this.observer.claims.isInDowntime()) return;
     const released = await this.reaper.check();
+    const { marketData: report } = this.reaper;
+    reportMarketData(this.pages, { owner: this.observer.latest.owner, report, now: this.runtime.now() });
+    this.reportProblems();
     if (released.length > 0) this.runtime.log("info", `released ${released.length} ingest locks of a dead holder`);
     const manual = released.find(({ trigger }) => trigger === "manual");
     if (manual)
-      this.notify(
-        "ingest-lock",
-        "warning",
-        `The ${manual.source_type} ingest that was requested at ${manual.started_at} did not finish, and its lock was released. Fix: request it again`,
-        {},
-      );
+      this.pages.notify({
+        kind: "ingest-lock",
+        severity: "warning",
+        summary: `The ${manual.source_type} ingest that was requested at ${manual.started_at} did not finish, and its lock was released. Fix: request it again`,
+      });
   }
 
   private async mayLegacyHoldLocks(): Promise<boolean> {
-    const { latest, settings } = this.outages.observer;
+    const { latest, settings } = this.observer;
     if (settings.legacyHealthUrl === undefined) return false;
     if (latest.owner !== "nomad") return true;
     return checkEndpoint(settings.legacyHealthUrl, settings.sources.readTimeoutMs).then(
@@ -103,30 +92,15 @@ export class AppWorkMonitor implements PageSource {
     );
   }
 
-  private alertOnProblems(): void {
-    const problems = new Map(Object.entries(this.reaper.problems));
-    // Before the cutover, the platform's Convex may have no functions.
-    if (this.outages.observer.latest.owner === "nomad")
-      for (const [name, { since, text }] of this.failures)
-        if (this.runtime.now() - since >= ALERT_AFTER_MS) problems.set(name, text);
-    for (const problem of this.alerted.keys()) {
-      if (problems.has(problem)) continue;
-      this.alerted.delete(problem);
-      this.notify("app", "info", `No longer reported: ${problem}.`, { problem });
+  /** Reports the problems of the app's processes. A changed text is a new cause. */
+  private reportProblems(): void {
+    const { problems } = this.reaper;
+    for (const problem of this.pages.listIds("app:").map((id) => id.slice("app:".length)))
+      if (!(problem in problems) && !CHECK_NAMES.some((name) => name === problem))
+        this.pages.resolve(`app:${problem}`, `No longer reported: ${problem}.`);
+    for (const [problem, summary] of Object.entries(problems)) {
+      const condition: Condition = { key: identifyCause(summary), severity: "warning", summary, facts: { problem } };
+      this.pages.report(`app:${problem}`, [condition], { kind: "app", minIntervalMs: ALERT_AFTER_MS });
     }
-    for (const [problem, text] of problems) {
-      if (this.alerted.has(problem) || this.outages.explainsErrors()) continue;
-      this.alerted.set(problem, text);
-      this.notify("app", "warning", text, { problem });
-    }
-  }
-
-  /** The release of a lock is an event. */
-  listOpenPages(): OpenPage[] {
-    return [
-      ...this.pauses.listOpenPages(this.runs ?? [], this.outages.handledPauses),
-      ...listMarketDataPages(this.outages.marketDataPages),
-      ...[...this.alerted].map(([problem, summary]) => ({ id: `app:${problem}`, severity: "warning", summary })),
-    ];
   }
 }

@@ -3,7 +3,6 @@
  * mode.
  */
 import { describeError } from "../shared/errors";
-import type { IncidentNotifier } from "./incident";
 import type { CutoverLedgerWriter } from "./ledger";
 import type { HealthObserver } from "./observer";
 import { checkEndpoint } from "./probes";
@@ -11,7 +10,8 @@ import { isRollbackUnfinished, type SwitchState } from "./cutover-switches";
 import { evaluateTrigger, type TriggerSample, type RollbackTriggerRule } from "./verdict";
 import type { GuardianConfig } from "./config";
 import type { ClockAndLogger } from "./clock-and-logger";
-import type { OpenPage, PageSource } from "./open-pages";
+import { identifyCause } from "./paging/conditions";
+import type { PageStore } from "./paging/store";
 
 /** Time for the app to reconnect, and for the gateway's health checks to pass, after the data plane recovers. */
 const RECONNECT_GRACE_MS = 30_000;
@@ -21,18 +21,14 @@ export interface CutoverSwitchValues {
   traffic: SwitchState;
 }
 
-export class AutoRollback implements PageSource {
+export class AutoRollback {
   private readonly settings: GuardianConfig;
-  /** Why the guardian last refrained from a required rollback. */
-  private withheldReason: string | undefined;
-  /** Whether the operator knows that the current rollback has failed. */
-  private isFailureAlerted = false;
   moves = 0;
 
   constructor(
     private readonly observer: HealthObserver,
     private readonly runtime: ClockAndLogger,
-    private readonly alert: IncidentNotifier,
+    private readonly pages: PageStore,
     private readonly ledger: Pick<CutoverLedgerWriter, "append">,
   ) {
     this.settings = observer.settings;
@@ -67,19 +63,20 @@ export class AutoRollback implements PageSource {
   ): Promise<CutoverSwitchValues | undefined> {
     const begun = seen !== undefined && isRollbackUnfinished(seen.owner, seen.traffic);
     if (!begun && (reasons.length === 0 || seen?.owner.value !== "nomad")) {
-      this.isFailureAlerted = false;
-      return (this.withheldReason = undefined);
+      // A new guardian has no reasons until it has samples, but it has the trigger's page.
+      if (seen && (seen.owner.value !== "nomad" || this.pages.listIds("verdict:").length === 0))
+        for (const id of this.pages.listIds("rollback-")) this.pages.resolve(id, "Resolved: no rollback is required.");
+      return undefined;
     }
     const because = reasons.join("; ") || "completing an interrupted rollback";
-    const { switches } = this.observer;
+    const [{ switches }, facts] = [this.observer, { because }];
     try {
       const obstacle = await this.findObstacle();
-      if (obstacle && obstacle !== this.withheldReason) {
+      if (obstacle) {
         const summary = `The guardian does not roll back, because ${obstacle}. The trigger: ${because}`;
-        this.alert("rollback-withheld", "warning", summary, { because });
-      }
-      this.withheldReason = obstacle;
-      if (!obstacle && (await switches.rollBack((move) => this.reportMove(move, because))) === "done")
+        const key = identifyCause(obstacle);
+        this.pages.raise("rollback-withheld", "rollback-withheld", { key, severity: "warning", summary, facts });
+      } else if ((await switches.rollBack((move) => this.reportMove(move, because))) === "done")
         return await switches.read();
     } catch (error) {
       this.runtime.log(
@@ -89,8 +86,7 @@ export class AutoRollback implements PageSource {
       const summary =
         `The guardian's rollback failed, and is being retried: ${describeError(error)}. ` +
         "Status 403 means that foundation was not deployed with guardianMode act. Fix: gvfx cutover roll-back";
-      if (!this.isFailureAlerted) this.alert("rollback-failed", "critical", summary, { because });
-      this.isFailureAlerted = true;
+      this.pages.raise("rollback-failed", "rollback-failed", { severity: "critical", summary, facts });
     }
     return undefined;
   }
@@ -108,7 +104,8 @@ export class AutoRollback implements PageSource {
       key === this.settings.keys.workerOwner
         ? "Start the legacy worker now: nothing ingests until it runs."
         : "Traffic now goes to legacy.";
-    this.alert("rollback", "critical", `${key} was moved from ${from} to ${to}, because ${because}. ${next}`, facts);
+    const summary = `${key} was moved from ${from} to ${to}, because ${because}. ${next}`;
+    this.pages.notify({ kind: "rollback", severity: "critical", summary, facts });
   }
 
   /**
@@ -124,15 +121,5 @@ export class AutoRollback implements PageSource {
     );
     await this.observer.readClaims();
     return this.observer.claims.findConflict() ?? down;
-  }
-
-  /** A completed rollback is an event. The stopped worker that it leaves has its own page. */
-  listOpenPages(): OpenPage[] {
-    const withheld = `The guardian does not roll back, because ${this.withheldReason}`;
-    const failed = "The guardian's rollback failed, and is being retried. Fix: gvfx cutover roll-back";
-    return [
-      ...(this.withheldReason ? [{ id: "rollback-withheld", severity: "warning", summary: withheld }] : []),
-      ...(this.isFailureAlerted ? [{ id: "rollback-failed", severity: "critical", summary: failed }] : []),
-    ];
   }
 }

@@ -1,10 +1,12 @@
 /** The guardian's settings and credentials. */
 import type { DeclaredJobSettings } from "./declared-run-monitor";
-import type { AlertSecrets } from "../shared/alert-destination";
-import type { AlertSettings } from "./alerts";
+import type { AlertSecrets, DestinationSettings } from "../shared/alert-formats";
+import type { Severity } from "./paging/conditions";
+import type { PrometheusRuleSettings } from "./prometheus-alerts";
 import type { BackupMonitorSettings } from "./backup-monitor";
 import type { StreamMonitorSettings } from "./backup-stream-monitor";
 import type { FailedDeploymentSettings } from "./failed-deployments";
+import type { NodeState } from "./monitoring-gaps";
 import type { NomadConnection } from "../shared/nomad";
 import type { RebalanceSettings } from "./rebalancer";
 import type { SamplerSettings } from "./sampler";
@@ -38,13 +40,15 @@ export interface GuardianConfig {
   /** Age at which routine ledger entries are deleted. */
   ledgerRetentionMs: number;
   /** Severity of a failed run that has not reported itself, by periodic job. */
-  periodicJobs: Readonly<Record<string, string>>;
+  periodicJobs: Readonly<Record<string, Severity>>;
   declaredJobs?: DeclaredJobSettings;
   /** The job that exits on a node whose public address is not allowed. Omitted without `egress`. */
   addressCheckingJob?: string;
   /** Health check URL of the legacy API. Omitted once legacy is retired. */
   legacyHealthUrl?: string;
   alerts: AlertSettings;
+  /** By alert name. Omitted if the environment has no metrics. */
+  prometheusRules?: Readonly<Record<string, PrometheusRuleSettings>>;
   outages: OutageDetectionSettings;
   appWork: AppWorkSettings;
   /** Omitted if the positions are not compared. */
@@ -64,6 +68,12 @@ export interface GuardianConfig {
   readIntervalMs: number;
   /** Interval between summary entries in the ledger. */
   summaryIntervalMs: number;
+}
+
+export interface AlertSettings extends DestinationSettings {
+  deadManIntervalMs: number;
+  /** Time between the reminders of a critical page. */
+  repeatIntervalMs: number;
 }
 
 export interface AppWorkSettings extends LockReaperSettings {
@@ -87,18 +97,19 @@ export interface GuardianCredentials {
   apiToken: string;
   alertSecrets: AlertSecrets;
   writer: string;
-  /** Name of the node that the guardian runs on. */
-  node: string;
+  /** Describes the node that the guardian runs on. */
+  readNode: () => NodeState;
   nomad: NomadConnection;
   consul: { address: string; token: string };
 }
 
 export interface OutageDetectionSettings {
   endpoints: readonly HealthCheckEndpoint[];
+  dataNode: string;
   workerJob: string;
   /** HTTP header that makes the gateway route a request to Nomad's services, regardless of the traffic switch. */
   sideHeader: string;
-  /** Path of the Nomad variable that stores the open incidents. */
+  /** Path of the Nomad variable that stores the guardian's state. */
   variable: string;
   checkIntervalMs: number;
   pageAfterMs: number;

@@ -12,29 +12,34 @@ import {
 import { sendHttpRequest, tryParseJson } from "../shared/http";
 import { describeError } from "../shared/errors";
 import type { TriggerResult } from "./verdict";
-import type { OpenPage, PageSource } from "./open-pages";
+import type { PageStore } from "./paging/store";
 
+const PAGE = "two-workers";
+const INTERVALS_TO_DETECT = 3;
 const KILL_SWITCH_REASON = "gvfx-guardian: two workers ran";
 
 type KillSwitchActivator = "off" | "guardian" | "breaker" | "operator";
 
-export class DuplicateWorkerGuard implements PageSource {
+export class DuplicateWorkerGuard {
   private readonly headers: Record<string, string>;
-  /** Whether trading was halted after two workers were detected, as last reported to the operator. */
-  private halted: "no" | "failed" | "yes" = "no";
+  /** When the kill switch was last found off. The operator may have cleared it, so each time pages again. */
+  private haltedAt = 0;
   /**
    * Whether the guardian is keeping the app's kill switch on: `held` until an operator clears the switch, `due` while
    * the switch must be set again, and `unknown` after startup, because an earlier guardian may have set it.
    */
   private hold: "unknown" | "none" | "held" | "due" = "unknown";
   private busy = false;
+  /** A new guardian sees one worker until it has watched enough of the monitor's passes, unless it has found two. */
+  private resolvesFrom: number;
 
-  /** @param sendAlert Called once for each change of state. */
   constructor(
-    private readonly settings: { api: string; readTimeoutMs: number },
+    private readonly settings: { api: string; readTimeoutMs: number; monitorIntervalMs?: number },
     apiToken: string,
-    private readonly sendAlert: (severity: string, summary: string, facts: Record<string, string>) => void,
+    private readonly pages: PageStore,
+    private readonly now: () => number,
   ) {
+    this.resolvesFrom = now() + INTERVALS_TO_DETECT * (settings.monitorIntervalMs ?? 0);
     this.headers = { authorization: `Bearer ${apiToken}`, "x-ops-role": "operator", "x-actor": "gvfx-guardian" };
   }
 
@@ -49,50 +54,40 @@ export class DuplicateWorkerGuard implements PageSource {
       // With `missingData: "fail"`, a "fail" verdict without a value means unreadable data rather than a second worker,
       // so it does not halt trading.
       if (duplicates.verdict === "fail" && duplicates.value !== null)
-        return await this.haltAndAlert(duplicates.reason, owner);
+        return await this.haltAndReport(duplicates.reason, owner);
       // Ignore errors: the next check tries to maintain the halt again, and an API outage has its own alert.
       await this.maintainHalt(owner).catch(() => undefined);
-      if (duplicates.verdict !== "pass" || this.halted === "no") return;
-      this.halted = "no";
+      if (duplicates.verdict !== "pass" || this.now() < this.resolvesFrom) return;
       const trading =
         this.hold === "held" ? "Trading stays halted until you switch the kill switch off" : "Trading is not halted";
-      this.sendAlert("warning", `One worker runs again. ${trading}: check for duplicate orders and data first.`, {
-        owner,
-      });
+      const summary = `One worker runs again. ${trading}: check for duplicate orders and data first.`;
+      this.pages.resolve(PAGE, { severity: "warning", summary, facts: { owner } });
     } finally {
       this.busy = false;
     }
   }
 
-  private async haltAndAlert(evidence: string, owner: string): Promise<void> {
+  private async haltAndReport(evidence: string, owner: string): Promise<void> {
+    this.resolvesFrom = -Infinity;
     const which =
       owner === "legacy"
         ? "the owner is legacy: stop the second worker on the legacy host"
         : `the owner is ${owner}: stop the legacy worker, which was started without the lease`;
+    const raise = (key: string, outcome: string, halted: readonly string[]): void => {
+      const summary = `TWO WORKERS run (${evidence})${outcome} Act now: ${which}; gvfx lease status shows it.`;
+      const facts = { owner, halted: halted.join(" ") };
+      this.pages.raise(PAGE, "one-worker", { key, severity: "critical", level: this.haltedAt, summary, facts });
+    };
     try {
       const holder = await this.readSwitch();
-      const secure = holder === "guardian" || holder === "operator";
-      if (secure && this.halted === "yes") return;
-      if (holder === "off" && this.halted === "yes") this.halted = "no";
-      const agents = secure ? await this.listAgents() : await this.setSwitch();
+      const agents = holder === "guardian" || holder === "operator" ? await this.listAgents() : await this.setSwitch();
+      if (holder === "off") this.haltedAt = this.now();
       this.hold = "held";
-      if (this.halted === "yes") return;
-      this.halted = "yes";
-      this.sendAlert(
-        "critical",
-        `TWO WORKERS run (${evidence}). Trading was halted: the kill switch of ${agents.join(", ") || "the app"} ` +
-          `is on. Act now: ${which}; gvfx lease status shows it. The switch is kept on until the alert "One worker ` +
-          `runs again".`,
-        { owner, halted: agents.join(" ") },
-      );
+      const until = 'is on, and is kept on until the alert "One worker runs again".';
+      raise("halted", `. Trading was halted: the kill switch of ${agents.join(", ") || "the app"} ${until}`, agents);
     } catch (error) {
-      if (this.halted !== "no") return;
-      this.halted = "failed";
-      this.sendAlert(
-        "critical",
-        `TWO WORKERS run (${evidence}), and trading could not be halted (${describeError(error)}); retrying. Act now: ${which}; gvfx lease status shows it.`,
-        { owner, halted: "" },
-      );
+      if (this.hold !== "held")
+        raise("trading", `, and trading could not be halted (${describeError(error)}); retrying.`, []);
     }
   }
 
@@ -156,12 +151,5 @@ export class DuplicateWorkerGuard implements PageSource {
     const answer = tryParseJson<T>(text);
     if (status !== 200 || answer === undefined) throw new Error(`${method} ${path} answered ${status}`);
     return answer;
-  }
-
-  listOpenPages(): OpenPage[] {
-    if (this.halted === "no") return [];
-    const trading = this.halted === "yes" ? "was halted" : "could not be halted";
-    const summary = `Two workers ran, and trading ${trading}. See: gvfx lease status`;
-    return [{ id: "two-workers", severity: "critical", summary }];
   }
 }

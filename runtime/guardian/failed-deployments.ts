@@ -9,10 +9,11 @@ import { type NomadConnection, NomadClient } from "../shared/nomad";
 import { createThrottledCheck } from "./throttled-check";
 import type { Deployment } from "../shared/nomad-types";
 import type { ClockAndLogger } from "./clock-and-logger";
-import type { OpenPage, PageSource } from "./open-pages";
+import { identifyCause } from "./paging/conditions";
+import type { PageStore } from "./paging/store";
 
-/** Interval between repeated alerts about a job that stays down. */
-const ALERT_REPEAT_MS = 3_600_000;
+/** Allocations of a failed deployment may run for a while, so only a successful one resolves the page at once. */
+const STABLE_AFTER_MS = 600_000;
 /** Nomad version tag that marks the failed version for the duration of a revert. */
 const FAILED_VERSION_TAG = "gvfx-given-up";
 
@@ -31,20 +32,15 @@ interface RevertRetryState {
   tries: number;
   dueAt: number;
   pauseMs: number;
-  alertedAt: number | undefined;
-  /** The text of the last alert. */
-  summary?: string;
 }
 
-export class FailedDeploymentReverter implements PageSource {
+export class FailedDeploymentReverter {
   private readonly nomad: NomadClient;
   private readonly now: () => number;
   private readonly log: ClockAndLogger["log"];
   readonly check: () => Promise<void>;
   /** Retry state of each job whose deployment failed, by job ID. */
   private readonly retries = new Map<string, RevertRetryState>();
-  /** The jobs that had too few allocations after their last failed deployment. */
-  private readonly down = new Set<string>();
   /** Number of reverts, by job ID. */
   private readonly reverts: Map<string, number>;
   /** Job version of the latest deployment, by job ID. */
@@ -57,7 +53,7 @@ export class FailedDeploymentReverter implements PageSource {
     private readonly settings: FailedDeploymentSettings & { namespace: string },
     nomad: NomadConnection,
     { now, log }: ClockAndLogger,
-    private readonly alert: (severity: string, summary: string, facts: Record<string, string | number>) => void,
+    private readonly pages: PageStore,
     private readonly isInDowntime: () => Promise<boolean>,
   ) {
     this.nomad = new NomadClient(nomad, settings.namespace);
@@ -74,7 +70,7 @@ export class FailedDeploymentReverter implements PageSource {
       if (deployment?.Status === "failed") await this.revertIfDown(id, deployment);
       else if (deployment?.Status === "successful") this.reportRecovery(id);
       // A running deployment may be another attempt that fails.
-      else if (deployment?.Status !== "running") this.down.delete(id);
+      else if (deployment?.Status !== "running") this.reportNotDown(id, "has no failed deployment");
       this.lastErrors.delete(id);
     } catch (error) {
       const reason = describeError(error);
@@ -95,13 +91,12 @@ export class FailedDeploymentReverter implements PageSource {
   private async revertIfDown(id: string, deployment: Deployment): Promise<void> {
     const job = await this.nomad.job(id);
     // Do not revert a job that an operator has stopped, or of which a newer version is being deployed.
-    if (!job || job.Stop) return void this.down.delete(id);
+    if (!job || job.Stop) return this.reportNotDown(id, "is stopped");
     if (job.Version !== deployment.JobVersion) return;
     const allocations = await this.nomad.allocations(id);
     const wanted = job.TaskGroups.reduce((sum, { Count }) => sum + Count, 0);
     if (allocations.filter((it) => isLiveAllocation(it) && it.DesiredStatus === "run").length >= wanted)
-      return void this.down.delete(id);
-    this.down.add(id);
+      return this.reportNotDown(id, "has all its allocations");
     const [newest] = [...allocations].sort((a, b) => b.CreateIndex - a.CreateIndex);
     await this.revertWithBackoff(
       id,
@@ -117,12 +112,7 @@ export class FailedDeploymentReverter implements PageSource {
   private async revertWithBackoff(id: string, version: number, why: string): Promise<void> {
     const { firstPauseMs, longestPauseMs, alertAfter, namespace } = this.settings;
     const now = this.now();
-    const retry: RevertRetryState = this.retries.get(id) ?? {
-      tries: 0,
-      dueAt: -Infinity,
-      pauseMs: firstPauseMs,
-      alertedAt: undefined,
-    };
+    const retry: RevertRetryState = this.retries.get(id) ?? { tries: 0, dueAt: -Infinity, pauseMs: firstPauseMs };
     this.retries.set(id, retry);
     if (now < retry.dueAt || (await this.isInDowntime())) return;
     // Count the attempt before the requests, so that a lost response cannot cause a tight retry loop.
@@ -130,19 +120,14 @@ export class FailedDeploymentReverter implements PageSource {
     retry.dueAt = now + retry.pauseMs;
     retry.pauseMs = Math.min(2 * retry.pauseMs, longestPauseMs);
     const to = (await this.nomad.versions(id)).find((it) => it.Stable && it.Version !== version)?.Version;
-    if (
-      (to === undefined || retry.tries > alertAfter) &&
-      (retry.alertedAt === undefined || now - retry.alertedAt >= ALERT_REPEAT_MS)
-    ) {
-      retry.alertedAt = now;
+    if (to === undefined || retry.tries > alertAfter) {
       const tried =
         to === undefined
           ? "it has no healthy version to revert to. Fix: gvfx deploy"
           : `the last healthy version is retried every ${Math.round(longestPauseMs / 1000)} s. See: gvfx why ${id}`;
       const summary = `${id} is unhealthy, and Nomad does not retry its failed deployment (${why}); ${tried}`;
-      retry.summary = summary;
-      this.log("error", summary);
-      this.alert("critical", summary, { job: id, namespace, tries: retry.tries });
+      const facts = { job: id, namespace, tries: retry.tries };
+      this.pages.raise(`job:${id}`, "given-up", { key: identifyCause(why), severity: "critical", summary, facts });
     }
     if (to === undefined) return;
     await this.nomad.revert(id, { from: version, to, tag: FAILED_VERSION_TAG });
@@ -154,12 +139,12 @@ export class FailedDeploymentReverter implements PageSource {
   }
 
   private reportRecovery(id: string): void {
-    const retry = this.retries.get(id);
     this.retries.delete(id);
-    if (retry?.alertedAt === undefined) return;
-    const summary = `${id} is running again`;
-    this.log("info", summary);
-    this.alert("info", summary, { job: id });
+    this.pages.resolve(`job:${id}`, `${id} is running again`);
+  }
+
+  private reportNotDown(id: string, state: string): void {
+    this.pages.resolve(`job:${id}`, `Resolved: ${id} ${state}`, STABLE_AFTER_MS);
   }
 
   deployedVersions(): Record<string, number> {
@@ -169,11 +154,5 @@ export class FailedDeploymentReverter implements PageSource {
   /** Returns the number of reverts by job ID, for the metrics. */
   revertCounts(): Record<string, number> {
     return Object.fromEntries(this.reverts);
-  }
-
-  listOpenPages(): OpenPage[] {
-    return [...this.retries].flatMap(([id, { summary }]) =>
-      summary && this.down.has(id) ? [{ id: `job:${id}`, severity: "critical", summary }] : [],
-    );
   }
 }

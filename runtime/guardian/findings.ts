@@ -6,14 +6,8 @@ import type { TriggerVerdict } from "./verdict";
 export interface OutageFinding {
   id: string;
   text: string;
-  /** True for a cause of an outage. Otherwise the finding is a symptom: trading or serving has stopped. */
-  cause?: boolean;
-  /** Whether a planned downtime can cause this finding deliberately. */
-  mayBePlanned?: boolean;
   /** Whether the condition has already lasted long enough to page immediately. */
   confirmed?: boolean;
-  /** Whether this finding results from another finding, and so needs no separate page. */
-  explained?: boolean;
 }
 
 /**
@@ -33,35 +27,22 @@ export function listOutageFindings(
 ): OutageFinding[] {
   const { errors, owner } = seen;
   const findings: OutageFinding[] = [];
-  if (errors.consul)
-    findings.push({ id: "consul", cause: true, text: `Consul is down or unreachable (${errors.consul})` });
+  if (errors.consul) findings.push({ id: "consul", text: `Consul is down or unreachable (${errors.consul})` });
   if (errors.nomad)
     findings.push({
       id: "nomad",
-      cause: true,
       text: `Nomad has no quorum or is unreachable, so nothing fails over (${errors.nomad})`,
     });
   for (const { id, title, gateway } of endpoints) {
     const confirmed = !errors.nomad && seen.nodesDown.some((name) => id === `node:${name}`);
     if (!(errors[id] || confirmed) || (gateway && seen.traffic !== "nomad")) continue;
-    // Services are resolved through Consul DNS, so a Consul outage explains their failure.
-    const isService = gateway || id.startsWith("service:");
-    const explained = isService && Boolean(errors.consul);
-    findings.push({
-      id,
-      cause: !gateway,
-      mayBePlanned: isService,
-      confirmed,
-      explained,
-      text: `${title} is down (${errors[id] ?? "it missed Nomad's heartbeat"})`,
-    });
+    findings.push({ id, confirmed, text: `${title} is down (${errors[id] ?? "it missed Nomad's heartbeat"})` });
   }
   if (expected.lease && errors.consul)
-    findings.push({ id: "worker", mayBePlanned: true, text: "The worker stops when it cannot renew its lease" });
+    findings.push({ id: "worker", text: "The worker stops when it cannot renew its lease" });
   else if (expected.lease && !seen.leaseHeld)
     findings.push({
       id: "worker",
-      mayBePlanned: true,
       text: `NO WORKER RUNS: its lease is free, and the owner is ${owner}${seen.workerState ? ` (${seen.workerState})` : ""}`,
     });
 
@@ -70,16 +51,14 @@ export function listOutageFindings(
     const text = errors.data
       ? `The API cannot read market data (${errors.data})`
       : "No new market data arrives: the exchange is unreachable, or the worker is hung";
-    findings.push({
-      id: "data",
-      mayBePlanned: true,
-      confirmed: silent,
-      explained: findings.some(blocksMarketData),
-      text,
-    });
+    findings.push({ id: "data", confirmed: silent, text });
   }
   return findings;
 }
+
+/** Any other finding is a symptom: trading or serving has stopped. */
+export const isCause = (id: string): boolean => /^(consul|nomad|vault|node:|service:)/.test(id);
+export const stopsApp = (id: string): boolean => !isCause(id) || id.startsWith("service:");
 
 /** Returns whether a finding prevents market data from being written or read. */
 export function blocksMarketData({ id }: OutageFinding): boolean {

@@ -1,67 +1,72 @@
 /**
- * The guardian's main loop. Collects samples, evaluates the rollback triggers, records and alerts on each verdict
- * change, and rolls back if permitted.
+ * The guardian's main loop. Runs the monitors, evaluates the rollback triggers, rolls back if permitted, and delivers the
+ * page store's messages.
  */
+import { REHEARSAL_STATUS_VARIABLE } from "../../contracts/backup-rehearsal";
+import { DISK_USAGE_VARIABLE } from "../../contracts/disk-usage";
 import { resolveUrl } from "../shared/alert-destination";
-import { AlertQueue, HeartbeatSender } from "./alerts";
+import type { PageUpdate } from "../shared/alert-formats";
+import { describeError } from "../shared/errors";
 import { AutoRollback } from "./auto-rollback";
 import { BackupMonitor } from "./backup-monitor";
 import { BackupStreamMonitor } from "./backup-stream-monitor";
+import { BackupVariables } from "./backup-variables";
 import { ProcedureClaimTracker } from "./claims";
 import type { GuardianConfig, GuardianCredentials } from "./config";
 import type { ClockAndLogger } from "./clock-and-logger";
 import { CutoverSwitches } from "./cutover-switches";
 import { DeclaredRunMonitor } from "./declared-run-monitor";
 import { DuplicateWorkerGuard } from "./duplicate-workers";
-import type { IncidentNotifier } from "./incident";
+import { HeartbeatSender } from "./heartbeat";
 import { JobRepairs } from "./job-repairs";
 import { CutoverLedgerWriter } from "./ledger";
 import { LedgerRetention } from "./ledger-retention";
 import type { MetricsSnapshot } from "./metrics";
-import { createNodeReader, MonitoringGapMonitor } from "./monitoring-gaps";
+import { MonitoringGapMonitor } from "./monitoring-gaps";
 import { NomadClient } from "../shared/nomad";
 import { HealthObserver } from "./observer";
-import { OpenPageRegister, type AlertSender, type OpenPage } from "./open-pages";
 import { OutageMonitor } from "./outages";
+import type { Message } from "./paging/conditions";
+import { Outbox } from "./paging/outbox";
+import { isInEffect, type PageReport } from "./paging/silences";
+import { PageStore } from "./paging/store";
+import { closeUnmonitoredPages } from "./unmonitored-pages";
 import { PositionMonitor } from "./position-monitor";
-import { PrometheusAlertForwarder } from "./prometheus-alerts";
+import { PrometheusAlertMonitor } from "./prometheus-alerts";
 import { PeriodicRunMonitor } from "./run-monitor";
 import { createUnlistedAddressCheck } from "./unlisted-address";
+import { GuardianState } from "./state";
 import { StorageMonitor } from "./storage-monitor";
 import { SwitchTracker } from "./switch-tracker";
-import { TradingHaltEnforcer } from "./trading-halt";
+import { HALT_CHECK_INTERVAL_MS, TradingHaltEnforcer } from "./trading-halt";
 import { TriggerEvaluator } from "./trigger-evaluator";
 import { TriggerSampleCollector } from "./trigger-samples";
 import type { TriggerVerdict } from "./verdict";
 import { AppWorkMonitor } from "./app-work";
 
-function createAlertSender(
-  { environment, namespace, mode }: GuardianConfig,
-  queue: AlertQueue,
-  { now }: ClockAndLogger,
-): AlertSender {
-  return (kind, severity, summary, facts) => {
-    const at = new Date(now()).toISOString();
-    queue.send({ source: "gvfx-guardian", environment, namespace, mode, at, kind, severity, summary, ...facts });
-  };
-}
+/** The kinds of alert that the ledger records too, for `gvfx status --since`. */
+const RECORDED_KINDS = ["outage", "one-worker", "kill-switch", "trading-halt", "monitoring-gap"];
+/** Bounds the first read of the stored pages, for which the monitors wait. */
+const STATE_TIMEOUT_MS = 5_000;
 
 export class Guardian {
   private readonly samples: TriggerSampleCollector;
   private readonly switches: SwitchTracker;
-  readonly ledger: CutoverLedgerWriter;
-  private readonly alerts: AlertQueue;
-  private readonly pages: OpenPageRegister;
+  private readonly ledger: CutoverLedgerWriter;
+  private readonly outbox: Outbox;
+  private readonly pages: PageStore;
+  private readonly state: GuardianState;
   private readonly heartbeat: HeartbeatSender;
+  private readonly backupVariables: BackupVariables;
   private readonly backup: BackupMonitor;
   private readonly duplicateWorkerGuard: DuplicateWorkerGuard;
   private readonly claims: ProcedureClaimTracker;
   private readonly observer: HealthObserver;
-  readonly tradingHalt: TradingHaltEnforcer;
+  private readonly tradingHalt: TradingHaltEnforcer;
   private readonly outages: OutageMonitor;
   private readonly gaps: MonitoringGapMonitor;
-  readonly appWork: AppWorkMonitor;
-  readonly positions: PositionMonitor;
+  private readonly appWork: AppWorkMonitor;
+  private readonly positions: PositionMonitor;
   private readonly backupStream: BackupStreamMonitor;
   private readonly storage: StorageMonitor;
   private readonly runs: PeriodicRunMonitor;
@@ -71,7 +76,9 @@ export class Guardian {
   private readonly rollback: AutoRollback;
   private readonly triggers: TriggerEvaluator;
   private readonly jobRepairs: JobRepairs;
-  readonly prometheusAlerts: PrometheusAlertForwarder;
+  readonly prometheusAlerts: PrometheusAlertMonitor;
+  private timers: NodeJS.Timeout[] = [];
+  private isStopped = false;
   private rounds = 0;
   private readonly startedAt: number;
   private lastRoundAt = NaN;
@@ -92,114 +99,88 @@ export class Guardian {
       access.nomad,
       runtime,
     );
-    this.alerts = new AlertQueue(settings.alerts, access.alertSecrets, runtime);
-    this.heartbeat = new HeartbeatSender(settings.alerts, access.alertSecrets, runtime);
-    const pages = (this.pages = new OpenPageRegister(runtime.now, createAlertSender(settings, this.alerts, runtime)));
-    const { namespace } = settings;
-    this.backup = pages.register(
-      (alert) =>
-        new BackupMonitor({ ...settings.backup, namespace }, access.nomad, runtime, alert.bind(null, "backup")),
-    );
-    const withLedger =
-      (alert: AlertSender): IncidentNotifier =>
-      (kind, severity, summary, facts) => {
-        runtime.log(severity === "critical" ? "error" : "info", summary);
-        this.ledger.append(kind, { severity, summary, ...facts });
-        alert(kind, severity, summary, { owner: this.switches.currentValues().workerOwner, ...facts });
-      };
-    this.duplicateWorkerGuard = pages.register(
-      (alert) =>
-        new DuplicateWorkerGuard(settings.sources, access.apiToken, withLedger(alert).bind(null, "one-worker")),
-    );
-    this.claims = new ProcedureClaimTracker(runtime.now);
+    const [{ namespace, alerts }, { now }] = [settings, runtime];
+    const outbox = (this.outbox = new Outbox(alerts, access.alertSecrets, runtime, (it) => pages.recordDelivery(it)));
+    const sink = { send: this.send.bind(this), isQueued: (id: string) => outbox.isQueued(id) };
+    const pages: PageStore = (this.pages = new PageStore(alerts.repeatIntervalMs, sink, runtime));
+    const stateClient = new NomadClient(access.nomad, namespace, STATE_TIMEOUT_MS);
+    const { memory } = (this.state = new GuardianState(settings.outages.variable, stateClient, pages, outbox, runtime));
+    this.heartbeat = new HeartbeatSender(alerts, access.alertSecrets, runtime, pages);
+    this.claims = new ProcedureClaimTracker(now);
     this.samples = new TriggerSampleCollector(settings, access, runtime, this.switches, this.claims);
-    this.observer = new HealthObserver(settings, access, runtime.now, switches, this.claims);
-    const haltSettings = {
-      api: settings.sources.api,
-      apiToken: access.apiToken,
-      key: settings.keys.tradingHalt,
-      idleIntervalMs: settings.outages.checkIntervalMs,
-    };
-    this.tradingHalt = pages.register(
-      (alert) => new TradingHaltEnforcer(haltSettings, switches, runtime, withLedger(alert)),
-    );
-    this.outages = pages.register(
-      (alert) =>
-        new OutageMonitor(this.observer, runtime, withLedger(alert), this.ledger, this.tradingHalt, pages, () =>
-          this.positions.describeKnownPositions(),
-        ),
-    );
-    this.positions = pages.register(
-      (alert) => new PositionMonitor(settings.positions, access.apiToken, this.outages, runtime, alert),
-    );
-    this.appWork = pages.register((alert) => new AppWorkMonitor(settings.appWork, this.outages, runtime, alert));
-    const silenceExplained = () =>
-      this.claims.isInDowntime() || this.outages.findings.some(({ id }) => id === "nomad" || id.startsWith("node:"));
-    this.backupStream = pages.register(
-      (alert) =>
-        new BackupStreamMonitor(
-          { ...settings.backupStream, namespace },
-          access.nomad,
-          runtime,
-          alert.bind(null, "backup"),
-          silenceExplained,
-        ),
-    );
-    this.storage = pages.register(
-      (alert) => new StorageMonitor({ ...settings.storage, namespace }, access.nomad, runtime, alert, silenceExplained),
-    );
-    const nomad = new NomadClient(access.nomad, namespace);
-    this.gaps = new MonitoringGapMonitor(
-      {
-        readNode: createNodeReader(access.node),
-        readStoredState: async () => (await nomad.readVariable(settings.outages.variable))?.Items?.state,
-        findDowntimeEnd: () => this.claims.findDowntimeEnd(),
-        listPaged: () => this.outages.listReportedFindings(),
-      },
+    const observer = (this.observer = new HealthObserver(settings, access, now, switches, this.claims));
+    const { nomad } = observer;
+    const { apiToken, readNode } = access;
+    const idleIntervalMs = settings.outages.checkIntervalMs;
+    const haltSettings = { api: settings.sources.api, apiToken, key: settings.keys.tradingHalt, idleIntervalMs };
+    this.tradingHalt = new TradingHaltEnforcer(haltSettings, switches, runtime, pages, memory);
+    this.duplicateWorkerGuard = new DuplicateWorkerGuard(settings.sources, apiToken, pages, now);
+    this.positions = new PositionMonitor(settings.positions, apiToken, observer, runtime, pages, memory);
+    this.appWork = new AppWorkMonitor(settings.appWork, observer, runtime, pages, memory);
+    const isHalted = (): boolean => this.tradingHalt.halt !== undefined;
+    const describePositions = (): string | undefined => this.positions.describeKnownPositions();
+    this.outages = new OutageMonitor(
+      { observer, pages, memory, ledger: this.ledger, isHalted, readNode, describePositions },
       runtime,
-      withLedger((...alert) => pages.sendEvent(...alert)),
     );
-    this.runs = pages.register(
-      (alert) => new PeriodicRunMonitor(settings.periodicJobs, nomad, runtime, alert.bind(null, "failed-run")),
-    );
-    this.declaredRuns = pages.register(
-      (alert) => new DeclaredRunMonitor(settings.declaredJobs ?? {}, nomad, runtime, alert.bind(null, "failed-run")),
-    );
-    this.checkAddresses = pages.register((alert) =>
-      createUnlistedAddressCheck(settings.addressCheckingJob, nomad, runtime, alert.bind(null, "egress")),
-    ).check;
+    const { backup, backupStream } = settings;
+    const paths = [backup.variable, backupStream.variable, REHEARSAL_STATUS_VARIABLE, DISK_USAGE_VARIABLE];
+    const variables = (this.backupVariables = new BackupVariables(paths, nomad, runtime.log));
+    this.backup = new BackupMonitor({ ...backup, namespace }, variables, now, pages);
+    const streamSettings = { ...backupStream, namespace, backupVariable: backup.variable };
+    this.backupStream = new BackupStreamMonitor(streamSettings, variables, now, pages);
+    this.storage = new StorageMonitor(settings.storage, variables, now, pages);
+    const readStoredState = async (): Promise<string | undefined> =>
+      (await stateClient.readVariable(settings.outages.variable))?.Items?.state;
+    const findDowntimeEnd = (): number | undefined => this.claims.findDowntimeEnd();
+    this.gaps = new MonitoringGapMonitor({ readNode, readStoredState, findDowntimeEnd }, runtime, pages);
+    this.runs = new PeriodicRunMonitor(settings.periodicJobs, nomad, runtime, pages);
+    this.declaredRuns = new DeclaredRunMonitor(settings.declaredJobs ?? {}, nomad, runtime, pages, memory);
+    this.checkAddresses = createUnlistedAddressCheck(settings.addressCheckingJob, nomad, runtime, pages);
     this.ledgerRetention = new LedgerRetention(settings, nomad, runtime);
-    this.rollback = pages.register((alert) => new AutoRollback(this.observer, runtime, alert, this.ledger));
-    this.triggers = pages.register(
-      (alert) =>
-        new TriggerEvaluator(
-          settings,
-          runtime,
-          this.samples.byTrigger,
-          this.switches,
-          this.rollback,
-          this.outages,
-          this.ledger,
-          alert.bind(null, "verdict"),
-        ),
-    );
-    this.jobRepairs = pages.register((alert) => new JobRepairs(settings, access.nomad, runtime, this.claims, alert));
-    this.prometheusAlerts = pages.register(
-      (alert) =>
-        new PrometheusAlertForwarder(runtime.now, alert.bind(null, "measured"), (labels) =>
-          this.outages.coversAlert(labels),
-        ),
-    );
+    const rollback = (this.rollback = new AutoRollback(observer, runtime, pages, this.ledger));
+    const { byTrigger } = this.samples;
+    this.triggers = new TriggerEvaluator(settings, runtime, byTrigger, this.switches, rollback, this.ledger, pages);
+    this.jobRepairs = new JobRepairs(settings, access.nomad, runtime, this.claims, pages);
+    this.prometheusAlerts = new PrometheusAlertMonitor(settings.prometheusRules ?? {}, pages, now);
     this.startedAt = runtime.now();
     this.nextSummaryAt = runtime.now() + settings.summaryIntervalMs;
     this.ledger.append("start", { mode: settings.mode, environment: settings.environment });
   }
 
-  /**
-   * Runs one round of sampling and trigger evaluation. Starts delivering ledger entries, alerts and the heartbeat, but
-   * does not wait for them.
-   */
-  async runRound(): Promise<void> {
+  /** Runs until `stop` is called. */
+  async run(): Promise<void> {
+    const { outages, probeIntervalMs } = this.settings;
+    const repeat = (ms: number, action: () => Promise<unknown>): void =>
+      void (this.isStopped || this.timers.push(setInterval(() => void action(), ms)));
+    repeat(HALT_CHECK_INTERVAL_MS, () => this.tradingHalt.check());
+    // The monitors would otherwise page again for what the previous guardian has sent.
+    await this.state.read();
+    void this.checkOutages();
+    repeat(outages.checkIntervalMs, () =>
+      Promise.all([this.checkOutages(), this.appWork.check(), this.positions.check()]),
+    );
+    repeat(outages.checkIntervalMs / 4, () => this.deliver());
+    while (!this.isStopped) {
+      const due = performance.now() + probeIntervalMs;
+      await this.runRound().catch((error: unknown) =>
+        this.runtime.log("error", `a round failed: ${describeError(error)}`),
+      );
+      await new Promise((resolve) => setTimeout(resolve, Math.max(0, due - performance.now())));
+    }
+  }
+
+  /** Delivers what it can, and stores the rest with the time of the stop. */
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    for (const timer of this.timers) clearInterval(timer);
+    this.ledger.append("stop", { verdict: this.verdict(), mode: this.settings.mode });
+    this.gaps.stop();
+    await Promise.all([this.deliver(), this.signalHeartbeat()]);
+  }
+
+  /** Runs one round of sampling and trigger evaluation. Does not wait for the heartbeat. */
+  private async runRound(): Promise<void> {
     // Repair Nomad jobs in the background, in both `advise` and `act` mode, because repairs change neither the worker's
     // owner nor the traffic switch.
     this.jobRepairs.startChecks();
@@ -218,12 +199,28 @@ export class Guardian {
     this.appendSummaryIfDue();
     this.rounds += 1;
     this.lastRoundAt = this.runtime.now();
-    void this.flushDeliveries();
+    void this.signalHeartbeat();
   }
 
-  /** Sends the queued ledger entries and alerts, and the heartbeat. */
-  flushDeliveries(): Promise<[void, void, void]> {
-    return Promise.all([this.ledger.backlog.flush(), this.alerts.backlog.flush(), this.signalHeartbeat()]);
+  private send({ facts, ...message }: Message, update?: PageUpdate): void {
+    const { environment, namespace, mode } = this.settings;
+    const { kind, severity, summary } = message;
+    this.runtime.log(severity === "critical" ? "error" : severity, summary);
+    const isRecorded = RECORDED_KINDS.includes(kind);
+    if (isRecorded && update?.change !== "reminder") this.ledger.append(kind, { severity, summary, ...facts });
+    const owner = isRecorded && { owner: this.switches.currentValues().workerOwner };
+    const at = new Date(this.runtime.now()).toISOString();
+    const alert = { source: "gvfx-guardian", environment, namespace, mode, at, ...message, ...owner, ...facts };
+    this.outbox.backlog.add({ ...alert, ...update });
+  }
+
+  /** Stores the alerts while it sends them, so that neither a slow Nomad nor a slow destination delays the other. */
+  private async deliver(): Promise<void> {
+    if (this.observer.isOrphaned()) return;
+    const save = async (): Promise<void> => {
+      if (this.gaps.hasRead) await this.state.save(() => this.gaps.checkpoint);
+    };
+    await Promise.all([save(), this.outbox.flush().then(save), this.ledger.backlog.flush()]);
   }
 
   /**
@@ -232,11 +229,11 @@ export class Guardian {
    * lasted, and an earlier heartbeat would silence the dead man's switch, their only other alarm.
    */
   private signalHeartbeat({ isTest = false }: { isTest?: boolean } = {}): Promise<void> {
-    const ready = this.heartbeat.sent > 0 || (this.outages.caughtUp && this.alerts.backlog.waiting.length === 0);
+    const ready = this.heartbeat.sent > 0 || (this.outages.caughtUp && this.outbox.backlog.waiting.length === 0);
     const starting =
       ready || isTest ? undefined : "the guardian has just started, and has not confirmed the platform's health yet";
     return this.heartbeat.sendIfDue(
-      this.alerts.failure ? "alerts cannot be delivered" : (this.outages.findObservationFailure() ?? starting),
+      this.outbox.failure ? "alerts cannot be delivered" : (this.observer.findFailure() ?? starting),
     );
   }
 
@@ -244,34 +241,29 @@ export class Guardian {
    * Runs the health checks and pages for outages. Has its own timer, because a round takes half a minute while the API
    * hangs.
    */
-  async checkOutages(): Promise<void> {
-    const checks = Promise.all([this.observer.poll(), this.gaps.check(), this.syncIncidents()]);
+  private async checkOutages(): Promise<void> {
+    const checks = Promise.all([this.observer.poll(), this.gaps.check(), this.state.read()]);
     await Promise.race([
       checks,
       new Promise((resolve) => setTimeout(resolve, this.settings.outages.checkIntervalMs / 4)),
     ]);
+    if (this.isStopped || this.observer.isOrphaned()) return;
     this.outages.evaluate();
-    this.prometheusAlerts.sendDueAlerts();
-    await Promise.all([this.alerts.backlog.flush(), this.ledger.backlog.flush()]);
+    this.tradingHalt.announce();
+    this.prometheusAlerts.report();
+    closeUnmonitoredPages(this.pages, this.settings);
+    this.pages.remind();
+    await this.deliver();
     // Send a new guardian's first heartbeat now: after a redeploy, waiting for the main loop's next round could trip
     // the dead man's switch.
     if (this.heartbeat.sent === 0 && this.rounds > 0) await this.signalHeartbeat();
   }
 
-  /** Stores when the guardian stopped, from which its successor measures the time without one. */
-  recordStop(): Promise<void> {
-    this.gaps.stop();
-    return this.syncIncidents();
-  }
-
-  private syncIncidents(): Promise<void> {
-    const { hasRead, checkpoint } = this.gaps;
-    return this.outages.syncIncidents(hasRead && this.alerts.backlog.waiting.length === 0, checkpoint);
-  }
-
   async testAlerts(): Promise<{ alertError: string | null; heartbeatError: string | null; hasHeartbeat: boolean }> {
-    this.pages.sendEvent("test", "critical", "This is a test alert. An outage reaches you the same way.", {});
-    const alertError = (await this.alerts.flushNow()) ?? null;
+    const summary = "This is a test alert. An outage reaches you the same way.";
+    this.pages.notify({ kind: "test", severity: "critical", summary });
+    await this.outbox.flush({ ignorePause: true });
+    const alertError = this.outbox.failure ?? null;
     this.heartbeat.nextDueAt = -Infinity;
     await this.signalHeartbeat({ isTest: true });
     return {
@@ -288,11 +280,11 @@ export class Guardian {
     if (Math.abs(now - this.lastReadAt) < this.settings.readIntervalMs) return;
     this.lastReadAt = now;
     // Check backups in the background, so that an unresponsive Nomad does not delay the trigger evaluation.
-    void this.backup.check();
-    void this.backupStream.check();
-    void this.storage.check();
+    void this.backupVariables.refresh().then(() => {
+      for (const monitor of [this.backup, this.backupStream, this.storage]) monitor.report();
+    });
     void this.runs.check();
-    void this.declaredRuns.check();
+    if (this.state.hasLoaded()) void this.declaredRuns.check();
     void this.checkAddresses();
     void this.ledgerRetention.pruneIfDue();
     await this.samples.readIngestion(fresh);
@@ -316,13 +308,19 @@ export class Guardian {
     });
   }
 
-  verdict(): TriggerVerdict {
+  private verdict(): TriggerVerdict {
     return this.triggers.verdict();
   }
 
   /** The list is incomplete until the previous guardian's pages have been read. */
-  reportOpenPages(): { pages: OpenPage[]; isComplete: boolean } {
-    return { pages: this.pages.list(), isComplete: this.outages.hasLoaded() };
+  reportOpenPages(): PageReport {
+    const { backlog, failure } = this.outbox;
+    return {
+      pages: this.pages.list(),
+      isComplete: this.state.hasLoaded(),
+      silences: this.pages.silences.filter((silence) => isInEffect(silence, this.runtime.now())),
+      ...(failure && { undelivered: { count: backlog.waiting.length, error: failure } }),
+    };
   }
 
   /**
@@ -345,23 +343,24 @@ export class Guardian {
       backup: { ...this.backup.gauges(), ...this.backupStream.gauges(), ...this.storage.gauges() },
       ...this.jobRepairs.collectMetrics(),
       procedures: [...new Set(this.claims.listLive().map(({ kind }) => kind))],
-      outages: this.outages.listReportedFindings(),
+      outages: this.outages.listOpenFindings(),
+      pages: this.state.hasLoaded() ? this.pages.list() : undefined,
       agentRuns: this.appWork.runs,
       positions: this.positions.collectMetrics(),
       tradingHalt: this.tradingHalt.halt ?? (this.tradingHalt.hasReadRecord ? null : undefined),
       gauges: {
         last_round_timestamp_seconds: Number.isNaN(this.lastRoundAt) ? 0 : this.lastRoundAt / 1000,
         ledger_waiting: this.ledger.backlog.waiting.length,
-        alerts_waiting: this.alerts.backlog.waiting.length,
+        alerts_waiting: this.outbox.backlog.waiting.length,
       },
       counters: {
         rounds_total: this.rounds,
         rollback_moves_total: this.rollback.moves,
         ledger_entries_total: this.ledger.backlog.delivered,
         ledger_failures_total: this.ledger.backlog.failures,
-        alerts_sent_total: this.alerts.backlog.delivered,
-        alert_failures_total: this.alerts.backlog.failures,
-        dropped_total: this.ledger.backlog.dropped + this.alerts.backlog.dropped,
+        alerts_sent_total: this.outbox.backlog.delivered,
+        alert_failures_total: this.outbox.backlog.failures,
+        dropped_total: this.ledger.backlog.dropped + this.outbox.backlog.dropped,
         dead_man_signals_total: this.heartbeat.sent,
       },
     };

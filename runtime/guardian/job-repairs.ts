@@ -8,9 +8,9 @@ import type { MetricsSnapshot } from "./metrics";
 import { ReplicaRebalancer } from "./rebalancer";
 import { StuckAllocationReplacer } from "./stuck-allocations";
 import { SystemJobRescheduler } from "./system-jobs";
-import type { OpenPage, PageSource } from "./open-pages";
+import type { PageStore } from "./paging/store";
 
-export class JobRepairs implements PageSource {
+export class JobRepairs {
   private readonly systemJobs: SystemJobRescheduler;
   private readonly givenUpJobs: FailedDeploymentReverter;
   private readonly stuckAllocations: StuckAllocationReplacer;
@@ -21,19 +21,19 @@ export class JobRepairs implements PageSource {
     nomad: NomadConnection,
     runtime: ClockAndLogger,
     claims: ProcedureClaimTracker,
-    alert: (kind: string, severity: string, summary: string, facts: object) => void,
+    pages: PageStore,
   ) {
     this.systemJobs = new SystemJobRescheduler(
       { ...settings.systemJobs, namespace: settings.namespace },
       nomad,
       runtime,
-      (severity, summary, facts) => alert("system-job", severity, summary, facts),
+      pages,
     );
     this.givenUpJobs = new FailedDeploymentReverter(
       { ...settings.givenUpJobs, namespace: settings.namespace },
       nomad,
       runtime,
-      (severity, summary, facts) => alert("given-up", severity, summary, facts),
+      pages,
       async () => claims.isInDowntime(),
     );
     this.stuckAllocations = new StuckAllocationReplacer(
@@ -65,9 +65,5 @@ export class JobRepairs implements PageSource {
       spread: this.spread.moveCounts(),
       versions: this.givenUpJobs.deployedVersions(),
     };
-  }
-
-  listOpenPages(): OpenPage[] {
-    return [...this.systemJobs.listOpenPages(), ...this.givenUpJobs.listOpenPages()];
   }
 }

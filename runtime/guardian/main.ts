@@ -13,14 +13,14 @@ import { ALERT_SECRETS } from "../shared/alert-destination";
 import { describeError } from "../shared/errors";
 import { requireEnvVariable } from "../shared/environment";
 import { readNomadConnection } from "../shared/nomad";
-import { startHttpServer } from "./metrics";
-import { HALT_CHECK_INTERVAL_MS } from "./trading-halt";
+import { createNodeReader } from "./monitoring-gaps";
+import { startHttpServer } from "./server";
 import { Guardian } from "./guardian";
 import type { GuardianConfig } from "./config";
 
 /**
- * Time allowed at shutdown to deliver queued ledger entries and alerts; the rest are lost. Nomad kills the guardian ten
- * seconds after the stop signal.
+ * Time allowed at shutdown to deliver queued ledger entries and alerts, and to store the rest. Nomad kills the
+ * guardian ten seconds after the stop signal.
  */
 const SHUTDOWN_FLUSH_TIMEOUT_MS = 5_000;
 
@@ -42,7 +42,7 @@ async function main(): Promise<void> {
       apiToken: requireEnvVariable("API_TOKEN"),
       alertSecrets: process.env,
       writer: (process.env.NOMAD_ALLOC_ID ?? String(process.pid)).slice(0, 8),
-      node: process.env.NODE_NAME ?? "unknown",
+      readNode: createNodeReader(process.env.NODE_NAME ?? "unknown"),
       nomad: readNomadConnection(),
       consul: {
         address: requireEnvVariable("CONSUL_HTTP_ADDR"),
@@ -57,49 +57,10 @@ async function main(): Promise<void> {
     `guardian of ${settings.environment} in mode ${settings.mode}, metrics on port ${(server.address() as AddressInfo).port}`,
   );
 
-  let stopping = false;
-  let wake: () => void = () => undefined;
-  for (const signal of ["SIGTERM", "SIGINT"] as const) {
-    process.on(signal, () => {
-      log("info", `${signal}: stopping`);
-      stopping = true;
-      wake();
-    });
-  }
-
-  void guardian.checkOutages();
-  const checking = setInterval(() => {
-    void guardian.checkOutages();
-    void guardian.appWork.check();
-    void guardian.positions.check();
-  }, settings.outages.checkIntervalMs);
-  const checkingHalt = setInterval(() => void guardian.tradingHalt.check(), HALT_CHECK_INTERVAL_MS);
-
-  while (!stopping) {
-    const due = performance.now() + settings.probeIntervalMs;
-    try {
-      await guardian.runRound();
-    } catch (error) {
-      log("error", `a round failed: ${describeError(error)}`);
-    }
-    if (!stopping) {
-      await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, Math.max(0, due - performance.now()));
-        wake = () => {
-          clearTimeout(timer);
-          resolve();
-        };
-      });
-    }
-  }
-
-  clearInterval(checking);
-  clearInterval(checkingHalt);
-  guardian.ledger.append("stop", { verdict: guardian.verdict(), mode: settings.mode });
-  await Promise.race([
-    Promise.all([guardian.flushDeliveries(), guardian.recordStop()]),
-    new Promise((resolve) => setTimeout(resolve, SHUTDOWN_FLUSH_TIMEOUT_MS)),
-  ]);
+  const signal = new Promise((resolve) => process.on("SIGTERM", resolve).on("SIGINT", resolve));
+  void guardian.run();
+  log("info", `${await signal}: stopping`);
+  await Promise.race([guardian.stop(), new Promise((resolve) => setTimeout(resolve, SHUTDOWN_FLUSH_TIMEOUT_MS))]);
   server.close();
   process.exit(0);
 }

@@ -1,10 +1,9 @@
-/** Pages when the worker's market data differs from the exchange's, or the app lacks a function of the preload's. */
+/** Reports that the worker's market data differs from the exchange's, or that the app lacks a function of the preload's. */
 import type { MarketDataReport } from "../../contracts/market-data-report";
-import type { OpenPage } from "./open-pages";
+import { joinFirst, type Condition } from "./paging/conditions";
+import type { PageStore } from "./paging/store";
 
 export type MarketDataCondition = "differing" | "missing";
-/** The summaries of the open pages. They are stored with the incidents, so that a new guardian does not repeat them. */
-export type MarketDataPages = Partial<Record<MarketDataCondition, string>>;
 
 export interface MarketDataFault {
   readonly condition: MarketDataCondition;
@@ -23,8 +22,7 @@ export function findMarketDataFaults({ comparison, missing }: MarketDataReport, 
   const faults: MarketDataFault[] = [];
   if (comparison?.differing.length) {
     const { differing, example } = comparison;
-    const more = differing.length > MAX_NAMED_SERIES ? ` and ${differing.length - MAX_NAMED_SERIES} more` : "";
-    const series = differing.slice(0, MAX_NAMED_SERIES).join(", ") + more;
+    const series = joinFirst(differing, MAX_NAMED_SERIES, ", ");
     faults.push({
       condition: "differing",
       what: `stored market data differs from the exchange's in ${series}${example ? ` (${example})` : ""}`,
@@ -42,42 +40,32 @@ export function findMarketDataFaults({ comparison, missing }: MarketDataReport, 
   return faults;
 }
 
-/**
- * Sends the alerts that are due, and records them in `pages`.
- * @param report undefined while no worker reports, which changes nothing
- */
-export function updateMarketDataPages(
-  pages: MarketDataPages,
+/** @param report undefined while no worker reports, which changes nothing */
+export function reportMarketData(
+  pages: PageStore,
   { owner, report, now }: { owner: string | undefined; report: MarketDataReport | undefined; now: number },
-  alert: (severity: string, summary: string, facts: { condition: string }) => void,
 ): void {
-  const close = (condition: MarketDataCondition, summary: string): void => {
-    if (pages[condition] === undefined) return;
-    delete pages[condition];
-    alert("info", summary, { condition });
-  };
   if (owner === "legacy")
-    for (const condition of ["differing", "missing"] as const)
-      close(condition, "No longer checked: legacy runs the worker, and its market data is not compared.");
+    for (const id of pages.listIds("market-data:"))
+      pages.resolve(id, "No longer checked: legacy runs the worker, and its market data is not compared.");
   if (owner !== "nomad" || !report) return;
-
-  const faults = findMarketDataFaults(report);
-  for (const { condition, what, help } of faults) {
-    const summary = `${what[0].toUpperCase()}${what.slice(1)}. Fix: ${help}`;
-    if (pages[condition] === undefined) alert("critical", summary, { condition });
-    pages[condition] = summary;
-  }
+  const { comparison, comparisonError, isPaused, missing } = report;
+  // A pair's candles are one condition, because each interval is sampled in turn.
+  const series = comparison?.differing.map((name) => name.replace(/ (?!funding).*/, " candles").replace(" ", ":"));
+  const keys = { differing: series ?? [], missing };
   // A restarted worker's report is empty at first, which is no evidence of recovery.
-  const { comparison, comparisonError, isPaused } = report;
   const isChecked = {
     differing: comparison !== undefined && now <= comparison.validUntil,
     missing: comparison !== undefined || comparisonError !== undefined || isPaused,
   };
-  for (const condition of ["differing", "missing"] as const)
-    if (isChecked[condition] && !faults.some((fault) => fault.condition === condition))
-      close(condition, `Resolved: ${RESOLUTIONS[condition]}.`);
-}
-
-export function listMarketDataPages(pages: MarketDataPages): OpenPage[] {
-  return Object.entries(pages).map(([name, summary]) => ({ id: `market-data:${name}`, severity: "critical", summary }));
+  for (const condition of ["differing", "missing"] as const) {
+    const { what = "", help } = findMarketDataFaults(report).find((fault) => fault.condition === condition) ?? {};
+    const summary = `${what.charAt(0).toUpperCase()}${what.slice(1)}. Fix: ${help}`;
+    const conditions = keys[condition].map((key): Condition => ({ key, severity: "critical", summary }));
+    pages.report(`market-data:${condition}`, conditions, {
+      kind: "market-data",
+      format: () => ({ summary, facts: { condition } }),
+      describeRecovery: () => (isChecked[condition] ? `Resolved: ${RESOLUTIONS[condition]}.` : undefined),
+    });
+  }
 }

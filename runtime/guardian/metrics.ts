@@ -1,9 +1,7 @@
-/** The guardian's HTTP server. Serves /healthz, /metrics and the open pages, and receives alerts from Prometheus. */
-import { createServer, type Server } from "node:http";
+/** Formats the guardian's metrics. */
 import type { ComparedPosition } from "../shared/position-comparison";
 import type { TradingHalt } from "./halt-record";
-import { OPEN_PAGES_PATH, type OpenPage } from "./open-pages";
-import type { PrometheusAlertForwarder } from "./prometheus-alerts";
+import type { OpenPage } from "./paging/conditions";
 import type { TriggerResult } from "./verdict";
 import type { AgentRun } from "./agent-runs";
 
@@ -65,13 +63,23 @@ export interface MetricsSnapshot {
   /** The active halt. Null if trading is not halted, and absent if that is not known yet. */
   tradingHalt?: TradingHalt | null;
   positions?: PositionMetrics;
+  /** Absent until the previous guardian's pages have been read. */
+  pages?: readonly OpenPage[];
 }
 
 const quote = (text: string): string => `"${text.replace(/["\\]/g, "\\$&").replace(/\s/g, " ")}"`;
 
+const formatLabels = (labels: Readonly<Record<string, string>>): string =>
+  Object.entries(labels)
+    .map(([name, value]) => `${name}=${quote(value)}`)
+    .join(",");
+
 function agentRunSample({ id, pair, mode, status, pause }: AgentRun): [string, number] {
-  const labels = Object.entries({ run: id, pair, mode, status, paused_by: pause?.by ?? "" });
-  return [labels.map(([name, value]) => `${name}=${quote(value)}`).join(","), 1];
+  return [formatLabels({ run: id, pair, mode, status, paused_by: pause?.by ?? "" }), 1];
+}
+
+function pageSample({ id, severity, summary, silencedUntil = "" }: OpenPage): [string, number] {
+  return [formatLabels({ id, severity, summary, silenced_until: silencedUntil }), 1];
 }
 
 function tradingHaltSamples(halt: MetricsSnapshot["tradingHalt"]): [string, number][] {
@@ -179,6 +187,12 @@ export function formatMetrics(snapshot: MetricsSnapshot): string {
       (snapshot.outages ?? []).map((id) => [`finding="${id}"`, 1]),
     ),
     ...family(
+      "page",
+      "gauge",
+      "1 for each open page, or 0 if there is none; absent while unknown",
+      snapshot.pages?.length === 0 ? [["", 0]] : (snapshot.pages ?? []).map(pageSample),
+    ),
+    ...family(
       "trading_halted",
       "gauge",
       "1 during a trading halt, with its time and reason; absent while unknown",
@@ -236,67 +250,4 @@ export function formatMetrics(snapshot: MetricsSnapshot): string {
       .map(([series, value]) => `gvfx_backup_${series} ${value}`),
   ]);
   return `${[...lines, ...backup].join("\n")}\n`;
-}
-
-/**
- * Starts the guardian's HTTP server, and resolves once it is listening.
- * @param port Use 0 for any free port.
- */
-export function startHttpServer(
-  port: number,
-  guardian: {
-    checkHealth: () => { ok: boolean; detail: string };
-    collectMetrics: () => MetricsSnapshot;
-    prometheusAlerts: PrometheusAlertForwarder;
-    testAlerts: () => Promise<object>;
-    reportOpenPages: () => { pages: OpenPage[]; isComplete: boolean };
-  },
-): Promise<Server> {
-  const server = createServer((req, res) => {
-    const path = (req.url ?? "/").split("?")[0];
-    // Only a browser sends Origin. A web page must not forge alerts through an operator's browser.
-    if (req.method === "POST" && req.headers.origin !== undefined) {
-      res.writeHead(403).end();
-      return;
-    }
-    if (req.method === "POST" && path === "/api/v2/alerts") {
-      guardian.prometheusAlerts.handleRequest(req).then(
-        (status) => res.writeHead(status).end(),
-        () => res.destroy(),
-      );
-      return;
-    }
-    if (
-      req.method === "POST" &&
-      path === "/alerts/test" &&
-      /^(::ffff:)?127\.0\.0\.1$/.test(req.socket.remoteAddress ?? "")
-    ) {
-      guardian.testAlerts().then(
-        (result) => res.writeHead(200, { "content-type": "application/json" }).end(JSON.stringify(result)),
-        () => res.destroy(),
-      );
-      return;
-    }
-    if (path === OPEN_PAGES_PATH) {
-      res.writeHead(200, { "content-type": "application/json" }).end(JSON.stringify(guardian.reportOpenPages()));
-      return;
-    }
-    const { ok, detail } = guardian.checkHealth();
-    const answer =
-      path === "/healthz"
-        ? {
-            status: ok ? 200 : 503,
-            type: "application/json",
-            text: JSON.stringify({ status: ok ? "ok" : "stalled", detail }),
-          }
-        : path === "/metrics"
-          ? { status: 200, type: "text/plain; version=0.0.4", text: formatMetrics(guardian.collectMetrics()) }
-          : { status: 404, type: "text/plain", text: "not found\n" };
-    res.writeHead(answer.status, { "content-type": answer.type });
-    res.end(answer.text);
-  });
-  return new Promise((resolve, reject) => {
-    server.once("error", reject);
-    server.listen(port, "0.0.0.0", () => resolve(server));
-  });
 }

@@ -1,6 +1,6 @@
 /**
  * Reports a time in which no guardian ran. No page can be sent during it, and the platform may have recovered by its
- * end. The guardian stores a checkpoint with its incidents, and its successor measures the gap from that.
+ * end. The guardian stores a checkpoint with its pages, and its successor measures the gap from that.
  */
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
@@ -8,7 +8,8 @@ import { describeError } from "../shared/errors";
 import { tryParseJson } from "../shared/http";
 import { formatDuration } from "../shared/format";
 import type { ClockAndLogger } from "./clock-and-logger";
-import type { IncidentNotifier } from "./incident";
+import { OUTAGE_PAGE } from "./paging/conditions";
+import type { PageStore } from "./paging/store";
 
 /** Interval between checkpoints. Each is a Raft write, and a gap's start is known only to within this time. */
 const CHECKPOINT_INTERVAL_MS = 60_000;
@@ -37,11 +38,9 @@ export interface Checkpoint extends NodeState {
 
 export interface GapSources {
   readNode(): NodeState;
-  /** Returns the stored incident state, or undefined before the first guardian has written it. */
+  /** Returns the stored state, or undefined before the first guardian has written it. */
   readStoredState(): Promise<string | undefined>;
   findDowntimeEnd(): number | undefined;
-  /** Returns the IDs of the outage findings that have been paged. */
-  listPaged(): string[];
 }
 
 export function createNodeReader(node: string): () => NodeState {
@@ -68,7 +67,7 @@ export class MonitoringGapMonitor {
   constructor(
     private readonly sources: GapSources,
     private readonly runtime: ClockAndLogger,
-    private readonly notify: IncidentNotifier,
+    private readonly pages: Pick<PageStore, "notify" | "listOpenKeys" | "hasSilence">,
   ) {
     this.resumed = this.lastCheck = this.sample();
   }
@@ -116,11 +115,13 @@ export class MonitoringGapMonitor {
   /** Sends the notice if the gap needs one. Returns false while that depends on a page that may still be sent. */
   private judgeGap(before: Checkpoint, after: Checkpoint, waitedMs: number): boolean {
     const { gapMs, rebooted } = measureGap(before, after);
+    const isPatched = before.node === after.node && this.pages.hasSilence(`${OUTAGE_PAGE}:node:${after.node}`);
+    if (rebooted && isPatched) return true;
     if (!rebooted) {
       const plannedMs = Math.max(0, (before.downtimeUntil ?? before.at) - before.at);
       if (gapMs - plannedMs <= MAX_ORDINARY_GAP_MS) return true;
       if (before.node !== after.node && gapMs <= MAX_FAILOVER_GAP_MS) {
-        if (this.sources.listPaged().includes(`node:${before.node}`)) return true;
+        if (this.pages.listOpenKeys(OUTAGE_PAGE).includes(`node:${before.node}`)) return true;
         if (waitedMs < FAILOVER_PAGE_WAIT_MS) return false;
       }
     }
@@ -132,14 +133,12 @@ export class MonitoringGapMonitor {
       unknown: `The guardian on ${before.node} got no stop signal, as in a power loss, a crash or a suspended machine`,
     };
     const [bound, startBound] = before.stopped ? ["", ""] : ["up to ", "its last checkpoint at "];
-    this.notify(
-      "monitoring-gap",
-      "warning",
+    const summary =
       `No guardian ran for ${bound}${formatDuration(gapMs / 1_000)}, from ${startBound}${formatTime(from)} to ${formatTime(to)}. ` +
-        `${causes[cause]}. Ingestion and trading may have stopped without a page. ` +
-        "Fix: run gvfx status, and check that the agent runs and that the positions match the exchange's.",
-      { from: new Date(from).toISOString(), to: new Date(to).toISOString(), cause },
-    );
+      `${causes[cause]}. Ingestion and trading may have stopped without a page. ` +
+      "Fix: run gvfx status, and check that the agent runs and that the positions match the exchange's.";
+    const facts = { from: new Date(from).toISOString(), to: new Date(to).toISOString(), cause };
+    this.pages.notify({ kind: "monitoring-gap", severity: "warning", summary, facts });
     return true;
   }
 }

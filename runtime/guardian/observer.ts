@@ -99,6 +99,23 @@ export class HealthObserver {
     return Object.keys(this.checks).every((id) => id in this.latest.errors);
   }
 
+  /** Returns why the guardian cannot observe the platform, or undefined if it can read both Consul and Nomad. */
+  findFailure(): string | undefined {
+    const { errors } = this.latest;
+    const id = ["consul", "nomad"].find((name) => !(name in errors) || errors[name]);
+    return id && `${id} cannot be read`;
+  }
+
+  /**
+   * Returns whether this guardian's container has outlived its allocation, which can happen when Docker crashes. Nomad
+   * then revokes the token, removes the socket and starts another guardian. The orphan would report healthy servers as
+   * down.
+   */
+  isOrphaned(): boolean {
+    const { consul = "", nomad = "" } = this.latest.errors;
+    return consul.endsWith("answered 403") && nomad.startsWith("ENOENT");
+  }
+
   private async readConsul(): Promise<void> {
     const [{ owner, traffic }, lease] = await Promise.all([
       this.switches.read(),
@@ -159,8 +176,13 @@ export class HealthObserver {
   }
 
   private async readKillSwitch(): Promise<void> {
+    const { owner } = this.latest;
     // GET /agent/config creates the configuration if there is none, which must not happen before the data has moved.
-    if (this.latest.owner !== "nomad" || this.claims.isInDowntime()) return void (this.latest.killSwitch = undefined);
+    if (owner !== "nomad" || this.claims.isInDowntime()) {
+      this.latest.killSwitch = undefined;
+      if (owner !== "legacy") throw new Error("it cannot be read now");
+      return;
+    }
     const config = await this.readApi<TradingAgentConfig>("/agent/config");
     this.latest.killSwitch = config.kill_switch ? config.kill_switch_reason || "no reason given" : undefined;
   }

@@ -1,136 +1,171 @@
 /**
- * Pages for outages that stop ingestion, trading or serving. Depends neither on Prometheus nor on a completed round of
+ * Reports outages that stop ingestion, trading or serving. Depends neither on Prometheus nor on a completed round of
  * the rollback triggers.
  */
-import { blocksMarketData, judgeNomadWorkerHealth, listOutageFindings, type OutageFinding } from "./findings";
-import { describeError } from "../shared/errors";
-import { IncidentTracker, type IncidentNotifier, type OpenIncident } from "./incident";
-import type { CutoverLedgerWriter } from "./ledger";
-import type { HealthCheckResults, HealthObserver } from "./observer";
-import type { OutageDetectionSettings } from "./config";
-import type { HaltAnnouncement, TradingHaltEnforcer } from "./trading-halt";
 import type { ClockAndLogger } from "./clock-and-logger";
-import type { HandledPauses } from "./agent-pauses";
-import type { MarketDataPages } from "./market-data-pages";
-import type { Checkpoint } from "./monitoring-gaps";
-import type { OpenPage, OpenPageRegister, PageSource } from "./open-pages";
-import type { PositionState } from "./position-state";
+import type { OutageDetectionSettings } from "./config";
+import { blocksMarketData, isCause, judgeNomadWorkerHealth, listOutageFindings, stopsApp } from "./findings";
+import type { OutageFinding } from "./findings";
+import type { CutoverLedgerWriter } from "./ledger";
+import type { NodeState } from "./monitoring-gaps";
+import type { HealthCheckResults, HealthObserver } from "./observer";
+import { OUTAGE_PAGE, type Condition, type Message, type PageRecord } from "./paging/conditions";
+import type { PlannedState } from "./paging/inhibition";
+import type { PageStore } from "./paging/store";
+import type { MonitorMemory } from "./state";
 
-interface StoredIncidentState {
-  outage?: OpenIncident;
-  halt?: OpenIncident;
-  legacy?: { lease: boolean; data: boolean };
-  announced?: HaltAnnouncement;
-  pauses?: HandledPauses;
-  marketData?: MarketDataPages;
-  positions?: PositionState;
-  pages?: OpenPage[];
+/** The kill switch has its own page, because the operator may leave it on for days. */
+const KILL_SWITCH_PAGE = "outage:kill-switch";
+/** Time for a rebooted node's jobs to start, and for a lost node's jobs to move. */
+const NODE_RECOVERY_MS = 180_000;
+
+export interface OutageContext {
+  readonly observer: HealthObserver;
+  readonly pages: PageStore;
+  readonly memory: MonitorMemory;
+  readonly ledger: Pick<CutoverLedgerWriter, "append">;
+  isHalted(): boolean;
+  readNode(): NodeState;
+  /** Returns what a page says about the open positions, if anything. */
+  describePositions(): string | undefined;
 }
 
-/** How long after an outage high error ratios are attributed to it. The ratios cover a five-minute window. */
-const OUTAGE_AFTERMATH_MS = 360_000;
+const listIds = (ids: readonly string[]): { causes: string; symptoms: string } => ({
+  causes: ids.filter(isCause).join(" "),
+  symptoms: ids.filter((id) => !isCause(id)).join(" "),
+});
 
-/**
- * Returns whether this guardian's container has outlived its allocation, which can happen when Docker crashes. Nomad
- * then revokes the token, removes the socket and starts another guardian. The orphan would report healthy servers as
- * down.
- */
-const isOrphaned = ({ consul = "", nomad = "" }: HealthCheckResults["errors"]): boolean =>
-  consul.endsWith("answered 403") && nomad.startsWith("ENOENT");
-
-export class OutageMonitor implements PageSource {
+export class OutageMonitor {
   private readonly settings: OutageDetectionSettings;
   private readonly now: () => number;
-  private readonly log: ClockAndLogger["log"];
-  private readonly outage: IncidentTracker;
-  /**
-   * The incident for the app's kill switch. It is separate from the outage incident, because the operator may leave the
-   * switch on for days.
-   */
-  private readonly halt: IncidentTracker;
-  /**
-   * Whether the legacy worker has been seen holding the lease, and delivering market data. It may run without the
-   * lease, so losing either counts as an outage only after it has been seen.
-   */
-  private legacy = { lease: false, data: false };
-  findings: OutageFinding[] = [];
-  /** Stored with the incidents, so that a pause of the agent pages once. */
-  readonly handledPauses: HandledPauses = {};
-  readonly marketDataPages: MarketDataPages = {};
-  readonly positionState: PositionState = {};
+  private findings: OutageFinding[] = [];
   trading: ReturnType<typeof judgeNomadWorkerHealth> | undefined;
   private dataExpectedSince: number;
   private legacyUnleasedSince: number;
-  private stoppedAt = -Infinity;
+  /** Whether the open outage has stopped the app. */
+  private hasStopped = false;
+  /** When each silenced node went down, and was last seen down. */
+  private readonly reboots = new Map<string, { since: number; seenAt: number }>();
   /** Whether this guardian has, since it started, seen the platform either healthy or with all faults reported. */
   caughtUp = false;
-  /** The incident state as stored in the Nomad variable, or undefined until it has been read. */
-  private stored: string | undefined;
-  private syncing = false;
-  private syncError = "";
 
   constructor(
-    readonly observer: HealthObserver,
-    { now, log }: ClockAndLogger,
-    notify: IncidentNotifier,
-    private readonly ledger: Pick<CutoverLedgerWriter, "append">,
-    readonly tradingHalt: TradingHaltEnforcer,
-    private readonly pages?: Pick<OpenPageRegister, "inherit" | "listForSuccessor">,
-    describePositions?: () => string | undefined,
+    private readonly context: OutageContext,
+    { now }: ClockAndLogger,
   ) {
-    this.settings = observer.settings.outages;
+    this.settings = context.observer.settings.outages;
     this.now = now;
-    this.log = log;
-    this.outage = new IncidentTracker(this.settings, now, notify, describePositions);
-    this.halt = new IncidentTracker(this.settings, now, notify);
-    this.dataExpectedSince = now();
-    this.legacyUnleasedSince = now();
+    this.dataExpectedSince = this.legacyUnleasedSince = now();
   }
 
   evaluate(): void {
-    const { latest: seen, claims } = this.observer;
-    if (isOrphaned(seen.errors)) return;
-    const now = this.now();
-    const state = { downtime: claims.isInDowntime(), complete: this.observer.hasAllResults() };
-    if (seen.owner !== undefined) this.trackLegacyWorker(seen);
+    const { observer, pages, ledger } = this.context;
+    const [seen, now, downtime] = [observer.latest, this.now(), observer.claims.isInDowntime()];
+    const legacy = seen.owner === undefined ? undefined : this.trackLegacyWorker(seen);
     const expected =
-      seen.owner === "legacy" ? this.legacy : { lease: seen.owner !== undefined, data: seen.owner === "nomad" };
-    this.findings = listOutageFindings(seen, this.settings, {
-      ...expected,
-      silentMs: now - Math.max(seen.dataChangedAt, this.dataExpectedSince),
-    });
+      legacy && seen.owner === "legacy" ? legacy : { lease: seen.owner !== undefined, data: seen.owner === "nomad" };
+    const silentMs = now - Math.max(seen.dataChangedAt, this.dataExpectedSince);
+    this.findings = listOutageFindings(seen, this.settings, { ...expected, silentMs });
     // While market data is not expected or cannot arrive, keep restarting the no-data timer, so that the worker later
-    // gets the full time limit to reconnect. If missing data was already paged, only new data ends that page.
-    if (
-      (state.downtime || seen.owner !== "nomad" || this.findings.some(blocksMarketData)) &&
-      !this.outage.open?.paged.includes("data")
-    )
+    // gets the full time limit to reconnect. If missing data has paged, only new data ends that page.
+    if ((downtime || seen.owner !== "nomad" || this.findings.some(blocksMarketData)) && !this.isOpen("data"))
       this.dataExpectedSince = now;
-    this.outage.update(this.findings, state);
-    // Announce a trading halt only after the previous guardian's last announcement has been read from Nomad, or that
-    // read has failed, so that the alert is not sent twice.
-    if (this.hasTriedToLoad()) this.tradingHalt.announce();
-    // A halt that the operator ordered has its own alert.
-    const ordered = this.tradingHalt.halt !== undefined;
-    this.halt.update(
-      seen.killSwitch && !ordered
-        ? [
-            {
-              id: "kill-switch",
-              mayBePlanned: true,
-              text: `Trading is halted: the app's kill switch is on (${seen.killSwitch})`,
-            },
-          ]
-        : [],
-      { ...state, complete: state.complete && !state.downtime && !ordered && !seen.errors["kill-switch"] },
-    );
-    if (state.downtime || this.outage.open?.stopped) this.stoppedAt = now;
-    this.caughtUp ||=
-      state.complete && !this.outage.pending && !this.halt.pending && (state.downtime || !this.awaitsData(seen));
+    pages.setPlannedStates([
+      ...(downtime ? (["planned-downtime"] as const) : []),
+      ...(this.context.isHalted() ? (["trading-halt"] as const) : []),
+      ...this.trackReboots(now),
+    ]);
+    const complete = observer.hasAllResults();
+    // Without the owner, nothing is known about the worker and the gateway.
+    this.reportOutage(complete && seen.owner !== undefined);
+    this.reportKillSwitch(seen.killSwitch, complete && !seen.errors["kill-switch"]);
+    const isPending = [OUTAGE_PAGE, KILL_SWITCH_PAGE].some((id) => pages.hasPending(id));
+    this.caughtUp ||= complete && !isPending && (downtime || !this.awaitsData(seen));
 
     const trading = judgeNomadWorkerHealth(seen, this.findings);
-    if (trading.verdict !== this.trading?.verdict) this.ledger.append("trading", trading);
+    if (trading.verdict !== this.trading?.verdict) ledger.append("trading", trading);
     this.trading = trading;
+  }
+
+  /** Returns the IDs of the findings that have paged, and are not resolved. */
+  listOpenFindings(): string[] {
+    const { pages } = this.context;
+    return [...pages.listOpenKeys(OUTAGE_PAGE), ...pages.listOpenKeys(KILL_SWITCH_PAGE).map(() => "kill-switch")];
+  }
+
+  private isOpen(finding: string): boolean {
+    return this.listOpenFindings().includes(finding);
+  }
+
+  private reportOutage(complete: boolean): void {
+    const { pages } = this.context;
+    const { pageAfterMs, resolveAfterMs } = this.settings;
+    const conditions = this.findings.map(({ id, text, confirmed }): Condition => ({
+      key: id,
+      severity: "critical",
+      summary: text,
+      delayMs: confirmed ? 0 : pageAfterMs,
+    }));
+    pages.report(OUTAGE_PAGE, conditions, {
+      kind: "outage",
+      hasCommonCause: true,
+      resolveAfterMs,
+      format: (open, page) => this.formatPage(open, page),
+      describeRecovery: (_, page) => (complete ? this.formatResolution(page) : undefined),
+    });
+    const open = pages.listOpenKeys(OUTAGE_PAGE);
+    if (open.length === 0 || open.some(stopsApp)) return void (this.hasStopped = open.length > 0);
+    if (!this.hasStopped || this.findings.length === 0 || this.findings.some(({ id }) => stopsApp(id))) return;
+    this.hasStopped = false;
+    const summary = `The app has recovered, but the cause remains. ${this.findings.map(({ text }) => text).join(". ")}.`;
+    pages.comment(OUTAGE_PAGE, { severity: "warning", summary, facts: listIds(open) });
+  }
+
+  private formatPage(conditions: readonly Condition[], page: PageRecord): Partial<Message> {
+    const ids = conditions.map(({ key = "" }) => key);
+    // Trading does not depend on the frontend.
+    const positions = ids.join() === "frontend" ? [] : [this.context.describePositions() ?? []].flat();
+    const findings = conditions.map(({ summary }) => `${summary}.`);
+    return {
+      kind: [...page.history, ...ids].every((id) => id === "worker") ? "one-worker" : "outage",
+      summary: [...findings, ...positions, "Fix: run gvfx status, which shows the next step."].join(" "),
+      facts: listIds(ids),
+    };
+  }
+
+  private formatResolution({ kind, since, history }: PageRecord): Partial<Message> {
+    const resolved = `Resolved after ${Math.round((this.now() - since) / 1_000)} s: ${history.join(", ")}.`;
+    return { summary: kind === "one-worker" ? "A worker runs again." : resolved, facts: listIds(history) };
+  }
+
+  private reportKillSwitch(reason: string | undefined, isChecked: boolean): void {
+    const { pageAfterMs: delayMs, resolveAfterMs } = this.settings;
+    const summary = `Trading is halted: the app's kill switch is on (${reason}). Fix: switch it off in the app when it is safe to trade.`;
+    const isLegacy = this.context.observer.latest.owner === "legacy";
+    const resolution = isLegacy
+      ? "No longer checked: the kill switch, because legacy runs the worker."
+      : "Resolved: the kill switch is off.";
+    const condition: Condition = { severity: "critical", summary, delayMs, facts: listIds(["kill-switch"]) };
+    this.context.pages.report(KILL_SWITCH_PAGE, reason ? [condition] : [], {
+      kind: "kill-switch",
+      resolveAfterMs,
+      // Only an open page needs proof of recovery. An earlier sighting must expire, or it would page at once next time.
+      describeRecovery: () => (isChecked || !this.isOpen("kill-switch") ? resolution : undefined),
+    });
+  }
+
+  /** A silenced node explains what its reboot stops. Only the data node's jobs cannot move to the other node. */
+  private trackReboots(now: number): PlannedState[] {
+    const own = this.context.readNode();
+    const down = this.findings.map(({ id }) => id).filter((id) => id.startsWith("node:"));
+    for (const id of own.uptimeMs < NODE_RECOVERY_MS ? [...down, `node:${own.node}`] : down)
+      this.reboots.set(id, { since: this.reboots.get(id)?.since ?? now, seenAt: now });
+    return [...this.reboots].flatMap(([id, { since, seenAt }]): PlannedState[] => {
+      if (Math.abs(now - seenAt) > NODE_RECOVERY_MS) this.reboots.delete(id);
+      if (!this.context.pages.hasSilence(`${OUTAGE_PAGE}:${id}`)) return [];
+      if (id === `node:${this.settings.dataNode}`) return ["silenced-data-node"];
+      return Math.abs(now - since) <= NODE_RECOVERY_MS ? ["silenced-node"] : [];
+    });
   }
 
   /**
@@ -144,118 +179,15 @@ export class OutageMonitor implements PageSource {
     );
   }
 
-  private trackLegacyWorker({ owner, leaseHeld = false, fresh = false, dataChangedAt }: HealthCheckResults): void {
+  private trackLegacyWorker(seen: HealthCheckResults): MonitorMemory["legacy"] {
+    const { owner, leaseHeld = false, fresh = false, dataChangedAt } = seen;
+    const { memory } = this.context;
     const owns = owner === "legacy";
     if (!owns || leaseHeld) this.legacyUnleasedSince = this.now();
     const runsWithoutLease = dataChangedAt > this.legacyUnleasedSince + this.settings.pageAfterMs;
-    const missed = this.listReportedFindings().includes("worker");
-    this.legacy = {
-      lease: owns && !runsWithoutLease && (this.legacy.lease || leaseHeld || missed),
-      data: owns && (this.legacy.data || fresh),
-    };
-  }
-
-  /** Returns whether the previous guardian's incidents have been read, or that read has failed. */
-  hasTriedToLoad(): boolean {
-    return this.stored !== undefined || this.syncError !== "";
-  }
-
-  hasLoaded(): boolean {
-    return this.stored !== undefined;
-  }
-
-  /** Returns whether a reported or planned outage explains high error ratios and stale feeds. */
-  explainsErrors(): boolean {
-    return (
-      this.now() - this.stoppedAt < OUTAGE_AFTERMATH_MS ||
-      this.findings.some(({ mayBePlanned: plannable }) => plannable)
-    );
-  }
-
-  /** Returns whether the Prometheus alert with these labels would duplicate an outage page. */
-  coversAlert({ alertname, node }: Record<string, string>): boolean {
-    if (alertname === "NodeAway")
-      return this.outage.open?.causes.some((id) => id === `node:${node}` || id === "consul") ?? false;
-    return alertname === "Outage" || (["ErrorsForUsers", "FeedsSilent"].includes(alertname) && this.explainsErrors());
-  }
-
-  /** Returns why the guardian cannot observe the platform, or undefined if it can read both Consul and Nomad. */
-  findObservationFailure(): string | undefined {
-    const { errors } = this.observer.latest;
-    const id = ["consul", "nomad"].find((name) => !(name in errors) || errors[name]);
-    return id && `${id} cannot be read`;
-  }
-
-  /** Returns the IDs of the reported findings that have not recovered. */
-  listReportedFindings(): string[] {
-    return [...(this.outage.open?.paged ?? []), ...(this.halt.open?.paged ?? [])];
-  }
-
-  /**
-   * Stores open incidents in a Nomad variable, so that a replacement guardian resolves them instead of paging again.
-   * The first call loads them instead.
-   * @param delivered Whether the alert queue is empty. Nothing is stored otherwise, because a page that is stored but
-   * not delivered could be lost.
-   * @param checkpoint Stored with the incidents. MonitoringGapMonitor reads it.
-   */
-  async syncIncidents(delivered: boolean, checkpoint?: Checkpoint): Promise<void> {
-    if (this.syncing) return;
-    this.syncing = true;
-    const { nomad } = this.observer;
-    const path = this.settings.variable;
-    try {
-      const state = JSON.stringify({
-        outage: this.outage.open,
-        halt: this.halt.open,
-        legacy: this.legacy,
-        announced: this.tradingHalt.announced,
-        pauses: this.handledPauses,
-        marketData: this.marketDataPages,
-        positions: this.positionState,
-        pages: this.pages?.listForSuccessor(),
-        checkpoint,
-      });
-      if (this.stored === undefined) {
-        this.stored = String((await nomad.readVariable(path))?.Items?.state ?? "{}");
-        const previous: StoredIncidentState = JSON.parse(this.stored);
-        const { outage, halt, legacy = this.legacy, announced, pauses, marketData, positions, pages = [] } = previous;
-        this.outage.resume(outage);
-        this.halt.resume(halt);
-        this.legacy = legacy;
-        Object.assign(this.handledPauses, pauses);
-        Object.assign(this.marketDataPages, marketData);
-        // If the first read failed, this guardian may already know more.
-        Object.assign(this.positionState, { ...positions, ...this.positionState });
-        this.tradingHalt.announced ??= announced;
-        this.pages?.inherit(pages);
-      } else if (delivered && state !== this.stored) {
-        await nomad.writeVariable(path, { state });
-        this.stored = state;
-      }
-      this.syncError = "";
-    } catch (error) {
-      if (describeError(error) !== this.syncError)
-        this.log(
-          "warning",
-          `open incidents cannot be stored, so a restart would page for them again: ${describeError(error)}`,
-        );
-      this.syncError = describeError(error);
-    } finally {
-      this.syncing = false;
-    }
-  }
-
-  listOpenPages(): OpenPage[] {
-    return this.listReportedFindings().map((id) => {
-      const text =
-        id === "kill-switch"
-          ? "The app's kill switch is on. Fix: switch it off in the app when it is safe to trade"
-          : this.findings.find((finding) => finding.id === id)?.text;
-      return {
-        id: `outage:${id}`,
-        severity: "critical",
-        summary: text ?? `The recovery of ${id} is not confirmed yet`,
-      };
+    return (memory.legacy = {
+      lease: owns && !runsWithoutLease && (memory.legacy?.lease || leaseHeld || this.isOpen("worker")),
+      data: owns && (memory.legacy?.data || fresh),
     });
   }
 }

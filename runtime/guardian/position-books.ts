@@ -1,96 +1,77 @@
-/** Pages once for each symbol in which the app's books differ from the exchange's, or have an unsettled order. */
-import type { PendingOrder } from "../../contracts/positions";
+/** Reports each side of a symbol in which the app's books differ from the exchange's, and each unsettled order. */
 import {
   describeDifference,
   describeUnsettledOrder,
+  formatSize,
   RECONCILE_RUNBOOK,
   toExchangeSymbol,
   type ComparedPosition,
   type PositionComparison,
 } from "../shared/position-comparison";
+import { joinFirst, type Condition } from "./paging/conditions";
+import type { PageStore } from "./paging/store";
 import { isComplete } from "./position-readings";
-import { joinFirst, type PositionAlertSender, type PositionState } from "./position-state";
 
+const BOOKS_PAGE = "positions:books";
 /** How long a difference must last. The exchange's list of positions may lag behind a fill. */
 const CONFIRM_AFTER_MS = 60_000;
 const MAX_NAMED = { differences: 6, orders: 3, symbols: 12 };
 
-const nameSide = ({ symbol, side }: ComparedPosition): string => `${symbol} ${side}`;
-const symbolOf = (side: string): string => side.slice(0, side.lastIndexOf(" "));
+const isOrder = (key: string = ""): boolean => key.startsWith("order:");
+const sideOf = (key: string): string => key.split(":", 2).join(" ");
 
-export class BooksTracker {
-  /** The sides that have differed since they were last equal, confirmed or not. */
-  private readonly differing = new Map<string, { since: number; position: ComparedPosition }>();
-  /** The unsettled orders in the last reading of the app's books. */
-  private unsettled: readonly PendingOrder[] = [];
+/** A difference in the other direction is another condition, and a larger one is worse. */
+function toCondition(position: ComparedPosition, delayMs: number): Condition {
+  const excess = (position.exchange ?? 0) - (position.app ?? 0);
+  const key = `${position.symbol}:${position.side}:${excess > 0 ? "unrecorded" : "missing"}`;
+  const level = Number(formatSize(Math.abs(excess)));
+  return { key, severity: "critical", level, summary: describeDifference(position), delayMs };
+}
 
-  constructor(
-    private readonly state: PositionState,
-    private readonly alert: PositionAlertSender,
-  ) {}
+function formatFaults(conditions: readonly Condition[]): string {
+  const join = (orders: boolean, limit: number): string =>
+    joinFirst(
+      conditions.filter(({ key }) => isOrder(key) === orders).map(({ summary }) => summary),
+      limit,
+      "; ",
+    );
+  const faults = [join(false, MAX_NAMED.differences), join(true, MAX_NAMED.orders)].filter(Boolean).join("; ");
+  return `The app's books need reconciling with the exchange: ${faults}. Fix: ${RECONCILE_RUNBOOK}`;
+}
 
-  reset(): void {
-    this.differing.clear();
-    this.unsettled = [];
-  }
+/** @param exclude the symbols that the comparison leaves out, which would otherwise pass for equal */
+export function reportBooks(pages: PageStore, comparison: PositionComparison, exclude: readonly string[]): void {
+  const { positions, unsettled, errors } = comparison;
+  const differences = positions
+    .filter(({ verdict }) => verdict === "differs")
+    // An unsettled order confirms the difference that it has left, so both share a message.
+    .map((it) => toCondition(it, unsettled.some(({ symbol }) => symbol === it.symbol) ? 0 : CONFIRM_AFTER_MS));
+  const orders = unsettled.map((order): Condition => ({
+    key: `order:${order.symbol}:${order.kind}:${order.tradeId}`,
+    severity: "critical",
+    summary: describeUnsettledOrder(order),
+  }));
+  // An order in flight is evidence neither for nor against a difference.
+  const unequal = positions.filter(({ verdict }) => verdict !== "equal").map(({ symbol, side }) => `${symbol} ${side}`);
+  const hasEnded = (key: string): boolean => {
+    if (isOrder(key)) return errors.app === undefined;
+    return isComplete(comparison) && (key ? !unequal.includes(sideOf(key)) : unequal.length + unsettled.length === 0);
+  };
+  pages.report(BOOKS_PAGE, [...differences, ...orders], {
+    kind: "positions",
+    format: (conditions) => ({ summary: formatFaults(conditions), facts: { condition: "books" } }),
+    describeRecovery: (key, { history }) => {
+      const [symbol] = key.split(":");
+      if (exclude.map(toExchangeSymbol).includes(symbol))
+        return `No longer compared: ${symbol}, which positions.exclude lists. It may still differ.`;
+      const symbols = [...new Set(history.map((it) => it.split(":")[Number(isOrder(it))]))].sort();
+      const names = joinFirst(symbols, MAX_NAMED.symbols, ", ") || "the app's books";
+      return hasEnded(key) ? `Resolved: no difference or unsettled order remains in ${names}.` : undefined;
+    },
+  });
+}
 
-  /** Removes excluded symbols from the page. They are absent from a comparison, which would pass for equal. */
-  dropExcluded(exclude: readonly string[]): void {
-    const page = this.state.books;
-    const dropped = page?.sides.map(symbolOf).filter((it) => exclude.map(toExchangeSymbol).includes(it)) ?? [];
-    if (!page || dropped.length === 0) return;
-    page.sides = page.sides.filter((side) => !dropped.includes(symbolOf(side)));
-    page.symbols = page.symbols.filter((symbol) => !dropped.includes(symbol));
-    if (page.symbols.length === 0) delete this.state.books;
-    const names = joinFirst([...new Set(dropped)], MAX_NAMED.symbols, ", ");
-    this.alert("books", "info", `No longer compared: ${names}, which positions.exclude lists. It may still differ.`);
-  }
-
-  update(comparison: PositionComparison, at: number): void {
-    const before = this.state.books;
-    if (comparison.errors.app === undefined) this.unsettled = comparison.unsettled;
-    const sides = isComplete(comparison) ? this.confirmDifferences(comparison, at) : (before?.sides ?? []);
-    const mayStillDiffer = (symbol: string): boolean =>
-      !isComplete(comparison) || [...this.differing.keys()].some((side) => symbolOf(side) === symbol);
-    const found = [...sides.map(symbolOf), ...this.unsettled.map(({ symbol }) => symbol)];
-    const symbols = [...new Set([...(before?.symbols.filter(mayStillDiffer) ?? []), ...found])].sort();
-    if (symbols.length === 0) {
-      delete this.state.books;
-      if (!before) return;
-      const names = joinFirst(before.symbols, MAX_NAMED.symbols, ", ");
-      return this.alert("books", "info", `Resolved: no difference or unsettled order remains in ${names}.`);
-    }
-    const added = symbols.filter((symbol) => !before?.symbols.includes(symbol));
-    const summary = this.describe(symbols, added) ?? before?.summary ?? "";
-    this.state.books = { severity: "critical", summary, symbols, sides };
-    if (added.length > 0) this.alert("books", "critical", summary);
-  }
-
-  /** Returns the sides with a confirmed difference. An order in flight changes nothing. */
-  private confirmDifferences({ positions }: PositionComparison, at: number): string[] {
-    const unequal = positions.filter(({ verdict }) => verdict !== "equal").map(nameSide);
-    for (const side of this.differing.keys()) if (!unequal.includes(side)) this.differing.delete(side);
-    const confirmed = new Set(this.state.books?.sides.filter((side) => unequal.includes(side)));
-    for (const position of positions.filter(({ verdict }) => verdict === "differs")) {
-      const side = nameSide(position);
-      // A clock that steps back must not postpone the page.
-      const since = Math.min(this.differing.get(side)?.since ?? at, at);
-      this.differing.set(side, { since, position });
-      if (at - since >= CONFIRM_AFTER_MS) confirmed.add(side);
-    }
-    return [...confirmed].sort();
-  }
-
-  /** Names the added symbols first. Returns undefined if this guardian has not seen the paged faults itself. */
-  private describe(symbols: readonly string[], added: readonly string[]): string | undefined {
-    const select = <Item extends { symbol: string }>(items: readonly Item[]): Item[] =>
-      items
-        .filter(({ symbol }) => symbols.includes(symbol))
-        .sort((a, b) => Number(added.includes(b.symbol)) - Number(added.includes(a.symbol)));
-    const differences = select([...this.differing.values()].map(({ position }) => position)).map(describeDifference);
-    const orders = select(this.unsettled).map(describeUnsettledOrder);
-    const faults = [joinFirst(differences, MAX_NAMED.differences, "; "), joinFirst(orders, MAX_NAMED.orders, "; ")];
-    const text = faults.filter(Boolean).join("; ");
-    return text ? `The app's books need reconciling with the exchange: ${text}. Fix: ${RECONCILE_RUNBOOK}` : undefined;
-  }
+/** Returns the sides with a confirmed difference, such as "XAUT-USDT long". */
+export function listDifferingSides(pages: PageStore): string[] {
+  return [...new Set(pages.listOpenKeys(BOOKS_PAGE).flatMap((key) => (isOrder(key) ? [] : [sideOf(key)])))];
 }

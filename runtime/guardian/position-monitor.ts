@@ -5,37 +5,27 @@ import { formatSize, toExchangeSymbol, type PositionComparison } from "../shared
 import { isRunningAllocation } from "./allocations";
 import type { ClockAndLogger } from "./clock-and-logger";
 import type { PositionSettings } from "./config";
-import type { IncidentNotifier } from "./incident";
 import type { PositionMetrics } from "./metrics";
-import type { OpenPage, PageSource } from "./open-pages";
-import type { OutageMonitor } from "./outages";
-import { BooksTracker } from "./position-books";
+import type { HealthObserver } from "./observer";
+import { joinFirst } from "./paging/conditions";
+import type { PageStore } from "./paging/store";
+import { listDifferingSides, reportBooks } from "./position-books";
 import { isComplete, readReplica, type ReplicaReading } from "./position-readings";
 import { RejectionTracker } from "./position-rejections";
-import {
-  joinFirst,
-  POSITION_CONDITIONS,
-  REJECTIONS,
-  type KnownPositions,
-  type PositionAlertSender,
-  type PositionState,
-} from "./position-state";
+import type { KnownPositions, MonitorMemory } from "./state";
 import { createThrottledCheck } from "./throttled-check";
 
 const CHECK_INTERVAL_MS = 30_000;
-/** How long no replica may give a complete comparison, without an outage that explains it, before a warning. */
+/** How long no replica may give a complete comparison before a warning. */
 const WARN_AFTER_MS = 300_000;
 /** How often the time of unchanged positions is stored. A new guardian's outage page is at most this much older. */
 const STORE_TIME_EVERY_MS = 600_000;
-const EXPLAINING_OUTAGES = ["consul", "nomad", "api", "service:postgres"];
 /** Both sides of the eight default pairs. */
 const MAX_NAMED_POSITIONS = 16;
 const MAX_ERROR_LENGTH = 200;
 
-export class PositionMonitor implements PageSource {
-  private readonly state: PositionState;
-  private readonly alert: PositionAlertSender;
-  private readonly books: BooksTracker;
+export class PositionMonitor {
+  private readonly state: NonNullable<MonitorMemory["positions"]>;
   private readonly rejections: RejectionTracker;
   private readonly checkIfDue: () => Promise<void>;
   private lacksTrades = false;
@@ -44,38 +34,34 @@ export class PositionMonitor implements PageSource {
   private latest: PositionComparison | undefined;
   private known: KnownPositions | undefined;
   private comparedAt: number | undefined;
-  /** Since when a comparison has been missing without an explanation. */
-  private unreadSince: number | undefined;
 
   /** @param settings undefined if the check is off */
   constructor(
     private readonly settings: PositionSettings | undefined,
     private readonly apiToken: string,
-    private readonly outages: OutageMonitor,
+    private readonly observer: HealthObserver,
     private readonly runtime: ClockAndLogger,
-    notify: IncidentNotifier,
+    private readonly pages: PageStore,
+    memory: MonitorMemory,
   ) {
-    this.state = outages.positionState;
-    this.alert = (condition, severity, summary) => notify("positions", severity, summary, { condition });
-    this.books = new BooksTracker(this.state, this.alert);
-    this.rejections = new RejectionTracker(this.state, runtime.now, this.alert);
+    this.state = memory.positions ??= {};
+    this.rejections = new RejectionTracker(pages, runtime.now);
     this.checkIfDue = createThrottledCheck(["positions"], CHECK_INTERVAL_MS, runtime.now, () =>
       this.compare().catch((error: unknown) => {
         this.latest = undefined;
-        this.warnIfUnread([], describeError(error));
+        this.reportUnread([], describeError(error));
       }),
     );
   }
 
   async check(): Promise<void> {
     // Until Consul has been read, a data move or a restore may be running.
-    if (this.outages.observer.latest.owner !== undefined && this.outages.hasTriedToLoad()) await this.checkIfDue();
+    if (this.observer.latest.owner !== undefined) await this.checkIfDue();
   }
 
   private async compare(): Promise<void> {
     const { settings, apiToken } = this;
     if (!settings) return this.stop("the comparison of positions is turned off");
-    this.books.dropExcluded(settings.exclude);
     if (this.pauseInDowntime()) return;
     this.lacksTrades = !(await this.holdsTrades(settings));
     if (this.lacksTrades) return this.stop("the platform's database does not hold the trades");
@@ -95,23 +81,21 @@ export class PositionMonitor implements PageSource {
 
     this.latest = undefined;
     for (const { comparison, receivedAt } of readings.toSorted((a, b) => a.receivedAt - b.receivedAt))
-      if (comparison) this.record(comparison, receivedAt);
-    this.rejections.update(readings);
-    if (!this.latest || !isComplete(this.latest)) return this.warnIfUnread(readings, "no replica of the API runs");
-    this.unreadSince = undefined;
-    if (this.state.unread) this.alert("unread", "info", "Resolved: the positions are compared again.");
-    delete this.state.unread;
+      if (comparison) this.record(comparison, receivedAt, settings);
+    this.rejections.update(readings, this.state.isLive !== false);
+    if (!this.latest || !isComplete(this.latest)) return this.reportUnread(readings, "no replica of the API runs");
+    this.pages.resolve("positions:unread", "Resolved: the positions are compared again.");
   }
 
   /** The books are being replaced during a planned downtime, so a reading would be no evidence. */
   private pauseInDowntime(): boolean {
-    if (!this.outages.observer.claims.isInDowntime()) return false;
-    this.latest = this.unreadSince = undefined;
+    if (!this.observer.claims.isInDowntime()) return false;
+    this.latest = undefined;
     return true;
   }
 
   private async holdsTrades({ dataMoveKey }: PositionSettings): Promise<boolean> {
-    const { observer } = this.outages;
+    const { observer } = this;
     if (dataMoveKey === undefined || observer.latest.traffic === "nomad") return true;
     return (await observer.readValue(dataMoveKey)) === "pass";
   }
@@ -119,7 +103,7 @@ export class PositionMonitor implements PageSource {
   /** The replicas outlive an outage of Nomad's servers, so their last list is used then. */
   private async listReplicas({ job }: PositionSettings): Promise<AllocationWithPorts[]> {
     try {
-      this.replicas = (await this.outages.observer.nomad.listAllocationsWithPorts([job])).filter(isRunningAllocation);
+      this.replicas = (await this.observer.nomad.listAllocationsWithPorts([job])).filter(isRunningAllocation);
     } catch (error) {
       if (this.replicas.length === 0) throw error;
     }
@@ -128,21 +112,17 @@ export class PositionMonitor implements PageSource {
 
   /** Ends the open pages without claiming that they are resolved. */
   private stop(reason: string): void {
-    for (const condition of POSITION_CONDITIONS) {
-      if (this.state[condition])
-        this.alert(condition, "info", `No longer checked: ${reason}. The fault (positions:${condition}) may remain.`);
-      delete this.state[condition];
-    }
-    this.books.reset();
-    this.latest = this.known = this.comparedAt = this.unreadSince = undefined;
+    for (const id of this.pages.listIds("positions:"))
+      this.pages.resolve(id, `No longer checked: ${reason}. The fault (${id}) may remain.`);
+    this.latest = this.known = this.comparedAt = undefined;
     Object.assign(this.state, { hasKey: undefined, isLive: undefined, known: undefined });
   }
 
-  private record(comparison: PositionComparison, at: number): void {
+  private record(comparison: PositionComparison, at: number, { exclude }: PositionSettings): void {
     const { state } = this;
     state.hasKey = true;
     state.isLive = comparison.isLive ?? state.isLive;
-    this.books.update(comparison, at);
+    reportBooks(this.pages, comparison, exclude);
     if (isComplete(comparison)) this.comparedAt = at;
     if (isComplete(comparison) || !this.latest) this.latest = comparison;
     if (comparison.errors.exchange !== undefined) return;
@@ -155,15 +135,7 @@ export class PositionMonitor implements PageSource {
   }
 
   /** @param otherCause the cause, if there is no reading */
-  private warnIfUnread(readings: readonly ReplicaReading[], otherCause: string): void {
-    const now = this.runtime.now();
-    const reported = this.outages.listReportedFindings();
-    const isExplained =
-      REJECTIONS.some((rejection) => this.state[rejection]) ||
-      reported.some((id) => EXPLAINING_OUTAGES.includes(id)) ||
-      (reported.includes("data") && readings.some(({ comparison }) => comparison?.errors.exchange));
-    this.unreadSince = isExplained ? now : Math.min(this.unreadSince ?? now, now);
-    if (this.state.unread || now - this.unreadSince < WARN_AFTER_MS) return;
+  private reportUnread(readings: readonly ReplicaReading[], otherCause: string): void {
     const causes = readings.flatMap(({ error, comparison }) => [
       ...(error ? [error] : []),
       ...Object.entries(comparison?.errors ?? {}).map(([source, text]) => `the ${source}: ${text}`),
@@ -177,8 +149,8 @@ export class PositionMonitor implements PageSource {
     const summary =
       `The positions could not be compared for ${WARN_AFTER_MS / 60_000} minutes, ` +
       `so a difference would go unnoticed (${joinFirst(texts, 2, "; ")}). Fix: ${fix}`;
-    this.state.unread = { severity: "warning", summary };
-    this.alert("unread", "warning", summary);
+    const facts = { condition: "unread" };
+    this.pages.raise("positions:unread", "positions", { severity: "warning", summary, facts, delayMs: WARN_AFTER_MS });
   }
 
   /** Returns the sentences about open positions for an outage page, or undefined if nothing is compared. */
@@ -199,7 +171,7 @@ export class PositionMonitor implements PageSource {
 
   collectMetrics(): PositionMetrics {
     const { latest, comparedAt, state } = this;
-    const differing = state.books?.sides ?? [];
+    const differing = listDifferingSides(this.pages);
     return {
       isEnabled: this.settings && !this.lacksTrades ? state.hasKey : false,
       positions: latest?.positions ?? [],
@@ -207,12 +179,5 @@ export class PositionMonitor implements PageSource {
       unsettled: latest && latest.errors.app === undefined ? latest.unsettled.length : undefined,
       ageSeconds: comparedAt === undefined ? undefined : Math.max(0, this.runtime.now() - comparedAt) / 1_000,
     };
-  }
-
-  listOpenPages(): OpenPage[] {
-    return POSITION_CONDITIONS.flatMap((condition) => {
-      const page = this.state[condition];
-      return page ? [{ id: `positions:${condition}`, severity: page.severity, summary: page.summary }] : [];
-    });
   }
 }

@@ -1,161 +1,128 @@
-/**
- * Forwards Prometheus alerts to the environment's alert destination: when an alert fires, daily while it lasts, and
- * when it resolves. The alerts of one rule that differ only in feed and pair form one page.
- */
-import type { IncomingMessage } from "node:http";
+/** Reports Prometheus' alerts as conditions. The alerts of one rule that differ only in feed and pair form one page. */
 import { tryParseJson } from "../shared/http";
-import type { OpenPage, PageSource } from "./open-pages";
+import type { Condition } from "./paging/conditions";
+import type { PageStore } from "./paging/store";
 
-/** Size limit for one request from Prometheus. */
-const MAX_REQUEST_BYTES = 2 ** 20;
-/**
- * A firing alert repeats daily, because a certificate expiry warning lasts a month and a single message is easily
- * forgotten.
- */
-const ALERT_REPEAT_MS = 86_400_000;
 /** How long a stale feed waits for others with the same cause: two of Prometheus' evaluations. */
 const GROUP_WAIT_MS = 30_000;
 /** Shortest time between two pages about stale feeds. One cause exceeds the feeds' different limits one by one. */
 const GROUP_INTERVAL_MS = 300_000;
-/** Prometheus resends a firing alert every 75 s at most. A replaced Prometheus never resolves its predecessor's. */
+/** Prometheus resends a firing alert every 75 s at most. */
 const RESENT_WITHIN_MS = 160_000;
+/** Prometheus scrapes the guardian every 15 s. */
+const MAX_SCRAPE_GAP_MS = 50_000;
+
+export interface PrometheusRuleSettings {
+  /** How long the rule's condition must last before it fires. */
+  readonly forMs: number;
+  /** How long the alert must be absent before the resolution is sent. */
+  readonly resolveAfterMs?: number;
+  /** The values at which the alert pages again, from bad to worst. */
+  readonly worseAt?: readonly number[];
+}
 
 /** An alert in the format that Prometheus posts to /api/v2/alerts. */
 interface PrometheusAlert {
   labels: Record<string, string>;
-  /** `resolve_after_seconds` is how long the condition must be absent before the resolution is sent. */
-  annotations?: { summary?: string; help?: string; group_summary?: string; resolve_after_seconds?: string };
+  annotations?: { summary?: string; help?: string; group_summary?: string; value?: string };
   endsAt?: string;
 }
 
-interface TrackedAlert {
-  alert: PrometheusAlert;
-  firstSeenAt: number;
-  seenAt: number;
-  /** When the alert expires, unless Prometheus sends it again. */
-  expiresAt: number;
-  resolvedAt?: number;
-  isPaged: boolean;
+interface ReceivedAlert extends PrometheusAlert {
+  page: string;
+  key: string;
+  receivedAt: number;
+  isFiring: boolean;
 }
 
-interface AlertGroup {
-  /** The labels that all members share. */
-  labels: Record<string, string>;
-  members: Map<string, TrackedAlert>;
-  sentAt: number;
-}
+export class PrometheusAlertMonitor {
+  private readonly alerts = new Map<string, ReceivedAlert>();
+  /** The latest unbroken series of scrapes, which shows that Prometheus runs and reaches this guardian. */
+  private scrapes = { since: Infinity, last: -Infinity };
 
-const isFiring = ({ resolvedAt }: TrackedAlert): boolean => resolvedAt === undefined;
-
-export class PrometheusAlertForwarder implements PageSource {
-  private readonly groups = new Map<string, AlertGroup>();
-
-  /** @param isCovered Returns whether an outage page already covers the alert with these labels. */
+  /** @param rules by alert name */
   constructor(
+    private readonly rules: Readonly<Record<string, PrometheusRuleSettings | undefined>>,
+    private readonly pages: PageStore,
     private readonly now: () => number,
-    private readonly sendAlert: (severity: string, summary: string, facts: Record<string, string>) => void,
-    private readonly isCovered: (labels: Record<string, string>) => boolean = () => false,
   ) {}
 
-  /** Handles a request from Prometheus, and returns the HTTP status for the response. */
-  async handleRequest(request: IncomingMessage): Promise<number> {
-    let text = "";
-    for await (const chunk of request) {
-      text += chunk;
-      if (text.length > MAX_REQUEST_BYTES) return 413;
+  /** Records the alerts in a request from Prometheus. Returns false if it is malformed. */
+  receive(body: string): boolean {
+    const alerts = tryParseJson<PrometheusAlert[]>(body);
+    if (!Array.isArray(alerts) || alerts.some((alert) => typeof alert?.labels?.alertname !== "string")) return false;
+    // The rule Outage repeats the guardian's own page.
+    for (const alert of alerts.filter(({ labels }) => labels.alertname !== "Outage")) {
+      const { alertname, node, disk, feed, pair } = alert.labels;
+      const [page, key] = [
+        ["measured", alertname, node, disk],
+        [feed, pair],
+      ].map((it) => it.filter(Boolean).join(":"));
+      const isFiring = !(Date.parse(alert.endsAt ?? "") <= this.now());
+      this.alerts.set(`${page} ${key}`, { ...alert, page, key, receivedAt: this.now(), isFiring });
     }
-    const alerts = tryParseJson<PrometheusAlert[]>(text);
-    if (!Array.isArray(alerts) || alerts.some((alert) => typeof alert?.labels?.alertname !== "string")) return 400;
-    this.forgetExpired();
-    for (const alert of alerts) this.track(alert);
-    this.sendDueAlerts();
-    return 200;
+    return true;
   }
 
-  /** Must also be called every few seconds, because grouped pages and some resolutions are delayed. */
-  sendDueAlerts(): void {
-    this.forgetExpired();
-    for (const group of this.groups.values()) {
-      this.pageIfDue(group);
-      this.resolveIfDue(group);
-    }
-  }
-
-  listOpenPages(): OpenPage[] {
-    return [...this.groups.values()].flatMap(({ labels: { severity = "warning", ...labels }, members, sentAt }) => {
-      const firing = [...members.values()].filter((it) => isFiring(it) && this.now() - it.seenAt < RESENT_WITHIN_MS);
-      if (firing.length === 0 || sentAt === -Infinity) return [];
-      const id = ["measured", labels.alertname, labels.node, labels.disk].filter(Boolean).join(":");
-      return [{ id, severity, summary: formatPage(firing) }];
-    });
-  }
-
-  private forgetExpired(): void {
-    for (const [key, { members }] of this.groups) {
-      for (const [name, member] of members) if (isFiring(member) && member.expiresAt < this.now()) members.delete(name);
-      if (members.size === 0) this.groups.delete(key);
-    }
-  }
-
-  private track(alert: PrometheusAlert): void {
+  recordScrape(): void {
     const now = this.now();
-    const { feed = "", pair = "", ...labels } = alert.labels;
-    const [key, name] = [JSON.stringify(Object.entries(labels).sort()), `${feed} ${pair}`];
-    const group: AlertGroup = this.groups.get(key) ?? { labels, members: new Map(), sentAt: -Infinity };
-    const known = group.members.get(name);
-    const end = Date.parse(alert.endsAt ?? "");
-    if (end <= now) {
-      if (known && group.sentAt > -Infinity) known.resolvedAt ??= now;
-      else group.members.delete(name);
-    } else if (known || !this.isCovered(alert.labels)) {
-      const { firstSeenAt = now, isPaged = false } = known ?? {};
-      group.members.set(name, { alert, firstSeenAt, seenAt: now, expiresAt: end || Infinity, isPaged });
-      this.groups.set(key, group);
-    }
+    this.scrapes = {
+      since: Math.abs(now - this.scrapes.last) > MAX_SCRAPE_GAP_MS ? now : this.scrapes.since,
+      last: now,
+    };
   }
 
-  private pageIfDue(group: AlertGroup): void {
+  /** Must be called every few seconds. */
+  report(): void {
     const now = this.now();
-    const firing = [...group.members.values()].filter(isFiring);
-    const isDue = ({ alert, isPaged, firstSeenAt }: TrackedAlert): boolean =>
-      isPaged
-        ? now - group.sentAt >= ALERT_REPEAT_MS
-        : !alert.labels.feed || (now - firstSeenAt >= GROUP_WAIT_MS && now - group.sentAt >= GROUP_INTERVAL_MS);
-    if (!firing.some(isDue)) return;
-    group.sentAt = now;
-    for (const member of firing) member.isPaged = true;
-    const { alertname, severity = "warning", ...facts } = group.labels;
-    this.sendAlert(severity, formatPage(firing), { alert: alertname, ...facts });
-  }
-
-  /** Forgets the members that have recovered for long enough, and sends the resolution after the last. */
-  private resolveIfDue({ labels: { alertname, severity: _, ...facts }, members }: AlertGroup): void {
-    const recovered = [...members].filter(
-      ([, { alert, resolvedAt = Infinity }]) =>
-        this.now() - resolvedAt >= Number(alert.annotations?.resolve_after_seconds ?? 0) * 1_000,
-    );
-    for (const [name] of recovered) members.delete(name);
-    if (recovered.length === 0 || members.size > 0) return;
-    const { annotations = {} } = recovered[0][1].alert;
-    const summary = annotations.group_summary ?? annotations.summary ?? alertname;
-    this.sendAlert("info", `Resolved: ${summary}`, { alert: alertname, ...facts });
+    for (const [name, { page, receivedAt, isFiring }] of this.alerts) {
+      const isNeeded = !isFiring && this.pages.listIds(page).length > 0;
+      if (!isNeeded && Math.abs(now - receivedAt) >= RESENT_WITHIN_MS) this.alerts.delete(name);
+    }
+    const received = [...this.alerts.values()];
+    for (const id of new Set([...received.map(({ page }) => page), ...this.pages.listIds("measured:")])) {
+      const own = received.filter(({ page }) => page === id);
+      const [, name] = id.split(":");
+      const { forMs = 0, resolveAfterMs, worseAt = [] } = this.rules[name] ?? {};
+      const { summary = name, help = "", group_summary: title } = own[0]?.annotations ?? {};
+      // A replaced Prometheus never resolves its predecessor's alerts, but it would have sent them again by now.
+      const { since, last } = this.scrapes;
+      const isAbsent = Math.abs(now - last) <= MAX_SCRAPE_GAP_MS && last - since >= forMs + RESENT_WITHIN_MS;
+      const conditions = own.filter(({ isFiring }) => isFiring).map((alert) => toCondition(alert, worseAt));
+      this.pages.report(id, conditions, {
+        kind: "measured",
+        resolveAfterMs,
+        describeRecovery: (key) =>
+          isAbsent || own.some((alert) => alert.key === key) ? `Resolved: ${title ?? summary}` : undefined,
+        ...(title && {
+          hasCommonCause: true,
+          minIntervalMs: GROUP_INTERVAL_MS,
+          format: (feeds: readonly Condition[]) => ({ summary: `${title}: ${nameFeeds(feeds)}. ${help}` }),
+        }),
+      });
+    }
   }
 }
 
-function formatPage(members: readonly TrackedAlert[]): string {
-  const { labels, annotations = {} } = members[0].alert;
-  const summary = annotations.group_summary
-    ? `${annotations.group_summary}: ${nameFeeds(members)}`
-    : (annotations.summary ?? labels.alertname);
-  return `${summary}. ${annotations.help ?? ""}`.trim();
+function toCondition({ key, labels, annotations = {} }: ReceivedAlert, worseAt: readonly number[]): Condition {
+  const { alertname, severity, feed, pair: _, ...facts } = labels;
+  const direction = worseAt[0] > worseAt[worseAt.length - 1] ? -1 : 1;
+  return {
+    key,
+    severity: severity === "critical" ? "critical" : "warning",
+    level: worseAt.filter((step) => direction * (Number(annotations.value) - step) >= 0).length,
+    summary: `${annotations.summary ?? alertname}. ${annotations.help ?? ""}`.trim(),
+    facts: { alert: alertname, ...facts },
+    delayMs: feed ? GROUP_WAIT_MS : 0,
+  };
 }
 
 /** Names feeds with the same pairs together: "ticker, trades of BTC-USDT, ETH-USDT; funding of BTC-USDT". */
-function nameFeeds(members: readonly TrackedAlert[]): string {
-  const series = members.map(({ alert }) => alert.labels);
+function nameFeeds(conditions: readonly Condition[]): string {
+  const series = conditions.map(({ key = "" }) => key.split(":"));
   const feedsByPairs = new Map<string, string[]>();
-  for (const feed of new Set(series.map((it) => it.feed).sort())) {
-    const pairs = series.flatMap((it) => (it.feed === feed ? [it.pair] : []));
+  for (const feed of new Set(series.map(([name]) => name).sort())) {
+    const pairs = series.flatMap(([name, pair]) => (name === feed ? [pair] : []));
     const key = pairs.sort().join(", ");
     feedsByPairs.set(key, [...(feedsByPairs.get(key) ?? []), feed]);
   }

@@ -1,34 +1,33 @@
-/** Alerts on a failed run of a periodic job, unless the run has reported the failure and its cause itself. */
+/** Reports a failed run of a periodic job, unless the run has reported the failure and its cause itself. */
 import type { ClockAndLogger } from "./clock-and-logger";
 import { type EndedRun, findLastRuns, type RunAllocation } from "./failed-runs";
 import { describeError } from "../shared/errors";
 import type { NomadClient } from "../shared/nomad";
-import type { OpenPage, PageSource } from "./open-pages";
+import { identifyCause, type Severity } from "./paging/conditions";
+import type { PageStore } from "./paging/store";
 
 /** Leaves most of the two minutes in which a failed backup must page. */
 const CHECK_INTERVAL_MS = 30_000;
 /** Outlasts a deploy, whose canaries may hold the memory that a run needs. */
 const PLACEMENT_TIMEOUT_MS = 600_000;
 
-export class PeriodicRunMonitor implements PageSource {
-  /** The alert that was sent, by job. */
-  private readonly alerted = new Map<string, OpenPage>();
+export class PeriodicRunMonitor {
   private readonly pendingSince = new Map<string, number>();
   private checkedAt = -Infinity;
 
   /** @param jobs the severity of an unreported failure, by job */
   constructor(
-    private readonly jobs: Readonly<Record<string, string>>,
+    private readonly jobs: Readonly<Record<string, Severity>>,
     private readonly nomad: NomadClient,
     private readonly runtime: ClockAndLogger,
-    private readonly alert: (severity: string, summary: string, facts: object) => void,
+    private readonly pages: PageStore,
   ) {}
 
   async check(): Promise<void> {
     const { now, log } = this.runtime;
     if (Math.abs(now() - this.checkedAt) < CHECK_INTERVAL_MS) return;
     this.checkedAt = now();
-    await this.updateAlerts().catch((error: unknown) =>
+    await this.reportRuns().catch((error: unknown) =>
       log("warning", `the periodic jobs' runs cannot be read: ${describeError(error)}`),
     );
   }
@@ -52,28 +51,21 @@ export class PeriodicRunMonitor implements PageSource {
     return unplaced;
   }
 
-  private async updateAlerts(): Promise<void> {
+  private async reportRuns(): Promise<void> {
     const ids = Object.keys(this.jobs);
     const allocations = await this.nomad.listPeriodicAllocations<RunAllocation>(ids);
     const unplaced = await this.findUnplaced(ids);
     const placed = ids.filter((id) => !unplaced.some(({ job }) => job === id));
     for (const { job, problem, isReported, hasOwnError } of [...unplaced, ...findLastRuns(allocations, placed)]) {
-      const severity = isReported ? "warning" : this.jobs[job];
-      if (problem === undefined) {
-        if (this.alerted.delete(job)) this.alert("info", `Resolved: a run of ${job} has completed`, { job });
-      } else if (
-        !(isReported && hasOwnError) &&
-        !["critical", severity].includes(this.alerted.get(job)?.severity ?? "")
-      ) {
-        const summary = `${problem}. See: gvfx logs ${job}`;
-        this.alerted.set(job, { id: `failed-run:${job}`, severity, summary });
-        this.runtime.log("error", problem);
-        this.alert(severity, summary, { job });
-      }
+      const id = `failed-run:${job}`;
+      if (problem === undefined) this.pages.resolve(id, `Resolved: a run of ${job} has completed`);
+      else if (!(isReported && hasOwnError))
+        this.pages.raise(id, "failed-run", {
+          key: identifyCause(problem.replace(/^.*? failed on \S+ /, "")),
+          severity: isReported ? "warning" : this.jobs[job],
+          summary: `${problem}. See: gvfx logs ${job}`,
+          facts: { job },
+        });
     }
-  }
-
-  listOpenPages(): OpenPage[] {
-    return [...this.alerted.values()];
   }
 }

@@ -1,10 +1,9 @@
-/**
- * Warns of an overdue restore rehearsal, and of a disk that is full soon. Neither is a rollback trigger or an outage.
- * The rehearsal's job alerts on its own failures, but cannot when it does not run.
- */
-import { REHEARSAL_STATUS_VARIABLE } from "../../contracts/backup-rehearsal";
+/** Reports a restore rehearsal that failed or is overdue, and a disk that is full soon. Neither is an outage. */
+import { REHEARSAL_JOB, REHEARSAL_STATUS_VARIABLE } from "../../contracts/backup-rehearsal";
 import { DISK_USAGE_VARIABLE, type Disk } from "../../contracts/disk-usage";
-import type { ClockAndLogger } from "./clock-and-logger";
+import type { BackupVariables } from "./backup-variables";
+import { identifyCause, type Condition } from "./paging/conditions";
+import type { PageStore } from "./paging/store";
 import {
   assessDiskTrends,
   describeDiskTrend,
@@ -14,22 +13,14 @@ import {
   type DiskLimits,
   type DiskTrend,
 } from "../shared/disk-trend";
-import { describeError } from "../shared/errors";
-import { type NomadConnection, NomadClient } from "../shared/nomad";
-import {
-  assessRehearsals,
-  REHEARSAL_GUIDE,
-  REHEARSAL_TITLES,
-  type RehearsalAssessment,
-  type RehearsalIntervals,
-} from "./rehearsals";
-import type { OpenPage, PageSource } from "./open-pages";
+import { assessRehearsals, REHEARSAL_GUIDE, type RehearsalAssessment, type RehearsalIntervals } from "./rehearsals";
 
-const ALERT_REPEAT_MS = 86_400_000;
 /** Time that the jobs get to catch up after an outage or the guardian's start: the hourly schedule, and a restore. */
-const CATCH_UP_MS = 2 * 3_600_000;
+const AFTER_CATCHING_UP = { ageMs: Infinity, delayMs: 2 * 3_600_000 };
 /** A forecast must exceed this to resolve its alert, so that one near the threshold does not flap. */
 const DISK_RESOLVE_DAYS = DISK_ALERT_DAYS + 2;
+/** The forecasts at which a filling disk warns again. */
+const DISK_WORSE_DAYS = [7, 2, 0];
 
 export interface StorageMonitorSettings {
   /** Path of the Nomad variable that holds the outcome of the latest backup runs. */
@@ -38,63 +29,59 @@ export interface StorageMonitorSettings {
   readonly disks: Readonly<Record<Disk, DiskLimits>>;
 }
 
-const identifyPage = (subject: object): string => ["storage", ...Object.values(subject)].join(":");
-
-export class StorageMonitor implements PageSource {
-  private readonly nomad: NomadClient;
-  /** The items last read, by variable. A variable that could never be read is absent. */
-  private readonly variables = new Map<string, Record<string, string>>();
-  /** The last warning, by page ID. */
-  private readonly warnings = new Map<string, { at: number; summary: string }>();
-  private catchUpFrom: number;
-  private isReading = false;
-
-  /** @param isSilenceExplained Returns whether a planned downtime, or an outage with its own alert, stops the jobs. */
+export class StorageMonitor {
   constructor(
-    private readonly settings: StorageMonitorSettings & { namespace: string },
-    nomad: NomadConnection,
-    private readonly runtime: ClockAndLogger,
-    private readonly alert: (kind: string, severity: string, summary: string, facts: object) => void,
-    private readonly isSilenceExplained: () => boolean,
-  ) {
-    this.nomad = new NomadClient(nomad, settings.namespace);
-    this.catchUpFrom = runtime.now();
+    private readonly settings: StorageMonitorSettings,
+    private readonly variables: BackupVariables,
+    private readonly now: () => number,
+    private readonly pages: PageStore,
+  ) {}
+
+  report(): void {
+    for (const rehearsal of this.assessRehearsals()) this.reportRehearsal(rehearsal);
+    for (const trend of this.assessDisks()) this.reportDisk(trend);
   }
 
-  /** Reads the reports, and alerts. While Nomad is unreachable, the last reports are used and continue to age. */
-  async check(): Promise<void> {
-    if (this.isReading) return;
-    this.isReading = true;
-    const paths = [this.settings.backupVariable, REHEARSAL_STATUS_VARIABLE, DISK_USAGE_VARIABLE];
-    await Promise.all(paths.map((path) => this.read(path)));
-    this.isReading = false;
-    const now = this.runtime.now();
-    if (this.isSilenceExplained() || now < this.catchUpFrom) this.catchUpFrom = now;
-    const hadTime = now - this.catchUpFrom > CATCH_UP_MS;
+  private reportRehearsal({ repository, state, overdue, problem }: RehearsalAssessment): void {
+    const subject = `the restore rehearsal from the ${repository === "s3" ? "off-site" : "local"} repository`;
+    const failure = this.variables.get(REHEARSAL_STATUS_VARIABLE)?.[`${repository}Failure`] ?? "no cause was recorded";
+    const facts = { repository };
+    // A failure is new only if its task or step differs. The details after those vary from run to run.
+    const failed: Condition = {
+      key: identifyCause(failure.split(": ", 2).join()),
+      severity: "critical",
+      summary: `${subject} failed: ${failure}. See ${REHEARSAL_GUIDE}`,
+      facts: { ...facts, source: REHEARSAL_JOB },
+    };
+    const summary = `${problem}. Fix: see ${REHEARSAL_GUIDE}`;
+    const late: Condition = { key: "overdue", severity: "warning", summary, facts, ...AFTER_CATCHING_UP };
+    this.pages.report(`storage:${repository}`, state === "failed" ? [failed] : overdue ? [late] : [], {
+      kind: "backup",
+      describeRecovery: () => (state === "passed" ? `Resolved: ${subject} passes again` : undefined),
+    });
+  }
 
-    for (const { repository, state, overdue, problem } of this.assessRehearsals()) {
-      const subject = { repository };
-      if (overdue && hadTime) this.warn("backup", subject, `${problem}. Fix: see ${REHEARSAL_GUIDE}`);
-      else if (state === "passed") this.resolve("backup", subject, `the ${REHEARSAL_TITLES[repository]} passed`);
-    }
-    for (const trend of this.assessDisks()) {
-      const { disk, state, daysUntilFull = Infinity } = trend;
-      const summary = describeDiskTrend(trend);
-      const [unmeasured, filling] = ["unmeasured", "filling"].map((condition) => ({ disk, condition }));
-      if (state === "unmeasured") {
-        if (hadTime) this.warn("disk", unmeasured, `${summary}. Fix: gvfx logs backup-stream`);
-        continue;
-      }
-      this.resolve("disk", unmeasured, `the ${disk} disk is measured again`);
-      if (isFullSoon(trend)) this.warn("disk", filling, `${summary}. Fix: ${DISK_FIX}`);
-      else if (daysUntilFull > DISK_RESOLVE_DAYS) this.resolve("disk", filling, summary);
-    }
+  private reportDisk(trend: DiskTrend): void {
+    const { disk, state, daysUntilFull = Infinity } = trend;
+    const summary = describeDiskTrend(trend);
+    const raise = (condition: string, fix: string, more: Partial<Condition>): void =>
+      this.pages.raise(`storage:${disk}:${condition}`, "disk", {
+        severity: "warning",
+        summary: `${summary}. Fix: ${fix}`,
+        facts: { disk, condition },
+        ...more,
+      });
+    if (state === "unmeasured") return raise("unmeasured", "gvfx logs backup-stream", AFTER_CATCHING_UP);
+    this.pages.resolve(`storage:${disk}:unmeasured`, `Resolved: the ${disk} disk is measured again`);
+    const level = DISK_WORSE_DAYS.filter((days) => daysUntilFull <= days).length;
+    if (isFullSoon(trend)) raise("filling", DISK_FIX, { level });
+    else if (daysUntilFull > DISK_RESOLVE_DAYS) this.pages.resolve(`storage:${disk}:filling`, `Resolved: ${summary}`);
   }
 
   /** Returns the gauges, keyed by metric name without prefix, with labels. Omits unknown values. */
   gauges(): Record<string, number> {
     const gauges: Record<string, number> = {};
-    if (this.variables.has(REHEARSAL_STATUS_VARIABLE))
+    if (this.variables.get(REHEARSAL_STATUS_VARIABLE))
       for (const { repository, state, lastSuccess = "" } of this.assessRehearsals())
         gauges[`rehearsal_last_success{repository="${repository}",state="${state}"}`] =
           Date.parse(lastSuccess) / 1000 || 0;
@@ -105,39 +92,13 @@ export class StorageMonitor implements PageSource {
     return gauges;
   }
 
-  private async read(path: string): Promise<void> {
-    try {
-      this.variables.set(path, (await this.nomad.readVariable(path))?.Items ?? {});
-    } catch (error) {
-      this.runtime.log("warning", `${path} cannot be read: ${describeError(error)}`);
-    }
-  }
-
   private assessRehearsals(): RehearsalAssessment[] {
     const { backupVariable, rehearsals } = this.settings;
     const [results = {}, runs = {}] = [REHEARSAL_STATUS_VARIABLE, backupVariable].map((it) => this.variables.get(it));
-    return assessRehearsals(results, runs, rehearsals, this.runtime.now());
+    return assessRehearsals(results, runs, rehearsals, this.now());
   }
 
   private assessDisks(): DiskTrend[] {
-    return assessDiskTrends(this.variables.get(DISK_USAGE_VARIABLE) ?? {}, this.settings.disks, this.runtime.now());
-  }
-
-  private warn(kind: string, subject: object, summary: string): void {
-    const [key, now] = [identifyPage(subject), this.runtime.now()];
-    if (Math.abs(now - (this.warnings.get(key)?.at ?? -Infinity)) < ALERT_REPEAT_MS) return;
-    this.warnings.set(key, { at: now, summary });
-    this.runtime.log("warning", summary);
-    this.alert(kind, "warning", summary, subject);
-  }
-
-  private resolve(kind: string, subject: object, summary: string): void {
-    if (!this.warnings.delete(identifyPage(subject))) return;
-    this.runtime.log("info", summary);
-    this.alert(kind, "info", `Resolved: ${summary}`, subject);
-  }
-
-  listOpenPages(): OpenPage[] {
-    return [...this.warnings].map(([id, { summary }]) => ({ id, severity: "warning", summary }));
+    return assessDiskTrends(this.variables.get(DISK_USAGE_VARIABLE) ?? {}, this.settings.disks, this.now());
   }
 }

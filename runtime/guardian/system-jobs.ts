@@ -9,10 +9,8 @@ import { type NomadConnection, NomadClient } from "../shared/nomad";
 import { createThrottledCheck } from "./throttled-check";
 import type { MetricsSnapshot } from "./metrics";
 import type { ClockAndLogger } from "./clock-and-logger";
-import type { OpenPage, PageSource } from "./open-pages";
-
-/** Interval between repeated alerts about a job that stays down. A newly started guardian also repeats the alert. */
-const ALERT_REPEAT_MS = 3_600_000;
+import { identifyCause, type Condition } from "./paging/conditions";
+import type { PageStore } from "./paging/store";
 
 export interface SystemJobSettings {
   ids: readonly string[];
@@ -48,18 +46,12 @@ interface NodeRetryState {
   /** Delay to apply after the next evaluation. */
   pauseMs: number;
   /** When the job was first seen running after its last failure. */
-  runningSince: number | undefined;
-  /** When the operator was last alerted that evaluations are not helping. */
-  alertedAt: number | undefined;
-  /** The text of that alert. */
-  summary?: string;
-  /** Whether the last check found the job missing on the node. The resolution is sent only much later. */
-  isMissing?: boolean;
+  runningSince?: number;
   /** The error from the last evaluation request, if it failed. */
-  evaluationError: string | undefined;
+  evaluationError?: string;
 }
 
-export class SystemJobRescheduler implements PageSource {
+export class SystemJobRescheduler {
   private readonly nomad: NomadClient;
   private readonly now: () => number;
   private readonly log: ClockAndLogger["log"];
@@ -77,7 +69,7 @@ export class SystemJobRescheduler implements PageSource {
     private readonly settings: SystemJobSettings & { namespace: string },
     nomad: NomadConnection,
     { now, log }: ClockAndLogger,
-    private readonly alert: (severity: string, summary: string, facts: Record<string, string | number>) => void,
+    private readonly pages: PageStore,
   ) {
     this.nomad = new NomadClient(nomad, settings.namespace);
     this.now = now;
@@ -92,6 +84,7 @@ export class SystemJobRescheduler implements PageSource {
       const missing = await this.findMissingPlacements(id);
       this.failed.set(id, missing.length);
       this.logCheckError(id, undefined);
+      this.report(id, missing);
       await this.evaluateIfDue(id, missing);
     } catch (error) {
       this.failed.delete(id);
@@ -136,10 +129,7 @@ export class SystemJobRescheduler implements PageSource {
       .filter(({ allocation }) => !allocation || !isLiveAllocation(allocation));
   }
 
-  /**
-   * Deletes the retry state of nodes that have no allocation, or on which the job has run for `longestPauseMs`. Reports
-   * the recovery if the failure was alerted.
-   */
+  /** Deletes the retry state of nodes that have no allocation, or on which the job has run for `longestPauseMs`. */
   private pruneRetryStates(id: string, newest: readonly Allocation[]): void {
     const now = this.now();
     const places = this.retryStatesForJob(id);
@@ -149,12 +139,7 @@ export class SystemJobRescheduler implements PageSource {
       else if (allocation.ClientStatus !== "running") retry.runningSince = undefined;
       else {
         retry.runningSince ??= now;
-        if (now - retry.runningSince < this.settings.longestPauseMs) continue;
-        places.delete(key);
-        if (retry.alertedAt === undefined) continue;
-        const summary = `${id} has been running again on ${allocation.NodeName} for ${Math.round((now - retry.runningSince) / 60_000)} min`;
-        this.log("info", summary);
-        this.alert("info", summary, { job: id, node: allocation.NodeName, allocation: allocation.ID });
+        if (now - retry.runningSince >= this.settings.longestPauseMs) places.delete(key);
       }
     }
   }
@@ -165,27 +150,22 @@ export class SystemJobRescheduler implements PageSource {
     return places;
   }
 
+  private retryStateOf(id: string, node: string): NodeRetryState {
+    const places = this.retryStatesForJob(id);
+    const retry = places.get(node) ?? { tries: 0, dueAt: -Infinity, pauseMs: this.settings.firstPauseMs };
+    places.set(node, retry);
+    return retry;
+  }
+
   /** Evaluates the job once if a retry is due for any node on which it is not running. */
   private async evaluateIfDue(id: string, missing: readonly MissingPlacement[]): Promise<void> {
-    const { firstPauseMs, longestPauseMs, alertAfter } = this.settings;
+    const { longestPauseMs } = this.settings;
     const now = this.now();
-    const places = this.retryStatesForJob(id);
-    const due = missing.flatMap((placement) => {
-      const retry: NodeRetryState = places.get(placement.node) ?? {
-        tries: 0,
-        dueAt: -Infinity,
-        pauseMs: firstPauseMs,
-        runningSince: undefined,
-        alertedAt: undefined,
-        evaluationError: undefined,
-      };
-      places.set(placement.node, retry);
-      return now < retry.dueAt ? [] : [{ lost: placement, place: retry }];
-    });
-    for (const [node, retry] of places) retry.isMissing = missing.some((placement) => placement.node === node);
+    const due = missing
+      .map((placement) => ({ lost: placement, place: this.retryStateOf(id, placement.node) }))
+      .filter(({ place }) => now >= place.dueAt);
     if (due.length === 0) return;
-    for (const { lost: placement, place: retry } of due) {
-      if (retry.tries >= alertAfter) this.alertOnPersistentFailure(id, placement, retry);
+    for (const { place: retry } of due) {
       // Count the attempt before the request, so that a lost response cannot cause a tight retry loop.
       retry.tries += 1;
       retry.dueAt = now + retry.pauseMs;
@@ -204,10 +184,28 @@ export class SystemJobRescheduler implements PageSource {
     }
   }
 
-  private alertOnPersistentFailure(id: string, placement: MissingPlacement, retry: NodeRetryState): void {
-    const now = this.now();
-    if (retry.alertedAt !== undefined && now - retry.alertedAt < ALERT_REPEAT_MS) return;
-    retry.alertedAt = now;
+  /** Reports the nodes on which evaluations have not helped. A crash loop keeps the page open. */
+  private report(id: string, missing: readonly MissingPlacement[]): void {
+    const { alertAfter, longestPauseMs } = this.settings;
+    const open = this.pages.listOpenKeys(`job:${id}`);
+    const conditions = missing.flatMap((placement) => {
+      const retry = this.retryStateOf(id, placement.node);
+      const openKey = open.findLast((key) => key === "" || key.startsWith(`${placement.name}:`));
+      const hasNotHelped = retry.tries >= alertAfter && this.now() >= retry.dueAt;
+      if (!hasNotHelped && openKey === undefined) return [];
+      // A garbage-collected allocation is no new cause.
+      const cause = placement.allocation && identifyCause(describeAllocationFailure(placement.allocation));
+      const key = (cause === undefined && openKey) || `${placement.name}:${cause ?? ""}`;
+      return [{ key, ...this.describeFailure(id, placement, retry) }];
+    });
+    this.pages.report(`job:${id}`, conditions, {
+      kind: "system-job",
+      resolveAfterMs: longestPauseMs,
+      describeRecovery: (key) => `Resolved: ${id} is no longer missing on ${key.split(":")[0] || "any node"}`,
+    });
+  }
+
+  private describeFailure(id: string, placement: MissingPlacement, retry: NodeRetryState): Condition {
     const { namespace } = this.settings;
     const tried = retry.evaluationError
       ? `could not be evaluated in ${retry.tries} attempts (${retry.evaluationError}). Fix: nomad job eval -namespace ${namespace} -force-reschedule ${id}`
@@ -215,27 +213,13 @@ export class SystemJobRescheduler implements PageSource {
         "See: nomad " +
         `${placement.allocation ? `alloc status -namespace ${namespace} ${placement.allocation.ID.slice(0, 8)}` : `job status -namespace ${namespace} ${id}`}`;
     const summary = `${id} is not running on ${placement.name}: ${describeMissingPlacement(placement)}; the job ${tried}`;
-    retry.summary = summary;
-    this.log("error", summary);
-    this.alert("critical", summary, {
-      job: id,
-      node: placement.name,
-      allocation: placement.allocation?.ID ?? "none",
-      tries: retry.tries,
-    });
+    const facts = { job: id, node: placement.name, allocation: placement.allocation?.ID ?? "none", tries: retry.tries };
+    return { severity: "critical", summary, facts };
   }
 
   /** Returns the evaluation and failure counts by job ID, for the metrics. */
   collectMetrics(): MetricsSnapshot["systemJobs"] {
     return { evaluations: Object.fromEntries(this.evaluations), failed: Object.fromEntries(this.failed) };
-  }
-
-  listOpenPages(): OpenPage[] {
-    return [...this.retryStates].flatMap(([id, places]) =>
-      [...places.values()].flatMap(({ summary, isMissing }) =>
-        summary && isMissing ? [{ id: `job:${id}`, severity: "critical", summary }] : [],
-      ),
-    );
   }
 }
 

@@ -10,12 +10,13 @@ export function createThrottledCheck(
   now: () => number,
   checkJob: (id: string) => Promise<void>,
 ): () => Promise<void> {
-  let nextAt = -Infinity;
+  let startedAt = -Infinity;
   let isRunning = false;
   return async () => {
-    if (isRunning || now() < nextAt) return;
+    // A clock that steps back must not suspend the checks.
+    if (isRunning || Math.abs(now() - startedAt) < intervalMs) return;
     isRunning = true;
-    nextAt = now() + intervalMs;
+    startedAt = now();
     try {
       await Promise.all(ids.map(checkJob));
     } finally {

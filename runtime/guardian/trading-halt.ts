@@ -17,16 +17,10 @@ import {
 } from "./halt-record";
 import { sendHttpRequest, tryParseJson } from "../shared/http";
 import { describeError } from "../shared/errors";
-import type { IncidentNotifier } from "./incident";
 import type { KvEntry, CutoverSwitches } from "./cutover-switches";
 import type { ClockAndLogger } from "./clock-and-logger";
-import type { OpenPage, PageSource } from "./open-pages";
-
-/** Identifies the last alert that was sent about a halt or its resume. */
-export interface HaltAnnouncement {
-  since: string;
-  resumed: boolean;
-}
+import type { PageStore } from "./paging/store";
+import type { MonitorMemory } from "./state";
 
 /**
  * Check interval during a halt. A caller that bypasses the gateway and clears the kill switch can trade for about this
@@ -36,15 +30,13 @@ export const HALT_CHECK_INTERVAL_MS = 1_000;
 /** Longer than the app's own 4 s timeout for reading its configuration. */
 const API_TIMEOUT_MS = 5_000;
 
-export class TradingHaltEnforcer implements PageSource {
+export class TradingHaltEnforcer {
   /** The halt record as last read from Consul. */
   private record: HaltRecord | undefined;
   /** The active halt, if any. */
   halt: TradingHalt | undefined;
   /** Whether the halt record has been read from Consul at least once. */
   hasReadRecord = false;
-  /** The last announcement. Stored with the open incidents, so that a replacement guardian does not repeat it. */
-  announced: HaltAnnouncement | undefined;
   private checking = false;
   private nextIdleCheckAt = -Infinity;
   private lastProblems = "";
@@ -57,7 +49,8 @@ export class TradingHaltEnforcer implements PageSource {
     private readonly settings: { api: string; apiToken: string; key: string; idleIntervalMs: number },
     private readonly consul: Pick<CutoverSwitches, "request">,
     private readonly runtime: ClockAndLogger,
-    private readonly notify: IncidentNotifier,
+    private readonly pages: Pick<PageStore, "notify">,
+    private readonly memory: MonitorMemory,
   ) {}
 
   /**
@@ -90,23 +83,24 @@ export class TradingHaltEnforcer implements PageSource {
     }
   }
 
-  /** Sends one alert for each halt, and one for its resume. */
+  /** Sends one notice for each halt, and one for its resume. A halt is the operator's own order, so it is no page. */
   announce(): void {
-    const { record } = this;
+    const { record, memory } = this;
     // Without an active halt, use the halt record from Consul, because a halt may have been ordered and resumed between
     // two checks.
     const halt = this.halt ?? record;
     if (!halt) return;
-    const facts = { since: halt.since, reason: halt.reason };
-    if (this.announced?.since !== halt.since || (this.halt && this.announced.resumed)) {
-      this.announced = { since: halt.since, resumed: false };
-      const summary = `Trading was halted: ${halt.reason}. Open positions stay open. To resume: gvfx trading resume`;
-      this.notify("trading-halt", "warning", summary, facts);
-    }
-    if (!this.halt && !this.announced.resumed) {
-      this.announced = { since: halt.since, resumed: true };
-      this.notify("trading-halt", "info", `Trading was resumed. The halt's reason was: ${halt.reason}`, facts);
-    }
+    const notify = (resumed: boolean, summary: string): void => {
+      const [kind, facts] = ["trading-halt", { since: halt.since, reason: halt.reason }];
+      memory.announced = { since: halt.since, resumed };
+      // The ID lets a destination with incidents resolve the halt's.
+      const update = { change: resumed ? "resolved" : "new", pages: [{ id: kind, revision: 1 }] } as const;
+      this.pages.notify({ kind, severity: resumed ? "info" : "warning", summary, facts }, update);
+    };
+    if (memory.announced?.since !== halt.since || (this.halt && memory.announced.resumed))
+      notify(false, `Trading was halted: ${halt.reason}. Open positions stay open. To resume: gvfx trading resume`);
+    if (!this.halt && !memory.announced?.resumed)
+      notify(true, `Trading was resumed. The halt's reason was: ${halt.reason}`);
   }
 
   /** Reads the halt record from Consul, and returns the key's modify index for a check-and-set write. */
@@ -160,10 +154,5 @@ export class TradingHaltEnforcer implements PageSource {
     const response = tryParseJson<T>(text);
     if (status !== 200 || !response) throw new Error(`${method} ${path} answered ${status}`);
     return response;
-  }
-
-  /** A halt is the operator's own order, so its announcement is no page. `gvfx status` shows the halt itself. */
-  listOpenPages(): OpenPage[] {
-    return [];
   }
 }

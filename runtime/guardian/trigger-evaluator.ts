@@ -1,10 +1,11 @@
-/** Evaluates the rollback triggers, and reports each change of a verdict. */
+/** Evaluates the rollback triggers, and reports those that do not pass. */
 import type { AutoRollback } from "./auto-rollback";
 import { ROLLBACK_TRIGGER_NAMES, type GuardianConfig, type RollbackTriggerName } from "./config";
 import type { ClockAndLogger } from "./clock-and-logger";
 import type { CutoverLedgerWriter } from "./ledger";
 import type { MetricsSnapshot } from "./metrics";
-import type { OutageMonitor } from "./outages";
+import type { Condition } from "./paging/conditions";
+import type { PageStore } from "./paging/store";
 import type { SwitchTracker } from "./switch-tracker";
 import {
   combineVerdicts,
@@ -13,16 +14,10 @@ import {
   type TriggerSample,
   type TriggerVerdict,
 } from "./verdict";
-import type { OpenPage, PageSource } from "./open-pages";
 
-const SEVERITY_BY_VERDICT = { fail: "critical", inconclusive: "warning", pass: "info" };
-
-export class TriggerEvaluator implements PageSource {
-  /**
-   * The verdict last reported to the operator, by rollback trigger. A trigger's first pass is stored without being
-   * reported.
-   */
-  private readonly reported: Partial<Record<RollbackTriggerName, string>> = {};
+export class TriggerEvaluator {
+  /** The triggers that have passed. A guardian always starts with too few samples, which is no fault. */
+  private readonly passed = new Set<RollbackTriggerName>();
   readonly judgements: Partial<Record<RollbackTriggerName, TriggerResult>> = {};
 
   constructor(
@@ -31,12 +26,11 @@ export class TriggerEvaluator implements PageSource {
     private readonly samples: Readonly<Record<RollbackTriggerName, readonly TriggerSample[]>>,
     private readonly switches: SwitchTracker,
     private readonly rollback: AutoRollback,
-    private readonly outages: Pick<OutageMonitor, "explainsErrors">,
     private readonly ledger: Pick<CutoverLedgerWriter, "append">,
-    private readonly alert: (severity: string, summary: string, facts: object) => void,
+    private readonly pages: PageStore,
   ) {}
 
-  /** Judges every trigger. Logs, records and alerts on each verdict that changed. */
+  /** Judges every trigger. Logs and records each verdict that changed. */
   evaluate(): void {
     for (const name of ROLLBACK_TRIGGER_NAMES) {
       const before = this.judgements[name]?.verdict;
@@ -60,30 +54,29 @@ export class TriggerEvaluator implements PageSource {
     }
   }
 
-  private reportVerdict(name: RollbackTriggerName, facts: TriggerResult): void {
-    const { verdict, reason } = facts;
-    const previous = this.reported[name];
-    // A guardian always starts with too few samples, so neither the initial inconclusive verdict nor the first pass is
-    // alerted.
-    if (previous === undefined && verdict !== "fail")
-      return void (this.reported[name] = verdict === "pass" ? verdict : undefined);
-    if (this.isUnsampled(name, verdict)) return;
-    // Do not alert on a trigger verdict that an outage explains, because the outage has its own page. A failing trigger
-    // is still reported if a rollback can help.
-    const advice =
-      this.switches.last?.owner.value === "nomad" && this.requiresRollback(name) ? this.rollback.formatAdvice() : "";
-    const explained = this.outages.explainsErrors() || (verdict === "fail" && !this.requiresRollback(name));
-    if (verdict === previous || (previous !== "fail" && !advice && explained)) return;
-    this.reported[name] = verdict;
-    this.alert(SEVERITY_BY_VERDICT[verdict], `${name} is ${verdict}: ${reason}. ${advice}`.trim(), {
-      ...facts,
-      previous: previous ?? "none",
-    });
-  }
-
-  /** An inconclusive error ratio is expected while traffic goes to legacy: Nomad's services are then not sampled. */
-  private isUnsampled(name: RollbackTriggerName, verdict: TriggerVerdict): boolean {
-    return verdict === "inconclusive" && name.endsWith("ErrorRatio") && this.switches.last?.traffic.value === "legacy";
+  private reportVerdict(name: RollbackTriggerName, result: TriggerResult): void {
+    const { verdict, reason } = result;
+    const [id, summary] = [`verdict:${name}`, `${name} is ${verdict}: ${reason}.`];
+    const open = this.pages.listOpenKeys(id);
+    const paged = open.length > 0 && (open.join() === "inconclusive" ? "inconclusive" : "fail");
+    const previous = paged || (this.passed.has(name) ? "pass" : "none");
+    const facts = { ...result, previous };
+    if (verdict === "pass") this.passed.add(name);
+    if (verdict === "pass") return this.pages.resolve(id, { summary, facts });
+    // Nomad's services are not sampled while traffic goes to legacy.
+    if (verdict === "inconclusive" && name.endsWith("ErrorRatio") && this.switches.last?.traffic.value === "legacy")
+      return this.pages.resolve(id, { summary: `No longer checked: ${name}, because traffic goes to legacy.`, facts });
+    const conditions: Condition[] = [];
+    if (verdict === "inconclusive" && previous !== "none" && previous !== "fail")
+      conditions.push({ key: verdict, severity: "warning", summary, facts });
+    // Errors that a data plane outage explains require no rollback, and have that outage's page.
+    if (this.requiresRollback(name)) {
+      const advice = this.switches.last?.owner.value === "nomad" ? this.rollback.formatAdvice() : "";
+      // No rule inhibits a failure that a rollback can fix.
+      const key = advice || open.includes("rollback") ? "rollback" : "fail";
+      conditions.push({ key, severity: "critical", summary: `${summary} ${advice}`.trim(), facts });
+    }
+    this.pages.report(id, conditions, { kind: "verdict" });
   }
 
   private requiresRollback(name: RollbackTriggerName): boolean {
@@ -135,15 +128,5 @@ export class TriggerEvaluator implements PageSource {
         { ...(this.judgements[name] ?? none), threshold: this.settings.triggers[name].threshold },
       ]),
     );
-  }
-
-  listOpenPages(): OpenPage[] {
-    return ROLLBACK_TRIGGER_NAMES.flatMap((name) => {
-      const { verdict = "pass", reason } = this.judgements[name] ?? {};
-      if (verdict === "pass" || verdict !== this.reported[name] || this.isUnsampled(name, verdict)) return [];
-      return [
-        { id: `verdict:${name}`, severity: SEVERITY_BY_VERDICT[verdict], summary: `${name} is ${verdict}: ${reason}` },
-      ];
-    });
   }
 }

@@ -1,50 +1,31 @@
-/** Delivers an alert in the format that its destination accepts. Used by the guardian, the backup and the CLI. */
+/** Delivers alerts and heartbeats, and interprets the replies. Used by the guardian, the backup and the CLI. */
+import {
+  authorizationHeaders,
+  buildAlertRequests,
+  escapeAndTruncate,
+  selectFormat,
+  type Alert,
+  type AlertSecrets,
+  type DestinationSettings,
+  type UrlOrSecretName,
+} from "./alert-formats";
 import { sendHttpRequest, tryParseJson, type HttpResponse } from "./http";
 
-type AlertFormat = "json" | "slack" | "discord" | "telegram" | "ntfy";
-
-/** A URL, or the name of the secret that holds it. */
-type UrlOrSecretName = string | { secret: string };
-
-export interface DestinationSettings {
-  destination: UrlOrSecretName;
-  format?: AlertFormat;
-  deadManUrl?: UrlOrSecretName;
-}
-
-export interface Alert {
-  source: string;
-  environment: string;
-  namespace?: string;
-  mode?: string;
-  at: string;
-  kind: string;
-  severity: string;
-  summary: string;
-}
-
-export type AlertSecrets = Readonly<Record<string, string | undefined>>;
-
 interface ErrorBody {
+  ok?: unknown;
   description?: unknown;
+  errors?: unknown[];
   message?: unknown;
   error?: { message?: unknown };
   detail?: unknown;
-  parameters?: { migrate_to_chat_id?: number };
+  retry_after?: number;
+  parameters?: { migrate_to_chat_id?: number; retry_after?: number };
 }
 
 export const ALERT_SECRETS = ["ALERT_TOKEN", "ALERT_URL", "DEAD_MAN_URL", "BACKUP_DEAD_MAN_URL"];
 const TIMEOUT_MS = 10_000;
-const FORMAT_BY_HOST: Readonly<Record<string, AlertFormat>> = {
-  "hooks.slack.com": "slack",
-  "discord.com": "discord",
-  "discordapp.com": "discord",
-  "api.telegram.org": "telegram",
-  "ntfy.sh": "ntfy",
-};
-const NTFY_PRIORITY: Readonly<Record<string, string>> = { critical: "5", warning: "4" };
-const SLACK_ENTITIES: Readonly<Record<string, string>> = { "&": "&amp;", "<": "&lt;", ">": "&gt;" };
-const DISCORD_SUPPRESS_EMBEDS = 4;
+/** Healthchecks answers a ping that it has not counted with status 200. */
+const IGNORED_PING = /^OK \((not found|rate limited)\)/;
 const MAX_REASON_BYTES = 200;
 /** Minimum length of a URL part to redact from errors. Shorter parts, such as "api", are ordinary words. */
 const MIN_SECRET_LENGTH = 4;
@@ -55,20 +36,19 @@ export class AlertRejectedError extends Error {
   readonly retryAfterMs: number;
 
   /** @param reason The destination's explanation, with secrets redacted. */
-  constructor({ status, retryAfter }: HttpResponse, reason?: string) {
+  constructor({ status, text, retryAfter = "" }: HttpResponse, reason?: string) {
     super(`the destination answered ${status}${reason ? `: ${reason}` : ""}`);
     this.status = status;
-    this.retryAfterMs = Number(retryAfter) * 1_000 || 0;
+    // Discord and Telegram give the seconds in the body. The header has seconds or a date.
+    const body = tryParseJson<ErrorBody | null>(text);
+    const seconds = Number(body?.retry_after ?? body?.parameters?.retry_after ?? retryAfter);
+    this.retryAfterMs = seconds * 1_000 || Date.parse(retryAfter) - Date.now() || 0;
   }
 }
 
-function detectFormat(url: string | URL): AlertFormat {
-  return FORMAT_BY_HOST[new URL(url).hostname.replace(/^(canary|ptb)\.(?=discord)/, "")] ?? "json";
-}
-
 /** Returns whether alerts to this destination are authenticated only by ALERT_TOKEN. */
-export function needsAlertToken({ destination, format }: DestinationSettings): boolean {
-  return typeof destination === "string" && (format ?? detectFormat(destination)) === "json";
+export function needsAlertToken(settings: DestinationSettings): boolean {
+  return typeof settings.destination === "string" && selectFormat(settings, settings.destination) === "json";
 }
 
 /**
@@ -89,84 +69,6 @@ export function resolveUrl(source: UrlOrSecretName, secrets: AlertSecrets): URL 
 }
 
 /**
- * Escapes text and truncates it to `maxBytes` of UTF-8, which also satisfies a limit in characters. Never splits an
- * escape sequence.
- */
-function escapeAndTruncate(
-  text: string,
-  maxBytes: number,
-  escape: (character: string) => string = (character) => character,
-): string {
-  let room = maxBytes - Buffer.byteLength("…");
-  const parts = [...text].map(escape);
-  const end = parts.findIndex((part) => (room -= Buffer.byteLength(part)) < 0);
-  return end < 0 ? parts.join("") : `${parts.slice(0, end).join("")}…`;
-}
-
-/**
- * Builds the HTTP request for an alert in the destination's format. Markup and mentions are disabled in every format,
- * because summaries quote other programs' errors.
- */
-export function buildAlertRequest(
-  settings: DestinationSettings,
-  secrets: AlertSecrets,
-  alert: Alert,
-): { url: URL; body: string; headers?: Record<string, string> } {
-  const url = resolveUrl(settings.destination, secrets);
-  const text = `${alert.severity.toUpperCase()} ${alert.environment}, ${alert.at.slice(0, 19).replace("T", " ")} UTC\n${alert.summary}`;
-  switch (settings.format ?? detectFormat(url)) {
-    case "json":
-      return { url, body: JSON.stringify(alert), headers: authorizationHeaders(secrets) };
-    case "slack":
-      return {
-        url,
-        body: JSON.stringify({
-          text: escapeAndTruncate(text, 4_000, (character) => SLACK_ENTITIES[character] ?? character),
-          mrkdwn: false,
-          unfurl_links: false,
-        }),
-      };
-    case "discord": {
-      // Without `wait`, Discord confirms a message before it has stored it.
-      url.searchParams.set("wait", "true");
-      const content = escapeAndTruncate(text, 2_000, (character) => character.replace(/[\\*_~`|<>#[\]-]/, "\\$&"));
-      return {
-        url,
-        body: JSON.stringify({ content, allowed_mentions: { parse: [] }, flags: DISCORD_SUPPRESS_EMBEDS }),
-      };
-    }
-    case "telegram": {
-      url.searchParams.delete("parse_mode");
-      const parameters = Object.fromEntries(url.searchParams);
-      if (!parameters.chat_id)
-        throw new Error(
-          "The Telegram URL names no chat, so no alert can be sent. Fix: end it with /sendMessage?chat_id=<id>",
-        );
-      url.search = "";
-      return {
-        url,
-        body: JSON.stringify({
-          ...parameters,
-          text: escapeAndTruncate(text, 4_096),
-          link_preview_options: { is_disabled: true },
-        }),
-      };
-    }
-    case "ntfy":
-      // ntfy turns a message of 4,096 bytes or more into an attachment.
-      return {
-        url,
-        body: escapeAndTruncate(text, 4_000),
-        headers: {
-          "content-type": "text/plain; charset=utf-8",
-          "x-priority": NTFY_PRIORITY[alert.severity] ?? "3",
-          ...authorizationHeaders(secrets),
-        },
-      };
-  }
-}
-
-/**
  * Posts an alert to its destination.
  * @param send HTTP client. The CLI passes its own.
  * @throws If the destination does not accept the alert.
@@ -177,14 +79,17 @@ export async function sendAlert(
   alert: Alert,
   send: typeof sendHttpRequest = sendHttpRequest,
 ): Promise<void> {
-  const { url, body, headers } = buildAlertRequest(settings, secrets, alert);
-  const post = (content: string) => send(url.href, { method: "POST", body: content, headers, timeoutMs: TIMEOUT_MS });
-  let response = await post(body);
-  // A Telegram group that was upgraded to a supergroup has a new chat ID, which the error response contains.
-  const movedTo = tryParseJson<ErrorBody>(response.text)?.parameters?.migrate_to_chat_id;
-  if (movedTo && response.status === 400 && (settings.format ?? detectFormat(url)) === "telegram")
-    response = await post(JSON.stringify({ ...JSON.parse(body), chat_id: String(movedTo) }));
-  throwIfRejected(response, resolveUrl(settings.destination, secrets), secrets);
+  const destination = resolveUrl(settings.destination, secrets);
+  const format = selectFormat(settings, destination);
+  for (const { url, body, headers } of buildAlertRequests(format, destination, secrets, alert)) {
+    const post = (content: string) => send(url.href, { method: "POST", body: content, headers, timeoutMs: TIMEOUT_MS });
+    let response = await post(body);
+    // A Telegram group that was upgraded to a supergroup has a new chat ID, which the error response contains.
+    const movedTo = tryParseJson<ErrorBody>(response.text)?.parameters?.migrate_to_chat_id;
+    if (movedTo && response.status === 400 && format === "telegram")
+      response = await post(JSON.stringify({ ...JSON.parse(body), chat_id: String(movedTo) }));
+    throwIfRejected(response, destination, secrets);
+  }
 }
 
 /**
@@ -202,12 +107,9 @@ export async function sendHeartbeat(
   throwIfRejected(await sendHttpRequest(url.href, { headers, timeoutMs: TIMEOUT_MS }), url, secrets);
 }
 
-function authorizationHeaders({ ALERT_TOKEN }: AlertSecrets): Record<string, string> {
-  return ALERT_TOKEN ? { authorization: `Bearer ${ALERT_TOKEN}` } : {};
-}
-
 function throwIfRejected(response: HttpResponse, url: URL, secrets: AlertSecrets): void {
-  if (response.status >= 200 && response.status <= 299) return;
+  const isIgnored = IGNORED_PING.test(response.text) || tryParseJson<ErrorBody | null>(response.text)?.ok === false;
+  if (response.status >= 200 && response.status <= 299 && !isIgnored) return;
   const reason = redactSecrets(extractErrorMessage(response.text), url, secrets)
     .replace(/[\s\p{Cc}]+/gu, " ")
     .trim();
@@ -215,14 +117,14 @@ function throwIfRejected(response: HttpResponse, url: URL, secrets: AlertSecrets
 }
 
 /**
- * Extracts the error message from a response body. Telegram, Discord and ntfy use a JSON field, Slack uses plain text,
+ * Extracts the error message from a response body. Slack and Healthchecks use plain text, the others a JSON field,
  * and a proxy uses an HTML title.
  */
 function extractErrorMessage(body: string): string {
   const json = tryParseJson<ErrorBody | null>(body);
   if (typeof json === "object")
     return (
-      [json?.description, json?.message, json?.error, json?.error?.message, json?.detail].find(
+      [json?.description, json?.errors?.[0], json?.message, json?.error, json?.error?.message, json?.detail].find(
         (text) => typeof text === "string",
       ) ?? ""
     );

@@ -1,13 +1,23 @@
-/** Reads what the guardian and the worker report, from their allocations' own ports. Nomad's reader token is enough. */
+/**
+ * Reads what the guardian and the worker report, from their allocations' own ports. Nomad's reader token is enough.
+ * Also reads and writes the silences that the guardian obeys.
+ */
 import { z } from "zod";
 import type { MarketDataReport } from "../../contracts/market-data-report";
 import { JOBS } from "../../contracts/services";
-import { OPEN_PAGES_PATH, type OpenPage } from "../../runtime/guardian/open-pages";
+import { OPEN_PAGES_PATH } from "../../runtime/guardian/paging/conditions";
+import {
+  parseSilences,
+  SILENCES_VARIABLE,
+  type PageReport,
+  type Silence,
+} from "../../runtime/guardian/paging/silences";
 import { WORK_REPORT_PATH } from "../../runtime/shared/work-report";
 import { gvfxInvocation } from "../command/invocation";
 import type { AllocationAddress, Connection } from "./connection";
 import type { TransportOptions } from "./http";
 import { NomadApi } from "./nomad/api";
+import { NomadVariablesClient } from "./nomad/variables";
 
 type AllocationAccess = Pick<Connection, "nomad" | "readAllocation">;
 
@@ -47,9 +57,24 @@ const marketDataSchema: z.ZodType<MarketDataReport> = z.object({
     .optional(),
 });
 const workReportSchema = z.object({ marketData: marketDataSchema.optional() });
-const openPagesSchema = z.object({
-  pages: z.array(z.object({ id: z.string(), severity: z.string(), summary: z.string() })),
+const conditionsSchema = z.record(
+  z.string(),
+  z.object({ severity: z.enum(["critical", "warning"]), level: z.number() }),
+);
+/** The guardian of 1.2.0 has no conditions and no silences. */
+const pageReportSchema = z.object({
+  pages: z.array(
+    z.object({
+      id: z.string(),
+      severity: z.string(),
+      summary: z.string(),
+      conditions: conditionsSchema.default({}),
+      silencedUntil: z.string().optional(),
+    }),
+  ),
   isComplete: z.boolean(),
+  silences: z.array(z.object({ id: z.string(), until: z.string(), conditions: conditionsSchema })).default([]),
+  undelivered: z.object({ count: z.number(), error: z.string() }).optional(),
 });
 
 /** Lists a job's running allocations, without those that are being replaced. */
@@ -94,11 +119,11 @@ export async function readMarketDataReport(
   return undefined;
 }
 
-/** Returns the guardian's open pages. @throws Error if it cannot be asked, or does not know them all */
-export async function readOpenPages(
+/** Returns the guardian's open pages and silences. @throws Error if it cannot be asked, or does not know them all */
+export async function readPageReport(
   connection: AllocationAccess & Pick<Connection, "env">,
   signal?: AbortSignal,
-): Promise<OpenPage[]> {
+): Promise<PageReport> {
   const gvfx = gvfxInvocation(connection.env.name);
   const guardians = await locateAllocations(connection, JOBS.guardian, { signal });
   if (guardians.length === 0) throw new Error(`${JOBS.guardian} is not running. Fix: ${gvfx} deploy cutover`);
@@ -107,7 +132,36 @@ export async function readOpenPages(
     const fix = /\b404$/.test(message) ? `. The guardian is of an earlier version. Fix: ${gvfx} deploy cutover` : "";
     throw new Error(message + fix);
   });
-  const { pages, isComplete } = openPagesSchema.parse(response);
-  if (!isComplete) throw new Error(`the guardian has not read its predecessor's pages yet. See: ${gvfx} logs guardian`);
-  return pages;
+  const report = pageReportSchema.parse(response);
+  if (!report.isComplete)
+    throw new Error(`the guardian has not read its predecessor's pages yet. See: ${gvfx} logs guardian`);
+  return report;
+}
+
+/** Returns the stored silences, including expired ones. */
+export async function readSilences(connection: Pick<Connection, "nomad">): Promise<Silence[]> {
+  const variables = new NomadVariablesClient(connection.nomad("reader"), "the reader's or the operator's token");
+  return parseSilences((await variables.find(SILENCES_VARIABLE))?.items);
+}
+
+/**
+ * Changes the stored silences with check-and-set.
+ * @param change returns undefined to change nothing
+ * @returns whether they were changed
+ */
+export async function updateSilences(
+  connection: Pick<Connection, "nomad">,
+  change: (stored: readonly Silence[]) => readonly Silence[] | undefined,
+): Promise<boolean> {
+  const variables = new NomadVariablesClient(
+    connection.nomad("operator"),
+    "the operator's token, and deploy foundation after an upgrade",
+  );
+  for (;;) {
+    const stored = await variables.find(SILENCES_VARIABLE);
+    const silences = change(parseSilences(stored?.items));
+    if (!silences) return false;
+    if (await variables.replace(SILENCES_VARIABLE, { silences: JSON.stringify(silences) }, stored?.index ?? 0))
+      return true;
+  }
 }

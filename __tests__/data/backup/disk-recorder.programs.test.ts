@@ -44,7 +44,7 @@ describeUnless(["minio", "mc"].every(isInstalled) ? undefined : "minio or mc is 
     await minio.create();
     const templates = backupStreamJob(environment, pinned).group.tasks.flatMap((task) => task.templates ?? []);
     const ofJob = JSON.parse(templates.find(({ destination }) => destination === "local/settings.json")!.data);
-    const local = { objectstore: minio.url, streamsFolder: folder, alerts: { destination: nomad.url } };
+    const local = { objectstore: minio.url, streamsFolder: folder };
     settings = { ...ofJob, ...local, disks: { ...ofJob.disks, backupFolder: folder } };
   }, 120_000);
   beforeEach(() => void ([items, isReadable, now] = [undefined, true, START + 4 * DAY]));

@@ -101,7 +101,6 @@ class MirrorFixture {
       statusVariable: "gvfx/backup/stream",
       backupJob: "gvfx-backup",
       dataJobs: [],
-      alerts: { destination: closed },
     };
     const file = join(this.root, "settings.json");
     writeFileSync(file, JSON.stringify(settings));

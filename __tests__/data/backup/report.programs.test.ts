@@ -1,5 +1,5 @@
 /** Tests the bundled `report` task: the status that it writes, and the alerts and heartbeats that it sends. */
-import { rmSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { BackupStatus } from "../../../contracts/backup";
 import { runReportStep } from "../../../runtime/backup/report";
@@ -29,6 +29,7 @@ afterEach(async () => {
 const report = (changes: Partial<BackupSettings> = {}) =>
   runStep("report", folder, testSettings(services.url, { volume: volume.root, ...changes }));
 const status = () => services.variable?.Items as (BackupStatus & Record<string, string>) | undefined;
+const hasFailed = () => (status()?.lastFailure ?? "") > (status()?.lastSuccess ?? "");
 const RECOVERY_POINT = "2026-01-01T12:00:00Z";
 
 const REPOSITORY = "a1".repeat(32);
@@ -108,7 +109,7 @@ describe("with a stream", () => {
   });
 });
 
-test("a failure alerts once with its reason, keeps the last success and sends no heartbeat; the next success resolves it", async () => {
+test("a failure is recorded with its reason for the guardian, keeps the last success and sends no heartbeat", async () => {
   writeStoredRun();
   await report();
   const good = status()!;
@@ -121,19 +122,11 @@ test("a failure alerts once with its reason, keeps the last success and sends no
     recoveryPoint: RECOVERY_POINT,
     failure: "database: pg_basebackup: the server went away",
   });
-  expect(services.alerts).toEqual([
-    expect.objectContaining({
-      source: "gvfx-backup",
-      severity: "critical",
-      summary: "the backup failed: database: pg_basebackup: the server went away",
-    }),
-  ]);
+  expect([services.alerts, readdirSync(volume.root)]).toEqual([[], expect.arrayContaining(["paged-backup"])]);
   expect(services.heartbeats).toHaveLength(1);
   writeStoredRun("2026-01-01T12:40:00Z");
   await report();
-  expect(services.alerts.slice(1)).toEqual([
-    expect.objectContaining({ severity: "info", summary: "the backup works again" }),
-  ]);
+  expect([hasFailed(), readdirSync(volume.root).includes("paged-backup")]).toEqual([false, false]);
   expect(services.heartbeats).toHaveLength(2);
 });
 
@@ -149,14 +142,11 @@ test.each<[string, (folder: RunFolder) => void, RegExp]>([
   expect(status()?.failure).toMatch(expected);
 });
 
-test("a warning alerts once, and stays in the status while it lasts", async () => {
+test("a warning stays in the status while it lasts", async () => {
   writeStoredRun();
   folder.write("steps/warnings", "Consul gave no snapshot: it answered 500\n");
   await report();
   await report();
-  expect(services.alerts.map(({ severity, summary }) => [severity, summary])).toEqual([
-    ["warning", "the backup is incomplete: Consul gave no snapshot: it answered 500"],
-  ]);
   expect(status()?.warning).toBe("Consul gave no snapshot: it answered 500");
   folder.write("steps/warnings", "");
   await report();
@@ -217,16 +207,13 @@ test("times from before the clock stepped back hide no failure, and freeze no re
   for (let n = 0; n < 2; n++) await report({ copies: true });
   expect(status()).toMatchObject({ recoveryPoint: RECOVERY_POINT, copied: RECOVERY_POINT });
   expect(Object.values(status()!)).not.toContain(future);
-  expect([status()!.lastFailure! > status()!.lastSuccess!, services.alerts.length]).toEqual([true, 1]);
+  expect(hasFailed()).toBe(true);
 });
 
 test("a failed run reports damage too", async () => {
   folder.write("steps/check-failed", "the off-site repository is damaged\n");
   await report();
-  expect([status()?.warning, services.alerts.map(({ severity }) => severity)]).toEqual([
-    "the off-site repository is damaged",
-    ["critical", "warning"],
-  ]);
+  expect([status()?.warning, hasFailed()]).toEqual(["the off-site repository is damaged", true]);
 });
 
 test("two concurrent reports lose no update", async () => {
@@ -259,10 +246,10 @@ describe("a changed repository", () => {
         /is not the one that earlier runs used \(it is b2b2b2b2, it was a1a1a1a1\): the disk is not mounted.*touch accept-repository/,
       ),
     });
-    expect(services.alerts.map(({ severity }) => severity)).toEqual(["critical"]);
+    expect(hasFailed()).toBe(true);
     expect(services.heartbeats).toHaveLength(1);
     await again({}, () => folder.write("steps/repository", REPOSITORY));
-    expect(services.alerts.map(({ severity }) => severity)).toEqual(["critical", "info"]);
+    expect(hasFailed()).toBe(false);
   });
 
   test("succeeds once an operator accepts it, and becomes the expected repository", async () => {
@@ -270,7 +257,7 @@ describe("a changed repository", () => {
     await again({}, () => folder.write("steps/accepted", ""));
     await again();
     expect(status()).toMatchObject({ repository: "b2".repeat(32) });
-    expect(services.alerts.map(({ severity }) => severity)).toEqual(["critical", "info"]);
+    expect(hasFailed()).toBe(false);
   });
 
   test.each([true, false])(
@@ -291,7 +278,7 @@ describe("a changed repository", () => {
 
   test("is expected after the data has moved to another node", async () => {
     await again({ dataNode: "server-2", backupNode: "server-1" }, () => folder.write("steps/node", "server-1"));
-    expect([status()?.repository, services.alerts]).toEqual(["b2".repeat(32), []]);
+    expect([status()?.repository, hasFailed()]).toEqual(["b2".repeat(32), false]);
   });
 
   test("a newly created repository fails even if the status predates repository ids", async () => {
@@ -307,15 +294,6 @@ describe("a changed repository", () => {
   });
 });
 
-test("an alert whose first delivery is rejected is sent again", async () => {
-  services.refusedAlerts = 1;
-  folder.write("steps/failed", "database: it is gone\n");
-  expect((await report()).output).toContain(
-    "the alert cannot be delivered, and is sent again: the destination answered 503",
-  );
-  expect(services.alerts).toHaveLength(1);
-});
-
 describe("a failed run whose report meets a fault", () => {
   const reportWithoutPauses = () =>
     runReportStep(
@@ -326,21 +304,22 @@ describe("a failed run whose report meets a fault", () => {
     );
   beforeEach(() => void folder.write("steps/failed", "database: it is corrupt\n"));
 
-  test("pages once, before any request to a Nomad that rejects its identity, and is resolved later", async () => {
-    services.isAllocationTerminal = true;
-    for (let n = 0; n < 2; n++) await expect(reportWithoutPauses()).rejects.toThrow("500");
-    expect(services.requests[0]).toBe("POST /alerts");
-    services.isAllocationTerminal = false;
-    writeStoredRun();
-    await reportWithoutPauses();
-    expect(services.alerts.map(({ severity }) => severity)).toEqual(["critical", "info"]);
+  test("pages directly, with retries, if Nomad does not store its status", async () => {
+    [services.isAllocationTerminal, services.refusedAlerts] = [true, 1];
+    await expect(reportWithoutPauses()).rejects.toThrow("500");
+    expect(services.alerts).toMatchObject([
+      {
+        source: "gvfx-backup",
+        kind: "backup",
+        severity: "critical",
+        summary: "the backup failed: database: it is corrupt",
+      },
+    ]);
   });
 
-  test("is recorded while the alert destination is down, and the next run pages", async () => {
+  test("is recorded while the alert destination is down", async () => {
     services.refusedAlerts = 5;
-    await expect(reportWithoutPauses()).rejects.toThrow("has not reached the operator");
-    expect([status()?.failure, services.alerts]).toEqual(["database: it is corrupt", []]);
     await reportWithoutPauses();
-    expect(services.alerts).toMatchObject([{ severity: "critical" }]);
+    expect(status()?.failure).toBe("database: it is corrupt");
   });
 });

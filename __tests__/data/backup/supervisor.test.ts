@@ -1,7 +1,4 @@
-/**
- * Tests the stream supervisor's status updates, alerts and forced base backups against doubles of Nomad and the alert
- * destination.
- */
+/** Tests the stream supervisor's status updates and forced base backups against a double of Nomad. */
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
@@ -28,10 +25,9 @@ let seconds: number;
 let supervisor: StreamSupervisor;
 let mirrorProblem: string | undefined;
 let world: {
-  down: "nomad" | "alerts" | undefined;
+  down: "nomad" | undefined;
   jobs: ReturnType<typeof job>[];
   published: StreamStatus[];
-  alerts: string[];
   /** Simulated times, in seconds, at which the supervisor forced a backup run. */
   forced: number[];
 };
@@ -56,9 +52,8 @@ function restart(): void {
       statusVariable: STREAM_STATUS_VARIABLE,
       backupJob: "gvfx-backup",
       dataJobs: ["gvfx-postgres"],
-      alerts: { destination: `${address}/alerts` },
     },
-    { nomad: { address, token: "token" }, alertSecrets: {} },
+    { address, token: "token" },
     { now, log: () => {}, mirrorProblem: () => mirrorProblem },
   );
 }
@@ -75,12 +70,11 @@ beforeEach(async () => {
   seconds = 0;
   mirrorProblem = undefined;
   const jobs = [job("gvfx-backup"), job("gvfx-backup-stream"), job("gvfx-postgres")];
-  world = { down: undefined, jobs, published: [], alerts: [], forced: [] };
+  world = { down: undefined, jobs, published: [], forced: [] };
   server = createServer(async (request, response) => {
     const { pathname, searchParams } = new URL(request.url!, "http://double");
     const body = await text(request);
-    if (world.down === (pathname === "/alerts" ? "alerts" : "nomad")) response.statusCode = 503;
-    else if (pathname === "/alerts") world.alerts.push(JSON.parse(body).severity);
+    if (world.down) response.statusCode = 503;
     else if (pathname === `/v1/var/${STREAM_STATUS_VARIABLE}`) world.published.push(JSON.parse(body).Items);
     else if (pathname === "/v1/job/gvfx-backup/periodic/force") world.forced.push(seconds);
     else response.write(JSON.stringify(world.jobs.filter(({ ID }) => ID.startsWith(searchParams.get("prefix")!))));
@@ -125,51 +119,40 @@ describe("the status", () => {
 });
 
 describe("a broken chain", () => {
-  test("pages once per break, across failed deliveries and restarts, without Nomad", async () => {
+  test("is published at once, with its time and cause", async () => {
+    await supervisor.publishStatus();
     write("broken", `${iso()} the slot is lost`);
-    world.down = "alerts";
-    await expect(supervisor.alertOnChainBreak()).rejects.toThrow("503");
-    world.down = "nomad";
-    for (let process = 0; process < 2; process += 1) {
-      restart();
-      await supervisor.alertOnChainBreak();
-      await supervisor.alertOnChainBreak();
-    }
-    expect(world.alerts).toEqual(["critical"]);
-    expect(supervisor.status()).toMatchObject({ brokenAt: iso(), broken: "the slot is lost" });
-    seconds = 60;
-    write("broken", `${iso()} the slot is lost`);
-    await supervisor.alertOnChainBreak();
-    expect(world.alerts).toEqual(["critical", "critical"]);
+    await supervisor.publishStatus();
+    expect(world.published[1]).toMatchObject({ brokenAt: iso(), broken: "the slot is lost" });
   });
 
-  test("is not reported for a stream that ended as expected", async () => {
+  test("is not reported for a stream that ended as expected", () => {
     write(`a/${STREAM_FILES.ended}`, "restored");
-    await supervisor.alertOnChainBreak();
-    expect(world.alerts).toEqual([]);
+    expect(supervisor.status().brokenAt).toBeUndefined();
   });
 });
 
 describe("the lag", () => {
-  const tick = () => supervisor.alertOnLag();
+  const tick = () => supervisor.checkLag();
+  const isLate = () => supervisor.status().late !== undefined;
 
   test.each([
     ["its window ends", 900, () => {}],
     ["the receiver fails", 500, () => write("problem", "the disk is full")],
-  ])("of an import pages only once %s", async (_, until, change) => {
+  ])("of an import is reported only once %s", async (_, until, change) => {
     writeMark();
     write(IMPORT_UNTIL_FILE, String(Date.parse(iso()) / 1_000 + 600));
     await tickUntil(300, 20, tick);
-    expect(world.alerts).toEqual([]);
+    expect(isLate()).toBe(false);
     change();
     await tickUntil(until, 20, tick);
-    expect(world.alerts).toEqual(["critical"]);
+    expect(isLate()).toBe(true);
   });
 
   test.each([
     ["a mark that stays in the future", () => {}, /in the future/],
     ["a stall", writeMark, /task mirror/],
-  ])("after the clock stepped ten minutes forward and back, %s pages", async (_, afterStep, problem) => {
+  ])("after the clock stepped ten minutes forward and back, %s is reported", async (_, afterStep, problem) => {
     seconds = 600;
     writeMark();
     await tick();
@@ -177,33 +160,36 @@ describe("the lag", () => {
     afterStep();
     await tickUntil(200, 20, tick);
     expect(supervisor.status().problem).toMatch(problem);
-    expect(world.alerts).toEqual(["critical"]);
+    expect(isLate()).toBe(true);
     writeMark();
     await tick();
-    expect(world.alerts).toEqual(["critical", "info"]);
+    expect(isLate()).toBe(false);
   });
 
-  test.each([undefined, "nomad"] as const)("pages once above maxLag, and once on recovery (down: %s)", async (down) => {
-    world.down = down;
-    writeMark();
-    await tickUntil(120, 20, tick);
-    expect(world.alerts).toEqual([]);
-    await tickUntil(200, 20, tick);
-    restart();
-    await tickUntil(400, 20, tick);
-    expect(world.alerts).toEqual(["critical"]);
-    await tickUntil(440, 20, () => (writeMark(), tick()));
-    expect(world.alerts).toEqual(["critical", "info"]);
-  });
+  test.each([undefined, "nomad"] as const)(
+    "is reported above maxLag, until the stream recovers (down: %s)",
+    async (down) => {
+      world.down = down;
+      writeMark();
+      await tickUntil(120, 20, tick);
+      expect(isLate()).toBe(false);
+      await tickUntil(200, 20, tick);
+      restart();
+      await tickUntil(400, 20, tick);
+      expect(isLate()).toBe(true);
+      await tickUntil(440, 20, () => (writeMark(), tick()));
+      expect(isLate()).toBe(false);
+    },
+  );
 
   test("counts from the end of the data plane's downtime, also for a stream without a mark", async () => {
     world.jobs[2] = { ...job("gvfx-postgres", "dead"), Stop: true };
     await tickUntil(600, 20, tick);
     world.jobs[2] = job("gvfx-postgres");
     await tickUntil(720, 20, tick);
-    expect(world.alerts).toEqual([]);
+    expect(isLate()).toBe(false);
     await tickUntil(740, 20, tick);
-    expect(world.alerts).toEqual(["critical"]);
+    expect(isLate()).toBe(true);
   });
 });
 

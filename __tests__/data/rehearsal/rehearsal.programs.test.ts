@@ -40,7 +40,6 @@ const inBase = (path: string) => at("run/alloc/data", path);
 const inStream = (path: string) => at("run/backups/staged", path);
 const sha256 = (content: string | Buffer) => createHash("sha256").update(content).digest("hex");
 const status = () => services.variable?.Items as RehearsalStatus | undefined;
-const severities = () => services.alerts.map(({ severity }) => severity);
 const rehearse = (options?: RehearsalOptions) => runRehearsalJob(at("volume"), services.url, options);
 const withS3 = () => ({ env: { S3_REPOSITORY: at("volume/s3"), BACKUP_S3_KEY_ID: "id" } });
 
@@ -133,7 +132,7 @@ describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not 
     put(pack, intact);
     expect(await rehearse({ env: { ...withS3().env, RETRY_SECONDS: "0" } })).toBe("s3");
     expect([status()!.s3RecoveryPoint, status()!.s3Failure]).toEqual([markTime, undefined]);
-    expect(severities()).toEqual(["critical", "info"]);
+    expect(services.alerts).toEqual([]);
   }, 300_000);
 
   test.each<[string, () => void, RegExp]>([
@@ -155,13 +154,12 @@ describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not 
       /did not pass.*(checksum|invalid page)/,
     ],
     ["a zeroed index page", () => damageRelation(index, (pages) => pages.fill(0, 8192, 16384)), /documents_2_pkey/],
-  ])("fails and alerts for %s", async (_, plant, reason) => {
+  ])("fails for %s", async (_, plant, reason) => {
     plant();
     store("b");
     put(at("volume/verified-local"), "a\n");
     await rehearse();
     expect(status()).toEqual({ localLastFailure: expect.any(String), localFailure: expect.stringMatching(reason) });
-    expect(severities()).toEqual(["critical"]);
     expect(readFileSync(at("volume/verified-local"), "utf8")).toBe("a\n");
   });
 
@@ -197,15 +195,12 @@ describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not 
     put(at("volume/rehearsal-due"), "");
     expect(await isDueAfter(`${now} a passed`)).toBe(true);
     expect(status()!.localFailure).toMatch(/a rehearsal needs \d+ MiB/);
-    expect(severities()).toEqual(["critical"]);
   });
 
-  test.each(["fetch", "database"])("whose %s task is killed pages once, and is repeated", async (killed) => {
+  test.each(["fetch", "database"])("whose %s task is killed reports that, and is repeated", async (killed) => {
     store();
     await rehearse({ killed });
     expect(status()!.localFailure).toContain(`${killed}: it was killed`);
-    await rehearse({ killed });
-    expect(services.alerts).toMatchObject([{ severity: "critical" }]);
     expect(await rehearse({ killed: "database" })).toBe("local");
   });
 

@@ -25,7 +25,9 @@ test("no answer from the API is inconclusive, and a check that is off is not", (
 });
 
 test("an open page is listed once, and also if this reading does not show its cause", () => {
-  const pages = { value: [{ id: "positions:address", severity: "critical", summary: "Rejected on server-2" }] };
+  const pages = {
+    value: [{ id: "positions:address", severity: "critical", summary: "Rejected on server-2", conditions: {} }],
+  };
   const count = (seen: typeof REJECTED) => status({}, { pages, positions: comparePositions(seen) }).problems.length;
   expect([count(REJECTED), count(reading())]).toEqual([1, 1]);
 });

@@ -25,7 +25,7 @@ test("a healthy platform has no problems, even for a token that cannot see Consu
   expect(status()).toMatchObject({ problems: [], unasked: [] });
 });
 
-const page = (id: string, summary: string) => ({ id, severity: "critical", summary });
+const page = (id: string, summary: string) => ({ id, severity: "critical", summary, conditions: {} });
 const STALE_FEEDS = page(
   "measured:FeedsSilent",
   "Stale feeds while the worker is running: funding of BTC-USDT. gvfx data coverage",
@@ -319,6 +319,29 @@ describe("the command", () => {
       [],
       "open page",
     );
+  });
+
+  test("shows silences and undelivered alerts, and stays unhealthy", async () => {
+    const until = "2026-11-26T16:00:00.000Z";
+    const found = status(
+      {},
+      {
+        pages: {
+          value: [
+            { ...STALE_FEEDS, silencedUntil: until },
+            page("positions:books", "The books differ. Fix: reconcile"),
+          ],
+        },
+        silences: [STALE_FEEDS.id, "positions:books", "outage:node:server-2"].map((id) => ({
+          id,
+          until,
+          conditions: {},
+        })),
+        undeliveredAlerts: { count: 2, error: "the destination answered 404" },
+      },
+    );
+    expect(found.problems).toHaveLength(3);
+    expectTranscript("status", [], await run(found), [], "silences");
   });
 
   const unreachable = { problem: "connection refused" };

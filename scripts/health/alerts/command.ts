@@ -1,6 +1,6 @@
 /**
- * `gvfx alerts test`: makes the running guardian send a test alert, which exercises its real secrets, queue and network
- * path.
+ * `gvfx alerts`. Its `test` makes the running guardian send a test alert, which exercises its real secrets, queue and
+ * network path.
  */
 import { Command } from "commander";
 import { z } from "zod";
@@ -8,7 +8,6 @@ import { GUARDIAN_PORT, JOBS } from "../../../contracts/services";
 import { quoted } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory } from "../../systems/command-context";
-import type { CommandIo } from "../../command/io";
 import { UserError } from "../../command/errors";
 import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
@@ -17,8 +16,9 @@ import type { Connection } from "../../systems/connection";
 import { NomadClient } from "../../systems/nomad/client";
 import { runScript } from "../../systems/ssh";
 import { runningTasks } from "../inside/tasks";
+import { silenceCommand, type SilenceDependencies } from "./silence";
 
-interface AlertsDependencies extends CommandIo {
+interface AlertsDependencies extends SilenceDependencies {
   /** Creates the Nomad client. @default a client with the environment's reader token */
   readonly nomad?: (connection: Connection) => Pick<NomadClient, "allocations">;
   /** Runs a shell script on a node. @default over SSH */
@@ -39,7 +39,7 @@ const TEST_ALERT_SCRIPT = `console.log(await (await fetch("http://127.0.0.1:${GU
 
 export function alertsCommand(environment: () => Environment, io: AlertsDependencies = {}): Command {
   const { nomad = (connection) => new NomadClient(connection.nomad("reader")), script = runScript } = io;
-  const alerts = new Command("alerts").description("check that alerts reach you");
+  const alerts = new Command("alerts").description("check that alerts reach you, or silence a page");
   const run = createCommandActionFactory(environment, io);
   alerts
     .command("test")
@@ -71,7 +71,7 @@ Exit status: 0 when everything sent was accepted, 1 when not, 2 when the test co
         return passed ? EXIT_CODE.ok : EXIT_CODE.failed;
       }),
     );
-  return alerts;
+  return alerts.addCommand(silenceCommand(environment, io));
 }
 
 function formatResult(

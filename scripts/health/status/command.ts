@@ -17,6 +17,7 @@ import { formatEventHistory } from "../history/text";
 import { readAlertHistory } from "../history/alerts";
 import { formatClaimsSection } from "./claims";
 import { formatMarketDataSection } from "./market-data";
+import { formatPagesSection } from "./pages";
 import { formatPositionsSection } from "./positions";
 import { formatReleaseSection } from "./release";
 import { collectPlatformStatus, type PlatformStatus } from "./status";
@@ -73,7 +74,7 @@ Detecting a worker without the lease needs SSH to the legacy host, until legacy.
 Nomad and Consul tokens that are not set come from a local Terraform state.
 Consul's quorum is checked by its leader; the health of each server needs a token with operator:read.
 A missing or stale recovery kit is a warning, and does not change the exit status.
-Exit status: 0 when healthy (or with --since), 1 when unhealthy or a page is open, 3 when no problem was found but something could not be checked.`,
+Exit status: 0 when healthy (or with --since), 1 when unhealthy or a page is open, even a silenced one, 3 when no problem was found but something could not be checked.`,
     )
     .action(
       createCommandActionFactory(environment, io, { interrupt: {} })(
@@ -136,6 +137,7 @@ export function formatPlatformStatus(status: PlatformStatus): string {
     ...formatRecoverySection(status.continuousBackup, status.kit),
     ...formatStorageSection(status.storage, at),
     ...formatFreshnessAndExpiry(ages, ends, at),
+    ...formatPagesSection(status),
     ...(status.imageAdvisory ? ["", status.imageAdvisory] : []),
     ...(unasked.length === 0
       ? []

@@ -1,7 +1,9 @@
-/** Turns the guardian's open pages into problems of `gvfx status`, except those that it has found itself. */
+/** Lists the guardian's open pages, and turns those that `gvfx status` has not found itself into problems. */
 import { JOBS } from "../../../contracts/services";
-import type { OpenPage } from "../../../runtime/guardian/open-pages";
+import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
 import { isFullSoon } from "../../../runtime/shared/disk-trend";
+import { formatTable, pluralize } from "../../command/format";
+import { gvfxInvocation } from "../../command/invocation";
 import type { CommandHints } from "../../systems/connection";
 import { findPositionFaults } from "../../trading/positions";
 import { findExpiryProblems, findStalenessProblems, type QueryResult, type StatusProblem } from "./report";
@@ -24,7 +26,34 @@ export function assessOpenPages(
       const [, what = summary, advice] = /^(.*?)\.? (?:(?:Fix|See): |(?<=\. )(?=gvfx ))(.*)$/s.exec(summary) ?? [];
       return { what: `open page (${severity}): ${what}`, help: advice ?? help.log(JOBS.guardian) };
     });
+  if (status.undeliveredAlerts) {
+    const { count, error } = status.undeliveredAlerts;
+    const what = `${pluralize(count, "alert")} cannot be delivered: ${error}`;
+    problems.push({
+      what,
+      help: `correct alerts.destination, and run: ${gvfxInvocation(status.environment)} alerts test`,
+    });
+  }
   return { problems, unchecked: [] };
+}
+
+export const formatSilenceEnd = (until: string): string => `${until.slice(0, 19).replace("T", " ")} UTC`;
+
+export function formatPagesSection({ pages, silences = [], environment }: PlatformStatus): string[] {
+  const open = "value" in pages ? pages.value : [];
+  const describeSilence = ({ id, silencedUntil }: OpenPage): string => {
+    if (silencedUntil) return `silenced until ${formatSilenceEnd(silencedUntil)}`;
+    return silences.some((silence) => silence.id === id) ? "worse than when it was silenced" : "";
+  };
+  const rows = [
+    ...open.map((page) => [page.id, page.severity, describeSilence(page)]),
+    ...silences
+      .filter(({ id }) => !open.some((page) => page.id === id))
+      .map(({ id, until }) => [id, "not open", `silenced until ${formatSilenceEnd(until)}`]),
+  ];
+  const advice = `  To silence one: ${gvfxInvocation(environment)} alerts silence ID --for 4h`;
+  const isAudible = open.some(({ silencedUntil }) => !silencedUntil);
+  return rows.length === 0 ? [] : ["", "Pages", ...formatTable(rows), ...(isAudible ? [advice] : [])];
 }
 
 /** Returns the page IDs of the conditions that are among the status's problems in other words. */
@@ -39,6 +68,7 @@ function listFoundConditions(status: PlatformStatus): string[] {
     "outage:worker": "value" in lease && !lease.value.holder && hasProblem(`${JOBS.worker}: may be run by`),
     "two-workers": "value" in lease && lease.value.verdict === "two",
     "late:backup": findStalenessProblems(ages, at).some(({ what }) => what.startsWith("newest backup")),
+    "backup:failed": hasProblem("the backup failed"),
     "backup-stream": "value" in continuousBackup && continuousBackup.value.problem,
   };
   const lostNodes =

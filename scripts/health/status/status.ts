@@ -3,7 +3,8 @@ import { ProblemError } from "../../../contracts/problem";
 import { JOBS } from "../../../contracts/services";
 import { authorityOf } from "../../../environments/files";
 import type { MarketDataReport } from "../../../contracts/market-data-report";
-import type { OpenPage } from "../../../runtime/guardian/open-pages";
+import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
+import type { PageReport } from "../../../runtime/guardian/paging/silences";
 import { createBackfillConnections } from "../../data/backfill/backfill-access";
 import { readKitStatus, type KitFreshnessStatus } from "../../keys/kit/status";
 import { openClientIfCredentialsSet, type Connection, type CommandHints } from "../../systems/connection";
@@ -11,7 +12,7 @@ import { nomadServers } from "../../systems/nomad/certificates";
 import { createCommandHints } from "../../systems/connect";
 import { openAdminKeyStore } from "../../systems/convex/admin-key-store";
 import { MissingCredential } from "../../systems/credentials";
-import { readMarketDataReport, readOpenPages } from "../../systems/guardian";
+import { readMarketDataReport, readPageReport } from "../../systems/guardian";
 import { createTradingHaltClients } from "../../trading/access";
 import { readTradingStateIfHalted } from "../../trading/operations";
 import { listUnreadPositions, readPositionsStatus, type PositionsStatus } from "../../trading/positions";
@@ -74,6 +75,9 @@ export interface PlatformStatus extends ObservedPlatform {
   readonly marketData?: QueryResult<MarketDataStatus>;
   /** The guardian's open pages. Each is among the problems, unless one of them already reports its condition. */
   readonly pages: QueryResult<readonly OpenPage[]>;
+  /** The silences that the guardian obeys. Absent if the pages could not be read. */
+  readonly silences?: PageReport["silences"];
+  readonly undeliveredAlerts?: PageReport["undelivered"];
   readonly problems: readonly StatusProblem[];
   /** What could not be checked, and why. */
   readonly unasked: readonly string[];
@@ -88,7 +92,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
   const sources = createPlatformStatusClients(connection);
   // Allow for two requests in a row: to Nomad, and to the allocation.
   const signal = AbortSignal.timeout(2 * STATUS_TRANSPORT.responseTimeout.milliseconds);
-  const pages = tryQuery(() => readOpenPages(connection, signal));
+  const pages = tryQuery(() => readPageReport(connection, signal));
   const marketData = tryQuery(() => readMarketDataReport(connection, signal));
   const positions = readPositionsStatus(connection, "skip");
   const [platform, backup, reports, storage, ends, claims, kit, trading, agent, release, feedAges] = await Promise.all([
@@ -115,7 +119,16 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
     : "error" in feedAges
       ? feedAges
       : await tryQuery(async () => feedAges.value ?? readFeedAges(connection, help));
-  const reported = { pages: await pages, marketData: await marketData, positions: await positions };
+  const report = await pages;
+  const paging =
+    "value" in report
+      ? {
+          pages: { value: report.value.pages },
+          silences: report.value.silences,
+          undeliveredAlerts: report.value.undelivered,
+        }
+      : { pages: report };
+  const reported = { ...paging, marketData: await marketData, positions: await positions };
   return assembleStatus(env.name, platform, help, new Date(), {
     ...reported,
     backup,
@@ -158,7 +171,8 @@ async function requireAdminKey(connection: Connection): Promise<void> {
 const nomadCaCertificate = (connection: Connection): string | undefined =>
   openClientIfCredentialsSet(() => connection.nomad("reader"))?.transport?.ca ?? authorityOf(connection.env);
 
-interface StatusQueryResults extends ObservedProcedureClaims, ObservedRelease {
+interface StatusQueryResults
+  extends ObservedProcedureClaims, ObservedRelease, Pick<PlatformStatus, "silences" | "undeliveredAlerts"> {
   readonly backup: QueryResult<readonly DataFreshness[]>;
   readonly continuousBackup: QueryResult<ContinuousBackupStatus>;
   readonly storage: QueryResult<StorageStatus>;
@@ -237,6 +251,8 @@ export function assembleStatus(
     ...(results.imageAdvisory && { imageAdvisory: results.imageAdvisory }),
     ...(marketData && { marketData }),
     pages,
+    ...(results.silences && { silences: results.silences }),
+    ...(results.undeliveredAlerts && { undeliveredAlerts: results.undeliveredAlerts }),
     problems: [
       ...findTradingHaltProblems(trading),
       ...platformProblems(platform, jobs, help),

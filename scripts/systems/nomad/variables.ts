@@ -13,7 +13,11 @@ const READ_CONCURRENCY = 8;
 export class NomadVariablesClient {
   private readonly api: NomadApi;
 
-  constructor(endpoint: NomadEndpoint) {
+  /** @param tokenAdvice the token to use if Nomad denies a request */
+  constructor(
+    endpoint: NomadEndpoint,
+    private readonly tokenAdvice: string = "the cutover operator's (terraform output -raw operator-nomad-token of the cutover stack)",
+  ) {
     this.api = new NomadApi(endpoint);
   }
 
@@ -39,6 +43,15 @@ export class NomadVariablesClient {
       .Items;
   }
 
+  /** Returns a variable's items and its index for `replace`, or undefined if it does not exist. */
+  async find(path: string): Promise<{ items: VariableItems; index: number } | undefined> {
+    const response = await this.send("GET", `/v1/var/${path}`);
+    if (response.status === 404) return undefined;
+    const body = parseJsonBody(this.requireSuccess(response, `reading ${path}`), "Nomad's variable");
+    const { Items, ModifyIndex } = variableSchema.extend({ ModifyIndex: z.number() }).parse(body);
+    return { items: Items, index: ModifyIndex };
+  }
+
   /** Reads several variables, and returns their items in the order of `paths`. */
   async readAll(paths: readonly string[]): Promise<VariableItems[]> {
     const read: VariableItems[] = [];
@@ -52,8 +65,13 @@ export class NomadVariablesClient {
   }
 
   /** Creates a variable. @returns false when it exists already */
-  async create(path: string, items: VariableItems): Promise<boolean> {
-    const response = await this.send("PUT", `/v1/var/${path}?cas=0`, { Path: path, Items: items });
+  create(path: string, items: VariableItems): Promise<boolean> {
+    return this.replace(path, items, 0);
+  }
+
+  /** Writes a variable with check-and-set. @returns false when it has changed since `index` */
+  async replace(path: string, items: VariableItems, index: number): Promise<boolean> {
+    const response = await this.send("PUT", `/v1/var/${path}?cas=${index}`, { Path: path, Items: items });
     if (response.status === 409) return false;
     this.requireSuccess(response, `writing ${path}`);
     return true;
@@ -100,10 +118,7 @@ export class NomadVariablesClient {
 
   private requireSuccess(response: HttpResponse, what: string): HttpResponse {
     if (response.status === 200 || response.status === 204) return response;
-    const reason =
-      response.status === 403
-        ? "permission denied; use the cutover operator's (terraform output -raw operator-nomad-token of the cutover stack)"
-        : readStoreReason(response);
+    const reason = response.status === 403 ? `permission denied; use ${this.tokenAdvice}` : readStoreReason(response);
     throw new Error(`Nomad answered ${response.status} to ${what}${reason && `: ${reason}`}`);
   }
 

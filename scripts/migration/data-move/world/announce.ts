@@ -2,7 +2,8 @@
  * Notifies the receivers of the guardian's alerts that a data move is about to halt trading. Uses the guardian's alert
  * format.
  */
-import { needsAlertToken, sendAlert, type DestinationSettings } from "../../../../runtime/shared/alert-destination";
+import { needsAlertToken, sendAlert } from "../../../../runtime/shared/alert-destination";
+import type { DestinationSettings } from "../../../../runtime/shared/alert-formats";
 import { request } from "../../../systems/http";
 import type { DataMoveClients } from "../world";
 

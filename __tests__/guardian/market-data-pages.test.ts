@@ -1,0 +1,46 @@
+/** The pages about market data. */
+import type { MarketDataReport } from "../../contracts/market-data-report";
+import { reportMarketData } from "../../runtime/guardian/market-data-pages";
+import type { PageStore } from "../../runtime/guardian/paging/store";
+import { recordPageLines } from "./page-recorder";
+
+describe("market data", () => {
+  const STARTED: MarketDataReport = { startedAt: 0, missing: [], isPaused: false };
+  const compared = (differing: string[], validUntil = 2): MarketDataReport => ({
+    ...STARTED,
+    comparison: { at: 0, validUntil, rows: 9, differing, example: "close 2, not 1" },
+  });
+  let pages: PageStore;
+  let alerts: string[];
+  const see = (report: MarketDataReport | undefined, owner = "nomad") =>
+    reportMarketData(pages, { owner, report, now: 1 });
+  beforeEach(() => void (pages = recordPageLines(() => 1, (alerts = []))));
+
+  test("a difference pages once, through a worker's restart, and only a current comparison resolves it", () => {
+    const differs = compared(["BTC-USDT 1h", "BTC-USDT funding"]);
+    for (const report of [differs, differs, undefined, STARTED, compared([], 0), differs]) see(report);
+    expect(alerts).toEqual([
+      "critical Stored market data differs from the exchange's in BTC-USDT 1h, BTC-USDT funding (close 2, not 1). " +
+        "Fix: see docs/reference/app-faults.md, and check that marketDataCorrections is not false. " +
+        "If a release caused it: gvfx release roll-back",
+    ]);
+    expect(pages.list()).toMatchObject([{ id: "market-data:differing" }]);
+    see(compared([]));
+    see(compared([]));
+    expect([alerts.slice(1), pages.list()]).toEqual([[expect.stringMatching(/^info Resolved/)], []]);
+  });
+
+  test("a missing function pages once, by name", () => {
+    const lacking = { ...STARTED, missing: ["listCandles in candles.ts"] };
+    for (const report of [lacking, STARTED, lacking, compared([])]) see(report);
+    expect(alerts).toEqual([
+      expect.stringMatching(/^critical The app lacks listCandles in candles.ts/),
+      expect.stringMatching(/^info Resolved/),
+    ]);
+  });
+
+  test("a rollback to legacy closes the page, which no worker could resolve", () => {
+    for (const owner of ["nomad", "nobody", "legacy", "legacy"]) see(compared(["BTC-USDT 1h"]), owner);
+    expect([alerts.slice(1), pages.list()]).toEqual([[expect.stringMatching(/^info No longer checked/)], []]);
+  });
+});

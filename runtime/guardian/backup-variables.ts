@@ -1,0 +1,30 @@
+/** The reports that the backup's jobs publish in Nomad variables. */
+import { describeError } from "../shared/errors";
+import type { NomadClient } from "../shared/nomad";
+import type { ClockAndLogger } from "./clock-and-logger";
+
+export class BackupVariables {
+  private readonly items = new Map<string, Record<string, string>>();
+  private reading: Promise<unknown> | undefined;
+
+  constructor(
+    private readonly paths: readonly string[],
+    private readonly nomad: Pick<NomadClient, "readVariable">,
+    private readonly log: ClockAndLogger["log"],
+  ) {}
+
+  /** Returns a variable's last items, which continue to age while Nomad is down. Undefined if it was never read. */
+  get(path: string): Record<string, string> | undefined {
+    return this.items.get(path);
+  }
+
+  /** Never throws. Concurrent calls share the requests. */
+  async refresh(): Promise<void> {
+    const read = (path: string): Promise<unknown> =>
+      this.nomad.readVariable(path).then(
+        (variable) => this.items.set(path, variable?.Items ?? {}),
+        (error: unknown) => this.log("warning", `${path} cannot be read: ${describeError(error)}`),
+      );
+    await (this.reading ??= Promise.all(this.paths.map(read)).finally(() => (this.reading = undefined)));
+  }
+}

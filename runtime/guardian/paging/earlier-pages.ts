@@ -1,0 +1,40 @@
+/** Converts the open pages that releases up to 1.2.0 stored. */
+import { OUTAGE_PAGE, type Severity } from "./conditions";
+import type { StoredPage } from "./page";
+
+export interface EarlierState {
+  pages?: { id: string; severity: Severity; summary: string }[];
+  outage?: { kind: string; since: number; paged: string[] };
+  halt?: { paged: string[] };
+}
+
+/** The alert's kind, by the start of a page's ID, where the two differ. */
+const KINDS: readonly (readonly [RegExp, string])[] = [
+  [/^(late|backup-stream|storage:(local|s3))/, "backup"],
+  [/^storage/, "disk"],
+  [/^job:gvfx-(gateway|backup-stream)$/, "system-job"],
+  [/^job/, "given-up"],
+  [/^two-workers/, "one-worker"],
+  [/^outage/, "kill-switch"],
+];
+
+/** Those releases recorded no time of delivery, so one reminder soon lists all their pages. */
+export function convertEarlierPages({ pages = [], outage, halt }: EarlierState, now: number): StoredPage[] {
+  const common = { since: now, revision: 1, history: [], deliveredAt: 0, severity: "critical" } as const;
+  const killSwitch = {
+    id: "outage:kill-switch",
+    severity: "critical",
+    summary: "The app's kill switch is on",
+  } as const;
+  const converted = [...pages.filter(({ id }) => !id.startsWith("outage:")), ...(halt ? [killSwitch] : [])].map(
+    (page): StoredPage => {
+      const kind = KINDS.find(([pattern]) => pattern.test(page.id))?.[1] ?? page.id.split(":")[0];
+      return { ...common, kind, ...page };
+    },
+  );
+  if (!outage) return converted;
+  const { kind, since, paged: history } = outage;
+  const conditions = history.map((key) => ({ key, rank: { severity: common.severity, level: 0 }, isSent: true }));
+  const summary = `Outage: ${history.join(", ")}. Fix: run gvfx status`;
+  return [...converted, { ...common, id: OUTAGE_PAGE, kind, since, history, summary, conditions }];
+}

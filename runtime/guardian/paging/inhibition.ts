@@ -1,0 +1,100 @@
+/** The only rules by which one condition hides another. docs/guides/alerts.md has the same table. */
+
+/** States that never page, but explain conditions. */
+export type PlannedState = "planned-downtime" | "trading-halt" | "silenced-node" | "silenced-data-node";
+
+export interface InhibitionRule {
+  /** Condition IDs or planned states. A final `*` matches any ending, which replaces `$` in `hides`. */
+  readonly by: readonly string[];
+  readonly hides: readonly string[];
+  /** How long the rule outlasts a planned state or an open page. @default 0 */
+  readonly lingerMs?: number;
+}
+
+const outages = (...ids: string[]): string[] => ids.map((id) => `outage:${id}`);
+const STOPPED_APP = outages("worker", "data", "api", "frontend", "rl-service");
+const PLANNED = ["planned-downtime", "silenced-data-node"];
+const INGESTION = ["consul", "worker", "service:postgres", "service:convex"];
+const verdicts = (...triggers: string[]): string[] =>
+  triggers.flatMap((name) => [`verdict:${name}:fail`, `verdict:${name}:inconclusive`]);
+const API_VERDICTS = verdicts("apiErrorRatio", "duplicateIngestionRuns", "unresolvedConvexWriteFailures");
+const REJECTIONS = ["key", "address", "clock"].map((name) => `positions:${name}:*`);
+const UNREPORTED_STORAGE = ["local:overdue", "s3:overdue", "data:unmeasured", "backup:unmeasured"].map(
+  (id) => `storage:${id}`,
+);
+/** Error ratios cover five minutes, and feeds and backups need about as long to catch up. */
+const AFTERMATH_MS = 360_000;
+
+/** A hidden condition hides nothing, so each rule comes before those in which its targets are causes. */
+export const INHIBITION_RULES: readonly InhibitionRule[] = [
+  { by: PLANNED, hides: [...STOPPED_APP, "outage:service:*"] },
+  { by: ["silenced-node"], hides: [...STOPPED_APP, "backup:incomplete:fallback"] },
+  { by: ["planned-downtime", "trading-halt"], hides: ["outage:kill-switch"] },
+  { by: ["outage:consul"], hides: [...outages("service:*", "api", "frontend", "rl-service"), "measured:NodeAway:*"] },
+  { by: outages(...INGESTION, "api"), hides: ["outage:data"] },
+  { by: ["outage:node:*"], hides: ["measured:NodeAway:$"], lingerMs: 60_000 },
+  {
+    by: [...PLANNED, ...outages("nomad", "node:*")],
+    hides: ["backup-stream:silent", "backup-stream:lag", ...UNREPORTED_STORAGE],
+  },
+  {
+    by: [...PLANNED, ...outages("consul", "nomad", "api", "data", "service:postgres"), ...REJECTIONS],
+    hides: ["positions:unread"],
+  },
+  {
+    by: [...PLANNED, ...outages("consul", "nomad", "service:postgres", "service:objectstore")],
+    hides: ["backup:failed:*", "late:*"],
+    lingerMs: AFTERMATH_MS,
+  },
+  {
+    by: [...PLANNED, ...outages(...INGESTION, "data")],
+    hides: ["measured:FeedsSilent:*", "app:candles:*"],
+    lingerMs: AFTERMATH_MS,
+  },
+  {
+    by: [...PLANNED, ...outages(...INGESTION, "data", "api", "service:objectstore")],
+    hides: [...API_VERDICTS, "app:agent runs", "app:ingest locks"],
+    lingerMs: AFTERMATH_MS,
+  },
+  {
+    by: [...PLANNED, "silenced-node", ...outages("consul", "service:*", "rl-service")],
+    hides: verdicts("rlErrorRatio"),
+    lingerMs: AFTERMATH_MS,
+  },
+  {
+    by: [...PLANNED, "silenced-node", ...outages("consul", "service:*", "api", "frontend", "rl-service")],
+    hides: ["measured:ErrorsForUsers"],
+    lingerMs: AFTERMATH_MS,
+  },
+];
+
+/** Returns the ending of `id` that the pattern's `*` matches, "" for an exact match, and otherwise undefined. */
+function match(pattern: string, id: string): string | undefined {
+  if (pattern.endsWith("*")) return id.startsWith(pattern.slice(0, -1)) ? id.slice(pattern.length - 1) : undefined;
+  return pattern === id ? "" : undefined;
+}
+
+export class Inhibitor {
+  /** When each target was last hidden, by target and duration. */
+  private readonly hidden = new Map<string, { pattern: string; at: number; lingerMs: number }>();
+
+  /** @param present The conditions and planned states that hold now. */
+  update(present: readonly { id: string; isOpen: boolean }[], now: number): void {
+    for (const { by, hides, lingerMs: linger = 0 } of INHIBITION_RULES)
+      for (const { id, isOpen } of present) {
+        const ending = by.map((pattern) => match(pattern, id)).find((it) => it !== undefined);
+        if (ending === undefined || this.measureClearTime(id, now) <= 0) continue;
+        const lingerMs = isOpen ? linger : 0;
+        for (const pattern of hides.map((target) => target.replace("$", ending)))
+          this.hidden.set(`${lingerMs} ${pattern}`, { pattern, at: now, lingerMs });
+      }
+  }
+
+  /** Returns for how long no rule has hidden a condition. It is 0 or less while one does. */
+  measureClearTime(id: string, now: number): number {
+    let clearMs = Infinity;
+    for (const { pattern, at, lingerMs } of this.hidden.values())
+      if (match(pattern, id) !== undefined) clearMs = Math.min(clearMs, Math.abs(now - at) - lingerMs);
+    return clearMs;
+  }
+}

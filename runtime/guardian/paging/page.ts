@@ -1,0 +1,128 @@
+/** One page: the conditions that share its messages, and how far each has been confirmed and sent. */
+import { isNoWorse, type Condition, type Message, type PageOptions, type PageRecord, type Rank } from "./conditions";
+
+/** Bounds a page whose causes keep changing. */
+const MAX_CONDITIONS = 500;
+const MAX_HISTORY = 20;
+/** How long a condition that never became due is remembered without evidence. */
+const FORGET_UNCONFIRMED_AFTER_MS = 3_600_000;
+/** Time in which a new guardian finds its predecessor's conditions again. Prometheus resends an alert within 90 s. */
+const REDISCOVERY_MS = 180_000;
+
+export interface TrackedCondition {
+  readonly key: string;
+  /** The worst rank that lasted for the delay. A condition with a rank is open. */
+  rank?: Rank;
+  /** Whether a message for that rank has been queued. */
+  isSent?: boolean;
+  isRecovered?: boolean;
+  seenAt: number;
+  /** Since when it has been new, or worse than `rank`. */
+  pendingSince?: number;
+  /** Its last report to this guardian. */
+  report?: Condition;
+  /** Whether it was in the page's last report. */
+  isCurrent?: boolean;
+}
+
+export interface StoredPage extends PageRecord {
+  readonly id: string;
+  /** When the destination last accepted a message about it. */
+  readonly deliveredAt: number;
+  /** Absent if they are unknown. The conditions that are reported first then count as sent. */
+  readonly conditions?: readonly Omit<TrackedCondition, "seenAt">[];
+}
+
+const rankOf = ({ severity, level = 0 }: Condition): Rank => ({ severity, level });
+
+export class Page {
+  readonly id: string;
+  record: PageRecord;
+  deliveredAt: number;
+  queuedAt = -Infinity;
+  options: PageOptions;
+  conditions: TrackedCondition[];
+  private hasUnknownConditions: boolean;
+
+  constructor({ id, deliveredAt, conditions, ...record }: StoredPage, now: number) {
+    [this.id, this.record, this.deliveredAt, this.options] = [id, record, deliveredAt, { kind: record.kind }];
+    this.hasUnknownConditions = !conditions;
+    const rank: Rank = { severity: record.severity === "warning" ? "warning" : "critical", level: 0 };
+    this.conditions = (conditions ?? [{ key: "", rank, isSent: true }]).map((it) => ({ ...it, seenAt: now }));
+  }
+
+  /** Records the reported conditions. */
+  observe(reports: readonly Condition[], now: number): void {
+    const adopts = this.hasUnknownConditions && reports.length > 0 && now - this.conditions[0]?.seenAt < REDISCOVERY_MS;
+    if (adopts) this.conditions = [];
+    this.hasUnknownConditions &&= reports.length === 0;
+    for (const it of this.conditions) it.isCurrent = false;
+    for (const report of reports) {
+      const { key = "" } = report;
+      let tracked = this.conditions.find((it) => it.key === key);
+      if (!tracked) this.conditions.push((tracked = { key, seenAt: now }));
+      if (adopts) Object.assign(tracked, { rank: rankOf(report), isSent: true });
+      const pendingSince = isNoWorse(rankOf(report), tracked.rank) ? undefined : (tracked.pendingSince ?? now);
+      Object.assign(tracked, { report, pendingSince, seenAt: now, isCurrent: true, isRecovered: undefined });
+    }
+    const excess = this.conditions.filter(({ isCurrent }) => !isCurrent).slice(0, -MAX_CONDITIONS);
+    this.conditions = this.conditions.filter((it) => !excess.includes(it));
+  }
+
+  /** Opens a reported condition, or raises its rank, so that it is sent. */
+  confirm(tracked: TrackedCondition, now: number): void {
+    const { report, rank, pendingSince } = tracked;
+    if (!report || pendingSince === undefined) return;
+    if (!this.conditions.some((it) => it.rank) && this.record.revision === 0)
+      this.record = { ...this.record, since: Math.min(pendingSince, now), ...this.describe([tracked]) };
+    const severity = rank?.severity === "critical" ? "critical" : report.severity;
+    const level = Math.max(report.level ?? 0, rank?.level ?? 0);
+    Object.assign(tracked, { rank: { severity, level }, isSent: false, pendingSince: undefined });
+  }
+
+  /** Forgets the conditions that have ended. Returns the resolution if that ends the page. */
+  removeRecovered(now: number): Partial<Message> | undefined {
+    const { describeRecovery, resolveAfterMs = 0, hasCommonCause } = this.options;
+    let recovery = this.conditions.length === 0 ? describeRecovery?.("", this.record) : undefined;
+    this.conditions = this.conditions.filter((it) => {
+      if (it.isCurrent) return true;
+      const [evidence, absentMs] = [describeRecovery?.(it.key, this.record), Math.abs(now - it.seenAt)];
+      // The time of absence counts only while there is evidence.
+      if (!evidence && it.rank && !it.isRecovered) it.seenAt = now;
+      if (!evidence) return it.rank !== undefined || absentMs < FORGET_UNCONFIRMED_AFTER_MS;
+      [it.isRecovered, recovery] = [true, evidence];
+      return absentMs < resolveAfterMs;
+    });
+    if (this.conditions.some(({ rank }) => rank || hasCommonCause)) return undefined;
+    return typeof recovery === "string" ? { summary: recovery } : recovery;
+  }
+
+  /** Describes some of the conditions. If none is reported now, the last message stands. */
+  describe(conditions: readonly TrackedCondition[]): Message {
+    const isCritical = conditions.some(({ rank, report }) => (rank ?? report)?.severity === "critical");
+    const severity = isCritical ? "critical" : "warning";
+    const reports = conditions.flatMap(({ report, isCurrent }) => (report && isCurrent ? [report] : []));
+    const { kind, summary, facts } = this.record;
+    if (reports.length === 0) return { kind, severity, summary, facts };
+    const joined = { summary: reports.map((it) => it.summary).join("; "), facts: reports[0].facts };
+    return { kind: this.options.kind, severity, ...joined, ...this.options.format?.(reports, this.record) };
+  }
+
+  /** Returns the message for new or worse conditions, which it names first, and marks them as sent. */
+  announce(conditions: readonly TrackedCondition[], now: number): Message {
+    const message = this.describe(conditions.toSorted((a, b) => Number(Boolean(a.isSent)) - Number(Boolean(b.isSent))));
+    const { since, revision, history } = this.record;
+    const keys = [...new Set([...history, ...conditions.map(({ key }) => key)])].slice(-MAX_HISTORY);
+    this.record = { ...message, since, revision: revision + 1, history: keys };
+    for (const it of conditions) it.isSent = true;
+    this.queuedAt = now;
+    return message;
+  }
+
+  toStored(): StoredPage {
+    const open = this.conditions.filter(({ rank }) => rank);
+    const conditions = open.map(({ key, rank, isSent, isRecovered }) => ({ key, rank, isSent, isRecovered }));
+    const { id, record, deliveredAt } = this;
+    return { id, ...record, deliveredAt, ...(!this.hasUnknownConditions && { conditions }) };
+  }
+}

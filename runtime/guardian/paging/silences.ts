@@ -1,0 +1,32 @@
+/** The operator's silences. `gvfx alerts silence` writes them, and the guardian only reads them. */
+import { tryParseJson } from "../../shared/http";
+import type { OpenPage, Rank } from "./conditions";
+
+export const SILENCES_VARIABLE = "gvfx/guardian/silences";
+
+export interface Silence {
+  /** ID of the page. */
+  readonly id: string;
+  /** ISO time at which the silence expires. */
+  readonly until: string;
+  /** The silenced conditions, by ID. Any other condition of the page, or a worse one, still pages. */
+  readonly conditions: Readonly<Record<string, Rank>>;
+}
+
+/** The response to GET /pages. */
+export interface PageReport {
+  readonly pages: readonly OpenPage[];
+  /** False until the previous guardian's pages have been read. */
+  readonly isComplete: boolean;
+  readonly silences: readonly Silence[];
+  /** Set while the destination does not accept alerts. */
+  readonly undelivered?: { readonly count: number; readonly error: string };
+}
+
+/** Returns the silences in the variable's items. A damaged one silences nothing. */
+export function parseSilences(items: Readonly<Record<string, string>> | undefined): Silence[] {
+  const list = tryParseJson<(Silence | null)[]>(items?.silences ?? "");
+  return Array.isArray(list) ? list.flatMap((it) => (it?.id && it.until && it.conditions ? [it] : [])) : [];
+}
+
+export const isInEffect = ({ until }: Silence, now: number): boolean => Date.parse(until) > now;

@@ -1,0 +1,237 @@
+/** Turns the monitors' conditions into messages: new, worse, still open and resolved. Nothing else pages. */
+import type { PageUpdate } from "../../shared/alert-formats";
+import { formatDuration } from "../../shared/format";
+import type { ClockAndLogger } from "../clock-and-logger";
+import {
+  identifyCondition,
+  isNoWorse,
+  OUTAGE_PAGE,
+  type Condition,
+  type Message,
+  type OpenPage,
+  type PageOptions,
+} from "./conditions";
+import { Inhibitor, type PlannedState } from "./inhibition";
+import { Page, type StoredPage, type TrackedCondition } from "./page";
+import { isInEffect, type Silence } from "./silences";
+
+const WARNING_REPEAT_MS = 86_400_000;
+/** The fraction of the repeat interval for which a reminder waits, if another falls due in that time. */
+const REMINDER_WAIT_FRACTION = 1 / 12;
+/** Time in which a new guardian checks most of its predecessor's pages, some of which may have ended. */
+const FIRST_CHECKS_MS = 20_000;
+/** Length that the summaries of one reminder share, so that each page appears within every messenger's limit. */
+const REMINDER_LENGTH = 1_400;
+/** How long a recovered condition stays listed, so that a crash loop never looks healthy. */
+const LISTED_AFTER_RECOVERY_MS = 10_000;
+
+export interface MessageSink {
+  send(message: Message, update?: PageUpdate): void;
+  /** Returns whether a message about this page awaits delivery. */
+  isQueued(id: string): boolean;
+}
+
+export class PageStore {
+  private readonly pages = new Map<string, Page>();
+  private readonly inhibitor = new Inhibitor();
+  private planned: readonly PlannedState[] = [];
+  private readonly now: () => number;
+  private readonly startedAt: number;
+  silences: readonly Silence[] = [];
+
+  /** @param repeatIntervalMs Time between the reminders of a critical page. */
+  constructor(
+    private readonly repeatIntervalMs: number,
+    private readonly sink: MessageSink,
+    { now }: ClockAndLogger,
+  ) {
+    [this.now, this.startedAt] = [now, now()];
+  }
+
+  /** Takes the result of a check: all the conditions of one page that hold now. */
+  report(id: string, conditions: readonly Condition[], options: PageOptions): void {
+    const now = this.now();
+    const blank = { kind: options.kind, severity: "warning", summary: "", since: now, revision: 0 } as const;
+    if (!this.pages.has(id) && conditions.length > 0)
+      this.pages.set(id, new Page({ id, ...blank, history: [], deliveredAt: 0, conditions: [] }, now));
+    const page = this.pages.get(id);
+    if (!page) return;
+    page.options = options;
+    page.observe(conditions, now);
+    const resolution = page.removeRecovered(now);
+    if (resolution) {
+      const { kind, facts, revision } = page.record;
+      if (revision > 0) this.send([page], "resolved", { kind, severity: "info", summary: "", facts, ...resolution });
+      [page.record, page.deliveredAt] = [{ ...blank, history: [] }, 0];
+    }
+    if (page.conditions.length === 0 && page.record.revision === 0) this.pages.delete(id);
+    this.inhibit(now);
+    for (const it of page.conditions) if (this.isDue(page, it, now)) page.confirm(it, now);
+    this.announceIfNeeded(page, now);
+  }
+
+  /** Reports one condition, and no evidence about the page's others. */
+  raise(id: string, kind: string, condition: Condition): void {
+    this.report(id, [condition], { kind });
+  }
+
+  /** Reports evidence that all conditions of a page have ended. */
+  resolve(id: string, resolution: string | Partial<Message>, resolveAfterMs: number = 0): void {
+    const kind = this.pages.get(id)?.record.kind ?? "";
+    this.report(id, [], { kind, describeRecovery: () => resolution, resolveAfterMs });
+  }
+
+  /** Sends a notice of an event, which has no condition and is never open. */
+  notify(message: Message, update?: PageUpdate): void {
+    this.sink.send(message, update);
+  }
+
+  /** Sends news about a page that is neither a new condition nor its end. */
+  comment(id: string, message: Omit<Message, "kind">): void {
+    const [page, now] = [this.pages.get(id), this.now()];
+    this.inhibit(now);
+    if (page && this.listAudible(page, now).some(({ isSent }) => isSent))
+      this.send([page], "update", { kind: page.record.kind, ...message });
+  }
+
+  setPlannedStates(states: readonly PlannedState[]): void {
+    this.planned = states;
+    this.inhibit(this.now());
+  }
+
+  /** Sends what a silence or a rule no longer hides, and one message for the reminders that are due. */
+  remind(): void {
+    const now = this.now();
+    this.inhibit(now);
+    for (const page of this.pages.values()) this.announceIfNeeded(page, now);
+    if (Math.abs(now - this.startedAt) < FIRST_CHECKS_MS) return;
+    const schedule = [...this.pages.values()].flatMap((page) => {
+      const audible = this.listAudible(page, now);
+      if (!audible.some(({ isSent }) => isSent) || this.sink.isQueued(page.id)) return [];
+      const message = page.describe(audible);
+      const intervalMs = Math.max(this.repeatIntervalMs, message.severity === "critical" ? 0 : WARNING_REPEAT_MS);
+      page.deliveredAt = Math.min(page.deliveredAt, now);
+      return [{ page, message, dueAt: page.deliveredAt + intervalMs }];
+    });
+    const latest = Math.min(...schedule.map(({ dueAt }) => dueAt)) + this.repeatIntervalMs * REMINDER_WAIT_FRACTION;
+    const due = schedule.filter(({ dueAt }) => dueAt <= now);
+    if (due.length === 0 || schedule.some(({ dueAt }) => dueAt > now && dueAt <= latest)) return;
+    const lines = due.map(({ page: { id, record }, message: { summary } }) => {
+      const [age, room] = [formatDuration(Math.abs(now - record.since) / 1_000), REMINDER_LENGTH / due.length];
+      return `Still open after ${age} (${id}): ${summary.length > room ? `${summary.slice(0, room)}…` : summary}`;
+    });
+    const severity = due.some(({ message }) => message.severity === "critical") ? "critical" : "warning";
+    const { kind, facts } = due.length === 1 ? due[0].message : { kind: "reminder", facts: {} };
+    const pages = due.map(({ page }) => page);
+    this.send(pages, "reminder", { kind, severity, summary: lines.join("\n"), facts });
+  }
+
+  /** Starts the time until the next reminder. */
+  recordDelivery({ change, pages }: Partial<PageUpdate>): void {
+    if (change === "resolved" || change === "update") return;
+    for (const page of pages?.flatMap(({ id }) => this.pages.get(id) ?? []) ?? []) page.deliveredAt = this.now();
+  }
+
+  /** Returns the IDs of the pages, open or not yet, that start with `prefix`. */
+  listIds(prefix: string): string[] {
+    return [...this.pages.keys()].filter((id) => id.startsWith(prefix));
+  }
+
+  /** Returns the keys of a page's open conditions. */
+  listOpenKeys(id: string): string[] {
+    return this.pages.get(id)?.conditions.flatMap(({ key, rank }) => (rank ? [key] : [])) ?? [];
+  }
+
+  /** Returns whether a page has a condition that will page if it lasts. */
+  hasPending(id: string): boolean {
+    const now = this.now();
+    this.inhibit(now);
+    const conditions = this.pages.get(id)?.conditions ?? [];
+    return conditions.some(({ key, rank, isCurrent }) => !rank && isCurrent && !this.isHidden(id, key, now));
+  }
+
+  /** Returns whether a silence names this condition. */
+  hasSilence(id: string): boolean {
+    return this.silences.some((silence) => isInEffect(silence, this.now()) && id in silence.conditions);
+  }
+
+  /** Lists the open pages, including the silenced ones. */
+  list(): OpenPage[] {
+    const now = this.now();
+    return [...this.pages.values()].flatMap((page) => {
+      const open = page.conditions.filter(
+        ({ rank, isRecovered, seenAt }) => rank && (!isRecovered || Math.abs(now - seenAt) < LISTED_AFTER_RECOVERY_MS),
+      );
+      const identify = ({ key }: TrackedCondition): string => identifyCondition(page.id, key);
+      return (page.id === OUTAGE_PAGE ? open.map((it) => [it]) : open.length > 0 ? [open] : []).map((conditions) => {
+        const { severity, summary } = page.describe(conditions);
+        const ends = conditions.map((it) => this.findSilence(page, it, now)?.until ?? "").sort();
+        return {
+          ...(page.id === OUTAGE_PAGE
+            ? { id: identify(conditions[0]), severity, summary: conditions[0].report?.summary ?? summary }
+            : { id: page.id, severity, summary }),
+          conditions: Object.fromEntries(conditions.flatMap((it) => (it.rank ? [[identify(it), it.rank]] : []))),
+          ...(ends[0] && { silencedUntil: ends[0] }),
+        };
+      });
+    });
+  }
+
+  toStored(): StoredPage[] {
+    return [...this.pages.values()].map((page) => page.toStored()).filter(({ summary }) => summary !== "");
+  }
+
+  /** Continues a previous guardian's pages, except those that this one has already sent itself. */
+  restore(pages: readonly StoredPage[]): void {
+    for (const page of pages)
+      if (!this.pages.get(page.id)?.record.revision) this.pages.set(page.id, new Page(page, this.now()));
+  }
+
+  private isDue({ id }: Page, { key, report, isCurrent, pendingSince }: TrackedCondition, now: number): boolean {
+    if (!report || !isCurrent || pendingSince === undefined) return false;
+    const clearMs = this.inhibitor.measureClearTime(identifyCondition(id, key), now);
+    // A new guardian does not know what was inhibited before its start.
+    const ageMs = Math.min(report.ageMs ?? Math.abs(now - pendingSince), Math.abs(now - this.startedAt));
+    return clearMs > 0 && Math.min(ageMs, clearMs) >= (report.delayMs ?? 0);
+  }
+
+  private announceIfNeeded(page: Page, now: number): void {
+    const { minIntervalMs = 0, hasCommonCause } = page.options;
+    if (this.listAudible(page, now).every(({ isSent }) => isSent)) return;
+    if (Math.abs(now - page.queuedAt) < minIntervalMs) return;
+    for (const it of hasCommonCause ? page.conditions : [])
+      if (it.isCurrent && !this.isHidden(page.id, it.key, now)) page.confirm(it, now);
+    const message = page.announce(this.listAudible(page, now), now);
+    this.send([page], page.record.revision === 1 ? "new" : "worse", message);
+  }
+
+  private send(pages: readonly Page[], change: PageUpdate["change"], message: Message): void {
+    this.sink.send(message, { change, pages: pages.map(({ id, record }) => ({ id, revision: record.revision })) });
+  }
+
+  /** Returns the open conditions that are neither recovered, inhibited nor silenced. */
+  private listAudible(page: Page, now: number): TrackedCondition[] {
+    return page.conditions.filter(
+      (it) => it.rank && !it.isRecovered && !this.isHidden(page.id, it.key, now) && !this.findSilence(page, it, now),
+    );
+  }
+
+  private findSilence({ id }: Page, { key, rank }: TrackedCondition, now: number): Silence | undefined {
+    return this.silences.find(
+      (silence) => rank && isInEffect(silence, now) && isNoWorse(rank, silence.conditions[identifyCondition(id, key)]),
+    );
+  }
+
+  private isHidden(id: string, key: string, now: number): boolean {
+    return this.inhibitor.measureClearTime(identifyCondition(id, key), now) <= 0;
+  }
+
+  private inhibit(now: number): void {
+    const present = [...this.pages.values()].flatMap(({ id, conditions }) =>
+      conditions
+        .filter(({ isCurrent, rank, isRecovered }) => isCurrent || (rank && !isRecovered))
+        .map(({ key, rank }) => ({ id: identifyCondition(id, key), isOpen: rank !== undefined })),
+    );
+    this.inhibitor.update([...this.planned.map((id) => ({ id, isOpen: true })), ...present], now);
+  }
+}

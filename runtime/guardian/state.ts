@@ -1,0 +1,131 @@
+/**
+ * What a guardian leaves to its successor, in one Nomad variable: the pages, the undelivered alerts and the monitors'
+ * memory. One write stores them together, so no event counts as handled without its alert.
+ */
+import type { Position } from "../../contracts/positions";
+import type { Alert } from "../shared/alert-formats";
+import { describeError } from "../shared/errors";
+import { tryParseJson } from "../shared/http";
+import type { NomadClient } from "../shared/nomad";
+import type { ClockAndLogger } from "./clock-and-logger";
+import { convertEarlierPages, type EarlierState } from "./paging/earlier-pages";
+import { isCritical, type Outbox } from "./paging/outbox";
+import type { StoredPage } from "./paging/page";
+import { parseSilences, SILENCES_VARIABLE } from "./paging/silences";
+import type { PageStore } from "./paging/store";
+
+/** Nomad allows a variable 64 KiB. */
+const MAX_STATE_BYTES = 60_000;
+const SHORTENED_SUMMARY_LENGTH = 150;
+
+export interface KnownPositions {
+  at: number;
+  positions: Position[];
+}
+
+/** Facts that a monitor cannot read again. Each change is a write to Nomad, so none may change with every check. */
+export interface MonitorMemory {
+  /**
+   * Whether the legacy worker has been seen holding the lease, and delivering market data. It may run without the
+   * lease, so losing either counts as an outage only after it has been seen.
+   */
+  legacy?: { lease: boolean; data: boolean };
+  /** The last halt or resume that was seen. */
+  announced?: { since: string; resumed: boolean };
+  /** When the operator paused each run of the agent. The app's audit log forgets that. Only 1.2.0 and earlier set `paged`. */
+  pauses?: Record<string, { since: string; paged?: boolean }>;
+  positions?: { isLive?: boolean; known?: KnownPositions; hasKey?: boolean };
+  /** Launch time of each declared job's failed runs that were seen, and of the newest. Nomad forgets a run after hours. */
+  runs?: Record<string, { handled: readonly number[]; lastFailed?: number }>;
+}
+
+interface StoredState extends MonitorMemory, EarlierState {
+  paging?: { pages: StoredPage[]; alerts: Alert[] };
+}
+
+export class GuardianState {
+  readonly memory: MonitorMemory = {};
+  /** The variable's content, or undefined until it has been read. */
+  private stored: string | undefined;
+  private saving: Promise<void> | undefined;
+  private readonly errors = new Map<string, string>();
+
+  constructor(
+    private readonly path: string,
+    private readonly nomad: NomadClient,
+    private readonly pages: PageStore,
+    private readonly outbox: Outbox,
+    private readonly runtime: ClockAndLogger,
+  ) {}
+
+  hasLoaded(): boolean {
+    return this.stored !== undefined;
+  }
+
+  /** Reads the silences, and the previous guardian's state until that has succeeded. Never throws. */
+  async read(): Promise<void> {
+    await Promise.all([
+      this.attempt("the silences cannot be read", async () => {
+        this.pages.silences = parseSilences((await this.nomad.readVariable(SILENCES_VARIABLE))?.Items);
+      }),
+      this.hasLoaded() || this.attempt("the previous guardian's pages cannot be read", () => this.load()),
+    ]);
+  }
+
+  /**
+   * Writes the state until it has no further change. Concurrent calls share the writes. Never throws.
+   * @param readCheckpoint MonitoringGapMonitor's checkpoint is stored with the state.
+   */
+  save(readCheckpoint: () => object | undefined): Promise<void> {
+    this.saving ??= this.attempt("the pages cannot be stored, so a restart may repeat or lose alerts", async () => {
+      for (
+        let state;
+        this.hasLoaded() && (state = this.serialize(readCheckpoint())) !== this.stored;
+        this.stored = state
+      )
+        await this.nomad.writeVariable(this.path, { state });
+    }).finally(() => (this.saving = undefined));
+    return this.saving;
+  }
+
+  private async load(): Promise<void> {
+    const text = (await this.nomad.readVariable(this.path))?.Items?.state ?? "{}";
+    if (this.hasLoaded()) return;
+    this.stored = text;
+    const state = tryParseJson<StoredState | null>(text) ?? {};
+    const { legacy, announced, pauses, positions: { isLive, known, hasKey } = {}, runs, paging } = state;
+    // If the first read failed, this guardian may already know more.
+    const { memory } = this;
+    Object.assign(memory, { announced, runs, ...memory, legacy: legacy ?? memory.legacy });
+    memory.pauses = { ...pauses, ...memory.pauses };
+    memory.positions = Object.assign(memory.positions ?? {}, { isLive, known, hasKey, ...memory.positions });
+    this.pages.restore(paging?.pages ?? convertEarlierPages(state, this.runtime.now()));
+    this.outbox.backlog.waiting.unshift(...(paging?.alerts ?? []));
+  }
+
+  /** The pages lose their details beyond half the space. Alerts that do not fit are left out: notices first, then the oldest. */
+  private serialize(checkpoint: object | undefined): string {
+    const paging = { pages: this.pages.toStored(), alerts: [...this.outbox.backlog.waiting] };
+    const sizeOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value));
+    const state = { ...this.memory, checkpoint, paging };
+    if (sizeOf(paging.pages) > MAX_STATE_BYTES / 2)
+      paging.pages = paging.pages.map(({ summary, conditions, ...page }) => ({
+        ...page,
+        summary: summary.slice(0, SHORTENED_SUMMARY_LENGTH),
+        history: [],
+        ...(sizeOf(conditions ?? []) < MAX_STATE_BYTES / 2 / paging.pages.length && { conditions }),
+      }));
+    for (let size = sizeOf(state); size > MAX_STATE_BYTES && paging.alerts.length > 0;) {
+      const notice = paging.alerts.findIndex((alert) => !isCritical(alert));
+      size -= sizeOf(paging.alerts.splice(Math.max(0, notice), 1)[0]);
+    }
+    return JSON.stringify(state);
+  }
+
+  /** Logs a failure only when it changes. */
+  private async attempt(failure: string, action: () => Promise<void>): Promise<void> {
+    const error = await action().then(() => "", describeError);
+    if (error && error !== this.errors.get(failure)) this.runtime.log("warning", `${failure}: ${error}`);
+    this.errors.set(failure, error);
+  }
+}

@@ -1,0 +1,20 @@
+/** Closes the pages that a previous guardian left, and whose subject the environment no longer has. */
+import type { GuardianConfig } from "./config";
+import type { PageStore } from "./paging/store";
+
+function isMonitored(id: string, settings: GuardianConfig): boolean {
+  const { periodicJobs, declaredJobs = {}, prometheusRules = {}, systemJobs, givenUpJobs } = settings;
+  const [type, name] = id.split(":");
+  if (type === "job") return [...systemJobs.ids, ...givenUpJobs.ids].includes(name);
+  if (type === "failed-run") return name in periodicJobs || declaredJobs[name]?.paused === false;
+  if (type === "measured") return name in prometheusRules;
+  if (type === "egress") return settings.addressCheckingJob !== undefined;
+  if (type === "heartbeat") return settings.alerts.deadManUrl !== undefined;
+  if (type.startsWith("rollback-")) return settings.mode === "act";
+  return settings.backup.copies || !["late:copy", "storage:s3"].includes(id);
+}
+
+export function closeUnmonitoredPages(pages: PageStore, settings: GuardianConfig): void {
+  for (const id of pages.listIds("").filter((it) => !isMonitored(it, settings)))
+    pages.resolve(id, `No longer checked: ${id}, because the environment has changed. The fault may remain.`);
+}

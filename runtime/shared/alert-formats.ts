@@ -1,0 +1,148 @@
+/** Builds the requests for an alert, in the format that its destination accepts. */
+
+type AlertFormat = "json" | "slack" | "discord" | "telegram" | "ntfy" | "pagerduty";
+
+/** A URL, or the name of the secret that holds it. */
+export type UrlOrSecretName = string | { secret: string };
+
+export interface DestinationSettings {
+  destination: UrlOrSecretName;
+  format?: AlertFormat;
+  deadManUrl?: UrlOrSecretName;
+}
+
+/** What an alert says about pages. A notice of an event has neither field. */
+export interface PageUpdate {
+  change: "new" | "worse" | "update" | "reminder" | "resolved";
+  /** `revision` is 1 for a new page, and rises each time that it gets worse. */
+  pages: readonly { id: string; revision: number }[];
+}
+
+export interface Alert extends Partial<PageUpdate> {
+  source: string;
+  environment: string;
+  namespace?: string;
+  mode?: string;
+  at: string;
+  kind: string;
+  severity: string;
+  summary: string;
+}
+
+export type AlertSecrets = Readonly<Record<string, string | undefined>>;
+
+export interface AlertRequest {
+  url: URL;
+  body: string;
+  headers?: Record<string, string>;
+}
+
+const FORMAT_BY_HOST: Readonly<Record<string, AlertFormat>> = {
+  "hooks.slack.com": "slack",
+  "discord.com": "discord",
+  "discordapp.com": "discord",
+  "api.telegram.org": "telegram",
+  "ntfy.sh": "ntfy",
+  "events.pagerduty.com": "pagerduty",
+  "events.eu.pagerduty.com": "pagerduty",
+};
+/** Priority 2 makes no sound. */
+const NTFY_PRIORITY: Readonly<Record<string, string>> = { critical: "5", warning: "4", info: "2" };
+const SLACK_ENTITIES: Readonly<Record<string, string>> = { "&": "&amp;", "<": "&lt;", ">": "&gt;" };
+const DISCORD_FLAGS = { suppressEmbeds: 4, suppressNotifications: 4_096 };
+
+export function selectFormat({ format }: DestinationSettings, url: string | URL): AlertFormat {
+  return format ?? FORMAT_BY_HOST[new URL(url).hostname.replace(/^(canary|ptb)\.(?=discord)/, "")] ?? "json";
+}
+
+export function authorizationHeaders({ ALERT_TOKEN }: AlertSecrets): Record<string, string> {
+  return ALERT_TOKEN ? { authorization: `Bearer ${ALERT_TOKEN}` } : {};
+}
+
+/**
+ * Escapes text and truncates it to `maxBytes` of UTF-8, which also satisfies a limit in characters. Never splits an
+ * escape sequence.
+ */
+export function escapeAndTruncate(
+  text: string,
+  maxBytes: number,
+  escape: (character: string) => string = (character) => character,
+): string {
+  let room = maxBytes - Buffer.byteLength("…");
+  const parts = [...text].map(escape);
+  const end = parts.findIndex((part) => (room -= Buffer.byteLength(part)) < 0);
+  return end < 0 ? parts.join("") : `${parts.slice(0, end).join("")}…`;
+}
+
+/** Markup and mentions are disabled in every format, because summaries quote other programs' errors. */
+export function buildAlertRequests(
+  format: AlertFormat,
+  destination: URL,
+  secrets: AlertSecrets,
+  alert: Alert,
+): AlertRequest[] {
+  const url = new URL(destination);
+  const text = `${alert.severity.toUpperCase()} ${alert.environment}, ${alert.at.slice(0, 19).replace("T", " ")} UTC\n${alert.summary}`;
+  const isQuiet = alert.severity === "info";
+  const post = (body: object): AlertRequest[] => [{ url, body: JSON.stringify(body) }];
+  switch (format) {
+    case "json":
+      return [{ url, body: JSON.stringify(alert), headers: authorizationHeaders(secrets) }];
+    case "slack": {
+      const escaped = escapeAndTruncate(text, 4_000, (character) => SLACK_ENTITIES[character] ?? character);
+      return post({ text: escaped, mrkdwn: false, unfurl_links: false });
+    }
+    case "discord": {
+      // The default version of the API gives a rate limit's pause in milliseconds.
+      url.pathname = url.pathname.replace(/^\/api\/(v\d\/)?webhooks\//, "/api/v10/webhooks/");
+      // Without `wait`, Discord confirms a message before it has stored it.
+      url.searchParams.set("wait", "true");
+      const content = escapeAndTruncate(text, 2_000, (character) => character.replace(/[\\*_~`|<>#[\]-]/, "\\$&"));
+      const flags = DISCORD_FLAGS.suppressEmbeds + (isQuiet ? DISCORD_FLAGS.suppressNotifications : 0);
+      return post({ content, allowed_mentions: { parse: [] }, flags });
+    }
+    case "telegram": {
+      const { parse_mode: _, disable_notification: __, ...parameters } = Object.fromEntries(url.searchParams);
+      if (!parameters.chat_id)
+        throw new Error(
+          "The Telegram URL names no chat, so no alert can be sent. Fix: end it with /sendMessage?chat_id=<id>",
+        );
+      url.search = "";
+      const options = { link_preview_options: { is_disabled: true }, disable_notification: isQuiet };
+      return post({ ...parameters, text: escapeAndTruncate(text, 4_096), ...options });
+    }
+    case "ntfy": {
+      const headers = { "content-type": "text/plain; charset=utf-8", "x-priority": NTFY_PRIORITY[alert.severity] };
+      // ntfy turns a message of 4,096 bytes or more into an attachment.
+      return [{ url, body: escapeAndTruncate(text, 4_000), headers: { ...headers, ...authorizationHeaders(secrets) } }];
+    }
+    case "pagerduty":
+      return buildPagerDutyRequests(url, alert);
+  }
+}
+
+/**
+ * PagerDuty adds an event with a known key to its incident, and notifies nobody. A page that gets worse therefore opens
+ * an incident with a new key, and then resolves the previous one.
+ */
+function buildPagerDutyRequests(url: URL, alert: Alert): AlertRequest[] {
+  const routingKey = url.searchParams.get("routing_key");
+  if (!routingKey)
+    throw new Error("The PagerDuty URL has no key, so no alert can be sent. Fix: end it with ?routing_key=<key>");
+  url.search = "";
+  const { environment, kind, at, severity, change, pages } = alert;
+  const summary = escapeAndTruncate(`${environment}: ${alert.summary}`, 1_024);
+  const payload = { summary, source: environment, timestamp: at, custom_details: alert };
+  // A change event appears in the service's timeline, and opens no incident.
+  if (!pages && severity === "info")
+    return [{ url: new URL("change/enqueue", url), body: JSON.stringify({ routing_key: routingKey, payload }) }];
+  const post = (action: string, id: string, revision: number): AlertRequest => {
+    const key = `${environment}/${id}${revision > 1 ? `#${revision}` : ""}`;
+    const details = action === "trigger" && { payload: { ...payload, severity, class: kind } };
+    return { url, body: JSON.stringify({ routing_key: routingKey, event_action: action, dedup_key: key, ...details }) };
+  };
+  return (pages ?? [{ id: `${kind}:${at}`, revision: 1 }]).flatMap(({ id, revision }) => [
+    post(change === "resolved" ? "resolve" : "trigger", id, revision),
+    ...(change === "worse" ? [post("resolve", id, revision - 1)] : []),
+  ]);
+}

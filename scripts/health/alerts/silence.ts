@@ -1,0 +1,150 @@
+/** `gvfx alerts silence`: silences a page for a time, ends a silence, or lists them. */
+import { Command, Option } from "commander";
+import { outageSettings } from "../../../constructs/jobs/guardian-outages";
+import { quoted } from "../../../contracts/shell";
+import { Duration } from "../../../contracts/units";
+import type { Environment } from "../../../environments/schema";
+import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
+import { isInEffect, type PageReport, type Silence } from "../../../runtime/guardian/paging/silences";
+import { UserError } from "../../command/errors";
+import { EXIT_CODE } from "../../command/exit-codes";
+import { formatTable } from "../../command/format";
+import { gvfxInvocation } from "../../command/invocation";
+import type { CommandIo } from "../../command/io";
+import { parseDuration } from "../../command/options";
+import { pollUntil } from "../../command/poll";
+import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
+import type { Connection } from "../../systems/connection";
+import { formatSilenceEnd } from "../status/pages";
+import { readPageReport, readSilences, updateSilences } from "../../systems/guardian";
+
+/** A longer silence would be forgotten. */
+const LONGEST_SILENCE = Duration.days(7);
+/** The guardian reads the silences every four seconds. */
+const CONFIRM_WITHIN = Duration.seconds(15);
+
+export interface SilenceDependencies extends CommandIo {
+  /** @default asks the running guardian */
+  readonly readPages?: (connection: Connection) => Promise<PageReport>;
+  /** Provides the Nomad that stores the silences. @default the environment's */
+  readonly store?: Pick<Connection, "nomad">;
+  readonly confirmWithin?: Duration;
+}
+
+interface SilenceOptions {
+  readonly for?: Duration;
+  readonly end: boolean;
+}
+
+export function silenceCommand(environment: () => Environment, io: SilenceDependencies = {}): Command {
+  return new Command("silence")
+    .description("silence a page for a time, end a silence, or list the silences")
+    .argument("[id]", "a page's id, as status shows it, or node:NAME; omit it to list the silences")
+    .addOption(
+      new Option("--for <duration>", `how long, up to ${LONGEST_SILENCE}; for example 4h`).argParser(parseDuration),
+    )
+    .addOption(new Option("--end", "end the silence now").default(false).conflicts("for"))
+    .option("--json", "print the result as JSON", false)
+    .addHelpText(
+      "after",
+      `
+A new or worse condition of the page still pages, and status stays unhealthy. Only an outage or a node can be silenced before it pages.
+Needs the operator's NOMAD_TOKEN; the reader token is enough for the list.
+Exit status: 0 when done, 1 when refused, 2 when it could not run, 3 when the change is stored but the guardian has not confirmed it.`,
+    )
+    .action(
+      createCommandActionFactory(
+        environment,
+        io,
+      )(async (context, id: string | undefined, options: SilenceOptions) => {
+        if (id !== undefined) return changeSilence(context, io, id, options);
+        if (options.for || options.end)
+          throw new UserError(
+            `No page was named.\nFix: add the id that ${gvfxInvocation(context.env.name)} status shows`,
+          );
+        const silences = (await readSilences(io.store ?? context.connection)).filter((it) =>
+          isInEffect(it, Date.now()),
+        );
+        const rows = silences.map((silence) => [silence.id, `until ${formatSilenceEnd(silence.until)}`]);
+        context.printResult({ silences }, rows.length > 0 ? formatTable(rows).join("\n") : "No page is silenced.");
+        return EXIT_CODE.ok;
+      }),
+    );
+}
+
+const formatId = (id: string): string => (/^[\w:./-]+$/.test(id) ? id : quoted(id));
+
+/** Returns the ids that can be silenced before they page, each by its short and its full name. */
+function listPlannableIds(env: Environment): Map<string, string> {
+  const outages = [
+    "consul",
+    "nomad",
+    "worker",
+    "data",
+    "kill-switch",
+    ...outageSettings(env).endpoints.map(({ id }) => id),
+  ];
+  const witness = `measured:NodeAway:${env.witness.name}`;
+  const ids: [string, string][] = [
+    ...outages.map((id): [string, string] => [id, `outage:${id}`]),
+    [`node:${env.witness.name}`, witness],
+  ];
+  return new Map(
+    ids.flatMap(([short, full]): [string, string][] => [
+      [short, full],
+      [full, full],
+    ]),
+  );
+}
+
+async function changeSilence(
+  { env, connection, printResult }: CommandContext,
+  { readPages = readPageReport, store = connection, confirmWithin = CONFIRM_WITHIN }: SilenceDependencies,
+  given: string,
+  { for: duration, end }: SilenceOptions,
+): Promise<number> {
+  const gvfx = gvfxInvocation(env.name);
+  const plannable = listPlannableIds(env).get(given);
+  const id = plannable ?? given;
+  let silence: Silence | undefined;
+  if (!end) {
+    if (!duration || duration.milliseconds <= 0 || duration.milliseconds > LONGEST_SILENCE.milliseconds)
+      throw new UserError(
+        `A silence needs a duration of at most ${LONGEST_SILENCE}, so that the page is not forgotten.\nFix: ${gvfx} alerts silence ${formatId(given)} --for 4h`,
+      );
+    const conditions = plannable
+      ? { [id]: { severity: "critical", level: 0 } as const }
+      : findOpenPage((await readPages(connection)).pages, id, env).conditions;
+    silence = { id, until: new Date(Date.now() + duration.milliseconds).toISOString(), conditions };
+  }
+  const hasChanged = await updateSilences(store, (stored) => {
+    const current = stored.filter((it) => isInEffect(it, Date.now()));
+    if (end && !current.some((it) => it.id === id)) return undefined;
+    return [...current.filter((it) => it.id !== id), ...(silence ? [silence] : [])];
+  });
+  if (!hasChanged)
+    throw new UserError(
+      `${id} is not silenced, so nothing was changed.\nFix: list the silences with ${gvfx} alerts silence`,
+    );
+
+  const findObstacle = (): Promise<string | undefined> =>
+    readPages(connection).then(
+      ({ silences }) =>
+        silences.find((it) => it.id === id)?.until === silence?.until ? undefined : "it has not read the change",
+      ({ message }: Error) => message,
+    );
+  const obstacle = await pollUntil(findObstacle, (it) => !it, { ms: confirmWithin.milliseconds, everyMs: 1_000 });
+  const done = silence
+    ? `${id} is silenced until ${formatSilenceEnd(silence.until)}. A new or worse condition still pages.`
+    : `The silence of ${id} has ended.`;
+  const unconfirmed = `The change is stored, but the guardian has not confirmed it: ${obstacle}\nFix: ${gvfx} deploy foundation cutover`;
+  printResult({ id, until: silence?.until ?? null, isConfirmed: !obstacle }, obstacle ? unconfirmed : done);
+  return obstacle ? EXIT_CODE.inconclusive : EXIT_CODE.ok;
+}
+
+function findOpenPage(pages: readonly OpenPage[], id: string, { nodes, witness }: Environment): OpenPage {
+  const page = pages.find((it) => it.id === id);
+  if (page) return page;
+  const ids = [...pages.map((it) => formatId(it.id)), ...[...nodes, witness].map(({ name }) => `node:${name}`)];
+  throw new UserError(`No open page has the id ${id}, so nothing was silenced.\nFix: use one of ${ids.join(", ")}`);
+}
