@@ -105,8 +105,8 @@ describeUnless(CHROMIUM_EXECUTABLE ? undefined : "Chromium is not installed", "i
       ]);
       expect(await page.locator(".level").allTextContents()).toEqual(Array(7).fill("healthy"));
       expect(await page.locator("#alerts li").allTextContents()).toEqual([
-        "positions:books <b>The books differ</b>.",
-        expect.stringMatching(/^storage:local Overdue\. Silenced until /),
+        "positions:books <b>The books differ</b>",
+        expect.stringMatching(/^storage:local Overdue \(silenced until /),
       ]);
       expect(Math.abs(Math.max(...graphSpans) - HISTORY_SECONDS)).toBeLessThanOrEqual(15);
       expect(await page.locator("canvas").count()).toBe(definition.sections.flatMap(({ panels }) => panels).length);

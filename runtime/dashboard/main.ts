@@ -103,8 +103,8 @@ async function showPages(): Promise<void> {
     .filter(({ id }) => id)
     .sort((a, b) => `${a.severity} ${a.id}`.localeCompare(`${b.severity} ${b.id}`))
     .map(({ id, severity, summary, silenced_until: until }) => {
-      const silence = until ? ` Silenced until ${formatTime(Date.parse(until) / 1000)}.` : "";
-      return createElement("li", severity, createElement("code", "", id), ` ${summary.replace(/\.?$/, ".")}${silence}`);
+      const silence = until ? ` (silenced until ${formatTime(Date.parse(until) / 1000)})` : "";
+      return createElement("li", severity, createElement("code", "", id), ` ${summary}${silence}`);
     });
   const [level, text] =
     samples.length > 0
