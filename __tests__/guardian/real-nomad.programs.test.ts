@@ -209,7 +209,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
       expect(page).toMatch(/^critical .*missing-program/);
       expect(page).toContain(text);
       await deploy("/bin/sleep");
-      expect(await nextAlert()).toMatch(/^info .*running again/);
+      expect(await nextAlert()).toMatch(Type === "system" ? /^info .*no longer missing/ : /^info .*running again/);
     } finally {
       await agent.call("DELETE", `job/${Type}`);
     }

@@ -109,7 +109,6 @@ describe("system job monitoring", () => {
 
   test("a healthy job gets no evaluation in an hour", async () => {
     await runChecksFor(60 * MINUTE);
-    pages.remind();
     expect(evaluationSeconds()).toEqual([]);
   });
 
@@ -186,6 +185,7 @@ describe("system job monitoring", () => {
       },
     ]);
     await runChecksFor(60 * MINUTE);
+    pages.remind();
     expect(alerts).toHaveLength(2);
     expect(pages.list()).toMatchObject([{ id: "job:gvfx-gateway" }]);
 

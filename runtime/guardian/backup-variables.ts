@@ -5,6 +5,8 @@ import type { ClockAndLogger } from "./clock-and-logger";
 
 export class BackupVariables {
   private readonly items = new Map<string, Record<string, string>>();
+  /** The paths whose last read failed. Only the first failure in a row is logged. */
+  private readonly unreadable = new Set<string>();
   private reading: Promise<unknown> | undefined;
 
   constructor(
@@ -22,8 +24,14 @@ export class BackupVariables {
   async refresh(): Promise<void> {
     const read = (path: string): Promise<unknown> =>
       this.nomad.readVariable(path).then(
-        (variable) => this.items.set(path, variable?.Items ?? {}),
-        (error: unknown) => this.log("warning", `${path} cannot be read: ${describeError(error)}`),
+        (variable) => {
+          this.items.set(path, variable?.Items ?? {});
+          this.unreadable.delete(path);
+        },
+        (error: unknown) => {
+          if (!this.unreadable.has(path)) this.log("warning", `${path} cannot be read: ${describeError(error)}`);
+          this.unreadable.add(path);
+        },
       );
     await (this.reading ??= Promise.all(this.paths.map(read)).finally(() => (this.reading = undefined)));
   }

@@ -156,9 +156,9 @@ export class Guardian {
     repeat(HALT_CHECK_INTERVAL_MS, () => this.tradingHalt.check());
     // The monitors would otherwise page again for what the previous guardian has sent.
     await this.state.read();
-    void this.checkOutages();
+    void Promise.all([this.checkOutages(), this.checkBackups()]);
     repeat(outages.checkIntervalMs, () =>
-      Promise.all([this.checkOutages(), this.appWork.check(), this.positions.check()]),
+      Promise.all([this.checkOutages(), this.appWork.check(), this.positions.check(), this.checkBackups()]),
     );
     repeat(outages.checkIntervalMs / 4, () => this.deliver());
     while (!this.isStopped) {
@@ -259,6 +259,11 @@ export class Guardian {
     if (this.heartbeat.sent === 0 && this.rounds > 0) await this.signalHeartbeat();
   }
 
+  private async checkBackups(): Promise<void> {
+    await this.backupVariables.refresh();
+    for (const monitor of [this.backup, this.backupStream, this.storage]) monitor.report();
+  }
+
   async testAlerts(): Promise<{ alertError: string | null; heartbeatError: string | null; hasHeartbeat: boolean }> {
     const summary = "This is a test alert. An outage reaches you the same way.";
     this.pages.notify({ kind: "test", severity: "critical", summary });
@@ -279,10 +284,7 @@ export class Guardian {
     // A clock that steps back must not suspend the checks.
     if (Math.abs(now - this.lastReadAt) < this.settings.readIntervalMs) return;
     this.lastReadAt = now;
-    // Check backups in the background, so that an unresponsive Nomad does not delay the trigger evaluation.
-    void this.backupVariables.refresh().then(() => {
-      for (const monitor of [this.backup, this.backupStream, this.storage]) monitor.report();
-    });
+    // Check in the background, so that an unresponsive Nomad does not delay the trigger evaluation.
     void this.runs.check();
     if (this.state.hasLoaded()) void this.declaredRuns.check();
     void this.checkAddresses();
