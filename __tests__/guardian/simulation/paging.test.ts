@@ -1,0 +1,371 @@
+/** What the operator receives from the whole guardian, case by case. */
+import { INCIDENTS_VARIABLE } from "../../../contracts/variables";
+import { REPORTED_RUNS_VARIABLE } from "../../../contracts/declared-runs";
+import { HOUR, MINUTE, SECOND, Simulation, START } from "./simulation";
+import stateOf120 from "./state-of-1.2.0.json";
+
+let sim: Simulation;
+beforeEach(async () => {
+  sim = await new Simulation().start();
+  await sim.advance(2 * MINUTE);
+});
+
+const listOpen = async () => (await sim.readPages()).pages.map(({ id }) => id);
+const lastSummary = () => sim.received.at(-1)?.summary;
+
+describe("while a page is open, it pages again for", () => {
+  test.each<[string, string, string, () => unknown, RegExp]>([
+    [
+      "an unknown short in the same symbol",
+      "long",
+      "positions:books",
+      () => sim.faults.add("short"),
+      /exchange: XAUT-USDT short is 50/,
+    ],
+    ["a liquidation", "long", "positions:books", () => (sim.platform.sizes.long = 0), /long is 0 at the exchange/],
+    ["a larger difference", "long", "positions:books", () => (sim.platform.sizes.long = 9), /long is 9 at/],
+    [
+      "a disk that goes from 86 to 100 %",
+      "disk",
+      "measured:DiskFull:server-1:/dev/sda1",
+      () => (sim.values.disk = 100),
+      /100 % full/,
+    ],
+    ["40 failed orders instead of 1", "orders", "measured:OrdersFailed", () => (sim.values.orders = 40), /: 40/],
+    [
+      "a certificate's last week",
+      "certificate",
+      "measured:CertificateEnds:witness",
+      () => (sim.values.certificate = 6e5),
+      /600000/,
+    ],
+    [
+      "another pair's candles",
+      "candles:BTC-USDT",
+      "market-data:differing",
+      () => sim.faults.add("candles:ETH-USDT"),
+      /ETH-USDT 1h/,
+    ],
+    ["another stale feed", "feed:ticker", "measured:FeedsSilent", () => sim.faults.add("feed:funding"), /: funding of/],
+    [
+      "a job's new cause",
+      "rehearsal-run",
+      "failed-run:gvfx-backup-rehearsal",
+      () => (sim.platform.cause = "no image"),
+      /no image/,
+    ],
+    [
+      "a backup's new cause",
+      "backup-run",
+      "backup:failed",
+      () => (sim.platform.cause = "no repository"),
+      /no repository/,
+    ],
+    ["an outage that spreads", "frontend", "outage", () => sim.faults.add("worker"), /NO WORKER RUNS/],
+  ])("%s, also if it is silenced", async (_, fault, page, worsen, summary) => {
+    await sim.fail(fault, 6 * MINUTE);
+    await sim.silence((await listOpen())[0], 24 * HOUR);
+    await sim.start();
+    await sim.advance(3 * MINUTE);
+    worsen();
+    await sim.advance(2 * MINUTE);
+    expect(sim.listChanges()).toEqual([`new ${page}`, `worse ${page}`]);
+    expect(lastSummary()).toMatch(summary);
+    expect((await sim.readPages()).pages.at(-1)).not.toHaveProperty("silencedUntil");
+  });
+
+  test("a changed problem of the app, but not for changed figures", async () => {
+    for (const cause of ["timeout after 31 s", "timeout after 47 s", "no table"]) {
+      sim.platform.problems = { candles: `Market data was not compared (${cause})` };
+      await sim.advance(6 * MINUTE);
+    }
+    expect(sim.listChanges()).toEqual(["new app:candles", "worse app:candles"]);
+  });
+});
+
+describe("reminders", () => {
+  test("a critical page repeats hourly through restarts, with its kind and fields, until it is resolved", async () => {
+    await sim.fail("worker", 40 * MINUTE);
+    await sim.start();
+    await sim.advance(90 * MINUTE);
+    sim.faults.clear();
+    await sim.advance(70 * MINUTE);
+    expect(sim.listChanges()).toEqual(["new", "reminder", "reminder", "resolved"].map((it) => `${it} outage`));
+    expect(sim.received[1]).toMatchObject({
+      kind: "one-worker",
+      severity: "critical",
+      symptoms: "worker",
+      owner: "nomad",
+    });
+    expect(Math.floor((sim.received[1].receivedAt - sim.received[0].receivedAt) / MINUTE)).toBe(60);
+  });
+
+  test("pages that fall due together share a message, and a warning is not in it", async () => {
+    await sim.fail("kill-switch agent long volume", 125 * MINUTE);
+    const reminders = sim.received.filter(({ change }) => change === "reminder");
+    expect(reminders).toMatchObject(Array(2).fill({ kind: "reminder", severity: "critical", pages: { length: 3 } }));
+    expect(reminders[0].summary.split("\n")).toHaveLength(3);
+  });
+
+  test("one setting changes the interval", async () => {
+    sim.settings.alerts.repeatIntervalMs = 10 * MINUTE;
+    await sim.start();
+    await sim.fail("key", 25 * MINUTE);
+    expect(sim.listChanges()).toEqual(["new", "reminder", "reminder"].map((it) => `${it} positions:key`));
+  });
+});
+
+describe("inhibition", () => {
+  test.each(["frontend", "rl-service", "vault", "node:server-2"])(
+    "an outage of %s hides no silent feed",
+    async (fault) => {
+      await sim.fail(fault, MINUTE);
+      await sim.fail("feed:ticker", MINUTE);
+      expect(sim.listChanges()).toContain("new measured:FeedsSilent");
+    },
+  );
+
+  test("a cause that has recovered hides nothing, although its outage goes on", async () => {
+    await sim.fail("frontend worker", MINUTE);
+    sim.faults.delete("worker");
+    await sim.fail("feed:ticker", 8 * MINUTE);
+    expect(sim.listChanges()).toEqual(["new outage", "new measured:FeedsSilent"]);
+  });
+
+  test("the loss of the data node sends one page, whatever follows from it", async () => {
+    // Once legacy is retired, no trigger advises a rollback.
+    sim.settings = { ...sim.settings, legacyHealthUrl: undefined };
+    await sim.start();
+    await sim.fail("node:server-1 postgres convex objectstore worker", 2 * MINUTE);
+    await sim.fail("feed:ticker errors lag backup-run", 20 * MINUTE);
+    sim.faults.clear();
+    await sim.advance(20 * MINUTE);
+    expect(sim.listChanges()).toEqual(["new outage", "resolved outage"]);
+  });
+});
+
+describe("a silence", () => {
+  test("stops the reminders until it expires, and the page stays listed", async () => {
+    await sim.fail("kill-switch", MINUTE);
+    await sim.silence("outage:kill-switch", 2 * HOUR);
+    await sim.advance(119 * MINUTE);
+    expect([sim.received.length, (await sim.readPages()).pages]).toMatchObject([
+      1,
+      [{ silencedUntil: expect.any(String) }],
+    ]);
+    expect((await sim.guardian.call("GET", "/metrics")).text).toMatch(
+      /_page{id="outage:kill-switch".*silenced_until="2027/,
+    );
+    await sim.advance(2 * MINUTE);
+    expect(sim.listChanges().at(-1)).toBe("reminder outage:kill-switch");
+  });
+
+  test("of the data node covers its reboot, but neither the other node nor the books", async () => {
+    await sim.silence("outage:node:server-1", 20 * MINUTE);
+    await sim.fail("node:server-1 postgres convex objectstore worker", 5 * MINUTE);
+    expect([sim.received, await listOpen()]).toEqual([[], ["outage:node:server-1"]]);
+    sim.faults.delete("node:server-1");
+    await sim.advance(MINUTE);
+    sim.faults.clear();
+    await sim.advance(MINUTE);
+    expect(sim.received).toEqual([]);
+    await sim.fail("node:server-2 long", 2 * MINUTE);
+    expect(sim.listChanges()).toEqual(["new outage", "new positions:books"]);
+  });
+
+  test("of the other node covers a failover, but neither Postgres nor a worker that stays down", async () => {
+    await sim.silence("outage:node:server-2", 24 * HOUR);
+    await sim.fail("node:server-2 worker", 2 * MINUTE);
+    expect(sim.received).toEqual([]);
+    await sim.advance(2 * MINUTE);
+    await sim.fail("postgres", MINUTE);
+    expect(sim.received).toMatchObject([{ symptoms: "worker" }, { causes: "service:postgres" }]);
+  });
+
+  test("of a node that is up hides nothing", async () => {
+    await sim.silence("outage:node:server-1", HOUR);
+    await sim.fail("postgres", 30 * SECOND);
+    expect(sim.listChanges()).toEqual(["new outage"]);
+  });
+
+  test("of the guardian's own node covers the gap of its reboot", async () => {
+    await sim.silence("outage:node:server-2", 20 * MINUTE);
+    await sim.guardian.terminate();
+    await sim.advance(2 * MINUTE);
+    await sim.start("server-2", sim.clock.now - MINUTE);
+    await sim.advance(5 * MINUTE);
+    expect(sim.received).toEqual([]);
+  });
+
+  test("that expires before its node returns pages", async () => {
+    await sim.silence("outage:node:server-2", 5 * MINUTE);
+    await sim.fail("node:server-2", 5 * MINUTE + 5 * SECOND);
+    expect(sim.received).toMatchObject([{ causes: "node:server-2", change: "new" }]);
+  });
+});
+
+describe("delivery", () => {
+  test.each(["kill", "terminate"] as const)(
+    "a page outlives its fault, a failed destination and the guardian (%s)",
+    async (end) => {
+      sim.destination = () => ({ status: 503 });
+      await sim.fail("orders", 10 * MINUTE);
+      sim.faults.clear();
+      await sim.advance(MINUTE);
+      await sim.guardian[end]();
+      sim.destination = undefined;
+      await sim.start("server-1");
+      await sim.advance(MINUTE);
+      expect(sim.listChanges()).toEqual(["new measured:OrdersFailed", "resolved measured:OrdersFailed"]);
+    },
+  );
+
+  test.each(["nomad", "consul"])(
+    "a guardian that starts while %s is down pages, and later continues the stored pages",
+    async (fault) => {
+      await sim.fail("late-backup", MINUTE);
+      sim.faults.add(fault);
+      await sim.start();
+      await sim.fail("disk", MINUTE);
+      expect(sim.listChanges().sort()).toEqual([
+        "new late:backup",
+        "new measured:DiskFull:server-1:/dev/sda1",
+        "new outage",
+      ]);
+      sim.faults.clear();
+      await sim.advance(2 * MINUTE);
+      expect(sim.listChanges().filter((it) => it.startsWith("resolved"))).toHaveLength(3);
+    },
+  );
+
+  test.each<[string, Simulation["destination"]]>([
+    ["asks for 31 minutes", () => ({ status: 429, headers: { "retry-after": "1860" } })],
+    ["asks for a day in its body", () => ({ status: 429, body: { parameters: { retry_after: 86_400 } } })],
+    ["never answers", () => ({ status: 0 })],
+    ["refuses connections", () => undefined],
+  ])("a critical page is tried at least every minute if the destination %s", async (_, destination) => {
+    sim.destination = destination;
+    await sim.fail("worker", 15 * MINUTE);
+    const times = [...sim.attempts, sim.clock.now];
+    expect(Math.max(...times.slice(1).map((at, index) => at - times[index]))).toBeLessThanOrEqual(MINUTE);
+    expect(await sim.readPages()).toMatchObject({ undelivered: { count: 1 } });
+  });
+
+  test("a rate limit holds back a warning for as long as it asks, but not a critical page that follows", async () => {
+    sim.destination = () => ({ status: 429, headers: { "retry-after": "300" } });
+    await sim.fail("volume", 4 * MINUTE);
+    expect(sim.attempts).toHaveLength(1);
+    sim.destination = undefined;
+    await sim.fail("worker", 30 * SECOND);
+    expect(sim.listChanges()).toEqual(["new outage", "new storage:backup:filling"]);
+  });
+
+  test("the stored state stays within Nomad's limit, and keeps the newest critical alerts", async () => {
+    sim.destination = () => undefined;
+    for (let n = 0; n < 150; n++) {
+      sim.platform.cause = `${[...String(n)].map((digit) => "ghijklmnop"[Number(digit)]).join("")} ${"x".repeat(400)}`;
+      await sim.fail("backup-run", 20 * SECOND);
+    }
+    await sim.advance(MINUTE);
+    sim.destination = undefined;
+    await sim.start();
+    await sim.advance(MINUTE);
+    expect(sim.received.length).toBeGreaterThan(20);
+    expect(lastSummary()).toContain(sim.platform.cause);
+  });
+
+  test.each(["OK (not found)", "OK (rate limited)"])(
+    "a dead man's switch that answers %s fails the test, and warns",
+    async (reply) => {
+      sim.heartbeatReply = reply;
+      expect(JSON.parse((await sim.guardian.call("POST", "/alerts/test")).text).heartbeatError).toContain(reply);
+      await sim.advance(11 * MINUTE);
+      sim.heartbeatReply = "OK";
+      await sim.advance(MINUTE);
+      expect(sim.listChanges()).toEqual(["new heartbeat", "resolved heartbeat"]);
+    },
+  );
+});
+
+test.each([
+  ["removed-socket", []],
+  ["nomad", ["new outage"]],
+])(
+  "with a revoked Consul token and the fault %s, the pages are %j and the heartbeat is withheld",
+  async (fault, pages) => {
+    const heartbeats = sim.heartbeats.length;
+    await sim.fail(`revoked-token ${fault}`, 5 * MINUTE);
+    expect([sim.listChanges(), sim.heartbeats.length]).toEqual([pages, heartbeats]);
+  },
+);
+
+describe("a Prometheus alert", () => {
+  test("stays open while Prometheus is down, and ends once its replacement has had the time to send it", async () => {
+    await sim.fail("disk", MINUTE);
+    sim.isPrometheusUp = false;
+    await sim.advance(30 * MINUTE);
+    sim.faults.clear();
+    sim.replacePrometheus();
+    sim.isPrometheusUp = true;
+    await sim.advance(12 * MINUTE);
+    expect(await listOpen()).toHaveLength(1);
+    await sim.advance(2 * MINUTE);
+    expect([await listOpen(), sim.received.at(-1)?.change]).toEqual([[], "resolved"]);
+  });
+
+  test("is closed if the environment no longer has metrics", async () => {
+    await sim.fail("disk", MINUTE);
+    [sim.isPrometheusUp, sim.settings] = [false, { ...sim.settings, prometheusRules: undefined }];
+    await sim.start();
+    await sim.advance(MINUTE);
+    expect([await listOpen(), lastSummary()]).toEqual([[], expect.stringMatching(/^No longer checked/)]);
+  });
+
+  test.each([
+    ["is not JSON", "{", 400],
+    ["is not a list", "{}", 400],
+    ["has no name", '[{"labels":{}}]', 400],
+    ["is too large", " ".repeat(2 ** 20 + 1), 413],
+  ])("that %s is refused", async (_, body, status) => {
+    expect((await sim.guardian.call("POST", "/api/v2/alerts", body)).status).toBe(status);
+  });
+});
+
+describe("the pages that 1.2.0 left open", () => {
+  // The file is what that release's guardian stored in this simulation, with these faults.
+  const FAULTS = "frontend kill-switch agent long candles:BTC-USDT disk late-backup rehearsal-run volume";
+  const IDS = stateOf120.pages.map(({ id }) => id).sort();
+  async function upgrade(): Promise<void> {
+    sim = new Simulation();
+    sim.clock.now = START + 10 * MINUTE;
+    sim.platform.variables.set(INCIDENTS_VARIABLE, { state: JSON.stringify(stateOf120) });
+    sim.platform.variables.set(REPORTED_RUNS_VARIABLE, { jobs: "{}" });
+  }
+
+  test("stay open, share one reminder instead of paging again, and are each resolved", async () => {
+    await upgrade();
+    for (const fault of FAULTS.split(" ")) sim.faults.add(fault);
+    await sim.start();
+    expect([IDS.length, (await listOpen()).sort()]).toEqual([9, IDS]);
+    await sim.advance(10 * MINUTE);
+    expect([(await listOpen()).sort(), sim.received]).toMatchObject([
+      IDS,
+      [{ change: "reminder", pages: { length: 9 } }],
+    ]);
+    await sim.fail("short", 2 * MINUTE);
+    expect(sim.listChanges().at(-1)).toBe("worse positions:books");
+    sim.faults.clear();
+    await sim.advance(2 * MINUTE);
+    expect([await listOpen(), sim.received.filter(({ change }) => change === "resolved").length]).toEqual([[], 9]);
+  });
+
+  test("are resolved under their own kinds if their faults ended during the upgrade", async () => {
+    await upgrade();
+    await sim.start();
+    await sim.advance(15 * MINUTE);
+    const kinds = sim.received.filter(({ change }) => change === "resolved").map(({ kind }) => kind);
+    expect(kinds.sort().join(" ")).toBe(
+      "agent backup disk failed-run kill-switch market-data measured outage positions",
+    );
+  });
+});
