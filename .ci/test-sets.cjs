@@ -10,6 +10,7 @@ const SLOW = [
   "data/snapshot/damage.",
   "deploy/hcp/init.",
   "guardian/outages.",
+  "guardian/simulation/",
   "lease/model/",
   "migration/model/",
   "migration/cutover/procedure.",
@@ -50,6 +51,7 @@ const SCHEDULED_PROGRAMS = [
   "deploy/images/reproducible.",
   "deploy/preview/",
   "drill/report.",
+  "guardian/simulation/quiet-week.",
   "jobs/postgres-maintenance.",
   "lab/",
   // The lifecycle test already covers a data move on every commit.
@@ -95,6 +97,7 @@ module.exports = {
     rollout: labSet("postgres", "rollout", "upgrade"),
     rotation: labSet("rotation"),
     aging: labSet("alerts", "unattended"),
+    paging: labSet("paging"),
     runbooks: labSet("runbooks"),
     "app-functions": { script: "test:programs", only: APP_PROGRAMS },
     "market-data": { script: "test:market-data" },

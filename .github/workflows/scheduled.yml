@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        set: [programs, first-run, platform, existing, faults, trading-halt, recovery, data, data-loss, app-nodes-lost, total-loss, earlier-release, cutover, rollout, rotation, aging, runbooks, app-functions, market-data, app-images, release, app-work, exchange, positions, changes, real-convex]
+        set: [programs, first-run, platform, existing, faults, trading-halt, recovery, data, data-loss, app-nodes-lost, total-loss, earlier-release, cutover, rollout, rotation, aging, paging, runbooks, app-functions, market-data, app-images, release, app-work, exchange, positions, changes, real-convex]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         # A test runs the lease programs of earlier releases.

@@ -8,11 +8,13 @@ import { join } from "node:path";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
 import { insertRow, readRows } from "./convex-writer";
-import { eventually, labMissing } from "./lab-fixture";
+import { askPostgres } from "./exchange-account";
+import { environment, eventually, labMissing } from "./lab-fixture";
+import { awaitAlert, readAlerts, type ReceivedAlert } from "./received-alerts";
 import { check, log, step } from "./sequence";
 import { readVerifiedModels, storeModel, type StoredModel } from "./stored-models";
 
-const RELEASE = process.env.GVFX_E2E_RELEASE ?? "be006e79";
+const RELEASE = process.env.GVFX_E2E_RELEASE ?? "efbd61ea";
 const ENVIRONMENT_FILE = "environments/lab.ts";
 const LOCK_FILE = ".gvfx/lab/images.lock.json";
 const SECRET = "REPORT_KEY";
@@ -29,6 +31,11 @@ const APP = {
   },
 };
 
+const isAboutKillSwitch = ({ kind, pages }: ReceivedAlert) =>
+  kind === "kill-switch" || Boolean(pages?.some(({ id }) => id === "outage:kill-switch"));
+const setKillSwitch = (isOn: boolean) =>
+  askPostgres(environment.dataPlane.node, `UPDATE agent_configurations SET kill_switch = ${isOn}`);
+
 describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
   let clone: string;
   let lock: string;
@@ -36,6 +43,7 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
   let backup: string;
   /** Releases before 1.1.0 cannot declare a job or a secret. */
   let declares: boolean;
+  let pagedAt: Date;
 
   const inClone = (line: string, quiet = false) => {
     const [program, ...args] = line.split(" ");
@@ -65,7 +73,7 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
     rmSync(clone, { recursive: true, force: true });
   }, 300_000);
 
-  step("the release deploys its lab, stores data and backs it up", 35, async () => {
+  step("the release deploys its lab, stores data, backs it up, and pages", 35, async () => {
     await run("git", ["clone", "--quiet", ".", clone]);
     await inClone(`git checkout --quiet ${RELEASE}`);
     await inClone("npm ci --no-audit --no-fund", true);
@@ -84,6 +92,9 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
     await awaitHealthy();
     await eventually(300, async () => void (backup = (await readJson("data backups")).points[0].id));
     lock = readFileSync(join(clone, LOCK_FILE), "utf8");
+    pagedAt = new Date();
+    await setKillSwitch(true);
+    expect((await awaitAlert(pagedAt, 90, isAboutKillSwitch)).filter(isAboutKillSwitch)).toHaveLength(1);
   });
 
   step("HEAD deploys every stack, and the data is still there", 30, async () => {
@@ -94,6 +105,14 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
     await gvfx("deploy --yes");
     await eventually(120, expectData);
     if (declares) await awaitRun();
+  });
+
+  step("the open page is taken over: it is repeated as a reminder, and resolved", 5, async () => {
+    await setKillSwitch(false);
+    await eventually(90, async () => {
+      const changes = (await readAlerts(pagedAt)).filter(isAboutKillSwitch).map(({ change }) => change);
+      expect(changes).toEqual([undefined, "reminder", "resolved"]);
+    });
   });
 
   check("nothing is left to deploy, and the lock file is unchanged", 5, async () => {

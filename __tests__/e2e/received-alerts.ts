@@ -1,11 +1,12 @@
 /** What the lab's double of the alert destination received. */
 import { setTimeout as pause } from "node:timers/promises";
+import type { PageUpdate } from "../../runtime/shared/alert-formats";
 import { request } from "../../scripts/systems/http";
 import { log } from "./sequence";
 
 const DESTINATION = "http://127.0.0.1:18081";
 
-export interface ReceivedAlert {
+export interface ReceivedAlert extends Partial<PageUpdate> {
   /** Seconds from `since` until it arrived, by the destination's timestamp. */
   readonly afterSeconds: number;
   readonly kind: string;
@@ -14,6 +15,11 @@ export interface ReceivedAlert {
   /** Space-separated ids of the alert's causes. */
   readonly causes?: string;
   readonly symptoms?: string;
+}
+
+/** Sets the status with which the destination answers alerts. It accepts them with 202. */
+export async function setDestinationStatus(status: number): Promise<void> {
+  expect(await request(`${DESTINATION}/lab/status?code=${status}`, { method: "PUT" })).toMatchObject({ status: 200 });
 }
 
 /** Returns the alerts received after `since`, oldest first. */

@@ -21,9 +21,10 @@ interface RecordedRequest {
 
 export class AlertSink {
   private readonly recorded = { alerts: [] as RecordedRequest[], heartbeats: [] as RecordedRequest[] };
+  private alertStatus = 202;
 
   async handle(request: Request, source: string, nowMs: number): Promise<Response> {
-    const { pathname } = new URL(request.url);
+    const { pathname, searchParams } = new URL(request.url);
     if (pathname === "/health") return jsonResponse({ status: "ok", double: "alerts" });
     if (pathname === "/lab/alerts" && request.method === "GET") return jsonResponse(this.recorded);
     if (pathname === "/lab/reset" && request.method === "POST") {
@@ -31,6 +32,9 @@ export class AlertSink {
       this.recorded.heartbeats.length = 0;
       return jsonResponse({ reset: true });
     }
+    if (pathname === "/lab/status" && request.method === "PUT")
+      return jsonResponse({ status: (this.alertStatus = Number(searchParams.get("code")) || 202) });
+    if (pathname === "/alerts" && this.alertStatus !== 202) return jsonResponse({ error: "down" }, this.alertStatus);
     if (pathname === "/alerts" && request.method === "POST")
       return jsonResponse(await recordRequest(this.recorded.alerts, request, source, nowMs), 202);
     // Accept any method, because the guardian sends its heartbeat as a GET.

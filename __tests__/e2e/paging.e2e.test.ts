@@ -1,0 +1,107 @@
+/** Pages, silences and undelivered alerts on real Nomad and Prometheus. The app and the destination are doubles. */
+import { setTimeout as pause } from "node:timers/promises";
+import { kvPaths } from "../../contracts/kv";
+import { JOBS } from "../../contracts/services";
+import { nodeWithoutData } from "../../environments/schema";
+import type { PlatformStatus } from "../../scripts/health/status/status";
+import { request } from "../../scripts/systems/http";
+import { run } from "../../scripts/systems/run";
+import { describeUnless } from "../systems/terraform/terraform";
+import { changeAccount } from "./exchange-account";
+import { awaitHealthy, gvfx, runCli } from "./lab-cli";
+import { askApp, askConsul, dataTestsMissing, environment, eventually, namespace, running } from "./lab-fixture";
+import { awaitAlert, readAlerts, setDestinationStatus, type ReceivedAlert } from "./received-alerts";
+import { commandsIn, Operator, stepsIn } from "./runbook";
+import { check, log, step } from "./sequence";
+
+const PROMETHEUS = "http://127.0.0.1:29090";
+const BOOKS = "positions:books";
+const LONG = { symbol: "XAUT-USDT", side: "long", size: 0.01 } as const;
+
+const readStatus = async (): Promise<PlatformStatus> =>
+  JSON.parse((await runCli("status --json", { accept: [0, 1, 3] })).output);
+
+async function expectChange(since: Date, seconds: number, change: string, id: string): Promise<ReceivedAlert> {
+  const matches = (alert: ReceivedAlert) => alert.change === change && Boolean(alert.pages?.some((it) => it.id === id));
+  const alerts = (await awaitAlert(since, seconds, matches)).filter(matches);
+  expect(alerts).toHaveLength(1);
+  log(`  ${change} ${id} after ${alerts[0].afterSeconds} s: ${alerts[0].summary}`);
+  return alerts[0];
+}
+
+describeUnless(dataTestsMissing(), "paging", () => {
+  step("Nomad has the traffic, and the platform is healthy", 6, async () => {
+    await askConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" });
+    await awaitHealthy();
+  });
+
+  check("a second difference in one symbol pages, although the first is silenced", 8, async () => {
+    const began = new Date();
+    await changeAccount({ positions: [LONG] });
+    await expectChange(began, 150, "new", BOOKS);
+    await gvfx(`alerts silence ${BOOKS} --for 1h`);
+    expect(await gvfx("alerts silence")).toContain(BOOKS);
+    expect(await gvfx("status", { accept: [1] })).toMatch(/positions:books +critical +silenced until/);
+    await eventually(45, async () => {
+      const { text } = await request(`${PROMETHEUS}/api/v1/query?query=gvfx_guardian_page`);
+      expect(text).toMatch(/"id":"positions:books".*"silenced_until"/);
+    });
+    const since = new Date();
+    await changeAccount({ positions: [LONG, { ...LONG, side: "short", size: 50 }] });
+    expect((await expectChange(since, 150, "worse", BOOKS)).summary).toContain("XAUT-USDT short is 50");
+    await gvfx(`alerts silence ${BOOKS} --end`);
+    await changeAccount({ positions: [] });
+    await expectChange(since, 240, "resolved", BOOKS);
+    expect((await readStatus()).silences).toEqual([]);
+  });
+
+  check("a page arrives although the destination was down while the guardian's node was killed", 12, async () => {
+    const since = new Date();
+    const [{ NodeName: node }] = await running(JOBS.guardian);
+    const awaitUndelivered = (count: number) =>
+      eventually(150, async () => expect((await readStatus()).undeliveredAlerts?.count).toBe(count));
+    await setDestinationStatus(503);
+    try {
+      await askApp("INSERT INTO trade_executions (id, status) VALUES ('paging', 'failed')");
+      await awaitUndelivered(1);
+      // The fault ends, so the next guardian can know of it only from the stored alerts.
+      await askApp("DELETE FROM trade_executions WHERE id = 'paging'");
+      await awaitUndelivered(2);
+      await gvfx(`lab break kill ${node}`);
+      await setDestinationStatus(202);
+      const page = await expectChange(since, 600, "new", "measured:OrdersFailed");
+      expect(page).toMatchObject({ kind: "measured", severity: "critical" });
+      await expectChange(since, 600, "resolved", "measured:OrdersFailed");
+      await expectChange(since, 600, "new", "outage");
+    } finally {
+      await setDestinationStatus(202);
+      await gvfx("lab heal");
+    }
+    await awaitHealthy();
+  });
+
+  for (const node of [nodeWithoutData(environment).name, environment.dataPlane.node])
+    check(`patch day: the reboot of ${node} sends no critical page`, 12, async () => {
+      const operator = new Operator(environment.name);
+      const section = (title: string) => operator.section("docs/runbooks/patch-day.md", title);
+      await operator.logIn(section("Check"));
+      await operator.awaitChecks(commandsIn(section("Check")), 300);
+      const since = new Date();
+      // The lab's nodes cannot upgrade packages.
+      const [halt, , silence, , reboot, wait, endSilence, resume] = stepsIn(section("Action"));
+      await operator.follow(halt);
+      await operator.follow(silence, { values: { NAME: node } });
+      await operator.follow(reboot, { on: node, accept: [0, 255] });
+      // A container exits instead of rebooting. It stays down for longer than an outage needs to page.
+      await run("docker", ["wait", `gvfx-lab-${node}`]);
+      await pause(45_000);
+      await run("docker", ["start", `gvfx-lab-${node}`]);
+      await operator.awaitChecks(commandsIn(wait), 300);
+      await operator.follow(endSilence, { values: { NAME: node } });
+      await operator.follow(resume);
+      await operator.awaitChecks(commandsIn(section("Verification")), 120);
+      const alerts = await readAlerts(since);
+      for (const { severity, summary } of alerts) log(`  ${severity} ${summary}`);
+      expect(alerts.filter(({ severity }) => severity === "critical")).toEqual([]);
+    });
+});
