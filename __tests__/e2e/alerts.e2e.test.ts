@@ -22,7 +22,7 @@ import {
   setJobStopped,
 } from "./lab-fixture";
 import { askApi } from "./order-attempts";
-import { expectAlert } from "./received-alerts";
+import { expectAlert, readAlerts } from "./received-alerts";
 import { check, step } from "./sequence";
 
 const { traffic, workerOwner } = kvPaths(namespace);
@@ -68,14 +68,16 @@ describeUnless(dataTestsMissing(), "alerts", () => {
     await setKey(traffic, "nomad");
   });
 
-  afterAll(async () => {
-    for (const body of originals) await askNomad("/v1/jobs", { method: "POST", body });
+  async function restoreLab(): Promise<void> {
+    for (const body of originals.splice(0)) await askNomad("/v1/jobs", { method: "POST", body });
     await askApp("DELETE FROM trade_executions WHERE id = 'e'");
     await writeRetryQueue({ action: "delete", filters: [{ field: "job_type", op: "eq", value: "alerts" }] });
     await eventually(180, async () => expect((await readJob(JOBS.guardian)).Stable).toBe(true));
     await setKey(traffic, trafficBefore);
     await setKey(workerOwner, "nomad");
-  });
+  }
+
+  afterAll(restoreLab);
 
   step("Prometheus' rules fire on the real exporters' metrics", 6, async () => {
     const { cutover } = environment;
@@ -150,5 +152,15 @@ describeUnless(dataTestsMissing(), "alerts", () => {
     } finally {
       await setRules(policy.Rules);
     }
+  });
+
+  check("pages that a replaced Prometheus no longer sends are resolved", 20, async () => {
+    await restoreLab();
+    await eventually(900, async () => {
+      const changes = (await readAlerts(since)).flatMap(({ change, pages = [] }) =>
+        pages.filter(({ id }) => /^measured:(Disk|Certificate|Connections)/.test(id)).map(({ id }) => [id, change]),
+      );
+      expect(new Set(Object.values(Object.fromEntries(changes)))).toEqual(new Set(["resolved"]));
+    });
   });
 });
