@@ -170,6 +170,16 @@ test.each([
   expect(outages.listOpenFindings()).toEqual([]);
 });
 
+test.each(["worker", "kill-switch"])("%s pages with its sixth check, even if the first one was slower", async (id) => {
+  down.add(id);
+  await advance(4);
+  now -= 900;
+  await advance(16);
+  expect(alerts).toEqual([]);
+  await advance(4);
+  expect(severities()).toEqual(["critical"]);
+});
+
 test("a short restart does not page, but is recorded as evidence", async () => {
   down.add("worker");
   await advance(16);

@@ -5,7 +5,7 @@ import type { Condition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
 /**
- * Age at which a report is stale. The job reports every 10 s, and the guardian reads at least every 15 s, which leaves
+ * Age at which a report is stale. The job reports every 10 s, and the guardian reads every 4 s, which leaves
  * room for a Nomad leader election.
  */
 const REPORT_STALE_AFTER_MS = 60_000;

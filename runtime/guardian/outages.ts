@@ -38,6 +38,7 @@ const listIds = (ids: readonly string[]): { causes: string; symptoms: string } =
 export class OutageMonitor {
   private readonly settings: OutageDetectionSettings;
   private readonly now: () => number;
+  private readonly delayMs: number;
   private findings: OutageFinding[] = [];
   trading: ReturnType<typeof judgeNomadWorkerHealth> | undefined;
   private dataExpectedSince: number;
@@ -55,6 +56,8 @@ export class OutageMonitor {
   ) {
     this.settings = context.observer.settings.outages;
     this.now = now;
+    // A check takes up to a quarter of the interval. A slow first one must not postpone the page by a whole interval.
+    this.delayMs = this.settings.pageAfterMs - this.settings.checkIntervalMs / 4;
     this.dataExpectedSince = this.legacyUnleasedSince = now();
   }
 
@@ -99,12 +102,12 @@ export class OutageMonitor {
 
   private reportOutage(complete: boolean): void {
     const { pages } = this.context;
-    const { pageAfterMs, resolveAfterMs } = this.settings;
+    const { resolveAfterMs } = this.settings;
     const conditions = this.findings.map(({ id, text, confirmed }): Condition => ({
       key: id,
       severity: "critical",
       summary: text,
-      delayMs: confirmed ? 0 : pageAfterMs,
+      delayMs: confirmed ? 0 : this.delayMs,
     }));
     pages.report(OUTAGE_PAGE, conditions, {
       kind: "outage",
@@ -139,7 +142,7 @@ export class OutageMonitor {
   }
 
   private reportKillSwitch(reason: string | undefined, isChecked: boolean): void {
-    const { pageAfterMs: delayMs, resolveAfterMs } = this.settings;
+    const [{ delayMs }, { resolveAfterMs }] = [this, this.settings];
     const summary = `Trading is halted: the app's kill switch is on (${reason}). Fix: switch it off in the app when it is safe to trade.`;
     const isLegacy = this.context.observer.latest.owner === "legacy";
     const resolution = isLegacy
