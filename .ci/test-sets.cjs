@@ -40,6 +40,7 @@ const SLOW = [
  * pages.
  */
 const SCHEDULED_PROGRAMS = [
+  "cluster/quiet-week.",
   "command/npm-versions.",
   "data/backfill/",
   "data/backup/mirror.",
@@ -51,7 +52,6 @@ const SCHEDULED_PROGRAMS = [
   "deploy/images/reproducible.",
   "deploy/preview/",
   "drill/report.",
-  "guardian/simulation/quiet-week.",
   "jobs/postgres-maintenance.",
   "lab/",
   // The lifecycle test already covers a data move on every commit.
