@@ -101,7 +101,6 @@ class GuardianHarness {
       appWork: { convex: convex.url, frontend: "http://app", jobs: ["gvfx-api"], hasAgent: true, intervalMs: 15_000 },
       outages: {
         endpoints: [{ id: "service:convex", title: "Convex", url: convex.url }],
-        dataNode: "server-1",
         workerJob: "gvfx-worker",
         sideHeader: "x-gvfx-side",
         variable: "gvfx/guardian/incidents",

@@ -50,6 +50,7 @@ function startGuardian() {
       ledger: { append: (_kind, { verdict }) => evidence.push(verdict) },
       isHalted: () => tradingHalt.halt !== undefined,
       readNode: () => ({ node: "server-1", uptimeMs: Infinity }),
+      findDataNode: () => "server-1",
       describePositions: () => undefined,
     },
     runtime,

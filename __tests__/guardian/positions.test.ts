@@ -85,6 +85,7 @@ function startGuardian(settings: PositionSettings | null = SETTINGS): void {
       ledger: { append() {} },
       isHalted: () => false,
       readNode: () => ({ node: "server-1", uptimeMs: Infinity }),
+      findDataNode: () => "server-1",
       describePositions: () => monitor.describeKnownPositions(),
     },
     runtime,

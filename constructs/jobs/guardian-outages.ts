@@ -54,7 +54,6 @@ export function outageSettings(env: Environment): OutageDetectionSettings {
       { id: "frontend", title: "The frontend", gateway: true, url: `${serviceUrl(env, "frontend")}/` },
       { id: "rl-service", title: "The RL service", gateway: true, url: `${serviceUrl(env, "rl-service")}/health` },
     ],
-    dataNode: env.dataPlane.node,
     workerJob: JOBS.worker,
     sideHeader: SIDE_HEADER,
     variable: INCIDENTS_VARIABLE,

@@ -214,12 +214,11 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
 
 function prometheusRuleSettings(env: Environment): GuardianSettings["prometheusRules"] {
   return Object.fromEntries(
-    alertRules(env).map(({ alert, keepFiringFor, worseAt, ...rule }) => [
+    alertRules(env).map(({ alert, keepFiringFor, ...rule }) => [
       alert,
       {
         forMs: rule.for.milliseconds,
         ...(keepFiringFor && { resolveAfterMs: keepFiringFor.milliseconds }),
-        ...(worseAt && { worseAt }),
       },
     ]),
   );

@@ -146,7 +146,7 @@ export function ruleFile(env: Environment): object {
       summary,
       help,
       ...(rest.groupSummary && { group_summary: rest.groupSummary }),
-      ...(rest.worseAt && { value: "{{ $value }}" }),
+      ...(rest.worseAt && { value: "{{ $value }}", worse_at: rest.worseAt.join(" ") }),
     },
   }));
   return { groups: [{ name: "platform", rules }] };

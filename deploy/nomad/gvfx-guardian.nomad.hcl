@@ -216,7 +216,6 @@ job "gvfx-guardian" {
             "namespace": "gvfx",
             "outages": {
               "checkIntervalMs": 4000,
-              "dataNode": "server-1",
               "endpoints": [
                 {
                   "id": "node:server-1",
@@ -282,34 +281,17 @@ job "gvfx-guardian" {
             "probeIntervalMs": 10000,
             "prometheusRules": {
               "CertificateEnds": {
-                "forMs": 600000,
-                "worseAt": [
-                  604800,
-                  86400
-                ]
+                "forMs": 600000
               },
               "ConnectionsUsedUp": {
                 "forMs": 120000,
-                "resolveAfterMs": 900000,
-                "worseAt": [
-                  97
-                ]
+                "resolveAfterMs": 900000
               },
               "DiskFull": {
-                "forMs": 600000,
-                "worseAt": [
-                  90,
-                  95,
-                  99
-                ]
+                "forMs": 600000
               },
               "ErrorsForUsers": {
-                "forMs": 60000,
-                "worseAt": [
-                  0.25,
-                  0.5,
-                  0.9
-                ]
+                "forMs": 60000
               },
               "FeedsSilent": {
                 "forMs": 120000,
@@ -319,15 +301,7 @@ job "gvfx-guardian" {
                 "forMs": 60000
               },
               "OrdersFailed": {
-                "forMs": 0,
-                "worseAt": [
-                  2,
-                  5,
-                  10,
-                  20,
-                  50,
-                  100
-                ]
+                "forMs": 0
               },
               "Outage": {
                 "forMs": 0

@@ -544,7 +544,8 @@ job "gvfx-metrics" {
                     "annotations": {
                       "help": "gvfx logs api; a failed order may have been filled, so see docs/runbooks/reconcile.md",
                       "summary": "Failed orders in the last 10 minutes: {{ "{{" }} $value | printf \"%.0f\" }}",
-                      "value": "{{ "{{" }} $value }}"
+                      "value": "{{ "{{" }} $value }}",
+                      "worse_at": "2 5 10 20 50 100"
                     },
                     "expr": "max by (status) (gvfx_orders_count{status=\"failed\"}) - min by (status) (min_over_time(gvfx_orders_count{status=\"failed\"}[10m])) > 0",
                     "for": "0s",
@@ -557,7 +558,8 @@ job "gvfx-metrics" {
                     "annotations": {
                       "help": "gvfx status",
                       "summary": "{{ "{{" }} $value | humanizePercentage }} of user requests fail with a 5xx status",
-                      "value": "{{ "{{" }} $value }}"
+                      "value": "{{ "{{" }} $value }}",
+                      "worse_at": "0.25 0.5 0.9"
                     },
                     "expr": "sum(rate(haproxy_frontend_http_responses_total{code=\"5xx\"}[5m])) / sum(rate(haproxy_frontend_http_requests_total[5m])) > 0.05 and sum(increase(haproxy_frontend_http_requests_total[5m])) > 50",
                     "for": "1m",
@@ -570,7 +572,8 @@ job "gvfx-metrics" {
                     "annotations": {
                       "help": "gvfx doctor",
                       "summary": "{{ "{{" }} $labels.disk }} on {{ "{{" }} $labels.node }} is {{ "{{" }} $value | printf \"%.0f\" }} % full",
-                      "value": "{{ "{{" }} $value }}"
+                      "value": "{{ "{{" }} $value }}",
+                      "worse_at": "90 95 99"
                     },
                     "expr": "max by (node, disk) (nomad_client_host_disk_used_percent unless (nomad_client_host_disk_used == nomad_client_host_disk_size and (nomad_client_host_disk_size{disk=~\"/dev/(loop|sr)[0-9].*\"} or nomad_client_host_disk_size < 2^30))) > 85",
                     "for": "10m",
@@ -583,7 +586,8 @@ job "gvfx-metrics" {
                     "annotations": {
                       "help": "gvfx status",
                       "summary": "{{ "{{" }} $value }} of Postgres' 100 connections are in use",
-                      "value": "{{ "{{" }} $value }}"
+                      "value": "{{ "{{" }} $value }}",
+                      "worse_at": "97"
                     },
                     "expr": "gvfx_postgres_connections > 90",
                     "for": "2m",
@@ -596,7 +600,8 @@ job "gvfx-metrics" {
                     "annotations": {
                       "help": "gvfx rotate certificates --confirm production",
                       "summary": "Nomad's certificate on {{ "{{" }} $labels.node }} expires in {{ "{{" }} $value | humanizeDuration }}",
-                      "value": "{{ "{{" }} $value }}"
+                      "value": "{{ "{{" }} $value }}",
+                      "worse_at": "604800 86400"
                     },
                     "expr": "min by (node) (nomad_agent_tls_cert_expiration_seconds) < 2592000",
                     "for": "10m",

@@ -105,7 +105,6 @@ export interface GuardianCredentials {
 
 export interface OutageDetectionSettings {
   endpoints: readonly HealthCheckEndpoint[];
-  dataNode: string;
   workerJob: string;
   /** HTTP header that makes the gateway route a request to Nomad's services, regardless of the traffic switch. */
   sideHeader: string;

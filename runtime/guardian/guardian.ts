@@ -119,8 +119,9 @@ export class Guardian {
     this.appWork = new AppWorkMonitor(settings.appWork, observer, runtime, pages, memory);
     const isHalted = (): boolean => this.tradingHalt.halt !== undefined;
     const describePositions = (): string | undefined => this.positions.describeKnownPositions();
+    const findDataNode = (): string | undefined => this.storage.findDataNode();
     this.outages = new OutageMonitor(
-      { observer, pages, memory, ledger: this.ledger, isHalted, readNode, describePositions },
+      { observer, pages, memory, ledger: this.ledger, isHalted, readNode, findDataNode, describePositions },
       runtime,
     );
     const { backup, backupStream } = settings;

@@ -26,6 +26,7 @@ export interface OutageContext {
   readonly ledger: Pick<CutoverLedgerWriter, "append">;
   isHalted(): boolean;
   readNode(): NodeState;
+  findDataNode(): string | undefined;
   /** Returns what a page says about the open positions, if anything. */
   describePositions(): string | undefined;
 }
@@ -166,7 +167,7 @@ export class OutageMonitor {
     return [...this.reboots].flatMap(([id, { since, seenAt }]): PlannedState[] => {
       if (Math.abs(now - seenAt) > NODE_RECOVERY_MS) this.reboots.delete(id);
       if (!this.context.pages.hasSilence(`${OUTAGE_PAGE}:${id}`)) return [];
-      if (id === `node:${this.settings.dataNode}`) return ["silenced-data-node"];
+      if (id === `node:${this.context.findDataNode()}`) return ["silenced-data-node"];
       return Math.abs(now - since) <= NODE_RECOVERY_MS ? ["silenced-node"] : [];
     });
   }

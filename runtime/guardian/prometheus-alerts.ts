@@ -17,14 +17,13 @@ export interface PrometheusRuleSettings {
   readonly forMs: number;
   /** How long the alert must be absent before the resolution is sent. */
   readonly resolveAfterMs?: number;
-  /** The values at which the alert pages again, from bad to worst. */
-  readonly worseAt?: readonly number[];
 }
 
 /** An alert in the format that Prometheus posts to /api/v2/alerts. */
 interface PrometheusAlert {
   labels: Record<string, string>;
-  annotations?: { summary?: string; help?: string; group_summary?: string; value?: string };
+  /** `worse_at` lists the values at which the alert pages again, from bad to worst. */
+  annotations?: { summary?: string; help?: string; group_summary?: string; value?: string; worse_at?: string };
   endsAt?: string;
 }
 
@@ -83,12 +82,12 @@ export class PrometheusAlertMonitor {
     for (const id of new Set([...received.map(({ page }) => page), ...this.pages.listIds("measured:")])) {
       const own = received.filter(({ page }) => page === id);
       const [, name] = id.split(":");
-      const { forMs = 0, resolveAfterMs, worseAt = [] } = this.rules[name] ?? {};
+      const { forMs = 0, resolveAfterMs } = this.rules[name] ?? {};
       const { summary = name, help = "", group_summary: title } = own[0]?.annotations ?? {};
       // A replaced Prometheus never resolves its predecessor's alerts, but it would have sent them again by now.
       const { since, last } = this.scrapes;
       const isAbsent = Math.abs(now - last) <= MAX_SCRAPE_GAP_MS && last - since >= forMs + RESENT_WITHIN_MS;
-      const conditions = own.filter(({ isFiring }) => isFiring).map((alert) => toCondition(alert, worseAt));
+      const conditions = own.filter(({ isFiring }) => isFiring).map(toCondition);
       this.pages.report(id, conditions, {
         kind: "measured",
         resolveAfterMs,
@@ -104,7 +103,8 @@ export class PrometheusAlertMonitor {
   }
 }
 
-function toCondition({ key, labels, annotations = {} }: ReceivedAlert, worseAt: readonly number[]): Condition {
+function toCondition({ key, labels, annotations = {} }: ReceivedAlert): Condition {
+  const worseAt = annotations.worse_at?.split(" ").map(Number) ?? [];
   const { alertname, severity, feed, pair: _, ...facts } = labels;
   const direction = worseAt[0] > worseAt[worseAt.length - 1] ? -1 : 1;
   return {

@@ -78,6 +78,11 @@ export class StorageMonitor {
     else if (daysUntilFull > DISK_RESOLVE_DAYS) this.pages.resolve(`storage:${disk}:filling`, `Resolved: ${summary}`);
   }
 
+  /** The data node is no setting, because the guardian is not redeployed when it changes. */
+  findDataNode(): string | undefined {
+    return this.assessDisks().find(({ disk }) => disk === "data")?.node;
+  }
+
   /** Returns the gauges, keyed by metric name without prefix, with labels. Omits unknown values. */
   gauges(): Record<string, number> {
     const gauges: Record<string, number> = {};
