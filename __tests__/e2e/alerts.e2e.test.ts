@@ -154,9 +154,10 @@ describeUnless(dataTestsMissing(), "alerts", () => {
     }
   });
 
-  check("pages that a replaced Prometheus no longer sends are resolved", 20, async () => {
+  check("pages that a replaced Prometheus no longer sends are resolved", 28, async () => {
     await restoreLab();
-    await eventually(900, async () => {
+    // ConnectionsUsedUp is absent after five minutes, and its resolution waits another 15.
+    await eventually(1_380, async () => {
       const changes = (await readAlerts(since)).flatMap(({ change, pages = [] }) =>
         pages.filter(({ id }) => /^measured:(Disk|Certificate|Connections)/.test(id)).map(({ id }) => [id, change]),
       );

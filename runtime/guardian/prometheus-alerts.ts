@@ -83,7 +83,7 @@ export class PrometheusAlertMonitor {
       const own = received.filter(({ page }) => page === id);
       const [, name] = id.split(":");
       const { forMs = 0, resolveAfterMs } = this.rules[name] ?? {};
-      const { summary = name, help = "", group_summary: title } = own[0]?.annotations ?? {};
+      const { summary = id, help = "", group_summary: title } = own[0]?.annotations ?? {};
       // A replaced Prometheus never resolves its predecessor's alerts, but it would have sent them again by now.
       const { since, last } = this.scrapes;
       const isAbsent = Math.abs(now - last) <= MAX_SCRAPE_GAP_MS && last - since >= forMs + RESENT_WITHIN_MS;

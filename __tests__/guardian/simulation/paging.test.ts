@@ -311,6 +311,7 @@ describe("a Prometheus alert", () => {
     expect(await listOpen()).toHaveLength(1);
     await sim.advance(2 * MINUTE);
     expect([await listOpen(), sim.received.at(-1)?.change]).toEqual([[], "resolved"]);
+    expect(lastSummary()).toBe("Resolved: measured:DiskFull:server-1:/dev/sda1");
   });
 
   test("is closed if the environment no longer has metrics", async () => {
