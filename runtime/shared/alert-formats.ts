@@ -11,7 +11,7 @@ export interface DestinationSettings {
   deadManUrl?: UrlOrSecretName;
 }
 
-/** What an alert says about pages. A notice of an event has neither field. */
+/** An alert's fields about pages. A notice of an event has neither field. */
 export interface PageUpdate {
   change: "new" | "worse" | "update" | "reminder" | "resolved";
   /** `revision` is 1 for a new page, and rises each time that it gets worse. */

@@ -1,4 +1,4 @@
-/** What the operator receives from the whole guardian, case by case. */
+/** Tests the alerts of the whole guardian, case by case. */
 import { INCIDENTS_VARIABLE } from "../../../contracts/variables";
 import { REPORTED_RUNS_VARIABLE } from "../../../contracts/declared-runs";
 import { HOUR, MINUTE, SECOND, Simulation, START } from "./simulation";

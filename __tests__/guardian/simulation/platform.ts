@@ -19,7 +19,7 @@ export class PlatformDouble {
   readonly kv = new ConsulKvDouble({ [KEYS.workerOwner]: "nomad", [KEYS.traffic]: "nomad" });
   /** Sizes of XAUT-USDT: the app's long, and the exchange's long and short while their faults are on. */
   sizes = { app: 5, long: 5.01, short: 50 };
-  /** What the backup's last run or the trim job failed with. */
+  /** The error of the backup's last run, or of the trim job. */
   cause = "the disk is full";
   /** The worker's problems, by ID. */
   problems: Record<string, string> = {};

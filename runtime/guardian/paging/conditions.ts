@@ -1,4 +1,4 @@
-/** What monitors report to the page store, and what the store lists (docs/decisions/0036-paging.md). */
+/** Types of the monitors' conditions and of the store's pages (docs/decisions/0036-paging.md). */
 
 export const OPEN_PAGES_PATH = "/pages";
 /** The page that groups an outage's causes and symptoms. Each is listed and silenced under its own ID. */
