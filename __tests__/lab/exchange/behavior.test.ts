@@ -223,3 +223,20 @@ describe("bans", () => {
     expect(await report()).toMatchObject({ peak: { per10Seconds: 0 }, refused: 0 });
   });
 });
+
+describe("faults", () => {
+  test("errors for a paused symbol ban that endpoint for all symbols, until the time in the message", async () => {
+    const client = new MarketClient({ refusedSymbols: { "SOL-USDT": 109415 }, errorLimit: 2 });
+    const codes = [];
+    for (const symbol of ["SOL-USDT", "BTC-USDT", "SOL-USDT", "BTC-USDT"])
+      codes.push((await client.quote("ticker", { symbol })).code);
+    expect([codes, (await client.quote("depth")).code]).toEqual([[109415, 0, 109415, 109429], 0]);
+    client.now = Number(/can retry after time: (\d+)/.exec((await client.quote("ticker")).msg)![1]);
+    expect([client.now - NOW, (await client.quote("ticker")).code]).toEqual([15 * MINUTE, 0]);
+  });
+
+  test("an outage is a code in the body of HTTP 200, or an HTTP status", async () => {
+    expect((await new MarketClient({ outage: 100500 }).quote("ticker")).code).toBe(100500);
+    expect((await new MarketClient({ outage: 502 }).send("GET", "/openApi/swap/v2/quote/ticker")).status).toBe(502);
+  });
+});

@@ -4,11 +4,12 @@ import { Account, type AccountOptions } from "./account";
 import { accountChangesSchema, keySchema } from "./account-switches";
 import { DEFAULT_BEHAVIOR, mergeBehavior, type Behavior } from "./behavior";
 import { ConnectionLog } from "./connections";
+import { ErrorBans } from "./error-bans";
 import { RequestIdCounter, RequestCounts } from "./request-counts";
 import type { OrderLog } from "./orders";
 import { TRADINGVIEW_PROFILE_PATH, renderTradingViewProfile } from "./profile";
 import { RateLimiter } from "./rate-limiter";
-import { banEnvelope, findMarketDataEndpoint } from "./rest";
+import { banEnvelope, errorEnvelope, findMarketDataEndpoint, type ResponseEnvelope } from "./rest";
 
 const DOUBLE_HEADERS = { "x-gvfx-double": "exchange" };
 const SERVER_TIME_PATH = "/openApi/swap/v2/server/time";
@@ -27,6 +28,7 @@ export class ExchangeDouble {
   readonly ids = new RequestIdCounter();
   readonly record = new ConnectionLog();
   readonly rates = new RateLimiter();
+  readonly errorBans = new ErrorBans();
   private currentBehavior = DEFAULT_BEHAVIOR;
   /** Whether the worker double should place its periodic orders, which the app's worker never does. */
   private workerOrdersEnabled = true;
@@ -65,15 +67,15 @@ export class ExchangeDouble {
     if (signature) this.account.recordSignature(request.method, url.pathname, signature);
     const endpoint = request.method === "GET" ? findMarketDataEndpoint(url.pathname) : undefined;
     if (endpoint) {
-      const bannedUntil = this.rates.check(source, url.pathname, nowMs, this.behavior);
       const atMs = nowMs + (url.pathname === SERVER_TIME_PATH ? this.account.switches.clockOffsetMs : 0);
-      const body =
-        bannedUntil === undefined ? endpoint(url.searchParams, atMs, this.behavior) : banEnvelope(bannedUntil);
+      const response = this.answerMarketData(url.pathname, source, nowMs, () =>
+        endpoint(url.searchParams, atMs, this.behavior),
+      );
       const isSlow = url.searchParams.get("interval") === this.slowCandles.interval;
       const delayMs = this.behavior.latencyMs + (isSlow ? this.slowCandles.ms : 0);
       // Uses the global timer, which a simulated clock can replace.
       if (delayMs > 0) await new Promise((resolve) => setTimeout(resolve, delayMs));
-      return jsonResponse(body);
+      return response;
     }
     const signed = {
       route: `${request.method} ${url.pathname}`,
@@ -99,6 +101,15 @@ export class ExchangeDouble {
         headers: { ...DOUBLE_HEADERS, "content-type": "text/html" },
       });
     return this.handleLabRoute(request, url, source, nowMs);
+  }
+
+  private answerMarketData(path: string, source: string, nowMs: number, answer: () => ResponseEnvelope): Response {
+    const { outage } = this.behavior;
+    const bannedUntil = this.rates.check(source, path, nowMs, this.behavior);
+    if (outage !== null && outage < 1_000) return new Response("<html></html>", { status: outage });
+    if (outage !== null) return jsonResponse(errorEnvelope(outage, "System busy, please retry later"));
+    if (bannedUntil !== undefined) return jsonResponse(banEnvelope(bannedUntil));
+    return jsonResponse(this.errorBans.check(source, path, nowMs, this.behavior, answer()));
   }
 
   /** Handles the health check and the inspection routes under /lab. */
@@ -146,7 +157,11 @@ export class ExchangeDouble {
           record: this.record.activeSince(parseOptionalNumber(searchParams.get("since")) ?? -Infinity),
         });
       case "GET /lab/requests":
-        return jsonResponse({ requests: this.requests.report(), ...this.rates.report() });
+        return jsonResponse({
+          requests: this.requests.report(),
+          ...this.rates.report(),
+          errorBans: this.errorBans.started,
+        });
       case "GET /lab/echo":
         return jsonResponse(this.ids.report(searchParams.get("prefix") ?? ""));
       case "POST /lab/echo":
@@ -155,6 +170,7 @@ export class ExchangeDouble {
         this.account.reset();
         this.requests.reset();
         this.rates.reset();
+        this.errorBans.reset();
         this.ids.reset();
         this.record.reset();
         this.workerOrdersEnabled = true;

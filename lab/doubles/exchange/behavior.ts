@@ -39,6 +39,14 @@ const behaviorSchema = z.strictObject({
   /** The limit for each client address. A request beyond it is refused, and starts a ban of `banMs`. */
   rateLimit: z.enum(["none", "500-per-10s", "10-per-second", "1-per-second-per-endpoint"]),
   banMs: milliseconds,
+  /** The code with which each request for a symbol is refused, such as 109415 for a paused one. It is not streamed. */
+  refusedSymbols: z.partialRecord(z.enum(TRADING_SYMBOLS), z.int().positive()),
+  /** Number of errors within 15 minutes that bans a client from an endpoint. Null never bans. */
+  errorLimit: z.int().positive().nullable(),
+  /** The reply to every market data request: an HTTP status, or from 1,000 on a code in the body of HTTP 200. */
+  outage: z.int().min(400).nullable(),
+  /** Whether the stream drops its connections, and refuses new ones. */
+  streamDown: z.boolean(),
   /** Time between trades. A change renumbers them. */
   tradeIntervalMs: z.int().positive(),
   /** A larger `limit` of trades is silently reduced to this. */
@@ -64,6 +72,10 @@ export const DEFAULT_BEHAVIOR: Behavior = {
   bannedUntil: 0,
   rateLimit: "none",
   banMs: 5 * 60_000,
+  refusedSymbols: {},
+  errorLimit: null,
+  outage: null,
+  streamDown: false,
   tradeIntervalMs: TRADE_INTERVAL_MS,
   maxTrades: 1_000,
   oldestTradeFirst: false,

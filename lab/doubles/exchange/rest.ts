@@ -44,6 +44,11 @@ const unknownSymbolError = (symbol: string): ResponseEnvelope => ({
   msg: `${symbol} not exist, please verify it in api: /openApi/swap/v2/quote/contracts`,
   data: {},
 });
+const refusedSymbolError = (symbol: string, code: number): ResponseEnvelope => {
+  const paused = `${symbol} is pause currently,all validted symbols in api:/openApi/swap/v2/quote/contracts, please verify it`;
+  if (code === 109425) return unknownSymbolError(symbol);
+  return { code, msg: code === 109415 ? paused : `${symbol} is unavailable`, data: {} };
+};
 
 type Endpoint = (params: URLSearchParams, nowMs: number, behavior: Behavior) => ResponseEnvelope;
 type SymbolEndpoint = (symbol: string, ...request: Parameters<Endpoint>) => ResponseEnvelope;
@@ -69,6 +74,8 @@ const requireSymbol =
   (params, nowMs, behavior) => {
     const symbol = params.get("symbol") ?? "";
     if (!/-USD[TC]$/.test(symbol)) return invalidParameterError("symbol", "end with -USDT or -USDC");
+    const code = behavior.refusedSymbols[symbol];
+    if (code) return refusedSymbolError(symbol, code);
     return TRADING_SYMBOLS.includes(symbol) ? endpoint(symbol, params, nowMs, behavior) : unknownSymbolError(symbol);
   };
 

@@ -46,6 +46,7 @@ const server = Bun.serve<Client, never>({
   fetch(request, self) {
     const address = self.requestIP(request)?.address ?? "unknown";
     if (request.headers.get("upgrade")?.toLowerCase() === "websocket") {
+      if (exchange.behavior.streamDown) return new Response("Service Unavailable\n", { status: 503 });
       const data: Client = { id: (lastConnectionId += 1), address, since: new Date().toISOString() };
       return self.upgrade(request, { data }) ? undefined : new Response("expected a WebSocket\n", { status: 400 });
     }
@@ -77,7 +78,7 @@ const alertServer = Bun.serve({
 setInterval(() => {
   for (const [socket, session] of sessions) {
     // BingX drops a silent client without a close frame.
-    if (session.isTimedOut) socket.terminate();
+    if (session.isTimedOut || exchange.behavior.streamDown) socket.terminate();
     else socket.cork(() => session.publish(Date.now()));
   }
 }, PUBLISH_INTERVAL_MS);

@@ -51,7 +51,7 @@ export class StreamSession {
     for (const subscription of this.subscriptions.values()) {
       const { topic, sentMs } = subscription;
       const dueMs = nowMs - (nowMs % topic.everyMs(behavior));
-      if (dueMs <= sentMs) continue;
+      if (dueMs <= sentMs || behavior.refusedSymbols[topic.dataType.split("@")[0]]) continue;
       subscription.sentMs = dueMs;
       for (const frame of topic.frames(dueMs, behavior, sentMs)) this.send(JSON.stringify(frame));
     }
