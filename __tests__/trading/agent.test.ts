@@ -2,8 +2,8 @@
 import { Command } from "commander";
 import { screen } from "../../constructs/metrics/screen";
 import { buildStatusCards } from "../../runtime/dashboard/state";
-import type { AgentPause } from "../../runtime/guardian/agent-runs";
-import { assessAgent } from "../../scripts/health/status/trading";
+import { markIdleRuns, type AgentPause } from "../../runtime/guardian/agent-runs";
+import { assessAgent, formatAgentSection } from "../../scripts/health/status/trading";
 import { reportPausedRunsAfterProcedures, type AgentStatus } from "../../scripts/trading/agent";
 import { environment } from "../jobs/worked-example";
 
@@ -57,3 +57,50 @@ test.each<[Record<string, string>[], string]>([
   });
   expect(cards).toContainEqual(expect.objectContaining({ title: "Agent", level }));
 });
+
+test.each<[string, [action: string, run: string, hoursAgo: number][], number | undefined]>([
+  [
+    "an old decision",
+    [
+      ["rl_agent.decision", "r1", 3],
+      ["rl_agent.start", "r1", 9],
+    ],
+    3,
+  ],
+  [
+    "a recent decision",
+    [
+      ["rl_agent.decision", "r1", 1],
+      ["rl_agent.start", "r1", 9],
+    ],
+    undefined,
+  ],
+  [
+    "a recent resumption",
+    [
+      ["rl_agent.resume", "r1", 1],
+      ["rl_agent.decision", "r1", 9],
+    ],
+    undefined,
+  ],
+  [
+    "only another run's decisions",
+    [
+      ["rl_agent.decision", "r2", 0],
+      ["rl_agent.decision", "r2", 5],
+    ],
+    5,
+  ],
+  ["only recent events", [["data_gap.detected", "g", 1]], undefined],
+  ["no events", [], undefined],
+])(
+  "with %s in the audit log, status tells whether a run is idle, and finds no problem",
+  async (_, events, idleHours) => {
+    const toIso = (hoursAgo: number): string => new Date(1e12 - hoursAgo * 3_600_000).toISOString();
+    const data = events.map(([action, resource_id, hours]) => ({ action, resource_id, created_at: toIso(hours) }));
+    const runs = await markIdleRuns(async () => ({ data }), [RUN], 1e12);
+    expect(runs[0].idleSince).toBe(idleHours && toIso(idleHours));
+    expect(formatAgentSection({ runs }).join().includes("no decision")).toBe(idleHours !== undefined);
+    expect(assessAgent({ runs })).toEqual({ problems: [], unchecked: [] });
+  },
+);

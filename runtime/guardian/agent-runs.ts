@@ -12,6 +12,8 @@ export interface AgentRun {
   mode: string;
   status: string;
   pause?: AgentPause;
+  /** Set if a running run has made no decision for a long time: since this time, or an earlier one. */
+  idleSince?: string;
 }
 
 export interface AgentPause {
@@ -25,7 +27,7 @@ export interface AgentPause {
   behind?: string;
 }
 
-interface RunRow extends Omit<AgentRun, "pause"> {
+interface RunRow extends Omit<AgentRun, "pause" | "idleSince"> {
   updated_at: string;
 }
 
@@ -52,6 +54,8 @@ interface OpsAlert {
 const PAGE_SIZE = 500;
 /** Longest time between a pause and the record of its cause. */
 const CAUSE_WINDOW_MS = 60_000;
+/** Leaves room for an agent that decides on hourly candles. */
+const IDLE_AFTER_MS = 2 * 3_600_000;
 const STALE_FEEDS = "stale feeds";
 /** The app's defaults for these feeds leave no margin: funding's equals its 8-hour period, and the others are 120 s. */
 const THRESHOLDS_THAT_HOLD = "29400 s for funding, and 300 s for open interest, index price and trades";
@@ -79,6 +83,19 @@ export async function readAgentRuns(read: AppReader): Promise<AgentRun[]> {
     if (status !== "paused") return { id, pair, mode, status };
     const pause = { ...explainPause(row, audit, sources, alerts), ...(at > 0 && { behind: rows[0].pair }) };
     return { id, pair, mode, status, pause };
+  });
+}
+
+/** Marks the running runs for which the app's audit log has no recent decision, start or resumption. */
+export async function markIdleRuns(read: AppReader, runs: AgentRun[], now: number): Promise<AgentRun[]> {
+  const isAnyRunning = runs.some(({ status }) => status === "running");
+  const audit = isAnyRunning ? await readRows<AuditEvent>(read, `/ops/audit?limit=${PAGE_SIZE}`).catch(() => []) : [];
+  return runs.map((run) => {
+    const last = audit.find((it) => it.resource_id === run.id && /^rl_agent\.(decision|start|resume)$/.test(it.action));
+    const since = (last ?? audit.at(-1))?.created_at;
+    return run.status === "running" && since && now - Date.parse(since) >= IDLE_AFTER_MS
+      ? { ...run, idleSince: since }
+      : run;
   });
 }
 
@@ -118,11 +135,17 @@ export function nameAgentRun({ mode, pair, id }: AgentRun): string {
   return `${mode} run ${id.slice(0, 8)} on ${pair}`;
 }
 
+const formatTime = (iso: string): string => `${iso.slice(0, 19).replace("T", " ")} UTC`;
+
 export function describeAgentRun(run: AgentRun): string {
+  if (run.idleSince)
+    return (
+      `${nameAgentRun(run)} is running, but has made no decision since ${formatTime(run.idleSince)} ` +
+      "(see docs/reference/app-faults.md)"
+    );
   if (!run.pause) return `${nameAgentRun(run)} is ${run.status}`;
   const { by, since, cause } = run.pause;
-  const time = `${since.slice(0, 19).replace("T", " ")} UTC`;
-  return `${nameAgentRun(run)} was paused${by === "unknown" ? "" : ` by the ${by}`} at ${time}: ${cause}`;
+  return `${nameAgentRun(run)} was paused${by === "unknown" ? "" : ` by the ${by}`} at ${formatTime(since)}: ${cause}`;
 }
 
 /** @param frontend Base URL of the app's frontend. */

@@ -3,7 +3,13 @@ import type { Command } from "commander";
 import { serviceUrl } from "../../constructs/jobs/app-environment";
 import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
 import type { Environment } from "../../environments/schema";
-import { adviseOnResume, describeAgentRun, readAgentRuns, type AgentRun } from "../../runtime/guardian/agent-runs";
+import {
+  adviseOnResume,
+  describeAgentRun,
+  markIdleRuns,
+  readAgentRuns,
+  type AgentRun,
+} from "../../runtime/guardian/agent-runs";
 import { writeStderr } from "../command/output";
 import { createAppReader } from "../systems/app/reader";
 import { connect } from "../systems/connect";
@@ -22,7 +28,8 @@ export async function readAgentStatus(connection: Connection): Promise<AgentStat
   if (!inPostgres(env.tuning.api, STORE_SWITCHES.trading)) return { runs: [] };
   const owner = await readWorkerOwner(connection).catch(() => undefined);
   try {
-    const runs = await readAgentRuns(createAppReader(connection, owner === "nomad" ? owner : undefined));
+    const read = createAppReader(connection, owner === "nomad" ? owner : undefined);
+    const runs = await markIdleRuns(read, await readAgentRuns(read), Date.now());
     const frontend = serviceUrl(env, "frontend");
     return { runs: runs.map((run) => (run.pause ? { ...run, resume: adviseOnResume(run, frontend) } : run)) };
   } catch (error) {
