@@ -35,7 +35,7 @@ export interface HistoryRepairProgress {
   readonly percent: number;
   /** Rows that this worker has corrected or added. */
   readonly repairedRows: number;
-  /** Streamed rows that may be wrong, and that the exchange no longer serves. At most one entry per series. */
+  /** Rows that may be wrong, and that the exchange no longer serves. At most one entry per series. */
   readonly unserved: readonly (CandleSpan & { readonly rows: number })[];
   /** Spans in which neither the store nor the exchange has a candle, newest first. The list is bounded. */
   readonly holes: readonly CandleSpan[];
@@ -53,4 +53,17 @@ export interface MarketDataReport {
   /** Why the newest attempt to compare gave no result. */
   readonly comparisonError?: string;
   readonly repair?: HistoryRepairProgress;
+  /** Whether `marketDataRepair` is false. A difference may then be an earlier worker's. */
+  readonly isRepairOff?: boolean;
+  /** The span of the app's open gap events, for each series that has any. They block the agent's decisions. */
+  readonly openGaps?: readonly CandleSpan[];
+  /** Why the exchange gives the worker no data, now or in the last minutes. */
+  readonly exchangeFaults?: readonly {
+    /** "symbol" is a paused or delisted one, and "request" is our own error. */
+    readonly kind: "symbol" | "ban" | "outage" | "request" | "unknown";
+    readonly message: string;
+    /** The exchange's name and the app's, if only one symbol is affected. */
+    readonly symbol?: string;
+    readonly pair?: string;
+  }[];
 }

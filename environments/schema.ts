@@ -91,6 +91,11 @@ export const environmentSchema = z.strictObject({
    */
   marketDataCorrections: withExample(z.boolean(), false).optional(),
   /**
+   * Whether the worker rewrites stored market data that differs from the exchange's, and fills its gaps
+   * (docs/guides/backfill.md). The comparison runs in either case. If omitted, it does.
+   */
+  marketDataRepair: withExample(z.boolean(), false).optional(),
+  /**
    * The comparison of the app's positions with the exchange's (docs/guides/positions.md). If omitted, every symbol is
    * compared.
    */

@@ -14,8 +14,14 @@ function select<Row>(rows: Map<number, Row>, { start, end, limit }: { start?: st
   return times.slice(0, limit).map((time) => rows.get(time)!);
 }
 
-export function toRow({ time, open, high, low, close, volume }: ExchangeCandle, source: string): StoredCandle {
-  return { open_time: iso(time), open: +open, high: +high, low: +low, close: +close, volume: +volume, source };
+/** @param writtenAt @default long after the candle's close */
+export function toRow(
+  { time, open, high, low, close, volume }: ExchangeCandle,
+  source: string,
+  writtenAt = 4e12,
+): StoredCandle {
+  const values = { open: +open, high: +high, low: +low, close: +close, volume: +volume };
+  return { open_time: iso(time), ...values, source, updated_at: iso(writtenAt) };
 }
 
 export function createMarket() {
@@ -39,8 +45,11 @@ export function createMarket() {
     runBingxMarketDataIngest: async () => [],
     async backfillBingxCandleWindow({ pair, interval, fetcher }) {
       const { data } = (await (await fetcher()).json()) as { data: ExchangeCandle[] };
-      for (const candle of data) candles(pair, interval).set(candle.time, toRow(candle, "bingx_rest"));
+      for (const candle of data) candles(pair, interval).set(candle.time, toRow(candle, "bingx_rest", Date.now()));
     },
+    getTimescaleSql: () => ({ unsafe: async () => [] }),
+    listOpenDataGapEvents: async () => [],
+    resolveDataGapEvent: async () => undefined,
   };
   /** Returns the exchange's newest candles, oldest first. The last one is forming. */
   async function serve(symbol: string, interval: string, limit: number): Promise<ExchangeCandle[]> {

@@ -69,11 +69,30 @@ describe("the comparison", () => {
     expect(market.requests.filter(({ url }) => url.pathname.includes("funding"))).toEqual([]);
   });
 
+  test("takes another pair in place of a refused one, and keeps that one's earlier difference", async () => {
+    for (const pair of PAIRS) await market.storeShifted(pair, "1d", 5);
+    const stop = keepShifting(PAIRS[0], "1d");
+    const comparison = create(["1d"]);
+    await finish(comparison.run(false));
+    stop();
+    market.exchange.configure({ refusedSymbols: { [PAIRS[0]]: 109415 } });
+    expect(await finish(comparison.run(false))).toEqual({ rows: 2, differing: ["BTC-USDT 1d"] });
+    market.exchange.configure({ refusedSymbols: { [PAIRS[1]]: 109415 } });
+    await expect(finish(comparison.run(false))).rejects.toThrow("109415");
+  });
+
+  test("writes no row with the repair off, and reports the difference", async () => {
+    await market.storeShifted(PAIRS[0], "1d", 5);
+    const store = jest.spyOn(market.app, "backfillBingxCandleWindow");
+    const comparison = new SampleComparison(PAIRS, ["1d"], market.app, market.createClient(), 5_000, false);
+    expect([(await finish(comparison.run(false))).differing, store.mock.calls]).toEqual([["BTC-USDT 1d"], []]);
+  });
+
   test("has no result without rows, or during a ban", async () => {
     await expect(finish(create(["1m"]).run(true))).rejects.toThrow("no closed candle");
-    await market.storeShifted(PAIRS[0], "1m", 5);
+    for (const pair of PAIRS) await market.storeShifted(pair, "1m", 5);
     market.exchange.configure({ bannedUntil: START + HOUR_MS });
-    await expect(finish(create(["1m"]).run(true))).rejects.toThrow("banned");
+    await expect(finish(create(["1m"]).run(true))).rejects.toThrow(/^the exchange has banned/);
   });
 });
 
@@ -99,6 +118,7 @@ describe("the rounds", () => {
         report: (change) => Object.assign(report, change),
         problem: (text) => (state.problem = text),
       },
+      async () => [],
     ).run();
     return { state, report, minutes, repair };
   }

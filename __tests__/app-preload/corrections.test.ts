@@ -1,13 +1,10 @@
-/** The corrections on a fake clock. The app is a double, with and without its faults. */
+/** The correction of kline frames on a fake clock. The app is a double, with and without its fault. */
 import zlib, { gunzipSync, gzipSync } from "node:zlib";
 import { DAY_MS } from "../../contracts/candle-interval";
-import { FUNDING_PATH, KLINES_PATH } from "../../runtime/app-preload/exchange-client";
 import { KlineCorrection } from "../../runtime/app-preload/kline-correction";
-import { refreshFunding, skipEmptyKlineRequests } from "../../runtime/app-preload/request-corrections";
-import type { Fetch } from "../../runtime/app-preload/lock-tracker";
-import { HOUR_MS, MINUTE_MS, toIso } from "../../runtime/app-preload/time";
+import { MINUTE_MS, toIso } from "../../runtime/app-preload/time";
 import { replace } from "../replace";
-import { clock, createMarket, EXCHANGE_URL, useFakeClock } from "./app-double";
+import { clock, createMarket, useFakeClock } from "./app-double";
 
 const BTC = "BTC-USDT";
 const MINUTE = Date.UTC(2027, 0, 31, 12, 10);
@@ -73,119 +70,6 @@ describe("kline frames", () => {
   test("are unchanged if the exchange sends close times", async () => {
     const monthly = { T: Date.UTC(2027, 1) };
     expect(await stream(readAsClose, readAsClose, monthly)).toEqual({ monthly: [monthly], minutes: [0] });
-  });
-});
-
-async function get(send: Fetch, path: string, query: string): Promise<Record<string, number>[]> {
-  const response = await send(new URL(`${EXCHANGE_URL}${path}?symbol=${BTC}&${query}`));
-  return ((await response.json()) as { data: Record<string, number>[] | null }).data ?? [];
-}
-
-describe("funding", () => {
-  const BEFORE_HISTORY = `limit=1000&startTime=1&endTime=${Date.UTC(2020, 0)}`;
-
-  test("a request for older rates gets them while there are some, and then the newest", async () => {
-    const send = refreshFunding(market.send);
-    const older = await get(send, FUNDING_PATH, `limit=3&startTime=1&endTime=${MONTH}`);
-    expect(Math.max(...older.map(({ fundingTime }) => fundingTime))).toBeLessThanOrEqual(MONTH);
-    for (const count of [1_000, 10]) {
-      const rates = await get(send, FUNDING_PATH, BEFORE_HISTORY);
-      expect([rates.length, rates[0].fundingTime]).toEqual([count, Date.UTC(2027, 0, 31, 8)]);
-    }
-  });
-
-  test.each(["limit=5", `startTime=${MINUTE}`, `startTime=${MINUTE}&endTime=${MINUTE + DAY_MS}`])(
-    "nothing is added for an app that also asks with %s",
-    async (query) => {
-      const send = refreshFunding(market.send);
-      for (let poll = 0; poll < 2; poll++) {
-        await get(send, FUNDING_PATH, query);
-        expect(await get(send, FUNDING_PATH, BEFORE_HISTORY)).toEqual([]);
-      }
-      expect(market.requests).toHaveLength(4);
-    },
-  );
-});
-
-describe("kline requests", () => {
-  test("only those for future candles and an exhausted history stay unsent", async () => {
-    const send = skipEmptyKlineRequests(market.send);
-    const countSent = async (query: string) => {
-      const before = market.requests.length;
-      await get(send, KLINES_PATH, `interval=1m&limit=5&${query}`);
-      return market.requests.length - before;
-    };
-    const exhausted = `endTime=${Date.UTC(2020, 0)}`;
-    const queries = [`startTime=${MINUTE + MINUTE_MS}`, `startTime=${MINUTE}`, `endTime=${MONTH}`, exhausted];
-    const sent = [];
-    for (const query of queries) sent.push([await countSent(query), await countSent(query)].join());
-    expect(sent).toEqual(["0,0", "1,1", "1,1", "1,0"]);
-    clock.tick(2 * HOUR_MS);
-    expect(await countSent(exhausted)).toBe(1);
-  });
-
-  test("a refused request for older candles is not repeated at once, and is not the end of the history", async () => {
-    const send = skipEmptyKlineRequests(market.send);
-    market.exchange.configure({ bannedUntil: Date.now() + 1 });
-    for (let attempt = 0; attempt < 2; attempt++)
-      expect(
-        await (await send(`${EXCHANGE_URL}${KLINES_PATH}?symbol=${BTC}&interval=1m&endTime=${MONTH}`)).json(),
-      ).toMatchObject({ code: 0 });
-    expect(market.requests).toHaveLength(1);
-    clock.tick(10 * MINUTE_MS);
-    expect(await get(send, KLINES_PATH, `interval=1m&limit=5&endTime=${MONTH}`)).toHaveLength(5);
-  });
-});
-
-describe("the limits of the request corrections", () => {
-  const NOW = MINUTE + 1_000;
-  const urlOf = (path: string, query: string) => `${EXCHANGE_URL}${path}?symbol=${BTC}&${query}`;
-  const answering = (body: object) => jest.fn<ReturnType<Fetch>, Parameters<Fetch>>(async () => Response.json(body));
-
-  test.each([
-    ["that end a minute ago", urlOf(FUNDING_PATH, `endTime=${NOW - MINUTE_MS}`), { code: 0 }, 2],
-    ["that end later", urlOf(FUNDING_PATH, `endTime=${NOW - MINUTE_MS + 1}`), { code: 0 }, 1],
-    ["that are refused", urlOf(FUNDING_PATH, "endTime=1"), { code: 100410 }, 1],
-    ["in a Request object", new Request(urlOf(FUNDING_PATH, "endTime=1")), { code: 0 }, 1],
-    ["on another path", urlOf(KLINES_PATH, "endTime=1"), { code: 0 }, 1],
-  ])(
-    "a request for funding rates %s is followed by a refresh only if it asked for old ones and got none",
-    async (_, input, body, count) => {
-      const send = answering(body);
-      expect(await (await refreshFunding(send)(input)).json()).toEqual(body);
-      expect(send).toHaveBeenCalledTimes(count);
-    },
-  );
-
-  test.each([
-    urlOf(KLINES_PATH, `startTime=${NOW}`),
-    urlOf(KLINES_PATH, "startTime=1&endTime=2"),
-    urlOf(KLINES_PATH, "limit=5"),
-    urlOf(FUNDING_PATH, "endTime=1"),
-  ])("%s gets the exchange's own refusal", async (url) => {
-    expect(await (await skipEmptyKlineRequests(answering({ code: 1 }))(url)).json()).toEqual({ code: 1 });
-  });
-
-  test.each([
-    [{ code: 0, data: [] }, 90 * MINUTE_MS],
-    [{ code: 1 }, 7.5 * MINUTE_MS],
-    [undefined, 7.5 * MINUTE_MS],
-  ])("after the answer %j, older candles are not requested for %d ms", async (body, ms) => {
-    jest.spyOn(Math, "random").mockReturnValue(0.5);
-    const send = jest.fn(async () => (body ? Response.json(body) : Promise.reject(new Error("unreachable"))));
-    const skipping = skipEmptyKlineRequests(send);
-    const counts: number[] = [];
-    for (const [wait, end] of [
-      [0, 1],
-      [ms - 1, 1],
-      [1, 1],
-      [0, 2],
-    ]) {
-      clock.tick(wait);
-      expect(await (await skipping(urlOf(KLINES_PATH, `endTime=${end}`))).json()).toMatchObject({ code: 0, data: [] });
-      counts.push(send.mock.calls.length);
-    }
-    expect(counts).toEqual([1, 1, 2, 3]);
   });
 });
 

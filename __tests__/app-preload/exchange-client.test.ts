@@ -76,11 +76,12 @@ test("only a request with a key is signed, over its sorted query, and follows no
 });
 
 test.each([
-  [{ code: 100410 }, 200, 5 * MINUTE_MS],
+  [{ code: 100410 }, 200, MINUTE_MS],
+  [{ code: 109429 }, 200, 15 * MINUTE_MS],
   [{}, 418, 5 * MINUTE_MS],
-  [{ msg: `until ${NOW + 10 * MINUTE_MS}` }, 429, 10 * MINUTE_MS],
+  [{ code: 109429, msg: `within 900000 ms, can retry after time: ${NOW + 9 * HOUR_MS}` }, 200, 9 * HOUR_MS + 1_000],
   [{ msg: `until ${NOW}` }, 429, MINUTE_MS],
-  [{ msg: `until ${NOW + 9 * HOUR_MS}` }, 429, HOUR_MS],
+  [{ msg: `until ${NOW + 99 * HOUR_MS}` }, 429, 24 * HOUR_MS],
 ])("after %j with status %d, nothing is sent for %d ms", async (body, status, ms) => {
   const { get, requests } = createClient(body, status);
   await expect(get()).rejects.toThrow(`until ${toIso(NOW + ms)}`);

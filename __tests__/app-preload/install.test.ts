@@ -14,7 +14,12 @@ import { FUNDING_PATH, KLINES_PATH } from "../../runtime/app-preload/exchange-cl
 import { startKeepaliveSweep } from "../../runtime/app-preload/keepalive";
 import { findMissingFiles } from "../../runtime/app-preload/missing-files";
 import { MINUTE_MS } from "../../runtime/app-preload/time";
-import { readWorkReport, WORK_FOLDER_VARIABLE, WORKER_ENTRY_VARIABLE } from "../../runtime/shared/work-report";
+import {
+  readWorkReport,
+  REPAIR_VARIABLE,
+  WORK_FOLDER_VARIABLE,
+  WORKER_ENTRY_VARIABLE,
+} from "../../runtime/shared/work-report";
 import { reload, replace } from "../replace";
 import { createMarket, EXCHANGE_URL } from "./app-double";
 
@@ -118,13 +123,16 @@ test("the API serves the positions behind its token, and a server without a hand
   ]);
 });
 
-test.each(["on", "off"])("the worker's requests and stream follow the corrections' switch: %s", async (value) => {
-  const { sent } = preload(WORKER, { [CORRECTIONS_VARIABLE]: value });
-  await fetch(`${EXCHANGE_URL}${FUNDING_PATH}?symbol=BTC-USDT&startTime=1&endTime=2`);
-  await fetch(`${EXCHANGE_URL}${KLINES_PATH}?symbol=BTC-USDT&interval=1m&startTime=${START + MINUTE_MS}`);
-  const paths = sent.map((url) => new URL(url).pathname);
-  expect(paths).toEqual([FUNDING_PATH, value === "on" ? FUNDING_PATH : KLINES_PATH]);
-  expect(WebSocket !== (EventTarget as unknown)).toBe(value === "on");
+test.each([
+  [WORKER, "on", 1],
+  [API, "on", 1],
+  [WORKER, "off", 2],
+  [SCRIPT, "on", 2],
+])("%s with the corrections %s sends %d of two requests for a paused pair", async (main, value, count) => {
+  const { sent, market } = preload(main, { [CORRECTIONS_VARIABLE]: value });
+  market.exchange.configure({ refusedSymbols: { "BTC-USDT": 109415 } });
+  for (const path of [FUNDING_PATH, KLINES_PATH]) await fetch(`${EXCHANGE_URL}${path}?symbol=BTC-USDT`);
+  expect(sent).toHaveLength(count);
 });
 
 describe("the worker's upkeep", () => {
@@ -148,6 +156,19 @@ describe("the worker's upkeep", () => {
     await market.storeShifted("BTC-USDT", "1d", 3);
     await advance(35);
     expect(Math.round((market.requests[1].at - market.requests[0].at) / 1_000) * 1_000).toBe(ms);
+  });
+
+  test("reports a refused pair, and with the repair off no progress", async () => {
+    const { market } = preload(WORKER, { ...PAIRS, [REPAIR_VARIABLE]: "off" });
+    await market.storeShifted("BTC-USDT", "1m", 3);
+    market.exchange.configure({ refusedSymbols: { "BTC-USDT": 109415 } });
+    await advance(25);
+    const { exchangeFaults, isRepairOff, repair } = readWorkReport(folder).marketData!;
+    expect([exchangeFaults, isRepairOff, repair]).toMatchObject([
+      [{ kind: "symbol", pair: "BTC-USDT" }],
+      true,
+      undefined,
+    ]);
   });
 
   test.each(["on", "off"])("with the corrections %s, the app's parser is examined accordingly", async (value) => {

@@ -1,8 +1,8 @@
 /** The repair on a fake clock, with doubles of the app and the exchange. */
 import { candleCloseTime, DAY_MS } from "../../contracts/candle-interval";
-import { findGaps, readCandles, storeCandles } from "../../runtime/app-preload/candle-rows";
+import { findGaps, isEqual, isStreamed, readCandles, storeCandles } from "../../runtime/app-preload/candle-rows";
 import type { ExchangeCandle } from "../../runtime/app-preload/exchange-client";
-import { fillFundingGaps } from "../../runtime/app-preload/funding-repair";
+import { fillFundingGaps, refreshFunding } from "../../runtime/app-preload/funding-repair";
 import { MarketDataRepair } from "../../runtime/app-preload/market-data-repair";
 import { HOUR_MS, MINUTE_MS, toIso } from "../../runtime/app-preload/time";
 import { clock, createMarket, finish, toRow, useFakeClock } from "./app-double";
@@ -18,7 +18,7 @@ const create = (interval: string, pairs = [BTC]) =>
 const run = (repair: MarketDataRepair, ms = Infinity) => finish(repair.run(Date.now() + ms, true, async () => true));
 const listWrong = (interval: string, served: ExchangeCandle[]) =>
   served.filter(
-    (it) => JSON.stringify(market.candles(BTC, interval).get(it.time)) !== JSON.stringify(toRow(it, "bingx_rest")),
+    (it) => !isEqual(it, market.candles(BTC, interval)) || isStreamed(market.candles(BTC, interval).get(it.time)),
   );
 
 test.each([
@@ -138,13 +138,89 @@ test("a ban gets one request, and nothing is skipped because of it", async () =>
   expect(listWrong("1m", served)).toEqual([]);
 });
 
-test("a failing pair is named, does not stop the others, and keeps the repair below 100 %", async () => {
-  const served = await market.storeShifted(BTC, "1m", 10);
-  market.candles("GONE-USDT", "1m").set(served[0].time, toRow(served[0], "bingx_ws"));
-  const repair = create("1m", [BTC, "GONE-USDT"]);
-  await expect(run(repair)).rejects.toThrow("GONE-USDT 1m: the exchange answered");
-  expect(listWrong("1m", served)).toEqual([]);
-  expect(repair.describeProgress()!.percent).toBeLessThan(100);
+test.each([
+  [109415, undefined],
+  [777, expect.stringContaining("ETH-USDT 1m: the exchange answered 777")],
+])(
+  "a pair that is refused with %d does not stop the others, and keeps the repair below 100 %%",
+  async (code, error) => {
+    const served = await market.storeShifted(BTC, "1m", 10);
+    await market.storeShifted("ETH-USDT", "1m", 10);
+    market.exchange.configure({ refusedSymbols: { "ETH-USDT": code } });
+    const repair = create("1m", [BTC, "ETH-USDT"]);
+    expect(await run(repair).catch(String)).toEqual(error);
+    expect(listWrong("1m", served)).toEqual([]);
+    expect(repair.describeProgress()!.percent).toBeLessThan(100);
+  },
+);
+
+describe("an old polled candle", () => {
+  test.each([
+    ["1h", "before its close", -MINUTE_MS],
+    ["1h", "just after its close, from an earlier reply", 2_000],
+    ["1h", "by a write that hung for minutes", 29 * MINUTE_MS],
+    ["1M", "on the 31st day of its month", -HOUR_MS],
+  ])("of %s that was written %s is repaired, and not requested again", async (interval, _, offsetMs) => {
+    const served = (await market.serve(BTC, interval, interval === "1M" ? 13 : 990)).slice(0, -1);
+    for (const it of served) market.candles(BTC, interval).set(it.time, toRow(it, "bingx_rest"));
+    const [equal, truncated] = served;
+    for (const it of [equal, { ...truncated, volume: "1" }])
+      market
+        .candles(BTC, interval)
+        .set(it.time, toRow(it, "bingx_rest", candleCloseTime(it.time, interval) + offsetMs));
+    const repair = create(interval);
+    await run(repair);
+    expect([listWrong(interval, served), repair.describeProgress()]).toMatchObject([
+      [],
+      { percent: 100, repairedRows: 1 },
+    ]);
+    market.requests.length = 0;
+    await run(create(interval));
+    expect(market.requests.filter(({ url }) => Number(url.searchParams.get("endTime")) < START - DAY_MS)).toEqual([]);
+  });
+
+  test("is checked if Postgres has no time of writing for it, and reported if the exchange no longer serves it", async () => {
+    const served = await market.serve(BTC, "1h", 990);
+    for (const it of served)
+      market.candles(BTC, "1h").set(it.time, { ...toRow(it, "bingx_rest"), updated_at: undefined });
+    const rows = served.slice(1).map(({ time }) => ({ open_time: new Date(time), updated_at: new Date(4e12) }));
+    market.app.getTimescaleSql = () => ({ unsafe: async () => rows });
+    market.exchange.configure({ candlesFrom: served[5].time });
+    const repair = create("1h");
+    await run(repair);
+    expect(repair.describeProgress()!.unserved).toMatchObject([{ from: served[0].time, rows: 1 }]);
+  });
+});
+
+describe("the funding refresh", () => {
+  const settledAt = (hours: number): number => Date.UTC(2027, 0, 31, hours);
+  function start(hours: number[]): void {
+    for (const time of hours.map(settledAt))
+      market.rates.set(time, { pair: BTC, funding_time: toIso(time), funding_rate: 0 });
+    void refreshFunding(market.app, market.createClient(), [BTC]);
+  }
+  async function advance(minutes: number): Promise<void> {
+    await finish(new Promise((resolve) => setTimeout(resolve, minutes * MINUTE_MS)));
+  }
+
+  test("adds every rate since the newest stored one, and a new one within a minute, without changing any", async () => {
+    start([-48, -40]);
+    await advance(1);
+    expect([...market.rates.keys()].sort()).toEqual([-48, -40, -32, -24, -16, -8, 0, 8].map(settledAt));
+    await advance(240);
+    expect([market.rates.has(settledAt(16)), market.rates.get(settledAt(-40))!.funding_rate]).toEqual([true, 0]);
+    expect(market.requests.length).toBeLessThanOrEqual(6);
+  });
+
+  test.each([
+    ["for a pair without rates", [], null],
+    ["while the feed is paused", [-48], { enabled: false }],
+  ])("requests nothing %s", async (_, hours, config) => {
+    market.app.getIngestionConfig = async () => config;
+    start(hours);
+    await advance(90);
+    expect(market.requests).toEqual([]);
+  });
 });
 
 test("an app that does not store the candles fails the repair", async () => {

@@ -14,6 +14,7 @@ import { JOBS } from "../../contracts/services";
 import { AGENT_PATH } from "../../runtime/guardian/agent-runs";
 import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
 import { movesFolder } from "../../scripts/migration/data-move/journal";
+import { findFaultStatement } from "../market-data/fault-guide";
 import { describeUnless } from "../systems/terraform/terraform";
 import { awaitFreshFeeds, callApp, compareCandles, configureExchange, readRun, startPaperAgent } from "./app-work";
 import { gvfx, interruptCommands, readCutover, runCli } from "./lab-cli";
@@ -29,10 +30,9 @@ const isPage = ({ severity }: ReceivedAlert) => severity === "critical";
 const readStatus = async (exit: number) => JSON.parse((await runCli("status --json", { accept: [exit] })).output);
 const awaitHealthyStatus = () => eventually(420, async () => void (await pause(5_000), await runCli("status")));
 
-/** Runs the queries of "Known faults of the app", in the page's order. */
-async function runFaultQueries(): Promise<string[][]> {
-  const queries = readFileSync("docs/reference/app-faults.md", "utf8").matchAll(/```sql\n([^`]+)```/g);
-  return Promise.all([...queries].map(([, sql]) => askApp(sql)));
+/** Runs the queries of "Known faults of the app" that count shifted candles and single gaps. */
+function runFaultQueries(): Promise<string[][]> {
+  return Promise.all(["shifted", "single_gaps"].map((column) => askApp(findFaultStatement(`AS ${column}`))));
 }
 
 /** Sets the variable that `marketDataCorrections` sets, without editing the lab's environment file. */
@@ -57,7 +57,7 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     await gvfx("data move");
     // Gaps that only Nomad's worker fills give status 1.
     await runCli("data backfill --gold --fresh", { accept: [0, 1] });
-    const [shifted, , , singleGaps] = await runFaultQueries();
+    const [shifted, singleGaps] = await runFaultQueries();
     expect(shifted).toEqual([expect.stringMatching(/^1m\|[1-9]/)]);
     expect(singleGaps).not.toEqual([]);
   });
@@ -92,7 +92,7 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     expect([wrong, count > 5_000]).toEqual([[], true]);
     log(await gvfx("status"));
     expect((await readStatus(0)).marketData).toMatchObject({ value: { repair: { percent: 100 } } });
-    const [shifted, , , singleGaps] = await runFaultQueries();
+    const [shifted, singleGaps] = await runFaultQueries();
     expect([shifted, singleGaps]).toEqual([[], []]);
   });
 

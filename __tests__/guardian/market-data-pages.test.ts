@@ -44,3 +44,36 @@ describe("market data", () => {
     expect([alerts.slice(1), pages.list()]).toEqual([[expect.stringMatching(/^info No longer checked/)], []]);
   });
 });
+
+test("a paused pair is named in one page, which hides only its own stale feeds and outlasts a worker's restart", () => {
+  let now = 0;
+  const alerts: string[] = [];
+  const pages = recordPageLines(() => now, alerts);
+  const paused = [{ kind: "symbol", symbol: "XAUT-USDT", pair: "XAUTUSDT", message: "109415" }] as const;
+  function watch(
+    minutes: number,
+    startedAt: number,
+    exchangeFaults: MarketDataReport["exchangeFaults"],
+    stale: string[],
+  ): void {
+    for (const end = now + minutes * 60_000; now < end; now += 30_000) {
+      reportMarketData(pages, {
+        owner: "nomad",
+        now,
+        report: { startedAt, missing: [], isPaused: false, exchangeFaults },
+      });
+      const feeds = stale.map((pair) => ({ key: `ticker:${pair}`, severity: "critical", summary: pair }) as const);
+      pages.report("measured:FeedsSilent", feeds, { kind: "measured" });
+    }
+  }
+  watch(3, 0, paused, []);
+  expect(alerts).toEqual([]);
+  watch(20, 0, paused, ["XAUTUSDT"]);
+  const restartedAt = now;
+  watch(2, restartedAt, undefined, ["XAUTUSDT"]);
+  watch(5, restartedAt, paused, ["XAUTUSDT"]);
+  expect(alerts).toEqual([expect.stringMatching(/^critical There is no market data for XAUTUSDT \(109415\)/)]);
+  watch(1, restartedAt, paused, ["XAUTUSDT", "BTC-USDT"]);
+  watch(1, restartedAt, [], []);
+  expect(alerts.slice(1)).toEqual(["critical BTC-USDT", expect.stringMatching(/^info Resolved/)]);
+});

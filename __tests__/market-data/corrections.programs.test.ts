@@ -144,18 +144,6 @@ describeUnless(simulationMissing(), "the real worker", () => {
     expect(countLocks(outcome)).toBeLessThanOrEqual(countLocks(await runWithSchedule(hourly, false)) + polls.length);
   });
 
-  test("does not loop during a ban, although the app repeats a failed request for older candles at once", async () => {
-    // The preload sends each series' request for older candles again after one to two hours.
-    const ban = { from: SPAN.from + 70 * MINUTE, to: SPAN.from + 100 * MINUTE };
-    const simulation = await simulate({ frameMs: 30_000 });
-    const exchange = [[ban.from, { bannedUntil: ban.to }]] as const;
-    const { requests, runs } = await simulation.run({ from: SPAN.from, until: ban.to, preload: true, exchange });
-    const countFrom = (from: number): number =>
-      requests.filter(({ at }) => at >= from && at < from + ban.to - ban.from).length;
-    expect(countFrom(ban.from)).toBeLessThanOrEqual(countFrom(ban.from - 30 * MINUTE));
-    expect(listPolls(runs).filter(({ from }) => from >= ban.to - 10 * MINUTE)).not.toEqual([]);
-  });
-
   test("reports a function that the app has renamed", async () => {
     const simulation = await simulate({ edits: [["runBingxMarketDataIngest", "pollExchange"]] });
     const outcome = await simulation.run({ from: SPAN.from, until: SPAN.from + 3 * MINUTE, preload: true });

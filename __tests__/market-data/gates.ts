@@ -50,7 +50,11 @@ export function measureStoredCoverage(
 }
 
 /** Runs smoke's check "fresh", which needs none of the options of the other checks. */
-export function checkSmokeFreshness(simulation: Simulation, now: number): Promise<CheckOutcome> {
+export function checkSmokeFreshness(
+  simulation: Simulation,
+  now: number,
+  report?: MarketDataReport,
+): Promise<CheckOutcome> {
   const options: Partial<SmokeOptions> = {
     data: createReader(simulation, now),
     pairs: simulation.pairs,
@@ -58,6 +62,7 @@ export function checkSmokeFreshness(simulation: Simulation, now: number): Promis
     interval: coverage.intervals[0],
     apart: coverage.live,
     workerRuns: async () => true,
+    exchangeFaults: async () => report?.exchangeFaults ?? [],
     commands: { why: "", lease: "", log: "" },
   };
   const check = smokeChecks(options as SmokeOptions).find(({ id }) => id === "fresh")!;

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { appEnvironment } from "../../constructs/jobs/app-environment";
+import { appEnvironment, serviceUrl } from "../../constructs/jobs/app-environment";
 import { programText } from "../../constructs/jobs/program";
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
@@ -15,6 +15,7 @@ import {
   CONVEX_URL,
   EXCHANGE_URL,
   PLAN_VARIABLE,
+  RL_SERVICE_URL,
   STREAM_URL,
   type ExchangeSettings,
   type Outcome,
@@ -44,6 +45,7 @@ export interface WorkerRun extends Pick<Plan, "from" | "until"> {
   readonly exchange?: Plan["exchange"];
   readonly ingestionConfigs?: Plan["ingestionConfigs"];
   readonly samplers?: Plan["samplers"];
+  readonly scripts?: Plan["scripts"];
 }
 
 export interface SimulationOptions {
@@ -66,7 +68,17 @@ export class Simulation {
 
   static async create(options: SimulationOptions): Promise<Simulation> {
     const app = new AppCopy(options.edits);
-    return new Simulation(options, app, await PostgresServer.create(["-c", "synchronous_commit=off", "-c", "jit=off"]));
+    const settings = ["synchronous_commit=off", "jit=off", "search_path=public,pg_catalog"];
+    const simulation = new Simulation(options, app, await PostgresServer.create(settings.flatMap((it) => ["-c", it])));
+    // This function hides Postgres's own, so the app's rows get the simulated time of their write.
+    writeFileSync(simulation.clockFile, String(Date.now()));
+    simulation.query(`CREATE FUNCTION now() RETURNS timestamptz STABLE LANGUAGE sql
+      RETURN (SELECT to_timestamp(pg_read_file('${simulation.clockFile}')::float8 / 1000))`);
+    return simulation;
+  }
+
+  private get clockFile(): string {
+    return join(this.postgres.root, "clock");
   }
 
   /** Production's settings, without its secrets and with loopback in place of every address. */
@@ -81,8 +93,8 @@ export class Simulation {
       BINGX_BASE_URL: EXCHANGE_URL,
       BINGX_WS_URL: STREAM_URL,
       CONVEX_URL,
-      RL_SERVICE_URL: "http://127.0.0.1:3",
-      OPENAI_BASE_URL: "http://127.0.0.1:3",
+      RL_SERVICE_URL,
+      OPENAI_BASE_URL: "http://127.0.0.1:4",
       TIMESCALE_URL: `postgres://postgres:superuser-secret@127.0.0.1:${this.postgres.port}/postgres`,
     };
   }
@@ -92,15 +104,16 @@ export class Simulation {
   }
 
   /** Runs one process of the worker, which ends with SIGKILL. Postgres and Convex keep their data for the next. */
-  async run({ preload, exchange = [], ingestionConfigs = [], samplers = [], ...span }: WorkerRun): Promise<Outcome> {
+  async run({ preload, exchange = [], ...run }: WorkerRun): Promise<Outcome> {
     const folder = mkdtempSync(join(this.folder, "run-"));
     const file = (name: string): string => join(folder, name);
     const plan: Plan = {
-      ...span,
+      ...{ ingestionConfigs: [], samplers: [], scripts: [] },
+      ...run,
       frameMs: this.options.frameMs,
-      exchange: [[span.from, { ...EXCHANGE, ...this.options.exchange }], ...exchange],
-      ingestionConfigs,
-      samplers,
+      exchange: [[run.from, { ...EXCHANGE, ...this.options.exchange }], ...exchange],
+      apiUrl: serviceUrl(ENVIRONMENT, "api"),
+      clockFile: this.clockFile,
       convexFile: join(this.folder, "convex.json"),
       outcomeFile: file("outcome.json"),
     };

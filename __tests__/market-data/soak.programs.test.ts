@@ -1,6 +1,7 @@
 /**
  * 48 simulated hours of the app's real worker with the platform's preload, on real Postgres. The exchange and Convex
- * are doubles. The worker takes over from three hours of legacy, is killed once, and is banned once.
+ * are doubles. The worker takes over from three hours of legacy, one of them without its stream. It is killed once, and
+ * meets a ban, an outage and a paused pair. The exchange bans an endpoint after five errors.
  *
  * GVFX_APP_SOURCE=CHECKOUT npm run test:market-data -- soak
  * GVFX_SOAK_HOURS (at least 4) shortens the run, and GVFX_SIMULATION_KEEP=1 keeps the worker's logs.
@@ -21,13 +22,22 @@
  * - that Prometheus and the guardian raise and resolve a page: only the alert's query and limits are evaluated;
  * - anything in which BingX differs from its double.
  */
+import { candleCloseTime } from "../../contracts/candle-interval";
 import type { CandleSpan, MarketDataReport } from "../../contracts/market-data-report";
 import { describeUnless } from "../systems/terraform/terraform";
+import { readRaisedThresholds } from "./fault-guide";
 import { findPeak, listPolls, median } from "./figures";
 import { checkSmokeFreshness, findSilentFeeds, measureStoredCoverage, SILENT_FEEDS } from "./gates";
 import type { ExchangeSettings, Outcome, Plan } from "./in-worker/plan";
 import { DAY, HOUR, MINUTE, MONTH_END, Simulation, simulationMissing } from "./simulation";
-import { compareCandles, compareFunding, formatDifference, isWithin, type Comparison } from "./stored-rows";
+import {
+  compareCandles,
+  compareFunding,
+  formatDifference,
+  isWithin,
+  type Comparison,
+  type Difference,
+} from "./stored-rows";
 
 const HOURS = Number(process.env.GVFX_SOAK_HOURS ?? 48);
 const START = MONTH_END - 0.75 * HOURS * HOUR;
@@ -39,9 +49,17 @@ const NOW = END + 12 * MINUTE;
 const LEGACY = { from: START - 3 * HOUR, until: START - MINUTE };
 const DOWN = { from: after(0.3) + 17_000, to: after(0.3) + 7 * MINUTE };
 const BAN = { from: after(0.5) - 2 * MINUTE, to: after(0.5) + 8 * MINUTE };
-/** The time after the cutover, the restart and the ban in which feeds may be stale. */
+const OUTAGE = { from: after(0.6), to: after(0.6) + 20 * MINUTE };
+/** The pair stays paused until the end. */
+const PAUSE = { pair: "BNB-USDT", from: after(0.8) };
+const LEGACY_WITHOUT_STREAM: Plan["exchange"] = [
+  [LEGACY.from + 10 * MINUTE, { streamDown: true }],
+  [LEGACY.from + 70 * MINUTE, { streamDown: false }],
+];
+const BAN_FOR_ERRORS = 109429;
+/** The time after each disturbance in which feeds may be stale. */
 const RECOVERY_MS = 10 * MINUTE;
-const DISTURBANCES = [{ from: START, to: START }, DOWN, BAN];
+const DISTURBANCES = [{ from: START, to: START }, DOWN, BAN, OUTAGE];
 
 const CANDLES_FROM = START - 31 * DAY;
 /** One hole in the history, and one while the worker streams. */
@@ -55,6 +73,7 @@ const SHORT_HISTORY = { interval: "5m", ms: 2 * HOUR };
 const EXCHANGE: ExchangeSettings = {
   candlesFrom: CANDLES_FROM,
   exclusiveEndTime: true,
+  errorLimit: 5,
   holes: HOLES.map(({ pair, ...hole }) => ({ symbol: pair, ...hole })),
 };
 
@@ -72,7 +91,8 @@ const SAMPLERS: Plan["samplers"] = [
     everyMs: 13_000,
     sql: `INSERT INTO soak_ages SELECT now(), source_type,
       coalesce(extract(epoch FROM now() - last_seen_at), 'Infinity'),
-      freshness_threshold_seconds FROM data_source_status WHERE source_type LIKE 'bingx%'`,
+      freshness_threshold_seconds FROM data_source_status WHERE source_type LIKE 'bingx%'
+      AND (pair <> '${PAUSE.pair}' OR now() < to_timestamp(${PAUSE.from / 1_000}))`,
   },
   { everyMs: 59_000, sql: `INSERT INTO soak_silences SELECT now(), * FROM (${SILENT_FEEDS}) silent` },
 ];
@@ -80,6 +100,8 @@ const IS_UNDISTURBED = DISTURBANCES.map(
   ({ from, to }) => `extract(epoch FROM at) * 1000 NOT BETWEEN ${from} AND ${to + RECOVERY_MS}`,
 ).join(" AND ");
 const isUndisturbed = (at: number): boolean => DISTURBANCES.every(({ from, to }) => at < from || at > to + RECOVERY_MS);
+const isAfterPause = ({ pair, interval, time }: Difference): boolean =>
+  pair === PAUSE.pair && (interval === "funding" ? time : candleCloseTime(time, interval)) > PAUSE.from - RECOVERY_MS;
 
 describeUnless(simulationMissing(), `${HOURS} simulated hours of the real worker`, () => {
   let simulation: Simulation;
@@ -104,7 +126,7 @@ describeUnless(simulationMissing(), `${HOURS} simulated hours of the real worker
       `Requests: ${requests.length}, at most ${findPeak(requests, 1_000)} in 1 s and ${findPeak(requests, 10_000)} ` +
         `in 10 s. During the ban: ${requests.filter(({ at }) => at >= BAN.from && at < BAN.to).length}.`,
       `Repaired rows: ${outcomes.map((it) => it.reports.at(-1)?.marketData?.repair?.repairedRows).join(" and ")}.`,
-      `Without the cutover, the restart, the ban and ${RECOVERY_MS / MINUTE} minutes after each:`,
+      `Without the disturbances and ${RECOVERY_MS / MINUTE} minutes after each:`,
       `  at most ${findPeak(undisturbed, 10_000)} requests in 10 s`,
       `  ${lengths.length} polls took ${median(lengths)} s at the median, and at most ${Math.max(...lengths)} s`,
       ...ages,
@@ -119,12 +141,15 @@ describeUnless(simulationMissing(), `${HOURS} simulated hours of the real worker
       exchange: EXCHANGE,
       settings: { DATA_GAP_LOOKBACK_DAYS: "1" },
     });
-    await simulation.run({ ...LEGACY, preload: false });
+    await simulation.run({ ...LEGACY, preload: false, exchange: LEGACY_WITHOUT_STREAM });
     leftByLegacy = compareCandles(simulation, { from: CANDLES_FROM, closedBy: LEGACY.until - HOUR, now: START });
     simulation.query(RECORDS);
     const exchange: Plan["exchange"] = [
       [START, { limitedHistory: { [SHORT_HISTORY.interval]: SHORT_HISTORY.ms / DAY } }],
       [BAN.from, { bannedUntil: BAN.to }],
+      [OUTAGE.from, { outage: 100500, streamDown: true }],
+      [OUTAGE.to, { outage: null, streamDown: false }],
+      [PAUSE.from, { refusedSymbols: { [PAUSE.pair]: 109415 } }],
     ];
     const run = (from: number, until: number): Promise<Outcome> =>
       simulation.run({ from, until, preload: true, exchange, samplers: SAMPLERS });
@@ -135,15 +160,18 @@ describeUnless(simulationMissing(), `${HOURS} simulated hours of the real worker
   }, 80 * MINUTE);
   afterAll(() => simulation?.destroy());
 
-  test("legacy left shifted candles, long ones included, and single missing ones", () => {
+  test("legacy left shifted candles, long ones included, truncated ones and single missing ones", () => {
     const found = new Set(leftByLegacy.differences.map(({ interval, kind }) => `${interval} ${kind}`));
-    expect([...found]).toEqual(expect.arrayContaining(["1m shifted", "1h shifted", "4h shifted", "1m missing"]));
+    expect([...found]).toEqual(
+      expect.arrayContaining(["1m shifted", "1h shifted", "4h shifted", "1m wrong", "1m missing"]),
+    );
     expect(leftByLegacy.differences.filter((it) => it.kind === "missing" && !isWithin(it, HOLES))).not.toEqual([]);
   });
 
-  test("every closed candle equals the exchange's, except legacy's rows that the report names as unserved", () => {
+  test("every closed candle equals the exchange's, except the paused pair's newest, and legacy's rows that the report names as unserved", () => {
     const { unserved, holes } = report.repair!;
-    const { rows, differences } = compareCandles(simulation, { from: CANDLES_FROM, closedBy: END, now: NOW });
+    const { rows, ...found } = compareCandles(simulation, { from: CANDLES_FROM, closedBy: END, now: NOW });
+    const differences = found.differences.filter((it) => !isAfterPause(it));
     const named = differences.filter((it) => isWithin(it, it.kind === "missing" ? holes : unserved));
     expect(rows).toBeGreaterThan((simulation.pairs.length * 30 * DAY) / MINUTE);
     expect(
@@ -173,7 +201,11 @@ describeUnless(simulationMissing(), `${HOURS} simulated hours of the real worker
   });
 
   test("every funding rate equals the exchange's, up to the newest settlement", () => {
-    expect(compareFunding(simulation, END).differences.map(formatDifference)).toEqual([]);
+    expect(
+      compareFunding(simulation, END)
+        .differences.filter((it) => !isAfterPause(it))
+        .map(formatDifference),
+    ).toEqual([]);
   });
 
   test("no row was deleted", () => {
@@ -181,8 +213,10 @@ describeUnless(simulationMissing(), `${HOURS} simulated hours of the real worker
     expect(simulation.query("SELECT DISTINCT name FROM soak_deletions")).toEqual([]);
   });
 
-  test("the report shows a finished repair and a valid comparison, and never showed a difference", () => {
-    expect(report).toMatchObject({ missing: [], repair: { percent: 100 }, comparison: { differing: [] } });
+  test("the report shows a valid comparison, a repair that was finished until the pause, and never showed a difference", () => {
+    expect(outcomes[1].reports.findLast(({ at }) => at < PAUSE.from)!.marketData!.repair!.percent).toBe(100);
+    expect(report).toMatchObject({ missing: [], comparison: { differing: [] } });
+    expect(report.repair!.percent).toBeLessThan(100);
     expect(report.comparison!.validUntil).toBeGreaterThan(NOW);
     expect(report.comparisonError).toBeUndefined();
     const reports = outcomes.flatMap((it) => it.reports);
@@ -190,25 +224,58 @@ describeUnless(simulationMissing(), `${HOURS} simulated hours of the real worker
     expect(reports.filter((it) => it.problems.candles && isUndisturbed(it.at)).slice(0, 3)).toEqual([]);
   });
 
-  test("the ban was noticed", () => {
-    const during = outcomes[1].reports.filter(({ at }) => at > BAN.from && at <= BAN.to);
-    expect(during.map((it) => it.marketData?.comparisonError)).toContainEqual(expect.stringContaining("banned"));
+  test("the report classified the ban, the outage and the paused pair, and nothing else", () => {
+    const listFaults = (isSelected: (at: number) => boolean): string[] => {
+      const faults = outcomes
+        .flatMap((it) => it.reports)
+        .flatMap((it) => (isSelected(it.at) && it.marketData?.exchangeFaults) || []);
+      return [...new Set(faults.map(({ kind, pair }) => pair ?? kind))];
+    };
+    expect(listFaults((at) => at > BAN.from && at <= BAN.to)).toEqual(["ban"]);
+    expect(listFaults((at) => at > OUTAGE.from && at <= OUTAGE.to)).toEqual(["outage"]);
+    expect(listFaults((at) => at < PAUSE.from && isUndisturbed(at))).toEqual([]);
+    expect(listFaults((at) => at > PAUSE.from)).toEqual([PAUSE.pair]);
   });
 
-  test("coverage passes with production's thresholds, and only because the report names the holes", async () => {
-    const { verdict, cells } = await measureStoredCoverage(simulation, NOW, report);
-    expect(cells.filter((it) => it.verdict !== "pass").map((it) => [it.pair, it.feed, it.reasons])).toEqual([]);
-    expect(verdict).toBe("pass");
-    expect((await measureStoredCoverage(simulation, NOW, undefined)).verdict).toBe("fail");
+  test("no request caused a ban, and each endpoint got one during the exchange's own", () => {
+    const requests = outcomes.flatMap((it) => it.requests);
+    expect(requests.filter(({ code }) => code === BAN_FOR_ERRORS).slice(0, 3)).toEqual([]);
+    const banned = requests.filter(({ code }) => code === 100410);
+    expect(banned.filter(({ at }) => at < BAN.from || at >= BAN.to)).toEqual([]);
+    // A request of the app's and one of the preload's can be in flight together.
+    for (const { endpoint, at } of banned)
+      expect(at - banned.find((it) => it.endpoint === endpoint)!.at).toBeLessThanOrEqual(300);
+    expect(requests.filter(({ code }) => code === 109415).length).toBeLessThanOrEqual(4 + (NOW - PAUSE.from) / HOUR);
   });
 
-  test("smoke finds every feed fresh", async () => {
-    expect(await checkSmokeFreshness(simulation, NOW)).toMatchObject({ verdict: "pass" });
+  test("the other pairs' coverage passes with production's thresholds, and only because the report names the holes", async () => {
+    const listFailing = async (known: MarketDataReport | undefined): Promise<string[]> => {
+      const { cells } = await measureStoredCoverage(simulation, NOW, known);
+      return [...new Set(cells.filter((it) => it.verdict !== "pass").map((it) => it.pair))].sort();
+    };
+    expect(await listFailing(report)).toEqual([PAUSE.pair]);
+    expect(await listFailing(undefined)).toEqual([PAUSE.pair, ...HOLES.map(({ pair }) => pair)].sort());
   });
 
-  test("the condition of FeedsSilent was true only around the restart and the ban", () => {
-    expect(findSilentFeeds(simulation, NOW)).toEqual([]);
-    expect(simulation.query(`SELECT * FROM soak_silences WHERE ${IS_UNDISTURBED} LIMIT 20`)).toEqual([]);
+  test("smoke finds only the paused pair stale, and blames the exchange", async () => {
+    expect(await checkSmokeFreshness(simulation, NOW, report)).toMatchObject({ verdict: "inconclusive" });
+    expect(await checkSmokeFreshness(simulation, NOW)).toMatchObject({ verdict: "fail" });
+  });
+
+  test("the condition of FeedsSilent was true only around the disturbances, and for the paused pair", () => {
+    expect([...new Set(findSilentFeeds(simulation, NOW).map(({ pair }) => pair))]).toEqual([PAUSE.pair]);
+    const isServed = `(pair <> '${PAUSE.pair}' OR at < to_timestamp(${PAUSE.from / 1_000}))`;
+    expect(simulation.query(`SELECT * FROM soak_silences WHERE ${IS_UNDISTURBED} AND ${isServed} LIMIT 20`)).toEqual(
+      [],
+    );
     expect(simulation.query("SELECT feed FROM soak_silences")).toContain("open_interest");
+  });
+
+  test("with the manual's thresholds, no feed was stale enough to pause an agent", () => {
+    const raised = Object.entries(readRaisedThresholds()).map(
+      ([source, seconds]) => `WHEN '${source}' THEN ${seconds}`,
+    );
+    const isStale = `age > CASE source ${raised.join(" ")} ELSE threshold END`;
+    expect(simulation.query(`SELECT * FROM soak_ages WHERE ${IS_UNDISTURBED} AND ${isStale} LIMIT 20`)).toEqual([]);
   });
 });

@@ -45,9 +45,10 @@ export function compareCandles(
   { from, closedBy, now }: { from: number; closedBy: number; now: number },
 ): Comparison {
   const differences: Difference[] = [];
+  const intervals = simulation.settings.BINGX_MARKET_DATA_INTERVALS?.split(",") ?? ENVIRONMENT.coverage.intervals;
   let rows = 0;
   for (const pair of simulation.pairs)
-    for (const interval of ENVIRONMENT.coverage.intervals as readonly Interval[]) {
+    for (const interval of intervals as readonly Interval[]) {
       const symbol = exchangeSymbol(pair);
       const series = `FROM bingx_candles WHERE pair = '${pair}' AND interval = '${interval}'`;
       const stored = readRows(simulation, "open_time", `open, high, low, close, volume ${series}`);

@@ -1,6 +1,8 @@
 /** How long a release waits for the new worker's comparison and polls, with doubles of its report and of the clock. */
+import type { ExchangeFault } from "../../runtime/shared/exchange-faults";
 import { fail, pass } from "../../scripts/command/outcome";
-import type { ReportReading } from "../../scripts/data/backfill/worker-report";
+import { listExchangeFaults, type ReportReading } from "../../scripts/data/backfill/worker-report";
+import { excuseExchangeFaults } from "../../scripts/health/acceptance/exchange-faults";
 import { waitForSmokeChecks } from "../../scripts/release/checks";
 import { checkMarketDataReport, EXCHANGE_COMPARISON, findRegressions } from "../../scripts/release/market-data-checks";
 import { reportAt } from "../health/acceptance/worker-report";
@@ -12,6 +14,14 @@ const compared = (seconds: number, differing: string[] = []) => ({
 });
 const equalAt30 = (s: number) => (s < 30 ? STARTING : compared(s));
 const failingWith = (comparisonError: string) => () => ({ ...STARTING, comparisonError });
+const faultOf = (kind: ExchangeFault["kind"], symbol?: string) => ({ exchangeFaults: [{ kind, symbol, message: "" }] });
+const refusedAs = (kind: ExchangeFault["kind"]) => () => ({
+  ...STARTING,
+  comparisonError: "refused",
+  ...faultOf(kind),
+});
+/** The pair whose rows the failing checks lack. */
+const PAIR = "XAUTUSDT";
 const DATA = ["worker-writes", "fresh", "alive"];
 
 interface Scenario {
@@ -45,17 +55,37 @@ test.each<readonly [string, Scenario, readonly [number, string, readonly string[
     { report: () => ({ ...STARTING, isPaused: true }), failing: [["worker-writes"], Infinity] },
     [0, "inconclusive", []],
   ],
+  ["an outage", { report: refusedAs("outage"), failing: [DATA, Infinity] }, [300, "inconclusive", []]],
+  ["a ban", { report: refusedAs("ban"), failing: [["worker-writes"], Infinity] }, [300, "inconclusive", []]],
+  ["an unknown refusal", { report: refusedAs("unknown"), failing: [DATA, Infinity] }, [300, "inconclusive", []]],
+  ["our own error", { report: refusedAs("request"), failing: [DATA, Infinity] }, [180, "inconclusive", DATA]],
   [
-    "an unreachable exchange",
-    { report: failingWith("the exchange is unreachable"), failing: [DATA, Infinity] },
-    [180, "inconclusive", []],
+    "an outage after the comparison",
+    { report: (s) => ({ ...equalAt30(s), ...(s > 40 && faultOf("outage")) }), failing: [DATA, Infinity] },
+    [300, "pass", []],
   ],
   [
-    "a ban",
+    "an outage that ends",
+    { report: (s) => ({ ...equalAt30(s), ...faultOf("outage") }), failing: [DATA, 100] },
+    [100, "pass", []],
+  ],
+  [
+    "a pair that was paused before",
     {
-      report: failingWith("BTC-USDT 1h: the exchange has banned this address"),
-      failing: [["worker-writes"], Infinity],
+      report: (s) => ({ ...equalAt30(s), ...faultOf("symbol", "XAUT-USDT") }),
+      failing: [["fresh"], Infinity],
+      baseline: ["inconclusive:fresh"],
     },
+    [30, "pass", []],
+  ],
+  [
+    "a symbol that the release misspells",
+    { report: (s) => ({ ...equalAt30(s), ...faultOf("symbol", "XAU-USDT") }), failing: [["fresh"], Infinity] },
+    [300, "pass", ["fresh"]],
+  ],
+  [
+    "a difference with the repair off",
+    { report: (s) => ({ ...compared(s, ["BTC-USDT 1h"]), isRepairOff: true }) },
     [180, "inconclusive", []],
   ],
   [
@@ -75,7 +105,14 @@ test.each<readonly [string, Scenario, readonly [number, string, readonly string[
   let now = 0;
   const runOnce = async () => [
     ...checkMarketDataReport(report(now / 1e3), 0, now),
-    ...ids.map((id) => ({ id, title: id, outcome: now / 1e3 < until ? fail("", "") : pass("") })),
+    ...ids.map((id) => ({
+      id,
+      title: id,
+      outcome:
+        now / 1e3 < until
+          ? excuseExchangeFaults(fail("", ""), listExchangeFaults(report(now / 1e3)), [PAIR])
+          : pass(""),
+    })),
   ];
   const clock = { now: () => now, wait: async (ms: number) => void (now += ms) };
   const checks = await waitForSmokeChecks(runOnce, baseline, { clock });

@@ -14,6 +14,8 @@ export interface StoredCandle {
   close: number;
   volume: number;
   source?: string | null;
+  /** The app returns this from Convex, but not from Postgres. */
+  updated_at?: string;
 }
 
 export interface StoredFundingRate {
@@ -21,6 +23,14 @@ export interface StoredFundingRate {
   funding_time: string;
   funding_rate: number;
   source?: string | null;
+}
+
+export interface GapEvent {
+  id: string;
+  pair: string;
+  interval: string | null;
+  gap_start: string | Date;
+  gap_end: string | Date;
 }
 
 /** Both ends are ISO times, and inclusive. */
@@ -56,6 +66,12 @@ export interface AppFunctions {
   backfillBingxCandleWindow(
     window: CandleSeries & { startTime: string; endTime: string; maxBatches: number; fetcher: () => Promise<Response> },
   ): Promise<unknown>;
+  /** Returns the app's pool of Postgres connections. */
+  getTimescaleSql(requiredBy: string): {
+    unsafe(sql: string, parameters: string[]): Promise<Record<string, unknown>[]>;
+  };
+  listOpenDataGapEvents(filter: { source_type: string }): Promise<GapEvent[]>;
+  resolveDataGapEvent(id: string): Promise<unknown>;
 }
 
 /** The module of each function, relative to the app's backend. */
@@ -68,6 +84,9 @@ const MODULES: Readonly<Record<keyof AppFunctions, string>> = {
   shouldRunIngestion: "src/services/ingestion_control",
   runBingxMarketDataIngest: "src/services/bingx_market_data_ingest",
   backfillBingxCandleWindow: "src/services/bingx_market_data_ingest",
+  getTimescaleSql: "src/db/timescale/client",
+  listOpenDataGapEvents: "src/db/repositories/data_gap_events",
+  resolveDataGapEvent: "src/db/repositories/data_gap_events",
 };
 
 /** Returns an export of the app, or undefined if the module or the export does not exist. */

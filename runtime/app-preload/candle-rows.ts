@@ -5,6 +5,10 @@ import type { ExchangeCandle } from "./exchange-client";
 import { toIso } from "./time";
 
 const VALUES = ["open", "high", "low", "close", "volume"] as const;
+/** A page and its margins fit into one request. */
+export const CANDLES_PER_PAGE = 480;
+const WRITE_TIMES_SQL = `SELECT open_time, updated_at FROM bingx_candles
+  WHERE pair = $1 AND interval = $2 AND open_time BETWEEN $3 AND $4`;
 
 /** Open times from `from` up to, but without, `to`. */
 export interface Span {
@@ -27,6 +31,21 @@ export const isStreamed = (row: StoredCandle | undefined): boolean => row?.sourc
 export async function readCandles(app: AppFunctions, series: CandleSeries, { from, to }: Span): Promise<StoredCandles> {
   const rows = await app.listBingxCandles({ ...series, start: toIso(from), end: toIso(to - 1) });
   return new Map(rows.map((row) => [Date.parse(row.open_time), row]));
+}
+
+/** Returns when each of the candles was last written, by open time. */
+export async function readWriteTimes(
+  app: AppFunctions,
+  { pair, interval }: CandleSeries,
+  stored: StoredCandles,
+): Promise<Map<number, number>> {
+  const candles = [...stored.values()];
+  const rows = candles.every(({ updated_at }) => updated_at)
+    ? candles
+    : await app
+        .getTimescaleSql("candles are repaired")
+        .unsafe(WRITE_TIMES_SQL, [pair, interval, candles[0].open_time, candles.at(-1)!.open_time]);
+  return new Map(rows.map((row) => [+new Date(row.open_time as string), +new Date(row.updated_at as string)]));
 }
 
 /** Returns undefined for a series that the app does not ingest, or not yet. */

@@ -4,10 +4,9 @@
  */
 import { DAY_MS, intervalMs } from "../../contracts/candle-interval";
 import type { ExchangeComparison } from "../../contracts/market-data-report";
-import { describeError } from "../shared/errors";
 import type { AppFunctions, CandleSeries } from "./app-functions";
 import { formatCandle, isEqual, readCandles, readOldestOpenTime, storeCandles } from "./candle-rows";
-import type { ExchangeClient } from "./exchange-client";
+import { describeSeriesError, ExchangeError, type ExchangeClient } from "./exchange-client";
 import { storeFundingRates } from "./funding-repair";
 import { pause, toIso } from "./time";
 
@@ -26,18 +25,29 @@ interface Reading {
   wrong: Map<number, string>;
 }
 
+interface SampledSeries {
+  series: CandleSeries;
+  /** The rows that differed in the previous attempt. */
+  repaired: Map<number, string>;
+  returns: number;
+}
+
 export class SampleComparison {
   private round = 0;
   /** The series that differed last time. They stay in the sample until they are equal. */
   private differing: CandleSeries[] = [];
 
-  /** @param flushMs Time within which the app stores a frame of the stream. */
+  /**
+   * @param flushMs Time within which the app stores a frame of the stream.
+   * @param isRepairing If false, no row is written, so every difference that lasts for a few attempts counts.
+   */
   constructor(
     private readonly pairs: readonly string[],
     private readonly intervals: readonly string[],
     private readonly app: AppFunctions,
     private readonly exchange: ExchangeClient,
     private readonly flushMs: number,
+    private readonly isRepairing = true,
   ) {}
 
   /** Compares every interval and funding, each for another pair. @throws Error if a row cannot be compared */
@@ -48,13 +58,14 @@ export class SampleComparison {
         this.differing.find((it) => it.interval === interval) ?? { pair: pairs[(at + round) % pairs.length], interval },
     );
     this.round += 1;
-    let pending = sample.map((series) => ({ series, repaired: new Map<number, string>(), returns: 0 }));
-    const lasting: typeof pending = [];
+    let pending = sample.map((series): SampledSeries => ({ series, repaired: new Map(), returns: 0 }));
+    const lasting: SampledSeries[] = [];
+    const refused = new Set<string>();
     let rows = 0;
     for (let attempt = 1; attempt <= MAX_ATTEMPTS && pending.length > 0; attempt++) {
       if (attempt > 1) await pause(2 * this.flushMs);
       for (const item of pending) {
-        const { wrong, rows: count } = await this.compareAndRepair(item.series);
+        const { wrong, rows: count } = await this.compareAndRepair(item, refused);
         if (attempt === 1) rows += count;
         if ([...wrong.keys()].some((time) => item.repaired.has(time))) item.returns += 1;
         item.repaired = wrong;
@@ -63,17 +74,29 @@ export class SampleComparison {
       pending = pending.filter(({ repaired, returns }) => repaired.size > 0 && returns < LASTING_RETURNS);
     }
     if (rows === 0) throw new Error("no closed candle is stored yet");
-    const unsampled = this.differing.filter(({ interval }) => interval === FUNDING && !withFunding);
-    this.differing = [...lasting.map(({ series }) => series), ...unsampled];
+    const unsampled = this.differing.filter(
+      ({ pair, interval }) => (interval === FUNDING && !withFunding) || refused.has(pair),
+    );
+    this.differing = [...new Set([...lasting.map(({ series }) => series), ...unsampled])];
     const example = lasting.length > 0 && `${nameOf(lasting[0].series)} ${[...lasting[0].repaired.values()].at(-1)}`;
     return { rows, differing: this.differing.map(nameOf), ...(example && { example }) };
   }
 
-  private compareAndRepair(series: CandleSeries): Promise<Reading> {
-    const reading = series.interval === FUNDING ? this.compareFunding(series.pair) : this.compareCandles(series);
-    return reading.catch((cause: unknown) => {
-      throw new Error(`${nameOf(series)}: ${describeError(cause)}`, { cause });
-    });
+  /** Takes another pair in place of one for which the exchange gives no data, and adds that one to `refused`. */
+  private async compareAndRepair(item: SampledSeries, refused: Set<string>): Promise<Reading> {
+    for (;;) {
+      if (refused.has(item.series.pair)) {
+        const series = { ...item.series, pair: this.pairs.find((pair) => !refused.has(pair))! };
+        Object.assign(item, { series, repaired: new Map(), returns: 0 });
+      }
+      const { series } = item;
+      try {
+        return await (series.interval === FUNDING ? this.compareFunding(series.pair) : this.compareCandles(series));
+      } catch (cause) {
+        if (!(cause instanceof ExchangeError) || refused.add(series.pair).size === this.pairs.length)
+          throw new Error(describeSeriesError(nameOf(series), cause), { cause });
+      }
+    }
   }
 
   private async compareCandles(series: CandleSeries): Promise<Reading> {
@@ -86,7 +109,7 @@ export class SampleComparison {
     const served = closed.slice(-CANDLES_PER_SERIES);
     const stored = await readCandles(app, series, { from, to });
     const wrong = served.filter((candle) => !isEqual(candle, stored));
-    await storeCandles(app, series, wrong);
+    if (this.isRepairing) await storeCandles(app, series, wrong);
     const entries = wrong.map((candle): [number, string] => [
       candle.time,
       describeRow(candle.time, `${formatCandle(stored.get(candle.time))} (OHLCV)`, formatCandle(candle)),
@@ -103,7 +126,7 @@ export class SampleComparison {
     const rates = rows.length > 0 ? await exchange.listFundingRates(app.toBingxSymbol(pair), from, Date.now()) : [];
     const served = rates.filter(({ fundingTime }) => stored.has(fundingTime));
     const wrong = served.filter(({ fundingTime, fundingRate }) => stored.get(fundingTime) !== Number(fundingRate));
-    await storeFundingRates(app, pair, wrong);
+    if (this.isRepairing) await storeFundingRates(app, pair, wrong);
     const entries = wrong.map(({ fundingTime: time, fundingRate }): [number, string] => [
       time,
       describeRow(time, String(stored.get(time)), fundingRate),

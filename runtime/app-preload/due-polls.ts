@@ -17,10 +17,10 @@ const MARGIN_MS = 250;
 type PollFunctions = Pick<AppFunctions, "shouldRunIngestion" | "runBingxMarketDataIngest">;
 
 /** Polls only when a feed is due, because each attempt adds a lock to the 100 runs that the app's schedule reads. */
-export async function pollWhenDue(app: PollFunctions): Promise<never> {
+export async function pollWhenDue(app: PollFunctions, mayPoll = (): boolean => true): Promise<never> {
   for (;;) {
     try {
-      const waitMs = await readWait(app);
+      const waitMs = mayPoll() ? await readWait(app) : RETRY_MS;
       // The operator may change the schedule meanwhile.
       if (waitMs > 0) await pause(Math.min(waitMs + MARGIN_MS, 2 * MINUTE_MS));
       else await pause((await app.runBingxMarketDataIngest({ trigger: "schedule" })).length > 0 ? MARGIN_MS : RETRY_MS);

@@ -1,17 +1,9 @@
 /** Reads the account's open positions from the exchange. */
-import type { ExchangeAccount, Position, Rejection } from "../../contracts/positions";
-import { ExchangeRefusal, type ExchangeClient, type ExchangeKey } from "./exchange-client";
+import type { ExchangeAccount, Position } from "../../contracts/positions";
+import type { ExchangeClient, ExchangeKey } from "./exchange-client";
 
 const POSITIONS_PATH = "/openApi/swap/v2/user/positions";
 const MODE_PATH = "/openApi/swap/v1/positionSide/dual";
-/** BingX's codes for a wrong signature, a missing permission, an unknown key, an unlisted address and a wrong time. */
-const REJECTIONS: Readonly<Record<number, Rejection>> = {
-  100001: "key",
-  100004: "key",
-  100413: "key",
-  100419: "address",
-  100421: "clock",
-};
 
 export class ExchangeAccountReader {
   /** @param recvWindow the app's tolerance for its clock, so that a read fails exactly if an order would */
@@ -41,11 +33,4 @@ function parsePosition(row: { symbol?: unknown; positionSide?: unknown; position
   if (typeof symbol !== "string" || !side || !Number.isFinite(amount))
     throw new Error("the exchange's positions have an unknown format");
   return { symbol, side, size: Math.abs(amount) };
-}
-
-export function findRejection(error: unknown): Rejection | undefined {
-  if (!(error instanceof ExchangeRefusal)) return undefined;
-  // BingX also reports a wrong time as an invalid parameter.
-  const fallback = /timestamp/i.test(error.message) ? "clock" : error.status === 401 ? "key" : undefined;
-  return REJECTIONS[error.exchangeCode ?? 0] ?? fallback;
 }

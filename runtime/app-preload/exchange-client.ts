@@ -2,9 +2,10 @@
 import { createHmac } from "node:crypto";
 import { candleCloseTime, intervalMs } from "../../contracts/candle-interval";
 import { describeError } from "../shared/errors";
-import { tryParseJson } from "../shared/http";
+import type { Refusal } from "../shared/exchange-faults";
+import { ExchangeGate, type ExchangeReply } from "./exchange-gate";
 import type { Fetch } from "./lock-tracker";
-import { HOUR_MS, MINUTE_MS, pause, toIso } from "./time";
+import { pause } from "./time";
 
 /** The app's default. */
 export const EXCHANGE_URL = "https://open-api.bingx.com";
@@ -16,9 +17,6 @@ export const SETTLE_MS = 5_000;
 /** The strictest limit that BingX documents is one request a second for each endpoint. */
 const REQUEST_INTERVAL_MS = 1_100;
 const TIMEOUT_MS = 20_000;
-const BANNED_CODE = 100410;
-/** Length of a ban whose message gives no end. */
-const DEFAULT_BAN_MS = 5 * MINUTE_MS;
 
 /** A candle as the exchange sends it. `time` is the open time. */
 export interface ExchangeCandle {
@@ -40,25 +38,30 @@ export interface ExchangeKey {
   secretKey: string;
 }
 
-export class ExchangeRefusal extends Error {
+export class ExchangeError extends Error {
   constructor(
-    readonly status: number,
-    readonly exchangeCode: number | undefined,
-    text = "",
+    readonly refusal: Refusal,
+    options?: ErrorOptions,
   ) {
-    super(`the exchange answered ${exchangeCode ?? `status ${status}`} ${text}`.trim());
+    super(refusal.message, options);
   }
+}
+
+/** Describes the failure of a series' work. A ban or an outage is not that series' fault, so it is not named. */
+export function describeSeriesError(name: string, error: unknown): string {
+  const isGeneral = error instanceof ExchangeError && ["ban", "outage"].includes(error.refusal.kind);
+  return isGeneral ? error.message : `${name}: ${describeError(error)}`;
 }
 
 type Query = Record<string, string | number>;
 
 export class ExchangeClient {
   private nextRequestAt = 0;
-  private bannedUntil = 0;
 
   constructor(
     private readonly baseUrl: string,
     private readonly send: Fetch,
+    private readonly gate = new ExchangeGate(),
     private readonly timeoutMs = TIMEOUT_MS,
   ) {}
 
@@ -86,16 +89,18 @@ export class ExchangeClient {
     return rows;
   }
 
-  /**
-   * Returns the answer's `data`. Sends nothing during a ban, which further requests could prolong.
-   * @param key signs the request
-   */
+  /** Returns the answer's `data`. @param key signs the request @throws ExchangeError */
   async get(path: string, query: Query, key?: ExchangeKey): Promise<unknown> {
-    if (Date.now() < this.bannedUntil) throw this.describeBan();
-    await pause(Math.min(REQUEST_INTERVAL_MS, Math.max(0, this.nextRequestAt - Date.now())));
-    this.nextRequestAt = Date.now() + REQUEST_INTERVAL_MS;
     const url = new URL(this.baseUrl + path);
     for (const [name, value] of Object.entries(query)) url.searchParams.set(name, String(value));
+    const { text, refusal } = this.gate.withhold(url) ?? (await this.request(url, key));
+    if (refusal) throw new ExchangeError(refusal);
+    return JSON.parse(text).data;
+  }
+
+  private async request(url: URL, key?: ExchangeKey): Promise<ExchangeReply> {
+    await pause(Math.min(REQUEST_INTERVAL_MS, Math.max(0, this.nextRequestAt - Date.now())));
+    this.nextRequestAt = Date.now() + REQUEST_INTERVAL_MS;
     if (key) {
       url.searchParams.set("timestamp", String(Date.now()));
       url.searchParams.sort();
@@ -103,26 +108,17 @@ export class ExchangeClient {
     }
     // A redirect would take the key to another host.
     const init: RequestInit = key ? { headers: { "X-BX-APIKEY": key.apiKey }, redirect: "manual" } : {};
-    const { status, text } = await this.request(url, init);
-    const body = tryParseJson<{ code?: number; msg?: string; data?: unknown }>(text);
-    if (body?.code === 0) return body.data;
-    if (body?.code !== BANNED_CODE && ![418, 429].includes(status))
-      throw new ExchangeRefusal(status, body?.code, body?.msg);
-    const end = Number(/\b\d{13}\b/.exec(body?.msg ?? "")?.[0] ?? Date.now() + DEFAULT_BAN_MS);
-    this.bannedUntil = Math.min(Math.max(end, Date.now() + MINUTE_MS), Date.now() + HOUR_MS);
-    throw this.describeBan();
-  }
-
-  private async request(url: URL, init: RequestInit): Promise<{ status: number; text: string }> {
-    try {
+    const send = async (): Promise<ExchangeReply> => {
       const response = await this.send(url, { ...init, signal: AbortSignal.timeout(this.timeoutMs) });
       return { status: response.status, text: await response.text() };
-    } catch (cause) {
-      throw new Error(`the exchange is unreachable: ${describeError(cause)}`, { cause });
-    }
-  }
-
-  private describeBan(): Error {
-    return new Error(`the exchange has banned this address for too many requests, until ${toIso(this.bannedUntil)}`);
+    };
+    // The app may have met a ban during the pause.
+    return (
+      this.gate.withhold(url) ??
+      this.gate.observe(url, send).catch((cause: unknown) => {
+        const message = `the exchange is unreachable: ${describeError(cause)}`;
+        throw new ExchangeError({ kind: "outage", message }, { cause });
+      })
+    );
   }
 }

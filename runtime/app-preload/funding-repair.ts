@@ -1,8 +1,9 @@
-/** Fills the gaps between a pair's stored funding rates. The app leaves one for as long as it does not refresh them. */
+/** Adds the funding rates that the app lacks. It asks only for those older than its oldest. */
 import { DAY_MS } from "../../contracts/candle-interval";
+import { describeError } from "../shared/errors";
 import type { AppFunctions } from "./app-functions";
-import type { ExchangeClient, ExchangeFundingRate } from "./exchange-client";
-import { HOUR_MS, toIso } from "./time";
+import { ExchangeError, type ExchangeClient, type ExchangeFundingRate } from "./exchange-client";
+import { HOUR_MS, MINUTE_MS, pause, toIso } from "./time";
 
 const LONGEST_PERIOD_MS = 8 * HOUR_MS;
 /** One request's span, which fits even hourly settlements. */
@@ -20,21 +21,67 @@ export async function storeFundingRates(app: AppFunctions, pair: string, rates: 
   );
 }
 
-/** @returns the number of rates that it added */
-export async function fillFundingGaps(app: AppFunctions, exchange: ExchangeClient, pair: string): Promise<number> {
-  const times = (await app.listBingxFundingRates({ pair })).map(({ funding_time }) => Date.parse(funding_time));
+async function readFundingTimes(app: AppFunctions, pair: string, start?: string): Promise<number[]> {
+  return (await app.listBingxFundingRates({ pair, start })).map(({ funding_time }) => Date.parse(funding_time));
+}
+
+/** Returns the period that led to `times[at]`. Each symbol has its own, and the exchange can change it. */
+const findPeriod = (times: number[], at: number): number =>
+  Math.min(LONGEST_PERIOD_MS, times[at] - (times[at - 1] ?? -Infinity));
+
+/** Stores the rates that were settled between two times. @returns their number */
+async function addRates(
+  app: AppFunctions,
+  exchange: ExchangeClient,
+  pair: string,
+  after: number,
+  before: number,
+): Promise<number> {
   let added = 0;
-  for (let at = times.length - 1; at > 0; at--) {
-    // Each symbol has its own period, and the exchange can change it.
-    const period = Math.min(LONGEST_PERIOD_MS, times[at - 1] - (times[at - 2] ?? -Infinity));
-    if (times[at] - times[at - 1] <= 1.5 * period) continue;
-    for (let to = times[at]; to > times[at - 1]; to -= REQUEST_SPAN_MS) {
-      const from = Math.max(times[at - 1], to - REQUEST_SPAN_MS);
-      const rates = await exchange.listFundingRates(app.toBingxSymbol(pair), from - 1, to);
-      const missing = rates.filter(({ fundingTime: time }) => time >= from && time < to && time > times[at - 1]);
-      await storeFundingRates(app, pair, missing);
-      added += missing.length;
-    }
+  for (let to = before; to > after; to -= REQUEST_SPAN_MS) {
+    const from = Math.max(after, to - REQUEST_SPAN_MS);
+    const rates = await exchange.listFundingRates(app.toBingxSymbol(pair), from - 1, to);
+    const missing = rates.filter(({ fundingTime: time }) => time >= from && time < to && time > after);
+    await storeFundingRates(app, pair, missing);
+    added += missing.length;
   }
   return added;
+}
+
+/** @returns the number of rates that it added */
+export async function fillFundingGaps(app: AppFunctions, exchange: ExchangeClient, pair: string): Promise<number> {
+  const times = await readFundingTimes(app, pair);
+  let added = 0;
+  for (let at = times.length - 1; at > 0; at--)
+    if (times[at] - times[at - 1] > 1.5 * findPeriod(times, at - 1))
+      added += await addRates(app, exchange, pair, times[at - 1], times[at]);
+  return added;
+}
+
+/** Adds each pair's new rates once a settlement is due. It also asks every hour, in case the period has become shorter. */
+export async function refreshFunding(
+  app: AppFunctions,
+  exchange: ExchangeClient,
+  pairs: readonly string[],
+): Promise<never> {
+  const requestedAt = new Map<string, number>();
+  const refresh = async (pair: string): Promise<void> => {
+    const config = await app.getIngestionConfig("bingx", null, "funding");
+    const sinceMs = Math.abs(Date.now() - (requestedAt.get(pair) ?? -Infinity));
+    if (config && (!config.enabled || sinceMs < 1_000 * (config.refresh_interval_seconds ?? 0))) return;
+    const recent = await readFundingTimes(app, pair, toIso(Date.now() - DAY_MS));
+    const times = recent.length > 0 ? recent : await readFundingTimes(app, pair);
+    const last = times.length - 1;
+    // The app's first poll of a pair fetches its newest rates.
+    if (last < 0 || (sinceMs < HOUR_MS && Date.now() < times[last] + findPeriod(times, last))) return;
+    await addRates(app, exchange, pair, times[last], Date.now() + 1);
+    requestedAt.set(pair, Date.now());
+  };
+  for (; ; await pause(MINUTE_MS))
+    for (const pair of pairs)
+      await refresh(pair).catch((error: unknown) => {
+        // The report has the exchange's faults. Whatever the cause, a stale feed pages.
+        if (!(error instanceof ExchangeError))
+          console.error(`gvfx: funding was not refreshed: ${describeError(error)}`);
+      });
 }

@@ -8,11 +8,12 @@ import { CORRECTIONS_VARIABLE } from "../../contracts/market-data-report";
 import { WORK_FOLDER_VARIABLE, WORKER_ENTRY_VARIABLE, writeWorkRecord, type WorkReport } from "../shared/work-report";
 import { wrapApiHandler, type RequestHandler } from "./api-handler";
 import { readAppBooks } from "./app-books";
+import { gateAppRequests } from "./app-requests";
+import { ExchangeGate } from "./exchange-gate";
 import { startKeepaliveSweep } from "./keepalive";
 import { LockTracker } from "./lock-tracker";
 import { findMissingFiles } from "./missing-files";
 import { createPositionsReader, servePositions } from "./positions";
-import { refreshFunding } from "./request-corrections";
 import { refuseWorkerEntry } from "./worker-guard";
 import { runWorkerUpkeep } from "./worker-upkeep";
 
@@ -26,7 +27,8 @@ function install(folder: string): void {
 
   const isCorrecting = process.env[CORRECTIONS_VARIABLE] !== "off";
   const send = new LockTracker(isWorker, save).wrap(fetch);
-  globalThis.fetch = Object.assign(isCorrecting ? refreshFunding(send) : send, fetch);
+  const gate = new ExchangeGate();
+  globalThis.fetch = Object.assign(isApi || isWorker ? gateAppRequests(send, gate, isCorrecting) : send, fetch);
   startKeepaliveSweep();
   if (!isApi && !isWorker) return;
 
@@ -37,11 +39,12 @@ function install(folder: string): void {
       entry: Bun.main,
       isCorrecting,
       send,
+      gate,
       save: (marketData, candles) => save({ marketData, problems: { ...problems, ...(candles && { candles }) } }),
     });
   else {
     const { serve } = Bun;
-    const readPositions = createPositionsReader(process.env, send, readAppBooks);
+    const readPositions = createPositionsReader(process.env, send, readAppBooks, gate);
     const wrap = (handle: RequestHandler): RequestHandler =>
       wrapApiHandler(servePositions(handle, readPositions, process.env.API_TOKEN), folder);
     Bun.serve = (options) => serve({ ...options, fetch: options.fetch && wrap(options.fetch) });

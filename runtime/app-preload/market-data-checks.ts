@@ -30,13 +30,18 @@ export class MarketDataChecks {
   private roundMs = ROUND_MS;
   private fundingCheckedAt = -Infinity;
 
-  /** @param pollIntervalMs The app's interval for a feed that has none of its own. */
+  /**
+   * @param repair undefined if the operator has turned it off
+   * @param pollIntervalMs The app's interval for a feed that has none of its own.
+   * @param reviewGapEvents Resolves the app's gap events that are filled, and returns the others.
+   */
   constructor(
     private readonly app: Pick<AppFunctions, "getIngestionConfig">,
     private readonly comparison: Pick<SampleComparison, "run">,
-    private readonly repair: Pick<MarketDataRepair, "run" | "describeProgress">,
+    private readonly repair: Pick<MarketDataRepair, "run" | "describeProgress"> | undefined,
     private readonly pollIntervalMs: number,
     private readonly results: CheckResults,
+    private readonly reviewGapEvents: () => Promise<MarketDataReport["openGaps"]>,
   ) {}
 
   async run(): Promise<never> {
@@ -73,12 +78,13 @@ export class MarketDataChecks {
     this.hasCompared = comparisonError === undefined;
     try {
       const deadline = began + (this.hasCompared ? ROUND_MS : MINUTE_MS) - REFRESH_MS;
-      await this.repair.run(deadline, withFunding, async () => {
+      await this.repair?.run(deadline, withFunding, async () => {
         if (Math.abs(Date.now() - this.refreshedAt) >= REFRESH_MS) await this.refresh();
         return !this.isPaused;
       });
     } finally {
-      this.results.report({ repair: this.repair.describeProgress() });
+      this.results.report({ repair: this.repair?.describeProgress() });
+      this.results.report({ openGaps: await this.reviewGapEvents() });
     }
     if (comparisonError) throw new Error(comparisonError);
     this.postponeAlert();
@@ -96,7 +102,7 @@ export class MarketDataChecks {
     const hasChanged = roundMs !== this.roundMs;
     [this.isPaused, this.roundMs, this.refreshedAt] = [isPaused, roundMs, Date.now()];
     if (hasChanged) this.postponeAlert();
-    this.results.report({ isPaused: this.isPaused, repair: this.repair.describeProgress() });
+    this.results.report({ isPaused: this.isPaused, repair: this.repair?.describeProgress() });
   }
 
   /** The alert has its own timer, so that a round that hangs raises it too. */

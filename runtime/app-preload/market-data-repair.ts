@@ -1,9 +1,8 @@
 /** Orders the repair's work: recent candles, then funding, then missing candles, then the rest of the history. */
 import { intervalMs } from "../../contracts/candle-interval";
 import type { CandleSpan, HistoryRepairProgress } from "../../contracts/market-data-report";
-import { describeError } from "../shared/errors";
 import type { AppFunctions } from "./app-functions";
-import type { ExchangeClient } from "./exchange-client";
+import { describeSeriesError, ExchangeError, type ExchangeClient } from "./exchange-client";
 import { fillFundingGaps } from "./funding-repair";
 import { SeriesRepair } from "./series-repair";
 import { HOUR_MS } from "./time";
@@ -16,7 +15,7 @@ export class MarketDataRepair {
   private readonly series: SeriesRepair[];
   private readonly fundingDueAt = new Map<string, number>();
   private addedRates = 0;
-  /** The series whose oldest row has not been read yet. */
+  /** The series whose recent candles have not been checked, or not in the latest attempt. */
   private readonly unread: Set<SeriesRepair>;
 
   constructor(
@@ -34,18 +33,19 @@ export class MarketDataRepair {
   /**
    * Repairs all recent candles, and older ones until `deadline`.
    * @param mayContinue Called before each series and page. If it returns false, the run ends.
-   * @throws Error if any series failed, after the others are done. The next run repeats what failed.
+   * @throws Error if any series failed, after the others are done. The next run repeats what failed. A symbol
+   * that the exchange refuses is no failure here, because it has its own page.
    */
   async run(deadline: number, withFunding: boolean, mayContinue: () => Promise<boolean>): Promise<void> {
-    const errors = new Map<string, string>();
+    const errors = new Map<string, unknown>();
     const attempt = async (name: string, work: () => Promise<unknown>): Promise<unknown> =>
-      !errors.has(name) &&
-      (await mayContinue()) &&
-      work().catch((error: unknown) => void errors.set(name, `${name}: ${describeError(error)}`));
+      !errors.has(name) && (await mayContinue()) && work().catch((error: unknown) => void errors.set(name, error));
     const nameOf = ({ series }: SeriesRepair): string => `${series.pair} ${series.interval}`;
 
-    for (const one of this.series.toReversed())
+    for (const one of this.series.toReversed()) {
       await attempt(nameOf(one), () => one.repairRecent().then(() => this.unread.delete(one)));
+      if (errors.has(nameOf(one))) this.unread.add(one);
+    }
     for (const pair of this.pairs)
       if (withFunding && Date.now() >= (this.fundingDueAt.get(pair) ?? 0))
         await attempt(`${pair} funding`, async () => {
@@ -55,7 +55,9 @@ export class MarketDataRepair {
     for (const search of ["gaps", "history"] as const)
       for (const one of this.series)
         while (Date.now() < deadline && (await attempt(nameOf(one), () => one.repairNextPage(search))));
-    if (errors.size > 0) throw new Error(`${errors.size} series failed; ${[...errors.values()][0]}`);
+    const failures = [...errors].filter(([, it]) => !(it instanceof ExchangeError && it.refusal.kind === "symbol"));
+    if (failures.length > 0)
+      throw new Error(`${failures.length} series failed; ${describeSeriesError(...failures[0])}`);
   }
 
   /** Returns undefined until the size of the history is known. */

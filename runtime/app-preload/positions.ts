@@ -7,8 +7,9 @@ import {
   type ReadFailure,
 } from "../../contracts/positions";
 import type { RequestHandler } from "./api-handler";
-import { ExchangeAccountReader, findRejection } from "./exchange-account";
-import { EXCHANGE_URL, ExchangeClient } from "./exchange-client";
+import { ExchangeAccountReader } from "./exchange-account";
+import { EXCHANGE_URL, ExchangeClient, ExchangeError } from "./exchange-client";
+import { ExchangeGate } from "./exchange-gate";
 import type { Fetch } from "./lock-tracker";
 
 const EXCHANGE_TIMEOUT_MS = 5_000;
@@ -23,10 +24,11 @@ export function createPositionsReader(
   env: NodeJS.ProcessEnv,
   send: Fetch,
   readBooks: (url: string) => Promise<AppBooks>,
+  gate = new ExchangeGate(),
 ): PositionsReader {
   const { BINGX_API_KEY: apiKey, BINGX_SECRET_KEY: secretKey } = env;
   if (!apiKey || !secretKey) return async () => ({ hasKey: false });
-  const client = new ExchangeClient(env.BINGX_BASE_URL ?? EXCHANGE_URL, send, EXCHANGE_TIMEOUT_MS);
+  const client = new ExchangeClient(env.BINGX_BASE_URL ?? EXCHANGE_URL, send, gate, EXCHANGE_TIMEOUT_MS);
   const account = new ExchangeAccountReader(client, { apiKey, secretKey }, env.BINGX_RECV_WINDOW || RECV_WINDOW);
 
   // The exchange or a proxy may quote the request in its error.
@@ -36,7 +38,7 @@ export function createPositionsReader(
       .replaceAll(apiKey, "[key]")
       .replace(/[\da-f]{32,}/gi, "[signature]")
       .slice(0, MAX_ERROR_LENGTH),
-    rejected: findRejection(error),
+    rejected: error instanceof ExchangeError ? error.refusal.rejected : undefined,
   });
   const tryBooks = (): Promise<AppBooks | ReadFailure> => readBooks(env.TIMESCALE_URL ?? "").catch(toFailure);
 

@@ -1,15 +1,23 @@
 /**
- * Repairs one series of candles, a page at a time. It keeps no record of its progress: a repaired row has the source
- * "bingx_rest", so a new worker reads a repaired page but does not request it.
+ * Repairs one series of candles, a page at a time. It keeps no record of its progress. A row is final if it was
+ * polled well after its close, so a new worker reads a repaired page but does not request it.
  */
 import { candleCloseTime, DAY_MS, intervalMs } from "../../contracts/candle-interval";
 import type { AppFunctions, CandleSeries } from "./app-functions";
-import { findGaps, isEqual, isStreamed, readCandles, readOldestOpenTime, storeCandles, type Span } from "./candle-rows";
+import {
+  CANDLES_PER_PAGE,
+  findGaps,
+  isEqual,
+  isStreamed,
+  readCandles,
+  readOldestOpenTime,
+  readWriteTimes,
+  storeCandles,
+  type Span,
+} from "./candle-rows";
 import { SETTLE_MS, type ExchangeCandle, type ExchangeClient } from "./exchange-client";
 import { HOUR_MS, MINUTE_MS, pause, toIso } from "./time";
 
-/** A page and its margins fit into one request. */
-const CANDLES_PER_PAGE = 480;
 /** How long a closed candle is fetched again. A write that hung in an outage may store its old value minutes later. */
 const OVERLAP_MS = 30 * MINUTE_MS;
 /** How far back the hourly search for missing candles reaches. It covers the default `coverage.history`. */
@@ -20,7 +28,7 @@ const READ_PAUSE_MS = 20;
 /** The parts of a page that the exchange cannot repair. */
 export interface PageFindings {
   holes: Span[];
-  /** The streamed rows that it does not serve. */
+  /** The rows that are not final, and that it does not serve. */
   unserved?: Span & { rows: number };
 }
 
@@ -69,7 +77,7 @@ export class SeriesRepair {
     this.fetchedAt = now;
   }
 
-  /** Repairs the next page of a search: for missing candles, or for streamed ones too. @returns false at its end */
+  /** Repairs the next page of a search: for missing candles, or for all that are not final. @returns false at its end */
   async repairNextPage(search: "gaps" | "history"): Promise<boolean> {
     if (this.oldest === undefined) return false;
     const end = search === "gaps" ? Math.max(this.oldest, Date.now() - GAP_SEARCH_MS) : this.oldest;
@@ -111,7 +119,13 @@ export class SeriesRepair {
     const closed = [...stored.keys()].filter((time) => closeOf(time) <= closedBy);
     const gaps = findGaps(stored.keys(), series.interval, closedSpan);
     if (onlyIfGap && gaps.length === 0) return;
-    const suspects = closed.filter((time) => isStreamed(stored.get(time)) || closeOf(time) > closedAfter);
+    const writeTimes = await readWriteTimes(app, series, stored);
+    const isFinal = (time: number): boolean =>
+      !isStreamed(stored.get(time)) && (writeTimes.get(time) ?? 0) >= closeOf(time) + OVERLAP_MS;
+    // A polled row can become final only after the overlap, in which the recent candles are fetched anyway.
+    const isDue = (time: number): boolean =>
+      isStreamed(stored.get(time)) || (!isFinal(time) && closeOf(time) + OVERLAP_MS <= closedBy + SETTLE_MS);
+    const suspects = closed.filter((time) => isDue(time) || closeOf(time) > closedAfter);
     // The candle before a gap was probably forming when its worker stopped.
     const from = Math.max(span.from, Math.min(...suspects, ...gaps.map((gap) => Math.floor(gap.from - longest))));
     const served =
@@ -119,14 +133,15 @@ export class SeriesRepair {
         ? []
         : await this.exchange.listClosedCandles(app.toBingxSymbol(series.pair), series.interval, from, span.to);
     const wrong = served.filter((candle) => !isEqual(candle, stored));
-    const rewritten = served.filter((candle) => wrong.includes(candle) || isStreamed(stored.get(candle.time)));
+    // An equal row is written again only to record that it was checked.
+    const rewritten = served.filter((candle) => wrong.includes(candle) || isDue(candle.time));
     await storeCandles(app, series, rewritten);
     await this.verify(wrong);
 
     const servedTimes = new Set(served.map(({ time }) => time));
     this.newestClose = Math.max(this.newestClose, ...[...servedTimes].map(closeOf));
     const holes = findGaps(new Set([...stored.keys(), ...servedTimes]), series.interval, closedSpan);
-    const rows = closed.filter((time) => isStreamed(stored.get(time)) && !servedTimes.has(time));
+    const rows = closed.filter((time) => isDue(time) && !servedTimes.has(time));
     const unserved = rows.length > 0 ? { from: rows[0], to: closeOf(rows.at(-1)!), rows: rows.length } : undefined;
     if (holes.length > 0 || unserved) this.findings.set(page, { holes, unserved });
     else this.findings.delete(page);

@@ -1,28 +1,35 @@
 /** Work that the platform adds to the worker's process, where it runs under the lease and shares the database pool. */
+import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
 import { DEFAULT_CANDLE_INTERVALS, intervalMs } from "../../contracts/candle-interval";
 import { FLUSH_VARIABLE, type MarketDataReport } from "../../contracts/market-data-report";
-import { createExportLoader, loadAppFunctions } from "./app-functions";
+import { REPAIR_VARIABLE } from "../shared/work-report";
+import { createExportLoader, loadAppFunctions, type AppFunctions } from "./app-functions";
+import { observeStream } from "./app-requests";
 import { SampleComparison } from "./comparison";
 import { pollWhenDue } from "./due-polls";
 import { EXCHANGE_URL, ExchangeClient } from "./exchange-client";
+import type { ExchangeGate } from "./exchange-gate";
+import { refreshFunding } from "./funding-repair";
+import { resolveFilledGapEvents } from "./gap-events";
 import { KlineCorrection } from "./kline-correction";
 import type { Fetch } from "./lock-tracker";
 import { MarketDataChecks } from "./market-data-checks";
 import { MarketDataRepair } from "./market-data-repair";
-import { skipEmptyKlineRequests } from "./request-corrections";
 import { MINUTE_MS, pause } from "./time";
 
 /** Lets the app load its own modules first. */
 const START_PAUSE_MS = 3_000;
 /** Lets the stream write before its rows are judged. */
 const FIRST_CHECK_PAUSE_MS = 12_000;
+const FAULTS_REPORTED_EVERY_MS = 5_000;
 
 interface UpkeepOptions {
   /** Path of the app's src/jobs/worker.ts. */
   entry: string;
   isCorrecting: boolean;
-  /** The global `fetch` without corrections. */
+  /** The global `fetch` without the gate. */
   send: Fetch;
+  gate: ExchangeGate;
   /** Called after each change. `problem` is a message for the operator. */
   save(report: MarketDataReport, problem: string | undefined): void;
 }
@@ -33,7 +40,7 @@ function readList(key: string): string[] | undefined {
 }
 
 /** Installs the worker's corrections before it returns, and then runs for as long as the process. */
-export async function runWorkerUpkeep({ entry, isCorrecting, send, save }: UpkeepOptions): Promise<never> {
+export async function runWorkerUpkeep({ entry, isCorrecting, send, gate, save }: UpkeepOptions): Promise<never> {
   const { env } = process;
   const pairs = readList("BINGX_MARKET_DATA_PAIRS") ?? [];
   const intervals = (readList("BINGX_MARKET_DATA_INTERVALS") ?? DEFAULT_CANDLE_INTERVALS)
@@ -41,32 +48,57 @@ export async function runWorkerUpkeep({ entry, isCorrecting, send, save }: Upkee
     .toSorted((a, b) => intervalMs(a) - intervalMs(b));
   const flushMs = Math.max(5_000, 2 * Number(env[FLUSH_VARIABLE] ?? 0));
   const klines = new KlineCorrection(intervals[0]);
-  if (isCorrecting) {
-    globalThis.WebSocket = klines.wrap(WebSocket);
-    globalThis.fetch = Object.assign(skipEmptyKlineRequests(fetch), fetch);
-  }
-  let report: MarketDataReport = { startedAt: Date.now(), missing: [], isPaused: false };
+  const isRepairing = env[REPAIR_VARIABLE] !== "off";
+  globalThis.WebSocket = observeStream(isCorrecting ? klines.wrap(WebSocket) : WebSocket, gate);
+  let report: MarketDataReport = {
+    startedAt: Date.now(),
+    missing: [],
+    isPaused: false,
+    ...(!isRepairing && { isRepairOff: true }),
+  };
   let problem: string | undefined;
   save(report, problem);
 
   await pause(START_PAUSE_MS);
   const load = createExportLoader(entry);
   const { app, missing } = await loadAppFunctions(load);
-  save((report = { ...report, missing }), problem);
+  const update = (change: Partial<MarketDataReport>): void => save((report = { ...report, ...change }), problem);
+  update({ missing });
+  const createClient = (): ExchangeClient => new ExchangeClient(env.BINGX_BASE_URL ?? EXCHANGE_URL, send, gate);
   if (isCorrecting) void klines.decide(load, app, pairs, flushMs);
-  void pollWhenDue(app);
+  // With the corrections, the gate withholds a poll's requests to a banned endpoint, and passes the others.
+  void pollWhenDue(app, () => isCorrecting || !gate.isBanned());
+  setInterval(() => {
+    const exchangeFaults = gate.listFaults().map((fault) => ({ ...fault, pair: findPair(app, pairs, fault.symbol) }));
+    if (JSON.stringify(exchangeFaults) !== JSON.stringify(report.exchangeFaults ?? [])) update({ exchangeFaults });
+  }, FAULTS_REPORTED_EVERY_MS).unref();
 
   await pause(FIRST_CHECK_PAUSE_MS);
-  const exchange = new ExchangeClient(env.BINGX_BASE_URL ?? EXCHANGE_URL, send);
+  if (isCorrecting) void refreshFunding(app, createClient(), pairs);
+  const exchange = createClient();
   return new MarketDataChecks(
     app,
-    new SampleComparison(pairs, intervals, app, exchange, flushMs),
-    new MarketDataRepair(pairs, intervals, app, exchange),
+    new SampleComparison(pairs, intervals, app, exchange, flushMs, isRepairing),
+    isRepairing ? new MarketDataRepair(pairs, intervals, app, exchange) : undefined,
     Number(env.BINGX_MARKET_DATA_INTERVAL_MIN ?? 1) * MINUTE_MS,
     {
-      report: (change) => save((report = { ...report, ...change }), problem),
+      report: update,
       // A missing function has its own page.
       problem: (text) => save(report, (problem = missing.length > 0 ? undefined : text)),
     },
+    // The app keeps gap events only in Postgres.
+    async () =>
+      inPostgres(env as Record<string, string>, STORE_SWITCHES.trading)
+        ? resolveFilledGapEvents(app, pairs, intervals, isRepairing)
+        : [],
   ).run();
+}
+
+/** Never throws, which would end the worker: the app may lack the function. */
+function findPair(app: AppFunctions, pairs: readonly string[], symbol: string | undefined): string | undefined {
+  try {
+    return pairs.find((pair) => app.toBingxSymbol(pair) === symbol);
+  } catch {
+    return undefined;
+  }
 }

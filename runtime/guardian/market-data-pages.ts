@@ -1,9 +1,9 @@
-/** Reports that the worker's market data differs from the exchange's, or that the app lacks a function of the preload's. */
+/** Reports market data that differs from the exchange's, a pair that it refuses, and a function that the app lacks. */
 import type { MarketDataReport } from "../../contracts/market-data-report";
 import { joinFirst, type Condition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
-export type MarketDataCondition = "differing" | "missing";
+export type MarketDataCondition = "differing" | "missing" | "refused";
 
 export interface MarketDataFault {
   readonly condition: MarketDataCondition;
@@ -15,10 +15,17 @@ const MAX_NAMED_SERIES = 12;
 const RESOLUTIONS: Readonly<Record<MarketDataCondition, string>> = {
   differing: "the compared market data equals the exchange's",
   missing: "the app has every function that the preload needs",
+  refused: "the exchange serves every pair",
 };
+/** Longer than the time until the worker's first retry, and than a new worker takes to request every pair. */
+const REFUSAL_CONFIRMED_MS = 240_000;
+
+const listRefusedPairs = ({ exchangeFaults = [] }: MarketDataReport): { pair: string; message: string }[] =>
+  exchangeFaults.flatMap(({ kind, pair, message }) => (kind === "symbol" && pair ? [{ pair, message }] : []));
 
 /** Returns the faults in a worker's report. Shared with `gvfx status`. */
-export function findMarketDataFaults({ comparison, missing }: MarketDataReport, gvfx = "gvfx"): MarketDataFault[] {
+export function findMarketDataFaults(report: MarketDataReport, gvfx = "gvfx"): MarketDataFault[] {
+  const { comparison, missing, isRepairOff } = report;
   const faults: MarketDataFault[] = [];
   if (comparison?.differing.length) {
     const { differing, example } = comparison;
@@ -26,9 +33,10 @@ export function findMarketDataFaults({ comparison, missing }: MarketDataReport, 
     faults.push({
       condition: "differing",
       what: `stored market data differs from the exchange's in ${series}${example ? ` (${example})` : ""}`,
-      help:
-        "see docs/reference/app-faults.md, and check that marketDataCorrections is not false. " +
-        `If a release caused it: ${gvfx} release roll-back`,
+      help: isRepairOff
+        ? "no row is repaired until you remove marketDataRepair: false"
+        : "see docs/reference/app-faults.md, and check that marketDataCorrections is not false. " +
+          `If a release caused it: ${gvfx} release roll-back`,
     });
   }
   if (missing.length > 0)
@@ -36,6 +44,13 @@ export function findMarketDataFaults({ comparison, missing }: MarketDataReport, 
       condition: "missing",
       what: `the app lacks ${missing.join("; ")}, which the preload needs to keep market data right`,
       help: `restore that in the app, or run: ${gvfx} release roll-back`,
+    });
+  const refused = listRefusedPairs(report);
+  if (refused.length > 0)
+    faults.push({
+      condition: "refused",
+      what: `there is no market data for ${refused.map(({ pair }) => pair).join(", ")} (${refused.at(-1)!.message})`,
+      help: "check the pair and any position in it at the exchange. The worker retries at least hourly; remove a delisted pair from markets",
     });
   return faults;
 }
@@ -52,16 +67,19 @@ export function reportMarketData(
   const { comparison, comparisonError, isPaused, missing } = report;
   // A pair's candles are one condition, because each interval is sampled in turn.
   const series = comparison?.differing.map((name) => name.replace(/ (?!funding).*/, " candles").replace(" ", ":"));
-  const keys = { differing: series ?? [], missing };
+  const keys = { differing: series ?? [], missing, refused: listRefusedPairs(report).map(({ pair }) => pair) };
   // A restarted worker's report is empty at first, which is no evidence of recovery.
   const isChecked = {
     differing: comparison !== undefined && now <= comparison.validUntil,
     missing: comparison !== undefined || comparisonError !== undefined || isPaused,
+    refused: now - report.startedAt >= REFUSAL_CONFIRMED_MS,
   };
-  for (const condition of ["differing", "missing"] as const) {
+  for (const condition of ["differing", "missing", "refused"] as const) {
     const { what = "", help } = findMarketDataFaults(report).find((fault) => fault.condition === condition) ?? {};
     const summary = `${what.charAt(0).toUpperCase()}${what.slice(1)}. Fix: ${help}`;
-    const conditions = keys[condition].map((key): Condition => ({ key, severity: "critical", summary }));
+    const severity = condition === "differing" && report.isRepairOff ? "warning" : "critical";
+    const delayMs = condition === "refused" ? REFUSAL_CONFIRMED_MS : 0;
+    const conditions = keys[condition].map((key): Condition => ({ key, severity, summary, delayMs }));
     pages.report(`market-data:${condition}`, conditions, {
       kind: "market-data",
       format: () => ({ summary, facts: { condition } }),

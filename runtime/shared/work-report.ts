@@ -11,6 +11,8 @@ export const WORK_REPORT_PATH = "/.gvfx/work";
 export const WORK_FOLDER_VARIABLE = "GVFX_WORK_FOLDER";
 /** Environment variable that names the worker's entry point. Only the worker's job may contain that path. */
 export const WORKER_ENTRY_VARIABLE = "GVFX_WORKER_ENTRY";
+/** Environment variable that turns the repair of stored market data off when it is "off". */
+export const REPAIR_VARIABLE = "GVFX_MARKET_REPAIR";
 /** How long a dead process's record is kept. By then, the app has expired its locks. */
 const DEAD_RECORD_RETENTION_MS = 3_600_000;
 

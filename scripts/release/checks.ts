@@ -18,7 +18,14 @@ import { createConvexQueryClient } from "../systems/convex/queries";
 import type { AppJobImages } from "../systems/nomad/app-images";
 import type { AllocationListEntry } from "../systems/nomad/schemas";
 import type { WatchedGateway } from "./error-rate";
-import { checkMarketDataReport, findRegressions, isComparisonAwaited, isReportedFault } from "./market-data-checks";
+import {
+  checkMarketDataReport,
+  findRegressions,
+  isComparisonAwaited,
+  isHeldByExchange,
+  isInBaseline,
+  isReportedFault,
+} from "./market-data-checks";
 import { checkWorkerStable, checkWorkerWrites, findWorkerStart, WORKER_STABLE, WORKER_WRITES } from "./worker-checks";
 import { errorMessage } from "../command/format";
 import { NotObserved } from "../procedure/observe";
@@ -161,7 +168,10 @@ export async function waitForSmokeChecks(
     return (
       checks.some(({ id, outcome }) => id === "one-worker" && outcome.verdict === "fail") ||
       regressions.some(isReportedFault) ||
-      (regressions.length === 0 && !isComparisonAwaited(checks))
+      // The exchange may recover in time to give evidence.
+      (regressions.length === 0 &&
+        !isComparisonAwaited(checks) &&
+        !checks.some((check) => isHeldByExchange(check) && !isInBaseline(check, failing)))
     );
   };
   // A first comparison that is still due may show that the exchange, and not the release, keeps new rows away.

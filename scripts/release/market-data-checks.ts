@@ -2,12 +2,8 @@
 import { Duration } from "../../contracts/units";
 import { inconclusive } from "../command/outcome";
 import type { ReportReading } from "../data/backfill/worker-report";
-import {
-  EXCHANGE_HINT,
-  failMissingFunctions,
-  judgeExchangeComparison,
-  PAUSED_HINT,
-} from "../health/acceptance/market-data-report";
+import { EXCHANGE_HINT } from "../health/acceptance/exchange-faults";
+import { failMissingFunctions, judgeExchangeComparison, PAUSED_HINT } from "../health/acceptance/market-data-report";
 import type { CheckResult } from "../health/acceptance/result";
 import { listChecksHeldByLock, WORKER_WRITES } from "./worker-checks";
 
@@ -60,6 +56,10 @@ const findComparisonHint = (checks: readonly CheckResult[]): string | undefined 
 export const isComparisonAwaited = (checks: readonly CheckResult[]): boolean =>
   findComparisonHint(checks) === WAIT_HINT;
 
+/** Returns whether the exchange keeps a check from passing. */
+export const isHeldByExchange = ({ outcome }: CheckResult): boolean =>
+  outcome.verdict === "inconclusive" && outcome.mend === EXCHANGE_HINT;
+
 /** Returns whether a check shows a fault that the worker reports only once it is lasting. */
 export const isReportedFault = ({ id, outcome }: CheckResult): boolean =>
   outcome.verdict === "fail" && (id === EXCHANGE_COMPARISON || id.startsWith(MISSING_FUNCTION));
@@ -85,7 +85,7 @@ export function findRegressions(checks: readonly CheckResult[], failedBefore: re
     ...listChecksHeldByLock(checks),
     ...(hint === undefined ? [] : [EXCHANGE_COMPARISON]),
     ...(hint === PAUSED_HINT ? [WORKER_WRITES, "fresh"] : []),
-    ...(hint === EXCHANGE_HINT ? [WORKER_WRITES, "fresh", "alive"] : []),
+    ...checks.filter(isHeldByExchange).map(({ id }) => id),
   ];
   return checks.filter(
     (check) => check.outcome.verdict !== "pass" && !excused.includes(check.id) && !isInBaseline(check, failedBefore),

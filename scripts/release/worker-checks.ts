@@ -3,6 +3,7 @@ import { mayBeEmpty, type Feed } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import { pluralize } from "../command/format";
 import { fail, inconclusive, pass, type CheckOutcome } from "../command/outcome";
+import { excuseExchangeFaults } from "../health/acceptance/exchange-faults";
 import { WORKER_LOG_HINT } from "../health/acceptance/market-data-report";
 import { LIVE_FEEDS, readNewestRowTimes, type SmokeOptions } from "../health/acceptance/smoke";
 import { listJobFailures } from "../systems/nomad/failing-tasks";
@@ -58,13 +59,14 @@ export function findWorkerStart(allocations: readonly AllocationListEntry[]): nu
  * @returns inconclusive if only the lock of an earlier worker holds rows back, which a rollback would not change
  */
 export async function checkWorkerWrites(
-  options: Pick<SmokeOptions, "data" | "maxSilence" | "interval" | "pairs">,
+  options: Pick<SmokeOptions, "data" | "maxSilence" | "interval" | "pairs" | "exchangeFaults">,
   started: number,
   polls: boolean,
 ): Promise<CheckOutcome> {
   const feeds = LIVE_FEEDS.filter((feed) => polls || !POLLED_FEEDS.includes(feed));
   let silent = feeds;
-  for (const pair of options.pairs.filter((one) => !mayBeEmpty(one))) {
+  const pairs = options.pairs.filter((one) => !mayBeEmpty(one));
+  for (const pair of pairs) {
     const times = await readNewestRowTimes(options, pair, silent);
     silent = silent.filter((_, at) => (times[at] ?? 0) <= started);
     if (silent.length === 0) return pass(`${feeds.length} feeds`);
@@ -73,5 +75,5 @@ export async function checkWorkerWrites(
   const [lock] = silent.every((feed) => POLLED_FEEDS.includes(feed)) ? await options.data.lockRuns() : [];
   return lock && !lock.finished && (lock.startedAt < started || lock.trigger === "manual")
     ? inconclusive(`${detail}: an earlier worker or a backfill holds the app's ingest lock`, LOCK_HINT)
-    : fail(detail, WORKER_LOG_HINT);
+    : excuseExchangeFaults(fail(detail, WORKER_LOG_HINT), (await options.exchangeFaults?.()) ?? [], pairs);
 }

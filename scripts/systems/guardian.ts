@@ -55,6 +55,18 @@ const marketDataSchema: z.ZodType<MarketDataReport> = z.object({
       holes: z.array(spanSchema),
     })
     .optional(),
+  isRepairOff: z.boolean().optional(),
+  openGaps: z.array(spanSchema).optional(),
+  exchangeFaults: z
+    .array(
+      z.object({
+        kind: z.enum(["symbol", "ban", "outage", "request", "unknown"]),
+        message: z.string(),
+        symbol: z.string().optional(),
+        pair: z.string().optional(),
+      }),
+    )
+    .optional(),
 });
 const workReportSchema = z.object({ marketData: marketDataSchema.optional() });
 const conditionsSchema = z.record(

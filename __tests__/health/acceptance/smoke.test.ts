@@ -242,3 +242,19 @@ test("a legacy host that cannot be checked may run a second worker", async () =>
     "one-worker": expect.stringMatching(/^inconclusive: .*timed out/),
   });
 });
+
+test.each([
+  ["a paused pair", { kind: "symbol", symbol: "BTC-USDT" }, "fail"],
+  ["an outage", { kind: "outage" }, "inconclusive"],
+  ["our own error", { kind: "request" }, "fail"],
+] as const)(
+  "if no pair has rows, the checks of market data judge %s by whether it explains them all",
+  async (_, fault, verdict) => {
+    const data = Object.assign(new RowsDouble(), { times: async () => [], openTimes: async () => [] });
+    const found = wrong(await smoke({ data, exchangeFaults: async () => [{ ...fault, message: "refused" }] }));
+    expect(Object.entries(found).map(([id, text]) => `${id} ${text.split(":")[0]}`)).toEqual([
+      `fresh ${verdict}`,
+      `alive ${verdict}`,
+    ]);
+  },
+);

@@ -12,7 +12,7 @@ import { SteppedClock } from "./stepped-clock";
 const plan: Plan = JSON.parse(readFileSync(process.env[PLAN_VARIABLE]!, "utf8"));
 const clock = new SteppedClock(plan.from);
 const driver = dirname(createRequire(join(process.cwd(), "package.json")).resolve("postgres"));
-clock.waitFor((await import(join(driver, "query.js"))).Query);
+clock.waitFor((await import(join(driver, "query.js"))).Query, plan.clockFile);
 const database = (await import(join(driver, "index.js"))).default(process.env.TIMESCALE_URL, { max: 1 });
 
 const convex = new ConvexDouble(plan.convexFile);
@@ -25,16 +25,32 @@ const earlierRuns = convex.rows("ingestion_runs").length;
 
 const network = new SimulatedNetwork(convex, plan.frameMs);
 // Loading the app takes real time, so the clock starts when its entry point opens the stream.
-void new Promise<void>((resolve) => network.install(resolve)).then(() => clock.run());
+void new Promise<void>((resolve) => network.install(resolve)).then(async () => {
+  if (plan.scripts.length > 0) {
+    const { default: api } = await import(join(process.cwd(), "src/api/routes/index.ts"));
+    network.servers.set(plan.apiUrl, async (request) => api.fetch(request));
+  }
+  await clock.run();
+});
 for (const [at, settings] of plan.exchange)
   if (at <= plan.from) network.exchange.configure(settings);
   else setTimeout(() => network.exchange.configure(settings), at - plan.from);
 
-for (const { everyMs, sql } of plan.samplers)
-  setInterval(
-    async () => await database.unsafe(sql.replaceAll("now()", `to_timestamp(${Date.now() / 1_000})`)),
-    everyMs,
-  );
+for (const { everyMs, sql } of plan.samplers) setInterval(async () => await database.unsafe(sql), everyMs);
+
+const [scriptOutput, scriptErrors]: string[][] = [[], []];
+const AsyncFunction = (async () => undefined).constructor as FunctionConstructor;
+for (const { at, everyMs, code } of plan.scripts) {
+  const script = new AsyncFunction("console", code);
+  const run = (): Promise<void> =>
+    script({ log: (...words: unknown[]) => scriptOutput.push(words.join(" ")) }).catch((error: unknown) =>
+      scriptErrors.push(`${new Date().toISOString()} ${error}`),
+    );
+  setTimeout(() => {
+    if (everyMs) setInterval(run, everyMs);
+    void run();
+  }, at - plan.from);
+}
 
 const reports: Outcome["reports"][number][] = [];
 const workFolder = process.env[WORK_FOLDER_VARIABLE];
@@ -52,6 +68,8 @@ setTimeout(() => {
     refused: [...network.refused],
     runs: runs.flatMap(({ fields }) => (fields.source_type === "bingx" ? [fields as unknown as IngestionRunRow] : [])),
     reports,
+    scriptOutput,
+    scriptErrors,
     cpuSeconds: (user + system) / 1e6,
   };
   convex.save();

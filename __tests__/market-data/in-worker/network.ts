@@ -3,15 +3,38 @@ import { Socket } from "node:net";
 import { gzipSync } from "node:zlib";
 import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
 import { StreamSession } from "../../../lab/doubles/exchange/stream-session";
+import { handleRequest as askRlService, type RlService } from "../../../lab/doubles/rl-service/app";
+import type { RlServiceSettings } from "../../../lab/doubles/rl-service/settings";
 import type { ConvexDouble } from "./convex-double";
-import { CONVEX_URL, EXCHANGE_URL, STREAM_URL, type ExchangeRequest } from "./plan";
+import { CONVEX_URL, EXCHANGE_URL, RL_SERVICE_URL, STREAM_URL, type ExchangeRequest } from "./plan";
 
 const CONNECT_MS = 300;
+const RL_SERVICE: RlService = {
+  settings: { strictModelInference: true } as RlServiceSettings,
+  uptimeMs: () => Infinity,
+  sleep: async () => undefined,
+  responseCounts: new Map(),
+};
+
+/** The RL service's double follows signals, so this gives it one: the direction of the last candle. */
+async function inferFromLastCandle(request: Request): Promise<Response> {
+  if (!request.url.endsWith("/inference")) return askRlService(request, RL_SERVICE);
+  const body = (await request.json()) as { market: { candles: { open: number; close: number; timestamp: string }[] } };
+  const { open, close, timestamp } = body.market.candles.at(-1)!;
+  const signals = [{ source: "news", timestamp, score: close < open ? -1 : 1 }];
+  const signalled = new Request(request.url, { method: "POST", body: JSON.stringify({ ...body, signals }) });
+  const answer = (await (await askRlService(signalled, RL_SERVICE)).json()) as { features: object };
+  // The real service also returns these, and a live run requires them. Their values are placeholders.
+  const required = { last_price: close, sma_20: close, ema_21: close, rsi_14: 50, atr_14: 0 };
+  return Response.json({ ...answer, features: { ...answer.features, ...required } });
+}
 
 export class SimulatedNetwork {
   readonly exchange = new ExchangeDouble(() => []);
   readonly requests: ExchangeRequest[] = [];
   readonly refused = new Set<string>();
+  /** Further servers, by origin. */
+  readonly servers = new Map([[RL_SERVICE_URL, inferFromLastCandle]]);
 
   /** @param frameMs Time between the frames of each topic. */
   constructor(
@@ -42,10 +65,16 @@ export class SimulatedNetwork {
   private async fetch(input: string | URL | Request, init?: RequestInit): Promise<Response> {
     const url = new URL(input instanceof Request ? input.url : input);
     if (url.origin === CONVEX_URL) return this.convex.answer(String(init?.body));
-    if (url.origin !== EXCHANGE_URL) this.refuse(url.origin);
-    const at = Date.now();
-    this.requests.push({ at, endpoint: url.pathname.split("/").at(-1)!, symbol: url.searchParams.get("symbol") });
-    return this.exchange.handle(new Request(url, { method: init?.method }), "127.0.0.1", at);
+    const request = new Request(url, { method: init?.method, headers: init?.headers, body: init?.body });
+    if (url.origin !== EXCHANGE_URL) return (this.servers.get(url.origin) ?? this.refuse(url.origin))(request);
+    const [at, endpoint] = [Date.now(), url.pathname.split("/").at(-1)!];
+    const record: ExchangeRequest = { at, endpoint, symbol: url.searchParams.get("symbol") };
+    this.requests.push(record);
+    const response = await this.exchange.handle(request, "127.0.0.1", at);
+    const text = await response.text();
+    const code = Number(/^\{"code":(\d+)/.exec(text)?.[1] ?? response.status);
+    if (code !== 0) Object.assign(record, { code });
+    return new Response(text, response);
   }
 
   private createWebSocketClass(onStream: () => void): new (url: string) => EventTarget {
@@ -53,12 +82,18 @@ export class SimulatedNetwork {
     const refuse = (address: string): never => this.refuse(address);
     return class extends EventTarget {
       private readonly session = new StreamSession(exchange, (text) => this.deliver(text), Date.now());
-      private readonly timer = setInterval(() => this.session.publish(Date.now()), frameMs);
+      private readonly timer = setInterval(
+        () => (exchange.behavior.streamDown ? this.drop() : this.session.publish(Date.now())),
+        frameMs,
+      );
 
       constructor(url: string) {
         super();
         if (url !== STREAM_URL) refuse(url);
-        setTimeout(() => this.dispatchEvent(new Event("open")), CONNECT_MS);
+        setTimeout(
+          () => (exchange.behavior.streamDown ? this.drop() : this.dispatchEvent(new Event("open"))),
+          CONNECT_MS,
+        );
         onStream();
       }
 
@@ -68,6 +103,11 @@ export class SimulatedNetwork {
 
       close(): void {
         clearInterval(this.timer);
+      }
+
+      private drop(): void {
+        this.close();
+        this.dispatchEvent(new Event("close"));
       }
 
       private deliver(text: string): void {

@@ -10,6 +10,7 @@ export const PLAN_VARIABLE = "GVFX_SIMULATION_PLAN";
 export const EXCHANGE_URL = "http://127.0.0.1:1";
 export const STREAM_URL = "ws://127.0.0.1:1/swap-market";
 export const CONVEX_URL = "http://127.0.0.1:2";
+export const RL_SERVICE_URL = "http://127.0.0.1:3";
 
 export type ExchangeSettings = Partial<Behavior>;
 
@@ -25,6 +26,14 @@ export interface Plan {
   readonly ingestionConfigs: readonly ConvexObject[];
   /** SQL statements to run regularly, in which `now()` is the simulated time. */
   readonly samplers: readonly { readonly everyMs: number; readonly sql: string }[];
+  /**
+   * Bodies of async functions, which run at `at`, and then every `everyMs`. Each can `fetch` from the app's API, which
+   * is then loaded into the worker's process and has the address `apiUrl`.
+   */
+  readonly scripts: readonly { readonly at: number; readonly everyMs?: number; readonly code: string }[];
+  readonly apiUrl: string;
+  /** File from which Postgres reads the simulated time. */
+  readonly clockFile: string;
   /** File that keeps the Convex double's documents from one process to the next. */
   readonly convexFile: string;
   readonly outcomeFile: string;
@@ -35,6 +44,8 @@ export interface ExchangeRequest {
   /** The last part of the path, such as "klines". */
   readonly endpoint: string;
   readonly symbol: string | null;
+  /** The code or HTTP status of a refusal. */
+  readonly code?: number;
 }
 
 export interface IngestionRunRow {
@@ -52,6 +63,9 @@ export interface Outcome {
   readonly runs: readonly IngestionRunRow[];
   /** The preload's report, once a minute and at the end. */
   readonly reports: readonly (WorkReport & { readonly at: number })[];
+  /** The lines that the plan's scripts logged, and their errors. */
+  readonly scriptOutput: readonly string[];
+  readonly scriptErrors: readonly string[];
   /** CPU time of the worker's process, including the doubles. */
   readonly cpuSeconds: number;
 }

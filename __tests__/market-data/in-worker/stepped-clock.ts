@@ -1,5 +1,5 @@
 /** A clock that jumps to the next timer whenever no query to Postgres is in flight. */
-import { readFileSync } from "node:fs";
+import { openSync, readFileSync, writeSync } from "node:fs";
 import { install, type Clock } from "@sinonjs/fake-timers";
 
 interface PluginBuilder {
@@ -31,17 +31,19 @@ export class SteppedClock {
     this.clock = install({ now, toFake: ["Date", "setTimeout", "clearTimeout", "setInterval", "clearInterval"] });
   }
 
-  /** Holds the clock during each query of this class. */
-  waitFor({ prototype }: { prototype: Query }): void {
+  /** Holds the clock during each query of this class, and first writes the time to `clockFile`. */
+  waitFor({ prototype }: { prototype: Query }, clockFile: string): void {
+    const file = openSync(clockFile, "r+");
     const { handle } = prototype;
-    const count = (change: number): void => {
+    const count = (change: number): number => {
       this.queries += change;
       if (this.queries === 0) this.onIdle?.();
+      return this.queries;
     };
-    const finish = (): void => count(-1);
+    const finish = (): number => count(-1);
     prototype.handle = function (this: Query): Promise<void> {
       if (!this.executed) {
-        count(1);
+        if (count(1) === 1) writeSync(file, String(Date.now()), 0);
         void Promise.prototype.then.call(this, finish, finish);
       }
       return handle.call(this);

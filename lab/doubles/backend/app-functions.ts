@@ -49,6 +49,12 @@ export function createAppFunctions(settings: BackendSettings, store: BackendStor
       await write("candles", rows);
       return rows.length;
     },
+    getTimescaleSql() {
+      throw new Error("the double's candles have their time of writing, so the preload needs no SQL");
+    },
+    // The double has no gap monitor, so it has no events to resolve.
+    listOpenDataGapEvents: async () => [],
+    resolveDataGapEvent: async () => undefined,
     parseBingxWsMessage(text, intervalMsByKey) {
       const arrived = parser.read(text, intervalMsByKey);
       return arrived?.feed === "candles" ? arrived.rows.map((row) => ({ kind: "kline", ...row })) : [];

@@ -8,9 +8,12 @@ const settings = readBackendSettings("worker", process.env);
 export const {
   backfillBingxCandleWindow,
   getIngestionConfig,
+  getTimescaleSql,
   listBingxCandles,
   listBingxFundingRates,
+  listOpenDataGapEvents,
   parseBingxWsMessage,
+  resolveDataGapEvent,
   runBingxMarketDataIngest,
   shouldRunIngestion,
   toBingxSymbol,

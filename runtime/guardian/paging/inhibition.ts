@@ -1,4 +1,5 @@
 /** The only rules by which one condition hides another. docs/guides/alerts.md has the same table. */
+import { FEED_NAMES } from "../../../contracts/markets";
 
 /** States that never page, but explain conditions. */
 export type PlannedState = "planned-downtime" | "trading-halt" | "silenced-node" | "silenced-data-node";
@@ -49,6 +50,11 @@ export const INHIBITION_RULES: readonly InhibitionRule[] = [
   {
     by: [...PLANNED, ...outages(...INGESTION, "data")],
     hides: ["measured:FeedsSilent:*", "app:candles:*"],
+    lingerMs: AFTERMATH_MS,
+  },
+  {
+    by: ["market-data:refused:*"],
+    hides: FEED_NAMES.map((feed) => `measured:FeedsSilent:${feed}:$`),
     lingerMs: AFTERMATH_MS,
   },
   {

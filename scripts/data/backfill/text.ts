@@ -3,7 +3,7 @@ import type { Environment } from "../../../environments/schema";
 import { FEED_NAMES, FEED_RECORDS } from "../../../contracts/markets";
 import { formatColumns, formatDuration, pluralize } from "../../command/format";
 import { type PairFeedCoverage, type CoverageReport, type CoverageVerdict } from "./report";
-import type { ReportReading } from "./worker-report";
+import { findExchangeFault, listExchangeFaults, type ReportReading } from "./worker-report";
 
 const VERDICT_LABELS: Readonly<Record<CoverageVerdict, string>> = {
   pass: "pass",
@@ -63,8 +63,12 @@ export function describeHoles({ cells }: CoverageReport): string[] {
 
 /** Returns the advice for missing candles and funding rates, or no lines if none is missing. */
 export function adviseOnGaps({ cells }: CoverageReport, worker: ReportReading): string[] {
-  if (!cells.some(({ feed, verdict }) => verdict === "fail" && FEED_RECORDS[feed].past)) return [];
+  const failed = cells.filter(({ verdict }) => verdict === "fail");
+  const faults = new Set(failed.flatMap(({ pair }) => findExchangeFault(listExchangeFaults(worker), pair) ?? []));
+  const causes = [...faults].map(({ pair = "any pair", message }) => `The worker gets no data for ${pair}: ${message}`);
+  if (!failed.some(({ feed }) => FEED_RECORDS[feed].past)) return causes;
   return [
+    ...causes,
     ...(worker instanceof Error
       ? [`The worker's report cannot be read, so the exchange's own holes count as missing: ${worker.message}`]
       : []),

@@ -1,14 +1,12 @@
 /** Judges the worker's market data report, for a release and for the cutover's watch. Performs no I/O. */
 import { pluralize } from "../../command/format";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
-import type { ReportReading } from "../../data/backfill/worker-report";
+import { listExchangeFaults, type ReportReading } from "../../data/backfill/worker-report";
+import { EXCHANGE_HINT } from "./exchange-faults";
 import { formatTruncatedList } from "./result";
 
 export const WORKER_LOG_HINT = "gvfx logs gvfx-worker --since 15m";
 export const PAUSED_HINT = "resume the candle feed in the app";
-export const EXCHANGE_HINT = "wait until the exchange answers the worker again";
-/** Matches the errors of runtime/app-preload/exchange-client.ts that the app cannot have caused. */
-const EXCHANGE_OUTAGE = /\bthe exchange (is unreachable|has banned|answered status)\b/;
 
 /** Returns the outcome for functions that the preload needs and the app lacks. */
 export function failMissingFunctions(missing: readonly string[]): CheckOutcome {
@@ -23,20 +21,21 @@ export function judgeExchangeComparison(report: ReportReading, now: number): Che
   if (report === undefined) return inconclusive("no worker runs on Nomad", "gvfx lease status");
   if (report instanceof Error)
     return inconclusive(`the worker's report cannot be read: ${report.message}`, WORKER_LOG_HINT);
-  const { comparison, comparisonError, isPaused } = report;
+  const { comparison, comparisonError, isPaused, isRepairOff } = report;
   const current = comparison && comparison.validUntil >= now ? comparison : undefined;
   if (current && current.differing.length > 0)
-    return fail(
+    // Without the repair, the rows may be an earlier worker's.
+    return (isRepairOff ? inconclusive : fail)(
       `the worker's rows differ from the exchange's in ${formatTruncatedList(current.differing)}` +
         (current.example ? ` (${current.example})` : ""),
-      "see docs/reference/app-faults.md, and check that marketDataCorrections is not false",
+      "see docs/reference/app-faults.md, and check that neither marketDataCorrections nor marketDataRepair is false",
     );
   if (isPaused) return inconclusive("the candle feed is paused, so the worker compares nothing", PAUSED_HINT);
   if (current) return pass(`${pluralize(current.rows, "row")} equal the exchange's`);
   if (comparisonError !== undefined)
     return inconclusive(
       `the worker could not compare its rows: ${comparisonError}`,
-      EXCHANGE_OUTAGE.test(comparisonError) ? EXCHANGE_HINT : WORKER_LOG_HINT,
+      listExchangeFaults(report).some(({ kind }) => kind !== "request") ? EXCHANGE_HINT : WORKER_LOG_HINT,
     );
   return inconclusive(
     comparison

@@ -8,6 +8,7 @@ import { kvPaths } from "../../../contracts/kv";
 import { ingestedPairs } from "../../../contracts/markets";
 import { Duration } from "../../../contracts/units";
 import { apiAddresses, readApiToken, createBackfillConnections } from "../../data/backfill/backfill-access";
+import { listExchangeFaults, readWorkerReport } from "../../data/backfill/worker-report";
 import { findWorkersWithoutLease } from "../../systems/legacy/connect";
 import { openClientIfCredentialsSet, type Connection } from "../../systems/connection";
 import { createCommandHints } from "../../systems/connect";
@@ -75,6 +76,9 @@ export async function resolveSmokeOptions(
           return selectPublicAddress(runs);
         },
       }),
+    ...(side === "nomad" && {
+      exchangeFaults: async () => listExchangeFaults(await readWorkerReport(connection, signal)),
+    }),
     wait: async (time, ended) => {
       await pause(time.milliseconds, undefined, { signal: ended });
     },

@@ -13,6 +13,9 @@ import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outco
 import type { WorkerState } from "../../worker/sources";
 import type { CutoverSide } from "../../systems/sides";
 import { formatDuration } from "../../command/format";
+import type { ExchangeFault } from "../../../runtime/shared/exchange-faults";
+import { findExchangeFault } from "../../data/backfill/worker-report";
+import { excuseExchangeFaults } from "./exchange-faults";
 import { formatTruncatedList, type AcceptanceCheck } from "./result";
 import { sendAppRequest } from "../../systems/app/request";
 
@@ -24,7 +27,7 @@ const RESPONSE_TIMEOUT = Duration.seconds(15);
 
 /**
  * Time for a new worker to write the polled feeds. Its first poll is due a minute after the previous one, and takes
- * 20 s at 300 ms per request, or 85 s without the preload's corrections. The rest allows for one poll that skips trades.
+ * 85 s at 300 ms per request. The rest allows for one poll that skips trades.
  */
 export const POLLED_ROW_TIMEOUT = Duration.minutes(5);
 
@@ -62,6 +65,8 @@ export interface SmokeOptions {
    * egress address, or if the address cannot be determined.
    */
   readonly publicAddress?: () => Promise<WorkerState["publicAddress"]>;
+  /** Returns why the exchange gives Nomad's worker no data. */
+  readonly exchangeFaults?: () => Promise<readonly ExchangeFault[]>;
   readonly wait: (time: Duration, signal: AbortSignal) => Promise<void>;
   readonly commands: { readonly why: string; readonly lease: string; readonly log: string };
 }
@@ -376,26 +381,33 @@ const workerLogHint = ({ commands }: SmokeOptions): string =>
 
 async function checkFeedsAreFresh(options: SmokeOptions, signal: AbortSignal): Promise<CheckOutcome> {
   const now = await options.data.now();
-  const stale: string[] = [];
+  const stale: { pair: string; text: string }[] = [];
   const pairs = options.pairs.filter((pair) => !mayBeEmpty(pair));
   for (const pair of pairs) {
     for (const feed of LIVE_FEEDS) {
       signal.throwIfAborted();
       if ((await newestRowTime(options, pair, feed, now)) === undefined)
-        stale.push(`${pair} ${feed} (older than ${options.maxSilence[feed].toString()}, or none)`);
+        stale.push({ pair, text: `${pair} ${feed} (older than ${options.maxSilence[feed].toString()}, or none)` });
     }
   }
   const all = pairs.length * LIVE_FEEDS.length;
   if (all === 0) return inconclusive("the exchange streams none of the ingested pairs", "add a pair to markets");
   if (stale.length === 0) return pass(`${all} of ${all} pairs and feeds`);
-  return fail(
-    `${stale.length} of ${all} pairs and feeds are stale: ${formatTruncatedList(stale)}`,
+  const failure = fail(
+    `${stale.length} of ${all} pairs and feeds are stale: ${formatTruncatedList(stale.map(({ text }) => text))}`,
     (await options.workerRuns()) ? workerLogHint(options) : `see why no worker runs: ${options.commands.lease}`,
+  );
+  return excuseExchangeFaults(
+    failure,
+    (await options.exchangeFaults?.()) ?? [],
+    stale.map(({ pair }) => pair),
   );
 }
 
 async function checkNewRowsArrive(options: SmokeOptions, signal: AbortSignal): Promise<CheckOutcome> {
-  const pair = options.pairs.find((one) => !mayBeEmpty(one)) ?? options.pairs[0];
+  const streamed = options.pairs.filter((one) => !mayBeEmpty(one));
+  const faults = (await options.exchangeFaults?.()) ?? [];
+  const pair = streamed.find((one) => !findExchangeFault(faults, one)) ?? streamed[0] ?? options.pairs[0];
   // Both feeds are streamed. A polled one, such as trades, gets new rows only every minute or two.
   const look = async (): Promise<number> =>
     Math.max(...(await readNewestRowTimes(options, pair, ["orderbook", "ticker"])).map((time) => time ?? 0));
@@ -407,9 +419,13 @@ async function checkNewRowsArrive(options: SmokeOptions, signal: AbortSignal): P
   }
   if (after > before) return pass(`${pair} has rows that are ${formatDuration(after - before)} newer`);
   return (await options.workerRuns())
-    ? fail(
-        `${pair}: no new row of order book or ticker within ${options.apart.toString()}, although a worker runs`,
-        workerLogHint(options),
+    ? excuseExchangeFaults(
+        fail(
+          `${pair}: no new row of order book or ticker within ${options.apart.toString()}, although a worker runs`,
+          workerLogHint(options),
+        ),
+        (await options.exchangeFaults?.()) ?? [],
+        [pair],
       )
     : inconclusive(
         `${pair}: no new row within ${options.apart.toString()}, and no worker runs that would write one`,

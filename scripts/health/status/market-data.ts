@@ -1,9 +1,10 @@
 /** Evaluates and formats the worker's comparison with the exchange, and its repair of the history. */
-import type { HistoryRepairProgress, MarketDataReport } from "../../../contracts/market-data-report";
+import type { CandleSpan, HistoryRepairProgress, MarketDataReport } from "../../../contracts/market-data-report";
 import { Duration } from "../../../contracts/units";
 import { findMarketDataFaults } from "../../../runtime/guardian/market-data-pages";
 import { formatDuration, formatTable, pluralize } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
+import { formatTruncatedList } from "../acceptance/result";
 import { type QueryResult, type StatusProblem } from "./report";
 
 /** Twice the time that a first comparison takes if rows differ. */
@@ -53,10 +54,19 @@ export function assessMarketData(
 
 export function formatMarketDataSection(marketData: QueryResult<MarketDataStatus> | undefined): string[] {
   if (!marketData) return [];
-  const { verdict, text, repair } = "value" in marketData ? marketData.value : ({} as Partial<MarketDataStatus>);
+  const {
+    verdict,
+    text,
+    repair,
+    isRepairOff,
+    exchangeFaults = [],
+    openGaps = [],
+  } = "value" in marketData ? marketData.value : ({} as Partial<MarketDataStatus>);
   const rows = [
     ["against the exchange", text && verdict !== "not-checked" ? text : "not checked"],
-    ...(repair ? [["history repair", formatRepair(repair)]] : []),
+    ...exchangeFaults.map(({ pair = "all pairs", message }) => [pair, message]),
+    ...(repair || isRepairOff ? [["history repair", repair ? formatRepair(repair) : "off (marketDataRepair)"]] : []),
+    ...(openGaps.length > 0 ? [["gap events", formatOpenGaps(openGaps)]] : []),
   ];
   return ["", "Market data", ...formatTable(rows)];
 }
@@ -70,4 +80,9 @@ function formatRepair({ percent, repairedRows, unserved }: HistoryRepairProgress
   );
   const until = new Date(Math.max(...unserved.map(({ to }) => to))).toISOString().slice(0, 10);
   return `${progress}; the exchange no longer serves ${rows} of ${unserved.length} series, up to ${until} (see --json)`;
+}
+
+function formatOpenGaps(gaps: readonly CandleSpan[]): string {
+  const series = formatTruncatedList(gaps.map(({ pair, interval }) => `${pair} ${interval}`));
+  return `open in ${series}, which can block the agent. Fix: see docs/reference/app-faults.md, An open gap event`;
 }

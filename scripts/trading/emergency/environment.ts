@@ -13,6 +13,7 @@ const UNUSED_SECTIONS: readonly (keyof Environment)[] = [
   "gateway",
   "lease",
   "marketDataCorrections",
+  "marketDataRepair",
   "marketDataRetention",
   "markets",
   "metrics",

@@ -1,0 +1,38 @@
+/** Resolves the app's gap events that are filled. An open one blocks its agent, and it resolves none older than 30 days. */
+import { intervalMs } from "../../contracts/candle-interval";
+import type { CandleSpan } from "../../contracts/market-data-report";
+import type { AppFunctions } from "./app-functions";
+import { CANDLES_PER_PAGE, findGaps, readCandles } from "./candle-rows";
+
+/**
+ * @param isRepairing If false, no event is resolved.
+ * @returns for each series, the span of the events that stay open
+ */
+export async function resolveFilledGapEvents(
+  app: AppFunctions,
+  pairs: readonly string[],
+  intervals: readonly string[],
+  isRepairing: boolean,
+): Promise<CandleSpan[]> {
+  const open = new Map<string, CandleSpan>();
+  for (const { id, pair, interval, ...event } of await app.listOpenDataGapEvents({ source_type: "bingx_candles" })) {
+    if (!interval || !pairs.includes(pair) || !intervals.includes(interval)) continue;
+    // `gap_end` is the open time of the last missing candle.
+    const gap = { pair, interval, from: +new Date(event.gap_start), to: +new Date(event.gap_end) + 1 };
+    if (isRepairing && (await isFilled(app, gap))) await app.resolveDataGapEvent(id);
+    else {
+      const { from, to } = open.get(`${pair} ${interval}`) ?? gap;
+      open.set(`${pair} ${interval}`, { ...gap, from: Math.min(from, gap.from), to: Math.max(to, gap.to) });
+    }
+  }
+  return [...open.values()];
+}
+
+async function isFilled(app: AppFunctions, { pair, interval, ...gap }: CandleSpan): Promise<boolean> {
+  const pageMs = CANDLES_PER_PAGE * intervalMs(interval);
+  for (let from = gap.from; from < gap.to; from += pageMs) {
+    const page = { from, to: Math.min(from + pageMs, gap.to) };
+    if (findGaps((await readCandles(app, { pair, interval }, page)).keys(), interval, page).length > 0) return false;
+  }
+  return true;
+}

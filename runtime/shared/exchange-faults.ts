@@ -1,0 +1,59 @@
+/** Classifies BingX's refusals. The preload, the gates and the release all act on these classes. */
+import type { MarketDataReport } from "../../contracts/market-data-report";
+import type { Rejection } from "../../contracts/positions";
+import { tryParseJson } from "./http";
+
+export type ExchangeFault = NonNullable<MarketDataReport["exchangeFaults"]>[number];
+
+export interface Refusal extends Pick<ExchangeFault, "kind" | "message"> {
+  /** Set if the exchange would refuse an order for the same reason. */
+  readonly rejected?: Rejection;
+  /** The end of a ban, in epoch milliseconds. */
+  readonly until?: number;
+}
+
+/** BingX's codes and HTTP statuses. Those that only an order can receive are left out. */
+const CODES: Readonly<Record<Exclude<Refusal["kind"], "unknown">, readonly number[]>> = {
+  // Paused, not yet launched, offline, nonexistent, suspended, and outside its trading hours.
+  symbol: [109415, 109417, 109418, 109425, 101415, 110280, 101413, 104424],
+  // Too many requests, too many errors, and risk control.
+  ban: [418, 429, 100410, 109429, 109403],
+  // Busy, an internal or network error, and a settlement in progress.
+  outage: [408, 80012, 100500, 100503, 109500, 109701, 110500, 101214, 101219],
+  // A wrong path, method or parameter, and a missing signature.
+  request: [400, 404, 80014, 100400, 100404, 100412, 109400],
+};
+/** A wrong signature, a missing permission, an unknown key, an unlisted address and a wrong time. */
+const REJECTIONS: Readonly<Record<number, Rejection | undefined>> = {
+  401: "key",
+  100001: "key",
+  100004: "key",
+  100413: "key",
+  100419: "address",
+  100421: "clock",
+};
+/** Length of a ban whose message gives no end. Errors are counted for 15 minutes, and a rate for seconds. */
+const BAN_MINUTES: Readonly<Record<number, number | undefined>> = { 418: 5, 109403: 5, 109429: 15 };
+const [MIN_BAN_MS, MAX_BAN_MS] = [60_000, 86_400_000];
+
+/** Returns undefined for a reply with data. */
+export function classifyReply(status: number, text: string, now: number): Refusal | undefined {
+  const body = tryParseJson<{ code?: unknown; msg?: unknown } | null>(text);
+  if (body?.code === 0) return undefined;
+  const [code, detail] = [Number(body?.code) || status, String(body?.msg ?? "")];
+  const end = /\b(?:after|until)\b\D{0,10}(\d{13})\b/.exec(detail)?.[1];
+  const listed = Object.entries(CODES).find(([, codes]) => codes.includes(code))?.[0] as Refusal["kind"] | undefined;
+  if (listed === "ban" || CODES.ban.includes(status) || (!listed && end)) {
+    const lengthMs = end ? Number(end) + 1_000 - now : 60_000 * (BAN_MINUTES[code] ?? BAN_MINUTES[status] ?? 0);
+    const until = now + Math.min(Math.max(lengthMs, MIN_BAN_MS), MAX_BAN_MS);
+    const message = `the exchange has banned this address with ${code}, until ${new Date(until).toISOString()}`;
+    return { kind: "ban", message, until };
+  }
+  const message = `the exchange answered ${code === status ? "status " : ""}${code} ${detail}`.trim();
+  // BingX also reports a wrong time as an invalid parameter.
+  const rejected = REJECTIONS[code] ?? (/timestamp/i.test(detail) ? "clock" : REJECTIONS[status]);
+  if (rejected) return { kind: "request", message, rejected };
+  // A success without the envelope is a maintenance page.
+  const isOutage = status >= 500 || (code === status && status < 300);
+  return { kind: listed ?? (isOutage ? "outage" : "unknown"), message };
+}

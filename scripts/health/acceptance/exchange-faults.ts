@@ -1,0 +1,17 @@
+/** Decides whether the exchange, and not the app, explains missing market data. */
+import type { ExchangeFault } from "../../../runtime/shared/exchange-faults";
+import { inconclusive, type CheckOutcome } from "../../command/outcome";
+import { findExchangeFault } from "../../data/backfill/worker-report";
+
+export const EXCHANGE_HINT = "wait until the exchange answers the worker again";
+
+/** Makes a failure inconclusive if the exchange explains it for each of the pairs. */
+export function excuseExchangeFaults(
+  failure: CheckOutcome,
+  faults: readonly ExchangeFault[],
+  pairs: readonly string[],
+): CheckOutcome {
+  const causes = pairs.map((pair) => findExchangeFault(faults, pair)?.message);
+  if (causes.length === 0 || causes.includes(undefined)) return failure;
+  return inconclusive(`${failure.detail}; ${[...new Set(causes)].join("; ")}`, EXCHANGE_HINT);
+}
