@@ -1,6 +1,7 @@
 /** Renews and ends a claim that this process has taken. */
 import { Duration } from "../../contracts/units";
 import { updateClaims, type ProcedureClaim, type ClaimStore } from "./claim-store";
+import { UserError } from "../command/errors";
 import { withoutFence, type Fence } from "../command/fence";
 import { ClaimFence } from "./claim-fence";
 
@@ -8,10 +9,15 @@ const HEARTBEAT_INTERVAL = Duration.seconds(4);
 /** Time without a heartbeat after which a claim's process counts as dead: three heartbeats, plus one slow response. */
 export const CLAIM_HEARTBEAT_TIMEOUT = Duration.seconds(13);
 
+const EXPIRED =
+  `this command lost its claim, because Consul did not renew it for ${CLAIM_HEARTBEAT_TIMEOUT}\n` +
+  "It stopped, because another command could start meanwhile.\nFix: check Consul with gvfx status, then run this command again";
+
 /** A claim that this process holds. */
 export interface HeldClaim {
   /**
    * Aborted when the claim is lost: it was removed, or another client could have taken it while Consul was unreachable.
+   * The reason is an error for the operator.
    */
   readonly lost: AbortSignal;
   readonly fence?: Fence;
@@ -63,7 +69,7 @@ export function holdClaim(
       return fence.recordRenewal(wallTime);
     }
     fence.revoke("this command lost its claim, as when another one starts while this computer is asleep or offline");
-    lost.abort();
+    lost.abort(fence.revoked.reason);
   };
   // At most one write waits, so that no queue builds up while Consul is unreachable.
   const renew = (): Promise<void> => {
@@ -76,7 +82,8 @@ export function holdClaim(
   const timer = setInterval(() => {
     fence.tick();
     void renew();
-    if (!resumable && clock.now().getTime() - beatAt >= CLAIM_HEARTBEAT_TIMEOUT.milliseconds) lost.abort();
+    if (!resumable && clock.now().getTime() - beatAt >= CLAIM_HEARTBEAT_TIMEOUT.milliseconds)
+      lost.abort(new UserError(EXPIRED));
   }, HEARTBEAT_INTERVAL.milliseconds);
   timer.unref();
   const stop = async (): Promise<void> => {

@@ -1,6 +1,7 @@
 /** Acquires a procedure's mutex and claim, and releases them when the procedure ends. */
 import { setMaxListeners } from "node:events";
 import type { Claim, HeldClaim } from "./claims";
+import { CommandInterrupted, UserError } from "../command/errors";
 import { withFence } from "../command/fence";
 
 export interface HeldMutex {
@@ -68,7 +69,7 @@ export async function withLocks<T>(
       if (claim) return claim;
       claim = await locks.claim?.();
       claim?.fence?.revoked.addEventListener("abort", () => claimLost.abort());
-      if (locks.stopOnLostClaim) claim?.lost.addEventListener("abort", () => claimLost.abort());
+      if (locks.stopOnLostClaim) claim?.lost.addEventListener("abort", () => claimLost.abort(claim?.lost.reason));
       return claim;
     },
   };
@@ -84,7 +85,9 @@ export async function withLocks<T>(
     failed = false;
     return result;
   } catch (error) {
-    throw claim?.fence?.revoked.reason ?? error;
+    const isBareAbort = error instanceof CommandInterrupted || /abort/i.test(String(error));
+    const { reason } = claimLost.signal;
+    throw claim?.fence?.revoked.reason ?? (isBareAbort && reason instanceof UserError ? reason : error);
   } finally {
     isEnded = true;
     try {

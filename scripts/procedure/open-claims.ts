@@ -2,6 +2,7 @@
 import { hostname, userInfo } from "node:os";
 import { Option } from "commander";
 import { kvPaths } from "../../contracts/kv";
+import { Duration } from "../../contracts/units";
 import type { CommandContext } from "../systems/command-context";
 import { UserError } from "../command/errors";
 import { gvfxInvocation } from "../command/invocation";
@@ -15,11 +16,13 @@ import {
   type ClaimKind,
   type Claim,
 } from "./claims";
-import { withLocks, type ActiveClaim } from "./lock-lifetime";
+import { withLocks, type ActiveClaim, type LockedWorkContext } from "./lock-lifetime";
 
 type ClaimReader = (connection: Connection, say?: (line: string) => void) => Promise<Claim | undefined>;
 /** Returns the new Consul token for a command that revokes its own token while it runs. */
 type ReplacementTokenSource = () => string | undefined;
+/** A write that hangs on a dead leader must leave time for another before the claim expires. */
+const CLAIM_RESPONSE_TIMEOUT = Duration.seconds(5);
 let readImpliedClaim: ClaimReader | undefined;
 
 /**
@@ -58,7 +61,10 @@ function createOptions(connection: Connection, newToken?: ReplacementTokenSource
   const { env } = connection;
   const { addresses, token, transport } = connection.consul();
   return {
-    kv: new ConsulCluster(addresses, () => newToken?.() ?? token, transport),
+    kv: new ConsulCluster(addresses, () => newToken?.() ?? token, {
+      responseTimeout: CLAIM_RESPONSE_TIMEOUT,
+      ...transport,
+    }),
     key: kvPaths(env.nomad.namespace).claims,
     by: `${userInfo().username}@${hostname()}`,
     gvfx: gvfxInvocation(env.name),
@@ -109,7 +115,13 @@ export async function withClaim<T>(
   work: (signal: AbortSignal, claim: ActiveClaim | undefined) => Promise<T>,
 ): Promise<T> {
   const locks = { claim: () => takeClaimOrConfirmSkip(task, kind), stopOnLostClaim: true };
-  return withLocks(locks, ({ signal, claim }) => work(signal, claim), task.signal);
+  const run = async ({ signal, claim }: LockedWorkContext): Promise<T> => {
+    const result = await work(signal, claim);
+    // Work that handles the abort itself would report an interrupt, or a partial result.
+    if (claim?.lost.aborted) task.logError((claim.lost.reason as Error).message);
+    return result;
+  };
+  return withLocks(locks, run, task.signal);
 }
 
 async function takeOrConfirm(

@@ -4,7 +4,6 @@
  */
 import http from "node:http";
 import https from "node:https";
-import { setTimeout as sleep } from "node:timers/promises";
 import { HttpsProxyAgent } from "https-proxy-agent";
 import { NODE_KEEPALIVE_IDLE_MS } from "../../contracts/keepalive";
 import { Duration } from "../../contracts/units";
@@ -269,24 +268,43 @@ const HEDGE_AFTER = Duration.ms(300);
 
 /**
  * Like {@link requestWithFailover}, but for small reads: tries the next server after a short delay instead of waiting
- * for a timeout.
+ * for a timeout. While a request is pending, each server is also asked a second time, because one that has forwarded
+ * the first request to a dead leader answers only a new one.
+ * @returns the first response, and the address that gave it
  */
-export async function requestHedged(
+export function requestHedged(
   system: string,
   addresses: readonly string[],
   path: string,
-  options: RequestOptions,
-): Promise<HttpResponse> {
-  if (addresses.length < 2) return requestWithFailover(system, addresses, path, options);
-  const answered = new AbortController();
-  const signal = AbortSignal.any([answered.signal, ...(options.signal ? [options.signal] : [])]);
-  const attempts = addresses.map(async (address, n) => {
-    if (n > 0) await sleep(n * HEDGE_AFTER.milliseconds, undefined, { signal });
-    return requestWithFailover(system, [address], path, { ...options, signal });
+  { skip, hedgeAfter = HEDGE_AFTER, ...options }: FailoverOptions & { readonly hedgeAfter?: Duration },
+): Promise<HttpResponse & { readonly address: string }> {
+  const ended = new AbortController();
+  const signal = AbortSignal.any([ended.signal, ...(options.signal ? [options.signal] : [])]);
+  const attempts: Promise<HttpResponse & { address: string }>[] = [];
+  let [pending, timer]: [number, NodeJS.Timeout?] = [0];
+  return new Promise<HttpResponse & { address: string }>((resolve) => {
+    const start = (): void => {
+      const address = addresses[attempts.length % addresses.length];
+      const attempt = requestWithFailover(system, address ? [address] : [], path, { ...options, signal }).then(
+        (response) => ({ ...response, address }),
+      );
+      attempts.push(attempt);
+      pending += 1;
+      clearTimeout(timer);
+      if (addresses.length > 1 && attempts.length < 2 * addresses.length)
+        timer = setTimeout(start, hedgeAfter.milliseconds);
+      attempt.then((response) => (skip?.(response) ? fail() : resolve(response)), fail);
+    };
+    const fail = (): void => {
+      pending -= 1;
+      if (attempts.length < addresses.length && !signal.aborted) start();
+      else if (pending === 0) resolve(Promise.any(attempts).catch(() => attempts[0]));
+    };
+    start();
+  }).finally(() => {
+    clearTimeout(timer);
+    ended.abort();
   });
-  return Promise.any(attempts)
-    .catch(() => attempts[0])
-    .finally(() => answered.abort());
 }
 
 /**

@@ -4,7 +4,14 @@
  */
 import { z } from "zod";
 import { Duration } from "../../../contracts/units";
-import { requestWithFailover, requireJson, requireStatus200, type HttpResponse, type TransportOptions } from "../http";
+import {
+  requestHedged,
+  requestWithFailover,
+  requireJson,
+  requireStatus200,
+  type HttpResponse,
+  type TransportOptions,
+} from "../http";
 
 export interface ConsulKvEntry {
   readonly value: string;
@@ -19,6 +26,8 @@ export interface ConsulKvEntry {
 const RESPONSE_TIMEOUT = Duration.seconds(10);
 /** Connection timeout. Short, so that the client quickly fails over from an unreachable server. */
 const CONNECT_TIMEOUT = Duration.seconds(3);
+/** A consistent read takes a round trip to a quorum, so it gets longer than other reads before the next server is asked. */
+const HEDGE_AFTER = Duration.seconds(1);
 
 /**
  * Thrown when Consul omits keys from a response, instead of returning an error, because the token may not read them.
@@ -53,11 +62,11 @@ const healthSchema = z.array(
 
 export class ConsulCluster {
   /**
-   * @param addresses one or more servers; each request goes to the first that responds
+   * @param addresses one or more servers; each request goes first to the one that answered the last read
    * @param token the ACL token, or a function that is called for each request to get it
    */
   constructor(
-    private readonly addresses: readonly string[],
+    private addresses: readonly string[],
     private readonly token: string | (() => string),
     private readonly transport: TransportOptions = {},
   ) {}
@@ -80,7 +89,7 @@ export class ConsulCluster {
     const what = `Consul's ${keys.length === 1 ? "key" : "keys"} ${keys.join(" and ")}`;
     // Use the verb "get-or-empty": with "get", a missing key would fail the whole transaction.
     const reads = JSON.stringify(keys.map((Key) => ({ KV: { Verb: "get-or-empty", Key } })));
-    const { Results } = readSchema.parse(requireJson(await this.send("PUT", "/v1/txn?consistent", reads), what));
+    const { Results } = readSchema.parse(requireJson(await this.send("PUT", "/v1/txn?consistent", reads, true), what));
     if (Results?.length !== keys.length) throw new KeysHiddenByAcl(`the token may not read ${what}`);
     return Results.map(({ KV }) => KV);
   }
@@ -164,8 +173,13 @@ export class ConsulCluster {
     return healthSchema.parse(requireJson(response, what));
   }
 
-  private send(method: "GET" | "PUT" | "DELETE", path: string, body?: string): Promise<HttpResponse> {
-    return requestWithFailover("Consul", this.addresses, path, {
+  private async send(
+    method: "GET" | "PUT" | "DELETE",
+    path: string,
+    body?: string,
+    isRead = method === "GET",
+  ): Promise<HttpResponse> {
+    const options = {
       connectTimeout: CONNECT_TIMEOUT,
       responseTimeout: RESPONSE_TIMEOUT,
       ...this.transport,
@@ -174,8 +188,12 @@ export class ConsulCluster {
       body,
       // On a server error, try the next server, which may still reach the leader. This is safe for writes: a
       // check-and-set cannot apply twice.
-      skip: ({ status }) => status >= 500,
-    });
+      skip: ({ status }: HttpResponse) => status >= 500,
+    };
+    if (!isRead) return requestWithFailover("Consul", this.addresses, path, options);
+    const response = await requestHedged("Consul", this.addresses, path, { ...options, hedgeAfter: HEDGE_AFTER });
+    this.addresses = [...new Set([response.address, ...this.addresses])];
+    return response;
   }
 }
 
