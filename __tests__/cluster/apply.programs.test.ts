@@ -221,6 +221,16 @@ describe("programs", () => {
     expect(node.read("usr/local/bin/nomad")).toBe(NOMAD_PROGRAM);
   });
 
+  test.concurrent("a configuration that Nomad rejects is not written, and the agent keeps running", async () => {
+    const node = await double().settled();
+    const rejects = `[ "$1 $2" != 'config validate' ] || { echo 'server unexpected keys retry_max'; exit 1; }\n`;
+    node.write("usr/local/bin/nomad", NOMAD_PROGRAM.replace("\n", `\n${rejects}`), 0o755);
+    const { status, stderr, restarts } = await node.run("turn", newConfig);
+    expect([status, restarts]).toEqual([1, []]);
+    expect(stderr).toMatch(/unexpected keys retry_max\. Fix: /);
+    expect(node.read("etc/nomad.d/agent.json")).toContain('"min_heartbeat_ttl": "5s"');
+  });
+
   test.concurrent("an archive with another checksum changes nothing and is deleted", async () => {
     const node = await double().settled();
     node.set("downloads");

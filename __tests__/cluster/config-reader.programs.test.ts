@@ -19,9 +19,22 @@ test.each([
   ["comments", '/* server {\n */ // "\nserver /* } */ { # start_join = ["x"]\n start_join = ["a", "b"] }\n'],
   ["JSON", '{"server":{"start_join":["a","b"]}}\n'],
   ["JSON with blocks as lists", '{ "server": [ { "start_join": [ "a", "b" ] } ] }\n'],
-])("a setting is found and reset in %s, and nothing else changes", (_name, file) => {
+])("a setting is found and removed in %s, and nothing else changes", (_name, file) => {
   expect(run("list_config", file)).toBe("server.start_join\t[a,b]\n");
-  expect(run("copy_config", file)).toBe(file.replace(/\[\s*"a",[^b]*"b",?\s*\]/, "[]"));
+  expect(run("copy_config", file)).toBe(file.replace(/"?start_join"?\s*[=:]\s*\[\s*"a",[^b]*"b",?\s*\]/i, ""));
+});
+
+test.each([
+  ['"retry_join": [], "enabled": true', { enabled: true }],
+  ['"enabled": true,\n "retry_max": 0', { enabled: true }],
+  ['"enabled": true, "retry_max": 0, "start_join": ["a"],\n"retry_interval": ""\n', { enabled: true }],
+  ['"retry_max": 3, "retry_interval": "1s"', {}],
+  ['"retry_max": 3, "server_join": { "retry_max": 3 }', { server_join: { retry_max: 0 } }],
+])("JSON stays valid without the obsolete keys of %j", (members, server) => {
+  expect(JSON.parse(run("copy_config", `{ "region": "a", "server": { ${members} } }`))).toEqual({
+    region: "a",
+    server,
+  });
 });
 
 test("text that only looks like a setting is left alone", () => {

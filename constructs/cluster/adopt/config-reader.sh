@@ -24,6 +24,7 @@ parse_config() {
     function unquote(word) { gsub(/^"|"$/, "", word); gsub(/[\t\r\n]/, " ", word); return word }
     function read_block(parent,  path) {
       for (scan(); token != "" && token != "}"; scan()) {
+        key = start
         for (path = parent; token != "" && token !~ /^[=:{]$/; scan()) path = (path == "" ? "" : path ".") tolower(unquote(token))
         if (token != "{") scan()
         read_value(path)
@@ -42,17 +43,23 @@ parse_config() {
     function found(path, value, from,  i) {
       if (ENVIRON["mode"] == "list") print path "\t" value
       else for (i = 1; i < words; i += 2) if ((path "=" value) ~ rule[i]) {
-        printf "%s%s", substr(text, copied, from - copied), rule[i + 1]
+        if (rule[i + 1] == "remove") remove_setting()
+        else output = output substr(text, copied, from - copied) rule[i + 1]
         copied = position
         return
       }
+    }
+    function remove_setting() {
+      output = output substr(text, copied, key - copied)
+      if (match(substr(text, position), /^[ \t\r\n]*,/)) position += RLENGTH
+      else if (match(output, /,[ \t\r\n]*$/)) output = substr(output, 1, RSTART - 1) substr(output, RSTART + 1)
     }
     { text = text $0 "\n" }
     END {
       words = split(ENVIRON["rules"], rule, /[ \n]/)
       position = copied = 1
       read_block("")
-      if (ENVIRON["mode"] != "list") printf "%s", substr(text, copied)
+      if (ENVIRON["mode"] != "list") printf "%s%s", output, substr(text, copied)
     }' <"$1"
 }
 

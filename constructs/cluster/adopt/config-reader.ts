@@ -8,8 +8,8 @@ import { loadShellScript } from "../../shell-script";
 export interface Rewrite {
   /** Pattern for `path=value`. It must contain no spaces, and be valid in both JavaScript and awk. */
   readonly match: RegExp;
-  /** Replacement value, valid in both HCL and JSON. */
-  readonly value: "false" | "true" | "0" | "1" | '""' | "[]";
+  /** Replacement value, valid in both HCL and JSON, or "remove" to delete the setting with its key. */
+  readonly value: "false" | "true" | "0" | "1" | '""' | "[]" | "remove";
 }
 
 /** Formats rewrite rules as the quoted RULES argument of the shell function `rewrite_config`. */

@@ -3,6 +3,7 @@
 # shellcheck disable=SC2154 # The script that includes this fragment sets the variables.
 
 copy_config() { rewrite_config "$1" @@RESETS@@; }
+without_obsolete_keys() { rewrite_config "$1" @@OBSOLETE@@; }
 
 refuse_setting() { problem "$1 in $file $2" "$3, and restart the agent"; }
 # unset_or VALUE: succeeds if the current setting is empty or equals VALUE.

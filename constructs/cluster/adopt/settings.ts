@@ -21,15 +21,21 @@ const LEFTOVER_TLS_REASON = "it would take effect with TLS, which the platform c
 const LEFTOVER_VAULT_REASON = "it would apply to the platform's Vault";
 const METRIC_NAMES_REASON = "the rollout and the alerts read Nomad's metrics by their default names";
 
+/** Nomad 2.1 rejects these keys even when they are empty (hashicorp/nomad#28554). */
+const OBSOLETE: Reset = {
+  match: /^server\.(start_join|retry_join|retry_interval|retry_max)=/,
+  value: "remove",
+  reason: JOIN_CONFLICT_REASON,
+};
+
 /**
  * Resets that adoption applies to its copies of the operator's Nomad configuration files. The originals are not
  * changed.
  */
 export const RESETS: readonly Reset[] = [
   { match: /^leave_on_(interrupt|terminate)=/, value: "false", reason: "a restart must not remove a voter" },
-  { match: /^server\.(start_join|retry_join)=/, value: "[]", reason: JOIN_CONFLICT_REASON },
+  OBSOLETE,
   { match: /^(server|client)\.server_join\.start_join=/, value: "[]", reason: JOIN_CONFLICT_REASON },
-  { match: /^server\.retry_interval=/, value: '""', reason: JOIN_CONFLICT_REASON },
   { match: /^(server|client)\.(server_join\.)?retry_max=/, value: "0", reason: "an agent must keep trying to join" },
   { match: /^server\.enabled_schedulers=/, value: "[]", reason: "the platform's jobs need all schedulers" },
   { match: /^server\.num_schedulers=0$/, value: "1", reason: "any two servers must be able to schedule" },
@@ -69,6 +75,7 @@ const { min: FIRST_PORT, max: LAST_PORT } = NOMAD_DYNAMIC_PORTS;
  */
 export const SETTINGS = loadShellScript("constructs/cluster/adopt/settings.sh", {
   RESETS: formatRewrites(RESETS),
+  OBSOLETE: formatRewrites([OBSOLETE]),
   WITNESS_CLASS: NODE_CLASS.witness,
   FIRST_PORT,
   LAST_PORT,

@@ -22,11 +22,31 @@ END
   trial=$!
 }
 
-check_merged_config() {
+# validate_config: validates the new configuration with the Nomad version that will read it, and sets verdict.
+validate_config() {
   cp "$(staged "$nomad_config")" "$work/agent.json"
   checker=$programs/nomad
   [ ! -f "$work/nomad" ] || checker=$work/nomad
-  verdict=$("$checker" config validate "$adopted_config" "$work/agent.json" 2>&1) || reject_config "$verdict"
+  set -- "$work/agent.json"
+  [ "$adopt" = no ] || [ ! -d "$adopted_config" ] || set -- "$adopted_config" "$@"
+  verdict=$("$checker" config validate "$@" 2>&1)
+}
+
+check_before_restart() {
+  if [ "$adopt" = yes ]; then
+    for file in "$adopted_config"/*.hcl "$adopted_config"/*.json; do
+      [ -f "$file" ] || continue
+      cp -p "$file" "$file.new"
+      without_obsolete_keys "$file" >"$file.new"
+      mv -f "$file.new" "$file"
+    done
+  fi
+  validate_config ||
+    fail "Nomad $nomad_version rejects its configuration, so the agent was not restarted: $verdict. Fix: correct the setting that it names, or restore versions.nomad, and deploy again"
+}
+
+check_merged_config() {
+  validate_config || reject_config "$verdict"
   verdict=$(unshare --net --mount true 2>&1) ||
     fail "cannot test the merged configuration in isolation, so the agent was not changed: $verdict. Fix: install util-linux; in a container, allow nested namespaces"
   start_trial

@@ -16,8 +16,8 @@ const ISOLATION: readonly Rewrite[] = [
 ];
 
 /**
- * Defines the shell function `check_merged_config`. `nomad config validate` omits the checks that an agent makes at
- * startup, such as those of the join settings, so the function also starts a trial server without a network, and with a
+ * Defines the shell functions `check_before_restart` and `check_merged_config`. `nomad config validate` omits the checks that an agent makes at
+ * startup, such as those of the join settings, so the latter also starts a trial server without a network, and with a
  * private, empty data directory and /run. Requires CONFIG_READER, BUNDLE_FILES and the variables of `applySettings`.
  */
 export const TRIAL = loadShellScript("constructs/cluster/adopt/trial.sh", { ISOLATION: formatRewrites(ISOLATION) });

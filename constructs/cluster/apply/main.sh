@@ -50,6 +50,7 @@ if [ "$mode" = start ] && [ "$adopt" = yes ] && { [ -n "$former" ] || [ -e "$kep
 
 restart_nomad=no
 if [ -z "$former" ] && out_of_date nomad "$nomad_version"; then restart_nomad=yes; fi
+if [ "$restart_nomad" = yes ] && systemctl is-active --quiet nomad; then check_before_restart; fi
 
 # Only restarting a voter can break quorum. Before the first election there are no voters.
 if [ "$restart_nomad" = yes ] && systemctl is-active --quiet nomad && serves; then await_spare; fi

@@ -120,7 +120,6 @@ export function applySettings(
     ...ownershipSettings(env, root, node.name),
     ...adoptionSettings(env, node.name, root),
     ...(env.nomad.adopt && {
-      nomad_config: root + nomad.config,
       nomad_certificate: root + nomad.certificate,
       nomad_key: root + nomad.key,
       watchdog_unit: `${root}${UNITS}/${WATCHDOG_UNIT}`,
@@ -136,6 +135,7 @@ export function applySettings(
         .join("\n"),
     }),
     ca_file: root + nomad.ca,
+    nomad_config: root + nomad.config,
     nomad_data: root + env.nomad.dataDir,
     nomad_version: env.versions.nomad.version,
     nomad_url: env.versions.nomad.url,

@@ -39,7 +39,7 @@ export function findReplacedSettings(
     const reset = RESETS.find(({ match }) => match.test(`${path}=${from}`));
     const block = NAMED_BLOCK.exec(path)?.[0];
     const isDropped = block !== undefined && [...platform.keys()].some((own) => own.startsWith(block));
-    const to = platform.get(path) ?? reset?.value ?? (isDropped ? "" : from);
+    const to = platform.get(path) ?? reset?.value.replace("remove", "") ?? (isDropped ? "" : from);
     const isSame = from === to || (path.startsWith("advertise.") && from.startsWith(`${to}:`));
     if (isSame && path !== "consul.token") return [];
     const isLowered = Object.hasOwn(RESERVED_FIELDS, path) && Number(to) < Number(from);
