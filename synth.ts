@@ -9,6 +9,7 @@ import { findMissingState, setPlanRefusal } from "./constructs/state/missing-sta
 import { stackFiles, writeInPlace } from "./constructs/state/output-folder";
 import { danglingReferences } from "./constructs/state/platform-stack";
 import { makeStatesPrivate } from "./constructs/state/privacy";
+import { anchorStatePaths } from "./constructs/state/relocated-output";
 import { STACK_IDS } from "./contracts/stacks";
 import { otherEnvironmentsTerraformBackends } from "./environments/load";
 import type { Environment } from "./environments/schema";
@@ -43,6 +44,7 @@ export function synthesize(environment: Environment, outdir?: string, declare: D
 export function synthesizeInPlace(environment: Environment, cdktfOutdir?: string, declare?: DeclareStacks): string {
   const folder = writeInPlace(environment.name, (outdir) => synthesize(environment, outdir, declare), cdktfOutdir);
   forgetOtherStates(folder, STACK_IDS, otherEnvironmentsTerraformBackends(environment.name));
+  for (const file of stackFiles(folder)) anchorStatePaths(environment, join(folder, dirname(file)));
   makeStatesPrivate(environment, folder);
   for (const stack of STACK_IDS) setPlanRefusal(join(folder, "stacks", stack), findMissingState(environment, stack));
   return folder;

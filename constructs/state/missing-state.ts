@@ -32,7 +32,7 @@ export function findMissingState(env: Environment, stack: string): ProblemError 
   return files.every(isStateEmpty) ? missingStateError(env, files[0]) : undefined;
 }
 
-function isStateEmpty(file: string): boolean {
+export function isStateEmpty(file: string): boolean {
   if (!existsSync(file)) return true;
   try {
     const { resources = [] } = JSON.parse(readFileSync(file, "utf8").trim() || "{}") as { resources?: unknown[] };

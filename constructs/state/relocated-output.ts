@@ -1,0 +1,38 @@
+/**
+ * The stacks name their local state relative to cdktf.out/stacks/<stack>, so that they are the same on every machine.
+ * From any other folder, such as that of `cdktf --output build/cdktf`, Terraform would find an empty state there
+ * (hashicorp/terraform-cdk#1723). An override file then gives it the absolute paths.
+ */
+import { readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { isAbsolute, join, resolve } from "node:path";
+import { outputFolder } from "../../environments/output";
+import type { Environment } from "../../environments/schema";
+import { isStateEmpty } from "./missing-state";
+
+interface StateReferences {
+  readonly data?: { readonly terraform_remote_state?: Record<string, { readonly config: { readonly path: string } }> };
+  readonly terraform: { readonly backend: { readonly local: { readonly path: string } } };
+}
+
+/** Writes the override file into a synthesized stack's folder, or removes it if the relative paths are right. */
+export function anchorStatePaths({ name, backend }: Environment, folder: string): void {
+  const file = join(folder, "state_override.tf.json");
+  rmSync(file, { force: true });
+  if (backend.kind !== "local" || isAbsolute(backend.folder)) return;
+  const root = resolve(realpathSync(folder), "../../..");
+  const isDeployedFrom = (project: string): boolean =>
+    !isStateEmpty(join(project, backend.folder, "foundation.tfstate"));
+  // An environment that has only ever been deployed from this folder has its state at the relative path.
+  if (root === realpathSync(".") || (isDeployedFrom(root) && !isDeployedFrom("."))) return;
+  const anchor = ({ path }: { path: string }) => ({ path: resolve(outputFolder(name), "stacks", "stack", path) });
+  const { terraform, data } = JSON.parse(readFileSync(join(folder, "cdk.tf.json"), "utf8")) as StateReferences;
+  const remoteStates = Object.entries(data?.terraform_remote_state ?? {}).map(([id, { config }]) => [
+    id,
+    { backend: "local", config: anchor(config) },
+  ]);
+  const override = {
+    terraform: { backend: { local: anchor(terraform.backend.local) } },
+    ...(remoteStates.length > 0 && { data: { terraform_remote_state: Object.fromEntries(remoteStates) } }),
+  };
+  writeFileSync(file, JSON.stringify(override, null, 2));
+}
