@@ -33,6 +33,9 @@ const ALIASES: Readonly<Record<string, string>> = {
   "@yearly": "0 0 1 1 *",
 };
 const DAYS_IN_MONTH = [31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
+/** Words in the aliases of time zones that are not simply capitalized. */
+const IRREGULAR_ZONE_WORDS =
+  "US UTC UCT GMT GMT0 ACT LHI NSW IN BajaNorte BajaSur ComodRivadavia DeNoronha EasterIsland".split(" ");
 const HOUR_MS = 3_600_000;
 
 /**
@@ -67,12 +70,22 @@ function parseItem(item: string, { name, min, max, names = [], relative }: Field
   return Array.from({ length: Math.floor((last - first) / stride) + 1 }, (_, index) => first + index * stride);
 }
 
+/** Returns whether a schedule restricts both the day of the month and the weekday. Nomad runs it when either matches. */
+export function restrictsBothDays(expression: string): boolean {
+  const [, , day = "*", , weekday = "*"] = expression.split(/ +/);
+  return day !== "*" && weekday !== "*";
+}
+
 /** Returns whether Nomad can load a time zone. Unlike JavaScript, it accepts no offset, and no other capitalization. */
 export function isTimeZone(name: string): boolean {
   try {
     const { timeZone } = new Intl.DateTimeFormat("en", { timeZone: name }).resolvedOptions();
     // An alias, such as Asia/Kolkata in some versions of Node, resolves to another name.
-    const isAlias = timeZone.toLowerCase() !== name.toLowerCase() && /^([A-Z][a-z]\w*|US)(\/[A-Z][\w-]*)+$/.test(name);
+    const spelled = name.toLowerCase().replace(/[a-z0-9]+/g, (word) => {
+      const capitalized = word[0].toUpperCase() + word.slice(1);
+      return IRREGULAR_ZONE_WORDS.find((known) => known.toLowerCase() === word) ?? capitalized;
+    });
+    const isAlias = timeZone.toLowerCase() !== name.toLowerCase() && name.includes("/") && name === spelled;
     return isAlias || (timeZone === name && /^[A-Z]/.test(name));
   } catch {
     return false;

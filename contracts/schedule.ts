@@ -20,6 +20,7 @@ export function cronEvery(interval: Duration): string {
 
 /** Returns a declared job's cron expression, if it has a schedule. A week begins on Sunday, as in cron's `@weekly`. */
 export function findJobCron({ every, cron }: { every?: Duration; cron?: string }): string | undefined {
-  if (!every) return cron;
+  // Nomad reads a weekday with a leading zero, such as 01, as Sunday, and the range 01-05 as every day.
+  if (!every) return cron?.replace(/ \S+$/, (weekdays) => weekdays.replace(/\b0(?=\d)/g, ""));
   return every.hours === 7 * DAY.hours ? "0 0 * * 0" : cronEvery(every);
 }

@@ -11,6 +11,7 @@ import { labWithMarketDataInConvex } from "./lab-market-data";
 import { labRebuilt, labWithS3, labWitnessLeft } from "./lab-s3";
 import { DEFAULT_ENVIRONMENT } from "./output";
 import { EnvironmentError, parseEnvironment, type EnvironmentParser } from "./parse";
+import { findPlaceholders } from "./placeholders";
 import { IN_CHECKOUT, rejectCheckoutSubdirectory, SOURCE_ROOT } from "./source-root";
 import * as productionExports from "./production";
 import { environmentSchema, type Environment, type EnvironmentFile, type EnvironmentInput } from "./schema";
@@ -21,7 +22,6 @@ import {
   readPreviouslyUsedEnvironments,
   type EnvironmentIdentity,
 } from "./sharing";
-import { isShippedExample } from "./shipped";
 import { staging } from "./staging";
 import { withDefaults } from "./with-defaults";
 
@@ -110,19 +110,22 @@ export function localEnvironmentFileName(name: string): string {
 }
 
 /**
- * Checks that `gvfx.<name>.ts` would not shadow a registered environment, other than an unedited example.
+ * Checks that `gvfx.<name>.ts` would not shadow a registered environment, other than an example: one whose machines
+ * have not been filled in, so that it cannot have been deployed.
  * @throws ProblemError if it would
  */
 export function requireUnusedEnvironmentName(name: string): void {
   const known = { ...ENVIRONMENTS, ...LAB_VARIANTS };
-  if (!Object.hasOwn(known, name) || isShippedExample(name, known[name])) return;
+  if (!Object.hasOwn(known, name) || findPlaceholders(known[name]).some(({ path }) => path.startsWith("nodes"))) return;
   const [local, other] = [localEnvironmentFileName(name), `environments/${known[name].lab ? "lab" : name}.ts`];
+  const fix = existsSync(local)
+    ? `keep one: delete or rename ${local}, or restore the example ${other} from git`
+    : `go on with ${other} (npm start names the next step), restore its example from git, or choose another --name`;
   throw new ProblemError(
     "environment-defined-twice",
     { name, files: [local, other] },
-    `${other} defines "${name}" and is not an unedited example, so ${local} cannot define it too.\n` +
-      `One of them would be ignored; nothing was done.\n` +
-      `Fix: keep one: delete or rename ${local}, or restore the shipped ${other} from git`,
+    `${other} defines "${name}" with its own machines, so ${local} cannot define it too.\n` +
+      `One of them would be ignored; nothing was done.\nFix: ${fix}`,
   );
 }
 

@@ -1,5 +1,6 @@
 /** Validates the content of an environment file into a typed environment, and reports all errors at once. */
 import * as z from "zod";
+import { findSimilarName } from "../contracts/similar-name";
 import { environmentSchema, type Environment, type EnvironmentFile } from "./schema";
 import { runCrossChecks, type ValidationFinding } from "./schema/cross-checks";
 import { formatFieldPath, valueAtFieldPath, type FieldPath } from "./schema/paths";
@@ -61,10 +62,14 @@ function parseValidSections(input: unknown, invalidSections: Set<string>): Parti
 function issueToFindings(issue: z.core.$ZodIssue, input: unknown): ValidationFinding[] {
   if (issue.code === "unrecognized_keys") {
     const known = knownKeys(issue.path, input);
-    return issue.keys.map((key) => ({
-      path: formatFieldPath([...issue.path, key]),
-      message: `is not a field of the environment; remove it or correct the name${known.length ? ` (fields here: ${known.join(", ")})` : ""}`,
-    }));
+    const fields = known.length ? ` (fields here: ${known.join(", ")})` : "";
+    return issue.keys.map((key) => {
+      const similar = findSimilarName(key, known);
+      return {
+        path: formatFieldPath([...issue.path, key]),
+        message: `is not a field of the environment; ${similar ? `did you mean "${similar}"?` : `remove it or correct the name${fields}`}`,
+      };
+    });
   }
   if (issue.code === "invalid_key") return [{ path: formatFieldPath(issue.path), message: issue.issues[0].message }];
   const missing = valueAtFieldPath(input, issue.path) === undefined;

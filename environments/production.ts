@@ -1,7 +1,8 @@
 /**
  * An example of production: three existing machines that run the Consul servers, no Vault, and a Mac as the legacy
  * host.
- * Run `gvfx init`, which writes such a file for your machines, or replace every address, name and key here.
+ * Run `gvfx init`, which writes gvfx.production.ts for your machines; that file then replaces this one. Or replace
+ * every address, name and key here.
  * Fields that are left out have defaults: docs/reference/environment.md.
  */
 import type { EnvironmentFile } from "./schema";

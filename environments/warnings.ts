@@ -1,7 +1,7 @@
 /** Finds settings that are valid, but probably not what the operator wants. */
 import { isOn } from "../contracts/app-store";
 import { DEFAULT_CANDLE_INTERVALS } from "../contracts/candle-interval";
-import { findShiftedHours } from "../contracts/cron";
+import { findShiftedHours, restrictsBothDays } from "../contracts/cron";
 import { findAliasPairs, ingestedPairs, resolvePair } from "../contracts/markets";
 import { findJobCron } from "../contracts/schedule";
 import { TRADINGVIEW_COOKIES } from "../contracts/tradingview";
@@ -67,6 +67,15 @@ function findShiftedSchedules(app: Environment["app"]): EnvironmentWarning[] {
   });
 }
 
+function findSchedulesWithBothDays(app: Environment["app"]): EnvironmentWarning[] {
+  return Object.entries(app?.jobs ?? {})
+    .filter(([, { cron }]) => cron && restrictsBothDays(cron))
+    .map(([name]) => ({
+      what: `app.jobs.${name}.cron restricts both the day of the month and the day of the week. Nomad runs the job on every day that matches either`,
+      fix: 'set one of them to *. The first Monday of a month is "15 7 * * mon#1", and the last is "15 7 * * monL"',
+    }));
+}
+
 export function listEnvironmentWarnings({
   markets,
   tuning,
@@ -80,6 +89,7 @@ export function listEnvironmentWarnings({
     })),
     ...findTooManyTopics(pairs.length, tuning.worker),
     ...findShiftedSchedules(app),
+    ...findSchedulesWithBothDays(app),
     ...findUnevaluatedShellSyntax(app),
     ...(["api", "worker"] as const)
       .filter((section) => tuning[section].TRADINGVIEW_COOKIES_PATH)

@@ -8,6 +8,7 @@ import type { ImageLock } from "../contracts/images";
 import type { Rotation } from "../contracts/rotation";
 import { secretsOf } from "../contracts/secrets";
 import { authorityOf, imageLock, rotationOf } from "../environments/files";
+import { findPlaceholders } from "../environments/placeholders";
 import type { Environment } from "../environments/schema";
 import { listEnvironmentWarnings } from "../environments/warnings";
 import { AppStack } from "./app";
@@ -48,6 +49,12 @@ export function declareStacks(
   for (const stack of jobStacks) recordImageVersions(stack, listJobSpecs(stack), images);
   for (const { what, fix } of listEnvironmentWarnings(environment))
     Annotations.of(application).addWarning(`${what}. Fix: ${fix}`);
+  const placeholders = findPlaceholders(environment).map(({ path }) => path);
+  if (placeholders.length > 0)
+    Annotations.of(foundation).addWarning(
+      `"${environment.name}" still has ${placeholders.length} placeholder values from the example, such as ${placeholders[0]}, ` +
+        "so it cannot be deployed. Fix: run gvfx init, or replace them; npm start lists them",
+    );
 
   Guardrails.on(app, {
     protect: environment.protect,

@@ -19,8 +19,8 @@ import { parsed } from "../command/parsed";
 import { expectTranscript } from "../command/transcript";
 import { jobsOf } from "../../contracts/services";
 import { imageLock } from "../../environments/files";
-import { loadEnvironment, production } from "../../environments/load";
-import { isShippedExample } from "../../environments/shipped";
+import { loadEnvironment } from "../../environments/load";
+import { isUneditedExample } from "../environments/unedited-example";
 
 const root = join(__dirname, "..", "..");
 const committed = join(root, "deploy", "nomad");
@@ -33,7 +33,7 @@ const jobFiles = (folder: string) =>
 /** An operator's job files show their last render. Their settings and pins change them, and must fail no check. */
 const isExample = () =>
   !existsSync(join(root, "gvfx.production.ts")) &&
-  isShippedExample("production", production) &&
+  isUneditedExample() &&
   Object.values(imageLock(loadEnvironment())).every(({ digest }) => digest === null);
 
 test("the example's deploy/nomad holds exactly what --hcl adds, and standard output lists the JSON files either way", async () => {

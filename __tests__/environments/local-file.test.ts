@@ -4,9 +4,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { production as example } from "../../environments/example";
 import { readEnvironmentFile } from "../../environments/from-file";
-import { environmentFilePath, loadEnvironment, production, environmentSelector } from "../../environments/load";
-import { isShippedExample } from "../../environments/shipped";
+import {
+  environmentFilePath,
+  loadEnvironment,
+  production,
+  environmentSelector,
+  requireUnusedEnvironmentName,
+} from "../../environments/load";
 import { problem } from "../command/problem";
+import { isUneditedExample } from "./unedited-example";
 import formerFiles from "./releases/6530c7e.json";
 import { somebodys } from "./somebody";
 
@@ -45,16 +51,28 @@ test("two local environments cannot share a state", () => {
   expect(() => loadEnvironment("africa")).toThrow(/backend\.folder/);
 });
 
-test("a local file may override only a shipped example environment", () => {
+test("a local file cannot override an environment that has its own machines", () => {
   write("lab", "lab");
   expect(() => loadEnvironment("lab")).toThrow(
     problem("environment-defined-twice", { name: "lab", files: ["gvfx.lab.ts", "environments/lab.ts"] }),
   );
-  for (const name of ["production", "staging"]) expect(isShippedExample(name, somebodys(example))).toBe(false);
+});
+
+test("an example with an added setting can still be replaced by init; one with machines names a way forward", () => {
+  const original = { ...production };
+  try {
+    Object.assign(production, { nodes: example.nodes, resources: { api: { memoryMax: "4GiB" } } });
+    expect(() => requireUnusedEnvironmentName("production")).not.toThrow();
+    Object.assign(production, somebodys(example));
+    expect(() => requireUnusedEnvironmentName("production")).toThrow(/Fix: go on with environments\/production\.ts/);
+  } finally {
+    for (const key of Object.keys(production)) Reflect.deleteProperty(production, key);
+    Object.assign(production, original);
+  }
 });
 
 // An operator's own production.ts is what their files build on.
-const shipped = isShippedExample("production", production);
+const shipped = isUneditedExample();
 
 test.each([
   ["the package's name", "tv-goldviewfx-platform/environments/production"],

@@ -19,6 +19,8 @@ test.each([
   [{ cron: "@monthly", timeZone: "UTC" }, "@monthly", "UTC"],
   [{ cron: "5/20 8-18/2 29,L feb MON-fri", timeZone: "US/Eastern" }, "5/20 8-18/2 29,L feb MON-fri", "US/Eastern"],
   [{ cron: "30 2 * * *", timeZone: "Asia/Kolkata" }, "30 2 * * *", "Asia/Kolkata"],
+  [{ cron: "05 07 * 01 01-05,00", timeZone: "Asia/Ho_Chi_Minh" }, "05 07 * 01 1-5,0", "Asia/Ho_Chi_Minh"],
+  [{ cron: "0 0 * * 0-06/2", timeZone: "Etc/UTC" }, "0 0 * * 0-6/2", "Etc/UTC"],
 ])("%j is scheduled as %s in %s", (fields, cron, TimeZone) => {
   const { Periodic, TaskGroups } = render(fields);
   expect(Periodic).toMatchObject({ Enabled: true, Specs: [cron], TimeZone, ProhibitOverlap: true });
@@ -52,6 +54,10 @@ test.each([
   ["timeZone", "IANA", { cron: "@daily", timeZone: "+02:00" }],
   ["timeZone", "IANA", { cron: "@daily", timeZone: "PST" }],
   ["timeZone", "IANA", { cron: "@daily", timeZone: "Local" }],
+  ["timeZone", "IANA", { cron: "@daily", timeZone: "Asia/Ho_chi_minh" }],
+  ["timeZone", "IANA", { cron: "@daily", timeZone: "Asia/KOLKATA" }],
+  ["timeZone", "IANA", { cron: "@daily", timeZone: "Us/Eastern" }],
+  ["timeZone", "IANA", { cron: "@daily", timeZone: "Etc/Utc" }],
   ["timeZone", "no schedule", { timeZone: "UTC" }],
 ])("refuses the %s (%s) of %j", (field, text, fields) => {
   const findings = [expect.objectContaining({ path: `app.jobs.a.${field}`, message: expect.stringContaining(text) })];
@@ -71,4 +77,17 @@ test("a schedule in such an hour gets a warning", () => {
   expect(listEnvironmentWarnings(parse({ cron: "30 2 * * *", timeZone: "Europe/Berlin" }))).toEqual([
     expect.objectContaining({ what: expect.stringContaining("app.jobs.a runs between 2:00") }),
   ]);
+});
+
+test.each([
+  ["15 7 1-7 * mon", 1],
+  ["15 7 L * 1-5", 1],
+  ["15 7 */2 * sat", 1],
+  ["15 7 * * mon#1", 0],
+  ["15 7 1 * *", 0],
+  ["@weekly", 0],
+])("%s gets %i warnings that either of its days is enough", (cron, count) => {
+  expect(listEnvironmentWarnings(parse({ cron }))).toEqual(
+    Array(count).fill(expect.objectContaining({ fix: expect.stringContaining("mon#1") })),
+  );
 });

@@ -1,5 +1,5 @@
 /** `gvfx init`: writes the environment file. It changes no machine and overwrites no file. */
-import { lstatSync, writeFileSync } from "node:fs";
+import { existsSync, lstatSync, writeFileSync } from "node:fs";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { findPlaceholders, hasClusterPlaceholders } from "../../../environments/placeholders";
 import {
@@ -86,7 +86,9 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
     options,
     dependencies.prompt ?? (process.stdin.isTTY ? promptLine : undefined),
   );
-  const notes: string[] = [];
+  const example = `environments/${name}.ts`;
+  const notes =
+    IN_CHECKOUT && existsSync(example) ? [`It replaces ${example}. Copy any setting that you added there.`] : [];
   const { consulToken, consulCa } = readCredentials(variables, io.readFile);
   try {
     const { file: found, memoryMib } = await discoverEnvironment({
