@@ -22,7 +22,7 @@ test("a side-by-side restore verifies and keeps the data, and suggests the --in-
       folder: FOLDER,
       notes: [
         expect.stringContaining(
-          "npm run gvfx -- data restore --in-place --snapshot 01234567 --from server-2 --to server-1 --confirm production",
+          "npm run gvfx -- data restore --in-place --snapshot 01234567 --from server-2 --node server-1 --confirm production",
         ),
       ],
     },
@@ -74,7 +74,7 @@ test("data that was already restored and verified is put in place unchanged, so 
     "start-jobs",
   ]);
   expect(problems(planRestore(facts({ nodes: [nodes[0], node("server-2")] }), request()))).toMatch(
-    /gvfx-restore-01234567.*--in-place.*--confirm production.*--discard-old --beside --to server-1 --confirm production/s,
+    /gvfx-restore-01234567.*--in-place.*--confirm production.*--discard-old --beside --node server-1 --confirm production/s,
   );
 });
 
@@ -123,7 +123,7 @@ const refusals: readonly (readonly [string, Partial<RestoreFacts>, Partial<Resto
     "a target that does not answer",
     { nodes: [{ name: "server-1", silent: "no route to host" }, node("server-2")] },
     {},
-    /server-1.*no route to host.*--to server-2/,
+    /server-1.*no route to host.*--node server-2/,
   ],
   [
     "in place on a target that does not answer",
@@ -142,7 +142,7 @@ const refusals: readonly (readonly [string, Partial<RestoreFacts>, Partial<Resto
     "no room",
     { nodes: [node("server-1", { freeBytes: 2 ** 30 }), node("server-2")] },
     {},
-    /1\.0 GiB.*1\.7 GiB.*--discard-old --to server-1/,
+    /1\.0 GiB.*1\.7 GiB.*--discard-old --node server-1/,
   ],
   [
     "backups on a node that does not answer",

@@ -168,14 +168,14 @@ test("a resumed swap that fails before its renames starts no job on the mixed da
     const execution = await run(world, "in-place", undefined, true);
     expect(world.done).not.toContain("start-jobs");
     expect(execution.next.join("\n")).toMatch(
-      /--in-place --snapshot 01234567 --from server-2 --to server-1 --confirm production.*--undo --confirm production/s,
+      /--in-place --snapshot 01234567 --from server-2 --node server-1 --confirm production.*--undo --confirm production/s,
     );
   }
 });
 
 test("a rehearsal whose cleanup failed prints a command for its node that preserves the retained volumes", async () => {
   expect((await run(new OperationsDouble({}, "remove"), "rehearse")).next.join("\n")).toMatch(
-    /data restore --discard-old --beside --to server-2 --confirm production/,
+    /data restore --discard-old --beside --node server-2 --confirm production/,
   );
 });
 

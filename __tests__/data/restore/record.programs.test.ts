@@ -38,7 +38,7 @@ const RELEASED_REPLAY = { stream: "s1", base: "run", source: { kind: "live", nod
 
 test.each([
   ["10bdb83 and 6530c7e", "", RELEASED_RECORD, []],
-  ["4f862bd", "-20261126T040000000Z", { ...RELEASED_RECORD, replay: RELEASED_REPLAY }, ["--to", TO]],
+  ["4f862bd", "-20261126T040000000Z", { ...RELEASED_RECORD, replay: RELEASED_REPLAY }, ["--time", TO]],
 ])("a folder with the record format of %s is put in place", async (_release, suffix, record, time) => {
   nodes.put("gvfx-restore-01234567/backup/point.json", JSON.stringify(record));
   renameSync(nodes.at("gvfx-restore-01234567"), nodes.at(`gvfx-restore-01234567${suffix}`));

@@ -101,7 +101,7 @@ test("a plan's folder and follow-up command carry the target time", () => {
   const { plan } = planRestore(facts(), asked) as { plan: RestorePlan };
   expect(plan.folder).toBe(`${FOLDER}-20261126T040000000Z`);
   expect(inPlaceRestoreCommandLine("gvfx", "production", asked)).toContain(
-    "--snapshot 01234567 --to 2026-11-26T04:00:00.000Z",
+    "--snapshot 01234567 --time 2026-11-26T04:00:00.000Z",
   );
 });
 

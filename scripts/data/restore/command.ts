@@ -63,16 +63,19 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
         'the last recovery point at or before this time: "2026-11-26T03:00Z", "2026-11-26 03:00", or an age such as "2h" (default: the newest)',
       )
       .addOption(
-        new Option(
-          "--snapshot <id>",
-          "the snapshot to restore; with --to <time>, the base backup to replay from",
-        ).conflicts("at"),
+        new Option("--snapshot <id>", "the snapshot to restore; with --time, the base backup to replay from").conflicts(
+          "at",
+        ),
       )
       .option(
-        "--to <time|node>",
-        'the time to restore to, with its zone: "2026-11-26T03:00:00Z" (default: the newest recovery point), ' +
-          "or the app node (default: the data node; with --rehearse, the backup node); give it twice for both",
-        (value: string, earlier: readonly string[] = []) => [...earlier, value],
+        "--time <time>",
+        'exactly this time, with its zone: "2026-11-26T03:00:00Z" (default: the newest recovery point)',
+      )
+      .option("--node <node>", "the app node to restore on (default: the data node; with --rehearse, the backup node)")
+      .addOption(
+        new Option("--to <time|node>", "the former name of --time and --node")
+          .argParser((value: string, earlier: readonly string[] = []) => [...earlier, value])
+          .hideHelp(),
       )
       .option("--from <place>", "local (the node with the newest backups), a node name, or s3", "local")
       .addOption(
@@ -159,15 +162,19 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
   ];
 }
 
-type RestoreFlags = Omit<RestoreOptions, "to" | "toTime"> & { readonly to?: readonly string[] };
+type RestoreFlags = Omit<RestoreOptions, "to" | "toTime"> & {
+  readonly to?: readonly string[];
+  readonly time?: string;
+  readonly node?: string;
+};
 
 /**
- * Parses the flags of `data restore`, and rejects those that conflict with `--to <time>`, such as `--at`. Commander's
+ * Parses the flags of `data restore`, and rejects those that conflict with a time, such as `--at`. Commander's
  * conflict check cannot be used, because the same flags are valid with `--to <node>`.
  */
-function parseRestoreFlags({ to = [], ...flags }: RestoreFlags, { nodes }: Environment): RestoreOptions {
+function parseRestoreFlags({ to, time, node, ...flags }: RestoreFlags, { nodes }: Environment): RestoreOptions {
   const names = nodes.map(({ name }) => name);
-  const options = { ...flags, ...parseTargetNodeAndTime(to, names) };
+  const options = { ...flags, ...parseTargetNodeAndTime(to ?? [], names, { time, node }) };
   const { at, rehearse, undo, start, discardOld, toTime } = options;
   const others = { "--at": at, "--rehearse": rehearse, "--undo": undo, "--start": start, "--discard-old": discardOld };
   const [other] = Object.entries(others).find(([, given]) => given !== undefined) ?? [];
@@ -175,7 +182,7 @@ function parseRestoreFlags({ to = [], ...flags }: RestoreFlags, { nodes }: Envir
     throw new ProblemError(
       "conflicting-time",
       { other },
-      `--to <time> cannot be used with ${other}. Nothing was changed.\nFix: remove one of them`,
+      `--time cannot be used with ${other}. Nothing was changed.\nFix: remove one of them`,
     );
   return options;
 }

@@ -236,10 +236,10 @@ export function inPlaceRestoreCommandLine(
   environment: string,
   { point, target, from }: Pick<RestoreRequest, "point" | "target" | "from">,
 ): string {
-  const time = point.replay ? ` --to ${point.replay.to.toISOString()}` : "";
+  const time = point.replay ? ` --time ${point.replay.to.toISOString()}` : "";
   const accept = point.accept ? ` ${formatAcceptOption(point.accept)}` : "";
   const place = from.kind === "s3" ? "s3" : from.node;
-  return `${gvfx} data restore --in-place --snapshot ${shortSnapshotId(point)}${time}${accept} --from ${place} --to ${target} --confirm ${environment}`;
+  return `${gvfx} data restore --in-place --snapshot ${shortSnapshotId(point)}${time}${accept} --from ${place} --node ${target} --confirm ${environment}`;
 }
 
 /** Returns the command line that removes the folders that restores left on a node. */
@@ -249,7 +249,7 @@ export function discardOldDataCommandLine(
   node: string,
   what: "all" | "beside" = "all",
 ): string {
-  return `${gvfx} data restore --discard-old ${what === "beside" ? "--beside " : ""}--to ${node} --confirm ${environment}`;
+  return `${gvfx} data restore --discard-old ${what === "beside" ? "--beside " : ""}--node ${node} --confirm ${environment}`;
 }
 
 /** Name prefix of a restore's folder on a node. The point's restoreFolderSuffix follows it. */

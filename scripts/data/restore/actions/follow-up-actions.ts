@@ -215,7 +215,7 @@ export async function startJobsAfterRestore(context: RestoreCommandContext): Pro
     throw new Error(
       `the volumes on ${env.dataPlane.node} are partly swapped, because a restore was interrupted (${half.join("; ")}); nothing was started. ` +
         `To revert to the previous data: ${gvfx} data restore --undo --confirm ${env.name}; ` +
-        `to resume it, repeat its command: --in-place with that --snapshot and --to`,
+        `to resume it, repeat its command: --in-place with that --snapshot and --time`,
     );
   const jobs = access.jobs();
   const facts = await jobs.facts();

@@ -1,4 +1,4 @@
-/** Parses the times that `--at` and `--to` take. */
+/** Parses the times that `--at` and `--time` take. */
 import { ProblemError } from "../../../../contracts/problem";
 
 const TIME_PATTERN =
@@ -50,21 +50,21 @@ function requirePast(moment: Date, now: Date): Date {
   );
 }
 
-/** Parses `--to TIME`, which must name its time zone. @throws ProblemError */
+/** Parses `--time`, which must name its time zone. @throws ProblemError */
 export function parseRecoveryTime(text: string, now: Date): Date {
   const written = parseTimeParts(text);
   if (!written)
     throw new ProblemError(
       "no-time",
       { text },
-      `--to "${text}" is not a valid date and time.\nFix: write it like ${TIME_EXAMPLES}; for an age, use --at 2h`,
+      `--time "${text}" is not a valid date and time.\nFix: write it like ${TIME_EXAMPLES}; for an age, use --at 2h`,
     );
   const moment = toInstant(written);
   if (!moment)
     throw new ProblemError(
       "no-time-zone",
       { text },
-      `--to "${text}" has no ${written.hasTimeOfDay ? "" : "time of day and no "}clear time zone, so the restore could be off by hours.\n` +
+      `--time "${text}" has no ${written.hasTimeOfDay ? "" : "time of day and no "}clear time zone, so the restore could be off by hours.\n` +
         `Fix: end the time with Z, UTC or an offset, like ${TIME_EXAMPLES}`,
     );
   return requirePast(moment, now);
@@ -95,22 +95,34 @@ export function parseTimeOrAge(text: string, now: Date): Date {
   return requirePast(moment, now);
 }
 
-/** The target node and target time given with `--to`, not yet validated. */
+/** The target node and target time, not yet validated. */
 export interface TargetNodeAndTime {
   readonly to?: string;
   readonly toTime?: string;
 }
 
 /**
- * Splits the values of `--to` into a node and a time. A value that is not a node's name and starts with a digit is a
+ * Combines `--node` and `--time` with the values of `--to`, which can be either. A value that is not a node's name and starts with a digit is a
  * time.
  * @throws ProblemError for a value that is neither, and for two different nodes or times
  */
-export function parseTargetNodeAndTime(values: readonly string[], nodes: readonly string[]): TargetNodeAndTime {
-  const distinct = [...new Set(values)];
-  const named = distinct.filter((value) => nodes.includes(value));
-  const times = distinct.filter((value) => !nodes.includes(value));
-  const unknown = times.find((value) => !/^\s*\d/.test(value));
+export function parseTargetNodeAndTime(
+  values: readonly string[],
+  nodes: readonly string[],
+  { time, node }: { readonly time?: string; readonly node?: string } = {},
+): TargetNodeAndTime {
+  if (node !== undefined && !nodes.includes(node))
+    throw new ProblemError(
+      "no-such-destination",
+      { value: node },
+      `--node ${node}: there is no such app node.\nFix: give ${nodes.join(" or ")}`,
+    );
+  const others = values.filter((value) => !nodes.includes(value));
+  const named = [
+    ...new Set([...values.filter((value) => nodes.includes(value)), ...(node === undefined ? [] : [node])]),
+  ];
+  const times = [...new Set([...others, ...(time === undefined ? [] : [time])])];
+  const unknown = others.find((value) => !/^\s*\d/.test(value));
   if (unknown !== undefined)
     throw new ProblemError(
       "no-such-destination",
@@ -122,7 +134,7 @@ export function parseTargetNodeAndTime(values: readonly string[], nodes: readonl
     throw new ProblemError(
       "repeated-destination",
       { values: repeated },
-      `--to was given ${repeated.join(" and ")}.\nFix: give at most one node and one time`,
+      `Both ${repeated.join(" and ")} were given.\nFix: give at most one node and one time`,
     );
   return { to: named[0], toTime: times[0] };
 }

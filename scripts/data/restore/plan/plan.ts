@@ -146,7 +146,7 @@ function unreachableTargetProblem(
         ? `no app node is reachable; to diagnose: ${gvfx} doctor`
         : mode === "in-place"
           ? `if it is permanently lost, move the data plane to ${other}: docs/runbooks/data-node-lost.md`
-          : `restart it, or restore to ${other}: --to ${other}`,
+          : `restart it, or restore to ${other}: --node ${other}`,
   };
 }
 

@@ -88,7 +88,7 @@ export function recoverableRanges(catalog: BackupCatalog): RecoverableRange[] {
   return ranges.sort((a, b) => +b.until - +a.until);
 }
 
-/** Formats a range, rounded inward to whole seconds so that either end can be pasted into `--to`. */
+/** Formats a range, rounded inward to whole seconds so that either end can be pasted into `--time`. */
 export function formatRange({ from, until }: Pick<RecoverableRange, "from" | "until">): string {
   const rounded = [Math.ceil(+from / 1_000) * 1_000, Math.floor(+until / 1_000) * 1_000];
   return (rounded[0] <= rounded[1] ? rounded : [from, until])
