@@ -39,6 +39,7 @@ import { migration } from "./migration/extension";
 interface Extension {
   readonly commands: (environment: () => Environment) => Command[];
   readonly dataCommands: (environment: () => Environment) => readonly Command[];
+  readonly addHooks: (program: Command, environment: () => Environment) => void;
   readonly pages: DocsPageGenerator;
 }
 
@@ -100,5 +101,6 @@ export function createProgram(environment: (parse?: EnvironmentParser) => Enviro
   for (const [heading, commands] of Object.entries(groups))
     for (const command of commands) program.addCommand(command.helpGroup(heading));
   program.commandsGroup("Help:").helpCommand(true);
+  for (const { addHooks } of extensions) addHooks(program, environment);
   return addExampleEnvironmentGuard(program);
 }

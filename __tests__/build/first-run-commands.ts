@@ -1,5 +1,5 @@
 /**
- * Runs the parts of the README's first deploy that write files, in the working directory, against doubles.
+ * Runs the parts of the checklist's first deploy that write files, in the working directory, against doubles.
  * first-run.programs.test.ts starts it in a clone.
  */
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { writeCaFile } from "../../scripts/keys/rotation/files";
 import type { Terraform } from "../../scripts/systems/terraform/terraform";
 import { existingMachines, sourcesFor, TOKEN, write } from "../deploy/init/machines";
 import { somebodys } from "../environments/somebody";
-import { FIRST_DEPLOY_HEADING, readReadmeCommands } from "./docs/readme-commands";
+import { findStep } from "./docs/checklist-page";
 
 const ANSWERS =
   "--nodes one,two --witness three --legacy laptop --ssh-user deploy --registry ghcr.io/gold --accept-host-keys --adopt-nomad";
@@ -40,7 +40,8 @@ async function main(): Promise<void> {
     .addCommand(
       imagesCommand(loadEnvironment, { engine, registry, build: async () => {}, tagOf: () => "1a".repeat(20) }),
     );
-  const [init, build, push] = readReadmeCommands(FIRST_DEPLOY_HEADING);
+  const init = findStep("init").commands[0].replace("S3_URL", "https://s3.gold.test/backups/production");
+  const [build, push] = findStep("images build").commands;
   for (const line of [`${init} ${ANSWERS}`, build, push])
     await gvfx.parseAsync(line.replace("npm run gvfx -- ", "").split(" "), { from: "user" });
 

@@ -9,7 +9,8 @@ import { parse } from "yaml";
 import { run } from "../../scripts/systems/run";
 import { check, step } from "../e2e/sequence";
 import { DECLARATIONS } from "../jobs/guide-example";
-import { FIRST_DEPLOY_FILES, readReadmeCommands } from "./docs/readme-commands";
+import { FIRST_DEPLOY_FILES } from "./docs/checklist-page";
+import { readReadmeCommands } from "./docs/readme-commands";
 
 const folder = realpathSync(mkdtempSync(join(tmpdir(), "gvfx-first-run-")));
 const [laptop, summary] = ["laptop", "summary"].map((name) => join(folder, name));

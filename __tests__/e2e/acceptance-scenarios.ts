@@ -32,13 +32,32 @@ export async function expectAllFeeds(): Promise<void> {
   );
 }
 
+async function nomad(command: string): Promise<string> {
+  const token = "terraform -chdir=cdktf.out/stacks/foundation output -raw management-token";
+  return (await onLaptop(`eval "$(${GVFX} open --env)"; NOMAD_TOKEN=$(${token}) nomad ${command}`)).output.trim();
+}
+
+/** Makes a node's servers the leaders of Consul and Nomad, which is the worst case for its loss. */
+async function makeLeader(node: string): Promise<void> {
+  const consul = async (command: string) => (await onLaptop(`eval "$(${GVFX} open --env)"; consul ${command}`)).output;
+  const readPeer = async (cli: typeof nomad): Promise<string> =>
+    (await cli("operator raft list-peers")).split("\n").find((line) => line.startsWith(node))!;
+  for (const [cli, transfer] of [
+    [consul, "transfer-leader -id"],
+    [nomad, "transfer-leadership -peer-id"],
+  ] as const)
+    await eventually(60, async () => {
+      const peer = await readPeer(cli);
+      if (!/ leader /.test(peer)) await cli(`operator raft ${transfer} ${peer.split(/ +/)[1]}`);
+      expect(await readPeer(cli)).toMatch(/ leader /);
+    });
+  await awaitHealthy();
+}
+
 /** Makes Nomad place the worker on the app node without data, whose loss the worker can survive. */
 async function moveWorkerOffDataNode(workers: WorkerWatch): Promise<void> {
   const { node } = environment.dataPlane;
   if ((await workers.expectOneWorker("nomad")).machine !== node) return;
-  const token = "terraform -chdir=cdktf.out/stacks/foundation output -raw management-token";
-  const nomad = async (command: string) =>
-    (await onLaptop(`eval "$(${GVFX} open --env)"; NOMAD_TOKEN=$(${token}) nomad ${command}`)).output.trim();
   const id = await nomad(`node status -t '{{range .}}{{if eq .Name "${node}"}}{{.ID}}{{end}}{{end}}'`);
   await nomad(`node eligibility -disable ${id}`);
   try {
@@ -54,6 +73,7 @@ async function moveWorkerOffDataNode(workers: WorkerWatch): Promise<void> {
 export async function loseNode(node: string, workers: WorkerWatch): Promise<void> {
   const isSpareNode = node !== environment.dataPlane.node && node !== environment.witness.name;
   if (isSpareNode) await moveWorkerOffDataNode(workers);
+  await makeLeader(node);
   const before = await workers.expectOneWorker("nomad");
   if (isSpareNode) expect(before.machine).toBe(node);
   const since = new Date();
@@ -88,6 +108,8 @@ export async function loseNode(node: string, workers: WorkerWatch): Promise<void
 
 /** Runs the inference drill, and cuts and restores the node's power when the drill asks for that. */
 export async function loseNodeDuringTraining(): Promise<void> {
+  const spare = environment.nodes.find(({ name }) => name !== environment.dataPlane.node)!.name;
+  await makeLeader(spare);
   let switched: Promise<unknown> = Promise.resolve();
   const onLine = (line: string): void => {
     const node = /Cut the power of (\S+) now/.exec(line)?.[1];
@@ -95,15 +117,10 @@ export async function loseNodeDuringTraining(): Promise<void> {
     if (/Power \S+ on again/.test(line)) switched = switched.then(() => gvfxLab("heal"));
   };
   try {
-    await type(`${GVFX} drill inference ${CONFIRM}`, { onLine });
+    expect(await type(`${GVFX} drill inference ${CONFIRM}`, { onLine })).toContain(`Cut the power of ${spare} now`);
   } finally {
     await switched.finally(() => gvfxLab("heal"));
   }
-  await awaitHealthy();
-}
-
-export async function restartDataPlaneUnderLoad(): Promise<void> {
-  await type(`${GVFX} drill data-plane ${CONFIRM}`);
   await awaitHealthy();
 }
 
@@ -123,7 +140,7 @@ export async function restoreDatabaseAndFiles(): Promise<void> {
     expect(Date.parse(continuousBackup.value.range.until)).toBeGreaterThan(writtenAt);
   });
 
-  await type(`${GVFX} data restore --in-place --to ${recoveryPoint} ${CONFIRM}`);
+  await type(`${GVFX} data restore --in-place --time ${recoveryPoint} ${CONFIRM}`);
   await type(`${GVFX} data restore --start`);
   expect(await query("SELECT mark FROM e2e_marks")).toBe("before");
   expect((await readVerifiedModels()).at(-1)).toEqual(kept);

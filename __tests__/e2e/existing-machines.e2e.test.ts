@@ -1,16 +1,19 @@
 /**
- * The acceptance run, from three machines that run Consul and Nomad to the eight scenarios of
- * docs/guides/acceptance.md: `npm run test:existing`, with the app's real images if GVFX_APP_SOURCE is set.
+ * The acceptance run, from three machines that run Consul and Nomad through docs/migrate.md and the eight
+ * scenarios of docs/guides/acceptance.md: `npm run test:existing`, with the app's real images if GVFX_APP_SOURCE is set.
  * Every gvfx command is typed on the lab's laptop, in a fresh clone, with the environment file that `init` wrote.
  */
+import { setTimeout as pause } from "node:timers/promises";
 import { WATCHDOG_UNIT } from "../../constructs/cluster/adopt/switch";
 import { ADOPTION_STATE } from "../../constructs/cluster/paths";
-import { CLIENT, EXIT } from "../../constructs/lab/members";
+import { CLIENT, EXIT, RELEASES } from "../../constructs/lab/members";
+import { containerName } from "../../constructs/lab/names";
 import { UNRELATED_PORT } from "../../constructs/lab/tailnet";
 import { DAY_MS } from "../../contracts/candle-interval";
 import { IMAGE_ROLES } from "../../contracts/images";
 import { quoted } from "../../contracts/shell";
 import { labExistingMachines as input } from "../../environments/lab-existing";
+import { LAB_S3 } from "../../environments/lab-s3";
 import type { RestoreReport } from "../../scripts/data/restore/actions/report";
 import { findOverlaps } from "../../scripts/drill/analysis-intervals";
 import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
@@ -18,7 +21,8 @@ import { EXISTING_CONSUL_KEY, EXISTING_JOB_HOST_PATH } from "../../scripts/lab/e
 import { readLabAccess } from "../../scripts/systems/lab/credentials";
 import type { CutoverSide } from "../../scripts/systems/sides";
 import { hostKeyFingerprint } from "../../scripts/systems/ssh";
-import { FIRST_DEPLOY_FILES, FIRST_DEPLOY_HEADING, readReadmeCommands } from "../build/docs/readme-commands";
+import { findStep, FIRST_DEPLOY_FILES, readChecklist } from "../build/docs/checklist-page";
+import { readReadmeCommands } from "../build/docs/readme-commands";
 import { describeUnless } from "../systems/terraform/terraform";
 import {
   awaitHealthy,
@@ -28,13 +32,15 @@ import {
   loseNode,
   loseNodeDuringTraining,
   RECOVER_WITHIN_S,
-  restartDataPlaneUnderLoad,
   restoreDatabaseAndFiles,
 } from "./acceptance-scenarios";
 import { configureExchange } from "./app-work";
+import { follow, run } from "./checklist";
 import { addExchangeKey } from "./exchange-account";
 import { environment, eventually, gvfxLab, inMachine, lab, labMissing } from "./lab-fixture";
 import { APP_CHECKOUT, onLaptop, prepareLaptop, type } from "./laptop";
+import { removeS3, S3_KEYS, startS3 } from "./off-site";
+import { expectAlert } from "./received-alerts";
 import { check, log, secondsSince, step } from "./sequence";
 import { sideOf, WorkerWatch } from "./worker-watch";
 
@@ -70,7 +76,7 @@ function initFlags(): string {
     rollout,
     tuning,
     coverage,
-    alerts,
+    "alerts.deadManInterval": alerts.deadManInterval,
     ...Object.fromEntries(Object.entries(moveSettings).map(([name, value]) => [`dataMove.${name}`, value])),
     cutover,
   };
@@ -136,18 +142,19 @@ const askFormerCluster = (command: string) =>
   shell("server-2", `NOMAD_ADDR=http://${environment.nodes[1].tailnetAddress}:4646 nomad ${command}`);
 
 describeUnless(labMissing(), "existing machines", () => {
-  const [init, build, push, doctor, firstDeploy, status] = readReadmeCommands(FIRST_DEPLOY_HEADING);
-  const deploy = `${firstDeploy} --yes`;
   let theirs: string[];
   let began: number;
 
   afterAll(async () => {
     (await watch)?.stop();
+    if (!process.env.GVFX_E2E_KEEP) await removeS3();
   });
 
   step("the machines run the operator's Consul, Nomad, jobs and firewall", 40, async () => {
     await gvfxLab("up");
     await prepareLaptop();
+    // The bucket shares the address of a machine that stands for the internet.
+    await startS3("--network", `container:${containerName(RELEASES)}`);
     await expectOneWorker("legacy");
     // Without a limit, the real worker would backfill years of candles.
     await configureExchange({ latencyMs: 300, exclusiveEndTime: true, candlesFrom: Date.now() - 2 * DAY_MS });
@@ -161,25 +168,27 @@ describeUnless(labMissing(), "existing machines", () => {
 
   step("init writes the environment file", 3, async () => {
     began = Date.now();
-    await type(`${init} ${initFlags()}`);
+    const bucket = `http://${lab.existing!.releases}:${LAB_S3.port}/${LAB_S3.bucket}/production`;
+    await follow("init", {
+      fillIn: (line) => `${line.replace("S3_URL", bucket).replace("REGION", "us-east-1")} ${initFlags()}`,
+    });
   });
 
   step("the registry has none of the app's images, until they are built and pushed", 15, async () => {
     const listRepositories = async () => (await onLaptop(`curl -fsS ${input.images.registry.host}/v2/_catalog`)).output;
     expect(await listRepositories()).not.toContain("tv-goldviewfx");
-    await type(build);
-    await type(push);
+    await follow("images build");
     expect((await listRepositories()).match(/tv-goldviewfx/g)).toHaveLength(3);
   });
 
   step("doctor finds no fault once its printed fixes are applied to Consul and the firewall", 10, async () => {
-    await type(doctor, { accept: [1] });
+    await run(findStep("doctor"), { accept: [1] });
     expect(await applyDoctorsFixes(".consul-settings")).toBe(3);
     expect(await applyDoctorsFixes(".consul-tokens")).toBe(3);
     expect(await applyDoctorsFixes(".autopilot")).toBe(1);
     expect(await applyDoctorsFixes(".firewall")).toBe(2);
     // Only foundation selects an exit node, so the public address cannot be checked yet.
-    await type(doctor, { accept: [3] });
+    await follow("doctor", { accept: [3] });
     const open = (await readDoctorsFindings()).filter(({ verdict }) => ["fail", "inconclusive"].includes(verdict));
     expect(open.map(({ id }) => id)).toEqual(["server-1.public-address", "server-2.public-address"]);
   });
@@ -187,13 +196,25 @@ describeUnless(labMissing(), "existing machines", () => {
   step("a failed switch restores the former cluster, also on a node whose SSH session is lost", 10, async () => {
     theirs = await readTheirs();
     await addExchangeKey({ apiKey: "lab-key", secretKey: "lab-secret" });
-    const secrets = "BINGX_API_KEY=lab-key\nBINGX_SECRET_KEY=lab-secret\nALERT_TOKEN=lab-token\n";
+    // The file also holds the answers to the deploy's prompts.
+    const { destination: ALERT_URL, deadManUrl: DEAD_MAN_URL } = input.alerts;
+    const values = {
+      BINGX_API_KEY: "lab-key",
+      BINGX_SECRET_KEY: "lab-secret",
+      ALERT_TOKEN: "lab-token",
+      ALERT_URL,
+      DEAD_MAN_URL,
+      ...S3_KEYS,
+    };
+    const secrets = Object.entries(values)
+      .map(([key, value]) => `${key}=${value}\n`)
+      .join("");
     await onLaptop(`cat >${APP_CHECKOUT}/backend/.env`, { input: secrets });
     await plantAtSwitch("server-2", "exit 1");
     await plantAtSwitch("server-1", 'for pid in $(pgrep -f "[.]gvfx-rollout/apply-"); do kill -KILL $pid; done');
 
     const attemptBegan = Date.now();
-    const output = await type(deploy, { accept: [1] });
+    const output = await run(findStep("deploy"), { accept: [1] });
     expect(output).toMatch(/server\.start_join = .* is removed[^]*the switch failed/);
     await eventually(90, async () => {
       for (const node of NODES) await shell(node, `test ! -e /etc/systemd/system/${WATCHDOG_UNIT}`);
@@ -215,13 +236,15 @@ describeUnless(labMissing(), "existing machines", () => {
   });
 
   step("deploy reaches a healthy platform", 30, async () => {
-    const output = await type(deploy);
+    const output = await follow("deploy");
     log(`  init, doctor and deploy took ${secondsSince(began)} s`);
     expect(output).toMatch(/reports[^]*client-1|client-1[^]*reports/);
     await awaitHealthy();
-    await type(doctor);
+    await onLaptop(`${GVFX} doctor`);
     const commit = (await onLaptop(`git -C ${APP_CHECKOUT} rev-parse --short=7 HEAD`)).output.trim();
-    expect(await type(status)).toMatch(new RegExp(`commit +${commit}`));
+    expect(await type(`${GVFX} status`)).toMatch(
+      new RegExp(`commit +${commit}[^]*Next: step ${findStep("alerts test").number} `),
+    );
     const written = await onLaptop("git ls-files --modified --others --exclude-standard | sort");
     expect(written.output.trim().split("\n")).toEqual(FIRST_DEPLOY_FILES);
     await expectOneWorker("legacy");
@@ -268,25 +291,46 @@ describeUnless(labMissing(), "existing machines", () => {
     expect(Date.parse(report.startedAt) - Date.parse(report.recoveryPoint!)).toBeLessThan(10_000);
   });
 
-  step("data move, from a legacy host on its macOS code path", 12, async () => {
-    const ssh = `ssh -o StrictHostKeyChecking=accept-new trader@${environment.legacy.host.tailnetAddress}`;
-    expect((await onLaptop(`${ssh} uname`)).output).toContain("Darwin");
-    await type(`${GVFX} data move --app-source ${APP_CHECKOUT}`);
-    await expectOneWorker("legacy");
-    await onLaptop(`${GVFX} data backfill --gold --fresh`, { accept: [0, 1] });
-    // Gaps that only Nomad's worker fills give status 1. The cutover's gates judge the data.
-    await onLaptop(`${GVFX} data coverage --gold --wait 4m`, { accept: [0, 1] });
+  step("a test alert arrives, and legacy's latency is recorded", 5, async () => {
+    const since = new Date();
+    await follow("alerts test");
+    await expectAlert(since, 30, /^critical .*test/i);
+    await follow("perf --side legacy --record");
   });
 
-  const cutover = (command: string, state: string, side: CutoverSide): void =>
-    step(`cutover ${command} leaves one worker, on ${side}`, 25, async () => {
+  step("data move, from a legacy host on its macOS code path", 20, async () => {
+    const ssh = `ssh -o StrictHostKeyChecking=accept-new trader@${environment.legacy.host.tailnetAddress}`;
+    expect((await onLaptop(`${ssh} uname`)).output).toContain("Darwin");
+    await follow("data move");
+    await expectOneWorker("legacy");
+    await follow("data backfill", { accept: [0, 1] });
+  });
+
+  step("the off-site backup has a recovery point, and a kit holds its key", 15, async () => {
+    // The page allows ten minutes.
+    await eventually(600, async () => void (await follow("data backups")));
+    expect((await onLaptop(`${GVFX} cutover plan 2>&1`)).output.match(/^Warning: .*/gm)).toEqual([
+      expect.stringContaining("recovery kit"),
+    ]);
+    await follow("kit create");
+  });
+
+  const cutover = (title: string, action: () => Promise<string>, state: string, side: CutoverSide): void =>
+    step(`${title} leaves one worker, on ${side}`, 25, async () => {
       await expectOneWorker(side === "nomad" ? "legacy" : "nomad");
-      await type(`${GVFX} cutover ${command}`);
+      expect(await action()).not.toContain("Warning: on this machine");
       expect(await readCutoverState()).toBe(state);
       await expectOneWorker(side);
     });
 
-  cutover("run", "done", "nomad");
+  cutover("the cutover", () => follow("cutover run"), "done", "nomad");
+
+  check("smoke, the lease, the sections, coverage and latency pass", 25, async () => void (await follow("smoke")));
+
+  check("drills: the nodes are drained, and the data plane restarts under load", 20, async () => {
+    await follow("drill failover");
+    await awaitHealthy();
+  });
 
   check("feeds: all seven of the six crypto pairs", 12, expectAllFeeds);
 
@@ -294,12 +338,10 @@ describeUnless(labMissing(), "existing machines", () => {
     check("sections: the Gold and Crypto routes and pair selectors work in Chromium", 5, browseSections);
   });
 
-  check("Convex restarts under API load", 12, restartDataPlaneUnderLoad);
-
-  check("a node fails during RL inference and training", 20, loseNodeDuringTraining);
+  check("the leaders' node fails during RL inference and training", 20, loseNodeDuringTraining);
 
   for (const node of [...NODES].reverse())
-    step(`ingestion: ${node} is killed with both of its servers, and returns`, 15, async () =>
+    step(`ingestion: ${node} is killed with both leaders, and returns`, 15, async () =>
       loseNode(node, await workers()),
     );
 
@@ -307,13 +349,29 @@ describeUnless(labMissing(), "existing machines", () => {
 
   check("feeds: complete again after the failures and the restore", 12, expectAllFeeds);
 
-  cutover("roll-back", "back", "legacy");
+  cutover("the cutover's undo", () => type(`${GVFX} ${findStep("cutover run").undo}`), "back", "legacy");
+
+  step("a cutover that a recent failure blocks passes after the time that it names", 35, async () => {
+    const step = findStep("cutover run");
+    const output = await run(step, { accept: [0, 1] });
+    const minutes = /wait (\d+)m/.exec(output)?.[1];
+    if (minutes) await pause(Number(minutes) * 60_000).then(() => run(step));
+    expect(await readCutoverState()).toBe("done");
+    await expectOneWorker("nomad");
+  });
+
+  check("retiring legacy ends the checklist", 10, async () => {
+    const step = readChecklist().at(-1)!;
+    const [, field, parent, file] = /add `(.+?)` to `(.+?)` in `(.+?)`/.exec(step.text)!;
+    await onLaptop(`sed -i 's/^  ${parent}: {/& ${field},/' ${file}`);
+    expect(await follow(step)).toMatch(/Healthy\.\s*$/);
+  });
 
   check("two workers ran for 0 ms", 1, async () => {
     const processes = (await workers()).list();
     log(`  ${processes.length} worker processes: ${processes.map(({ machine }) => machine).join(", ")}`);
     expect(findOverlaps(processes)).toEqual([]);
     const handovers = processes.map(sideOf).filter((side, index, all) => side !== all[index - 1]);
-    expect(handovers).toEqual(["legacy", "nomad", "legacy"]);
+    expect(handovers).toEqual(["legacy", "nomad", "legacy", "nomad"]);
   });
 });

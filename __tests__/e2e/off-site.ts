@@ -12,7 +12,7 @@ import { GVFX, Operator } from "./runbook";
 export const REBUILT = "lab-rebuilt";
 /** Not named like the lab's containers, so `lab down` leaves it. */
 const S3 = "gvfx-offsite-s3";
-const S3_KEYS = { BACKUP_S3_KEY_ID: "offsite-key", BACKUP_S3_SECRET_KEY: "offsite-secret" };
+export const S3_KEYS = { BACKUP_S3_KEY_ID: "offsite-key", BACKUP_S3_SECRET_KEY: "offsite-secret" };
 const REPORTS = ".gvfx/lab/data/restore";
 const KEYS = kvPaths(namespace);
 const engine = new DockerClient();
@@ -27,16 +27,21 @@ async function createBucket(): Promise<void> {
   await engine.text(["exec", "--env", `MC_HOST_s3=${server}`, S3, "mc", "mb", `s3/${LAB_S3.bucket}`]);
 }
 
-export async function startLabWithS3(): Promise<void> {
-  await gvfxLab("up");
+/** Starts an S3 server with an empty bucket. @param network Docker's options for its network */
+export async function startS3(...network: string[]): Promise<void> {
   await removeS3();
   await engine.text([
-    ...["run", "--detach", "--name", S3, "--network", lab.network.name, "--ip", LAB_S3.address],
+    ...["run", "--detach", "--name", S3, ...network],
     ...["--env", `MINIO_ROOT_USER=${S3_KEYS.BACKUP_S3_KEY_ID}`],
     ...["--env", `MINIO_ROOT_PASSWORD=${S3_KEYS.BACKUP_S3_SECRET_KEY}`],
     ...["--env", "MINIO_UPDATE=off", lab.sources.minio, "server", "/data", "--address", `:${LAB_S3.port}`],
   ]);
   await eventually(60, createBucket);
+}
+
+export async function startLabWithS3(): Promise<void> {
+  await gvfxLab("up");
+  await startS3("--network", lab.network.name, "--ip", LAB_S3.address);
   const operator = new Operator(LAB);
   for (const [field, value] of Object.entries(S3_KEYS))
     await operator.run(`printf ${value} | ${GVFX} secrets put ${field} --file - --overwrite`);

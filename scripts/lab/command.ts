@@ -54,7 +54,7 @@ export function createLabCommand(io: LabCommandDependencies = {}): Command {
         const lab = requireLab(env);
         const appSource = readAppCheckoutSettings(variables);
         if (lab.existing) {
-          await deployLab(env, lab, { terminal, write });
+          await deployLab(env, lab, { appSource, terminal, write });
           return write("\nThe machines are up, without the platform. Next: docs/guides/lab.md#existing-machines");
         }
         write(

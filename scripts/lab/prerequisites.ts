@@ -1,4 +1,5 @@
 /** Checks that this machine can run the lab, before anything is built. */
+import { createServer } from "node:net";
 import { containerName } from "../../constructs/lab/names";
 import type { Environment, Lab } from "../../environments/schema";
 import { DockerClient } from "../systems/docker";
@@ -7,7 +8,7 @@ import { run } from "../systems/run";
 import { terraformBinary } from "../systems/terraform/binary";
 import { requireSupportedEngine } from "./docker-engine";
 
-/** Checks for Docker, Terraform and ssh, and for a conflicting lab. @throws Error that lists every problem found */
+/** Checks for Docker, Terraform and ssh, for a conflicting lab, and for busy ports. @throws Error that lists every problem found */
 export async function checkLabPrerequisites(env: Environment, lab: Lab): Promise<void> {
   const findRunError = async (program: string, ...args: string[]): Promise<string | undefined> =>
     run(program, args).then(
@@ -28,7 +29,12 @@ export async function checkLabPrerequisites(env: Environment, lab: Lab): Promise
       ? []
       : await engine.lines(["ps", "--all", "--filter", `name=^${containerName("")}`, "--format", "{{.Names}}"]);
   const other = docker ? undefined : await findConflictingSubnet(engine, lab);
+  const busy = docker || foreign.length > 0 ? [] : await findBusyPorts(engine, lab);
   const missing = [
+    ...busy.map(
+      (port) =>
+        `port ${port} on 127.0.0.1 is in use by another program. Fix: stop it (lsof -i :${port} names it), or change lab.published in environments/lab.ts`,
+    ),
     ...(other
       ? [
           `a lab exists on another network (${other}, not ${lab.network.subnet}), created without a tailnet or by another version; remove it first: npm run gvfx -- lab down`,
@@ -54,4 +60,27 @@ async function findConflictingSubnet(engine: DockerClient, { network }: Lab): Pr
   const subnet = "{{(index .IPAM.Config 0).Subnet}}";
   const { status, output } = await engine.call(["network", "inspect", "--format", subnet, network.name]);
   return status === 0 && output.trim() !== network.subnet ? output.trim() : undefined;
+}
+
+/** Returns the ports that the lab must publish, and that something other than its own containers holds. */
+export async function findBusyPorts(
+  engine: Pick<DockerClient, "lines">,
+  { published }: Pick<Lab, "published">,
+): Promise<number[]> {
+  const own = (await engine.lines(["ps", "--filter", `name=^${containerName("")}`, "--format", "{{.Ports}}"])).join();
+  // Docker prints consecutive ports as a range.
+  const ranges = [...own.matchAll(/:(\d+)(?:-(\d+))?->/g)].map(([, first, last = first]) => [+first, +last]);
+  const ports = published
+    .map(({ on }) => on)
+    .filter((on) => !ranges.some(([first, last]) => first <= on && on <= last));
+  const isBusy = await Promise.all(ports.map(isPortInUse));
+  return ports.filter((_, index) => isBusy[index]);
+}
+
+function isPortInUse(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer()
+      .once("error", (error: NodeJS.ErrnoException) => resolve(error.code === "EADDRINUSE"))
+      .listen(port, "127.0.0.1", () => server.close(() => resolve(false)));
+  });
 }

@@ -2,6 +2,7 @@
 import type { Command } from "commander";
 import type { Environment } from "../../environments/schema";
 import { setLedgerClaimReader } from "../procedure/open-claims";
+import { printNextStepAfterCommands } from "./checklist/next-step";
 import { cutoverCommand } from "./cutover/command";
 import { inferCutoverClaimFromLedger } from "./cutover/half-done";
 import { moveCommands } from "./data-move/command";
@@ -13,5 +14,6 @@ export const migration = {
     return [cutoverCommand(environment)];
   },
   dataCommands: moveCommands,
+  addHooks: printNextStepAfterCommands,
   pages: renderMigrationRunbooks,
 };

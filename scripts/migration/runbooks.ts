@@ -1,5 +1,6 @@
 /** Generates the migration's pages in docs/runbooks from the step definitions that the commands execute. */
 import type { Environment } from "../../environments/schema";
+import { renderChecklistPage } from "./checklist/page";
 import { cutoverSettings } from "./cutover/settings";
 import { cutoverSteps } from "./cutover/steps/all";
 import { COMPARISON_TIMEOUT } from "./cutover/steps/watch";
@@ -10,11 +11,12 @@ import { renderDataMoveRunbook } from "./data-move/runbook";
 import { GENERATED_PAGE_FOOTER, renderStep, RUNBOOKS_FOLDER, type GeneratedDocsPage } from "../build/runbooks/pages";
 
 /**
- * Renders the data move, cutover and rollback runbooks.
+ * Renders the checklist, and the data move, cutover and rollback runbooks.
  * @param env supplies the commands and thresholds shown; normally the production example
  */
 export function renderMigrationRunbooks(env: Environment): GeneratedDocsPage[] {
   return [
+    renderChecklistPage(),
     { file: `${RUNBOOKS_FOLDER}/data-move.md`, text: renderDataMoveRunbook(moveSettings(env)) },
     { file: `${RUNBOOKS_FOLDER}/cutover.md`, text: renderCutoverRunbook(env) },
     { file: `${RUNBOOKS_FOLDER}/roll-back.md`, text: renderRollbackRunbook(env) },

@@ -30,7 +30,8 @@ function unknownPart(words: readonly string[]): string | undefined {
 }
 
 test("every required runbook exists, and describes the normal state, what to check and what to do", () => {
-  expect(pages.map(({ file }) => file)).toEqual(
+  const runbooks = pages.filter(({ file }) => file.startsWith(RUNBOOKS_FOLDER));
+  expect(runbooks.map(({ file }) => file)).toEqual(
     [
       "data-move",
       "cutover",
@@ -45,7 +46,7 @@ test("every required runbook exists, and describes the normal state, what to che
       "total-loss",
     ].map((name) => `docs/runbooks/${name}.md`),
   );
-  for (const { text } of pages.filter(({ file }) => !file.endsWith("data-move.md"))) {
+  for (const { text } of runbooks.filter(({ file }) => !file.endsWith("data-move.md"))) {
     const steps = text
       .split("\n### ")
       .slice(1)

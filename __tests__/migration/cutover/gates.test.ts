@@ -161,7 +161,7 @@ describe("roll-back triggers", () => {
                 : { verdict: "pass", detail: "" },
             ),
         }),
-      ).toEqual({ outcome: "triggered", step: id, detail: "5 duplicates" });
+      ).toEqual({ outcome: "triggered", step: id, detail: "5 duplicates", changed: expect.any(Boolean) });
       expect(ledger.lines().at(-1)).toBe(`triggered before ${id}`);
       expect(ledger.lines()).not.toContain(`began ${id}`);
     }

@@ -210,7 +210,11 @@ describe("each gate stops the cutover before any harm is done", () => {
           ? { verdict: "fail", detail: "3 duplicate runs in 5 min", mend: "go back" }
           : { verdict: "pass", detail: "" },
       );
-    expect(await perform(ledger, world)).toEqual({ outcome: "triggered", step, detail: "3 duplicate runs in 5 min" });
+    expect(await perform(ledger, world)).toMatchObject({
+      outcome: "triggered",
+      step,
+      detail: "3 duplicate runs in 5 min",
+    });
     expect(await perform(ledger, world, "roll-back")).toEqual({ outcome: "finished" });
     expect([await world.switches(), world.most]).toEqual([LEGACY_SERVES, 1]);
   });

@@ -18,6 +18,7 @@ export const SETTINGS: CutoverSettings = {
   watchPollInterval: Duration.hours(12),
   guardianSilentAfter: Duration.hours(36),
   triggers: TRIGGERS,
+  triggerWindows: {},
   triggerVerdictTimeout: Duration.minutes(12),
   handoverDowntime: Duration.minutes(3),
   trafficRequests: 200,

@@ -104,7 +104,6 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
       ...(differences.length > 0
         ? [`Before the cutover, resolve the differing settings. To list them again: ${gvfx} data move --dry-run`]
         : []),
-      `Next: ${gvfx} status`,
     ].join("\n"),
   );
 }

@@ -29,6 +29,7 @@ export function formatSummary(
     "",
     `Next: ${formatImageBuildCommands(gvfx)}`,
     `Then: ${gvfx} doctor`,
+    "All steps: docs/migrate.md",
   ].join("\n");
 }
 

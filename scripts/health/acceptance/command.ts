@@ -3,7 +3,7 @@
  * sections are open or closed as configured, and how fast a side responds.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname } from "node:path";
 import { Command, Option } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
@@ -17,6 +17,7 @@ import {
   baselineSchema,
   compareWithBaseline,
   measureWorkloads,
+  perfBaselinePath,
   DEFAULT_LOAD_TEST_SETTINGS,
   type LatencyBaseline,
   type LatencyTestWorkload,
@@ -42,8 +43,7 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
     sections = async (connection, expected) =>
       marketSectionChecks(await resolveSectionCheckOptions(connection, expected)),
   } = io;
-  const { workloads = perfWorkloads, baseline: baselineFile = (env) => join(".gvfx", env.name, "perf-baseline.json") } =
-    io;
+  const { workloads = perfWorkloads, baseline: baselineFile = perfBaselinePath } = io;
   const perform = createAcceptanceActionFactory(environment, io);
   return [
     new Command("smoke")

@@ -2,6 +2,7 @@
  * Measures a deployment's latency relative to a recorded baseline, such as legacy's. It compares ratios, because
  * absolute latency depends on the machine.
  */
+import { join } from "node:path";
 import { z } from "zod";
 import { fail, inconclusive, pass } from "../../command/outcome";
 import { pluralize } from "../../command/format";
@@ -136,3 +137,6 @@ export function compareWithBaseline(
   }
   return { checks, figures };
 }
+
+export const perfBaselinePath = ({ name }: { readonly name: string }): string =>
+  join(".gvfx", name, "perf-baseline.json");

@@ -10,6 +10,8 @@ import { EXIT_CODE } from "../../command/exit-codes";
 import { EXIT_CODES } from "../../health/doctor/report";
 import { openProcedureClaims } from "../../procedure/open-claims";
 import { describeUnfinishedClaims, type HeldClaim } from "../../procedure/claims";
+import { isDisposableEnvironment } from "../../systems/connect";
+import { listCutoverWarnings } from "../checklist/progress";
 import type { Connection } from "../../systems/connection";
 import {
   openCutoverLedger,
@@ -145,6 +147,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
       return plan.atItsEnd ? EXIT_CODE.ok : EXIT_CODE.failed;
     }
     const { all } = cutoverSteps(settings);
+    warnBeforeCutover(task, direction);
     const world = session.world();
     logError(formatPlan(plan, all));
     const execution = await runCutover({
@@ -184,6 +187,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
           else logError(plan.problems.join("\n"));
           return EXIT_CODE.failed;
         }
+        warnBeforeCutover(task, plan.plan.direction);
         if (save !== undefined) writeFileSync(save, `${JSON.stringify(plan.plan, null, 2)}\n`);
         task.printResult(plan, () => formatPlan(plan, cutoverSteps(session.settings).all));
         return EXIT_CODE.ok;
@@ -251,6 +255,11 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
       }),
     );
   return command;
+}
+
+function warnBeforeCutover({ env, logError }: CommandContext, direction: CutoverDirection): void {
+  if (direction === "forward" && !isDisposableEnvironment(env))
+    for (const warning of listCutoverWarnings(env)) logError(warning);
 }
 
 function openCutover(connection: Connection, access: CutoverClientsOptions): CutoverSession {

@@ -31,7 +31,7 @@ export function formatPlan({ plan, done }: SuccessfulPlanResult, steps: readonly
 export function formatCutoverResult(
   execution: CutoverRunResult,
   direction: CutoverDirection,
-  { commands, environment }: CutoverSettings,
+  { commands, environment, triggerWindows }: CutoverSettings,
 ): string {
   const rerunCommand = direction === "forward" ? commands.run : commands.rollBack;
   switch (execution.outcome) {
@@ -49,12 +49,20 @@ export function formatCutoverResult(
           : []),
         ...(direction === "forward" ? [`  or roll back: ${commands.rollBack}`] : []),
       ].join("\n");
-    case "triggered":
+    case "triggered": {
+      const failed = Object.entries(triggerWindows).filter(([name]) => execution.detail.includes(name));
+      const minutes = Math.ceil(Math.max(0, ...failed.map(([, window]) => window.seconds)) / 60);
+      const wait = minutes > 0 ? `wait ${minutes}m for the failure to leave the trigger's window, then: ` : "";
       return [
         `A rollback trigger failed, so ${execution.step} was not started: ${execution.detail}`,
-        `  roll back: ${commands.rollBack}`,
-        `  or, once the cause is found and resolved: ${rerunCommand}`,
+        ...(execution.changed
+          ? [`  roll back: ${commands.rollBack}`, `  or resolve the cause, ${wait || "then: "}${rerunCommand}`]
+          : [
+              "  Nothing was changed. A recent restore or restart can cause this.",
+              `  Fix: if ${commands.smoke} passes, ${wait}${rerunCommand}`,
+            ]),
       ].join("\n");
+    }
     case "interrupted":
       return `Interrupted at ${execution.step}. Resume: ${rerunCommand}${direction === "forward" ? `; or roll back: ${commands.rollBack}` : ""}`;
     case "lock-lost":

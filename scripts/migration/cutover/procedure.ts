@@ -51,8 +51,8 @@ export type CutoverRunResult =
       readonly mend: string | undefined;
       /** Whether the operator may override this verdict with `--accept`. */ readonly acceptable: boolean;
     }
-  /** A rollback trigger detected a problem, so `step` was not started. */
-  | { readonly outcome: "triggered"; readonly step: string; readonly detail: string }
+  /** A rollback trigger detected a problem, so `step` was not started. `changed`: a rollback has something to revert. */
+  | { readonly outcome: "triggered"; readonly step: string; readonly detail: string; readonly changed: boolean }
   | { readonly outcome: "interrupted"; readonly step: string }
   /** The ledger's lock or the claim was lost, which stops the run like an interrupt. */
   | { readonly outcome: "lock-lost"; readonly step: string }
@@ -144,7 +144,9 @@ function defineCutoverProcedure<World>(options: CutoverRunOptions<World>): Proce
     const { verdict, detail } = await triggers();
     if (verdict !== "fail") return;
     await record({ kind: "triggered", step, detail });
-    throw new CutoverStopped({ outcome: "triggered", step, detail });
+    const { startedForwardSteps } = replayLedger(entries);
+    const changed = steps.some(({ id, kind }) => kind === "change" && startedForwardSteps.has(id));
+    throw new CutoverStopped({ outcome: "triggered", step, detail, changed });
   }
 
   async function checkGate(step: string, outcome: StepOutcome): Promise<void> {

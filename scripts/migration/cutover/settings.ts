@@ -30,6 +30,8 @@ export interface CutoverSettings {
   readonly guardianSilentAfter: Duration;
   /** Names of the rollback triggers. */
   readonly triggers: readonly string[];
+  /** How long each trigger remembers a failure. */
+  readonly triggerWindows: Readonly<Record<string, Duration>>;
   /**
    * How long a rollback trigger may stay inconclusive before it is considered to have no data. By then, its measurement
    * window would have filled, even after a worker failover.
@@ -77,6 +79,9 @@ export function cutoverSettings(env: Environment): CutoverSettings {
       summaries.milliseconds < MAX_WATCH_POLL_INTERVAL.milliseconds ? summaries : MAX_WATCH_POLL_INTERVAL,
     guardianSilentAfter: Duration.ms(MAX_MISSED_SUMMARIES * summaries.milliseconds),
     triggers: Object.keys(env.cutover.rollback),
+    triggerWindows: Object.fromEntries(
+      Object.entries(env.cutover.rollback).map(([name, { window }]) => [name, window]),
+    ),
     triggerVerdictTimeout: Duration.ms(
       Math.max(...Object.values(env.cutover.rollback).map(({ window }) => window.milliseconds)),
     ).plus(WORKER_DOWNTIME_BUDGET),

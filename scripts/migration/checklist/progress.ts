@@ -1,0 +1,96 @@
+/** Works out how far the migration has come, from the cluster and from the commands that have passed on this machine. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { z } from "zod";
+import { kvPaths } from "../../../contracts/kv";
+import { readText } from "../../../contracts/text-file";
+import type { Environment } from "../../../environments/schema";
+import { gvfxInvocation } from "../../command/invocation";
+import { parseJson } from "../../command/json";
+import { firstDeployMarkerPath } from "../../deploy/first/progress";
+import { perfBaselinePath } from "../../health/acceptance/perf";
+import { hasKitRecord } from "../../keys/kit/status";
+import type { Connection } from "../../systems/connection";
+import { ConsulCluster } from "../../systems/consul/cluster";
+import { replaceFile } from "../../systems/replace-file";
+import { CHECKLIST, type ChecklistCommand, type ChecklistStep, type Milestone } from "./steps";
+
+/** The next step must not delay the result of a command that has already finished. */
+const READ_TIMEOUT_MS = 3_000;
+const RECOMMENDED_BEFORE_CUTOVER: Readonly<Record<string, string>> = {
+  alerts: "no test alert has been delivered, so an outage may not reach you",
+  baseline: "legacy's latency has no baseline, which cannot be recorded after the cutover",
+  kit: "there is no recovery kit, without which no backup can be read",
+};
+
+export interface MigrationProgress {
+  readonly milestones: ReadonlySet<Milestone>;
+  /** The lines of the commands that have passed on this machine. */
+  readonly passed: readonly string[];
+}
+
+const recordPath = ({ name }: Environment): string => join(".gvfx", name, "migration.json");
+
+/** A record that cannot be read counts as empty, which only repeats checks. */
+function readPassed(env: Environment): string[] {
+  const text = existsSync(recordPath(env)) ? readText(recordPath(env)) : "";
+  return z.object({ passed: z.array(z.string()) }).safeParse(parseJson(text)).data?.passed ?? [];
+}
+
+export function savePassed(env: Environment, passed: readonly string[]): void {
+  replaceFile(recordPath(env), `${JSON.stringify({ passed }, null, 2)}\n`);
+}
+
+export function readLocalProgress(env: Environment): MigrationProgress {
+  const milestones = {
+    baseline: existsSync(perfBaselinePath(env)),
+    kit: hasKitRecord(env),
+    retired: env.legacy.retired,
+  };
+  return { milestones: selectReached(milestones), passed: readPassed(env) };
+}
+
+/** @throws Error if Consul cannot be read */
+export async function readProgress(connection: Connection): Promise<MigrationProgress> {
+  const { env } = connection;
+  const { addresses, token, transport } = connection.consul();
+  const consul = new ConsulCluster(addresses, token, { ...transport, signal: AbortSignal.timeout(READ_TIMEOUT_MS) });
+  const keys = kvPaths(env.nomad.namespace);
+  const entries = await consul.readAll(keys.workerOwner, keys.traffic, keys.dataMove, `${keys.evidence}/watch`);
+  const [owner, traffic, move, watch] = entries.map(({ Value }) => Value);
+  const { milestones, passed } = readLocalProgress(env);
+  const reached = selectReached({
+    // The last stack creates the switches.
+    deployed: Boolean(owner) && !existsSync(firstDeployMarkerPath(env)),
+    moved: move === "pass",
+    "cut-over": traffic === "nomad" && watch === "pass",
+  });
+  return { milestones: new Set([...milestones, ...reached]), passed };
+}
+
+const selectReached = (milestones: Partial<Record<Milestone, boolean>>): Set<Milestone> =>
+  new Set(Object.entries(milestones).flatMap(([name, isReached]) => (isReached ? [name as Milestone] : [])));
+
+/** Returns the step's commands that are left to run. */
+export function listRemaining(step: ChecklistStep, { milestones, passed }: MigrationProgress): ChecklistCommand[] {
+  const isReached = (milestone: Milestone | undefined): boolean => milestone !== undefined && milestones.has(milestone);
+  // The environment file exists, or there would be no progress to read.
+  if (step.id === "init" || isReached(step.provenBy) || isReached(step.supersededBy)) return [];
+  return step.commands.filter(({ line }) => step.provenBy !== undefined || !passed.includes(line));
+}
+
+export function formatCommand({ name }: Environment, { line }: ChecklistCommand): string {
+  return `${gvfxInvocation(name)} ${line.replace("--confirm production", `--confirm ${name}`)}`;
+}
+
+/** Returns a warning for each precaution that is missing before a cutover. */
+export function listCutoverWarnings(env: Environment, progress = readLocalProgress(env)): string[] {
+  return CHECKLIST.filter(({ id }) => id in RECOMMENDED_BEFORE_CUTOVER).flatMap((step) =>
+    listRemaining(step, progress)
+      .slice(-1)
+      .map(
+        (command) =>
+          `Warning: on this machine, ${RECOMMENDED_BEFORE_CUTOVER[step.id]}.\nFix: ${formatCommand(env, command)}`,
+      ),
+  );
+}

@@ -1,0 +1,188 @@
+/** The migration's checklist. docs/migrate.md and the CLI's next step both come from it. */
+
+/** What the cluster, the environment and this machine's files show, whichever machine ran the commands. */
+export type Milestone = "deployed" | "baseline" | "moved" | "kit" | "cut-over" | "retired";
+
+export interface ChecklistCommand {
+  /** The arguments of gvfx. */
+  readonly line: string;
+  /** Tells a run that counts from another run of the same command. @default every run counts */
+  readonly counts?: (options: Readonly<Record<string, unknown>>) => boolean;
+  /** The exit statuses with which the command has passed. @default [0] */
+  readonly passes?: readonly number[];
+}
+
+export interface ChecklistStep {
+  readonly id: string;
+  readonly phase: number;
+  readonly title: string;
+  readonly instructions?: string;
+  readonly commands: readonly ChecklistCommand[];
+  readonly expected: string;
+  /** @default trading continues */
+  readonly downtime?: string;
+  /** @default nothing to undo */
+  readonly undo?: string;
+  /** The step is done exactly if this holds. @default once each command has passed on this machine */
+  readonly provenBy?: Milestone;
+  /** The step is no longer needed once this holds. */
+  readonly supersededBy?: Milestone;
+  /** A command's pass counts only while this holds. */
+  readonly requires?: Milestone;
+}
+
+export const PHASES = [
+  "Cluster",
+  "Images",
+  "Jobs",
+  "Data plane",
+  "Secrets",
+  "Cutover",
+  "Acceptance",
+  "Rollback, or retirement",
+];
+
+const APP = "../tv-goldviewfx";
+const commands = (...lines: string[]): ChecklistCommand[] => lines.map((line) => ({ line }));
+
+export const CHECKLIST: readonly ChecklistStep[] = [
+  {
+    id: "init",
+    phase: 0,
+    title: "Describe your machines",
+    instructions:
+      "Replace S3_URL with an address such as `https://s3.example.com/BUCKET/production`, and REGION with its region.",
+    commands: commands(
+      "init --set dataPlane.backup.s3.repository=s3:S3_URL --set dataPlane.backup.s3.region=REGION --set alerts.deadManUrl.secret=DEAD_MAN_URL",
+    ),
+    expected: "it prompts for the machines, and writes `gvfx.production.ts`",
+    undo: "delete that file",
+  },
+  {
+    id: "images",
+    phase: 1,
+    title: "Build and push the app's images",
+    commands: commands(`images build --source ${APP}`, `images push --source ${APP}`),
+    expected: "three digests in `images.lock.json`",
+    supersededBy: "deployed",
+  },
+  {
+    id: "doctor",
+    phase: 2,
+    title: "Check the machines",
+    instructions: "Apply each fix that it prints, and repeat.",
+    commands: [{ line: "doctor", passes: [0, 3] }],
+    expected: "no check fails. Some stay inconclusive until the deploy",
+    supersededBy: "deployed",
+  },
+  {
+    id: "deploy",
+    phase: 2,
+    title: "Deploy the four stacks",
+    instructions:
+      "It prompts for the secrets that the file lacks, and before each plan. Afterwards, commit the new files.",
+    commands: commands(`deploy --dotenv ${APP}/backend/.env`),
+    expected: "a healthy platform beside legacy",
+    undo: "no command; legacy is unaffected, but [tags and an adoption](guides/deploy.md#before-the-first-deploy) stay",
+    provenBy: "deployed",
+  },
+  {
+    id: "alerts",
+    phase: 2,
+    title: "Test the alerts",
+    commands: commands("alerts test"),
+    expected: "your phone shows a critical alert",
+  },
+  {
+    id: "baseline",
+    phase: 2,
+    title: "Record legacy's latency",
+    instructions: "This is impossible after the cutover.",
+    commands: commands("perf --side legacy --record"),
+    expected: "no request fails, and it names the baseline's file",
+    provenBy: "baseline",
+    supersededBy: "cut-over",
+  },
+  {
+    id: "move",
+    phase: 3,
+    title: "Move the data",
+    instructions: "The dry run estimates the halt. Close your positions first, because nothing manages them meanwhile.",
+    commands: commands(`data move --app-source ${APP} --dry-run`, `data move --app-source ${APP}`),
+    expected: "legacy runs on the platform's databases",
+    downtime: "stops, for over an hour with several GB",
+    undo: "`gvfx data move undo`",
+    provenBy: "moved",
+  },
+  {
+    id: "backfill",
+    phase: 3,
+    title: "Load the market history",
+    commands: [{ line: "data backfill --gold", passes: [0, 1] }],
+    expected: "exit status 0, or 1 for gaps that Nomad's worker fills during the cutover",
+    supersededBy: "cut-over",
+  },
+  {
+    id: "off-site",
+    phase: 3,
+    title: "Verify the off-site backup",
+    commands: [{ line: "data backups --from s3", counts: ({ from }) => from === "s3" }],
+    expected: "a recoverable range, within ten minutes",
+  },
+  {
+    id: "kit",
+    phase: 4,
+    title: "Create a recovery kit",
+    instructions: "Store it away from this machine and from its passphrase. No backup can be read without it.",
+    commands: commands("secrets check", "kit create ~/gvfx-before-cutover.age"),
+    expected: "no required secret is missing, and the kit is verified",
+    provenBy: "kit",
+  },
+  {
+    id: "cutover",
+    phase: 5,
+    title: "Cut over",
+    instructions:
+      "It moves the worker and the traffic, watches for 48 hours, and stops legacy. You can interrupt it, and rerun it to resume.",
+    commands: commands("cutover run"),
+    expected: "every gate passes",
+    downtime: "continues, but ingestion pauses for seconds",
+    undo: "`gvfx cutover roll-back`, from any step and without losing data",
+    provenBy: "cut-over",
+  },
+  {
+    id: "checks",
+    phase: 6,
+    title: "Check the result",
+    commands: [
+      ...commands("smoke", "lease status", "sections", "data coverage --gold --wait 20m"),
+      { line: "perf", counts: ({ record, side }) => !record && side === "nomad" },
+    ],
+    expected: "each passes",
+    requires: "cut-over",
+  },
+  {
+    id: "drills",
+    phase: 6,
+    title: "Rehearse failures",
+    commands: commands("drill failover --confirm production", "drill data-plane --confirm production"),
+    expected: "both pass, and revert their changes",
+    downtime: "stops for seconds while the databases restart",
+    requires: "cut-over",
+  },
+  {
+    id: "retire",
+    phase: 7,
+    title: "Retire legacy",
+    instructions:
+      "Until now, step 11 can be undone. Once you no longer need that, add `retired: true` to `legacy` in `gvfx.production.ts`.",
+    commands: commands("deploy", "kit create ~/gvfx-migrated.age", "status"),
+    expected: "`Healthy.`, without a next step",
+    downtime: "continues",
+    undo: "remove that field, and deploy",
+    provenBy: "retired",
+  },
+];
+
+/** Returns the command's name without its arguments, such as "data move". */
+export const nameCommand = ({ line }: ChecklistCommand): string => line.replace(/ [-~].*/, "");
