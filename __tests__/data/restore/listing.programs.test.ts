@@ -158,21 +158,25 @@ jest.setTimeout(120_000);
     });
   });
 
-  test("--to takes a time and a node; a time outside the range is refused", async () => {
+  test.each([
+    ["--time", "--node"],
+    ["--to", "--to"],
+    ["--time", "--to"],
+  ])("%s takes a time and %s a node; a time outside the range is refused", async (time, node) => {
     const { out } = await gvfx([
       "restore",
       "--plan",
       "--json",
-      "--to",
+      time,
       "2024-11-26 10:05:00.123456+07",
-      "--to",
+      node,
       "server-2",
     ]);
     expect(JSON.parse(out).plan.request).toMatchObject({
       target: "server-2",
       point: { replay: { to: "2024-11-26T03:05:00.123Z", source: { kind: "snapshot" } } },
     });
-    expect(await gvfx(["restore", "--to", "2024-11-26T02:00Z"])).toMatchObject({
+    expect(await gvfx(["restore", time, "2024-11-26T02:00Z"])).toMatchObject({
       code: 2,
       errors: expect.stringMatching(/recoverable: 2024-11-26T03:00:00Z to .*\nFix: /),
     });
@@ -184,6 +188,8 @@ jest.setTimeout(120_000);
     ["2999-01-01T00:00Z"],
     [UNTIL, "--undo"],
     [UNTIL, "--at", "1h"],
+    [UNTIL, "--time", "2024-11-26T03:01Z"],
+    [UNTIL, "--node", "witness"],
   ])("--to %s is refused before any node is contacted", async (...args) => {
     expect(await gvfx(["restore", "--to", ...args])).toMatchObject({
       code: 2,

@@ -1,0 +1,100 @@
+/** docs/migrate.md, and the next step that the CLI names. The acceptance run executes the page in a lab. */
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Command } from "commander";
+import { parseEnvironment } from "../../environments/parse";
+import { formatNextStep, printNextStepAfterCommands, recordResult } from "../../scripts/migration/checklist/next-step";
+import { listCutoverWarnings, readLocalProgress } from "../../scripts/migration/checklist/progress";
+import type { Milestone } from "../../scripts/migration/checklist/steps";
+import { CHECKLIST_PAGE, readChecklist } from "../build/docs/checklist-page";
+import { colocated } from "../environments/colocated";
+import { somebodys } from "../environments/somebody";
+
+const env = parseEnvironment("production", somebodys(colocated));
+const progress = (milestones: Milestone[], passed: string[] = []) => ({ milestones: new Set(milestones), passed });
+const stepNumber = (text = "") => Number(/^Next: step (\d+) /m.exec(text)?.[1]);
+const BEFORE_CUTOVER: Milestone[] = ["deployed", "baseline", "moved", "kit"];
+const LOCAL_CHECKS = ["alerts test", "data backfill --gold", "data backups --from s3"];
+
+test("the page has at most 900 words, and each step says what to expect, whether trading stops and how to undo it", () => {
+  const page = readFileSync(CHECKLIST_PAGE, "utf8");
+  expect(page.trim().split(/\s+/).length).toBeLessThanOrEqual(900);
+  expect(page.match(/^## Phase \d/gm)).toHaveLength(8);
+  expect(readChecklist()).toHaveLength(page.match(/^### /gm)!.length);
+  for (const { text } of readChecklist()) expect(text).toMatch(/\*\*Expected:\*\* .*\*\*Trading\*\* .*\*\*Undo:\*\* /);
+});
+
+test.each<[Milestone[], string[], string]>([
+  [[], [], "images build"],
+  [["deployed"], [], "alerts test"],
+  [["deployed"], ["alerts test"], "perf --side legacy --record"],
+  [["deployed", "baseline", "moved"], ["alerts test"], "data backfill --gold"],
+  [["deployed", "baseline", "moved"], LOCAL_CHECKS, "kit create"],
+  [BEFORE_CUTOVER, LOCAL_CHECKS, "cutover run"],
+  // The baseline can no longer be recorded.
+  [["deployed", "moved", "kit", "cut-over"], LOCAL_CHECKS, "smoke"],
+])("with %j reached and %j passed, the next step runs %s", (milestones, passed, command) => {
+  const text = formatNextStep(env, progress(milestones, passed));
+  expect(text).toContain(command);
+  expect(readChecklist()[stepNumber(text) - 1].commands.join()).toContain(command);
+});
+
+test.each([
+  ["alerts test", {}, 0, ["alerts test"]],
+  ["alerts test", {}, 1, []],
+  ["data backups", { from: "local" }, 0, []],
+  ["data backups", { from: "s3" }, 0, ["data backups --from s3"]],
+  // Before the cutover, it says nothing about the result.
+  ["smoke", {}, 0, []],
+])("%s with %j and exit status %i records %j", (name, options, exitCode, passed) => {
+  expect(recordResult(progress(BEFORE_CUTOVER), { name, options, exitCode }).passed).toEqual(passed);
+});
+
+test("a rollback discards the acceptance checks that had passed", () => {
+  const rollback = { name: "cutover roll-back", options: {}, exitCode: 0 };
+  expect(recordResult(progress(BEFORE_CUTOVER, ["alerts test", "smoke"]), rollback).passed).toEqual(["alerts test"]);
+});
+
+test("the cutover warns of each missing precaution, and of no other", () => {
+  expect(listCutoverWarnings(env, progress(["deployed"]))).toEqual(
+    ["alerts test", "perf --side legacy --record", "kit create"].map((fix) => expect.stringContaining(fix)),
+  );
+  expect(listCutoverWarnings(env, progress(["baseline", "kit"], ["alerts test"]))).toEqual([]);
+});
+
+describe("after a command", () => {
+  const root = process.cwd();
+  beforeEach(() => process.chdir(mkdtempSync(join(tmpdir(), "gvfx-checklist-"))));
+  afterEach(() => {
+    const folder = process.cwd();
+    process.chdir(root);
+    rmSync(folder, { recursive: true });
+  });
+
+  const deployed = async () => ({ ...readLocalProgress(env), milestones: new Set<Milestone>(["deployed"]) });
+  async function run(line: string, environment = env, read = deployed): Promise<string> {
+    const program = new Command();
+    program.command("status").option("--json").action(jest.fn());
+    program.command("logs").action(jest.fn());
+    program.command("alerts").command("test").action(jest.fn());
+    let written = "";
+    printNextStepAfterCommands(program, () => environment, { read, write: (text) => void (written += text) });
+    await program.parseAsync(line.split(" "), { from: "user" });
+    return written;
+  }
+
+  test("a pass is remembered for the next command", async () => {
+    const numbers = [await run("status"), await run("alerts test"), await run("status")].map(stepNumber);
+    expect(numbers).toEqual([5, 6, 6]);
+  });
+
+  test("JSON, an unrelated command and a finished migration get no next step", async () => {
+    const retired = { ...env, legacy: { ...env.legacy, retired: true } };
+    expect([await run("status --json"), await run("logs"), await run("status", retired)]).toEqual(["", "", ""]);
+  });
+
+  test("the next step is reported as unknown while Consul is down", async () => {
+    expect(await run("status", env, () => Promise.reject(new Error("no leader")))).toMatch(/unknown: no leader/);
+  });
+});
