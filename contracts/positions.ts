@@ -1,4 +1,4 @@
-/** A reading of the open positions in the app's books and at the exchange (docs/guides/positions.md). */
+/** A reading of the open positions in the app's books and at the exchange (docs/guides/trading.md#positions). */
 
 /** Path at which each API replica responds to GET with a new {@link PositionsReading}. It needs the API's token. */
 export const POSITIONS_PATH = "/.gvfx/positions";

@@ -14,8 +14,8 @@ export const STALE_COLLATIONS_QUERY =
   "SELECT string_agg(datname, ', ' ORDER BY datname) FROM pg_database " +
   "WHERE datallowconn AND datcollversion IS DISTINCT FROM pg_database_collation_actual_version(oid)";
 
-export const UPGRADE_GUIDE = "docs/guides/postgres.md#another-major-or-collation-version";
-export const REINDEX_GUIDE = "docs/guides/postgres.md#rebuild-the-indexes";
+export const UPGRADE_GUIDE = "docs/guides/maintenance.md#another-major-or-collation-version";
+export const REINDEX_GUIDE = "docs/guides/maintenance.md#rebuild-the-indexes";
 
 /** Connection pool size of each backend job's process, as in the app's own deployment. */
 export const BACKEND_JOB_POOL = 2;

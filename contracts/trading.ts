@@ -1,4 +1,4 @@
-/** Paths and status of a trading halt, shared by the gateway and the CLI (docs/guides/trading-halt.md). */
+/** Paths and status of a trading halt, shared by the gateway and the CLI (docs/guides/trading.md#halt-and-resume-trading). */
 
 /**
  * Path at which the gateway itself responds to GET with `{ "trading": "halted" | "open", "inFlight": <requests that may

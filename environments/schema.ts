@@ -96,7 +96,7 @@ export const environmentSchema = z.strictObject({
    */
   marketDataRepair: withExample(z.boolean(), false).optional(),
   /**
-   * The comparison of the app's positions with the exchange's (docs/guides/positions.md). If omitted, every symbol is
+   * The comparison of the app's positions with the exchange's (docs/guides/trading.md#positions). If omitted, every symbol is
    * compared.
    */
   positions: z

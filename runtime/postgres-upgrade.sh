@@ -1,6 +1,6 @@
 #!/bin/bash
 # Usage: postgres-upgrade.sh VOLUME OLD_IMAGE NEW_IMAGE
-# Copies the stopped Postgres into a new cluster of another image (docs/guides/postgres.md). Runs as root on the data
+# Copies the stopped Postgres into a new cluster of another image (docs/guides/maintenance.md#postgres). Runs as root on the data
 # node. A dump needs no image with both versions, as pg_upgrade does, and rebuilds every index with the new collation.
 #
 # The old cluster is renamed first and the new one last, so a job that starts in between refuses an empty volume.

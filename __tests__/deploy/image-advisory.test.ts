@@ -12,7 +12,7 @@ const describePin = (source: string | null) =>
 test.each(["RELEASE.2025-09-07T16-13-09Z", "RELEASE.2026-10-26T00-00-00Z", "RELEASE.2026-11-09T00-00-00Z-amd64"])(
   "a pin of %s gets the README's upgrade command",
   (source) => {
-    const [resolve] = /images resolve .*/.exec(readCommands("images/README.md", "Upgrade the object store"))!;
+    const [resolve] = /images resolve .*/.exec(readCommands("CHANGELOG.md", "Upgrade the object store"))!;
     expect(describePin(source)).toContain(`Fix: gvfx ${resolve} &&`);
   },
 );
@@ -28,7 +28,7 @@ test("status prints the warning, and stays healthy", () => {
   expect(warned.problems).toEqual([]);
 });
 
-const guidePolicy = /<<EOF\n([^]*?)\nEOF/.exec(readCommands("docs/guides/off-site.md", "Create the nodes' key"))![1];
+const guidePolicy = /<<EOF\n([^]*?)\nEOF/.exec(readCommands("docs/guides/backup.md", "Create the nodes' key"))![1];
 
 test.each([
   ["Convex", CONVEX_POLICY],

@@ -1,7 +1,7 @@
 /** The code that the guide to changing the app shows. */
 import { readFileSync } from "node:fs";
 
-export const GUIDE = "docs/guides/change-the-app.md";
+export const GUIDE = "docs/guides/app.md";
 export const [DECLARATIONS, MARKETS] = [...readFileSync(GUIDE, "utf8").matchAll(/```ts\n([^]*?)```/g)].map(
   ([, code]) => code,
 );

@@ -19,7 +19,7 @@ const IMAGE = "postgres:17-bookworm";
 /** Set it to a local image of another version to test a real upgrade. */
 const NEW_IMAGE = process.env.GVFX_TEST_POSTGRES_IMAGE ?? IMAGE;
 const SERVER = `postgres-test-${process.pid}`;
-const GUIDE = "docs/guides/postgres.md";
+const GUIDE = "docs/guides/maintenance.md";
 const ROWS = "SELECT count(*), md5(string_agg(pair, '' ORDER BY pair)) FROM trades";
 
 describeWithEngine("Postgres maintenance", [IMAGE], () => {

@@ -1,6 +1,6 @@
 /**
  * HAProxy rules that stop pages on other origins from using the app through a visitor's browser
- * (docs/guides/security.md).
+ * (docs/guides/network.md#who-can-reach-what).
  */
 import { serviceName } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";

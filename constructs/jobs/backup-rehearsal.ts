@@ -1,6 +1,6 @@
 /**
  * The periodic job that restores the newest recovery point of one repository, verifies it, and deletes it. Its tasks work
- * one after the other: `fetch`, `database`, `report`. See docs/guides/rehearsals.md.
+ * one after the other: `fetch`, `database`, `report`. See docs/guides/backup.md#restore-rehearsals.
  */
 import { BACKUP_MOUNT, LOCAL_REPOSITORY, RUN_FOLDER } from "../../contracts/backup";
 import { REHEARSAL_DUE_FILE, REHEARSED_FILE_PREFIX, VERIFIED_FILE_PREFIX } from "../../contracts/backup-rehearsal";

@@ -1,4 +1,4 @@
-/** The periodic job that applies `marketDataRetention`. See docs/guides/disk-space.md. */
+/** The periodic job that applies `marketDataRetention`. See docs/guides/maintenance.md#disk-space. */
 import { imageReference, type ImageLock } from "../../contracts/images";
 import { FEED_RECORDS } from "../../contracts/markets";
 import { JOBS, serviceName } from "../../contracts/services";

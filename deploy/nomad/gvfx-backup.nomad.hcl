@@ -206,7 +206,7 @@ job "gvfx-backup" {
             local status=$? page
             page=$(sed -n 's|.*checksum verification failed in file "\./\([^"]*\)", \(block [0-9]*\).*|\2 of \1|p' "$errors")
             [ -z "$page" ] || echo "the live database is corrupt (wrong checksum in $${page%%$'\n'*}), so no base backup is stored. \
-          Fix: docs/guides/postgres.md#a-corrupt-page" >&2
+          Fix: docs/guides/maintenance.md#a-corrupt-page" >&2
             return "$status"
           }
 
@@ -1102,7 +1102,7 @@ job "gvfx-backup" {
               [ "$(surplus_mib)" -lt 0 ] && store_rest "$1" &&
               [ $(($(surplus_mib) + $(du -sk "$streams/$1" | cut -f 1) / 1024)) -ge 0 ] || return 0
             echo "it filled the backup disk" >"$streams/$1/ended"
-            echo "the stream $1 filled the backup disk and was ended. Fix: docs/guides/disk-space.md" >>"$steps/stream-warning"
+            echo "the stream $1 filled the backup disk and was ended. Fix: docs/guides/maintenance.md#disk-space" >>"$steps/stream-warning"
           }
 
           retire_streams() {

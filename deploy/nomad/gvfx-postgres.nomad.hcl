@@ -206,7 +206,7 @@ job "gvfx-postgres" {
           require_same() {
             [ -s "$2" ] && [ "$(cat "$2")" != "$3" ] || return 0
             echo "postgres: the data has $1 $(cat "$2"), but this image has $3 and would misread it. Nothing was changed." >&2
-            echo "postgres: Fix: pin an image that matches the data and deploy data-plane, or follow docs/guides/postgres.md#another-major-or-collation-version" >&2
+            echo "postgres: Fix: pin an image that matches the data and deploy data-plane, or follow docs/guides/maintenance.md#another-major-or-collation-version" >&2
             exit 78
           }
           collation=$(getconf GNU_LIBC_VERSION 2>/dev/null || echo musl)
@@ -232,7 +232,7 @@ job "gvfx-postgres" {
             fi
             stale=$(sql -c "SELECT string_agg(datname, ', ' ORDER BY datname) FROM pg_database WHERE datallowconn AND datcollversion IS DISTINCT FROM pg_database_collation_actual_version(oid)")
             if [ -n "$stale" ]; then
-              echo "postgres: the indexes of $stale were built with another collation version. Fix: docs/guides/postgres.md#rebuild-the-indexes" >&2
+              echo "postgres: the indexes of $stale were built with another collation version. Fix: docs/guides/maintenance.md#rebuild-the-indexes" >&2
             elif [ ! -s "$PGDATA/gvfx-collation" ]; then
               echo "$collation" >"$PGDATA/gvfx-collation"
             fi

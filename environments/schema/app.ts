@@ -1,4 +1,4 @@
-/** Schema of the settings, secrets and jobs that the app has gained: docs/guides/change-the-app.md. */
+/** Schema of the settings, secrets and jobs that the app has gained: docs/guides/app.md#change-the-app. */
 import * as z from "zod";
 import { APP_SERVICES } from "../../contracts/services";
 import { count, dnsLabel, duration, size, withExample } from "./fields";

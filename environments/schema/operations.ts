@@ -19,7 +19,7 @@ export const terraformBackendSchema = z.discriminatedUnion("kind", [
   z.strictObject({
     /** Where Terraform state is stored: local files or HCP Terraform. */
     kind: z.literal("local"),
-    /** Directory of the state files, which contain secrets (docs/guides/terraform-state.md). */
+    /** Directory of the state files, which contain secrets (docs/guides/deploy.md#terraform-state). */
     folder: nonEmpty(".gvfx/state"),
   }),
   z.strictObject({

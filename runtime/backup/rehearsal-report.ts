@@ -90,7 +90,7 @@ async function publishVerdict(
           Seconds: String(Math.round(context.now() / 1000 - Number(began))),
         };
   const subject = `the restore rehearsal from the ${repository === "s3" ? "off-site" : "local"} repository`;
-  const summary = `${subject} failed: ${results.Failure}. See docs/guides/rehearsals.md`;
+  const summary = `${subject} failed: ${results.Failure}. See docs/guides/backup.md#restore-rehearsals`;
   const alert =
     results.Failure === undefined ? undefined : { source: REHEARSAL_JOB, severity: "critical", summary, repository };
   recordRunOutcome(settings.volume, `rehearsal-${repository}`, alert !== undefined);

@@ -1,4 +1,4 @@
-/** Compares the app's positions with the exchange's through each API replica (docs/guides/positions.md). */
+/** Compares the app's positions with the exchange's through each API replica (docs/guides/trading.md#positions). */
 import { describeError } from "../shared/errors";
 import type { AllocationWithPorts } from "../shared/nomad-types";
 import { formatSize, toExchangeSymbol, type PositionComparison } from "../shared/position-comparison";

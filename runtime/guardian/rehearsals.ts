@@ -10,7 +10,7 @@ import { parsePastTime } from "../shared/clock-skew";
 /** Time allowed beyond the interval: for the base backup, the hourly schedule, a throttled restore and one retry. */
 const GRACE_MS = 6 * 3_600_000;
 
-export const REHEARSAL_GUIDE = "docs/guides/rehearsals.md";
+export const REHEARSAL_GUIDE = "docs/guides/backup.md#restore-rehearsals";
 export const REHEARSAL_TITLES = { local: "local restore rehearsal", s3: "off-site restore rehearsal" } as const;
 
 /** Milliseconds between the rehearsals of each configured repository. */

@@ -21,7 +21,8 @@ const OUTLIERS = 2;
 const STALE_AFTER_MS = 15 * 60_000;
 
 export const DISK_ALERT_DAYS = 14;
-export const DISK_FIX = "set or shorten marketDataRetention, or enlarge the disk (docs/guides/disk-space.md)";
+export const DISK_FIX =
+  "set or shorten marketDataRetention, or enlarge the disk (docs/guides/maintenance.md#disk-space)";
 export const DISK_TITLES = { data: "Postgres and object store volumes", backup: "backup volume" } as const;
 
 export interface DiskLimits {

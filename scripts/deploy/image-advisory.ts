@@ -15,6 +15,6 @@ export function describeImageAdvisory({ minio }: ImageLock, gvfx: string): strin
     `Warning: the object store is pinned to ${release}, which has the critical advisory SN-2026-020: ` +
     "a key that may delete in one bucket can erase object versions in all.\n" +
     `Fix: ${gvfx} images resolve minio=${SILO.tag} minioClient=${SILO.tag} && ${gvfx} deploy data-plane app\n` +
-    "For MinIO or a mirrored image, see images/README.md#upgrade-the-object-store"
+    "For MinIO or a mirrored image, see CHANGELOG.md#upgrade-the-object-store"
   );
 }

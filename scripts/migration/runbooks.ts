@@ -1,7 +1,7 @@
 /** Generates the migration's pages in docs/runbooks from the step definitions that the commands execute. */
 import type { Environment } from "../../environments/schema";
 import { renderChecklistPage } from "./checklist/page";
-import { cutoverSettings } from "./cutover/settings";
+import { cutoverSettings, type CutoverSettings } from "./cutover/settings";
 import { cutoverSteps } from "./cutover/steps/all";
 import { COMPARISON_TIMEOUT } from "./cutover/steps/watch";
 import { ROLLBACK_TRIGGER_DESCRIPTIONS } from "./cutover/triggers";
@@ -23,8 +23,14 @@ export function renderMigrationRunbooks(env: Environment): GeneratedDocsPage[] {
   ];
 }
 
-function renderCutoverRunbook(env: Environment): string {
+/** A runbook is for every operator, so it does not log in to the example's legacy host. */
+function readRunbookSettings(env: Environment): CutoverSettings {
   const settings = cutoverSettings(env);
+  return { ...settings, commands: { ...settings.commands, seeLegacyWorker: settings.commands.lease } };
+}
+
+function renderCutoverRunbook(env: Environment): string {
+  const settings = readRunbookSettings(env);
   const { plan, run, status, lease } = settings.commands;
   return [
     "# Cutover from legacy to Nomad",
@@ -104,7 +110,7 @@ function renderCutoverRunbook(env: Environment): string {
 }
 
 function renderRollbackRunbook(env: Environment): string {
-  const settings = cutoverSettings(env);
+  const settings = readRunbookSettings(env);
   const { rollBack, status } = settings.commands;
   return [
     "# Rollback to legacy",

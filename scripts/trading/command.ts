@@ -144,4 +144,4 @@ export function createTradingCommand(environment: () => Environment, io: Trading
 const CREDENTIALS_HELP = `
 The gateways' layer needs CONSUL_HTTP_TOKEN (the cutover operator's). The kill switch needs API_TOKEN, a token that
 reads it from the secret store, or SSH to the data node. Tokens that are not set come from a local Terraform state.
-See docs/guides/trading-halt.md.`;
+See docs/guides/trading.md#halt-and-resume-trading.`;

@@ -7,6 +7,7 @@ const read = (file: string): string => readFileSync(join(root, file), "utf8");
 const FOLDERS = ["bindings", "constructs", "contracts", "docs", "environments", "images", "lab", "runtime", "scripts"];
 const files = [
   "README.md",
+  "CHANGELOG.md",
   "CONTRIBUTING.md",
   ...FOLDERS.flatMap((folder) =>
     readdirSync(join(root, folder), { withFileTypes: true, recursive: true })
@@ -53,19 +54,28 @@ test("every page is linked from another one", () => {
 
 test("messages refer only to existing pages and headings", () => {
   const sources = files.filter((file) =>
-    /^(scripts|constructs|runtime|contracts|environments)\/.*\.(ts|mjs)$/.test(file),
+    /^(scripts|constructs|runtime|contracts|environments)\/.*\.(ts|mjs|sh)$/.test(file),
   );
   const named = sources.flatMap((file) =>
-    [...read(file).matchAll(/\b(docs\/[\w/-]+\.md)(?:, \\?"([A-Z][^"\\]+)\\?")?/g)].map(([, page, heading]) => ({
-      file,
-      page,
-      heading,
-    })),
+    [...read(file).matchAll(/\b(docs\/[\w/-]+\.md)(?:#([\w-]+))?(?:, \\?"([A-Z][^"\\]+)\\?")?/g)].map(
+      ([, page, fragment, heading]) => ({
+        file,
+        page,
+        heading: fragment ?? (heading && anchor(heading)),
+      }),
+    ),
   );
   expect(named.length).toBeGreaterThan(40);
   const missing = named.filter(
     ({ page, heading }) =>
-      !existsSync(join(root, page)) || (heading !== undefined && !headingsOf(page).includes(heading)),
+      !existsSync(join(root, page)) || (heading !== undefined && !headingsOf(page).map(anchor).includes(heading)),
   );
   expect(missing).toEqual([]);
+});
+
+test("no guide repeats a heading, so that each anchor names one section", () => {
+  const repeated = pages
+    .filter((page) => page.startsWith("docs/guides/"))
+    .flatMap((page) => headingsOf(page).filter((heading, index, all) => all.indexOf(heading) !== index));
+  expect(repeated).toEqual([]);
 });

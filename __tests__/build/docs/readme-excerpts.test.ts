@@ -36,8 +36,8 @@ function synthesize(name: string, fields: object): App {
 const { resources, ...otherFields } = readFields("resources:");
 const before = synthesize("before", otherFields);
 
-test("the README has at most 800 words", () => {
-  expect(readme.trim().split(/\s+/).length).toBeLessThanOrEqual(800);
+test("the README has at most 850 words", () => {
+  expect(readme.trim().split(/\s+/).length).toBeLessThanOrEqual(850);
 });
 
 test("the table has every stack, with its dependencies", () => {

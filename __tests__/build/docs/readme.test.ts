@@ -4,7 +4,7 @@ import { readReadmeCommands } from "./readme-commands";
 const gvfx = (command: string) => `npm run gvfx -- ${command}`;
 
 test("the daily commands are release, roll back, halt and logs", () => {
-  expect(readReadmeCommands("daily commands").map((line) => line.replace(/ --\w.*/, ""))).toEqual(
+  expect(readReadmeCommands("## Daily commands").map((line) => line.replace(/ --\w.*/, ""))).toEqual(
     ["release", "release roll-back", "trading halt", "logs api"].map(gvfx),
   );
 });

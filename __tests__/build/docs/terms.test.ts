@@ -11,6 +11,7 @@ const below = (folder: string, extension: string) =>
     .map((file) => `${folder}/${file}`);
 const files = [
   "README.md",
+  "CHANGELOG.md",
   "CONTRIBUTING.md",
   ...below("images", ".md"),
   ...below("lab", ".md"),

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import type { S3Key } from "../../../scripts/health/doctor/checks/backup-bucket-probe";
 import type { MinioServer } from "./minio-server";
 
-const GUIDE = "docs/guides/off-site.md";
+const GUIDE = "docs/guides/backup.md";
 
 /** Returns the shell blocks below a heading. */
 export function readCommands(page: string, heading: string): string {

@@ -8,7 +8,7 @@ import { everything, pinned } from "../../jobs/worked-example";
 const [task] = trimJob(everything, pinned).group.tasks;
 const { PGHOST: _host, PGPORT: _port, ...variables } = task.env!;
 
-export const GUIDE = readFileSync(join(__dirname, "../../../docs/guides/disk-space.md"), "utf8");
+export const GUIDE = readFileSync(join(__dirname, "../../../docs/guides/maintenance.md"), "utf8");
 /** The task's script and variables, for the server at PGHOST and PGPORT. */
 export const TRIM_COMMAND = [
   ...Object.entries({ ...variables, PGUSER: "postgres", APP_DB_PASSWORD: "" }).map(

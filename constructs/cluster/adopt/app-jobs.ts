@@ -20,4 +20,4 @@ export const APP_JOBS_RISK = "The platform's worker would run beside theirs";
 export const APP_JOBS_FIX =
   "Deploy to other machines, because the platform does not migrate from these jobs. " +
   "Keep their Convex, Postgres and object store running: they hold the app's data. " +
-  "If a job is only a leftover of an app that now runs elsewhere, see docs/guides/adopt.md";
+  "If a job is only a leftover of an app that now runs elsewhere, see docs/guides/adopt.md#adopt-a-nomad-cluster";

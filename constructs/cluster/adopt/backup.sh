@@ -50,7 +50,7 @@ keep() {
     while IFS= read -r path; do keep_file "$path"; done
   printf '%s\n' "$adopted_config" | cat "$work/replaced" - >"$kept/replaced"
   {
-    printf '%s\n' '#!/bin/sh' '# Gives this node back to its former Nomad agent. Run it on all three servers at once: docs/guides/adopt.md.' 'set -eu'
+    printf '%s\n' '#!/bin/sh' '# Gives this node back to its former Nomad agent. Run it on all three servers at once: docs/guides/adopt.md#adopt-a-nomad-cluster.' 'set -eu'
     for name in node root kept state nomad_data unit api_url stray_config; do eval "assign $name \"\$$name\""; done
     assign program "$programs/nomad"
     assign version "$(former_version)"

@@ -51,7 +51,7 @@ await_other_servers() {
 arm_watchdog() {
   rm -f "$kept/confirmed" "$kept/failure"
   {
-    printf '%s\n' '#!/bin/sh' '# Restores the former Nomad agent unless the switch succeeds: docs/guides/adopt.md.' 'set -u'
+    printf '%s\n' '#!/bin/sh' '# Restores the former Nomad agent unless the switch succeeds: docs/guides/adopt.md#adopt-a-nomad-cluster.' 'set -u'
     for name in kept watchdog_unit server_addresses ca_file switch_wait switch_grace stable poll; do eval "assign $name \"\$$name\""; done
     cat <<'END_OF_WATCHDOG'
 @@WATCHDOG@@

@@ -19,7 +19,7 @@ if [ "$mode" = prepare ] && [ -z "$former" ]; then
   exit 0
 fi
 [ "$mode" != turn ] || [ -z "$former" ] ||
-  fail "runs its former Nomad agent again, so nothing was changed. Fix: to adopt the cluster again, see docs/guides/adopt.md"
+  fail "runs its former Nomad agent again, so nothing was changed. Fix: to adopt the cluster again, see docs/guides/adopt.md#adopt-a-nomad-cluster"
 if [ "$mode" = start ] && [ -z "$former" ] && systemctl is-active --quiet nomad && formed && ! has_invalid_certificate; then
   say "is already in its cluster; changes wait for the rolling restart"
   exit 0
@@ -102,7 +102,7 @@ fi
 
 # shellcheck disable=SC2034 # fail (as-root.sh) reads fail_hint.
 [ "$adopt" = no ] || [ ! -e "$kept/switching" ] ||
-  fail_hint=" (the former settings are in $adopted_config; to return to the former agents, run $kept/rollback on all three nodes at once: docs/guides/adopt.md)"
+  fail_hint=" (the former settings are in $adopted_config; to return to the former agents, run $kept/rollback on all three nodes at once: docs/guides/adopt.md#adopt-a-nomad-cluster)"
 write_files nomad
 systemctl daemon-reload
 systemctl enable --quiet nomad

@@ -11,7 +11,7 @@ import { consulPaths, nomadPaths, ROLLOUT_STATE } from "../paths";
  */
 export const FOREIGN_AGENT_FIX =
   "To keep Consul, list the node in consul.servers or consul.existingAgents. " +
-  "To keep Nomad, start its agent and set nomad.adopt (docs/guides/adopt.md). " +
+  "To keep Nomad, start its agent and set nomad.adopt (docs/guides/adopt.md#adopt-a-nomad-cluster). " +
   "If nothing needs this installation, stop its agents and move the listed units and files away";
 
 /**

@@ -64,7 +64,7 @@ naming_corruption() {
   local status=$? page
   page=$(sed -n 's|.*checksum verification failed in file "\./\([^"]*\)", \(block [0-9]*\).*|\2 of \1|p' "$errors")
   [ -z "$page" ] || echo "the live database is corrupt (wrong checksum in ${page%%$'\n'*}), so no base backup is stored. \
-Fix: docs/guides/postgres.md#a-corrupt-page" >&2
+Fix: docs/guides/maintenance.md#a-corrupt-page" >&2
   return "$status"
 }
 

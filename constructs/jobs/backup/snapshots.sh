@@ -166,7 +166,7 @@ end_if_full() {
     [ "$(surplus_mib)" -lt 0 ] && store_rest "$1" &&
     [ $(($(surplus_mib) + $(du -sk "$streams/$1" | cut -f 1) / 1024)) -ge 0 ] || return 0
   echo "it filled the backup disk" >"$streams/$1/@@ENDED_FILE@@"
-  echo "the stream $1 filled the backup disk and was ended. Fix: docs/guides/disk-space.md" >>"$steps/stream-warning"
+  echo "the stream $1 filled the backup disk and was ended. Fix: docs/guides/maintenance.md#disk-space" >>"$steps/stream-warning"
 }
 
 # Stores each finished stream and deletes its folder. Nothing is deleted while the repository is damaged.

@@ -73,7 +73,7 @@ fetch() {
   needed=$((2 * base_mib + stream_mib + RESERVE_MIB))
   [ "$(free_mib "$data")" -ge "$needed" ] || {
     echo "a rehearsal needs $needed MiB on the disk of Nomad's data folder, which has $(free_mib "$data") MiB free. \
-Fix: free disk space on the backup node (docs/guides/disk-space.md)" >&2
+Fix: free disk space on the backup node (docs/guides/maintenance.md#disk-space)" >&2
     return 1
   }
   # The stream goes first, because the next backup run replaces its snapshot.

@@ -89,7 +89,7 @@ export function renderContractsPage(env: Environment): string {
     `| \`${kv.workerLease}\` | a session lock | who holds the lease |`,
     `| \`${kv.traffic}\` | ${formatCodeList(TRAFFIC_TARGETS)} | where the gateway routes requests |`,
     `| \`${kv.sections}\` | ${formatCodeList(SECTION_STATES)} | whether the section routes are open |`,
-    `| \`${kv.tradingHalt}\` | JSON with \`state\`, \`since\` and \`reason\` | the last [trading halt](../guides/trading-halt.md). Any value but a resumed record halts |`,
+    `| \`${kv.tradingHalt}\` | JSON with \`state\`, \`since\` and \`reason\` | the last [trading halt](../guides/trading.md#halt-and-resume-trading). Any value but a resumed record halts |`,
     `| \`${kv.releases}\` | JSON | the app's [release history](../guides/release.md#what-is-stored) |`,
     `| \`${kv.evidence}/…\` | a verdict | evidence for a cutover gate |`,
     "",

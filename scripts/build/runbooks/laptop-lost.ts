@@ -38,12 +38,14 @@ export function laptopLostRunbook(env: Environment, gvfx: string): Runbook {
           "Rotate the keys in the states: " +
             `${inlineCode(`${gvfx} rotate authority gossip-key consul-agents deployer operator reader guardian cutover-operator management-token --confirm ${env.name}`)}.`,
           "Until legacy is retired, rotate `legacy-lease` too. The states' tokens could read every secret. " +
-            "[Rotate them](../guides/secrets.md#rotation), the exchange's keys first.",
+            "[Rotate them](../guides/secrets.md#rotate-a-secret), the exchange's keys first.",
           newRecoveryKitInstruction(gvfx),
         ],
         normal: "a healthy platform",
         look: [`${gvfx} status`],
-        otherwise: ["Repeat the command to resume an interrupted [rotation](../guides/rotation.md)."],
+        otherwise: [
+          "Repeat the command to resume an interrupted [rotation](../guides/secrets.md#rotate-the-ca-and-tokens).",
+        ],
       },
     ],
     verification: ["`gvfx status` reports a current kit, and `gvfx diff` no change."],

@@ -6,7 +6,7 @@ import { inlineCode, credentialSetupParagraphs } from "./shell";
 const PURGE_NODE_INSTRUCTION = `${inlineCode("nomad operator api -X POST /v1/node/NODE_ID/purge </dev/null")}. ${inlineCode("nomad node status -verbose")} shows the ID.`;
 
 export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
-  const { dataPlane, witness, consul, vault } = env;
+  const { dataPlane, consul, vault } = env;
   const files = [...new Set([consul.gossipKeyFile, consul.caFile, vault?.caFile ?? []].flat())].filter(Boolean);
   return {
     name: "node-loss",
@@ -18,7 +18,7 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
         "- If the node ran the worker, ingestion stops until failover, and the API can still trade on old data. " +
           "Failover needs Nomad's and Consul's quorums, and Vault if used. " +
           "A Consul leader election restarts the lease's TTL and delays failover.",
-        `- Postgres, the object store and Convex are down while ${dataPlane.node} is. The witness (${witness.name}) runs no jobs.`,
+        `- Postgres, the object store and Convex are down while ${dataPlane.node} is. The witness runs no jobs.`,
         "- With one app node, continuous backup stops. Each run takes a base backup and copies it to S3, if configured.",
       ].join("\n"),
       "**Do not restart another node, or its Consul server, until this one is back:** one more loss [costs the quorum](quorum-loss.md).",
@@ -61,10 +61,10 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
           "Restart the machine if you can, and skip the rest of this list: it rejoins automatically.",
           `If ${dataPlane.node} is permanently lost, [restore its data](data-node-lost.md) first.`,
           `Power the old machine off. Remove an app node from Nomad, so that no job waits for it: ${PURGE_NODE_INSTRUCTION}`,
-          `Prepare a machine with Docker, your SSH key, and the old one's tailnet name and address. Copy ${files.join(", ")} from another node. ` +
-            "For a witness that foundation created at Vultr, only delete its instance: the deploy recreates it. " +
-            "If the node ran [your own Consul](../guides/existing-consul.md) server or agent, remove the old member (`consul force-leave -prune NAME`, with `operator:write`), " +
-            "install Consul yourself under the old node name, and wait until a new server is a voter.",
+          `Prepare a machine with Docker, your SSH key, and the old one's tailnet name and address. Copy ${files.join(", ")} to it from another node. ` +
+            "A witness that foundation created at Vultr needs neither: delete its instance, and the deploy recreates it.",
+          "If the node ran [your own Consul](../guides/adopt.md#consul-on-the-same-machines) server or agent, remove the old member with `consul force-leave -prune NAME`, which needs `operator:write`. " +
+            "Then install Consul on the new machine under the old node name. If it is a server, wait until it is a voter.",
           "In the environment file, set `ssh.hostKey` to the new machine's key. " +
             "**Do not reuse the old host key:** foundation recognizes a new machine by it. " +
             "If `nomad.address` names the lost node, point it at the other app node.",

@@ -69,7 +69,7 @@ export function renderStep(
     ...(actions ? [...actions.map((action, at) => `${at + 1}. ${action}`), ""] : []),
     ...(proves ? [`${lead}Verifies: ${proves}.`, ""] : actions ? ["Check:", ""] : []),
     "```sh",
-    ...look,
+    ...new Set(look),
     "```",
     "",
     `Expected: ${normal}.`,

@@ -5,7 +5,7 @@ import type { RunbookStep } from "./runbook";
 import { inlineCode } from "./shell";
 
 export const RECOVERY_KIT_NOTE =
-  "KIT is the newest [recovery kit](../guides/recovery-kit.md). Each `kit` command prompts for its passphrase, or takes `--identity KEY_FILE`.";
+  "KIT is the newest [recovery kit](../guides/restore.md#the-recovery-kit). Each `kit` command prompts for its passphrase, or takes `--identity KEY_FILE`.";
 
 /**
  * Returns the runbook instruction to export the same credentials as for a first deploy, because the stored tokens may
@@ -61,7 +61,7 @@ export function resumeTradingStep(gvfx: string): RunbookStep {
     title: "reconcile, then resume trading",
     actions: [
       "**Orders after the recovery point exist only at the exchange, and a kill switch set after it is off again.** " +
-        "The restore has therefore [halted trading](../guides/trading-halt.md). [Reconcile with the exchange](reconcile.md).",
+        "The restore has therefore [halted trading](../guides/trading.md#halt-and-resume-trading). [Reconcile with the exchange](reconcile.md).",
       `Make sure that [no legacy worker runs](../guides/legacy-lease.md). Then ${inlineCode(`${gvfx} lease give nomad --legacy-worker-stopped`)}. ` +
         "Before the cutover, give the lease to legacy instead.",
       `End the halt: ${inlineCode(`${gvfx} trading resume`)}.`,

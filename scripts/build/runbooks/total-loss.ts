@@ -40,7 +40,7 @@ export function totalLossRunbook(env: Environment, gvfx: string): Runbook {
         actions: [
           "Keep the old machines off, and remove them from the tailnet.",
           "[Prepare three machines](node-loss.md#4-the-node-returns-or-is-replaced), and whatever else is lost: " +
-            "[Consul's servers](../guides/existing-consul.md), an empty Vault if you use one, " +
+            "[Consul's servers](../guides/adopt.md#consul-on-the-same-machines), an empty Vault if you use one, " +
             "and the registry with the digests of the image lock. [Push](../../images/README.md) an image again only if its digest is lost.",
           "In the environment file, set each new `ssh.hostKey`. Replace every tailnet name and address that " +
             "changed, also in `nomad.address`, `consul`, `vault` and `dataMove.convexUrl`. " +
@@ -81,7 +81,7 @@ export function totalLossRunbook(env: Environment, gvfx: string): Runbook {
         look: [`${gvfx} why`],
         otherwise: [
           "Every token but Nomad's management token is new. Update pipelines, " +
-            "[HCP Terraform](../guides/hcp.md) and a [legacy worker under the lease](../guides/legacy-lease.md).",
+            "[HCP Terraform](../guides/review.md#hcp-terraform-terraform-cloud) and a [legacy worker under the lease](../guides/legacy-lease.md).",
         ],
       },
       resumeTradingStep(gvfx),

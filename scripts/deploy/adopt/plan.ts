@@ -155,7 +155,7 @@ function formatChangedSettings(agents: readonly PreAdoptionNomadAgent[]): string
 export function formatAdoptionPlan({ env, resumed, agents, jobs, clients, notes }: AdoptionPlan): string[] {
   if (resumed) return ["Adoption was interrupted, and resumes: the remaining Nomad servers switch now."];
   return [
-    "The existing Nomad cluster will be adopted (docs/guides/adopt.md).",
+    "The existing Nomad cluster will be adopted (docs/guides/adopt.md#adopt-a-nomad-cluster).",
     ...formatSection("Changes:", [
       "First, each node saves a Raft snapshot, every replaced file and a rollback script in /var/lib/gvfx-adoption.",
       ...agents.map((agent) => formatAgent(agent, env)),

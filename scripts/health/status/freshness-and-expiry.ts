@@ -81,7 +81,7 @@ export async function readCertificateExpiries(
         : [],
     ),
     ...caBundleExpiry("Nomad's CA certificate", authority ?? "", `${gvfx} rotate authority`),
-    ...caBundleExpiry("Consul's CA certificate", consul, "docs/guides/rotation.md"),
+    ...caBundleExpiry("Consul's CA certificate", consul, "docs/guides/secrets.md#rotate-the-ca-and-tokens"),
   ];
 }
 

@@ -92,7 +92,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
     .description("create or restore the encrypted recovery kit: states, secrets and backup keys")
     .addHelpText(
       "after",
-      `\nA passphrase is prompted for without echo, or read from ${PASSPHRASE_VARIABLE}. See docs/guides/recovery-kit.md.`,
+      `\nA passphrase is prompted for without echo, or read from ${PASSPHRASE_VARIABLE}. See docs/guides/restore.md#the-recovery-kit.`,
     );
 
   command
@@ -193,7 +193,7 @@ async function restoreToCluster(
     ...section(
       "these secrets were not restored, because the environment no longer declares them:",
       secrets.undeclared,
-      "none, if you removed them on purpose. For a renamed one, see docs/guides/recovery-kit.md",
+      "none, if you removed them on purpose. For a renamed one, see docs/guides/restore.md#the-recovery-kit",
     ),
     ...section("these secrets were not restored:", secrets.failures, "correct the cause, and repeat the command"),
     ...section(

@@ -124,6 +124,6 @@ function requirePathInEnvironment(path: string, environment: () => Environment):
     "kit-path-outside",
     { path },
     `${path} was not written: it is outside this folder, and ${why}.\n` +
-      `Fix: set GVFX_ENV and repeat the command, or take outside${path} from the archive (docs/guides/recovery-kit.md)`,
+      `Fix: set GVFX_ENV and repeat the command, or take outside${path} from the archive (docs/guides/restore.md#the-recovery-kit)`,
   );
 }

@@ -42,7 +42,9 @@ export function formatNextStep(env: Environment, progress: MigrationProgress): s
   const step = CHECKLIST.find((it) => listRemaining(it, progress).length > 0);
   if (!step) return undefined;
   const needsBucket = step.id === "off-site" && !env.dataPlane.backup.s3;
-  const instructions = needsBucket ? "First set dataPlane.backup.s3: docs/guides/off-site.md" : step.instructions;
+  const instructions = needsBucket
+    ? "First set dataPlane.backup.s3: docs/guides/backup.md#protect-the-off-site-backup"
+    : step.instructions;
   return [
     `Next: step ${CHECKLIST.indexOf(step) + 1} of docs/migrate.md, "${step.title}".`,
     ...(instructions ? [`  ${instructions}`] : []),

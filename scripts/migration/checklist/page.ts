@@ -14,7 +14,7 @@ You need:
 - Terraform, Docker, and \`docker login\` to a registry;
 - \`CONSUL_HTTP_TOKEN\` and \`TAILSCALE_API_KEY\` exported;
 - the app's checkout in \`../tv-goldviewfx\`;
-- [an S3 bucket](guides/off-site.md) and its key;
+- [an S3 bucket](guides/backup.md#protect-the-off-site-backup) and its key;
 - [a webhook for alerts](guides/alerts.md#set-up), and a dead man's switch such as Healthchecks.
 
 Before you trade live, read [what keeps the agent from trading](reference/app-faults.md), and try an order on BingX's demo account.`;

@@ -151,7 +151,7 @@ function listVerificationWarnings(
   const warnings: string[] = [];
   if (fingerprint?.checksums === false)
     warnings.push(
-      "the database has no data checksums, so a changed byte in a row goes unnoticed. Fix: docs/guides/postgres.md",
+      "the database has no data checksums, so a changed byte in a row goes unnoticed. Fix: docs/guides/maintenance.md#postgres",
     );
   if (fingerprint?.unreadable.length)
     warnings.push("not all tables are readable, so the counts, hashes and object references are incomplete");

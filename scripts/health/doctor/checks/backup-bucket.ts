@@ -16,7 +16,8 @@ type S3Settings = NonNullable<Environment["dataPlane"]["backup"]["s3"]>;
 
 const CHECK_TITLE = "off-site bucket";
 const KEY_FIELDS = ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"] as const;
-const PROTECT_FIX = "Give the bucket versioning and Object Lock, and restrict the key: docs/guides/off-site.md";
+const PROTECT_FIX =
+  "Give the bucket versioning and Object Lock, and restrict the key: docs/guides/backup.md#protect-the-off-site-backup";
 
 /** Returns the bucket check if the S3 key can be read, and otherwise the reason for skipping it. */
 export async function planBucketCheck(
@@ -146,6 +147,6 @@ async function checkHistory(
   if (!unclear) return pass("and the stored key cannot delete its versions");
   return inconclusive(
     `but whether the stored key can delete versions is unknown: ${unclear.status || "no response"} ${unclear.code}`.trim(),
-    "Run gvfx doctor again. If it persists, compare the key's policy with docs/guides/off-site.md",
+    "Run gvfx doctor again. If it persists, compare the key's policy with docs/guides/backup.md#protect-the-off-site-backup",
   );
 }

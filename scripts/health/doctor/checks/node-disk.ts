@@ -123,7 +123,7 @@ export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: Node
   if (outgrown.length > 0)
     return passWithWarning(
       outgrown.join("; "),
-      `Enlarge the disk of ${node.name}, or keep less market data and fewer backups: docs/guides/disk-space.md`,
+      `Enlarge the disk of ${node.name}, or keep less market data and fewer backups: docs/guides/maintenance.md#disk-space`,
     );
   return pass(
     measured.map(({ disk, paths }) => `${formatBytes(disk.freeBytes)} free for ${paths.join(", ")}`).join("; "),

@@ -163,7 +163,7 @@ async function checkPolicy(env: TailnetEnvironment, tailscale: TailscaleClient):
   if (hasAllowAllRule(live))
     return fail(
       "has a rule that lets every device reach every other, and so the platform's databases; foundation refuses that",
-      'Replace the rule from "*" to "*" with what your devices need, such as {"src": ["autogroup:member"], "dst": ["autogroup:member"], "ip": ["*"]} (docs/guides/tailnet.md)',
+      'Replace the rule from "*" to "*" with what your devices need, such as {"src": ["autogroup:member"], "dst": ["autogroup:member"], "ip": ["*"]} (docs/guides/network.md#the-tailnet)',
     );
   if (env.tailnet.controlServer) return pass("has no allow-all rule; headscale validates the rest at the deploy");
   const faults = await tailscale.validatePolicy(candidatePolicy(env, live));

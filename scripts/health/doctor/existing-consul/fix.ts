@@ -45,7 +45,7 @@ export function buildSettingsFixCommands(
       config.ServerMode &&
       "After renaming a server, wait until consul members no longer lists the old name, then restart the others in turn.",
     ("acl.enabled" in settings || "acl.default_policy" in settings) &&
-      "With default deny, every other user of this Consul needs a token too (docs/guides/existing-consul.md).",
+      "With default deny, every other user of this Consul needs a token too (docs/guides/adopt.md#consul-on-the-same-machines).",
     "ports.dns" in settings && config.DNSPort > 0 && `Clients of DNS port ${config.DNSPort} must move to port 53.`,
     "ports.http" in settings &&
       config.HTTPPort > 0 &&

@@ -1,5 +1,5 @@
 /**
- * The settings that the operator's Consul agent still lacks. docs/guides/existing-consul.md gives the reason for each.
+ * The settings that the operator's Consul agent still lacks. docs/guides/adopt.md#consul-on-the-same-machines gives the reason for each.
  */
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";

@@ -82,7 +82,9 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       kind: "check",
       title: "every pair has every feed",
       proves: "the live feeds have no gap above the limit, and the candles reach back `coverage.history`",
-      normal: "stale funding and gaps between candles remain, because only Nomad's worker fills them",
+      normal:
+        "every feed has recent rows. The command may still exit with 1 for stale funding or for gaps between candles. " +
+        "Those do not fail this step, because Nomad's worker fills them after the handover",
       look: [commands.coverage],
       otherwise: [commands.backfill, commands.run],
       acceptable: true,

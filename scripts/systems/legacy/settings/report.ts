@@ -7,13 +7,13 @@ import type { UncopyableSettingReason, SettingDifference } from "./compare";
 const ADVICE_BY_OBSTACLE: Readonly<Record<UncopyableSettingReason, string>> = {
   unknown: "If the app needs it, declare it in app.settings or app.secrets",
   secret:
-    "It looks like a secret. If it is one, store it as one (docs/guides/change-the-app.md); otherwise copy it yourself",
+    "It looks like a secret. If it is one, store it as one (docs/guides/app.md#change-the-app); otherwise copy it yourself",
   ambiguous: "Its value has a variable, a stray quote or an unusual character. Copy the intended value yourself",
   invalid: "Legacy's value is not valid for this setting. Correct it there",
   file: "It names a path on the legacy host, which the platform's containers do not have",
   cookies:
     "Set TRADINGVIEW_USE_BROWSER, store the file with `gvfx secrets put TRADINGVIEW_COOKIES --file FILE`, and accept this difference",
-  unsupported: "It cannot work on the platform (docs/guides/app.md)",
+  unsupported: "It cannot work on the platform (docs/guides/app.md#the-app-on-the-platform)",
   fixed: "The platform does not allow legacy's value",
   derived: "The platform derives it from markets, like the backend's list",
   unset: "To match legacy, remove it from tuning",
