@@ -1,11 +1,16 @@
 /** docs/migrate.md, and the next step that the CLI names. The acceptance run executes the page in a lab. */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { Command } from "commander";
 import { parseEnvironment } from "../../environments/parse";
 import { formatNextStep, printNextStepAfterCommands, recordResult } from "../../scripts/migration/checklist/next-step";
-import { listCutoverWarnings, readLocalProgress } from "../../scripts/migration/checklist/progress";
+import {
+  listCutoverWarnings,
+  readLocalProgress,
+  readProgress,
+  type MigrationProgress,
+} from "../../scripts/migration/checklist/progress";
 import type { Milestone } from "../../scripts/migration/checklist/steps";
 import { CHECKLIST_PAGE, readChecklist } from "../build/docs/checklist-page";
 import { colocated } from "../environments/colocated";
@@ -73,7 +78,11 @@ describe("after a command", () => {
   });
 
   const deployed = async () => ({ ...readLocalProgress(env), milestones: new Set<Milestone>(["deployed"]) });
-  async function run(line: string, environment = env, read = deployed): Promise<string> {
+  async function run(
+    line: string,
+    environment = env,
+    read: () => Promise<MigrationProgress> = deployed,
+  ): Promise<string> {
     const program = new Command();
     program.command("status").option("--json").action(jest.fn());
     program.command("logs").action(jest.fn());
@@ -94,7 +103,11 @@ describe("after a command", () => {
     expect([await run("status --json"), await run("logs"), await run("status", retired)]).toEqual(["", "", ""]);
   });
 
-  test("the next step is reported as unknown while Consul is down", async () => {
-    expect(await run("status", env, () => Promise.reject(new Error("no leader")))).toMatch(/unknown: no leader/);
+  test("while Consul is unreachable, the next step is known only before the first deploy", async () => {
+    const read = () => readProgress({ env, consul: () => ({ addresses: ["http://127.0.0.1:0"], token: "" }) } as never);
+    expect(stepNumber(await run("status", env, read))).toBe(2);
+    mkdirSync(dirname(env.nomad.authorityFile), { recursive: true });
+    writeFileSync(env.nomad.authorityFile, "");
+    expect(await run("status", env, read)).toMatch(/next step .* is unknown: /);
   });
 });

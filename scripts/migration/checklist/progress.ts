@@ -50,13 +50,19 @@ export function readLocalProgress(env: Environment): MigrationProgress {
   return { milestones: selectReached(milestones), passed: readPassed(env) };
 }
 
-/** @throws Error if Consul cannot be read */
+/** @throws Error if a deployed environment's Consul cannot be read */
 export async function readProgress(connection: Connection): Promise<MigrationProgress> {
   const { env } = connection;
   const { addresses, token, transport } = connection.consul();
   const consul = new ConsulCluster(addresses, token, { ...transport, signal: AbortSignal.timeout(READ_TIMEOUT_MS) });
   const keys = kvPaths(env.nomad.namespace);
-  const entries = await consul.readAll(keys.workerOwner, keys.traffic, keys.dataMove, `${keys.evidence}/watch`);
+  const entries = await consul
+    .readAll(keys.workerOwner, keys.traffic, keys.dataMove, `${keys.evidence}/watch`)
+    .catch((error: unknown) => {
+      // Until the first deploy has written the CA file, Consul need not be reachable yet.
+      if (existsSync(env.nomad.authorityFile)) throw error;
+      return [];
+    });
   const [owner, traffic, move, watch] = entries.map(({ Value }) => Value);
   const { milestones, passed } = readLocalProgress(env);
   const reached = selectReached({
