@@ -104,6 +104,13 @@ test.concurrent("a stopped job of the app does not block the adoption", async ()
   expect((await survey(node))?.problems).toEqual([]);
 });
 
+test.concurrent("requests the snapshot again if Raft refuses it at first", async () => {
+  const node = track(new FormerAgentDouble());
+  node.set("snapshot-refused-once");
+  const { status } = await node.run("prepare");
+  expect([status, node.has("var/lib/gvfx-adoption/raft.snap")]).toEqual([0, true]);
+});
+
 test.concurrent("changes nothing without a snapshot", async () => {
   const node = track(new FormerAgentDouble());
   node.set("api.operator.snapshot", "cut off");

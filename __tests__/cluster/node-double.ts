@@ -88,6 +88,7 @@ case $url in
   *.zip) [ -e "$WORLD/downloads" ] || exit 22; echo "download $url" >>"$WORLD/log"; case $url in *nomad*) answer "$WORLD/nomad.zip" ;; *) answer "$WORLD/consul.zip" ;; esac ;;
   http://*:4646/*)
     case $* in *PUT*) echo "put $*" >>"$WORLD/log"; exit ;; esac
+    case $url in */snapshot*) ! rm "$WORLD/snapshot-refused-once" 2>/dev/null || exit 22 ;; esac
     file=$WORLD/api$(echo "$url" | sed 's|.*:4646/v1||; s|?.*||; s|/|.|g')
     if [ -e "$file" ]; then answer "$file"; else case $* in *dump-header*) cat "$WORLD/refusal" ;; esac; exit 22; fi ;;
   *:8500/v1/agent/self) cat >/dev/null; cat "$WORLD/consul-self" ;;

@@ -15,9 +15,14 @@ keep_file() {
 
 # Saves a Raft snapshot, and the autopilot and scheduler configuration.
 keep_cluster() {
-  # shellcheck disable=SC2015 # The last command must run if either of the first two fails.
-  api '/v1/operator/snapshot?stale' --max-time 600 --output "$kept/raft.snap.new" && gzip -t <"$kept/raft.snap.new" ||
-    fail "could not save a Raft snapshot, so Nomad was not changed. Fix: check nomad operator snapshot save, and the free space in $kept"
+  attempts=1
+  until api '/v1/operator/snapshot?stale' --max-time 600 --output "$kept/raft.snap.new" && gzip -t <"$kept/raft.snap.new"; do
+    [ $((attempts += 1)) -le 5 ] ||
+      fail "could not save a Raft snapshot, so Nomad was not changed. Fix: check nomad operator snapshot save, and the free space in $kept"
+    # After a change of its voters, Raft refuses a snapshot until it has applied a later write.
+    ready_mark DELETE "$address" || true
+    sleep "$poll"
+  done
   mv -f "$kept/raft.snap.new" "$kept/raft.snap"
   # Save these only once: a later run would save the values that adoption has set.
   [ ! -e "$kept/scheduler.json" ] || return 0
