@@ -224,7 +224,7 @@ describeUnless(postgresMissing(), "the Postgres base backup", () => {
     await server.start();
     expect([dump().status, folder.readStep("dumped")]).toEqual([1, undefined]);
     expect(folder.readStep("failed")).toMatch(
-      new RegExp(`corrupt .* block 2 of ${path}\\).* Fix: docs/guides/postgres`),
+      new RegExp(`corrupt .* block 2 of ${path}\\).* Fix: docs/guides/maintenance`),
     );
     writeFileSync(file, intact);
     expect(dump().status).toBe(0);

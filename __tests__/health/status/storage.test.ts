@@ -70,7 +70,7 @@ test.each<[string, Parameters<typeof collect>[0], RegExp, number]>([
   [
     "a failure",
     { results: FAILED },
-    /failed; last passed 1 d 1 h ago[^]*a page is damaged\n +Fix: .*rehearsals\.md/,
+    /failed; last passed 1 d 1 h ago[^]*a page is damaged\n +Fix: .*#restore-rehearsals/,
     1,
   ],
   ["S3 no longer configured", { results: { s3LastFailure: ago(1) }, s3: false }, /not yet\n +Postgres/, 0],
@@ -94,7 +94,7 @@ test("a filling disk and a failed rehearsal are problems for status, but not for
   expect(status.storage).toMatchObject({ value: { disks: [{ daysUntilFull: 14 }, { state: "steady" }] } });
   expect(status.problems[1]).toEqual({
     what: expect.stringMatching(/Postgres.*server-1: full in 14 d/),
-    help: expect.stringMatching(/marketDataRetention.*disk-space.md/),
+    help: expect.stringMatching(/marketDataRetention.*#disk-space/),
   });
   expect(findDeployProblems(status, help).map(({ what }) => what)).toEqual(["not checked: the lease"]);
 });
