@@ -15,7 +15,9 @@ import { otherEnvironmentsTerraformBackends } from "./environments/load";
 import type { Environment } from "./environments/schema";
 import { declareStacks } from "./stacks/platform";
 
-export { authorityOf, imageLock, rotationOf } from "./environments/files";
+export { readCaFile, imageLock, rotationOf } from "./environments/files";
+/** @deprecated Use `readCaFile`. */
+export { readCaFile as authorityOf } from "./environments/files";
 export { declareStacks, STACK_IDS };
 
 type DeclareStacks = (app: App, environment: Environment) => void;

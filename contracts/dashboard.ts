@@ -54,7 +54,7 @@ export interface CurrentState {
 }
 
 /** The metrics page's definition, which its page loads as JSON. */
-export interface Screen {
+export interface Dashboard {
   readonly environment: string;
   readonly state: CurrentState;
   /** Query of the guardian's open pages. */
@@ -62,3 +62,6 @@ export interface Screen {
   readonly sections: readonly Section[];
   readonly marks: readonly Mark[];
 }
+
+/** @deprecated Use {@link Dashboard}. */
+export type Screen = Dashboard;

@@ -89,7 +89,7 @@ export function pemOf(text: string): string {
  * @param file the file's name, for error messages
  * @throws Error if it contains anything else, especially a private key
  */
-export function parseAuthority(saved: string, file: string): string {
+export function parseCaFile(saved: string, file: string): string {
   const text = pemOf(saved);
   if (text.includes("PRIVATE KEY"))
     throw new ProblemError(
@@ -135,3 +135,6 @@ export function nextOf({ accepted, used }: Generations): { readonly step: Step; 
 export function ofGeneration(name: string, generationNumber: number): string {
   return generationNumber === 1 ? name : `${name}-${generationNumber}`;
 }
+
+/** @deprecated Use {@link parseCaFile}. */
+export const parseAuthority = parseCaFile;

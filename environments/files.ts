@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { parseImageLock, UNPINNED_IMAGES, type ImageLock } from "../contracts/images";
 import { ProblemError } from "../contracts/problem";
-import { FIRST_GENERATIONS, parseAuthority, parseRotation, type Rotation } from "../contracts/rotation";
+import { FIRST_GENERATIONS, parseCaFile, parseRotation, type Rotation } from "../contracts/rotation";
 import { readText } from "../contracts/text-file";
 import { SOURCE_ROOT } from "./source-root";
 import type { Environment } from "./schema";
@@ -44,6 +44,6 @@ export function rotationOf({ nomad: { rotationFile } }: Environment): Rotation {
  * Reads Nomad's CA certificate as PEM, or returns undefined if its file does not exist.
  * @throws Error if the file contains anything but certificates
  */
-export function authorityOf({ nomad: { authorityFile } }: Environment): string | undefined {
-  return existsSync(authorityFile) ? parseAuthority(readText(authorityFile), authorityFile) : undefined;
+export function readCaFile({ nomad: { authorityFile } }: Environment): string | undefined {
+  return existsSync(authorityFile) ? parseCaFile(readText(authorityFile), authorityFile) : undefined;
 }

@@ -21,7 +21,7 @@ import {
   findSharedValueConflicts,
   readPreviouslyUsedEnvironments,
   type EnvironmentIdentity,
-} from "./sharing";
+} from "./conflicts";
 import { staging } from "./staging";
 import { withDefaults } from "./with-defaults";
 

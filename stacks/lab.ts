@@ -10,7 +10,7 @@ import { TlsProvider } from "@cdktf/provider-tls/lib/provider";
 import { TerraformOutput } from "cdktf";
 import type { Construct } from "constructs";
 import { ConsulServers } from "../constructs/lab/consul-servers";
-import { LabAuthority } from "../constructs/lab/authority";
+import { LabCa } from "../constructs/lab/ca";
 import { ExistingAgents } from "../constructs/lab/existing";
 import { HostKey } from "../constructs/lab/host-key";
 import type { LabLogin } from "../constructs/lab/login";
@@ -57,15 +57,16 @@ export class LabStack extends PlatformStack {
       new DataDockerImage(this, `${name}-image`, { name: lab.images[name] }).id;
     const nodeDns = nodes.map((node) => node.tailnetAddress);
 
-    const authority = new LabAuthority(this, "authority");
+    const ca = new LabCa(this, "authority");
     const tailnet = hasTailnet(environment)
-      ? new LabTailnet(this, "tailnet", { ...containers, environment, authority })
+      ? new LabTailnet(this, "tailnet", { ...containers, environment, authority: ca })
       : undefined;
     const network = { ...containers, ...(tailnet ? { tailnet } : {}) };
     const agents = lab.existing && new ExistingAgents(this, "existing", environment);
-    const consul = agents ?? new ConsulServers(this, "consul", { ...network, environment, authority, dns: nodeDns });
+    const consul =
+      agents ?? new ConsulServers(this, "consul", { ...network, environment, authority: ca, dns: nodeDns });
     const openbao =
-      environment.vault && new OpenBao(this, "vault", { ...network, environment, authority, dns: nodeDns });
+      environment.vault && new OpenBao(this, "vault", { ...network, environment, authority: ca, dns: nodeDns });
     registryMachine(this, network, environment);
 
     const ssh = new LabSsh(this, "ssh", [...nodes.map((node) => node.name), witness.name, "legacy"]);
@@ -79,7 +80,7 @@ export class LabStack extends PlatformStack {
       environment,
       login: ssh,
       image: nodeImage,
-      existing: { consulGossipKey: consul.gossipKey, caPem: authority.caPem },
+      existing: { consulGossipKey: consul.gossipKey, caPem: ca.caPem },
       agents,
     });
     if (hasTailnet(environment)) {
@@ -148,7 +149,7 @@ export class LabStack extends PlatformStack {
     };
     this.addOutputs(
       {
-        ca: authority.caPem,
+        ca: ca.caPem,
         ...Object.fromEntries(
           Object.entries({ ...ssh.hostKeys, ...this.login.hostKeys }).map(([machine, key]) => [
             `host-key-${machine}`,

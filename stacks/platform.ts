@@ -7,7 +7,7 @@ import { listJobSpecs } from "../constructs/nomad/job";
 import type { ImageLock } from "../contracts/images";
 import type { Rotation } from "../contracts/rotation";
 import { secretsOf } from "../contracts/secrets";
-import { authorityOf, imageLock, rotationOf } from "../environments/files";
+import { readCaFile, imageLock, rotationOf } from "../environments/files";
 import { findPlaceholders } from "../environments/placeholders";
 import type { Environment } from "../environments/schema";
 import { listEnvironmentWarnings } from "../environments/warnings";
@@ -33,7 +33,7 @@ export function declareStacks(
   if (lab) foundation.addDependency(lab);
   // If the CA certificate is already known, embed it in each stack. Otherwise use a cross-stack reference to
   // foundation's output.
-  const shared = { environment, images, nomadCaPem: authorityOf(environment) ?? foundation.nomadCaPem };
+  const shared = { environment, images, nomadCaPem: readCaFile(environment) ?? foundation.nomadCaPem };
 
   const dataPlane = new DataPlaneStack(app, "data-plane", shared);
   dataPlane.addDependency(foundation);

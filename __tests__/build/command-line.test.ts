@@ -9,10 +9,10 @@ const listeners = () => process.listenerCount("SIGINT") + process.listenerCount(
 test.each(["SIGINT", "SIGTERM"] as const)("%s aborts the work once, and the process keeps running", async (signal) => {
   const before = listeners();
   const listener = jest.fn();
-  const seen = await withInterruptSignal(async (asked) => {
+  const seen = await withInterruptSignal(async (requested) => {
     process.emit(signal);
     process.emit("SIGINT");
-    return asked.aborted;
+    return requested.aborted;
   }, listener);
   expect([seen, listener.mock.calls.length, listeners()]).toEqual([true, 1, before]);
 });

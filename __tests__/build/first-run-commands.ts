@@ -5,13 +5,13 @@
 import { join } from "node:path";
 import { Command } from "commander";
 import { loadEnvironment } from "../../environments/load";
-import { pinMissingImages } from "../../scripts/deploy/first/pin-images";
+import { pinMissingImages } from "../../scripts/deploy/first-deploy/pin-images";
 import { imagesCommand } from "../../scripts/deploy/images/command";
 import { initCommand } from "../../scripts/deploy/init/command";
 import { writeCaFile } from "../../scripts/keys/rotation/files";
 import type { Terraform } from "../../scripts/systems/terraform/terraform";
 import { existingMachines, sourcesFor, TOKEN, write } from "../deploy/init/machines";
-import { somebodys } from "../environments/somebody";
+import { withRealMachines } from "../environments/somebody";
 import { findStep } from "./docs/checklist-page";
 
 const ANSWERS =
@@ -45,7 +45,7 @@ async function main(): Promise<void> {
   for (const line of [`${init} ${ANSWERS}`, build, push])
     await gvfx.parseAsync(line.replace("npm run gvfx -- ", "").split(" "), { from: "user" });
 
-  const terraform = { outputs: async () => ({ "nomad-ca": somebodys("-----BEGIN") }) } as unknown as Terraform;
+  const terraform = { outputs: async () => ({ "nomad-ca": withRealMachines("-----BEGIN") }) } as unknown as Terraform;
   await pinMissingImages(loadEnvironment(), registry);
   await writeCaFile(loadEnvironment(), terraform);
 }

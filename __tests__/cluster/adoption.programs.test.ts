@@ -180,7 +180,7 @@ describe("a failed switch", () => {
     [`${SERVERS[2]} runs its former agent`, (node) => node.unset(`healthy.${SERVERS[2]}`)],
     [
       `these agents were not healthy: ${SERVERS[2]}`,
-      (node) => node.set("during-restart", `cd "$WORLD"; rm api.status.peers healthy.${SERVERS[2]}`),
+      (node) => node.set("during-restart", `cd "$DOUBLE_STATE"; rm api.status.peers healthy.${SERVERS[2]}`),
     ],
   ])("restores the former agent: %s", async (reason, arrange) => {
     const node = track(new FormerAgentDouble());

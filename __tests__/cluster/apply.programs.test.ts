@@ -85,7 +85,7 @@ describe("a running server", () => {
     const node = await double().settled();
     const instance = JSON.stringify({ Service: { Service: "gvfx-api-alloc" } });
     node.set("instances", `[${instance},${instance}]`);
-    node.set("during-restart", `echo '[${instance}]' >"$WORLD/instances"`);
+    node.set("during-restart", `echo '[${instance}]' >"$DOUBLE_STATE/instances"`);
     expect(await node.run("turn", newConfig)).toMatchObject({
       status: 1,
       stderr: expect.stringContaining("gvfx-api-alloc (1 of 2)"),
@@ -165,9 +165,9 @@ describe("a restart is refused while the cluster could not lose this server", ()
       (node: NodeDouble) => node.set("peers.100.64.0.11", '["100.64.0.11:4647","100.64.0.12:4647"]'),
       / 2 servers .* 3\b/,
     ],
-  ])("%s", async (_, trouble, message) => {
+  ])("%s", async (_, failure, message) => {
     const node = await double().settled();
-    trouble(node);
+    failure(node);
     const { status, restarts, stderr } = await node.run("turn", newConfig);
     expect([status, restarts]).toEqual([1, []]);
     expect(stderr).toMatch(message);
@@ -280,13 +280,13 @@ test.concurrent("a restarted server must stay healthy for autopilot's stabilizat
 test.concurrent("no secret is printed, put into a command's arguments, or left where it was unpacked", async () => {
   const node = double();
   const runs = [await node.run("start"), (node.formed(), await node.run("turn", newConfig)), await node.run("turn")];
-  const commands = node.read("world/commands");
+  const commands = node.read("double-state/commands");
   for (const secret of ["SECRET", "a2V5LWtleS1"]) {
     for (const { output } of runs) expect(output).not.toContain(secret);
     expect(commands).not.toContain(secret);
   }
   // The token reached curl on standard input.
-  expect(node.read("world/asked")).toContain('header = "X-Consul-Token: SECRET-nomad-server-1"');
+  expect(node.read("double-state/asked")).toContain('header = "X-Consul-Token: SECRET-nomad-server-1"');
   expect(node.has(".gvfx-rollout/bundle")).toBe(false);
   expect(APPLY_BODY).not.toMatch(/set -\w*x/);
 });

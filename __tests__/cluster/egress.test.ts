@@ -97,7 +97,7 @@ describe("exit node failover", () => {
       { askedAt: THREE, curl: `case $* in *//a.*) ${UNKNOWN} ;; *) ${KNOWN} ;; esac` },
     ],
     ["pings are lost, but requests pass", { ping: "[ $round != 3 ]" }],
-  ])("keeps the first exit node when %s", (_, world) => expect(run(world).changes).toEqual([WITNESS]));
+  ])("keeps the first exit node when %s", (_, stateFolder) => expect(run(stateFolder).changes).toEqual([WITNESS]));
 
   test.each([
     ["has an unknown address", { curl: `if [ "$selected" = ${WITNESS} ]; then ${UNKNOWN}; else ${KNOWN}; fi` }],
@@ -107,8 +107,8 @@ describe("exit node failover", () => {
       "is down for a moment",
       { ping: `[ $round$target != 3${WITNESS} ]`, curl: `[ $round$selected != 3${WITNESS} ] && ${KNOWN}` },
     ],
-  ])("moves to the next one, and stays, when the first %s", (_, world) => {
-    expect(run(world).changes.filter((exit) => exit !== "none")).toEqual([WITNESS, OTHER]);
+  ])("moves to the next one, and stays, when the first %s", (_, stateFolder) => {
+    expect(run(stateFolder).changes.filter((exit) => exit !== "none")).toEqual([WITNESS, OTHER]);
   });
 
   test("selects none while all are down, which keeps DNS working, and logs that once", () => {

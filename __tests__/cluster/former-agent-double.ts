@@ -33,7 +33,7 @@ export class FormerAgentDouble extends NodeDouble {
     this.respond("operator.autopilot.health", { Healthy: true });
     this.set("api.operator.autopilot.configuration", '{"CleanupDeadServers":true,"MinQuorum":0}');
     this.respond("operator.scheduler.configuration", { Index: 5, SchedulerConfig: { SchedulerAlgorithm: "binpack" } });
-    writeFileSync(join(this.world, "api.operator.snapshot"), gzipSync("snapshot"));
+    writeFileSync(join(this.stateFolder, "api.operator.snapshot"), gzipSync("snapshot"));
     this.respond("nodes", [
       { Address: SERVERS[0], Drivers: { docker: { Healthy: true } }, Name: "server-1", Status: "ready" },
       { Address: "100.64.0.14", Name: "laptop", Status: "ready" },

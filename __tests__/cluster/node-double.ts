@@ -40,36 +40,36 @@ const sha256 = (text: string): string => createHash("sha256").update(text).diges
 
 const SYSTEMCTL = `
 case $1 in
-  is-active) shift; [ "$1" = --quiet ] && shift; [ -e "$WORLD/active.$1" ] ;;
+  is-active) shift; [ "$1" = --quiet ] && shift; [ -e "$DOUBLE_STATE/active.$1" ] ;;
   is-enabled) echo enabled ;;
-  stop) echo "stop $2 $(grep -h ^Kill "$WORLD/../run/systemd/system/$2.d"/* | xargs)" >>"$WORLD/log"; rm -f "$WORLD/active.nomad"; echo '4026 1 /sbin/init' >"$WORLD/processes" ;;
-  show) case $3 in KillMode) echo process ;; MainPID) if [ -e "$WORLD/active.\${5%.*}" ]; then echo 7; else echo 0; fi ;; *) cat "$WORLD/unit.$5" ;; esac ;;
+  stop) echo "stop $2 $(grep -h ^Kill "$DOUBLE_STATE/../run/systemd/system/$2.d"/* | xargs)" >>"$DOUBLE_STATE/log"; rm -f "$DOUBLE_STATE/active.nomad"; echo '4026 1 /sbin/init' >"$DOUBLE_STATE/processes" ;;
+  show) case $3 in KillMode) echo process ;; MainPID) if [ -e "$DOUBLE_STATE/active.\${5%.*}" ]; then echo 7; else echo 0; fi ;; *) cat "$DOUBLE_STATE/unit.$5" ;; esac ;;
   restart)
-    echo "restart $2" >>"$WORLD/log"
-    rm -f "$WORLD/active.$2"
-    [ ! -e "$WORLD/during-restart" ] || sh "$WORLD/during-restart"
-    [ ! -e "$WORLD/broken.$2" ] || exit 1
-    touch "$WORLD/active.$2"
-    [ "$2" != nomad ] || { rm -f "$WORLD/expired.$SELF"; touch "$WORLD/healthy.$SELF"; [ -e "$WORLD/peers.$SELF" ] || printf '[]' >"$WORLD/peers.$SELF"; } ;;
+    echo "restart $2" >>"$DOUBLE_STATE/log"
+    rm -f "$DOUBLE_STATE/active.$2"
+    [ ! -e "$DOUBLE_STATE/during-restart" ] || sh "$DOUBLE_STATE/during-restart"
+    [ ! -e "$DOUBLE_STATE/broken.$2" ] || exit 1
+    touch "$DOUBLE_STATE/active.$2"
+    [ "$2" != nomad ] || { rm -f "$DOUBLE_STATE/expired.$SELF"; touch "$DOUBLE_STATE/healthy.$SELF"; [ -e "$DOUBLE_STATE/peers.$SELF" ] || printf '[]' >"$DOUBLE_STATE/peers.$SELF"; } ;;
   *)
-    echo "$*" >>"$WORLD/log"
+    echo "$*" >>"$DOUBLE_STATE/log"
     [ "$*" = 'start gvfx-adoption.service' ] || exit 0
-    touch "$WORLD/active.$2"
-    { sh "$WORLD/../var/lib/gvfx-adoption/watchdog"; rm "$WORLD/active.$2"; } </dev/null >/dev/null 2>&1 9>&- & ;;
+    touch "$DOUBLE_STATE/active.$2"
+    { sh "$DOUBLE_STATE/../var/lib/gvfx-adoption/watchdog"; rm "$DOUBLE_STATE/active.$2"; } </dev/null >/dev/null 2>&1 9>&- & ;;
 esac`;
 
 /** Double of unshare. It also simulates the trial start of the Nomad server. */
 const UNSHARE = `
 [ "$3" != true ] || exit 0
 echo '==> Nomad agent started!'
-[ ! -e "$WORLD/trial-error" ] || { cat "$WORLD/trial-error"; exit 1; }
+[ ! -e "$DOUBLE_STATE/trial-error" ] || { cat "$DOUBLE_STATE/trial-error"; exit 1; }
 exec sleep 30`;
 
 const PS = `
 case $* in
-  -e*) cat "$WORLD/processes" ;;
-  *unit=*) cat "$WORLD/former-unit" ;;
-  *args=*) cut -d ' ' -f 3- "$WORLD/processes" ;;
+  -e*) cat "$DOUBLE_STATE/processes" ;;
+  *unit=*) cat "$DOUBLE_STATE/former-unit" ;;
+  *args=*) cut -d ' ' -f 3- "$DOUBLE_STATE/processes" ;;
   *) echo " 4026" ;;
 esac`;
 
@@ -83,28 +83,28 @@ url=$argument
 host=\${url#*://}
 host=\${host%%[:/]*}
 answer() { if [ -n "$output" ]; then cat "$1" >"$output"; else cat "$1"; fi; }
-echo "curl $*" >>"$WORLD/commands"
+echo "curl $*" >>"$DOUBLE_STATE/commands"
 case $url in
-  *.zip) [ -e "$WORLD/downloads" ] || exit 22; echo "download $url" >>"$WORLD/log"; case $url in *nomad*) answer "$WORLD/nomad.zip" ;; *) answer "$WORLD/consul.zip" ;; esac ;;
+  *.zip) [ -e "$DOUBLE_STATE/downloads" ] || exit 22; echo "download $url" >>"$DOUBLE_STATE/log"; case $url in *nomad*) answer "$DOUBLE_STATE/nomad.zip" ;; *) answer "$DOUBLE_STATE/consul.zip" ;; esac ;;
   http://*:4646/*)
-    case $* in *PUT*) echo "put $*" >>"$WORLD/log"; exit ;; esac
-    case $url in */snapshot*) ! rm "$WORLD/snapshot-refused-once" 2>/dev/null || exit 22 ;; esac
-    file=$WORLD/api$(echo "$url" | sed 's|.*:4646/v1||; s|?.*||; s|/|.|g')
-    if [ -e "$file" ]; then answer "$file"; else case $* in *dump-header*) cat "$WORLD/refusal" ;; esac; exit 22; fi ;;
-  *:8500/v1/agent/self) cat >/dev/null; cat "$WORLD/consul-self" ;;
-  *:8500/v1/health/service/*) cat >/dev/null; touch "$WORLD/instances"; answer "$WORLD/instances" ;;
-  */v1/status/peers*) [ ! -e "$WORLD/expired.$host" ] || exit 60; [ -e "$WORLD/peers.$host" ] || exit 7; answer "$WORLD/peers.$host" ;;
-  *:8500/v1/status/leader) [ -e "$WORLD/consul" ] || exit 22; echo '"100.64.0.21:8300"' ;;
-  *:8500/v1/agent/health/*) cat >>"$WORLD/asked"; [ -e "$WORLD/consul" ] || exit 22 ;;
-  */v1/status/leader) [ -e "$WORLD/leader" ] || exit 22; answer "$WORLD/leader" ;;
-  */v1/agent/health*) [ -e "$WORLD/healthy.$host" ] || exit 22 ;;
-  */v1/metrics*) printf 'nomad_nomad_autopilot_failure_tolerance %s\\n' "$(cat "$WORLD/tolerance")" ;;
+    case $* in *PUT*) echo "put $*" >>"$DOUBLE_STATE/log"; exit ;; esac
+    case $url in */snapshot*) ! rm "$DOUBLE_STATE/snapshot-refused-once" 2>/dev/null || exit 22 ;; esac
+    file=$DOUBLE_STATE/api$(echo "$url" | sed 's|.*:4646/v1||; s|?.*||; s|/|.|g')
+    if [ -e "$file" ]; then answer "$file"; else case $* in *dump-header*) cat "$DOUBLE_STATE/refusal" ;; esac; exit 22; fi ;;
+  *:8500/v1/agent/self) cat >/dev/null; cat "$DOUBLE_STATE/consul-self" ;;
+  *:8500/v1/health/service/*) cat >/dev/null; touch "$DOUBLE_STATE/instances"; answer "$DOUBLE_STATE/instances" ;;
+  */v1/status/peers*) [ ! -e "$DOUBLE_STATE/expired.$host" ] || exit 60; [ -e "$DOUBLE_STATE/peers.$host" ] || exit 7; answer "$DOUBLE_STATE/peers.$host" ;;
+  *:8500/v1/status/leader) [ -e "$DOUBLE_STATE/consul" ] || exit 22; echo '"100.64.0.21:8300"' ;;
+  *:8500/v1/agent/health/*) cat >>"$DOUBLE_STATE/asked"; [ -e "$DOUBLE_STATE/consul" ] || exit 22 ;;
+  */v1/status/leader) [ -e "$DOUBLE_STATE/leader" ] || exit 22; answer "$DOUBLE_STATE/leader" ;;
+  */v1/agent/health*) [ -e "$DOUBLE_STATE/healthy.$host" ] || exit 22 ;;
+  */v1/metrics*) printf 'nomad_nomad_autopilot_failure_tolerance %s\\n' "$(cat "$DOUBLE_STATE/tolerance")" ;;
   *) exit 3 ;;
 esac`;
 
 export class NodeDouble {
   readonly root = mkdtempSync(join(tmpdir(), "node-"));
-  readonly world = join(this.root, "world");
+  readonly stateFolder = join(this.root, "double-state");
   private readonly bin = join(this.root, "bin");
   readonly cluster: Cluster;
 
@@ -119,21 +119,21 @@ export class NodeDouble {
         edit(input);
       }),
     );
-    mkdirSync(this.world);
+    mkdirSync(this.stateFolder);
     const tool = (name: string, body: string) => this.write(`bin/${name}`, `#!/bin/sh\n${body}\n`, 0o755);
     tool("systemctl", SYSTEMCTL);
     tool("curl", CURL);
     tool("ps", PS);
     tool("sync", ":");
-    for (const name of ["renice", "systemd-run"]) tool(name, `echo "${name} $*" >>"$WORLD/log"`);
-    tool("dpkg-query", 'cat "$WORLD/package"');
+    for (const name of ["renice", "systemd-run"]) tool(name, `echo "${name} $*" >>"$DOUBLE_STATE/log"`);
+    tool("dpkg-query", 'cat "$DOUBLE_STATE/package"');
     tool("unshare", UNSHARE);
     tool("journalctl", "echo journal of nomad");
     this.set("consul-self", JSON.stringify({ Config: { NodeName: node } }));
     this.set("processes", "4026 1 /sbin/init\n");
     tool("id", "echo 0");
     tool("chown", ":");
-    tool("useradd", 'echo "useradd $*" >>"$WORLD/log"');
+    tool("useradd", 'echo "useradd $*" >>"$DOUBLE_STATE/log"');
     tool("unzip", 'cp "$3" "$6/$4"');
     this.set("nomad.zip", NOMAD_PROGRAM);
     this.set("consul.zip", CONSUL_PROGRAM);
@@ -167,10 +167,10 @@ export class NodeDouble {
 
   /** Sets a piece of simulated state that the doubles read. */
   set(fact: string, value = ""): void {
-    writeFileSync(join(this.world, fact), value);
+    writeFileSync(join(this.stateFolder, fact), value);
   }
   unset(fact: string): void {
-    rmSync(join(this.world, fact), { force: true });
+    rmSync(join(this.stateFolder, fact), { force: true });
   }
 
   /** Simulates a healthy three-server cluster that includes this node. */
@@ -206,15 +206,15 @@ export class NodeDouble {
   async shell(script: string) {
     this.unset("log");
     const shell = spawn("/bin/sh", ["-s"], {
-      env: { PATH: `${this.bin}:/usr/bin:/bin`, WORLD: this.world, SELF: this.self.address },
+      env: { PATH: `${this.bin}:/usr/bin:/bin`, DOUBLE_STATE: this.stateFolder, SELF: this.self.address },
     });
     let [stdout, stderr] = ["", ""];
     shell.stdout.on("data", (chunk: Buffer) => (stdout += chunk.toString()));
     shell.stderr.on("data", (chunk: Buffer) => (stderr += chunk.toString()));
     shell.stdin.on("error", () => undefined).end(script);
     const status = await new Promise<number | null>((ended) => shell.on("close", ended));
-    const log = existsSync(join(this.world, "log"))
-      ? readFileSync(join(this.world, "log"), "utf8").trim().split("\n")
+    const log = existsSync(join(this.stateFolder, "log"))
+      ? readFileSync(join(this.stateFolder, "log"), "utf8").trim().split("\n")
       : [];
     return {
       status,

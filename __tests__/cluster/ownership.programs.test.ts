@@ -10,7 +10,7 @@ afterEach(() => node.remove());
 
 const files = () =>
   readdirSync(node.root, { recursive: true, encoding: "utf8" })
-    .filter((path) => !path.startsWith("world") && statSync(join(node.root, path)).isFile())
+    .filter((path) => !path.startsWith("double-state") && statSync(join(node.root, path)).isFile())
     .map((path) => [path, node.read(path)]);
 
 async function expectRefusal(finding: string) {

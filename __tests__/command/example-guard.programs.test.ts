@@ -8,7 +8,7 @@ import { production } from "../../environments/example";
 import { hasActionHandler } from "../../scripts/build/docs/reference-commands";
 import { createProgram } from "../../scripts/registry";
 import { fullSubcommandName } from "../../scripts/command/invocation";
-import { somebodys } from "../environments/somebody";
+import { withRealMachines } from "../environments/somebody";
 import { environment } from "../jobs/worked-example";
 import type { Outcome } from "./offline-cli";
 
@@ -88,7 +88,7 @@ test("work on files and on public images needs no cluster", () => {
 
 test("with only the legacy host left from the example, the cluster is contacted and that host is not", () => {
   const lines = ["perf --side legacy", "data coverage --side legacy", "secrets check"];
-  const outcomes = runOffline({ ...somebodys(production), legacy: production.legacy }, lines);
+  const outcomes = runOffline({ ...withRealMachines(production), legacy: production.legacy }, lines);
   expect(JSON.stringify(outcomes)).not.toContain(production.legacy.host.tailnetAddress);
   expect(outcomes["secrets check"].attempts[0]).toContain("100.80.0.21");
 });

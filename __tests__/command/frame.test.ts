@@ -15,17 +15,17 @@ import { parsed } from "./parsed";
 
 afterEach(() => void (process.exitCode = undefined));
 
-async function run(handler: CommandHandler<[]>, args: string[] = [], manners: CommandOptions = {}, codes = {}) {
-  const [written, complained]: [string[], string[]] = [[], []];
+async function run(handler: CommandHandler<[]>, args: string[] = [], options: CommandOptions = {}, codes = {}) {
+  const [written, errorOutput]: [string[], string[]] = [[], []];
   const io = {
     write: (text: string) => void written.push(text),
-    logError: (text: string) => void complained.push(text),
+    logError: (text: string) => void errorOutput.push(text),
   };
   const command = declareExitCodes(new Command("restore"), codes)
     .option("--json", "", false)
-    .action(createCommandActionFactory(() => environment, io, manners)(handler));
+    .action(createCommandActionFactory(() => environment, io, options)(handler));
   await parsed(command, args, io.logError);
-  return { status: process.exitCode, written: written.join("\n"), complained: complained.join("\n") };
+  return { status: process.exitCode, written: written.join("\n"), errorOutput: errorOutput.join("\n") };
 }
 
 test("prints the result as text, or with --json as JSON without progress messages", async () => {
@@ -33,9 +33,9 @@ test("prints the result as text, or with --json as JSON without progress message
     say("looks");
     printResult({ environment: env.name, names: new Set(["a"]) }, () => "all is well");
   };
-  expect(await run(handler)).toEqual({ status: 0, written: "all is well", complained: "looks" });
-  const { written, complained } = await run(handler, ["--json"]);
-  expect([JSON.parse(written), complained]).toEqual([{ environment: "production", names: ["a"] }, ""]);
+  expect(await run(handler)).toEqual({ status: 0, written: "all is well", errorOutput: "looks" });
+  const { written, errorOutput } = await run(handler, ["--json"]);
+  expect([JSON.parse(written), errorOutput]).toEqual([{ environment: "production", names: ["a"] }, ""]);
 });
 
 test("the exit code is the handler's own, 1 for a refusal, or 2 for an error", async () => {
@@ -43,8 +43,8 @@ test("the exit code is the handler's own, 1 for a refusal, or 2 for an error", a
     throw error;
   };
   expect(await run(() => EXIT_CODE.inconclusive)).toMatchObject({ status: 3 });
-  expect(await run(failing(new UserError("not now")))).toMatchObject({ status: 1, complained: "not now" });
-  expect(await run(failing(new Error("no route")))).toMatchObject({ status: 2, complained: "no route" });
+  expect(await run(failing(new UserError("not now")))).toMatchObject({ status: 1, errorOutput: "not now" });
+  expect(await run(failing(new Error("no route")))).toMatchObject({ status: 2, errorOutput: "no route" });
   expect(await run(failing(new Error("no route")), [], {}, { onError: 1 })).toMatchObject({ status: 1 });
 });
 
@@ -61,7 +61,7 @@ test("an interrupt is acknowledged immediately, and its outcome is reported", as
   expect(seen).toEqual({
     status: 130,
     written: "",
-    complained: "stops at the next safe point\nnothing was changed",
+    errorOutput: "stops at the next safe point\nnothing was changed",
   });
 });
 

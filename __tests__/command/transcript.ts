@@ -19,7 +19,7 @@ export interface Said {
   /** Standard output. */
   readonly written: string;
   /** Standard error. */
-  readonly complained?: string;
+  readonly errorOutput?: string;
   readonly status: unknown;
 }
 
@@ -33,7 +33,7 @@ export interface Said {
 export function expectTranscript(
   command: string,
   args: readonly string[],
-  { written, complained = "", status }: Said,
+  { written, errorOutput = "", status }: Said,
   changing: readonly (readonly [string | RegExp, string])[] = [],
   scene = "",
 ): void {
@@ -43,7 +43,7 @@ export function expectTranscript(
     [
       ["$ gvfx", command, ...args].join(" "),
       ...lines("", written),
-      ...lines("2> ", complained),
+      ...lines("2> ", errorOutput),
       `exit ${Number(status ?? 0)}`,
       "",
     ].join("\n"),

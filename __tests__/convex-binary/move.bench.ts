@@ -69,7 +69,7 @@ step("archive: move the data", 120, () => archive.run());
 
 check("archive: the guide's commands load a table once, and change no other", 60, async () => {
   const [{ target }, { name }] = [archive, APP_TABLES[1]];
-  const { world, fact, file } = archive.createContext();
+  const { clients, fact, file } = archive.createContext();
   const commands = /### Load an archived table[^]*?```sh\n([^]*?)```/.exec(
     readFileSync("docs/guides/data-move.md", "utf8"),
   )![1];
@@ -80,10 +80,10 @@ cd '${target.folder}'
 ${commands.replace("ARCHIVE", "legacy.zip").replaceAll("bingx_candles", name)}`;
   await run("sh", ["-ec", script]);
   await expect(run("sh", ["-ec", script])).rejects.toThrow(/already exists/);
-  await world.target.exportTo(file("loaded.zip"));
-  const diffs = await world.snapshots.diff(fact("export").file, file("loaded.zip"));
+  await clients.target.exportTo(file("loaded.zip"));
+  const diffs = await clients.snapshots.diff(fact("export").file, file("loaded.zip"));
   expect(diffs).toMatchObject([{ table: "bingx_candles", added: 0, changed: 0 }]);
-  expect((await world.target.counts()).get(name)).toBeGreaterThan(0);
+  expect((await clients.target.counts()).get(name)).toBeGreaterThan(0);
 });
 
 step("full: move the data", 240, async () => {
@@ -106,7 +106,7 @@ check("full: the target stayed within production's memory limit", 1, () => {
 });
 
 check("the source needed no more memory than the preflight requires", 1, async () => {
-  const { neededBytes } = (await full.createContext().world.source.sqliteExport())!;
+  const { neededBytes } = (await full.createContext().clients.source.sqliteExport())!;
   log(`required: ${formatBytes(neededBytes)}`);
   expect(source.readPeakBytes()).toBeLessThan(neededBytes);
 });

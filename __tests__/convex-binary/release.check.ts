@@ -70,10 +70,14 @@ async function gvfx(argument: string, interruptAt?: RegExp) {
     variables: GIT_VARIABLES,
     write,
     logError: write,
-    createWorld(context) {
+    createOperations(context) {
       const real = createFunctionOperations(instance.access, source, context);
       // The step reporter shows only some of the Convex CLI's lines, depending on time.
-      return { ...platform.world(), ...real, deployFunctions: (functions) => real.deployFunctions(functions, write) };
+      return {
+        ...platform.operations(),
+        ...real,
+        deployFunctions: (functions) => real.deployFunctions(functions, write),
+      };
     },
   });
   await parsed(command, [argument, "--source", app.folder, "--yes"], write);

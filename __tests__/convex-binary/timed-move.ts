@@ -12,13 +12,13 @@ import { formatImportCosts } from "../../scripts/migration/data-move/bench-usage
 import type { DataMoveStepResults } from "../../scripts/migration/data-move/facts";
 import { MOVE_STEPS } from "../../scripts/migration/data-move/plan";
 import type { DataMoveStepContext } from "../../scripts/migration/data-move/step";
-import { createConvexAdminClient } from "../../scripts/migration/data-move/world/convex-side";
-import { createCachingValidator } from "../../scripts/migration/data-move/world/snapshot-validator";
+import { createConvexAdminClient } from "../../scripts/migration/data-move/adapters/convex-side";
+import { createCachingValidator } from "../../scripts/migration/data-move/adapters/snapshot-validator";
 import { createGitRunner, extractFunctions } from "../../scripts/systems/app/repository";
 import { formatBytes } from "../../scripts/command/format";
 import { log } from "../e2e/sequence";
 import { environment } from "../jobs/worked-example";
-import { FakeWorld, SETTINGS } from "../migration/data-move/fake-world";
+import { ClientsDouble, SETTINGS } from "../migration/data-move/clients-double";
 import { createClients, type ConvexBackend } from "./backend";
 import { APP } from "./inputs";
 import { PlatformBackend } from "./platform-backend";
@@ -55,7 +55,7 @@ export class TimedMove {
     }
     const { size } = facts.trial.estimate!;
     log(formatImportCosts(size.imported ?? size, seconds.import, before, target.readUsage()).join("\n"));
-    expect(await context.world.keys.evidence()).toMatchObject({ verdict: "pass" });
+    expect(await context.clients.keys.evidence()).toMatchObject({ verdict: "pass" });
     await receiver.waitForNextMark();
     expect([receiver.current, target.sql("SHOW max_wal_size")]).toEqual([stream, "1GB"]);
   }
@@ -85,12 +85,12 @@ export class TimedMove {
         check: validate,
       }),
     );
-    const double = new FakeWorld().withTimescale();
+    const double = new ClientsDouble().withTimescale();
     double.state.files["backend/.env"] += `\n${SWITCH}=true\nTIMESCALE_URL=postgres://127.0.0.1/legacy\n`;
     double.state.timescale.source = { bingx_candles: ["row"] };
     return {
       ...io,
-      world: {
+      clients: {
         ...double,
         source: legacy,
         target: nomad,

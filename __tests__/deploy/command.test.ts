@@ -8,7 +8,7 @@ import { basename, join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { ZipFile } from "yazl";
 import { deployCommand } from "../../scripts/deploy/command";
-import type { FirstBootClients } from "../../scripts/deploy/first/volumes";
+import type { FirstBootClients } from "../../scripts/deploy/first-deploy/volumes";
 import { createRunWaitReasonLogger } from "../../scripts/systems/terraform/hcp-run-waits";
 import { RunFailed } from "../../scripts/systems/run";
 import type { Terraform } from "../../scripts/systems/terraform/terraform";
@@ -61,7 +61,7 @@ const NAMESPACE = change("nomad_namespace", "x", "create");
 const ROLLOUT = change("nomad_job", "gvfx-postgres", "update");
 const IDENTITY = change("vault_policy", "app", "update");
 
-interface World {
+interface Fixture {
   /** Each stack's plan. @default no changes */
   readonly plans?: Readonly<Record<string, unknown>>;
   /** Stacks that have no state. @default none */
@@ -87,9 +87,9 @@ async function deploy(
     lacked = [],
     dataNode = [],
     variables = withConsul(),
-  }: World = {},
+  }: Fixture = {},
 ) {
-  const [written, complained, did]: string[][] = [[], [], []];
+  const [written, errorOutput, did]: string[][] = [[], [], []];
   const terraform = {
     folder: (stack: string) => join("cdktf.out", "stacks", stack),
     deployed: async (stack: string) => (absent.includes(stack) ? [] : ["nomad_namespace.x"]),
@@ -107,7 +107,7 @@ async function deploy(
   } as unknown as Terraform;
   process.exitCode = undefined;
   const ask = answer === undefined ? undefined : async (question: string) => (written.push(question), answer);
-  const logError = (text: string): void => void complained.push(text);
+  const logError = (text: string): void => void errorOutput.push(text);
   const command = deployCommand(() => environment, {
     variables,
     write: (text) => written.push(text),
@@ -123,12 +123,12 @@ async function deploy(
   await parsed(command, args, logError);
   const status = process.exitCode;
   process.exitCode = undefined;
-  return { did, status, written: written.join("\n"), complained: complained.join("\n") };
+  return { did, status, written: written.join("\n"), errorOutput: errorOutput.join("\n") };
 }
 
 /** Runs a deploy and compares its output with the transcript's scene. @returns the actions performed */
-async function deploys(scene: string, args: readonly string[], world?: World): Promise<readonly string[]> {
-  const { did, ...said } = await deploy(args, world);
+async function deploys(scene: string, args: readonly string[], fixture?: Fixture): Promise<readonly string[]> {
+  const { did, ...said } = await deploy(args, fixture);
   const changing = [
     [/deployed in \d+ s/g, "deployed in ‹n› s"],
     [/\[ +\d+ s\]/g, "[‹n› s]"],
@@ -183,8 +183,8 @@ test.each([
     before: job("postgres@sha256:aa"),
     after: job("postgres@sha256:bb"),
   });
-  const world = { plans: { "data-plane": plan }, dataNode: ["17", "glibc 2.36", ...planned] };
-  expect(await deploys(scene, ["data-plane", "--yes"], world)).toEqual([]);
+  const fixture = { plans: { "data-plane": plan }, dataNode: ["17", "glibc 2.36", ...planned] };
+  expect(await deploys(scene, ["data-plane", "--yes"], fixture)).toEqual([]);
 });
 
 test("a destructive change requires typing the stack's name, not y", async () => {
@@ -205,13 +205,13 @@ test("without a name all stacks are deployed in their order; one without a chang
 
 describe("a stack's prerequisites", () => {
   const unseen = new RunFailed("terraform plan", 1, "│ Error: no VAULT_TOKEN");
-  test.each<[string, World, number]>([
+  test.each<[string, Fixture, number]>([
     ["what comes before is not deployed", { absent: ["data-plane"] }, 0],
     ["what comes before has changes that the stack may need", { plans: { foundation: IDENTITY, app: NAMESPACE } }, 0],
     ["what comes before gets its new version later", { plans: { "data-plane": ROLLOUT, app: NAMESPACE } }, 1],
     ["what comes before cannot be seen", { plans: { foundation: unseen, app: NAMESPACE } }, 1],
-  ])("%s", async (scene, world, applied) => {
-    expect(await deploys(scene, ["app", "--yes"], world)).toEqual(["apply app.tfplan"].slice(0, applied));
+  ])("%s", async (scene, fixture, applied) => {
+    expect(await deploys(scene, ["app", "--yes"], fixture)).toEqual(["apply app.tfplan"].slice(0, applied));
   });
 
   test("are not checked with --alone, or when the same command deploys them", async () => {
@@ -229,13 +229,13 @@ test("after its first deploy, foundation prints the next steps, and no other sta
 });
 
 test("the steps after a first deploy are printed last, and block no stack that does not need them", async () => {
-  const world = { absent: ["cutover"], plans: { "data-plane": NAMESPACE, cutover: NAMESPACE } };
-  expect(await deploys("first of the last stack", ["data-plane", "app", "cutover", "--yes"], world)).toHaveLength(2);
+  const fixture = { absent: ["cutover"], plans: { "data-plane": NAMESPACE, cutover: NAMESPACE } };
+  expect(await deploys("first of the last stack", ["data-plane", "app", "cutover", "--yes"], fixture)).toHaveLength(2);
 });
 
 test("jobs that would wait for a secret are refused before the prompt", async () => {
-  const world = { plans: { app: NAMESPACE }, answer: "y", lacked: ["gvfx-worker lacks BINGX_API_KEY"] };
-  expect(await deploys("a secret is lacking", ["app"], world)).toEqual([]);
+  const fixture = { plans: { app: NAMESPACE }, answer: "y", lacked: ["gvfx-worker lacks BINGX_API_KEY"] };
+  expect(await deploys("a secret is lacking", ["app"], fixture)).toEqual([]);
 });
 
 test("a failed plan shows Terraform's error as gvfx diff does, and the next stack does not start", async () => {
@@ -251,7 +251,7 @@ test("Ctrl-C lets the current stack finish, and the next one does not start", as
 
 // The lines are those of Terraform 1.11: internal/cloud/backend_common.go and backend_plan.go.
 test("reports why a run in HCP Terraform is waiting, and where to check, each time Terraform does", async () => {
-  const applying: World["applying"] = async (stack, say) => {
+  const applying: Fixture["applying"] = async (stack, say) => {
     const waits = createRunWaitReasonLogger(stack, say);
     for (const line of [
       "Waiting for the plan to start...",
@@ -301,7 +301,7 @@ describe("--plan", () => {
     expect(await deploy(args, { plans: { app: NAMESPACE }, variables: {}, answer })).toMatchObject({
       status,
       did: status === 0 ? ["apply reviewed.tfplan"] : [],
-      complained: expect.stringContaining("claims cannot be read"),
+      errorOutput: expect.stringContaining("claims cannot be read"),
     });
   });
 

@@ -58,17 +58,17 @@ describe("the command", () => {
       ),
   });
   async function call(name: string, probeHosts: readonly NetworkProbeHost[]) {
-    const [written, complained]: string[][] = [[], []];
+    const [written, errorOutput]: string[][] = [[], []];
     const before = process.exitCode;
     const command = drillCommand({
       variables: { GVFX_ENV: name },
       write: (text) => written.push(text),
-      logError: (text) => complained.push(text),
+      logError: (text) => errorOutput.push(text),
       probeHosts: () => probeHosts,
     });
     try {
-      await parsed(command, ["access"], (text) => complained.push(text));
-      return { written: written.join("\n"), complained: complained.join("\n"), status: process.exitCode };
+      await parsed(command, ["access"], (text) => errorOutput.push(text));
+      return { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status: process.exitCode };
     } finally {
       process.exitCode = before;
     }
@@ -109,14 +109,16 @@ describe("the command", () => {
 
   test("retries on its own a port that should be open but did not respond", async () => {
     const busy = vantage("device", "group:gvfx-users", [...app, ...legacy]);
-    const asked: number[] = [];
+    const requested: number[] = [];
     const run = async (script: string, signal: AbortSignal): Promise<readonly string[]> => {
       const lines = await busy.run(script, signal);
-      asked.push(lines.length);
-      return asked.length === 1 ? lines.map((line) => line.replace(`reached ${app[0]}`, `silent ${app[0]}`)) : lines;
+      requested.push(lines.length);
+      return requested.length === 1
+        ? lines.map((line) => line.replace(`reached ${app[0]}`, `silent ${app[0]}`))
+        : lines;
     };
     expect((await call("lab", [{ ...busy, run }])).status).toBe(0);
-    expect(asked.slice(1)).toEqual([1, 168]);
+    expect(requested.slice(1)).toEqual([1, 168]);
   });
 
   test("an environment without a tailnet has no policy to check", async () => {

@@ -16,7 +16,7 @@ import { CommandInterrupted } from "../../scripts/command/errors";
 import { runCleanupSteps } from "../../scripts/drill/cleanup";
 import { WorkerJobs } from "../../scripts/drill/worker-jobs";
 import { FaultInjector } from "../../scripts/lab/break/fault-injector";
-import { FaultLedger } from "../../scripts/lab/break/ledger";
+import { ActiveFaults } from "../../scripts/lab/break/active-faults";
 import { listLabMachines } from "../../scripts/systems/lab/machines";
 import type { NomadAllocation, NomadClient } from "../../scripts/systems/nomad/client";
 import { problem } from "../command/problem";
@@ -41,17 +41,17 @@ class Setting {
   readonly engine = new EngineDouble(machines.map(({ container }) => container));
   readonly marks: string[] = [];
   readonly folder = mkdtempSync(join(tmpdir(), "gvfx-acts-"));
-  readonly ledger = new FaultLedger(join(this.folder, "broken.json"));
+  readonly activeFaults = new ActiveFaults(join(this.folder, "broken.json"));
   private readonly note =
     (what: string) =>
     async (...args: unknown[]) =>
       void this.done.push([what, ...args].join(" "));
   /** For each stopped job, the number of polls that still show its allocations running. */
-  readonly looksUntilStopped = new Map<string, number>();
+  readonly pollsUntilStopped = new Map<string, number>();
   private isStopped(job: string): boolean {
-    const looks = this.looksUntilStopped.get(job);
-    if (looks !== undefined && looks > 0) this.looksUntilStopped.set(job, looks - 1);
-    return looks === 0;
+    const polls = this.pollsUntilStopped.get(job);
+    if (polls !== undefined && polls > 0) this.pollsUntilStopped.set(job, polls - 1);
+    return polls === 0;
   }
   private readonly bounded = async (id: string, count: number) => {
     if (id === worker.ID && count > 1)
@@ -63,8 +63,8 @@ class Setting {
       await this.bounded(job.ID, job.TaskGroups[0].Count);
       this.registered.set(job.ID, job);
       // The job's allocations have not stopped yet, so they would keep running.
-      const early = (this.looksUntilStopped.get(job.ID) ?? 0) > 0 ? " too early" : "";
-      this.looksUntilStopped.delete(job.ID);
+      const early = (this.pollsUntilStopped.get(job.ID) ?? 0) > 0 ? " too early" : "";
+      this.pollsUntilStopped.delete(job.ID);
       this.done.push(`register ${job.ID} x${job.TaskGroups[0].Count}${early}`);
     },
     scale: async (id: string, _group: string, count: number) => {
@@ -73,7 +73,7 @@ class Setting {
     },
     deregister: async (id: string, purge: boolean) => {
       this.done.push(`deregister ${id} ${purge}`);
-      this.looksUntilStopped.set(id, 2);
+      this.pollsUntilStopped.set(id, 2);
     },
     drain: this.note("drain"),
     open: this.note("open"),
@@ -125,7 +125,7 @@ class Setting {
       network: lab.network.name,
       toolImage: lab.images.node,
       jobs: { allocations: this.client.allocations.bind(this.client), restartAllocation: async () => undefined },
-      ledger: this.ledger,
+      activeFaults: this.activeFaults,
     });
     this.faults = new LabFaultInjector(breaker, this.engine, this.jobs, {
       workerNode: () => server1,
@@ -307,9 +307,9 @@ describe("faults", () => {
     ["leader", "witness"],
   ] as const)("a lasting fault at the %s stays in the lab's ledger until it is healed", async (place, name) => {
     const { heal } = await at.faults.injectLasting("pause", place, at.mark);
-    expect(at.ledger.read()).toMatchObject([{ fault: "pause", name }]);
+    expect(at.activeFaults.read()).toMatchObject([{ fault: "pause", name }]);
     await heal();
-    expect(at.ledger.read()).toEqual([]);
+    expect(at.activeFaults.read()).toEqual([]);
     expect(at.marks).toEqual([expect.stringContaining(`fault: ${name}: `), expect.stringContaining(`heal: ${name}: `)]);
   });
 
@@ -331,7 +331,7 @@ describe("faults", () => {
 
   test("all Consul servers stop at once", async () => {
     await at.faults.injectLasting("stop", "consul", at.mark);
-    expect(at.ledger.read().map(({ name }) => name)).toEqual(["consul-1", "consul-2", "consul-3"]);
+    expect(at.activeFaults.read().map(({ name }) => name)).toEqual(["consul-1", "consul-2", "consul-3"]);
   });
 
   test("both workers' containers are paused and resumed", async () => {
@@ -387,7 +387,7 @@ describe("faults", () => {
     await at.faults.injectMomentary(fault, at.mark);
     expect(at.engine.calls).toContain(call);
     expect(at.marks[0]).toMatch(/^fault: /);
-    expect(at.ledger.read()).toEqual([]);
+    expect(at.activeFaults.read()).toEqual([]);
   });
 
   test("a paused container of the plain job is resumed before its removal, because it cannot be stopped while paused", async () => {

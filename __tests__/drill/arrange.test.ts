@@ -114,8 +114,8 @@ test("leadership is transferred only when needed, and the worker stays on its no
 
 test("the worker is moved off the data node, which is eligible again afterwards", async () => {
   const stage = new StageDouble();
-  await setUpCase({ awayFromData: true }, stage);
-  await setUpCase({ awayFromData: true }, stage);
+  await setUpCase({ offDataNode: true }, stage);
+  await setUpCase({ offDataNode: true }, stage);
   expect(stage.done).toEqual(["close server-1", "stop a", "open server-1", "place server-2"]);
 });
 

@@ -111,5 +111,5 @@ test("a case that limits the gap, and stops every task of the worker's node, spa
           ("at" in step && step.at === "worker-node" && ["kill", "pause", "partition"].includes(step.fault)));
   const limited = DRILL_CASES.filter(({ steps, expect: { gap } }) => gap && steps.some(stopsAllTasks));
   expect(limited.map(({ id }) => id)).toContain("engine-killed");
-  expect(limited.filter(({ given }) => !given?.awayFromData).map(({ id }) => id)).toEqual([]);
+  expect(limited.filter(({ given }) => !given?.offDataNode).map(({ id }) => id)).toEqual([]);
 });

@@ -201,19 +201,19 @@ describe("the command", () => {
     (runs: DrillReport["runs"], more: Partial<DrillReport> = {}) =>
     async (..._args: Parameters<typeof runSingletonDrill>) => ({ report: { ...empty, runs, ...more }, folder: "f" });
   async function call(args: string[], done: typeof runSingletonDrill, name = "singleton") {
-    const [written, complained]: string[][] = [[], []];
+    const [written, errorOutput]: string[][] = [[], []];
     const before = process.exitCode;
     const command = drillCommand({
       variables: { CI: "1" },
       write: (text) => written.push(text),
-      logError: (text) => complained.push(text),
+      logError: (text) => errorOutput.push(text),
       terminal: false,
       drill: done,
     });
     for (const one of [command, ...command.commands]) one.exitOverride().configureOutput({ writeErr: () => undefined });
     try {
-      await parsed(command, [name, ...args], (text) => complained.push(text));
-      return { written: written.join("\n"), complained: complained.join("\n"), status: process.exitCode };
+      await parsed(command, [name, ...args], (text) => errorOutput.push(text));
+      return { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status: process.exitCode };
     } finally {
       process.exitCode = before;
     }
@@ -250,22 +250,22 @@ describe("the command", () => {
   });
 
   test("cases can be selected, and omitted long ones are listed", async () => {
-    const asked: string[][] = [];
+    const requested: string[][] = [];
     const note = async (...[, , options]: Parameters<typeof runSingletonDrill>) => {
-      asked.push(
+      requested.push(
         options.cases.map(({ id }) => id),
         (options.leftOut ?? []).map(({ id }) => id),
       );
       return { report: empty, folder: "f" };
     };
     await call(["--cases", "partition-90,drain", "--skip-long"], note);
-    expect(asked).toEqual([["drain"], ["partition-90"]]);
+    expect(requested).toEqual([["drain"], ["partition-90"]]);
     for (const [scene, ...args] of [
       ["no such case", "--cases", "drain,nothing"],
       ["all cases are long", "--cases", "partition-300", "--skip-long"],
     ])
       expectTranscript("drill singleton", args, await call(args, note), [], scene);
-    expect(asked).toHaveLength(2);
+    expect(requested).toHaveLength(2);
     await expect(call(["--repeat", "0"], note)).rejects.toMatchObject({
       code: "commander.invalidArgument",
       message: expect.stringContaining("--repeat"),

@@ -4,13 +4,13 @@ import type { AddressInfo } from "node:net";
 import { NomadOperatorClient } from "../../scripts/systems/nomad/operator";
 import { NODE } from "../systems/nomad-doubles";
 
-interface Asked {
+interface ReceivedRequest {
   readonly line: string;
   readonly body: unknown;
 }
 
 describe("Nomad as an operator", () => {
-  const asked: Asked[] = [];
+  const requested: ReceivedRequest[] = [];
   let answers: Record<string, { status?: number; body?: unknown }[]> = {};
   let server: http.Server;
   let operator: NomadOperatorClient;
@@ -22,7 +22,7 @@ describe("Nomad as an operator", () => {
         .on("data", (part) => (text += part))
         .on("end", () => {
           const line = `${request.method} ${request.url}`;
-          asked.push({ line, body: text ? JSON.parse(text) : undefined });
+          requested.push({ line, body: text ? JSON.parse(text) : undefined });
           const queue = answers[line] ?? [];
           const { status = 200, body } = (queue.length > 1 ? queue.shift() : queue[0]) ?? {};
           response.writeHead(status).end(typeof body === "string" ? body : JSON.stringify(body ?? null));
@@ -37,7 +37,7 @@ describe("Nomad as an operator", () => {
     });
   });
   beforeEach(() => {
-    asked.length = 0;
+    requested.length = 0;
     answers = {};
   });
   afterAll(() => new Promise((done) => server.close(done)));
@@ -48,7 +48,7 @@ describe("Nomad as an operator", () => {
     ];
     const job = (await operator.job("gvfx-worker"))!;
     await operator.register(job);
-    expect(asked.at(-1)).toEqual({
+    expect(requested.at(-1)).toEqual({
       line: "PUT /v1/jobs?namespace=gvfx",
       body: { Job: { ID: "gvfx-worker", Name: "gvfx-worker", Stop: false, Priority: 90, TaskGroups: [] } },
     });
@@ -67,7 +67,7 @@ describe("Nomad as an operator", () => {
       message: "group count was greater than scaling policy maximum: 2 > 1",
       explanation: "group count was greater than scaling policy maximum: 2 > 1",
     });
-    expect(asked.at(-1)?.body).toMatchObject({ Count: 2, Target: { Group: "worker" } });
+    expect(requested.at(-1)?.body).toMatchObject({ Count: 2, Target: { Group: "worker" } });
   });
 
   test.each(["No cluster leader", "rpc error: stream closed", "rpc error: EOF"])(
@@ -75,21 +75,21 @@ describe("Nomad as an operator", () => {
     async (body) => {
       answers["PUT /v1/allocation/a-1/stop?namespace=gvfx"] = [{ status: 500, body }, { body: { EvalID: "e" } }];
       await operator.stopAllocation("a-1");
-      expect(asked).toHaveLength(2);
+      expect(requested).toHaveLength(2);
     },
   );
 
   test("drains nodes and sets their eligibility by name, and reports an unknown one", async () => {
     answers["GET /v1/nodes?stale&namespace=gvfx"] = [{ body: [NODE] }];
     await operator.drain("server-1");
-    expect(asked.at(-1)).toEqual({
+    expect(requested.at(-1)).toEqual({
       line: "PUT /v1/node/n-1/drain?namespace=gvfx",
       body: { DrainSpec: { Deadline: 120_000_000_000, IgnoreSystemJobs: true }, MarkEligible: false },
     });
     await operator.open("server-1");
-    expect(asked.at(-1)?.body).toEqual({ DrainSpec: null, MarkEligible: true });
+    expect(requested.at(-1)?.body).toEqual({ DrainSpec: null, MarkEligible: true });
     await operator.close("server-1");
-    expect(asked.at(-1)).toEqual({
+    expect(requested.at(-1)).toEqual({
       line: "PUT /v1/node/n-1/eligibility?namespace=gvfx",
       body: { Eligibility: "ineligible" },
     });
@@ -109,7 +109,7 @@ describe("Nomad as an operator", () => {
       },
     ];
     expect(await operator.restoreEligibility(["server-1", "server-2", "server-3"])).toEqual(["server-1", "server-2"]);
-    expect(asked.filter(({ line }) => line.startsWith("PUT")).map(({ line }) => line)).toEqual([
+    expect(requested.filter(({ line }) => line.startsWith("PUT")).map(({ line }) => line)).toEqual([
       "PUT /v1/node/id-server-1/drain?namespace=gvfx",
       "PUT /v1/node/id-server-2/drain?namespace=gvfx",
     ]);
@@ -131,7 +131,7 @@ describe("Nomad as an operator", () => {
       { id: "r-3", name: "witness", leader: true },
     ]);
     await operator.transferLeadership("r-1");
-    expect(asked.at(-1)?.line).toBe("PUT /v1/operator/raft/transfer-leadership?id=r-1&namespace=gvfx");
+    expect(requested.at(-1)?.line).toBe("PUT /v1/operator/raft/transfer-leadership?id=r-1&namespace=gvfx");
   });
 
   test("the newest deployment's status; none for a job that never had one", async () => {

@@ -260,22 +260,22 @@ describe("the command", () => {
   useEmptyFolder();
 
   async function call(comesBackAfterMs: number, args: readonly string[], lab: Partial<LabDouble> = {}) {
-    const [written, complained]: string[][] = [[], []];
+    const [written, errorOutput]: string[][] = [[], []];
     const before = process.exitCode;
     const closed: boolean[] = [];
     const command = drillCommand({
       variables: { GVFX_ENV: "lab" },
       write: (text) => written.push(text),
-      logError: (text) => complained.push(text),
+      logError: (text) => errorOutput.push(text),
       recovery: async () => ({
         scene: Object.assign(new LabDouble(comesBackAfterMs), lab),
         close: async () => void closed.push(true),
       }),
     });
     try {
-      await parsed(command, ["recovery", ...args], (text) => complained.push(text));
+      await parsed(command, ["recovery", ...args], (text) => errorOutput.push(text));
       expect(closed).toEqual([true]);
-      return { written: written.join("\n"), complained: complained.join("\n"), status: process.exitCode };
+      return { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status: process.exitCode };
     } finally {
       process.exitCode = before;
     }

@@ -86,7 +86,7 @@ test("the wait for a worker that never starts times out, and the fault is healed
 
 test("the wait for a lab that stays unhealthy times out, and fails the case", async () => {
   const scene = new SceneDouble();
-  scene.wellAfterMs = Infinity;
+  scene.healthyAfterMs = Infinity;
   const found = await run(killed, scene);
   expect(found.recoveredMs).toBeNull();
   expect(found.to - found.from).toBeLessThan(RECOVERY_TIMEOUT.milliseconds + 60_000);

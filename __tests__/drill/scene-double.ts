@@ -25,7 +25,7 @@ export class SceneDouble implements DrillLab {
   /** How long a fault leaves the lease without a worker; null: it never stops. */
   replacedAfterMs: number | null = 30_000;
   /** Time from the heal until the lab is healthy. */
-  wellAfterMs = 2_000;
+  healthyAfterMs = 2_000;
   healedAt = 0;
   refused: string | undefined;
   failsIn: "arrange" | "perform" | "observe" | "end" | undefined;
@@ -64,7 +64,7 @@ export class SceneDouble implements DrillLab {
     }
   };
   readonly problems = async () =>
-    this.broken.size === 0 && this.time - this.healedAt >= this.wellAfterMs ? [] : ["gvfx-api: 1 of 2 healthy"];
+    this.broken.size === 0 && this.time - this.healedAt >= this.healthyAfterMs ? [] : ["gvfx-api: 1 of 2 healthy"];
   readonly running = (policy: RunningWorker["policy"]): RunningWorker[] =>
     this.stretches.filter((it) => it.policy === policy && it.from <= this.time && it.to >= this.time);
   readonly arrange = async (given: CasePreconditions) => {

@@ -7,7 +7,7 @@ import { JOBS } from "../../contracts/services";
 import { launchChromium } from "../../scripts/build/screenshot/chromium";
 import type { CoverageReport } from "../../scripts/data/backfill/report";
 import type { AcceptanceResult } from "../../scripts/health/acceptance/result";
-import { askPostgres } from "./exchange-account";
+import { queryPostgres } from "./exchange-account";
 import { environment, eventually, gvfxLab } from "./lab-fixture";
 import { onLaptop, type } from "./laptop";
 import { expectAlert } from "./received-alerts";
@@ -126,7 +126,7 @@ export async function loseNodeDuringTraining(): Promise<void> {
 
 /** Restores to a moment between two writes, each of a row in Postgres and a file in Convex. */
 export async function restoreDatabaseAndFiles(): Promise<void> {
-  const query = (sql: string) => askPostgres(environment.dataPlane.node, sql);
+  const query = (sql: string) => queryPostgres(environment.dataPlane.node, sql);
   await query("DROP TABLE IF EXISTS e2e_marks; CREATE TABLE e2e_marks AS SELECT 'before' AS mark");
   const kept = await storeModel();
   await pause(1_000);

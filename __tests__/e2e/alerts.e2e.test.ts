@@ -9,9 +9,9 @@ import { Duration } from "../../contracts/units";
 import { imageLock } from "../../environments/files";
 import { describeUnless } from "../systems/terraform/terraform";
 import {
-  askApp,
-  askConsul,
-  askNomad,
+  requestApp,
+  requestConsul,
+  requestNomad,
   CONVEX,
   dataTestsMissing,
   environment,
@@ -21,7 +21,7 @@ import {
   nomadJson,
   setJobStopped,
 } from "./lab-fixture";
-import { askApi } from "./order-attempts";
+import { requestApi } from "./order-attempts";
 import { expectAlert, readAlerts } from "./received-alerts";
 import { check, step } from "./sequence";
 
@@ -37,7 +37,7 @@ async function deployVariant(job: JobSpec, edit = (text: string) => text): Promi
     Submission: await nomadJson(`/v1/job/${job.id}/submission?namespace=${namespace}&version=${Job.Version}`),
   });
   const body = { Job: JSON.parse(edit(JSON.stringify(renderJob(job)))) };
-  expect(await askNomad("/v1/jobs", { method: "POST", body })).toMatchObject({ status: 200 });
+  expect(await requestNomad("/v1/jobs", { method: "POST", body })).toMatchObject({ status: 200 });
   await eventually(180, async () => expect((await readJob(job.id)).Stable).toBe(true));
 }
 
@@ -60,17 +60,17 @@ async function writeRetryQueue(change: object): Promise<void> {
 
 describeUnless(dataTestsMissing(), "alerts", () => {
   const since = new Date();
-  const setKey = (key: string, body: string) => askConsul(`/v1/kv/${key}`, { method: "PUT", body });
+  const setKey = (key: string, body: string) => requestConsul(`/v1/kv/${key}`, { method: "PUT", body });
   let trafficBefore: string;
 
   beforeAll(async () => {
-    trafficBefore = (await askConsul(`/v1/kv/${traffic}?raw`)).text;
+    trafficBefore = (await requestConsul(`/v1/kv/${traffic}?raw`)).text;
     await setKey(traffic, "nomad");
   });
 
   async function restoreLab(): Promise<void> {
-    for (const body of originals.splice(0)) await askNomad("/v1/jobs", { method: "POST", body });
-    await askApp("DELETE FROM trade_executions WHERE id = 'e'");
+    for (const body of originals.splice(0)) await requestNomad("/v1/jobs", { method: "POST", body });
+    await requestApp("DELETE FROM trade_executions WHERE id = 'e'");
     await writeRetryQueue({ action: "delete", filters: [{ field: "job_type", op: "eq", value: "alerts" }] });
     await eventually(180, async () => expect((await readJob(JOBS.guardian)).Stable).toBe(true));
     await setKey(traffic, trafficBefore);
@@ -100,20 +100,20 @@ describeUnless(dataTestsMissing(), "alerts", () => {
 
   check("the kill switch, a failed order and failed requests page", 4, async () => {
     const began = new Date();
-    await askApi("/agent/config", "PUT", { kill_switch: true, kill_switch_reason: "a test" });
-    await askApp(
+    await requestApi("/agent/config", "PUT", { kill_switch: true, kill_switch_reason: "a test" });
+    await requestApp(
       "INSERT INTO trade_executions (id, status) VALUES ('e', 'failed'); ALTER TABLE trades RENAME TO hidden",
     );
     try {
       await eventually(120, async () => {
-        await Promise.all(Array.from({ length: 10 }, () => askApi("/trades/none/cancel", "POST", {})));
+        await Promise.all(Array.from({ length: 10 }, () => requestApi("/trades/none/cancel", "POST", {})));
         await expectAlert(began, 0, /^critical [\d.]+% of user requests fail/);
       });
       await expectAlert(began, 120, /^critical Failed orders in the last 10 minutes: 1/);
       await expectAlert(began, 120, /^critical .*kill switch is on \(a test\)/);
     } finally {
-      await askApp("ALTER TABLE hidden RENAME TO trades");
-      await askApi("/agent/config", "PUT", { kill_switch: false });
+      await requestApp("ALTER TABLE hidden RENAME TO trades");
+      await requestApi("/agent/config", "PUT", { kill_switch: false });
     }
   });
 
@@ -135,16 +135,16 @@ describeUnless(dataTestsMissing(), "alerts", () => {
         "RL service is down",
       ])
         await expectAlert(began, 210, new RegExp(`^critical .*${text}`));
-      expect((await askConsul(`/v1/kv/${traffic}?raw`)).text).toBe("nomad");
+      expect((await requestConsul(`/v1/kv/${traffic}?raw`)).text).toBe("nomad");
     } finally {
       await gvfxLab("heal");
       for (const job of jobs) await setJobStopped(job, false);
     }
     await expectAlert(began, 300, /^critical The guardian's rollback failed.*answered 403/);
     // Grant the two keys, as a deploy of foundation does in this mode.
-    const policy = JSON.parse((await askConsul(`/v1/acl/policy/name/nomad-${namespace}-${JOBS.guardian}`)).text);
+    const policy = JSON.parse((await requestConsul(`/v1/acl/policy/name/nomad-${namespace}-${JOBS.guardian}`)).text);
     const setRules = (Rules: string) =>
-      askConsul(`/v1/acl/policy/${policy.ID}`, { method: "PUT", body: JSON.stringify({ ...policy, Rules }) });
+      requestConsul(`/v1/acl/policy/${policy.ID}`, { method: "PUT", body: JSON.stringify({ ...policy, Rules }) });
     await setRules(policy.Rules.replace(new RegExp(`("(?:${traffic}|${workerOwner})"[^"]*)"read"`, "g"), '$1"write"'));
     try {
       await expectAlert(began, 360, /^critical .* was moved from nomad to nobody/);

@@ -67,9 +67,9 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
     const [, , recover] = await operator.open(quorumLossRunbook);
     const { name, tailnetAddress } = environment.witness;
     await operator.follow(recover.actions![1], { on: name, values: { ADDRESS: tailnetAddress! } });
-    await operator.awaitChecks(recover.look, 90);
+    await operator.awaitChecks(recover.checkCommands, 90);
     await operator.act(voter);
-    await operator.runAll(voter.look);
+    await operator.runAll(voter.checkCommands);
   });
 
   step("two blank machines replace them", 12, async () => {
@@ -82,13 +82,13 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
     const [, , install, accept] = replace.actions!;
     await operator.follow(install);
     await operator.follow(accept, { on: backupNode });
-    await operator.runAll(replace.look);
+    await operator.runAll(replace.checkCommands);
   });
 
   step("S3 restores every table, and the file that was stored with one node left", 12, async () => {
     const operator = await openShell();
     await operator.act(data);
-    await operator.runAll(data.look);
+    await operator.runAll(data.checkCommands);
     await expectRestored(fingerprint);
     expect(await readFile(file.storageId)).toBe(file.content);
   });
@@ -102,7 +102,7 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
     await operator.follow(start);
     await purger.follow(purge);
     await operator.follow(deploy);
-    await operator.runAll(app.look);
+    await operator.runAll(app.checkCommands);
     expect(await gvfxLease("status")).toMatchObject({ verdict: "nobody" });
     expect(await runsSince(since)).toEqual([]);
   });
@@ -120,6 +120,6 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
     const { node, copied } = await backup();
     expect(node).toBe(backupNode);
     expect(Date.parse(copied)).toBeGreaterThan(resumedAt - 10_000);
-    await operator.awaitChecks([...resume.look, ...verify.look], 240);
+    await operator.awaitChecks([...resume.checkCommands, ...verify.checkCommands], 240);
   });
 });

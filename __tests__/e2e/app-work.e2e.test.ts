@@ -35,8 +35,8 @@ import {
 import { awaitHealthy, gvfx, interruptCommands } from "./lab-cli";
 import {
   allocations,
-  askApp,
-  askConsul,
+  requestApp,
+  requestConsul,
   environment,
   eventually,
   inTask,
@@ -89,8 +89,8 @@ describeUnless(labMissing() ?? missing, "the real app's work", () => {
     // The worker would backfill years of candles.
     await request(`${EXCHANGE}/lab/candle-history?from=${Date.now() - 1_500 * MINUTE_MS}`, { method: "PUT" });
     await onLegacy("scripts/one-process.sh stop worker", "scripts/one-process.sh stop api");
-    await askConsul(`/v1/kv/${KEYS.traffic}`, { method: "PUT", body: "nomad" });
-    await askConsul(`/v1/kv/${KEYS.sections}`, { method: "PUT", body: "open" });
+    await requestConsul(`/v1/kv/${KEYS.traffic}`, { method: "PUT", body: "nomad" });
+    await requestConsul(`/v1/kv/${KEYS.sections}`, { method: "PUT", body: "open" });
     await gvfx("lease give nomad --legacy-worker-stopped");
   });
 
@@ -121,7 +121,7 @@ describeUnless(labMissing() ?? missing, "the real app's work", () => {
   check("own backfill: pauses nothing, and Gold-USDT charts without rows of its own", 15, async () => {
     await gvfx("data backfill --gold --fresh --wait 4m");
     await gvfx("sections");
-    expect(await askApp("SELECT count(*) FROM bingx_candles WHERE pair = 'Gold-USDT'")).toEqual(["0"]);
+    expect(await requestApp("SELECT count(*) FROM bingx_candles WHERE pair = 'Gold-USDT'")).toEqual(["0"]);
     expect(await settle()).toBe("running");
   });
 
@@ -142,7 +142,7 @@ describeUnless(labMissing() ?? missing, "the real app's work", () => {
 
   check("handover: no worker runs across a minute's end", 10, async () => {
     await pause(MINUTE_MS - ((Date.now() + 20_000) % MINUTE_MS));
-    await askConsul(`/v1/kv/${KEYS.workerOwner}`, { method: "PUT", body: "nobody" });
+    await requestConsul(`/v1/kv/${KEYS.workerOwner}`, { method: "PUT", body: "nobody" });
     await pause(MINUTE_MS + 3_000 - (Date.now() % MINUTE_MS));
     const { wrong } = await compareCandles(Date.now() - 2 * MINUTE_MS, Date.now());
     await gvfx("lease give nomad --legacy-worker-stopped");

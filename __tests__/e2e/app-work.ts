@@ -11,7 +11,7 @@ import { listRecentRuns, type IngestLock } from "../../runtime/shared/ingest-loc
 import { INGEST_LOCK_FEED } from "../../scripts/data/backfill/market-data";
 import { request } from "../../scripts/systems/http";
 import { gvfx, runCli } from "./lab-cli";
-import { askApp, CONVEX, environment, eventually, inMachine, running } from "./lab-fixture";
+import { requestApp, CONVEX, environment, eventually, inMachine, running } from "./lab-fixture";
 import { awaitAlert, readAlerts, type ReceivedAlert } from "./received-alerts";
 import { log } from "./sequence";
 
@@ -107,7 +107,7 @@ export async function startPaperAgent(pair: string): Promise<void> {
   const limits = { maxPositionSize: 1, leverageCap: 1, maxDailyLoss: 100, maxDrawdown: 100, maxOpenPositions: 1 };
   const { id: riskLimitSetId } = await callApp("POST", "/risk-limits", { name: "lab", ...limits });
   // A run needs a model version. This one makes no decision, so it is not trained.
-  await askApp("INSERT INTO agent_versions (id, name) VALUES (gen_random_uuid(), 'untrained')");
+  await requestApp("INSERT INTO agent_versions (id, name) VALUES (gen_random_uuid(), 'untrained')");
   await callApp("POST", `${AGENT_PATH}/start`, { mode: "paper", pair, riskLimitSetId, learningEnabled: false });
 }
 
@@ -135,7 +135,7 @@ export async function fetchClosedCandles(pair: string, interval: string, from: n
 export async function compareCandles(from: number, to: number) {
   const columns = "pair, interval, (extract(epoch FROM open_time) * 1000)::bigint, open, high, low, close, volume";
   const stored = new Set(
-    await askApp(
+    await requestApp(
       `SELECT concat_ws(',', ${columns}) FROM bingx_candles WHERE open_time >= to_timestamp(${from / 1_000})`,
     ),
   );

@@ -4,7 +4,7 @@ import { request } from "../../scripts/systems/http";
 import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
 import type { CoverageReport } from "../../scripts/data/backfill/report";
 import { describeUnless } from "../systems/terraform/terraform";
-import { askConsul, environment, eventually, gvfxData, dataTestsMissing, namespace } from "./lab-fixture";
+import { requestConsul, environment, eventually, gvfxData, dataTestsMissing, namespace } from "./lab-fixture";
 
 const PAIRS = [...environment.markets.gold, ...environment.markets.crypto];
 const FEEDS = 7;
@@ -22,15 +22,15 @@ describeUnless(dataTestsMissing(), "backfill and coverage", () => {
   let traffic: string;
 
   beforeAll(async () => {
-    traffic = (await askConsul(`${TRAFFIC}?raw`)).text;
+    traffic = (await requestConsul(`${TRAFFIC}?raw`)).text;
     // Legacy's API ingests into its own Convex: the backfill must reach Nomad's in spite of the switch.
-    await askConsul(TRAFFIC, { method: "PUT", body: "legacy" });
+    await requestConsul(TRAFFIC, { method: "PUT", body: "legacy" });
     await eventually(30, async () => {
       for (const gateway of GATEWAYS)
         expect((await request(`${gateway}/health`)).headers[SIDE_HEADER]).not.toBe("nomad");
     });
   }, 60_000);
-  afterAll(async () => void (await askConsul(TRAFFIC, { method: "PUT", body: traffic })));
+  afterAll(async () => void (await requestConsul(TRAFFIC, { method: "PUT", body: traffic })));
 
   test("six crypto pairs and gold are backfilled by bounded calls", async () => {
     const { backfill } = await json<{

@@ -7,7 +7,7 @@ import { describeUnless } from "../systems/terraform/terraform";
 import { backupStatus } from "./backups";
 import { ConvexWriter, ROWS_PER_SECOND } from "./convex-writer";
 import { growData } from "./data-size";
-import { askConsul, environment, gvfxData, inMachine, labMissing, namespace } from "./lab-fixture";
+import { requestConsul, environment, gvfxData, inMachine, labMissing, namespace } from "./lab-fixture";
 import { log, step } from "./sequence";
 
 const SIZES_GB = (process.env.GVFX_BENCH_GB ?? "0.5,5").split(",").map(Number);
@@ -42,7 +42,7 @@ const megabytes = (bytes: number) => `${(bytes / 1e6).toFixed(1)} MB`;
 
 describeUnless(labMissing(), "backup cost", () => {
   // The worker's writes would vary between the sizes.
-  beforeAll(() => askConsul(`/v1/kv/${kvPaths(namespace).workerOwner}`, { method: "PUT", body: "nobody" }));
+  beforeAll(() => requestConsul(`/v1/kv/${kvPaths(namespace).workerOwner}`, { method: "PUT", body: "nobody" }));
 
   for (const gigabytes of SIZES_GB) {
     step(`${gigabytes} GB: load, and take a base backup`, 90, () => growData(gigabytes * 1e9));

@@ -14,8 +14,8 @@ import { callConvex, readFile } from "./convex-writer";
 import { HaltScenario } from "./halt-scenario";
 import {
   access,
-  askApp,
-  askConsul,
+  requestApp,
+  requestConsul,
   eventually,
   environment,
   gvfxData,
@@ -59,7 +59,7 @@ async function startAndResume(): Promise<void> {
   await new HaltScenario().gvfx("trading resume");
 }
 
-const countTrades = async (): Promise<number> => Number((await askApp("SELECT count(*) FROM bingx_trades"))[0]);
+const countTrades = async (): Promise<number> => Number((await requestApp("SELECT count(*) FROM bingx_trades"))[0]);
 
 describeUnless(dataTestsMissing(), "backup and restore", () => {
   let mark: string;
@@ -69,7 +69,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
 
   beforeAll(async () => {
     // Stops the worker, so that a restore can be compared row by row.
-    await askConsul(`/v1/kv/${workerOwner}`, { method: "PUT", body: "nobody" });
+    await requestConsul(`/v1/kv/${workerOwner}`, { method: "PUT", body: "nobody" });
     await eventually(60, async () => expect((await gvfxLease<{ holder?: unknown }>("status")).exit).toBe(1));
     mark = new Date().toISOString();
     file = (
@@ -83,7 +83,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
     await gvfxData(["restore", "--start"], [0, 1, 2]);
     await new HaltScenario().gvfx("trading resume", [0, 1, 3, 4]);
     await gvfxData(["restore", "--discard-old", "--confirm", "lab"], [0, 1, 2]);
-    await askConsul(`/v1/kv/${workerOwner}`, { method: "PUT", body: "nomad" });
+    await requestConsul(`/v1/kv/${workerOwner}`, { method: "PUT", body: "nomad" });
     await eventually(120, async () => expect((await gvfxLease<{ well: boolean }>("status")).well).toBe(true));
     await eventually(120, async () => void (await gvfxLab("status")));
   }, 300_000);
@@ -148,7 +148,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
       expect(JSON.stringify(newest.manifest.cluster)).toMatch(/nomad.*consul.*vault/);
       taken = written.snapshot;
       const [{ ServiceAddress, ServicePort }] = JSON.parse(
-        (await askConsul(`/v1/catalog/service/${serviceName("guardian")}`)).text,
+        (await requestConsul(`/v1/catalog/service/${serviceName("guardian")}`)).text,
       ) as readonly { readonly ServiceAddress: string; readonly ServicePort: number }[];
       await eventually(90, async () => {
         const { output } = await inMachine(
@@ -225,9 +225,9 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
   test("a point-in-time restore recovers a dropped table", async () => {
     await awaitStream();
     const [stream, began] = [(await streamStatus()).stream, new Date()];
-    await askApp("CREATE TABLE dropped AS SELECT n FROM generate_series(1, 1000) AS n");
+    await requestApp("CREATE TABLE dropped AS SELECT n FROM generate_series(1, 1000) AS n");
     // The last row is committed two seconds before the drop.
-    const [secondBefore] = await askApp(`BEGIN; INSERT INTO dropped VALUES (1001); COMMIT;
+    const [secondBefore] = await requestApp(`BEGIN; INSERT INTO dropped VALUES (1001); COMMIT;
       BEGIN; SELECT FROM pg_sleep(2); DROP TABLE dropped; SELECT clock_timestamp() - interval '1 second'; COMMIT;
       CREATE TABLE later ()`).then((lines) => lines.filter((line) => /^\d{4}-/.test(line)));
     await awaitStream();
@@ -242,8 +242,8 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
     const report = await json<RestoreReport>(restoreTo(secondBefore));
     expect([report.verdict, report.problems]).toEqual(["proven", []]);
     await startAndResume();
-    expect(await askApp("SELECT count(*), max(n), to_regclass('later') FROM dropped")).toEqual(["1001|1001|"]);
-    await askApp("DROP TABLE dropped");
+    expect(await requestApp("SELECT count(*), max(n), to_regclass('later') FROM dropped")).toEqual(["1001|1001|"]);
+    await requestApp("DROP TABLE dropped");
 
     // The restored history gets a stream and a base backup of its own, without a page.
     await awaitStream({ other: stream });

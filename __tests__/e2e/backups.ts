@@ -9,7 +9,7 @@ import {
 import { STREAM_STATUS_VARIABLE, type StreamStatus } from "../../contracts/backup-stream";
 import { JOBS } from "../../contracts/services";
 import { nodeWithoutData } from "../../environments/schema";
-import { askNomad, environment, eventually, inMachine, namespace, nomadJson } from "./lab-fixture";
+import { requestNomad, environment, eventually, inMachine, namespace, nomadJson } from "./lab-fixture";
 
 /** Timeout in seconds for a run's pull, copy and store: four times what it takes on two idle cores. */
 export const A_BACKUP = 180;
@@ -21,7 +21,7 @@ export interface Fingerprint {
 }
 
 async function readVariable(path: string): Promise<Readonly<Record<string, string>>> {
-  const answer = await askNomad(`/v1/var/${path}?namespace=${namespace}`);
+  const answer = await requestNomad(`/v1/var/${path}?namespace=${namespace}`);
   return answer.status === 200 ? (JSON.parse(answer.text) as { Items: Record<string, string> }).Items : {};
 }
 
@@ -51,7 +51,7 @@ export async function backup(): Promise<Readonly<Record<string, string>>> {
   await eventually(A_BACKUP, async () => expect(await children()).toEqual([]));
   const before = await backupStatus();
   expect(
-    (await askNomad(`/v1/job/${JOBS.backup}/periodic/force?namespace=${namespace}`, { method: "PUT" })).status,
+    (await requestNomad(`/v1/job/${JOBS.backup}/periodic/force?namespace=${namespace}`, { method: "PUT" })).status,
   ).toBe(200);
   let after = before;
   await eventually(A_BACKUP, async () => {

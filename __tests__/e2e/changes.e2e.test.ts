@@ -23,7 +23,7 @@ import { changeAccount } from "./exchange-account";
 import { awaitHealthy, expectHaltAndResume, gvfx, interruptCommands, readCutover, readKey, runCli } from "./lab-cli";
 import {
   allocations,
-  askApp,
+  requestApp,
   CONVEX,
   environment,
   eventually,
@@ -149,7 +149,7 @@ describeUnless(labMissing(), "changes", () => {
     await gvfx("data move undo --give-up-new-writes");
     expect(await readLegacy()).toEqual(before);
     expect(await readKey(`${kvPaths(namespace).evidence}/data-move`)).not.toBe("pass");
-    expect(await askApp("SHOW max_wal_size")).toEqual(["1GB"]);
+    expect(await requestApp("SHOW max_wal_size")).toEqual(["1GB"]);
     await expectHaltAndResume();
   });
 
@@ -163,7 +163,7 @@ describeUnless(labMissing(), "changes", () => {
 
   check("archive: both nodes keep it, and a table loads from it once", 15, async () => {
     const operator = new Operator(useArchive());
-    expect([await readRows("bingx_tickers"), await askApp("SHOW max_wal_size; SHOW wal_compression")]).toEqual([
+    expect([await readRows("bingx_tickers"), await requestApp("SHOW max_wal_size; SHOW wal_compression")]).toEqual([
       [],
       ["1GB", "lz4"],
     ]);

@@ -6,7 +6,7 @@ import { formatLoadTestResult } from "../../scripts/lab/load/tally";
 import { insertRow, readRows, ROWS_PER_SECOND } from "./convex-writer";
 import { awaitHealthy, RECOVER_WITHIN_S } from "./lab-cli";
 import { apiToken, eventually, inTask } from "./lab-fixture";
-import { API, askApi } from "./order-attempts";
+import { API, requestApi } from "./order-attempts";
 import { log } from "./sequence";
 
 /** A route that reads from Convex, and fails with it. Most others fall back to an empty response. */
@@ -60,5 +60,5 @@ export async function expectRestartLosesNoWrite(restart: () => Promise<unknown>)
   const stored = new Set(rows.map(({ number }) => number));
   const lost = acknowledged.filter(({ number }) => !stored.has(number));
   expect({ lost, repeated: rows.length - stored.size }).toEqual({ lost: [], repeated: 0 });
-  expect(await askApi(CONVEX_ROUTE)).toMatchObject({ status: 200, side: "nomad" });
+  expect(await requestApi(CONVEX_ROUTE)).toMatchObject({ status: 200, side: "nomad" });
 }

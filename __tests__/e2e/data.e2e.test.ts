@@ -14,8 +14,8 @@ import { describeUnless } from "../systems/terraform/terraform";
 import { expectEqualBooks, flattenBooks } from "./exchange-account";
 import {
   apiToken,
-  askApp,
-  askConsul,
+  requestApp,
+  requestConsul,
   CONVEX,
   environment,
   eventually,
@@ -30,7 +30,7 @@ import {
 const EXCHANGE = "http://127.0.0.1:18080";
 const GATEWAY = "http://127.0.0.1:18787";
 
-const trades = async (): Promise<number> => Number((await askApp("SELECT count(*) FROM bingx_trades"))[0]);
+const trades = async (): Promise<number> => Number((await requestApp("SELECT count(*) FROM bingx_trades"))[0]);
 
 describeUnless(labMissing(), "ingestion and orders", () => {
   test("all pairs are in all feeds, Gold-USDT as XAUTUSDT", async () => {
@@ -40,7 +40,7 @@ describeUnless(labMissing(), "ingestion and orders", () => {
     expect(pairs).toHaveLength(8);
     await eventually(60, async () => {
       for (const table of Object.values(FEEDS))
-        expect([table, (await askApp(`SELECT DISTINCT pair FROM ${table}`)).sort()]).toEqual([table, pairs]);
+        expect([table, (await requestApp(`SELECT DISTINCT pair FROM ${table}`)).sort()]).toEqual([table, pairs]);
     });
   }, 90_000);
 
@@ -82,7 +82,7 @@ describeUnless(labMissing(), "ingestion and orders", () => {
 
   test("an order placed through the gateway reaches the exchange once, with a client order id", async () => {
     const { traffic } = kvPaths(namespace);
-    await askConsul(`/v1/kv/${traffic}`, { method: "PUT", body: "nomad" });
+    await requestConsul(`/v1/kv/${traffic}`, { method: "PUT", body: "nomad" });
     await eventually(30, async () =>
       expect(JSON.parse((await request(`${GATEWAY}/health`)).text)).toMatchObject({
         status: "ok",

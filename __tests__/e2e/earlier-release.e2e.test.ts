@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
 import { insertRow, readRows } from "./convex-writer";
-import { askPostgres } from "./exchange-account";
+import { queryPostgres } from "./exchange-account";
 import { environment, eventually, labMissing } from "./lab-fixture";
 import { awaitAlert, readAlerts, type ReceivedAlert } from "./received-alerts";
 import { check, log, step } from "./sequence";
@@ -34,7 +34,7 @@ const APP = {
 const isAboutKillSwitch = ({ kind, pages }: ReceivedAlert) =>
   kind === "kill-switch" || Boolean(pages?.some(({ id }) => id === "outage:kill-switch"));
 const setKillSwitch = (isOn: boolean) =>
-  askPostgres(environment.dataPlane.node, `UPDATE agent_configurations SET kill_switch = ${isOn}`);
+  queryPostgres(environment.dataPlane.node, `UPDATE agent_configurations SET kill_switch = ${isOn}`);
 
 describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
   let clone: string;

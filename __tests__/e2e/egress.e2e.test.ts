@@ -10,7 +10,7 @@ import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
 import {
-  askNomad,
+  requestNomad,
   environment,
   eventually,
   gvfxLab,
@@ -143,15 +143,15 @@ describeUnless(missing, "an exchange with an IP allowlist", () => {
   });
 
   /** Moves the worker off the data node, whose loss stops trading wherever the worker runs. */
-  const awayFromData = async () => {
+  const offDataNode = async () => {
     const [{ NodeName, NodeID, ID }] = await running(JOBS.worker);
     if (NodeName !== environment.dataPlane.node) return;
     const take = (Eligibility: "eligible" | "ineligible") =>
-      askNomad(`/v1/node/${NodeID}/eligibility`, { method: "POST", body: { NodeID, Eligibility } });
+      requestNomad(`/v1/node/${NodeID}/eligibility`, { method: "POST", body: { NodeID, Eligibility } });
     await take("ineligible");
     try {
       await expectOneWorkerDuring(async () => {
-        await askNomad(`/v1/allocation/${ID}/stop?namespace=${namespace}`, { method: "POST" });
+        await requestNomad(`/v1/allocation/${ID}/stop?namespace=${namespace}`, { method: "POST" });
         await awaitWorkerOutside(NodeName);
         await ordersComeFrom(WITNESS);
       });
@@ -161,7 +161,7 @@ describeUnless(missing, "an exchange with an IP allowlist", () => {
   };
 
   test("a worker that moves to the other node trades from the same address", async () => {
-    await awayFromData();
+    await offDataNode();
     const [{ NodeName: from }] = await running(JOBS.worker);
     await expectOneWorkerDuring(async () => {
       await gvfxLab("break", "kill", from);

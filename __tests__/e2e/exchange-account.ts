@@ -11,7 +11,7 @@ import { environment, eventually, inMachine } from "./lab-fixture";
 const ACCOUNT = "http://127.0.0.1:18080/lab/account";
 
 /** Queries the app's database without Nomad, whose address is lost with the data node. */
-export async function askPostgres(node: string, sql: string): Promise<string> {
+export async function queryPostgres(node: string, sql: string): Promise<string> {
   const findServer = findPostgresServerCommand({ ...environment, dataPlane: { ...environment.dataPlane, node } });
   const script = `docker exec $(${findServer}) psql -U postgres -d ${APP_DATABASE} -XAtqc "$0"`;
   return (await inMachine(node, "sh", "-c", script, sql)).output.trim();
@@ -30,7 +30,7 @@ export async function addExchangeKey(key: ApiKey): Promise<void> {
 
 /** Asserts that the app has open positions, and that they are the exchange's. No order may be in flight. */
 export async function expectEqualBooks(dataNode = environment.dataPlane.node): Promise<void> {
-  const books: AppBooks = JSON.parse(await askPostgres(dataNode, APP_BOOKS_SQL));
+  const books: AppBooks = JSON.parse(await queryPostgres(dataNode, APP_BOOKS_SQL));
   const { positions }: AccountReport = JSON.parse((await request(ACCOUNT)).text);
   const exchange = { positions, isOneWay: false };
   const compared = comparePositions({ hasKey: true, at: Date.now(), app: [books, books], exchange }).positions;
@@ -44,7 +44,7 @@ export async function expectEqualBooks(dataNode = environment.dataPlane.node): P
  */
 export async function flattenBooks(dataNode = environment.dataPlane.node): Promise<void> {
   await eventually(60, async () => {
-    await askPostgres(
+    await queryPostgres(
       dataNode,
       `UPDATE trade_executions SET status = 'cancelled', reconciliation_status = 'ok'
         WHERE status IN ('submitted', 'partial');

@@ -18,7 +18,7 @@ import { findFaultStatement } from "../market-data/fault-guide";
 import { describeUnless } from "../systems/terraform/terraform";
 import { awaitFreshFeeds, callApp, compareCandles, configureExchange, readRun, startPaperAgent } from "./app-work";
 import { gvfx, interruptCommands, readCutover, runCli } from "./lab-cli";
-import { askApp, askNomad, environment, eventually, labMissing, namespace, nomadJson } from "./lab-fixture";
+import { requestApp, requestNomad, environment, eventually, labMissing, namespace, nomadJson } from "./lab-fixture";
 import { awaitAlert, readAlerts, type ReceivedAlert } from "./received-alerts";
 import { check, log, step } from "./sequence";
 
@@ -32,7 +32,7 @@ const awaitHealthyStatus = () => eventually(420, async () => void (await pause(5
 
 /** Runs the queries of "Known faults of the app" that count shifted candles and single gaps. */
 function runFaultQueries(): Promise<string[][]> {
-  return Promise.all(["shifted", "single_gaps"].map((column) => askApp(findFaultStatement(`AS ${column}`))));
+  return Promise.all(["shifted", "single_gaps"].map((column) => requestApp(findFaultStatement(`AS ${column}`))));
 }
 
 /** Sets the variable that `marketDataCorrections` sets, without editing the lab's environment file. */
@@ -42,7 +42,7 @@ async function setCorrections(value: "on" | "off"): Promise<void> {
   const { Env } = Job.TaskGroups[0].Tasks[0];
   if (value === "off") Env[CORRECTIONS_VARIABLE] = value;
   else delete Env[CORRECTIONS_VARIABLE];
-  expect((await askNomad("/v1/jobs", { method: "POST", body: { Job } })).status).toBe(200);
+  expect((await requestNomad("/v1/jobs", { method: "POST", body: { Job } })).status).toBe(200);
 }
 
 describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set"), "the real backend", () => {

@@ -138,7 +138,7 @@ async function readSwitchTimes(node: string): Promise<number[]> {
   return (await shell(node, script)).split("\n").map(Number);
 }
 
-const askFormerCluster = (command: string) =>
+const queryFormerCluster = (command: string) =>
   shell("server-2", `NOMAD_ADDR=http://${environment.nodes[1].tailnetAddress}:4646 nomad ${command}`);
 
 describeUnless(labMissing(), "existing machines", () => {
@@ -224,11 +224,11 @@ describeUnless(labMissing(), "existing machines", () => {
     log(`  the former cluster served ${downSeconds} s after the switch began`);
     expect(downSeconds).toBeLessThanOrEqual(90);
     await eventually(60, async () => {
-      await askFormerCluster("operator autopilot health");
-      expect(await askFormerCluster("node status -t '{{range .}}{{.Status}} {{end}}'")).toBe("ready ready ready");
+      await queryFormerCluster("operator autopilot health");
+      expect(await queryFormerCluster("node status -t '{{range .}}{{.Status}} {{end}}'")).toBe("ready ready ready");
     });
     expect(
-      await askFormerCluster("job allocs -t '{{range .}}{{.DesiredStatus}} {{.ClientStatus}}{{end}}' reports"),
+      await queryFormerCluster("job allocs -t '{{range .}}{{.DesiredStatus}} {{.ClientStatus}}{{end}}' reports"),
     ).toBe("run running");
     expect(await readTheirs()).toEqual(theirs);
     for (const node of NODES) await shell(node, `rm -rf ${PLANTED}; systemctl daemon-reload`);

@@ -6,7 +6,7 @@ import type { LeaseStatus } from "../../scripts/worker/assess";
 import { describeUnless } from "../systems/terraform/terraform";
 import {
   allocations,
-  askConsul,
+  requestConsul,
   environment,
   eventually,
   gvfxLab,
@@ -112,7 +112,7 @@ describeUnless(labMissing(), "failures", () => {
       try {
         await signalFollowers("STOP");
         await eventually(40, async () => {
-          const healthy = await askConsul(`/v1/health/service/${NOMAD_SERVER_SERVICE}?tag=http&passing`);
+          const healthy = await requestConsul(`/v1/health/service/${NOMAD_SERVER_SERVICE}?tag=http&passing`);
           expect(JSON.parse(healthy.text)).toEqual([]);
         });
         const { output } = await inMachine("consul-1", "getent", "ahosts", nomadApiName(environment.consul.domain));

@@ -17,7 +17,7 @@ import { LabRegistry } from "../../scripts/lab/registry";
 import { synthesizeLab } from "../../scripts/lab/terraform";
 import { run } from "../../scripts/systems/run";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
-import { somebodys } from "../environments/somebody";
+import { withRealMachines } from "../environments/somebody";
 import { describeUnless } from "../systems/terraform/terraform";
 import { eventually, gvfxLab, inMachine, labMissing } from "./lab-fixture";
 
@@ -71,7 +71,7 @@ function operatorsEnvironment(): EnvironmentInput {
     },
     images: { ...input.images, lockFile: "environments/production.images.json" },
     // For the later data move: the example's structure with a different name.
-    dataMove: { ...input.dataMove, app: somebodys(example.dataMove.app) },
+    dataMove: { ...input.dataMove, app: withRealMachines(example.dataMove.app) },
     backend: { kind: "local", folder: ".gvfx/state/production" },
   } as EnvironmentInput;
 }

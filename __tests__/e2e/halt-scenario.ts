@@ -8,8 +8,8 @@ import { HALTED_STATUS } from "../../contracts/trading";
 import { CIRCUIT_BREAKER_REASON } from "../../runtime/guardian/halt-record";
 import { run } from "../../scripts/systems/run";
 import type { TradingHaltState } from "../../scripts/trading/state";
-import { askApp, eventually, GVFX_LAB, gvfxLab, LAB } from "./lab-fixture";
-import { armAgent, askApi, liftRiskLimits, OrderAttempts, readOrders, stopWorkerOrders } from "./order-attempts";
+import { requestApp, eventually, GVFX_LAB, gvfxLab, LAB } from "./lab-fixture";
+import { armAgent, requestApi, liftRiskLimits, OrderAttempts, readOrders, stopWorkerOrders } from "./order-attempts";
 import { readAlerts } from "./received-alerts";
 import { log } from "./sequence";
 
@@ -40,7 +40,7 @@ export class HaltScenario {
   async start(): Promise<void> {
     await stopWorkerOrders();
     await armAgent();
-    await askApi("/agent/enable", "POST");
+    await requestApi("/agent/enable", "POST");
     await liftRiskLimits();
     this.attempts = await OrderAttempts.start();
     await this.awaitOrder();
@@ -109,26 +109,30 @@ export class HaltScenario {
   }
 
   async closePosition(): Promise<void> {
-    const [{ id }] = (await askApi("/trades?status=filled")).body.data;
-    expect((await askApi(`/trades/${id}/close`, "POST", {})).status).toBe(200);
+    const [{ id }] = (await requestApi("/trades?status=filled")).body.data;
+    expect((await requestApi(`/trades/${id}/close`, "POST", {})).status).toBe(200);
     expect((await readOrders()).slice(this.ordersAtHalt)).toMatchObject([{ reduceOnly: true, status: "FILLED" }]);
   }
 
   async saveStaleDashboard(): Promise<void> {
-    expect((await askApi("/agent/config", "PUT", { enabled: true, kill_switch: false })).status).toBe(HALTED_STATUS);
+    expect((await requestApi("/agent/config", "PUT", { enabled: true, kill_switch: false })).status).toBe(
+      HALTED_STATUS,
+    );
   }
 
   /**
    * Writes what the app's circuit breaker writes when it trips, and then when its cooldown of at least a minute ends.
    */
   async tripCircuitBreaker(): Promise<void> {
-    await askApp(
+    await requestApp(
       `UPDATE agent_configurations SET kill_switch = true, kill_switch_reason = '${CIRCUIT_BREAKER_REASON}'`,
     );
     await eventually(60, async () =>
-      expect(await askApp("SELECT kill_switch_reason FROM agent_configurations")).not.toContain(CIRCUIT_BREAKER_REASON),
+      expect(await requestApp("SELECT kill_switch_reason FROM agent_configurations")).not.toContain(
+        CIRCUIT_BREAKER_REASON,
+      ),
     );
-    await askApp(
+    await requestApp(
       `UPDATE agent_configurations SET kill_switch = false WHERE kill_switch_reason = '${CIRCUIT_BREAKER_REASON}'`,
     );
   }

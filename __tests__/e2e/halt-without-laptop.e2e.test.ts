@@ -8,7 +8,7 @@ import { flattenBooks } from "./exchange-account";
 import { HaltScenario } from "./halt-scenario";
 import {
   access,
-  askConsul,
+  requestConsul,
   dataTestsMissing,
   environment,
   eventually,
@@ -34,7 +34,7 @@ describeUnless(dataTestsMissing(), "a halt without the laptop", () => {
   });
 
   step("the exchange accepts an order", 6, async () => {
-    await askConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" });
+    await requestConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" });
     await scenario.start();
   });
 

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { kvPaths } from "../../contracts/kv";
 import type { CutoverStatus } from "../../scripts/migration/cutover/format";
 import { run, type RunOptions } from "../../scripts/systems/run";
-import { askConsul, eventually, GVFX_LAB, LAB, namespace, onLegacy } from "./lab-fixture";
+import { requestConsul, eventually, GVFX_LAB, LAB, namespace, onLegacy } from "./lab-fixture";
 import { log } from "./sequence";
 
 export const RECOVER_WITHIN_S = 180;
@@ -41,7 +41,7 @@ export async function gvfx(command: string, options: RunOptions = {}): Promise<s
 
 export const readCutover = async () =>
   JSON.parse((await runCli("cutover status --json", { accept: [0, 1] })).output) as CutoverStatus;
-export const readKey = async (key: string) => (await askConsul(`/v1/kv/${key}?raw`)).text;
+export const readKey = async (key: string) => (await requestConsul(`/v1/kv/${key}?raw`)).text;
 export const readSwitches = () => Promise.all([KEYS.workerOwner, KEYS.traffic, KEYS.sections].map(readKey));
 export const awaitHealthy = () => eventually(RECOVER_WITHIN_S, async () => void (await runCli("lab status")));
 

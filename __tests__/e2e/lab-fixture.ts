@@ -179,7 +179,7 @@ export async function runsSince(since: Date): Promise<IngestionRun[]> {
 }
 
 /** Sends a request to Nomad with the management token, unless other headers are given. */
-export async function askNomad(
+export async function requestNomad(
   path: string,
   options: {
     readonly headers?: Readonly<Record<string, string>>;
@@ -198,7 +198,7 @@ export async function askNomad(
 
 /** Returns the JSON of a Nomad response. Fails the test, naming the path, when the status is not 200. */
 export async function nomadJson<T>(path: string): Promise<T> {
-  const answer = await askNomad(path);
+  const answer = await requestNomad(path);
   if (answer.status !== 200)
     throw new Error(`Nomad answered ${answer.status} to ${path}: ${answer.text.slice(0, 200)}`);
   return JSON.parse(answer.text) as T;
@@ -228,13 +228,16 @@ export async function running(job: string): Promise<Allocation[]> {
 /** Stops a job, or starts it again. Keeps its submitted source, which Terraform compares. */
 export async function setJobStopped(job: string, Stop: boolean): Promise<void> {
   const Job = await nomadJson<{ readonly Version: number }>(`/v1/job/${job}?namespace=${namespace}`);
-  const source = await askNomad(`/v1/job/${job}/submission?namespace=${namespace}&version=${Job.Version}`);
+  const source = await requestNomad(`/v1/job/${job}/submission?namespace=${namespace}&version=${Job.Version}`);
   const Submission: unknown = source.status === 200 ? JSON.parse(source.text) : undefined;
-  const { status, text } = await askNomad("/v1/jobs", { method: "POST", body: { Job: { ...Job, Stop }, Submission } });
+  const { status, text } = await requestNomad("/v1/jobs", {
+    method: "POST",
+    body: { Job: { ...Job, Stop }, Submission },
+  });
   expect([status, text]).toEqual([200, expect.any(String)]);
 }
 
-export async function askConsul(
+export async function requestConsul(
   path: string,
   options: { readonly token?: string; readonly body?: string; readonly method?: "GET" | "PUT" } = {},
 ): Promise<HttpResponse> {
@@ -270,7 +273,7 @@ export async function inTask(job: string, task: string, ...command: string[]): P
 }
 
 /** Queries the app's database. Returns one line per row, with columns separated by "|". */
-export async function askApp(sql: string): Promise<string[]> {
+export async function requestApp(sql: string): Promise<string[]> {
   const { output } = await inTask(
     JOBS.postgres,
     "postgres",

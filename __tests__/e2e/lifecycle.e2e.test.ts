@@ -15,7 +15,7 @@ import type { CutoverSide } from "../../scripts/systems/sides";
 import { describeUnless } from "../systems/terraform/terraform";
 import { expectEqualBooks, flattenBooks } from "./exchange-account";
 import { HaltScenario } from "./halt-scenario";
-import { askConsul, environment, eventually, GVFX_LAB, labMissing, namespace, setJobStopped } from "./lab-fixture";
+import { requestConsul, environment, eventually, GVFX_LAB, labMissing, namespace, setJobStopped } from "./lab-fixture";
 import {
   awaitHealthy,
   gvfx,
@@ -49,7 +49,7 @@ let recorder: WorkerTicks | undefined;
 const ticks = (): WorkerTicks => (recorder ??= new WorkerTicks());
 
 async function expectNoClaim(): Promise<void> {
-  const { status, text } = await askConsul(`/v1/kv/${KEYS.claims}?raw`);
+  const { status, text } = await requestConsul(`/v1/kv/${KEYS.claims}?raw`);
   expect({ status, text }).toEqual({ status: 404, text: "" });
 }
 

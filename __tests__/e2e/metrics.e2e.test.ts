@@ -1,12 +1,12 @@
 /** Metrics and alerts, tested with the lab's real Prometheus. */
 import { MEASURED } from "../../contracts/services";
 import { alertRules } from "../../constructs/metrics/rules";
-import { screen } from "../../constructs/metrics/screen";
+import { defineDashboard } from "../../constructs/metrics/dashboard";
 import { nodeWithoutData } from "../../environments/schema";
 import { run } from "../../scripts/systems/run";
 import { findPublishedPortAddress, listLabMachines } from "../../scripts/systems/lab/machines";
 import { describeUnless } from "../systems/terraform/terraform";
-import { askApp, environment, eventually, GVFX_LAB, gvfxLab, lab, labMissing } from "./lab-fixture";
+import { requestApp, environment, eventually, GVFX_LAB, gvfxLab, lab, labMissing } from "./lab-fixture";
 
 const at = (machine: string, port: number): string =>
   `http://${findPublishedPortAddress(
@@ -25,12 +25,12 @@ async function ask<T>(path: string): Promise<T> {
 const found = async (expr: string): Promise<readonly { readonly metric: Record<string, string> }[]> =>
   (await ask<{ result: { metric: Record<string, string> }[] }>(`query?query=${encodeURIComponent(expr)}`)).result;
 
-interface Told {
+interface Reported {
   readonly body: { readonly kind: string; readonly severity: string; readonly summary: string };
 }
 const fetchNotices = async (): Promise<readonly string[]> => {
   const response = await fetch(`${at("exchange", lab.exchange.alertsPort)}/lab/alerts`);
-  const { alerts } = (await response.json()) as { alerts: Told[] };
+  const { alerts } = (await response.json()) as { alerts: Reported[] };
   return alerts.filter(({ body }) => body.kind === "measured").map(({ body }) => `${body.severity}: ${body.summary}`);
 };
 
@@ -47,7 +47,7 @@ describeUnless(labMissing() ?? (environment.metrics ? undefined : "the lab has n
   });
 
   test("every panel has data", async () => {
-    const panels = screen(environment).sections.flatMap((section) => section.panels);
+    const panels = defineDashboard(environment).sections.flatMap((section) => section.panels);
     // These panels may be empty: the doubles record orders only at the exchange, and the first backup may take ten
     // minutes.
     const later = ["Orders per 10 minutes", "Backup age", "Backup lag"];
@@ -62,7 +62,9 @@ describeUnless(labMissing() ?? (environment.metrics ? undefined : "the lab has n
 
   test("the exporter counts other roles' connections too, and none of its collectors fails", async () => {
     await eventually(60, async () => {
-      const [connections] = await askApp("SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'");
+      const [connections] = await requestApp(
+        "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'",
+      );
       // This query's own connection, and the exporter's, come and go.
       expect(await found(`abs(gvfx_postgres_connections - ${connections}) <= 1`)).toHaveLength(1);
       expect(await found("pg_scrape_collector_success == 1")).not.toEqual([]);

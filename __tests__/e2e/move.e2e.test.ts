@@ -16,8 +16,8 @@ import { describeUnless } from "../systems/terraform/terraform";
 import { clearHalt, expectHaltAndResume } from "./lab-cli";
 import {
   onLegacy,
-  askApp,
-  askConsul,
+  requestApp,
+  requestConsul,
   environment,
   eventually,
   GVFX_LAB,
@@ -41,7 +41,7 @@ const json = async <T>(args: readonly string[], accept?: readonly number[]): Pro
 
 const legacyEnv = async (): Promise<string> =>
   (await inMachine("legacy", "cat", "/home/trader/tv-goldviewfx/backend/.env")).output;
-const consulKey = async (path: string): Promise<string> => (await askConsul(`/v1/kv/${path}?raw`)).text;
+const consulKey = async (path: string): Promise<string> => (await requestConsul(`/v1/kv/${path}?raw`)).text;
 const { commands } = environment.legacy;
 /** Starts the legacy processes that write and are not running, as the legacy host's login user. */
 const startLegacy = () => onLegacy(commands.startApi!, commands.startWorker);
@@ -67,12 +67,12 @@ async function killedAt(sign: RegExp, ...args: string[]): Promise<void> {
   });
   let said = "";
   await new Promise<void>((done, failed) => {
-    const look = (chunk: Buffer): void => {
+    const check = (chunk: Buffer): void => {
       said += chunk.toString("utf8");
       if (sign.test(said)) child.kill("SIGKILL");
     };
-    child.stdout.on("data", look);
-    child.stderr.on("data", look);
+    child.stdout.on("data", check);
+    child.stderr.on("data", check);
     child.once("error", failed);
     child.once("close", (_status, signal) =>
       signal === "SIGKILL" ? done() : failed(new Error(`it ended before it said ${sign}:\n${said}`)),
@@ -95,8 +95,8 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     rmSync(MOVES, { recursive: true, force: true });
     // Nomad's worker stands by and its API gets no traffic, so legacy is the only writer of the moved data.
     trafficBefore = await consulKey(traffic);
-    await askConsul(`/v1/kv/${traffic}`, { method: "PUT", body: "legacy" });
-    await askConsul(`/v1/kv/${workerOwner}`, { method: "PUT", body: "legacy" });
+    await requestConsul(`/v1/kv/${traffic}`, { method: "PUT", body: "legacy" });
+    await requestConsul(`/v1/kv/${workerOwner}`, { method: "PUT", body: "legacy" });
     await startLegacy();
     envBefore = await legacyEnv();
     await writeDataset(set, { seed: 6, bytes: 24 * MIB });
@@ -108,9 +108,9 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     // Restores the lab's normal state: an interrupted undo may have left the legacy processes stopped.
     await startLegacy();
     await clearHalt();
-    await askConsul(`/v1/kv/${traffic}`, { method: "PUT", body: trafficBefore });
+    await requestConsul(`/v1/kv/${traffic}`, { method: "PUT", body: trafficBefore });
     await stopLegacyWorker();
-    await askConsul(`/v1/kv/${workerOwner}`, { method: "PUT", body: "nomad" });
+    await requestConsul(`/v1/kv/${workerOwner}`, { method: "PUT", body: "nomad" });
     await eventually(90, async () => expect((await gvfxLease<{ well: boolean }>("status")).well).toBe(true));
     rmSync(folder, { recursive: true, force: true });
     if (undone && undone.status !== 0) throw new Error(`the data move was not undone:\n${undone.said}`);
@@ -174,7 +174,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
       expect(lines(await legacyEnv())).toEqual(lines(envBefore));
       expect(await legacyEnv()).not.toBe(envBefore);
       // Legacy's ingested data is in the platform's Postgres, and ingestion continues there.
-      const trades = async () => Number((await askApp("SELECT count(*) FROM bingx_trades"))[0]);
+      const trades = async () => Number((await requestApp("SELECT count(*) FROM bingx_trades"))[0]);
       const moved = await trades();
       expect(moved).toBeGreaterThan(0);
       await eventually(A_RUN, async () => expect(await trades()).toBeGreaterThan(moved));
@@ -205,7 +205,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
 
   test("an undo returns the import's disk space", async () => {
     const database = convexDatabase(environment.dataPlane.convexInstance);
-    const size = async () => Number((await askApp(`SELECT pg_database_size('${database}')`))[0]);
+    const size = async () => Number((await requestApp(`SELECT pg_database_size('${database}')`))[0]);
     const before = await size();
     const { said } = await gvfxData(["move", "undo", "--give-up-new-writes"]);
     expect(said).not.toMatch(/not erased|still use disk space/);

@@ -5,7 +5,7 @@ import { kvPaths } from "../../contracts/kv";
 import { LAB_S3 } from "../../environments/lab-s3";
 import { DockerClient } from "../../scripts/systems/docker";
 import { awaitStream, backup, type Fingerprint } from "./backups";
-import { askConsul, eventually, gvfxData, gvfxLab, gvfxLease, lab, LAB, namespace } from "./lab-fixture";
+import { requestConsul, eventually, gvfxData, gvfxLab, gvfxLease, lab, LAB, namespace } from "./lab-fixture";
 import { GVFX, Operator } from "./runbook";
 
 /** The lab after its first boot: an empty volume is refused. */
@@ -47,14 +47,14 @@ export async function startLabWithS3(): Promise<void> {
     await operator.run(`printf ${value} | ${GVFX} secrets put ${field} --file - --overwrite`);
   await operator.run(`${GVFX} secrets init </dev/null`);
   // Sets the switches as they are after a cutover.
-  await askConsul(`/v1/kv/${KEYS.traffic}`, { method: "PUT", body: "nomad" });
+  await requestConsul(`/v1/kv/${KEYS.traffic}`, { method: "PUT", body: "nomad" });
   await awaitStream();
   await backup();
 }
 
 /** Stops the worker, so that the data stays unchanged and can be compared. */
 export async function stopWorker(): Promise<void> {
-  await askConsul(`/v1/kv/${KEYS.workerOwner}`, { method: "PUT", body: "nobody" });
+  await requestConsul(`/v1/kv/${KEYS.workerOwner}`, { method: "PUT", body: "nobody" });
   await eventually(60, async () => expect((await gvfxLease<{ verdict: string }>("status")).verdict).toBe("nobody"));
 }
 

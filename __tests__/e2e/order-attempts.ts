@@ -6,7 +6,7 @@ import { allocationServiceName } from "../../contracts/services";
 import type { Order } from "../../lab/doubles/exchange/orders";
 import { FRONTEND_PROXY_PREFIX } from "../../contracts/http";
 import { request, type RequestOptions } from "../../scripts/systems/http";
-import { apiToken, askApp, askConsul, CONVEX, eventually, inMachine, OPERATOR, query } from "./lab-fixture";
+import { apiToken, requestApp, requestConsul, CONVEX, eventually, inMachine, OPERATOR, query } from "./lab-fixture";
 
 /** The gateway's API on server-2, which stays up when the data node is lost. */
 export const API = "http://127.0.0.1:28787";
@@ -18,7 +18,7 @@ const GATEWAY_ROUTES = [
 ];
 const PAUSE_MS = 1_000;
 
-export async function askApi(path: string, method: RequestOptions["method"] = "GET", body?: object, api = API) {
+export async function requestApi(path: string, method: RequestOptions["method"] = "GET", body?: object, api = API) {
   const { status, text, headers } = await request(`${api}${path}`, {
     method,
     headers: { authorization: `Bearer ${await apiToken()}`, "content-type": "application/json" },
@@ -40,7 +40,7 @@ export async function stopWorkerOrders(): Promise<void> {
 export async function armAgent(): Promise<void> {
   const config = { mode: "live", max_position_size: 0.01 };
   await eventually(60, async () =>
-    expect(await askApi("/agent/config", "PUT", config)).toMatchObject({ status: 200, side: "nomad" }),
+    expect(await requestApi("/agent/config", "PUT", config)).toMatchObject({ status: 200, side: "nomad" }),
   );
   if ((await query<{ data: unknown[] }>("data:query", { table: "signals", filters: [] })).data.length > 0) return;
   const payload = {
@@ -62,7 +62,7 @@ export async function armAgent(): Promise<void> {
  * failed halt.
  */
 export async function liftRiskLimits(): Promise<void> {
-  await askApp(`DO $$ BEGIN IF to_regclass('account_risk_policies') IS NOT NULL THEN
+  await requestApp(`DO $$ BEGIN IF to_regclass('account_risk_policies') IS NOT NULL THEN
     UPDATE account_risk_policies SET max_total_exposure = 1e12, max_instrument_exposure = 1e12, max_open_positions = 1e9;
   END IF; END $$`);
 }
@@ -102,7 +102,7 @@ export class OrderAttempts {
   private async callReplicas(): Promise<unknown> {
     if (!this.bypassGateway) return undefined;
     // Without Consul, the last known addresses are used.
-    void askConsul(`/v1/catalog/service/${allocationServiceName("api")}`)
+    void requestConsul(`/v1/catalog/service/${allocationServiceName("api")}`)
       .then(({ text }) => {
         const services: { ServiceAddress: string; ServicePort: number }[] = JSON.parse(text);
         this.replicas = services.map(({ ServiceAddress, ServicePort }) => `http://${ServiceAddress}:${ServicePort}`);

@@ -3,7 +3,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { kvPaths } from "../../contracts/kv";
-import { askConsul, GVFX_LAB, namespace, nomadJson } from "./lab-fixture";
+import { requestConsul, GVFX_LAB, namespace, nomadJson } from "./lab-fixture";
 import { log } from "./sequence";
 
 export interface SleepingCommand {
@@ -62,7 +62,7 @@ async function readVersions() {
   const jobs = await nomadJson<{ ID: string; ParentID: string; JobModifyIndex: number }[]>(
     `/v1/jobs?namespace=${namespace}`,
   );
-  const keys: { Key: string; Value: string }[] = JSON.parse((await askConsul(`/v1/kv/${namespace}/?recurse`)).text);
+  const keys: { Key: string; Value: string }[] = JSON.parse((await requestConsul(`/v1/kv/${namespace}/?recurse`)).text);
   return [
     ...jobs.filter(({ ParentID }) => !ParentID).map(({ ID, JobModifyIndex }) => [ID, JobModifyIndex]),
     ...keys.filter(({ Key }) => Key !== kvPaths(namespace).workerLease).map(({ Key, Value }) => [Key, Value]),

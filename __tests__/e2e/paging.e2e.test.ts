@@ -9,7 +9,15 @@ import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/terraform";
 import { changeAccount } from "./exchange-account";
 import { awaitHealthy, gvfx, runCli } from "./lab-cli";
-import { askApp, askConsul, dataTestsMissing, environment, eventually, namespace, running } from "./lab-fixture";
+import {
+  requestApp,
+  requestConsul,
+  dataTestsMissing,
+  environment,
+  eventually,
+  namespace,
+  running,
+} from "./lab-fixture";
 import { awaitAlert, readAlerts, setDestinationStatus, type ReceivedAlert } from "./received-alerts";
 import { commandsIn, Operator, stepsIn } from "./runbook";
 import { check, log, step } from "./sequence";
@@ -31,7 +39,7 @@ async function expectChange(since: Date, seconds: number, change: string, id: st
 
 describeUnless(dataTestsMissing(), "paging", () => {
   step("Nomad has the traffic, and the platform is healthy", 6, async () => {
-    await askConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" });
+    await requestConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" });
     await awaitHealthy();
   });
 
@@ -62,10 +70,10 @@ describeUnless(dataTestsMissing(), "paging", () => {
       eventually(150, async () => expect((await readStatus()).undeliveredAlerts?.count).toBe(count));
     await setDestinationStatus(503);
     try {
-      await askApp("INSERT INTO trade_executions (id, status) VALUES ('paging', 'failed')");
+      await requestApp("INSERT INTO trade_executions (id, status) VALUES ('paging', 'failed')");
       await awaitUndelivered(1);
       // The fault ends, so the next guardian can know of it only from the stored alerts.
-      await askApp("DELETE FROM trade_executions WHERE id = 'paging'");
+      await requestApp("DELETE FROM trade_executions WHERE id = 'paging'");
       await awaitUndelivered(2);
       await gvfx(`lab break kill ${node}`);
       await setDestinationStatus(202);

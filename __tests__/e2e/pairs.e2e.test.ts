@@ -13,7 +13,7 @@ import { describeUnless } from "../systems/terraform/terraform";
 import { clearHalt, expectHaltAndResume } from "./lab-cli";
 import {
   apiToken,
-  askConsul,
+  requestConsul,
   DATA_MOVE_TIMEOUT_MS,
   dataTestsMissing,
   environment,
@@ -32,7 +32,7 @@ import { expectOneWorkerDuring } from "./worker-ticks";
 const { traffic, workerOwner } = kvPaths(namespace);
 const MOVES = movesFolder("lab");
 const { commands } = environment.legacy;
-const setKey = (path: string, value: string) => askConsul(`/v1/kv/${path}`, { method: "PUT", body: value });
+const setKey = (path: string, value: string) => requestConsul(`/v1/kv/${path}`, { method: "PUT", body: value });
 
 interface Ended {
   readonly status: number;

@@ -21,8 +21,8 @@ import {
   onLegacy,
   access,
   allocations,
-  askConsul,
-  askNomad,
+  requestConsul,
+  requestNomad,
   environment,
   eventually,
   GVFX_LAB,
@@ -84,9 +84,9 @@ describeUnless(labMissing(), "the lab", () => {
   });
 
   test("has three Nomad voters, three Consul servers, and every job at its desired count", async () => {
-    const { Voters } = JSON.parse((await askNomad("/v1/operator/autopilot/health")).text) as { Voters: string[] };
+    const { Voters } = JSON.parse((await requestNomad("/v1/operator/autopilot/health")).text) as { Voters: string[] };
     expect(Voters).toHaveLength(3);
-    expect(JSON.parse((await askConsul("/v1/status/peers")).text)).toHaveLength(3);
+    expect(JSON.parse((await requestConsul("/v1/status/peers")).text)).toHaveLength(3);
     await eventually(60, async () => {
       for (const job of LONG_RUNNING)
         expect([job, (await running(job)).length]).toEqual([
@@ -104,11 +104,12 @@ describeUnless(labMissing(), "the lab", () => {
   describe("requests without a token, or with an unrelated one, are refused", () => {
     test("Nomad's API", async () => {
       for (const path of ["/v1/jobs", "/v1/nodes", `/v1/var/gvfx/market?namespace=${namespace}`, "/v1/agent/self"])
-        expect([path, (await askNomad(path, { headers: {} })).status]).toEqual([path, 403]);
+        expect([path, (await requestNomad(path, { headers: {} })).status]).toEqual([path, 403]);
       // Lists of variables are filtered instead of refused.
-      expect(JSON.parse((await askNomad(`/v1/vars?namespace=${namespace}`, { headers: {} })).text)).toEqual([]);
+      expect(JSON.parse((await requestNomad(`/v1/vars?namespace=${namespace}`, { headers: {} })).text)).toEqual([]);
       expect(
-        (await askNomad("/v1/jobs", { headers: { "x-nomad-token": "00000000-0000-0000-0000-000000000000" } })).status,
+        (await requestNomad("/v1/jobs", { headers: { "x-nomad-token": "00000000-0000-0000-0000-000000000000" } }))
+          .status,
       ).toBe(403);
     });
 
@@ -137,7 +138,7 @@ describeUnless(labMissing(), "the lab", () => {
 
     test("gossip is encrypted, Nomad's and Consul's", async () => {
       const nomadSelf = await nomadJson<{ stats: { serf: { encrypted: string } } }>("/v1/agent/self");
-      const consulSelf = JSON.parse((await askConsul("/v1/agent/self")).text) as {
+      const consulSelf = JSON.parse((await requestConsul("/v1/agent/self")).text) as {
         Stats: { serf_lan: { encrypted: string } };
       };
       expect([nomadSelf.stats.serf.encrypted, consulSelf.Stats.serf_lan.encrypted]).toEqual(["true", "true"]);
@@ -145,16 +146,16 @@ describeUnless(labMissing(), "the lab", () => {
 
     test("Consul: keys, catalog and agents", async () => {
       for (const path of ["/v1/kv/gvfx/worker-owner", "/v1/kv/gvfx/worker-lease", "/v1/agent/self", "/v1/acl/tokens"])
-        expect([path, (await askConsul(path, { token: "" })).status]).toEqual([path, 403]);
+        expect([path, (await requestConsul(path, { token: "" })).status]).toEqual([path, 403]);
       // Lists are filtered instead of refused.
-      expect((await askConsul("/v1/kv/gvfx/?keys", { token: "" })).status).toBe(404);
-      expect(JSON.parse((await askConsul("/v1/catalog/nodes", { token: "" })).text)).toEqual([]);
-      expect((await askConsul("/v1/kv/gvfx/worker-owner", { token: "", method: "PUT", body: "nobody" })).status).toBe(
-        403,
-      );
+      expect((await requestConsul("/v1/kv/gvfx/?keys", { token: "" })).status).toBe(404);
+      expect(JSON.parse((await requestConsul("/v1/catalog/nodes", { token: "" })).text)).toEqual([]);
+      expect(
+        (await requestConsul("/v1/kv/gvfx/worker-owner", { token: "", method: "PUT", body: "nobody" })).status,
+      ).toBe(403);
       // Uses the lease's own requests: reads return nothing, writes are refused, and no session is created.
       const transaction = (operation: object) =>
-        askConsul("/v1/txn?consistent", { token: "", method: "PUT", body: JSON.stringify([{ KV: operation }]) });
+        requestConsul("/v1/txn?consistent", { token: "", method: "PUT", body: JSON.stringify([{ KV: operation }]) });
       expect(JSON.parse((await transaction({ Verb: "get", Key: "gvfx/worker-owner" })).text)).toMatchObject({
         Results: [],
       });
@@ -163,14 +164,14 @@ describeUnless(labMissing(), "the lab", () => {
       );
       expect(
         (
-          await askConsul("/v1/session/create", {
+          await requestConsul("/v1/session/create", {
             token: "",
             method: "PUT",
             body: JSON.stringify({ Node: "server-1" }),
           })
         ).status,
       ).toBe(403);
-      expect(JSON.parse((await askConsul("/v1/session/list", { token: "" })).text)).toEqual([]);
+      expect(JSON.parse((await requestConsul("/v1/session/list", { token: "" })).text)).toEqual([]);
     });
 
     test("the node's Consul agent does not apply its own token to anonymous requests", async () => {
@@ -246,7 +247,7 @@ describeUnless(labMissing(), "the lab", () => {
     }
     // Uses the platform's own mechanism: forces a run of the periodic job.
     expect(
-      (await askNomad(`/v1/job/${JOBS.images}/periodic/force?namespace=${namespace}`, { method: "POST" })).status,
+      (await requestNomad(`/v1/job/${JOBS.images}/periodic/force?namespace=${namespace}`, { method: "POST" })).status,
     ).toBe(200);
     await eventually(60, async () => {
       const pulls = (await allocations()).filter((a) => a.JobID.startsWith(`${JOBS.images}/periodic`));
@@ -465,7 +466,7 @@ describeUnless(labMissing(), "the lab", () => {
       );
       // A new evaluation of every job: Nomad would now place there all that it could.
       for (const job of jobsOf(environment))
-        await askNomad(`/v1/job/${job}/evaluate?namespace=${namespace}`, {
+        await requestNomad(`/v1/job/${job}/evaluate?namespace=${namespace}`, {
           method: "POST",
           body: { JobID: job, EvalOptions: {} },
         });
@@ -475,9 +476,9 @@ describeUnless(labMissing(), "the lab", () => {
       await inMachine("witness", "sh", "-c", `cp /tmp/agent.json ${config} && systemctl restart nomad`);
     }
     await eventually(60, async () =>
-      expect((JSON.parse((await askNomad("/v1/operator/autopilot/health")).text) as { Healthy: boolean }).Healthy).toBe(
-        true,
-      ),
+      expect(
+        (JSON.parse((await requestNomad("/v1/operator/autopilot/health")).text) as { Healthy: boolean }).Healthy,
+      ).toBe(true),
     );
   }, 300_000);
 });

@@ -1,8 +1,8 @@
 /** Makes the app's real API place live orders. The RL service's double follows the signal that a decision is given. */
 import { AGENT_PATH } from "../../runtime/guardian/agent-runs";
 import { createFakeModelArtifact } from "../../lab/doubles/rl-service/model";
-import { askApp, eventually } from "./lab-fixture";
-import { askApi } from "./order-attempts";
+import { requestApp, eventually } from "./lab-fixture";
+import { requestApi } from "./order-attempts";
 
 /** Size of every entry, in the base asset. */
 export const SIZE = 1;
@@ -19,7 +19,7 @@ export interface Trade {
 }
 
 export async function callApi(method: "GET" | "POST" | "PUT" | "PATCH", path: string, body?: object) {
-  const response = await askApi(path, method, body);
+  const response = await requestApi(path, method, body);
   if (response.status >= 300)
     throw new Error(`${method} ${path} answered ${response.status}: ${JSON.stringify(response.body)}`);
   return response.body;
@@ -39,7 +39,7 @@ export async function startLiveRuns(pairs: readonly string[]): Promise<void> {
   await callApi("PUT", "/agent/config", { mode: "live", allowed_instruments: pairs });
   await enableSources([...MARKET_SOURCES.map((name) => `bingx_${name}`), "signals"], false);
   const model = createFakeModelArtifact(pairs[0], 1, 1, null);
-  await askApp(`
+  await requestApp(`
     INSERT INTO data_source_status (id, source_type, pair, last_seen_at, freshness_threshold_seconds, status)
     SELECT gen_random_uuid(), 'signals', unnest('{${pairs.join()}}'::text[]), now(), ${DAY_S}, 'ok'
     ON CONFLICT (pair, source_type) DO UPDATE SET last_seen_at = now();
@@ -59,7 +59,7 @@ export async function startLiveRuns(pairs: readonly string[]): Promise<void> {
   for (const pair of pairs.filter((it) => !started.includes(it))) {
     // The app values an order at the newest mark price.
     await eventually(240, async () =>
-      expect(await askApp(`SELECT 1 FROM bingx_mark_index_prices WHERE pair = '${pair}' LIMIT 1`)).toEqual(["1"]),
+      expect(await requestApp(`SELECT 1 FROM bingx_mark_index_prices WHERE pair = '${pair}' LIMIT 1`)).toEqual(["1"]),
     );
     await callApi("POST", `${AGENT_PATH}/start`, { mode: "live", pair, riskLimitSetId, featureSetVersionId });
   }

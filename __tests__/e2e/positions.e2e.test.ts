@@ -18,8 +18,8 @@ import { describeUnless } from "../systems/terraform/terraform";
 import { awaitStream } from "./backups";
 import { awaitHealthy, gvfx, interruptCommands, runCli } from "./lab-cli";
 import {
-  askApp,
-  askConsul,
+  requestApp,
+  requestConsul,
   environment,
   eventually,
   inMachine,
@@ -122,7 +122,7 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     await gvfx("lab up");
     // The worker would backfill years of candles.
     await sendToExchange("PUT", `candle-history?from=${Date.now() - 3_600_000}`);
-    await askConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" });
+    await requestConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" });
     await configureAccount(ORDINARY);
     await eventually(60, async () => expect(await callApi("GET", "/ops/trading/risk")).toHaveProperty("policy"));
     await liftRiskLimits();
@@ -171,7 +171,7 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     await startOrder(() => close(closedBeforeKill));
     await startOrder(() => close(givenUp));
     // As after three lookups that failed.
-    await askApp(`UPDATE trade_executions SET attempt_count = 3 WHERE trade_id = '${givenUp.id}'`);
+    await requestApp(`UPDATE trade_executions SET attempt_count = 3 WHERE trade_id = '${givenUp.id}'`);
     await configureAccount({ dropOrders: 1 });
     await startOrder(() => enter(ALGO));
     const replicas = await running(JOBS.api);

@@ -11,7 +11,7 @@ import { postgresVolumeFolder } from "../../scripts/systems/platform-postgres";
 import { describeUnless } from "../systems/terraform/terraform";
 import { A_BACKUP, awaitStream, backupStatus, streamStatus } from "./backups";
 import {
-  askApp,
+  requestApp,
   environment,
   eventually,
   inMachine,
@@ -64,7 +64,7 @@ describeUnless(labMissing(), "Postgres runbooks", () => {
     for (const section of ["Check", "Action", "Verification"])
       for (const command of commandsIn(operator.section(`docs/runbooks/${page}.md`, section)))
         await (REPEATED.test(command) ? operator.awaitChecks([command], RECOVER_WITHIN_S) : operator.run(command));
-    const [started] = await askApp("SELECT floor(extract(epoch FROM pg_postmaster_start_time())) * 1000");
+    const [started] = await requestApp("SELECT floor(extract(epoch FROM pg_postmaster_start_time())) * 1000");
     await eventually(A_BACKUP, async () =>
       expect(Date.parse((await backupStatus()).base)).toBeGreaterThanOrEqual(Number(started)),
     );
@@ -73,7 +73,7 @@ describeUnless(labMissing(), "Postgres runbooks", () => {
   }
 
   test("data checksums are enabled in a database of an earlier release", async () => {
-    expect(await askApp("SHOW data_checksums")).toEqual(["on"]);
+    expect(await requestApp("SHOW data_checksums")).toEqual(["on"]);
     await setJobStopped(JOBS.postgres, true);
     try {
       await eventually(RECOVER_WITHIN_S, async () => expect(await serverImage()).toBe(""));
@@ -95,10 +95,10 @@ describeUnless(labMissing(), "Postgres runbooks", () => {
       const deployment = await nomadJson(`/v1/job/${JOBS.postgres}/deployment?namespace=${namespace}`);
       expect(deployment).toMatchObject({ JobVersion, Status: "successful" });
     });
-    expect(await askApp("SHOW data_checksums")).toEqual(["off"]);
+    expect(await requestApp("SHOW data_checksums")).toEqual(["off"]);
 
     await follow("enable-checksums");
-    expect(await askApp("SHOW data_checksums")).toEqual(["on"]);
+    expect(await requestApp("SHOW data_checksums")).toEqual(["on"]);
   });
 
   test("another major version is refused while the server keeps running", async () => {
@@ -108,7 +108,7 @@ describeUnless(labMissing(), "Postgres runbooks", () => {
       `RUN printf '#!/bin/sh\\necho "postgres (PostgreSQL) 99.1"\\n' >${program} && chmod +x ${program}`,
     );
     const lock = readFileSync(environment.images.lockFile!);
-    const started = await askApp("SELECT pg_postmaster_start_time()");
+    const started = await requestApp("SELECT pg_postmaster_start_time()");
     try {
       await operator.run(`${GVFX} images resolve postgres=99`);
       expect(await operator.run(`${GVFX} deploy data-plane --alone`, { accept: [1] })).toContain(
@@ -117,7 +117,7 @@ describeUnless(labMissing(), "Postgres runbooks", () => {
     } finally {
       writeFileSync(environment.images.lockFile!, lock);
     }
-    expect(await askApp("SELECT pg_postmaster_start_time()")).toEqual(started);
+    expect(await requestApp("SELECT pg_postmaster_start_time()")).toEqual(started);
   });
 
   test("a minor upgrade replaces the image, and the next base backup records it", async () => {

@@ -20,7 +20,7 @@ import { loadMissing } from "./carried-rate";
 import { clearHalt } from "./lab-cli";
 import {
   onLegacy,
-  askConsul,
+  requestConsul,
   DATA_MOVE_TIMEOUT_MS,
   dataTestsMissing,
   environment,
@@ -47,8 +47,8 @@ const { commands } = environment.legacy;
 const startLegacy = () => onLegacy(commands.startApi!, commands.startWorker, commands.startFrontend);
 /** Stops the legacy worker, so that Nomad's can take over. */
 const stopLegacyWorker = () => onLegacy("scripts/stop-worker.sh");
-const key = async (path: string): Promise<string> => (await askConsul(`/v1/kv/${path}?raw`)).text;
-const setKey = (path: string, value: string) => askConsul(`/v1/kv/${path}`, { method: "PUT", body: value });
+const key = async (path: string): Promise<string> => (await requestConsul(`/v1/kv/${path}?raw`)).text;
+const setKey = (path: string, value: string) => requestConsul(`/v1/kv/${path}`, { method: "PUT", body: value });
 const says = (text: string) => process.stderr.write(`${text}\n`);
 
 /** Runs `gvfx cutover ...` to completion. @returns all its output */

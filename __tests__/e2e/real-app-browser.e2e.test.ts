@@ -9,8 +9,8 @@ import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
 import { double, type Double } from "../guardian/doubles";
 import { describeUnless } from "../systems/terraform/terraform";
 import { HaltScenario } from "./halt-scenario";
-import { askConsul, eventually, labMissing, namespace } from "./lab-fixture";
-import { armAgent, askApi, readOrders } from "./order-attempts";
+import { requestConsul, eventually, labMissing, namespace } from "./lab-fixture";
+import { armAgent, requestApi, readOrders } from "./order-attempts";
 
 const DASHBOARD = "http://gvfx-frontend.service.consul:3000";
 const API = "http://gvfx-api.service.consul:8787";
@@ -21,13 +21,13 @@ describeUnless(missing, "the real dashboard in Chromium", () => {
   let browser: Browser;
   let foreignSite: Double;
   let traffic: string;
-  const readConfig = async () => (await askApi("/agent/config")).body;
+  const readConfig = async () => (await requestApi("/agent/config")).body;
 
   beforeAll(async () => {
-    traffic = (await askConsul(`${TRAFFIC}?raw`)).text;
-    await askConsul(TRAFFIC, { method: "PUT", body: "nomad" });
+    traffic = (await requestConsul(`${TRAFFIC}?raw`)).text;
+    await requestConsul(TRAFFIC, { method: "PUT", body: "nomad" });
     await armAgent();
-    await askApi("/agent/disable", "POST");
+    await requestApi("/agent/disable", "POST");
     foreignSite = await double(() => ({ status: 200, headers: { "content-type": "text/html" }, body: "<p>foreign" }));
     // Each name leads to a published port of the lab. No other name resolves.
     const rules = [
@@ -39,7 +39,11 @@ describeUnless(missing, "the real dashboard in Chromium", () => {
     browser = await launchChromium([`--host-resolver-rules=${rules.join(",")}`]);
   }, 120_000);
   afterAll(async () => {
-    await Promise.all([browser?.close(), foreignSite?.close(), askConsul(TRAFFIC, { method: "PUT", body: traffic })]);
+    await Promise.all([
+      browser?.close(),
+      foreignSite?.close(),
+      requestConsul(TRAFFIC, { method: "PUT", body: traffic }),
+    ]);
   });
 
   async function open(url: string): Promise<Page> {

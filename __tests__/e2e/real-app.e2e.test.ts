@@ -15,7 +15,7 @@ import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
 import { CHROMIUM_EXECUTABLE, launchChromium } from "../../scripts/build/screenshot/chromium";
 import { describeUnless } from "../systems/terraform/terraform";
-import { askConsul, environment, eventually, GVFX_LAB, labMissing, namespace, UP_OUTPUT } from "./lab-fixture";
+import { requestConsul, environment, eventually, GVFX_LAB, labMissing, namespace, UP_OUTPUT } from "./lab-fixture";
 
 const FRONTEND = "http://127.0.0.1:13000";
 const RL_SERVICE = "http://127.0.0.1:19101";
@@ -46,10 +46,10 @@ describeUnless(missing("frontend"), "the real frontend", () => {
   let browser: Browser;
   let before: string;
   beforeAll(async () => {
-    before = (await askConsul(`${SWITCH}?raw`)).text;
+    before = (await requestConsul(`${SWITCH}?raw`)).text;
     if (!CHROMIUM_EXECUTABLE) throw new Error("Chromium was not found. Fix: install it, or set CHROMIUM_PATH");
     browser = await launchChromium();
-    await askConsul(SWITCH, { method: "PUT", body: "open" });
+    await requestConsul(SWITCH, { method: "PUT", body: "open" });
     // A new lab's worker is still ingesting its first candles.
     await eventually(
       240,
@@ -57,7 +57,7 @@ describeUnless(missing("frontend"), "the real frontend", () => {
     );
   });
   afterAll(async () => {
-    await askConsul(SWITCH, { method: "PUT", body: before });
+    await requestConsul(SWITCH, { method: "PUT", body: before });
     await browser?.close();
   });
 

@@ -20,7 +20,7 @@ import { request } from "../../scripts/systems/http";
 import { describeUnless } from "../systems/terraform/terraform";
 import { carriedRate, loadMissing } from "./carried-rate";
 import { interruptCommands, runCli } from "./lab-cli";
-import { apiToken, askConsul, CONVEX, environment, eventually, inMachine, namespace, running } from "./lab-fixture";
+import { apiToken, requestConsul, CONVEX, environment, eventually, inMachine, namespace, running } from "./lab-fixture";
 import { check, log, secondsSince, step } from "./sequence";
 import { sampleWorkerProcesses } from "./worker-processes";
 
@@ -57,8 +57,8 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
   beforeAll(async () => {
     app = mkdtempSync(join(tmpdir(), "gvfx-app-"));
     git("clone", "--quiet", source!.checkout, ".");
-    traffic = (await askConsul(`${TRAFFIC}?raw`)).text;
-    await askConsul(TRAFFIC, { method: "PUT", body: "nomad" });
+    traffic = (await requestConsul(`${TRAFFIC}?raw`)).text;
+    await requestConsul(TRAFFIC, { method: "PUT", body: "nomad" });
     // A new lab's worker is still ingesting its first rows.
     await eventually(240, async () => void (await runCli("smoke")));
     original = await observe();
@@ -66,7 +66,7 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
   }, 360_000);
   afterAll(async () => {
     interruptCommands();
-    await askConsul(TRAFFIC, { method: "PUT", body: traffic });
+    await requestConsul(TRAFFIC, { method: "PUT", body: traffic });
     rmSync(app, { recursive: true, force: true });
   });
 

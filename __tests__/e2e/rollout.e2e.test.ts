@@ -16,7 +16,7 @@ import { parseEnvironment } from "../../environments/parse";
 import { synthesize } from "../../synth";
 import { request } from "../../scripts/systems/http";
 import { carriedRate, describeUnderLoad } from "./carried-rate";
-import { apiToken, askConsul, environment, eventually, lab, nomadJson, namespace, running } from "./lab-fixture";
+import { apiToken, requestConsul, environment, eventually, lab, nomadJson, namespace, running } from "./lab-fixture";
 
 const GATEWAY = "http://127.0.0.1:18787";
 const EXCHANGE = "http://127.0.0.1:18080";
@@ -37,7 +37,7 @@ describeUnderLoad("a new version of the api, under load", () => {
 
   beforeAll(async () => {
     const { traffic } = kvPaths(namespace);
-    expect((await askConsul(`/v1/kv/${traffic}`, { method: "PUT", body: "nomad" })).status).toBe(200);
+    expect((await requestConsul(`/v1/kv/${traffic}`, { method: "PUT", body: "nomad" })).status).toBe(200);
     // Legacy's double reports "unknown", because it does not run from an image.
     await eventually(30, async () => expect(await versionOfDouble()).toMatch(/^(\d+|bad-\w+)$/));
   }, 60_000);

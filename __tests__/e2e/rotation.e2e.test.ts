@@ -18,8 +18,8 @@ import { addExchangeKey } from "./exchange-account";
 import {
   access,
   apiToken,
-  askConsul,
-  askNomad,
+  requestConsul,
+  requestNomad,
   environment,
   eventually,
   GVFX_LAB,
@@ -90,7 +90,7 @@ const gvfxSecrets = (
  * snapshot token.
  */
 async function valuesOfOthers(): Promise<Readonly<Record<string, string>>> {
-  const made = await askConsul("/v1/acl/token", {
+  const made = await requestConsul("/v1/acl/token", {
     method: "PUT",
     body: JSON.stringify({
       Description: "gvfx-backup: snapshots of Consul, rotated",
@@ -103,7 +103,7 @@ async function valuesOfOthers(): Promise<Readonly<Record<string, string>>> {
   );
 }
 const holds = async (token: string): Promise<boolean> =>
-  (await askNomad("/v1/acl/token/self", { headers: { "x-nomad-token": token } })).status === 200;
+  (await requestNomad("/v1/acl/token/self", { headers: { "x-nomad-token": token } })).status === 200;
 const outputOf = (stack: string, name: string): string => String(readStackOutputs(environment, stack)![name]!.value);
 
 function quiet({ longestGapMs, leaderlessMs, smallestQuorum, ...measured }: Measured): void {
@@ -118,7 +118,7 @@ describeUnderLoad("rotation, under load", () => {
   const terraform = new Terraform(environment);
 
   beforeAll(async () => {
-    expect((await askConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" })).status).toBe(
+    expect((await requestConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" })).status).toBe(
       200,
     );
     await eventually(90, async () => expect((await gvfxLease<{ well: boolean }>("status")).well).toBe(true));
@@ -169,7 +169,7 @@ describeUnderLoad("rotation, under load", () => {
     expect(JSON.parse(keys[0])).toHaveLength(1);
     expect(keys[0]).not.toBe(oldKeys[0]);
     await expect(request(`${access().nomad.address}/v1/status/leader`, { ca: oldCa })).rejects.toThrow(Unreachable);
-    expect((await askNomad("/v1/status/leader")).status).toBe(200);
+    expect((await requestNomad("/v1/status/leader")).status).toBe(200);
   }, 900_000);
 
   test("gvfx rotate of every token: the old ones are revoked, the new ones work, and users notice nothing", async () => {
@@ -210,7 +210,7 @@ describeUnderLoad("rotation, under load", () => {
     const old = await apiToken();
     const measured = await underLoad("API_TOKEN", () => gvfx("secrets", "rotate", "API_TOKEN"));
     expect(measured).toMatchObject({ failed: { GET: 0 }, lost: 0, repeated: 0, overlaps: 0, smallestQuorum: 3 });
-    const asked = async (token: string): Promise<number> =>
+    const requested = async (token: string): Promise<number> =>
       (
         await request("http://127.0.0.1:18787/lab/echo", {
           method: "POST",
@@ -218,7 +218,7 @@ describeUnderLoad("rotation, under load", () => {
           body: JSON.stringify({ id: `rotation-${Date.now()}` }),
         })
       ).status;
-    expect([await asked(old), await asked(await apiToken())]).toEqual([401, 200]);
+    expect([await requested(old), await requested(await apiToken())]).toEqual([401, 200]);
   }, 300_000);
 
   test("gvfx secrets init and rotate of every other secret, from a file: each reader is restarted, and has the new values", async () => {

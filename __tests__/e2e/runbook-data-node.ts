@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { kvPaths } from "../../contracts/kv";
 import { request } from "../../scripts/systems/http";
 import { awaitStream } from "./backups";
-import { askApp, askConsul, environment, eventually, gvfxLab, LAB, namespace, onLegacy } from "./lab-fixture";
-import { askApi } from "./order-attempts";
+import { requestApp, requestConsul, environment, eventually, gvfxLab, LAB, namespace, onLegacy } from "./lab-fixture";
+import { requestApi } from "./order-attempts";
 import { commandsIn, GVFX, Operator, stepsIn } from "./runbook";
 import { replaceMachines } from "./runbook-replace";
 
@@ -35,12 +35,12 @@ export async function loseDataNodeAndRecover({ afterKill, beforeResume }: DataNo
   recoverySeconds: number;
 }> {
   // As after a cutover: the gateway must lead to the platform's API, not to legacy's.
-  await askConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" });
+  await requestConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" });
   // A row that only the stream holds.
   const marker = Date.now();
   await eventually(60, async () => {
-    await askApi("/agent/config", "PUT", { daily_loss_limit: marker });
-    expect(await askApp("SELECT daily_loss_limit::bigint FROM agent_configurations")).toContain(String(marker));
+    await requestApi("/agent/config", "PUT", { daily_loss_limit: marker });
+    expect(await requestApp("SELECT daily_loss_limit::bigint FROM agent_configurations")).toContain(String(marker));
   });
   await awaitStream();
   await gvfxLab("break", "kill", "server-1");
@@ -117,7 +117,7 @@ export async function restoreOperator(selector: string): Promise<Operator> {
 }
 
 export async function claimKinds(): Promise<string[]> {
-  const { status, text } = await askConsul(`/v1/kv/${kvPaths(namespace).claims}?raw`);
+  const { status, text } = await requestConsul(`/v1/kv/${kvPaths(namespace).claims}?raw`);
   return status === 404 ? [] : (JSON.parse(text) as { kind: string }[]).map(({ kind }) => kind);
 }
 
@@ -134,7 +134,7 @@ async function resumeTrading(operator: Operator, marker: number, beforeResume?: 
   for (const step of stepsIn(operator.section(RESUME_PAGE, "Action"))) {
     await operator.runAll(commandsIn(step));
     if (step.includes("(reconcile.md)")) {
-      await eventually(60, async () => expect((await askApi("/agent/config")).body.daily_loss_limit).toBe(marker));
+      await eventually(60, async () => expect((await requestApi("/agent/config")).body.daily_loss_limit).toBe(marker));
       servedAt = Date.now();
       expect(await operator.run(`${GVFX} trading status`, { accept: [0, 4] })).toMatch(/platform kill switch +on$/m);
       await beforeResume?.();

@@ -39,9 +39,11 @@ export async function replaceMachines(operator: Operator, names: readonly string
   await operator.follow(install);
   await operator.follow(accept, { on: nodeWithoutData(operator.env).name });
   const installedAt = Date.now();
-  expect((await operator.awaitChecks(replace.look, 240)).match(/eligible +ready|4648 +alive/g)).toHaveLength(5);
+  expect((await operator.awaitChecks(replace.checkCommands, 240)).match(/eligible +ready|4648 +alive/g)).toHaveLength(
+    5,
+  );
   for (const instruction of check.otherwise) await operator.follow(instruction);
-  await operator.awaitChecks(check.look, 240);
+  await operator.awaitChecks(check.checkCommands, 240);
   await eventually(A_BACKUP, async () => {
     const { Items } = await nomadJson<{ Items: { lastSuccess: string } }>(
       `/v1/var/${BACKUP_STATUS_VARIABLE}?namespace=${namespace}`,

@@ -85,7 +85,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     const operator = new Operator(LAB);
     const [find, unseal, check] = await operator.open(vaultSealedRunbook);
     try {
-      expect(await operator.runAll(find.look, { accept: [2] })).toMatch(/Sealed +true/);
+      expect(await operator.runAll(find.checkCommands, { accept: [2] })).toMatch(/Sealed +true/);
       await operator.run(`${GVFX} lease status`);
       const [worker] = await running(JOBS.worker);
       await operator.follow(check.otherwise[0], { values: { ALLOC_ID: worker.ID } });
@@ -97,9 +97,9 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     } finally {
       for (const unsealKey of keys.slice(0, 2)) await operator.act(unseal, { unsealKey });
     }
-    expect(await operator.runAll(find.look)).toMatch(/Sealed +false/);
+    expect(await operator.runAll(find.checkCommands)).toMatch(/Sealed +false/);
     await operator.follow(check.otherwise[1]);
-    await operator.awaitChecks(check.look, 240);
+    await operator.awaitChecks(check.checkCommands, 240);
   });
 
   test("no quorum: two stopped servers are started", async () => {
@@ -107,13 +107,13 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     for (const name of stopped) await inMachine(name, "systemctl", "stop", "nomad");
     const operator = new Operator(LAB);
     const [find, elect, , check] = await operator.open(quorumLossRunbook);
-    expect((await operator.runAll(find.look, { accept: [0, 3] })).match(/^active$/gm)).toHaveLength(1);
+    expect((await operator.runAll(find.checkCommands, { accept: [0, 3] })).match(/^active$/gm)).toHaveLength(1);
     await eventually(60, async () =>
-      expect(await operator.runAll(elect.look, { accept: [0, 1] })).toContain("No cluster leader"),
+      expect(await operator.runAll(elect.checkCommands, { accept: [0, 1] })).toContain("No cluster leader"),
     );
     for (const on of stopped) await operator.follow(elect.actions![1], { on });
-    await operator.awaitChecks(elect.look, 60);
-    expect(await operator.awaitChecks(check.look, 120)).toMatch(THREE_VOTERS);
+    await operator.awaitChecks(elect.checkCommands, 60);
+    expect(await operator.awaitChecks(check.checkCommands, 120)).toMatch(THREE_VOTERS);
     await operator.follow(check.otherwise[0]);
   });
 
@@ -124,10 +124,10 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     await gvfxLab("break", "kill", otherNode);
     try {
       await eventually(90, async () => expect(await running(JOBS.worker)).toMatchObject([{ NodeName: dataNode.name }]));
-      expect(await operator.runAll(find.look)).toMatch(new RegExp(`${otherNode} .* (down|disconnected)`));
-      expect(await operator.awaitChecks(worker.look, 90)).toContain(dataNode.name);
+      expect(await operator.runAll(find.checkCommands)).toMatch(new RegExp(`${otherNode} .* (down|disconnected)`));
+      expect(await operator.awaitChecks(worker.checkCommands, 90)).toContain(dataNode.name);
       await operator.follow(worker.otherwise[0]);
-      const smoke = await operator.runAll(served.look, { accept: [1] });
+      const smoke = await operator.runAll(served.checkCommands, { accept: [1] });
       expect(smoke).toMatch(/pass +new rows arrive/);
       for (const { on } of lab.published.filter(({ machine }) => machine === dataNode.name))
         expect(smoke).not.toMatch(new RegExp(`fail .*:${on}`));
@@ -135,9 +135,9 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     } finally {
       await gvfxLab("heal");
     }
-    await operator.awaitChecks(returns.look, 180);
+    await operator.awaitChecks(returns.checkCommands, 180);
     await operator.follow(returns.otherwise[0], { on: otherNode });
-    await operator.awaitChecks(check.look, 180);
+    await operator.awaitChecks(check.checkCommands, 180);
   });
 
   test("a node is lost while its worker is being replaced", async () => {
@@ -153,16 +153,16 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     try {
       // Before Nomad notices the loss, and as soon as it has a leader.
       await operator.awaitChecks([`nomad node drain -enable -detach -ignore-system -yes ${old.NodeID}`], 30);
-      await eventually(90, async () => expect(await operator.runAll(find.look)).toContain("disconnected"));
+      await eventually(90, async () => expect(await operator.runAll(find.checkCommands)).toContain("disconnected"));
       expect(await allocations(JOBS.worker)).toContainEqual(
         expect.objectContaining({ ID: old.ID, DesiredStatus: "stop", ClientStatus: "running" }),
       );
       await operator.follow(worker.otherwise[2], { values: { NODE_ID: old.NodeID } });
-      await eventually(90, async () => expect(await operator.runAll(worker.look)).toContain(dataNode.name));
+      await eventually(90, async () => expect(await operator.runAll(worker.checkCommands)).toContain(dataNode.name));
     } finally {
       await gvfxLab("heal");
     }
-    await operator.awaitChecks(returns.look, 180);
+    await operator.awaitChecks(returns.checkCommands, 180);
   });
 
   test("no quorum: the survivor becomes the only voter, and an app node and the witness are replaced", async () => {
@@ -170,11 +170,11 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     await gvfxLab("break", "kill", ...lost);
     const operator = new Operator(LAB);
     const [find, , recover, check] = await operator.open(quorumLossRunbook);
-    expect((await operator.runAll(find.look, { accept: [0, 255] })).match(/^active$/gm)).toHaveLength(1);
+    expect((await operator.runAll(find.checkCommands, { accept: [0, 255] })).match(/^active$/gm)).toHaveLength(1);
     await operator.follow(recover.actions![1], { on: dataNode.name, values: { ADDRESS: dataNode.tailnetAddress } });
-    expect(await operator.awaitChecks(recover.look, 90)).toContain(JOBS.postgres);
+    expect(await operator.awaitChecks(recover.checkCommands, 90)).toContain(JOBS.postgres);
     await replaceMachines(operator, lost);
-    expect(await operator.awaitChecks(check.look, 120)).toMatch(THREE_VOTERS);
+    expect(await operator.awaitChecks(check.checkCommands, 120)).toMatch(THREE_VOTERS);
   });
 
   test("the data node is lost: trading resumes on the other node", async () => {

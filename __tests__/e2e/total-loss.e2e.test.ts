@@ -25,7 +25,17 @@ import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { describeUnless } from "../systems/terraform/terraform";
 import { awaitStream, backup, rehearse, type Fingerprint } from "./backups";
 import { readFile, storeFile } from "./convex-writer";
-import { askConsul, environment, gvfxLab, gvfxLease, lab, LAB, labMissing, namespace, runsSince } from "./lab-fixture";
+import {
+  requestConsul,
+  environment,
+  gvfxLab,
+  gvfxLease,
+  lab,
+  LAB,
+  labMissing,
+  namespace,
+  runsSince,
+} from "./lab-fixture";
 import {
   attachS3,
   detachS3,
@@ -70,7 +80,7 @@ async function useClone(name: string): Promise<void> {
   process.chdir(clone);
 }
 
-const readKey = async (key: string): Promise<string> => (await askConsul(`/v1/kv/${key}?raw`)).text;
+const readKey = async (key: string): Promise<string> => (await requestConsul(`/v1/kv/${key}?raw`)).text;
 const storedSecrets = async () => (await readSecrets(environment, connect(environment).secrets("read"))).secrets;
 
 async function kitState(operator: Operator): Promise<string> {
@@ -117,11 +127,11 @@ describeUnless(labMissing(), "total loss", () => {
     const operator = new Operator(LAB);
     const [restore, compare] = listSteps(laptopLostRunbook(operator.env, GVFX));
     await operator.act(restore, withKit("first"));
-    expect(await operator.runAll(restore.look, withKit("first"))).not.toContain("written");
+    expect(await operator.runAll(restore.checkCommands, withKit("first"))).not.toContain("written");
     // Stands in for the operator's own credentials, which no kit holds: the SSH key, and Consul's and Vault's tokens.
     for (const file of [".gvfx/state/lab/lab.tfstate", ".gvfx/lab/ca"])
       cpSync(join(FOLDER, "first", file), file, { recursive: true });
-    const diff = await operator.awaitChecks(compare.look, 120);
+    const diff = await operator.awaitChecks(compare.checkCommands, 120);
     for (const stack of ["foundation", "data-plane", "app", "cutover"]) expect(diff).toContain(`${stack}: no change`);
     expect(await operator.run(`${GVFX} deploy`)).not.toContain("deployed in");
     expect(await kitState(operator)).toBe("current");
@@ -136,17 +146,17 @@ describeUnless(labMissing(), "total loss", () => {
     const [find, restore, check] = listSteps(runbook);
     await prepareMachines(operator, ["openbao"]);
     await operator.act(find);
-    expect(await operator.runAll(find.look, { accept: [1] })).toContain("BACKUP_KEY");
+    expect(await operator.runAll(find.checkCommands, { accept: [1] })).toContain("BACKUP_KEY");
     await operator.run(`${GVFX} data backups --from s3`, { accept: [1, 2] });
     await operator.run(
       `${commandsIn(listParagraphs(runbook).join("\n"))[0]}; ${GVFX} data backups --from s3`,
       withKit("first"),
     );
     await operator.act(restore, withKit("first"));
-    await operator.runAll(restore.look);
+    await operator.runAll(restore.checkCommands);
     expect(await storedSecrets()).toEqual(secrets);
     await operator.act(check, withKit("first", "second"));
-    await operator.awaitChecks(check.look, 180);
+    await operator.awaitChecks(check.checkCommands, 180);
     await backup();
   });
 
@@ -203,13 +213,13 @@ describeUnless(labMissing(), "total loss", () => {
       began = Date.now();
       const operator = new Operator(REBUILT);
       await operator.act(cluster, kits);
-      await operator.runAll(cluster.look);
+      await operator.runAll(cluster.checkCommands);
     });
 
     step("it has the secrets, and refuses to start without the data", 5, async () => {
       const operator = await openShell();
       await operator.act(secrets, kits);
-      await operator.runAll(secrets.look);
+      await operator.runAll(secrets.checkCommands);
       expect(await storedSecrets()).toEqual(readBefore().secrets);
       expect([await readKey(KEYS.workerOwner), await readKey(KEYS.traffic)]).toEqual(["nobody", "nomad"]);
       expect(await operator.run(`${GVFX} deploy data-plane --alone`, { accept: [1] })).toContain("not the first boot");
@@ -218,7 +228,7 @@ describeUnless(labMissing(), "total loss", () => {
     step("the data is restored from S3", 12, async () => {
       const operator = await openShell();
       await operator.act(data, kits);
-      await operator.runAll(data.look);
+      await operator.runAll(data.checkCommands);
     });
 
     step("every table and the file are as before", 3, async () => {
@@ -234,7 +244,7 @@ describeUnless(labMissing(), "total loss", () => {
       await connectToLegacyHost(connect(operator.env)).stop("worker");
       const since = new Date();
       await operator.act(app, kits);
-      await operator.runAll(app.look);
+      await operator.runAll(app.checkCommands);
       log(`  from blank machines to a serving API: ${secondsSince(began)} s`);
       expect(await gvfxLease("status")).toMatchObject({ verdict: "nobody" });
       expect(await runsSince(since)).toEqual([]);
@@ -245,7 +255,7 @@ describeUnless(labMissing(), "total loss", () => {
       await operator.act(resume, kits);
       await awaitStream();
       await backup();
-      await operator.awaitChecks([...resume.look, ...verify.look], 240);
+      await operator.awaitChecks([...resume.checkCommands, ...verify.checkCommands], 240);
       expect(await kitState(operator)).toBe("current");
     });
   });

@@ -8,7 +8,7 @@ import { awaitStream } from "./backups";
 import { expectEqualBooks, flattenBooks } from "./exchange-account";
 import { HaltScenario } from "./halt-scenario";
 import {
-  askConsul,
+  requestConsul,
   dataTestsMissing,
   environment,
   eventually,
@@ -17,7 +17,7 @@ import {
   namespace,
   setJobStopped,
 } from "./lab-fixture";
-import { askApi } from "./order-attempts";
+import { requestApi } from "./order-attempts";
 import { commandsIn, Operator, stepsIn } from "./runbook";
 import { step } from "./sequence";
 
@@ -36,12 +36,12 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
     await flattenBooks();
     // Turns the worker double's orders on again.
     await request("http://127.0.0.1:18080/lab/reset", { method: "POST" });
-    await askConsul(TRAFFIC, { method: "PUT", body: traffic });
+    await requestConsul(TRAFFIC, { method: "PUT", body: traffic });
   });
 
   step("the exchange accepts an order", 6, async () => {
-    traffic = (await askConsul(`${TRAFFIC}?raw`)).text;
-    await askConsul(TRAFFIC, { method: "PUT", body: "nomad" });
+    traffic = (await requestConsul(`${TRAFFIC}?raw`)).text;
+    await requestConsul(TRAFFIC, { method: "PUT", body: "nomad" });
     await scenario.start();
     await awaitStream();
     beforeHalt = new Date();
@@ -50,7 +50,7 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
 
   step("the halt sets both layers, legacy's too; status and metrics show it; a position can be closed", 3, async () => {
     expect(await scenario.halt("first")).toMatchObject({ exit: 0, verdict: "halted" });
-    expect((await askApi("/agent/config", "GET", undefined, LEGACY_API)).body.kill_switch).toBe(true);
+    expect((await requestApi("/agent/config", "GET", undefined, LEGACY_API)).body.kill_switch).toBe(true);
     expect((await scenario.gvfx("status", [0, 1, 3])).output).toMatch(/^TRADING IS HALTED since .* UTC: first$/m);
     await eventually(60, async () =>
       expect((await request(`${PROMETHEUS}/api/v1/query?query=gvfx_guardian_trading_halted`)).text).toContain(
@@ -84,7 +84,7 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
   step("with Postgres down it sets the gateways, and the guardian sets the kill switch", 8, async () => {
     scenario.attempts.bypassGateway = false;
     await setJobStopped(JOBS.postgres, true);
-    await eventually(120, async () => expect((await askApi("/agent/config")).body.id).toBe("local-fallback"));
+    await eventually(120, async () => expect((await requestApi("/agent/config")).body.id).toBe("local-fallback"));
     const { exit, gateways, killSwitches } = await scenario.halt("no-postgres");
     await setJobStopped(JOBS.postgres, false);
     expect([exit, gateways, killSwitches[0]]).toMatchObject([

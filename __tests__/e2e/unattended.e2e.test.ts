@@ -14,8 +14,8 @@ import { awaitStream, backup, backupStatus, rehearse, streamStatus } from "./bac
 import { expireCertificates, setRecordedExpiry } from "./expired-certificates";
 import {
   allocations,
-  askApp,
-  askNomad,
+  requestApp,
+  requestNomad,
   dataTestsMissing,
   environment,
   eventually,
@@ -37,18 +37,20 @@ const operator = new Operator(LAB);
 const sh = async (node: string, script: string) => (await inMachine(node, "sh", "-ec", script)).output.trim();
 const unhealthyStatus = async () => (await operator.run(`${GVFX} status`, { accept: [1] })).replace(/\s+/g, " ");
 const put = async (path: string, body?: object) =>
-  expect(await askNomad(`/v1/${path}?namespace=${namespace}`, { method: "PUT", body })).toMatchObject({ status: 200 });
+  expect(await requestNomad(`/v1/${path}?namespace=${namespace}`, { method: "PUT", body })).toMatchObject({
+    status: 200,
+  });
 
 describeUnless(dataTestsMissing(), "an unattended platform", () => {
   beforeAll(async () => {
-    await askApp("DROP TABLE IF EXISTS kept; CREATE TABLE kept AS SELECT generate_series(1, 1000) AS n");
+    await requestApp("DROP TABLE IF EXISTS kept; CREATE TABLE kept AS SELECT generate_series(1, 1000) AS n");
     await awaitStream();
   });
 
   check("a changed byte in a table pages with the file's name", 10, async () => {
-    await askApp("CREATE TABLE damaged WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 100)");
-    await askApp("CHECKPOINT");
-    const [file] = await askApp("SELECT pg_relation_filepath('damaged')");
+    await requestApp("CREATE TABLE damaged WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 100)");
+    await requestApp("CHECKPOINT");
+    const [file] = await requestApp("SELECT pg_relation_filepath('damaged')");
     const since = new Date();
     try {
       await sh(dataNode, `printf X | dd of=${volumesRoot}/${JOBS.postgres}/pgdata/${file} bs=1 seek=8000 conv=notrunc`);
@@ -58,7 +60,7 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
       expect(await unhealthyStatus()).toContain(file);
       expect(await operator.run(`${GVFX} logs backup`)).toContain(file);
     } finally {
-      await askApp("DROP TABLE damaged");
+      await requestApp("DROP TABLE damaged");
       await sh(backupNode, `rm -f ${VOLUME}/base-due`);
     }
     await backup();
@@ -99,8 +101,8 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
   });
 
   check("the trim job deletes old rows with its own identity", 3, async () => {
-    const countOld = () => askApp("SELECT count(*) FROM bingx_tickers WHERE captured_at < '2001-01-01'");
-    await askApp(
+    const countOld = () => requestApp("SELECT count(*) FROM bingx_tickers WHERE captured_at < '2001-01-01'");
+    await requestApp(
       "UPDATE bingx_tickers SET captured_at = '2000-01-01' WHERE ctid = (SELECT min(ctid) FROM bingx_tickers)",
     );
     expect(await countOld()).toEqual(["1"]);
@@ -138,7 +140,7 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
       await expectAlert(since, 60, /^warning .*full.*marketDataRetention/);
       await expectAlert(since, 60, /^critical the newest backup is \d+ min old/);
       await expectAlert(since, 200, /^critical .*not reported/);
-      await askApp("SELECT pg_drop_replication_slot('gvfx_wal')");
+      await requestApp("SELECT pg_drop_replication_slot('gvfx_wal')");
     } finally {
       await put(`var/${DISK_USAGE_VARIABLE}`, { Items: disks });
       await docker("unpause", "mirror");
@@ -164,7 +166,7 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
     log(`status is healthy ${secondsSince(bootedAt)} s after the boot began`);
     await operator.follow(resume);
     await operator.awaitChecks(commandsIn(section("Verification")), 120);
-    expect(await askApp("SELECT count(*) FROM kept")).toEqual(["1000"]);
+    expect(await requestApp("SELECT count(*) FROM kept")).toEqual(["1000"]);
   });
 
   check("expired certificates and a restarted leader are recovered by the runbook", 15, async () => {
@@ -185,7 +187,7 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
 
     await operator.follow(stepsIn(section("Action"))[0]);
     expect(await operator.awaitChecks(commandsIn(section("Verification")), 300)).toMatch(/no change/i);
-    expect(await askApp("SELECT count(*) FROM kept")).toEqual(["1000"]);
+    expect(await requestApp("SELECT count(*) FROM kept")).toEqual(["1000"]);
     expect(await nomadJson(`/v1/var/kept?namespace=${namespace}`)).toMatchObject({ Items: { kept: "yes" } });
   });
 

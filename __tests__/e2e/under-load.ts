@@ -15,7 +15,7 @@ const EXCHANGE = "http://127.0.0.1:18080";
 const SHARES = { api: 0.8, frontend: 0.2 } as const;
 const WRITE_SHARE = 0.3;
 /** Interval for polling the servers. An agent's restart takes seconds. */
-const LOOK_EVERY_MS = 500;
+const POLL_INTERVAL_MS = 500;
 /** Terraform rewrites a local state in place, so a reader may find it incomplete or empty. */
 const STATE_BEING_WRITTEN = /is not a Terraform state|^foundation is not deployed$/;
 
@@ -147,7 +147,7 @@ async function watchServers(signal: AbortSignal): Promise<Pick<Measured, "smalle
     smallestQuorum = Math.min(smallestQuorum, up);
     if (leading > 0) led = Date.now();
     leaderlessMs = Math.max(leaderlessMs, Date.now() - led);
-    await new Promise((done) => setTimeout(done, LOOK_EVERY_MS));
+    await new Promise((done) => setTimeout(done, POLL_INTERVAL_MS));
   }
   return { smallestQuorum, leaderlessMs };
 }

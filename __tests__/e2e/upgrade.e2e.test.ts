@@ -21,7 +21,7 @@ import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { synthesize } from "../../synth";
 import { describeUnless } from "../systems/terraform/terraform";
 import { loadMissing } from "./carried-rate";
-import { askConsul, environment, eventually, gvfxLease, inMachine, namespace } from "./lab-fixture";
+import { requestConsul, environment, eventually, gvfxLease, inMachine, namespace } from "./lab-fixture";
 import { underLoad } from "./under-load";
 
 const PROGRAMS = ["nomad", "consul"] as const;
@@ -124,9 +124,9 @@ describeUnless(
           ),
         ),
       );
-      expect((await askConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" })).status).toBe(
-        200,
-      );
+      expect(
+        (await requestConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" })).status,
+      ).toBe(200);
       await deploy(FROM);
       expect(await running()).toEqual(NODES.map(() => `${FROM.nomad} ${FROM.consul}`));
       await eventually(90, async () => expect((await gvfxLease<{ well: boolean }>("status")).well).toBe(true));

@@ -6,7 +6,7 @@ import {
 import { production } from "../../environments/example";
 import { lab } from "../../environments/lab";
 import { problem } from "../command/problem";
-import { somebodys } from "./somebody";
+import { withRealMachines } from "./somebody";
 
 const paths = (environment: object): string[] => findPlaceholders(environment).map(({ path }) => path);
 
@@ -36,12 +36,12 @@ test("finds every placeholder for an operator's own value, and no generic value"
 });
 
 test("a filled-in file has no placeholders, nor has the lab", () => {
-  expect(paths(somebodys(production))).toEqual([]);
+  expect(paths(withRealMachines(production))).toEqual([]);
   expect(paths(lab)).toEqual([]);
 });
 
 test("an address that equals the example's by chance counts as the operator's, once the related values are filled in", () => {
-  const own = somebodys(production);
+  const own = withRealMachines(production);
   expect(paths({ ...own, consul: production.consul })).toEqual([]);
   expect(paths({ ...own, consul: production.consul, lease: production.lease })).toEqual(
     expect.arrayContaining(["consul.address", "consul.servers[0]"]),
@@ -49,7 +49,7 @@ test("an address that equals the example's by chance counts as the operator's, o
 });
 
 test("placeholders in other sections block no command that contacts the cluster", () => {
-  const later = { ...somebodys(production), alerts: production.alerts };
+  const later = { ...withRealMachines(production), alerts: production.alerts };
   expect(paths(later)).toEqual(["alerts.destination", "alerts.deadManUrl"]);
   expect(hasClusterPlaceholders(findPlaceholders(later))).toBe(false);
   expect(requireNoClusterPlaceholders(later, "environments/production.ts")).toBe(later);

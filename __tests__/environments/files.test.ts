@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { FIRST_GENERATIONS } from "../../contracts/rotation";
-import { authorityOf, imageLock, rotationOf } from "../../environments/files";
+import { readCaFile, imageLock, rotationOf } from "../../environments/files";
 import images from "../../images.lock.json";
 import { problem } from "../command/problem";
 import { environment } from "../jobs/worked-example";
@@ -22,7 +22,7 @@ const saved = (how: (text: string) => string | Buffer) => {
   writeFileSync(file("images"), how(`${JSON.stringify(images, null, 2)}\n`));
   writeFileSync(file("rotation"), how(`${JSON.stringify(FIRST_GENERATIONS, null, 2)}\n`));
   writeFileSync(file("authority"), how(PEM + PEM));
-  return [imageLock(env), rotationOf(env), authorityOf(env)];
+  return [imageLock(env), rotationOf(env), readCaFile(env)];
 };
 
 test.each<[string, (text: string) => string | Buffer]>([
@@ -33,7 +33,7 @@ test.each<[string, (text: string) => string | Buffer]>([
   ["with blanks at the ends of lines", (text) => text.replaceAll("\n", " \n")],
 ])("files saved %s are read with the same content", (_how, how) => {
   expect(saved(how)).toEqual(saved((text) => text));
-  expect(authorityOf(env)).toBe(PEM + PEM);
+  expect(readCaFile(env)).toBe(PEM + PEM);
 });
 
 test("an images file that is not JSON is refused, with the fix", () => {

@@ -14,7 +14,7 @@ import {
 import { problem } from "../command/problem";
 import { isUneditedExample } from "./unedited-example";
 import formerFiles from "./releases/6530c7e.json";
-import { somebodys } from "./somebody";
+import { withRealMachines } from "./somebody";
 
 const root = process.cwd();
 let folder: string;
@@ -27,7 +27,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true });
 });
 
-const { nomad: _nomad, backend: _backend, ...short } = somebodys(example);
+const { nomad: _nomad, backend: _backend, ...short } = withRealMachines(example);
 const write = (file: string, name: string, more: object = {}): void =>
   writeFileSync(`gvfx.${file}.ts`, `export default ${JSON.stringify({ ...short, name, ...more })};`);
 
@@ -63,7 +63,7 @@ test("an example with an added setting can still be replaced by init; one with m
   try {
     Object.assign(production, { nodes: example.nodes, resources: { api: { memoryMax: "4GiB" } } });
     expect(() => requireUnusedEnvironmentName("production")).not.toThrow();
-    Object.assign(production, somebodys(example));
+    Object.assign(production, withRealMachines(example));
     expect(() => requireUnusedEnvironmentName("production")).toThrow(/Fix: go on with environments\/production\.ts/);
   } finally {
     for (const key of Object.keys(production)) Reflect.deleteProperty(production, key);

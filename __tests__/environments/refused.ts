@@ -9,11 +9,11 @@ export async function expectRefused(
   environment: () => Environment,
   changing?: Parameters<typeof expectTranscript>[3],
 ): Promise<void> {
-  const [written, complained]: string[][] = [[], []];
+  const [written, errorOutput]: string[][] = [[], []];
   const command = previewCommand(environment, { variables: {}, write: (text) => written.push(text) });
-  await parsed(command, [], (text) => void complained.push(text));
+  await parsed(command, [], (text) => void errorOutput.push(text));
   const status = process.exitCode;
   process.exitCode = undefined;
-  const said = { written: written.join("\n"), complained: complained.join("\n"), status };
+  const said = { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status };
   expectTranscript("preview", [], said, changing, scene);
 }

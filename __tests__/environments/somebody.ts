@@ -1,5 +1,5 @@
 /** A CA certificate that replaces the example's placeholder. */
-const AUTHORITY = `-----BEGIN CERTIFICATE-----
+const CA_PEM = `-----BEGIN CERTIFICATE-----
 MIIBoDCCAUegAwIBAgIUQFQ38BWmZqAQ0mIqZR891HxS2WUwCgYIKoZIzj0EAwIw
 JjEkMCIGA1UEAwwbQ29uc3VsIEFnZW50IENBIG9mIHNvbWVib2R5MB4XDTI2MTIy
 MTAyMjU0NFoXDTM2MTIxODAyMjU0NFowJjEkMCIGA1UEAwwbQ29uc3VsIEFnZW50
@@ -17,15 +17,15 @@ const KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJk2v1Qw8sT5uHf3nLe7oGj4iVr9bQx
  * Fills in the worked example as an operator would, replacing every placeholder.
  * @param value an environment file's content, or part of it
  */
-export function somebodys<T>(value: T): T {
+export function withRealMachines<T>(value: T): T {
   if (typeof value === "string") return text(value) as T;
-  if (Array.isArray(value)) return value.map(somebodys) as T;
+  if (Array.isArray(value)) return value.map(withRealMachines) as T;
   if (typeof value !== "object" || value === null) return value;
-  return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, somebodys(inner)])) as T;
+  return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, withRealMachines(inner)])) as T;
 }
 
 function text(value: string): string {
-  if (value.startsWith("-----BEGIN")) return AUTHORITY;
+  if (value.startsWith("-----BEGIN")) return CA_PEM;
   if (/^(ssh|ecdsa)-/.test(value)) return value.split(" ").length > 2 ? KEY : KEY.replace(/ somebody$/, "");
   if (/^0{64}$/.test(value)) return "5a".repeat(32);
   return value

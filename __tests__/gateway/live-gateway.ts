@@ -5,7 +5,7 @@ import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { haproxyConfig } from "../../constructs/gateway/haproxy";
-import { GATEWAY_SCRIPT, LOOKS_BEFORE_RESTART } from "../../constructs/gateway/switches";
+import { GATEWAY_SCRIPT, MAX_FAILED_POLLS } from "../../constructs/gateway/switches";
 import { environment } from "../jobs/worked-example";
 import { createWait } from "../wait";
 
@@ -115,7 +115,7 @@ function script(folder: string, admin: number, adminUnreachable: boolean): strin
     "127.0.0.1/9999",
     `127.0.0.1/${adminUnreachable ? 1 : admin}`,
   );
-  return adminUnreachable ? here.replaceAll(`-ge ${LOOKS_BEFORE_RESTART}`, "-ge 2") : here;
+  return adminUnreachable ? here.replaceAll(`-ge ${MAX_FAILED_POLLS}`, "-ge 2") : here;
 }
 
 function withPollInterval(source: string, seconds?: number): string {

@@ -190,7 +190,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     const settings = {
       ids: [Type],
       namespace: "gvfx",
-      lookIntervalMs: 0,
+      checkIntervalMs: 0,
       firstPauseMs: 1_000,
       longestPauseMs: 1_000,
       alertAfter: 2,

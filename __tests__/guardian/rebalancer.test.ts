@@ -22,7 +22,7 @@ test.each([
     };
     const server = await double(nomad.answer);
     const spread = new ReplicaRebalancer(
-      { ids: ["gvfx-api"], lookIntervalMs: 5_000, settledMs: 15_000, longestPauseMs: HOUR, namespace: "gvfx" },
+      { ids: ["gvfx-api"], checkIntervalMs: 5_000, settledMs: 15_000, longestPauseMs: HOUR, namespace: "gvfx" },
       { address: server.url, token: "t" },
       { now: () => now, log: () => undefined },
       async () => false,
@@ -48,7 +48,7 @@ test("after each of five node losses in an hour, a replica moves without backoff
   const server = await double(nomad.answer);
   let now = 0;
   const spread = new ReplicaRebalancer(
-    { ids: ["gvfx-api"], lookIntervalMs: 5_000, settledMs: 15_000, longestPauseMs: HOUR, namespace: "gvfx" },
+    { ids: ["gvfx-api"], checkIntervalMs: 5_000, settledMs: 15_000, longestPauseMs: HOUR, namespace: "gvfx" },
     { address: server.url, token: "t" },
     { now: () => now, log: () => undefined },
     async () => false,
@@ -58,7 +58,7 @@ test("after each of five node losses in an hour, a replica moves without backoff
       nomad.allocations = [];
       nomad.place(["server-2", "server-2"]);
       Object.assign(nomad.nodes[0], { ModifyIndex: loss });
-      for (let look = 0; look < 2; look++, now += 15_000) await spread.check();
+      for (let check = 0; check < 2; check++, now += 15_000) await spread.check();
       expect(nomad.actions).toHaveLength(loss);
     }
   } finally {

@@ -35,7 +35,7 @@ describe("a job whose deployment and automatic revert failed", () => {
     new FailedDeploymentReverter(
       {
         ids: ["gvfx-api"],
-        lookIntervalMs: 10 * SECOND,
+        checkIntervalMs: 10 * SECOND,
         firstPauseMs: 15 * SECOND,
         longestPauseMs: MINUTE,
         alertAfter: 3,
@@ -115,7 +115,7 @@ describe("replicas on one node", () => {
     new ReplicaRebalancer(
       {
         ids: ["gvfx-api"],
-        lookIntervalMs: 10 * SECOND,
+        checkIntervalMs: 10 * SECOND,
         settledMs: MINUTE,
         longestPauseMs: 60 * MINUTE,
         namespace: "gvfx",

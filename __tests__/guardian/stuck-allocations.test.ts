@@ -22,7 +22,7 @@ test.each([
   const server = await double(nomad.answer);
   let now = 0;
   const stuck = new StuckAllocationReplacer(
-    { ids: ["gvfx-api"], lookIntervalMs: 10_000, namespace: "gvfx" },
+    { ids: ["gvfx-api"], checkIntervalMs: 10_000, namespace: "gvfx" },
     { address: server.url, token: "t" },
     { now: () => now, log: () => undefined },
     async () => busy,

@@ -13,7 +13,7 @@ const SECOND = 1_000;
 const MINUTE = 60 * SECOND;
 const SETTINGS = {
   ids: ["gvfx-gateway"],
-  lookIntervalMs: 5 * SECOND,
+  checkIntervalMs: 5 * SECOND,
   firstPauseMs: 30 * SECOND,
   longestPauseMs: 10 * MINUTE,
   alertAfter: 3,
@@ -290,7 +290,7 @@ describe("system job monitoring", () => {
 
   test("checks keep their minimum interval, and never overlap", async () => {
     await Promise.all([watch.check(), watch.check()]);
-    now += SETTINGS.lookIntervalMs - 1;
+    now += SETTINGS.checkIntervalMs - 1;
     await watch.check();
     expect(server.requests).toHaveLength(3);
   });

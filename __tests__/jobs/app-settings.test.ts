@@ -6,7 +6,7 @@ import { listEnvironmentWarnings } from "../../environments/warnings";
 import { findMissingFiles } from "../../runtime/app-preload/missing-files";
 import { listBrowserArguments } from "../../scripts/deploy/images/build";
 import { SecretValueSource } from "../../scripts/keys/secrets/value-source";
-import { checkModelStorage } from "../../scripts/migration/cutover/world/models";
+import { checkModelStorage } from "../../scripts/migration/cutover/adapters/models";
 import { compareSettings } from "../../scripts/systems/legacy/settings/compare";
 import { problem } from "../command/problem";
 import { environment } from "./worked-example";

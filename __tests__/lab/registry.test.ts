@@ -55,7 +55,7 @@ afterAll(() => {
 beforeEach(() => writeFileSync(calls, ""));
 
 const environment = { ...base, images: { ...base.images, lockFile: join(folder, "images.lock.json") } };
-const asked = (what: string) =>
+const requested = (what: string) =>
   readFileSync(calls, "utf8")
     .split("\n")
     .filter((line) => line.includes(what));
@@ -67,8 +67,8 @@ test("a pushed image is pinned by the registry's digest, and both nodes pull it 
   const lock = parseImageLock(JSON.parse(readFileSync(environment.images.lockFile, "utf8")));
   expect(new Set(Object.values(lock).map((image) => image.digest))).toEqual(new Set([digest(1)]));
   for (const node of ["gvfx-lab-server-1", "gvfx-lab-server-2"])
-    expect(asked(`exec ${node} docker pull`)).toHaveLength(IMAGE_ROLES.length);
-  expect(asked("push 127.0.0.1:")).toHaveLength(IMAGE_ROLES.length);
+    expect(requested(`exec ${node} docker pull`)).toHaveLength(IMAGE_ROLES.length);
+  expect(requested("push 127.0.0.1:")).toHaveLength(IMAGE_ROLES.length);
 });
 
 test("an image is pushed again only if the registry lost it or it was rebuilt", async () => {
@@ -106,6 +106,6 @@ test("an environment without its own lock file is refused, because the committed
 test("a push whose connection is reset is repeated", async () => {
   writeFileSync(join(folder, "reset"), "");
   await registry().publish(() => undefined);
-  expect(asked("push 127.0.0.1:")).toHaveLength(IMAGE_ROLES.length - APP_IMAGE_ROLES.length + 1);
-  expect(asked("push 127.0.0.1:").join()).not.toContain("tv-goldviewfx");
+  expect(requested("push 127.0.0.1:")).toHaveLength(IMAGE_ROLES.length - APP_IMAGE_ROLES.length + 1);
+  expect(requested("push 127.0.0.1:").join()).not.toContain("tv-goldviewfx");
 }, 20_000);

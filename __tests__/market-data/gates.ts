@@ -1,5 +1,5 @@
 /** The platform's own judgements of the stored market data, with production's thresholds and at a simulated time. */
-import { questions } from "../../constructs/metrics/measures";
+import { questions } from "../../constructs/metrics/queries";
 import type { MarketDataReport } from "../../contracts/market-data-report";
 import type { Feed } from "../../contracts/markets";
 import type { CheckOutcome } from "../../scripts/command/outcome";

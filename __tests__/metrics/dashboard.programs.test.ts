@@ -3,13 +3,13 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { extname } from "node:path";
 import { dashboardFiles } from "../../constructs/metrics/dashboard-files";
-import { screen } from "../../constructs/metrics/screen";
+import { defineDashboard } from "../../constructs/metrics/dashboard";
 import { captureDashboard } from "../../scripts/build/screenshot/capture";
 import { CHROMIUM_EXECUTABLE, launchChromium } from "../../scripts/build/screenshot/chromium";
 import { environment } from "../jobs/worked-example";
 import { describeUnless } from "../systems/terraform/terraform";
 
-const definition = screen(environment);
+const definition = defineDashboard(environment);
 const { queries, nodes } = definition.state;
 const TYPES: Readonly<Record<string, string>> = { ".html": "text/html", ".css": "text/css" };
 const HISTORY_SECONDS = 600;

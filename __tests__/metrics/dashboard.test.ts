@@ -1,5 +1,5 @@
 /** Tests the dashboard's status cards, time axis and event detection. */
-import { screen } from "../../constructs/metrics/screen";
+import { defineDashboard } from "../../constructs/metrics/dashboard";
 import type { Mark } from "../../contracts/dashboard";
 import { formatTimeAxisLabels, formatTime } from "../../runtime/dashboard/format";
 import { buildStatusCards, type PrometheusInstantSample } from "../../runtime/dashboard/state";
@@ -7,7 +7,7 @@ import { findTimelineEvents, computeQueryWindow, type PrometheusRangeSeries } fr
 import { formatDuration } from "../../runtime/shared/format";
 import { environment } from "../jobs/worked-example";
 
-const { state } = screen(environment);
+const { state } = defineDashboard(environment);
 const sample = (value: number, metric: Record<string, string> = {}): PrometheusInstantSample => ({
   metric,
   value: [0, String(value)],

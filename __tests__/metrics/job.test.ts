@@ -2,7 +2,7 @@ import { MEASURED, servicesOf } from "../../contracts/services";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { DRAIN_SCRIPT_PATH } from "../../constructs/jobs/drain";
 import { metricsJob } from "../../constructs/metrics/job";
-import { questions } from "../../constructs/metrics/measures";
+import { questions } from "../../constructs/metrics/queries";
 import { renderJob } from "../../constructs/nomad/render";
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";

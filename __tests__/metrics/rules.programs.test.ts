@@ -6,7 +6,7 @@ import { spawnSync } from "node:child_process";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { alertRules, ruleFile } from "../../constructs/metrics/rules";
-import { screen } from "../../constructs/metrics/screen";
+import { defineDashboard } from "../../constructs/metrics/dashboard";
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
 import { describeUnless } from "../systems/terraform/terraform";
@@ -135,7 +135,7 @@ describeUnless(promtoolMissing, "alerts", () => {
         values: `${value}x30`,
       })),
     );
-    const graph = JSON.stringify(screen(environment)).match(
+    const graph = JSON.stringify(defineDashboard(environment)).match(
       /"max by \(node\) \(nomad_client_host_disk(?:[^"\\]|\\.)*"/,
     )!;
     const full = (value: number) => disks.filter((d) => d[4]).map(([node]) => ({ labels: `{node="${node}"}`, value }));
@@ -171,7 +171,7 @@ describeUnless(promtoolMissing, "alerts", () => {
   });
 
   test("the dashboard's current state ignores a series that is no longer scraped", () => {
-    const { queries } = screen(environment).state;
+    const { queries } = defineDashboard(environment).state;
     const series = [
       ['gvfx_guardian_switches{worker_owner="nomad"}', queries.owner, '{worker_owner="nomad"}'],
       ['gvfx_worker_lease_phase{phase="active",node="server-1"}', queries.worker, '{node="server-1"}'],

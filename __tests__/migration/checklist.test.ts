@@ -14,9 +14,9 @@ import {
 import type { Milestone } from "../../scripts/migration/checklist/steps";
 import { CHECKLIST_PAGE, readChecklist } from "../build/docs/checklist-page";
 import { colocated } from "../environments/colocated";
-import { somebodys } from "../environments/somebody";
+import { withRealMachines } from "../environments/somebody";
 
-const env = parseEnvironment("production", somebodys(colocated));
+const env = parseEnvironment("production", withRealMachines(colocated));
 const progress = (milestones: Milestone[], passed: string[] = []) => ({ milestones: new Set(milestones), passed });
 const stepNumber = (text = "") => Number(/^Next: step (\d+) /m.exec(text)?.[1]);
 const BEFORE_CUTOVER: Milestone[] = ["deployed", "baseline", "moved", "kit"];

@@ -3,27 +3,27 @@ import { performMove, undoMove } from "../../scripts/migration/data-move/procedu
 import { createUnreleasableClaim } from "../../scripts/migration/downtime";
 import type { Claim } from "../../scripts/procedure/claims";
 import { claimsIn, MemoryKv } from "../procedure/memory-kv";
-import { FakeWorld as CutoverDouble } from "./cutover/fake-world";
+import { ClientsDouble as CutoverDouble } from "./cutover/clients-double";
 import { MemoryLedger } from "./cutover/memory-ledger";
 import { perform } from "./cutover/procedure";
 import { MemoryJournal, options } from "./data-move/drive";
-import { FakeWorld as MoveDouble } from "./data-move/fake-world";
+import { ClientsDouble as MoveDouble } from "./data-move/clients-double";
 
 const claimIn = (value: string | undefined) => (JSON.parse(value ?? "[]") as Claim[]).at(0);
 const unreachable = () => Promise.reject(new Error("unreachable"));
 
 describe("cutover and rollback", () => {
   function createCutover() {
-    const [kv, ledger, world] = [new MemoryKv(), new MemoryLedger(), new CutoverDouble()];
+    const [kv, ledger, clients] = [new MemoryKv(), new MemoryLedger(), new CutoverDouble()];
     /** Runs the procedure, and returns the steps that called an external system during a downtime. */
     async function run(direction: "forward" | "roll-back") {
       const steps = new Set<string>();
       let step = "";
-      world.before = async () => void (claimIn(kv.value)?.downtime && steps.add(step));
-      await perform(ledger, world, direction, { claims: claimsIn(kv), beforeStep: (id) => (step = id) });
+      clients.before = async () => void (claimIn(kv.value)?.downtime && steps.add(step));
+      await perform(ledger, clients, direction, { claims: claimsIn(kv), beforeStep: (id) => (step = id) });
       return [...steps];
     }
-    return { kv, world, run };
+    return { kv, clients, run };
   }
 
   test("only the handover is downtime", async () => {
@@ -34,31 +34,31 @@ describe("cutover and rollback", () => {
   });
 
   test("a failed handover keeps its claim without downtime", async () => {
-    const { kv, world, run } = createCutover();
-    world.planted.notTaken = true;
+    const { kv, clients, run } = createCutover();
+    clients.planted.notTaken = true;
     await run("forward");
     expect([claimIn(kv.value)?.kind, claimIn(kv.value)?.downtime]).toEqual(["cutover", undefined]);
   });
 
-  test.each<readonly [string, (world: CutoverDouble) => unknown]>([
-    ["an unknown worker", (w) => (w.planted.legacyWorker = { strangers: ["process 9"] })],
+  test.each<readonly [string, (clients: CutoverDouble) => unknown]>([
+    ["an unknown worker", (w) => (w.planted.legacyWorker = { foreign: ["process 9"] })],
     ["a wrong pid file", (w) => (w.planted.legacyWorker = { ours: false })],
     ["an unreachable host", (w) => (w.legacy.worker = unreachable)],
   ])("stopped by %s before any change, neither leaves a claim", async (_, plant) => {
-    const { kv, world, run } = createCutover();
-    plant(world);
+    const { kv, clients, run } = createCutover();
+    plant(clients);
     await run("forward");
-    expect([world.changes, kv.value]).toEqual([[], undefined]);
-    world.smoke = unreachable;
+    expect([clients.changes, kv.value]).toEqual([[], undefined]);
+    clients.smoke = unreachable;
     await run("roll-back");
-    expect([world.changes, kv.value]).toEqual([[], undefined]);
+    expect([clients.changes, kv.value]).toEqual([[], undefined]);
   });
 
   test("an attempt that changes nothing keeps the claim of an earlier change", async () => {
-    const { kv, world, run } = createCutover();
-    world.planted.restarts = true;
+    const { kv, clients, run } = createCutover();
+    clients.planted.restarts = true;
     await run("forward");
-    world.legacy.worker = unreachable;
+    clients.legacy.worker = unreachable;
     await run("forward");
     expect(claimIn(kv.value)?.kind).toBe("cutover");
   });
@@ -66,36 +66,36 @@ describe("cutover and rollback", () => {
 
 describe("data move and undo", () => {
   function createMove() {
-    const world = new MoveDouble();
-    const journal = new MemoryJournal(world);
+    const clients = new MoveDouble();
+    const journal = new MemoryJournal(clients);
     /** Steps that began during a downtime. */
     const steps: string[] = [];
     const append = journal.append.bind(journal);
     journal.append = (entry) => {
-      if ((entry.event === "begin" || entry.event === "undo-begin") && claimIn(world.state.lock)?.downtime)
+      if ((entry.event === "begin" || entry.event === "undo-begin") && claimIn(clients.state.lock)?.downtime)
         steps.push(entry.step);
       append(entry);
     };
-    return { world, steps, mover: options(world, journal) };
+    return { clients, steps, mover: options(clients, journal) };
   }
 
   test("downtime lasts only while legacy is stopped", async () => {
-    const { world, steps, mover } = createMove();
+    const { clients, steps, mover } = createMove();
     await performMove(mover);
     expect(steps.splice(0).join(" ")).toBe(
       "stop quiet export import validate compare timescale close-runs evidence switch start writing",
     );
     await undoMove(mover, true);
-    expect([steps.join(" "), world.state.lock]).toEqual(["start switch evidence stop", undefined]);
+    expect([steps.join(" "), clients.state.lock]).toEqual(["start switch evidence stop", undefined]);
   });
 
   test("the bound grows with the trial export, and a failed step clears it", async () => {
-    const { world, mover } = createMove();
-    const { exportTo } = world.source;
-    world.source.exportTo = (file) => world.clock.wait(60_000, mover.signal).then(() => exportTo(file));
+    const { clients, mover } = createMove();
+    const { exportTo } = clients.source;
+    clients.source.exportTo = (file) => clients.clock.wait(60_000, mover.signal).then(() => exportTo(file));
     let during: Claim | undefined;
-    world.target.importFrom = () => {
-      during = claimIn(world.state.lock);
+    clients.target.importFrom = () => {
+      during = claimIn(clients.state.lock);
       return unreachable();
     };
     await expect(performMove(mover)).rejects.toThrow("unreachable");
@@ -103,46 +103,49 @@ describe("data move and undo", () => {
       since: "2026-02-01T12:00:00.000Z",
       downtime: { step: "import", until: "2026-02-01T12:20:00.000Z" },
     });
-    expect([claimIn(world.state.lock)?.kind, claimIn(world.state.lock)?.downtime]).toEqual(["data-move", undefined]);
+    expect([claimIn(clients.state.lock)?.kind, claimIn(clients.state.lock)?.downtime]).toEqual([
+      "data-move",
+      undefined,
+    ]);
   });
 
   test("an undo inside a rollback declares downtime on the outer claim and keeps it", async () => {
-    const { world, steps, mover } = createMove();
+    const { clients, steps, mover } = createMove();
     await performMove(mover);
     steps.length = 0;
-    const outer = await world.keys.hold("outer");
-    world.keys.hold = async () => createUnreleasableClaim(outer);
+    const outer = await clients.keys.hold("outer");
+    clients.keys.hold = async () => createUnreleasableClaim(outer);
     await undoMove(mover, true);
-    expect([steps.join(" "), claimIn(world.state.lock)?.id]).toEqual(["start switch evidence stop", "outer"]);
+    expect([steps.join(" "), claimIn(clients.state.lock)?.id]).toEqual(["start switch evidence stop", "outer"]);
   });
 
   test.each(["source", "target"] as const)(
     "a failed first export of the %s leaves no claim, and resume repeats the preflight",
     async (side) => {
-      const { world, mover } = createMove();
-      const { exportTo } = world[side];
-      world[side].exportTo = unreachable;
+      const { clients, mover } = createMove();
+      const { exportTo } = clients[side];
+      clients[side].exportTo = unreachable;
       await expect(performMove(mover)).rejects.toThrow("unreachable");
-      expect(world.state.lock).toBeUndefined();
-      world[side].exportTo = exportTo;
-      world.state.owners.worker = "nomad";
+      expect(clients.state.lock).toBeUndefined();
+      clients[side].exportTo = exportTo;
+      clients.state.owners.worker = "nomad";
       await expect(performMove(mover)).rejects.toThrow("worker-owner is nomad");
-      expect([world.state.lock, world.state.target.functions]).toEqual([undefined, undefined]);
-      world.state.owners.worker = "legacy";
+      expect([clients.state.lock, clients.state.target.functions]).toEqual([undefined, undefined]);
+      clients.state.owners.worker = "legacy";
       await performMove(mover);
-      expect(world.state.evidence.verdict).toBe("pass");
+      expect(clients.state.evidence.verdict).toBe("pass");
     },
   );
 
   test("a refused undo leaves a claim only once it has halted trading", async () => {
-    const { world, mover } = createMove();
+    const { clients, mover } = createMove();
     await performMove(mover);
-    world.trades.pendingOrders = unreachable;
+    clients.trades.pendingOrders = unreachable;
     const kinds = [];
     for (const apiRuns of [false, false, true, false]) {
-      world.state.running.api = apiRuns;
+      clients.state.running.api = apiRuns;
       await expect(undoMove(mover, true)).rejects.toThrow("Nothing was stopped yet");
-      kinds.push(claimIn(world.state.lock)?.kind);
+      kinds.push(claimIn(clients.state.lock)?.kind);
     }
     expect(kinds).toEqual([undefined, undefined, "data-move", "data-move"]);
   });

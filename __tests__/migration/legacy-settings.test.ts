@@ -21,7 +21,7 @@ import {
 } from "../../scripts/systems/legacy/settings/compare";
 import { formatDifferences } from "../../scripts/systems/legacy/settings/report";
 import { KEPT_LINE } from "./data-move/fake-state";
-import { FakeWorld } from "./data-move/fake-world";
+import { ClientsDouble } from "./data-move/clients-double";
 import { Operator } from "./data-move/operator";
 import { runLegacyScript } from "./macos-tools";
 
@@ -211,10 +211,10 @@ describe("the env files of a checkout", () => {
 });
 
 test("the data move lists the differences without secrets, and is not stopped by them", async () => {
-  const world = new FakeWorld();
-  world.state.files["backend/.env"] =
+  const clients = new ClientsDouble();
+  clients.state.files["backend/.env"] =
     `${KEPT_LINE}\nOPENAI_BASE_URL=${OPENROUTER}\nALL_PROXY=socks5://me:hunter2@proxy:1080\nTZ=UTC\n`;
-  const operator = new Operator(world);
+  const operator = new Operator(clients);
   const json = await operator.types("move", "--dry-run", "--json");
   expect(JSON.parse(json.out)).toMatchObject({
     problems: [],

@@ -9,7 +9,7 @@ import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { Duration, port } from "../../contracts/units";
-import { parseWorkerList, buildListWorkersScript } from "../../scripts/migration/cutover/world/worker-list";
+import { parseWorkerList, buildListWorkersScript } from "../../scripts/migration/cutover/adapters/worker-list";
 import { createLegacyHostClient } from "../../scripts/systems/legacy/host";
 import { runScript } from "../../scripts/systems/ssh";
 import { MACOS_TOOLS } from "./macos-tools";
@@ -85,7 +85,7 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
         ours: true,
         convexUrl: "http://old:1",
         variables: { TIMESCALE_URL: "postgres://a:p w@b/c?x=y" },
-        strangers: [{ pid: stray }],
+        foreign: [{ pid: stray }],
       });
       expect(await host().checkReadiness({ files: ["start.sh", "none"] })).toEqual([]);
       const began = Date.now();
@@ -121,8 +121,8 @@ for (const { name, runs, shell, path, profile } of SYSTEMS)
     test("when working directories are unreadable, a possible stray is reported and readiness fails", async () => {
       for (const tool of ["lsof", "readlink"]) write(`planted/${tool}`, "#!/bin/sh\nexit 1");
       const stray = startByHand("link", "jobs/worker.ts");
-      const { strangers } = (await host().inspect()).writers.worker;
-      expect(strangers).toContainEqual(expect.objectContaining({ pid: stray, directoryUnknown: true }));
+      const { foreign } = (await host().inspect()).writers.worker;
+      expect(foreign).toContainEqual(expect.objectContaining({ pid: stray, directoryUnknown: true }));
       expect(await host().checkReadiness({})).toEqual([expect.stringContaining("lsof")]);
     });
 

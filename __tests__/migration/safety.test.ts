@@ -3,33 +3,33 @@
  * only its wording.
  */
 import { Operator as CutoverOperator } from "./cutover/operator";
-import { FakeWorld } from "./data-move/fake-world";
+import { ClientsDouble } from "./data-move/clients-double";
 import { moved, Operator } from "./data-move/operator";
 
 const UNDO = ["move", "undo", "--give-up-new-writes"];
-const copyState = ({ world: { state } }: Operator) =>
+const copyState = ({ clients: { state } }: Operator) =>
   structuredClone([state.running, state.files, state.source, state.target, state.killSwitch, state.evidence]);
 
 describe("cutover", () => {
   test("and rollback hand over worker and traffic, and never run two workers", async () => {
     const operator = new CutoverOperator();
-    const { world } = operator;
+    const { clients } = operator;
     expect((await operator.types("run")).status).toBe(0);
-    expect([world.owner, world.traffic_, world.running.size]).toEqual(["nomad", "nomad", 0]);
-    const changes = [...world.changes];
+    expect([clients.owner, clients.traffic_, clients.running.size]).toEqual(["nomad", "nomad", 0]);
+    const changes = [...clients.changes];
     await operator.types("run");
-    expect(world.changes).toEqual(changes);
+    expect(clients.changes).toEqual(changes);
     expect((await operator.types("roll-back")).status).toBe(0);
-    expect([world.owner, world.traffic_, world.running.size]).toEqual(["legacy", "legacy", 3]);
-    expect(world.most).toBe(1);
+    expect([clients.owner, clients.traffic_, clients.running.size]).toEqual(["legacy", "legacy", 3]);
+    expect(clients.most).toBe(1);
   });
 
   test("is not done when requests fail after legacy was stopped", async () => {
     const operator = new CutoverOperator();
-    const { world } = operator;
-    const traffic = world.traffic.bind(world);
-    world.traffic = async (requests) =>
-      world.running.has("api")
+    const { clients } = operator;
+    const traffic = clients.traffic.bind(clients);
+    clients.traffic = async (requests) =>
+      clients.running.has("api")
         ? traffic(requests)
         : { requests, failed: 3, bySide: { nomad: requests - 3, legacy: 0 } };
     expect((await operator.types("run")).status).toBe(1);
@@ -50,7 +50,7 @@ describe("data move", () => {
 
   test("an import that loses a row does not pass the gate, and legacy is not started on it", async () => {
     const operator = new Operator();
-    const { faults, state } = operator.world;
+    const { faults, state } = operator.clients;
     const files = { ...state.files };
     faults.importLoses = "trades";
     expect((await operator.types("move")).code).toBe(1);
@@ -67,18 +67,18 @@ describe("data move", () => {
 
   test("undo keeps the platform's data when it cannot export it", async () => {
     const operator = await moved();
-    const { target, state } = operator.world;
+    const { target, state } = operator.clients;
     Object.assign(target, { exportTo: () => Promise.reject(new Error("no space left")) });
     expect((await operator.types(...UNDO)).code).toBe(2);
     expect(state.target.rows.trades).toEqual(["t1", "t2"]);
   });
 
   test("undo neither starts legacy nor empties a database that an env file still names", async () => {
-    const world = new FakeWorld().withTimescale();
-    const { host, state } = world;
+    const clients = new ClientsDouble().withTimescale();
+    const { host, state } = clients;
     state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=true\n";
     state.files[".env.local"] = "TIMESCALE_URL=postgres://old\n";
-    const operator = await moved(world);
+    const operator = await moved(clients);
     Object.assign(host, {
       replaceFile: async (path: string, text: string) => {
         if (path !== ".env.local") state.files[path] = text;

@@ -23,11 +23,11 @@ test("a half-done procedure blocks others after its process has ended; an operat
 
 test("a claim that ends with its process blocks others while it has heartbeats, and counts as dead once they stop", async () => {
   await claimsIn(kv).take("backfill");
-  let looks = 0;
+  let polls = 0;
   const beating = {
     ...kv,
     read: async () => {
-      if (looks++ > 3) kv.value = kv.value!.replace(/"beat":\d+/, `"beat":${looks}`);
+      if (polls++ > 3) kv.value = kv.value!.replace(/"beat":\d+/, `"beat":${polls}`);
       return kv.read();
     },
   };

@@ -24,11 +24,11 @@ import { DeployerDouble, FileDouble, NomadDouble } from "../keys/rotation/double
 import { JobsDouble } from "../keys/secrets/jobs-double";
 import { VaultSecretStore } from "../../scripts/systems/vault-secret-store";
 import { KeyValueDouble } from "../keys/secrets/vault-double";
-import { FakeWorld as CutoverDouble } from "../migration/cutover/fake-world";
+import { ClientsDouble as CutoverDouble } from "../migration/cutover/clients-double";
 import { MemoryLedger } from "../migration/cutover/memory-ledger";
 import { perform } from "../migration/cutover/procedure";
 import { MemoryJournal, options } from "../migration/data-move/drive";
-import { FakeWorld as MoveDouble, NEW_URL } from "../migration/data-move/fake-world";
+import { ClientsDouble as MoveDouble, NEW_URL } from "../migration/data-move/clients-double";
 import fc from "../properties";
 import { FAULTS, ProcessDouble } from "./fault";
 import { claimsIn, MemoryKv } from "./memory-kv";
@@ -62,15 +62,15 @@ interface Scenario {
 }
 
 function cutover(direction: CutoverDirection): Scenario {
-  const [ledger, world] = [new MemoryLedger(), new CutoverDouble()];
+  const [ledger, clients] = [new MemoryLedger(), new CutoverDouble()];
   const run = (to: CutoverDirection) => {
-    world.before = ledger.beforeAppend = ledger.afterAppend = current.call;
-    return perform(ledger, world, to, { claims: current.claims, signal: current.signal });
+    clients.before = ledger.beforeAppend = ledger.afterAppend = current.call;
+    return perform(ledger, clients, to, { claims: current.claims, signal: current.signal });
   };
   return {
     prepare: async () => direction === "roll-back" && run("forward"),
     start: () => run(direction),
-    needsClaim: () => world.owner !== "nomad" && !world.running.has("worker"),
+    needsClaim: () => clients.owner !== "nomad" && !clients.running.has("worker"),
     async recover({ undo, killed }) {
       // Nomad's lock expires.
       if (killed) ledger.holder = undefined;
@@ -79,7 +79,7 @@ function cutover(direction: CutoverDirection): Scenario {
       if (state.finished && state.plan?.direction === to) await current.claims.end(CUTOVER_CLAIM_ID);
       else expect(await run(to)).toEqual({ outcome: "finished" });
       const side = to === "forward" ? "nomad" : "legacy";
-      expect([await world.lease.holder(), world.traffic_, world.most, ledger.holder]).toEqual([
+      expect([await clients.lease.holder(), clients.traffic_, clients.most, ledger.holder]).toEqual([
         side,
         side,
         1,
@@ -90,12 +90,12 @@ function cutover(direction: CutoverDirection): Scenario {
 }
 
 function move(undoing: boolean): Scenario {
-  const world = new MoveDouble();
-  const journal = new MemoryJournal(world);
+  const clients = new MoveDouble();
+  const journal = new MemoryJournal(clients);
   const open = () => {
-    const view = Object.create(world) as MoveDouble;
+    const view = Object.create(clients) as MoveDouble;
     for (const part of ["host", "api", "source", "target", "snapshots", "keys", "app"] as const)
-      Object.assign(view, { [part]: current.wrap(world[part]) });
+      Object.assign(view, { [part]: current.wrap(clients[part]) });
     Object.assign(view, { keys: { ...view.keys, hold: (id: string) => current.claims.take("data-move", id) } });
     return options(view, journal, { signal: current.signal });
   };
@@ -103,11 +103,11 @@ function move(undoing: boolean): Scenario {
   return {
     prepare: async () => undoing && performMove(open()),
     start: () => (undoing ? undoMove(open(), true) : performMove(open())),
-    needsClaim: () => !world.state.running.worker,
+    needsClaim: () => !clients.state.running.worker,
     async recover({ undo }) {
       if ((undo || undoing) && state() !== "undone") await undoMove(open(), true);
       else if (state() === "open") await performMove(open());
-      const { files, running, source, target } = world.state;
+      const { files, running, source, target } = clients.state;
       const moved = files["backend/.env"].includes(NEW_URL);
       expect([state(), running, (moved ? target : source).rows.trades]).toEqual([
         moved ? "finished" : "undone",
@@ -120,9 +120,9 @@ function move(undoing: boolean): Scenario {
 
 /** Returns a scenario that runs every step of a restore plan, in memory. */
 function restorePlan(): Scenario {
-  const [world, nodes] = [new OperationsDouble(), twoNodes()];
+  const [clients, nodes] = [new OperationsDouble(), twoNodes()];
   const start = () =>
-    runRestore(plan("in-place"), current.wrap(world), {
+    runRestore(plan("in-place"), current.wrap(clients), {
       claim: () => current.claims.take("restore", RESTORE_CLAIM_ID),
       signal: current.signal,
       progress: silentProgress,
@@ -132,9 +132,9 @@ function restorePlan(): Scenario {
     });
   return {
     start,
-    needsClaim: () => !world.running || world.data === "restored",
+    needsClaim: () => !clients.running || clients.data === "restored",
     async recover() {
-      expect([(await start()).outcome, world.data, world.running]).toEqual(["done", "restored", true]);
+      expect([(await start()).outcome, clients.data, clients.running]).toEqual(["done", "restored", true]);
       expect((await nodes.gvfx("restore", "--start")).code).toBe(0);
     },
     remove: () => nodes.remove(),

@@ -11,12 +11,12 @@ import { performMove, undoMove } from "../../scripts/migration/data-move/procedu
 import { replayJournal } from "../../scripts/migration/data-move/state";
 import { takeClaimOrConfirmSkip } from "../../scripts/procedure/open-claims";
 import { twoNodes } from "../data/restore/two-nodes";
-import { FakeWorld as CutoverDouble } from "../migration/cutover/fake-world";
+import { ClientsDouble as CutoverDouble } from "../migration/cutover/clients-double";
 import { MemoryLedger } from "../migration/cutover/memory-ledger";
 import { perform } from "../migration/cutover/procedure";
 import { options } from "../migration/data-move/drive";
 import { type State } from "../migration/data-move/fake-state";
-import { FakeWorld as MoveDouble, NEW_URL } from "../migration/data-move/fake-world";
+import { ClientsDouble as MoveDouble, NEW_URL } from "../migration/data-move/clients-double";
 import { claimsIn, MemoryKv } from "./memory-kv";
 import cutover from "./release-6530c7e/cutover.json";
 import move from "./release-6530c7e/move.json";
@@ -33,10 +33,10 @@ test.each([
 ] as const)("a cutover killed while no worker ran: %s", async (direction, side) => {
   const [kv, ledger] = [new MemoryKv({ value: cutover.claims }), new MemoryLedger()];
   ledger.texts.push(...cutover.ledger);
-  const world = new CutoverDouble();
-  Object.assign(world, cutover.world, { running: new Set(cutover.world.running) });
-  expect(await perform(ledger, world, direction, { claims: claimsIn(kv) })).toEqual({ outcome: "finished" });
-  expect([await world.lease.holder(), world.traffic_, world.most, kv.value]).toEqual([side, side, 1, undefined]);
+  const clients = new CutoverDouble();
+  Object.assign(clients, cutover.clients, { running: new Set(cutover.clients.running) });
+  expect(await perform(ledger, clients, direction, { claims: claimsIn(kv) })).toEqual({ outcome: "finished" });
+  expect([await clients.lease.holder(), clients.traffic_, clients.most, kv.value]).toEqual([side, side, 1, undefined]);
   expect(ledger.lines().filter((line) => line === "began stop-legacy-worker")).toHaveLength(1);
 });
 
@@ -45,18 +45,18 @@ test.each(["finished", "undone"])("a data move killed in its import is %s", asyn
   cleanUp = () => rmSync(folder, { recursive: true, force: true });
   writeFileSync(join(folder, "journal.jsonl"), `${move.journal.join("\n")}\n`);
   const { state, disk, internals } = structuredClone(move);
-  const world = new MoveDouble(state as unknown as State);
-  Object.assign(world, internals, { disk: new Map(Object.entries(disk)) });
-  const journal = new JournalFile(folder, () => world.clock.now());
+  const clients = new MoveDouble(state as unknown as State);
+  Object.assign(clients, internals, { disk: new Map(Object.entries(disk)) });
+  const journal = new JournalFile(folder, () => clients.clock.now());
   const moved = end === "finished";
-  await (moved ? performMove(options(world, journal)) : undoMove(options(world, journal), false));
+  await (moved ? performMove(options(clients, journal)) : undoMove(options(clients, journal), false));
   expect([replayJournal(journal.entries()).state, state.running, state.lock]).toEqual([
     end,
     { worker: true, api: true },
     undefined,
   ]);
   expect(state.files["backend/.env"].includes(NEW_URL)).toBe(moved);
-  expect(world.state[moved ? "target" : "source"].rows.trades).toEqual(["t1", "t2"]);
+  expect(clients.state[moved ? "target" : "source"].rows.trades).toEqual(["t1", "t2"]);
   expect(journal.entries().filter((entry) => entry.event === "begin" && entry.step === "export")).toHaveLength(1);
 });
 

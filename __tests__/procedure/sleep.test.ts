@@ -1,5 +1,5 @@
 /** A procedure whose computer sleeps or goes offline, with doubles of Consul and the clock. */
-import { ClaimRevoked } from "../../scripts/command/fence";
+import { ClaimRevoked } from "../../scripts/command/write-guard";
 import type { ClaimKind } from "../../scripts/procedure/claims";
 import { NotObserved, observe } from "../../scripts/procedure/observe";
 import { runProcedure } from "../../scripts/procedure/runner";

@@ -26,20 +26,20 @@ async function gvfx(
   io: ReleaseCommandDependencies = {},
   env: Environment = environment,
 ): Promise<Said> {
-  const [written, complained]: string[][] = [[], []];
+  const [written, errorOutput]: string[][] = [[], []];
   const command = releaseCommand(() => env, {
     variables: GIT_VARIABLES,
     write: (text) => written.push(text),
-    logError: (text) => complained.push(text),
+    logError: (text) => errorOutput.push(text),
     now: () => new Date("2026-03-01T12:00:00Z"),
     ask: undefined,
-    createWorld: (_, { ask }) => platform.world(ask),
+    createOperations: (_, { ask }) => platform.operations(ask),
     ...io,
   });
-  await parsed(command, args, (text) => void complained.push(text));
+  await parsed(command, args, (text) => void errorOutput.push(text));
   const status = process.exitCode;
   process.exitCode = undefined;
-  return { written: written.join("\n"), complained: complained.join("\n"), status };
+  return { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status };
 }
 const release = (commit: string) => gvfx([commit, "--source", app.folder, "--yes"]);
 const rollBack = (...args: string[]) => gvfx(["roll-back", ...args, "--yes"]);
@@ -206,7 +206,7 @@ describe("release", () => {
     platform.checkpoint = (name) => {
       if (name === "before plan") throw new Error("the plan failed");
     };
-    expect(await release(second)).toMatchObject({ status: 2, complained: expect.not.stringContaining("unfinished") });
+    expect(await release(second)).toMatchObject({ status: 2, errorOutput: expect.not.stringContaining("unfinished") });
     expect([platform.state(), platform.changes]).toEqual([before, []]);
   });
 
@@ -404,23 +404,23 @@ test("release list shows every kind and state", async () => {
 describe("a computer that sleeps during the watch", () => {
   const releaseWith = (during: () => Promise<unknown>) =>
     gvfx([second, "--source", app.folder, "--yes"], {
-      createWorld: () => {
-        const world = platform.world();
-        return { ...world, watchErrorRate: (...args) => world.watchErrorRate(...args).finally(during) };
+      createOperations: () => {
+        const operations = platform.operations();
+        return { ...operations, watchErrorRate: (...args) => operations.watchErrorRate(...args).finally(during) };
       },
     });
 
   test.each(["passes", "fails"])("leaves a newer release in place, even without a claim, if it %s", async (result) => {
     if (result === "fails") platform.defects.set(second, "fails requests");
-    const { status, complained } = await releaseWith(() => release(third));
-    expect([status, complained]).toEqual([2, expect.stringContaining("another process has changed")]);
-    expect(complained).not.toContain("unfinished");
+    const { status, errorOutput } = await releaseWith(() => release(third));
+    expect([status, errorOutput]).toEqual([2, expect.stringContaining("another process has changed")]);
+    expect(errorOutput).not.toContain("unfinished");
     serves(third);
   });
 
   test("rolls nothing back without evidence, and can resume", async () => {
-    const { status, complained } = await releaseWith(() => Promise.reject(new NotObserved("offline")));
-    expect([status, complained, platform.jobs]).toEqual([2, expect.stringContaining("unfinished"), imagesOf(second)]);
+    const { status, errorOutput } = await releaseWith(() => Promise.reject(new NotObserved("offline")));
+    expect([status, errorOutput, platform.jobs]).toEqual([2, expect.stringContaining("unfinished"), imagesOf(second)]);
     await release(second);
     serves(second);
   });

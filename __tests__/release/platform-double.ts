@@ -4,7 +4,7 @@ import { fail, inconclusive, pass } from "../../scripts/command/outcome";
 import type { ReportReading } from "../../scripts/data/backfill/worker-report";
 import type { CheckResult } from "../../scripts/health/acceptance/result";
 import { checkMarketDataReport, listBaselineFailures } from "../../scripts/release/market-data-checks";
-import type { ReleaseWorld } from "../../scripts/release/world";
+import type { ReleaseOperations } from "../../scripts/release/operations";
 import { createReleaseHistoryStore, type AppImages } from "../../scripts/systems/app/release-history";
 import { reportAt } from "../health/acceptance/worker-report";
 
@@ -66,7 +66,7 @@ export class PlatformDouble {
     return result;
   }
 
-  world(ask?: (question: string) => Promise<string>): ReleaseWorld {
+  operations(ask?: (question: string) => Promise<string>): ReleaseOperations {
     const kv = {
       read: async () =>
         this.at("read", () => (this.history === undefined ? undefined : { value: this.history, index: 1 })),

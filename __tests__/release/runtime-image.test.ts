@@ -8,7 +8,7 @@ import { APP_IMAGE_ROLES, imageOfRole, parseImageLock, UNPINNED_IMAGES, type Ima
 import { readImageLock } from "../../environments/files";
 import { referenceLockFile, withDigestPlaceholders } from "../../scripts/build/hcl/lock-references";
 import { renderJobHcl } from "../../scripts/build/hcl/job";
-import { pinMissingImages } from "../../scripts/deploy/first/pin-images";
+import { pinMissingImages } from "../../scripts/deploy/first-deploy/pin-images";
 import { updateImageLock } from "../../scripts/systems/image-lock";
 import { environment } from "../jobs/worked-example";
 import { imagesOf } from "./platform-double";
@@ -64,14 +64,14 @@ test("pinning the runtime moves it from the backend's repository to its own", ()
 test.each([
   ["a new lock file pins the runtime's own image", { ...UNPINNED_IMAGES, ...OLD }, true],
   ["an earlier release's lock file asks no registry for it", { ...EARLIER_ROLES, ...OLD }, false],
-])("the first deploy with %s", async (_name, content, asked) => {
+])("the first deploy with %s", async (_name, content, requested) => {
   writeFileSync(lockFile, JSON.stringify(content));
   const resolved: string[] = [];
   await pinMissingImages({ ...environment, images: { ...environment.images, lockFile } }, () => ({
     digest: async (repository, tag) => (resolved.push(`${repository}:${tag}`), BUN.digest),
     platforms: async () => new Map([["linux/amd64", BUN.digest]]),
   }));
-  expect(resolved.includes("oven/bun:1-debian")).toBe(asked);
+  expect(resolved.includes("oven/bun:1-debian")).toBe(requested);
 });
 
 test.each([

@@ -7,7 +7,7 @@ import { desiredWorkspaces } from "../../scripts/deploy/hcp/desired-workspaces";
 import { syncCaFile, writeCaFile } from "../../scripts/keys/rotation/files";
 import { caCertificateCommand } from "../../scripts/keys/rotation/command";
 import type { TerraformDeployOperations } from "../../scripts/systems/terraform/terraform";
-import { authorityOf } from "../../synth";
+import { readCaFile } from "../../synth";
 import { parsed } from "../command/parsed";
 import { problem } from "../command/problem";
 import { expectTranscript } from "../command/transcript";
@@ -53,18 +53,18 @@ test.each([
   ["something else", "certificate signed by unknown authority", "no-certificates"],
   ["nothing", "", "no-certificates"],
 ])("%s is refused", (_what, text, id) => {
-  expect(() => authorityOf(withFile("bad.pem", text))).toThrow(problem(id, { file: join(folder, "bad.pem") }));
+  expect(() => readCaFile(withFile("bad.pem", text))).toThrow(problem(id, { file: join(folder, "bad.pem") }));
 });
 
 test("both CAs are trusted during a rotation", () => {
-  expect(authorityOf(withFile("two.pem", PEM + PEM))).toBe(PEM + PEM);
+  expect(readCaFile(withFile("two.pem", PEM + PEM))).toBe(PEM + PEM);
 });
 
 test("the CA file is written from foundation's output and kept up to date, but is not created where it is not used", async () => {
   const deployer = { outputs: async () => ({ "nomad-ca": PEM }) };
   const env = withFile("new.pem");
   expect(await syncCaFile(env, deployer)).toBe(false);
-  expect(authorityOf(env)).toBeUndefined();
+  expect(readCaFile(env)).toBeUndefined();
   const written: string[] = [];
   const write = (text: string): void => void written.push(text);
   await parsed(
@@ -76,9 +76,9 @@ test("the CA file is written from foundation's output and kept up to date, but i
     write,
   );
   expectTranscript("authority", [], { written: written.join("\n"), status: process.exitCode }, [[folder, "‹folder›"]]);
-  expect([await writeCaFile(env, deployer), authorityOf(env)]).toEqual([false, PEM]);
+  expect([await writeCaFile(env, deployer), readCaFile(env)]).toEqual([false, PEM]);
   expect(await syncCaFile(env, { outputs: async () => ({ "nomad-ca": PEM + PEM }) })).toBe(true);
-  expect(authorityOf(env)).toBe(PEM + PEM);
+  expect(readCaFile(env)).toBe(PEM + PEM);
   // A suggested command that omitted its environment would run against production.
   await expect(
     writeCaFile({ ...env, name: "staging" }, { outputs: async () => ({}) as Record<string, string> }),

@@ -54,13 +54,13 @@ test("a hidden key is not mistaken for an absent one; a refused write names the 
 });
 
 test("a server that is down or has no leader is skipped", async () => {
-  const ill = await startDouble(() => ({ status: 500, body: "No cluster leader" }));
-  expect(await new ConsulCluster(["http://127.0.0.1:1", ill.url, consul.url], "token").read(KEY)).toEqual({
+  const unhealthy = await startDouble(() => ({ status: 500, body: "No cluster leader" }));
+  expect(await new ConsulCluster(["http://127.0.0.1:1", unhealthy.url, consul.url], "token").read(KEY)).toEqual({
     value: "legacy",
     index: 11,
   });
-  await expect(new ConsulCluster([ill.url], "token").read(KEY)).rejects.toThrow(/500/);
-  await ill.close();
+  await expect(new ConsulCluster([unhealthy.url], "token").read(KEY)).rejects.toThrow(/500/);
+  await unhealthy.close();
 });
 
 test("lists a passing service without a port, for which Consul omits the field", async () => {

@@ -13,13 +13,13 @@ let server: Server;
 const address = () => `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 
 beforeAll(async () => {
-  server = createServer(async (asked, response) => {
-    if (asked.url === "/reset") return asked.socket.resetAndDestroy();
-    if (asked.url === "/silent/key") return;
-    if (asked.url === "/key") return response.end("value");
+  server = createServer(async (requested, response) => {
+    if (requested.url === "/reset") return requested.socket.resetAndDestroy();
+    if (requested.url === "/silent/key") return;
+    if (requested.url === "/key") return response.end("value");
     let received = 0;
-    for await (const chunk of asked) received += (chunk as Buffer).length;
-    if (asked.method === "POST") return response.end(String(received));
+    for await (const chunk of requested) received += (chunk as Buffer).length;
+    if (requested.method === "POST") return response.end(String(received));
     response.writeHead(200);
     for (let sent = 0; sent < PIECES; sent++) {
       response.write(PIECE);

@@ -17,26 +17,26 @@ afterEach(async () => {
 
 /** @param answers responses in order; "cut" closes the connection after the request was read */
 async function nomad(...answers: (readonly [status: number, text: string] | "cut")[]) {
-  const asked: string[] = [];
+  const requested: string[] = [];
   const server = createServer((request, response) => {
-    asked.push(`${request.method} ${request.url}`);
+    requested.push(`${request.method} ${request.url}`);
     const answer = answers.length > 1 ? answers.shift()! : answers[0];
     if (answer === "cut") request.socket.destroy();
     else response.writeHead(answer[0]).end(answer[1]);
   });
   servers.push(server);
   await new Promise<void>((done) => server.listen(0, "127.0.0.1", done));
-  return { asked, address: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
+  return { requested, address: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
 }
 const api = (addresses: readonly string[], patience = Duration.seconds(5)) =>
   new NomadApi({ addresses, namespace: "gvfx", token: "t", leaderTimeout: patience });
-const WELL = [200, '{"well":true}'] as const;
+const HEALTHY = [200, '{"well":true}'] as const;
 const NOBODY = "http://127.0.0.1:1";
 
 test("uses the first server that responds, in the environment's namespace", async () => {
-  const server = await nomad(WELL);
+  const server = await nomad(HEALTHY);
   expect(await api([NOBODY, server.address]).read("/v1/jobs?prefix=a", "jobs")).toEqual({ well: true });
-  expect(server.asked).toEqual(["GET /v1/jobs?prefix=a&namespace=gvfx"]);
+  expect(server.requested).toEqual(["GET /v1/jobs?prefix=a&namespace=gvfx"]);
 });
 
 test("when no server responds, the error names the address that operators know", async () => {
@@ -56,11 +56,11 @@ test.each<[NomadRequest["method"], string, number]>([
   ["PUT", "a connection that broke after the request", 2],
   ["POST", "a connection that broke after the request", 1],
 ])("%s: %s", async (method, _what, times) => {
-  const server = await nomad("cut", WELL);
+  const server = await nomad("cut", HEALTHY);
   const sent = api([server.address]).send("/v1/x", { method, body: {} });
   if (times === 1) await expect(sent).rejects.toThrow();
   else expect((await sent).status).toBe(200);
-  expect(server.asked).toHaveLength(times);
+  expect(server.requested).toHaveLength(times);
 });
 
 test.each<[NomadRequest["method"], string, number]>([
@@ -68,7 +68,7 @@ test.each<[NomadRequest["method"], string, number]>([
   ["POST", "rpc error: EOF", 1],
   ["POST", "No cluster leader", 2],
 ])("%s: a server that says '%s' gets a retry only if the request had no effect", async (method, text, times) => {
-  const server = await nomad([500, text], WELL);
+  const server = await nomad([500, text], HEALTHY);
   await api([server.address]).send("/v1/x", { method, body: {} });
-  expect(server.asked).toHaveLength(times);
+  expect(server.requested).toHaveLength(times);
 });

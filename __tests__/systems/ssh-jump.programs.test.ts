@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { production } from "../../environments/example";
 import { Checkout } from "../command/checkout";
-import { somebodys } from "../environments/somebody";
+import { withRealMachines } from "../environments/somebody";
 
 const SSH_DOUBLE = `#!/bin/sh
 echo 'Host key for bastion has changed and you have requested strict checking.
@@ -14,7 +14,7 @@ const checkout = new Checkout();
 afterAll(checkout.remove);
 
 test("gvfx logs names the jump host", async () => {
-  const input = { ...somebodys(production), name: "live", backend: { kind: "local", folder: "state" } };
+  const input = { ...withRealMachines(production), name: "live", backend: { kind: "local", folder: "state" } };
   checkout.write("gvfx.live.ts", `export default ${JSON.stringify(input)};`);
   checkout.variables.GVFX_ENV = "live";
   writeFileSync(join(checkout.variables.PATH, "ssh"), SSH_DOUBLE, { mode: 0o755 });

@@ -15,7 +15,7 @@ import { PRODUCTION, productionWith, STAGING, tailnetEnvironment } from "./stack
 const POLICY = tailnetPolicy(PRODUCTION);
 const USERS = "group:gvfx-users";
 const OPERATORS = "group:gvfx-operators";
-const [SERVER, APP, DB, WITNESS, LEGACY, STRANGER] = ["server", "app", "db", "witness", "legacy", "stranger"].map(
+const [SERVER, APP, DB, WITNESS, LEGACY, FOREIGN] = ["server", "app", "db", "witness", "legacy", "stranger"].map(
   (role) => `tag:gvfx-${role}`,
 );
 
@@ -56,16 +56,16 @@ describe("reachability", () => {
     ["the legacy host", [LEGACY], DATA_NODE, "tcp", [53, 3210, 3211, 5432]],
     ["the legacy host", [LEGACY], ["tag:consul"], "tcp", [8500, 8501]],
     ["the legacy host", [LEGACY], WITNESS_NODE, "tcp", []],
-    ["another device", [STRANGER], DATA_NODE, "tcp", []],
-    ["another device", [STRANGER], WITNESS_NODE, "tcp", []],
+    ["another device", [FOREIGN], DATA_NODE, "tcp", []],
+    ["another device", [FOREIGN], WITNESS_NODE, "tcp", []],
     ["a pure client", [APP], [SERVER], "tcp", [4647, 8301]],
     ["a pure client", [APP], [SERVER], "udp", [8301]],
   ] as const)("%s %j reaches %j over %s on %j and nothing else", (_who, from, to, proto, ports) => {
-    const asked = [
+    const requested = [
       22, 53, 80, 443, 3000, 3210, 3211, 4646, 4647, 4648, 5432, 8200, 8300, 8301, 8302, 8500, 8501, 8502, 8503, 8600,
       8787, 9000, 9101, 19999, 20000, 32000, 32001,
     ];
-    expect(asked.filter((port) => deviceReaches(from, to, proto, port))).toEqual(ports);
+    expect(requested.filter((port) => deviceReaches(from, to, proto, port))).toEqual(ports);
   });
 
   test("internet egress is granted only through a configured exit node", () => {
@@ -133,7 +133,7 @@ describe("the policy tests that Tailscale runs", () => {
     ["the witness", WITNESS, [`${APP}:3000`, `${APP}:8787`, `${APP}:9101`, `${APP}:3210`, `${DB}:5432`]],
     [
       "any other device",
-      STRANGER,
+      FOREIGN,
       [
         `${APP}:3000`,
         `${APP}:8787`,
@@ -177,7 +177,7 @@ describe("the policy tests that Tailscale runs", () => {
 
 describe("ownership", () => {
   test("is by an exact list, which no other environment shares", () => {
-    expect(POLICY.ownedTags).toEqual([SERVER, APP, DB, WITNESS, LEGACY, STRANGER]);
+    expect(POLICY.ownedTags).toEqual([SERVER, APP, DB, WITNESS, LEGACY, FOREIGN]);
     expect(tailnetPolicy(STAGING).ownedTags.filter((tag) => POLICY.ownedTags.includes(tag))).toEqual([]);
   });
   test("of tags: operators, and the OAuth client that mints keys for them", () => {
@@ -254,7 +254,7 @@ describe("planted defects", () => {
     ["a user to Postgres", grant({ dst: [DB], ip: ["tcp:5432"] })],
     ["a user to Postgres, by another tag of its node", grant({ ip: ["tcp:5432"] })],
     ["a range over a port that is refused", grant({ ip: ["tcp:3000-4000"] })],
-    ["a grant that no test asks about", grant({ src: [STRANGER], dst: [WITNESS], ip: ["tcp:7777"] })],
+    ["a grant that no test asks about", grant({ src: [FOREIGN], dst: [WITNESS], ip: ["tcp:7777"] })],
     ["a path that is lost", { ...POLICY, grants: POLICY.grants.filter(({ dst }) => !dst.includes(DB)) }],
     [
       "a test that is lost",

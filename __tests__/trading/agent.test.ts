@@ -1,6 +1,6 @@
 /** How the commands and the metrics page report the agent's runs. */
 import { Command } from "commander";
-import { screen } from "../../constructs/metrics/screen";
+import { defineDashboard } from "../../constructs/metrics/dashboard";
 import { buildStatusCards } from "../../runtime/dashboard/state";
 import { markIdleRuns, type AgentPause } from "../../runtime/guardian/agent-runs";
 import { assessAgent, formatAgentSection } from "../../scripts/health/status/trading";
@@ -52,7 +52,7 @@ test.each<[Record<string, string>[], string]>([
   [[{ ...RUN, status: "paused", paused_by: "operator" }], "warning"],
   [[RUN, { ...RUN, status: "paused", paused_by: "app" }], "critical"],
 ])("the card of %j is %s", (runs, level) => {
-  const cards = buildStatusCards(screen(environment).state, {
+  const cards = buildStatusCards(defineDashboard(environment).state, {
     agent: runs.map((metric) => ({ metric, value: [0, "1"] })),
   });
   expect(cards).toContainEqual(expect.objectContaining({ title: "Agent", level }));

@@ -44,7 +44,7 @@ async function trading([name, ...args]: string[], scene?: string) {
   await parsed(new Command().addCommand(command), ["trading", name, ...args], (text) => errors.push(text));
   const [status, text] = [Number(process.exitCode ?? 0), written.join("\n")];
   if (scene !== undefined)
-    expectTranscript(`trading ${name}`, args, { written: text, complained: errors.join("\n"), status }, [], scene);
+    expectTranscript(`trading ${name}`, args, { written: text, errorOutput: errors.join("\n"), status }, [], scene);
   return { status, text };
 }
 const exitOf = async (args: string[], scene?: string) => (await trading(args, scene)).status;

@@ -2,11 +2,11 @@
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
 import { Checkout } from "../command/checkout";
-import { somebodys } from "../environments/somebody";
+import { withRealMachines } from "../environments/somebody";
 import { API_TOKEN, PlatformDouble } from "./platform-double";
 
 const FILE = "gvfx.live.ts";
-const example = somebodys(production);
+const example = withRealMachines(production);
 const input = {
   ...example,
   name: "live",

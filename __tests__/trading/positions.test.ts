@@ -45,7 +45,7 @@ async function trading(args: string[], { ask, positions, blockers = [] }: Setup 
     ask,
   });
   await parsed(new Command().addCommand(command), ["trading", ...args], (text) => errors.push(text));
-  return { written: written.join("\n"), complained: errors.join("\n"), status: Number(process.exitCode ?? 0) };
+  return { written: written.join("\n"), errorOutput: errors.join("\n"), status: Number(process.exitCode ?? 0) };
 }
 const answerWith = (body: object) => void (platform.positions = { status: 200, body });
 const readPositions = async (setup?: Setup) =>
@@ -130,9 +130,9 @@ describe("resume", () => {
 
   test("with --json, the warning is on standard error and the difference in the result", async () => {
     answerWith(DIFFERING);
-    const { written, complained } = await trading(["resume", "--json"], { ask: async () => "n" });
+    const { written, errorOutput } = await trading(["resume", "--json"], { ask: async () => "n" });
     expect(JSON.parse(written)).toMatchObject({ verdict: "open", positions: { unsettled: [{ tradeId: "t1" }] } });
-    expect(complained).toContain("Warning");
+    expect(errorOutput).toContain("Warning");
   });
 
   test("a restore that starts while the question is open keeps the halt", async () => {

@@ -247,19 +247,19 @@ describe("the command", () => {
   test("to legacy: says when Nomad's worker released the lease, and that an unleased worker must be started manually", async () => {
     operator.consul.set(OWNER, "nomad");
     takes(operator.consul);
-    let looks = 0;
+    let polls = 0;
     onceOwner("legacy", (of) => {
-      looks += 1;
-      if (looks === 2) of.release();
-      if (looks === 3) of.take("legacys", "legacy on desk");
+      polls += 1;
+      if (polls === 2) of.release();
+      if (polls === 3) of.take("legacys", "legacy on desk");
     });
     expect(await operator.reads("", "legacy")).toBe(0);
   });
 
   test("when repeated, waits for the handover in progress", async () => {
     operator.consul.set(OWNER, "nomad");
-    let looks = 0;
-    onceOwner("nomad", (of) => void (++looks === 3 && takes(of)));
+    let polls = 0;
+    onceOwner("nomad", (of) => void (++polls === 3 && takes(of)));
     expect(await operator.reads("the owner is nomad already", "nomad")).toBe(0);
   });
 

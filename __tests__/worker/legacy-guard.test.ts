@@ -31,7 +31,7 @@ const nomadRuns = (): boolean => consul.states[0].phase === "active";
  * Simulates the owner check that Nomad's worker makes every second. Called at each wait. A previous holder releases the
  * lease first.
  */
-function look(): void {
+function check(): void {
   const entry = consul.keys.get("gvfx/worker-lease");
   if (owner() !== "nomad" || nomadRuns()) return;
   if (entry?.session !== undefined) {
@@ -56,7 +56,7 @@ async function give(to: CutoverSide, legacyWorkerStopped: boolean, giveWorker = 
     now: () => time,
     wait: async (step) => {
       time += step.milliseconds;
-      look();
+      check();
     },
   });
   return { result };

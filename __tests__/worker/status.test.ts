@@ -27,18 +27,18 @@ async function lease(
   variables: Readonly<Record<string, string>> = { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url },
 ) {
   const written: string[] = [];
-  const complaints: string[] = [];
+  const errorLines: string[] = [];
   const command = createLeaseCommand(() => production, {
     unleased: async () => unleased,
     variables,
     write: (text) => void written.push(text),
-    logError: (text) => void complaints.push(text),
+    logError: (text) => void errorLines.push(text),
   });
-  await parsed(new Command().addCommand(command), ["lease", ...args], (text) => void complaints.push(text));
+  await parsed(new Command().addCommand(command), ["lease", ...args], (text) => void errorLines.push(text));
   const said = written.join("\n");
-  const complained = complaints.join("\n");
-  expect(said + complained).not.toContain(TOKEN);
-  return { said, complained, code: process.exitCode };
+  const errorOutput = errorLines.join("\n");
+  expect(said + errorOutput).not.toContain(TOKEN);
+  return { said, errorOutput, code: process.exitCode };
 }
 
 const given = (owner: string): void => consul.set(OWNER, owner);
@@ -53,8 +53,8 @@ const holds = (phase = "active", reason: string | null = null): void => {
  * @returns the exit status
  */
 async function reads(scene: string, variables?: Readonly<Record<string, string>>): Promise<unknown> {
-  const { said: written, complained, code: status } = await lease(["status"], variables);
-  expectTranscript("lease status", [], { written, complained, status }, [], scene);
+  const { said: written, errorOutput, code: status } = await lease(["status"], variables);
+  expectTranscript("lease status", [], { written, errorOutput, status }, [], scene);
   return status;
 }
 
@@ -216,9 +216,9 @@ test("the state is read again after a handover between the two reads", async () 
   given("nomad");
   consul.take(SESSION);
   consul.says("active", "other");
-  let looks = 0;
+  let polls = 0;
   consul.onRequest = ({ path }) => {
-    if (!path.startsWith("/v1/session") || looks++ > 0) return;
+    if (!path.startsWith("/v1/session") || polls++ > 0) return;
     consul.release();
     consul.take("other");
   };

@@ -6,7 +6,7 @@ import {
   type LedgerEntryBody,
   type LedgerHead,
 } from "../../scripts/migration/cutover/ledger-entry";
-import { openCutoverLedger } from "../../scripts/migration/cutover/cutover-world";
+import { openCutoverLedger } from "../../scripts/migration/cutover/connect";
 import { handOverWorkerOnce } from "../../scripts/lab/worker-owner";
 import { createWorkerLeaseClients, leaseCommandHints } from "../../scripts/worker/lease-access";
 import { openProcedureClaims } from "../../scripts/procedure/open-claims";

@@ -12,7 +12,7 @@ import type { Duration } from "../../contracts/units";
 const KEY_ALGORITHM = { algorithm: "ECDSA", ecdsaCurve: "P256" } as const;
 
 /** A CA's certificate and private key, as Terraform expressions in PEM format. The key is sensitive. */
-export interface Authority {
+export interface Ca {
   readonly certPem: string;
   readonly keyPem: string;
 }
@@ -23,7 +23,7 @@ export interface IssuedCertificate {
   readonly key: string;
 }
 
-export interface AuthorityProps {
+export interface CaProps {
   readonly commonName: string;
   readonly validity: Duration;
   /** Lifecycle of the CA's key and certificate resources. @default Terraform's default lifecycle */
@@ -35,8 +35,8 @@ export interface AuthorityProps {
 /** Creates a self-signed CA in `scope`: the resources `ca-key` and `ca`, or `ca-key-2` and `ca-2` for generation 2. */
 export function certificateAuthority(
   scope: Construct,
-  { commonName, validity, lifecycle, generation = 1 }: AuthorityProps,
-): Authority {
+  { commonName, validity, lifecycle, generation = 1 }: CaProps,
+): Ca {
   const key = new PrivateKey(scope, ofGeneration("ca-key", generation), { ...KEY_ALGORITHM, lifecycle });
   const { certPem } = new SelfSignedCert(scope, ofGeneration("ca", generation), {
     privateKeyPem: key.privateKeyPem,
@@ -51,7 +51,7 @@ export function certificateAuthority(
 }
 
 export interface CertificateProps {
-  readonly authority: Authority;
+  readonly authority: Ca;
   /** DNS names of the certificate. The first is also its common name. */
   readonly dnsNames: string[];
   readonly ipAddresses: string[];
@@ -66,7 +66,7 @@ export interface CertificateProps {
 export function issueCertificate(
   scope: Construct,
   name: string,
-  { authority, dnsNames, ipAddresses, validity, renewal }: CertificateProps,
+  { authority: ca, dnsNames, ipAddresses, validity, renewal }: CertificateProps,
 ): IssuedCertificate {
   const key = new PrivateKey(scope, `${name}-key`, KEY_ALGORITHM);
   const request = new CertRequest(scope, `${name}-request`, {
@@ -77,8 +77,8 @@ export function issueCertificate(
   });
   const certificate = new LocallySignedCert(scope, `${name}-certificate`, {
     certRequestPem: request.certRequestPem,
-    caPrivateKeyPem: authority.keyPem,
-    caCertPem: authority.certPem,
+    caPrivateKeyPem: ca.keyPem,
+    caCertPem: ca.certPem,
     // Allow both server and client authentication, because an agent uses one certificate for incoming and outgoing RPC.
     allowedUses: ["digital_signature", "server_auth", "client_auth"],
     validityPeriodHours: toWholeHours(validity),
@@ -91,3 +91,6 @@ export function issueCertificate(
 function toWholeHours(duration: Duration): number {
   return Math.ceil(duration.hours);
 }
+
+/** @deprecated Use {@link Ca}. */
+export type Authority = Ca;

@@ -8,7 +8,7 @@ import { Construct } from "constructs";
 import { NOMAD_SERVER_SERVICE, nomadApiName } from "../../contracts/identity";
 import { ofGeneration, type Rotation } from "../../contracts/rotation";
 import type { Duration } from "../../contracts/units";
-import { certificateAuthority, issueCertificate, type Authority, type IssuedCertificate } from "./certificates";
+import { certificateAuthority, issueCertificate, type Ca, type IssuedCertificate } from "./certificates";
 import type { ClusterNode } from "./node";
 
 export interface ClusterPkiProps {
@@ -66,11 +66,11 @@ export class ClusterPki extends Construct {
 
   constructor(scope: Construct, id: string, props: ClusterPkiProps) {
     super(scope, id);
-    const { authority: authorities, gossipKey } = props.rotation;
+    const { authority: caGenerations, gossipKey } = props.rotation;
     const lifecycle = { preventDestroy: props.protect };
 
     const byGeneration = new Map(
-      authorities.accepted.map((generation): readonly [number, Authority] => [
+      caGenerations.accepted.map((generation): readonly [number, Ca] => [
         generation,
         certificateAuthority(this, {
           commonName: `Nomad ${props.region} cluster authority${generation === 1 ? "" : ` ${generation}`}`,
@@ -82,8 +82,8 @@ export class ClusterPki extends Construct {
     );
     const pem = (generations: readonly number[]): string =>
       generations.map((generation) => byGeneration.get(generation)!.certPem).join("");
-    this.caCertPem = pem(authorities.accepted);
-    this.establishedCaPem = pem(authorities.accepted.filter((generation) => generation <= authorities.used));
+    this.caCertPem = pem(caGenerations.accepted);
+    this.establishedCaPem = pem(caGenerations.accepted.filter((generation) => generation <= caGenerations.used));
 
     const keys = new Map(
       gossipKey.accepted.map((generation) => [
@@ -95,13 +95,13 @@ export class ClusterPki extends Construct {
       (generation) => keys.get(generation)!,
     );
 
-    const authority = byGeneration.get(authorities.used)!;
+    const issuer = byGeneration.get(caGenerations.used)!;
     for (const node of props.nodes) {
       const { dns, ips } = certificateNames(node, props.region, props.consulDomain);
       this.certificates.set(
         node.name,
         issueCertificate(this, node.name, {
-          authority,
+          authority: issuer,
           dnsNames: dns,
           ipAddresses: ips,
           validity: props.certificateValidity,

@@ -30,12 +30,15 @@ export const SWITCH_SKEW = Duration.seconds(1);
  * Number of consecutive failed attempts to apply the switches before HAProxy is restarted. HAProxy reads the map file
  * at startup, so this limits how long a node can keep a stale switch.
  */
-export const LOOKS_BEFORE_RESTART = 10;
+export const MAX_FAILED_POLLS = 10;
 
 /** The gateway's main process, which runs HAProxy and keeps its switches in sync with the map file. */
 export const GATEWAY_SCRIPT = loadShellScript("constructs/gateway/gateway.sh", {
   CONFIG_FILE,
   SWITCHES_MAP,
   ADMIN_SOCKET_PORT,
-  MAX_FAILURES: LOOKS_BEFORE_RESTART,
+  MAX_FAILURES: MAX_FAILED_POLLS,
 });
+
+/** @deprecated Use {@link MAX_FAILED_POLLS}. */
+export const LOOKS_BEFORE_RESTART = MAX_FAILED_POLLS;

@@ -184,14 +184,14 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
     systemJobs: {
       ...appNodeFilter(env),
       ids: SYSTEM_JOBS,
-      lookIntervalMs: SYSTEM_JOB_POLL_INTERVAL.milliseconds,
+      checkIntervalMs: SYSTEM_JOB_POLL_INTERVAL.milliseconds,
       firstPauseMs: EVALUATION_BACKOFF.first.milliseconds,
       longestPauseMs: EVALUATION_BACKOFF.longest.milliseconds,
       alertAfter: ALERT_AFTER_EVALUATIONS,
     },
     givenUpJobs: {
       ids: jobsOf(env).filter((job) => !SYSTEM_JOBS.includes(job)),
-      lookIntervalMs: FAILED_JOB_POLL_INTERVAL.milliseconds,
+      checkIntervalMs: FAILED_JOB_POLL_INTERVAL.milliseconds,
       firstPauseMs: REVERT_BACKOFF.first.milliseconds,
       longestPauseMs: REVERT_BACKOFF.longest.milliseconds,
       alertAfter: ALERT_AFTER_REVERTS,
@@ -202,7 +202,7 @@ export function guardianSettings(env: Environment, places: GuardianPlaces): Guar
         .filter((key) => env.replicas[key] > 1)
         .map((key) => JOBS[key])
         .filter((job) => job !== JOBS.rlService || env.rlServiceNode === undefined),
-      lookIntervalMs: REBALANCE_POLL_INTERVAL.milliseconds,
+      checkIntervalMs: REBALANCE_POLL_INTERVAL.milliseconds,
       settledMs: REBALANCE_DELAY.milliseconds,
       longestPauseMs: REBALANCE_LIMIT_PERIOD.milliseconds,
     },

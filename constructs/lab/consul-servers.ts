@@ -8,12 +8,12 @@ import { Construct } from "constructs";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import { LabMachine, SINGLE_THREADED_GO, type LabNetworkProps } from "./machine";
-import type { LabAuthority } from "./authority";
+import type { LabCa } from "./ca";
 import { secretUuid } from "../state/secret-uuid";
 
 export interface ConsulServersProps extends LabNetworkProps {
   readonly environment: Environment;
-  readonly authority: LabAuthority;
+  readonly authority: LabCa;
   /**
    * Addresses of the nodes whose Consul agents serve DNS. The servers use them to resolve the name of Nomad's JWKS
    * endpoint.
@@ -27,7 +27,7 @@ export class ConsulServers extends Construct {
   /** Consul's gossip key, 32 bytes in base64. Sensitive. */
   readonly gossipKey: string;
 
-  constructor(scope: Construct, id: string, { environment, authority, dns, ...network }: ConsulServersProps) {
+  constructor(scope: Construct, id: string, { environment, authority: ca, dns, ...network }: ConsulServersProps) {
     super(scope, id);
     const { consul } = environment;
     this.managementToken = secretUuid(this, "management-token").uuid;
@@ -35,7 +35,7 @@ export class ConsulServers extends Construct {
 
     consul.servers.forEach((address, index) => {
       const name = `consul-${index + 1}`;
-      const { cert, key } = authority.issue(name, {
+      const { cert, key } = ca.issue(name, {
         address,
         dnsNames: [`server.${consul.datacenter}.${consul.domain}`],
       });
@@ -52,7 +52,7 @@ export class ConsulServers extends Construct {
           CONSUL_HTTP_ADDR: `https://127.0.0.1:${CLUSTER_PORTS.consulHttps}`,
         },
         files: [
-          { path: CA_PATH, content: authority.caPem },
+          { path: CA_PATH, content: ca.caPem },
           { path: CERT_PATH, content: cert },
           { path: KEY_PATH, content: key, mode: "0600" },
           {

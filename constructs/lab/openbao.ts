@@ -6,13 +6,13 @@ import { Bytes } from "@cdktf/provider-random/lib/bytes";
 import { Construct } from "constructs";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
-import type { LabAuthority } from "./authority";
+import type { LabCa } from "./ca";
 import { LabMachine, type LabNetworkProps } from "./machine";
 import { secretUuid } from "../state/secret-uuid";
 
 export interface OpenBaoProps extends LabNetworkProps {
   readonly environment: Environment;
-  readonly authority: LabAuthority;
+  readonly authority: LabCa;
   /**
    * Addresses of the nodes whose Consul agents serve DNS. OpenBao uses them to resolve the name of Nomad's JWKS
    * endpoint.
@@ -28,12 +28,12 @@ export class OpenBao extends Construct {
   /** Root token. Sensitive. */
   readonly rootToken: string;
 
-  constructor(scope: Construct, id: string, { environment, authority, dns, ...network }: OpenBaoProps) {
+  constructor(scope: Construct, id: string, { environment, authority: ca, dns, ...network }: OpenBaoProps) {
     super(scope, id);
     this.rootToken = secretUuid(this, "root-token").uuid;
     const sealKey = new Bytes(this, "seal-key", { length: 32 }).base64;
     const [address] = environment.vault!.servers;
-    const { cert, key } = authority.issue("openbao", { address, dnsNames: [] });
+    const { cert, key } = ca.issue("openbao", { address, dnsNames: [] });
 
     new LabMachine(this, "openbao", {
       ...network,
@@ -44,7 +44,7 @@ export class OpenBao extends Construct {
       command: ["server", "-config=/openbao/config/server.hcl"],
       env: { BAO_ADDR: `https://127.0.0.1:${CLUSTER_PORTS.vault}`, BAO_CACERT: CA_PATH },
       files: [
-        { path: CA_PATH, content: authority.caPem },
+        { path: CA_PATH, content: ca.caPem },
         { path: CERT_PATH, content: cert },
         { path: KEY_PATH, content: key, mode: "0600" },
         {

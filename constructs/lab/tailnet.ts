@@ -7,7 +7,7 @@ import { Volume } from "@cdktf/provider-docker/lib/volume";
 import { Construct } from "constructs";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { tailnetTags, type TailnetEnvironment } from "../tailnet/policy";
-import type { LabAuthority } from "./authority";
+import type { LabCa } from "./ca";
 import { LabMachine, SINGLE_THREADED_GO, type LabNetworkProps } from "./machine";
 import { EXIT, labMembers, OUTSIDE } from "./members";
 import { containerAddress, containerName, CONTROL_ADDRESS } from "./names";
@@ -28,7 +28,7 @@ export const UNRELATED_PORT = 8096;
 
 export interface LabTailnetProps extends Omit<LabNetworkProps, "tailnet"> {
   readonly environment: TailnetEnvironment;
-  readonly authority: LabAuthority;
+  readonly authority: LabCa;
 }
 
 /**
@@ -46,14 +46,14 @@ export class LabTailnet extends Construct {
   /** Image that joins the tailnet for a machine without tailscaled. */
   readonly memberImage: string;
 
-  constructor(scope: Construct, id: string, { environment, authority, ...network }: LabTailnetProps) {
+  constructor(scope: Construct, id: string, { environment, authority: ca, ...network }: LabTailnetProps) {
     super(scope, id);
     const { lab } = network;
     const { control, member } = lab.tailnet!;
     this.memberImage = member;
     const keys = new Volume(this, "keys", { name: `${containerName(CONTROL_SERVER_NAME)}-keys` }).name;
     const address = containerAddress(lab, CONTROL_ADDRESS);
-    const { cert, key } = authority.issue(CONTROL_SERVER_NAME, { address, dnsNames: [] });
+    const { cert, key } = ca.issue(CONTROL_SERVER_NAME, { address, dnsNames: [] });
     const server = `https://${address}`;
 
     new LabMachine(this, CONTROL_SERVER_NAME, {
@@ -91,7 +91,7 @@ export class LabTailnet extends Construct {
         TS_DISABLE_PORTMAPPER: "1",
         ...SINGLE_THREADED_GO,
       },
-      files: [{ path: CA_PATH, content: authority.caPem }],
+      files: [{ path: CA_PATH, content: ca.caPem }],
       keys: { volumeName: keys, containerPath: AUTH_KEYS_DIRECTORY, readOnly: true },
     };
   }

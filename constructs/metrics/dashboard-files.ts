@@ -40,7 +40,10 @@ export function dashboardFiles(): Readonly<Record<string, string>> {
  * Returns the local paths of the metrics page's static files ({@link dashboardFiles}). Requires a writable runtime/
  * folder.
  */
-export function screenSources(): Readonly<Record<string, string>> {
+export function dashboardSources(): Readonly<Record<string, string>> {
   const own = Object.entries(DASHBOARD_BUNDLES).map(([name, bundle]) => [name, bundleFile(SOURCE_ROOT, bundle)]);
   return { ...Object.fromEntries(own), ...chartLibraryFiles() };
 }
+
+/** @deprecated Use {@link dashboardSources}. */
+export const screenSources = dashboardSources;

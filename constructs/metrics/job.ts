@@ -20,11 +20,12 @@ import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
 import { dashboardFiles } from "./dashboard-files";
-import { exporterQueries } from "./measures";
+import { exporterQueries } from "./queries";
 import { prometheusConfig } from "./prometheus";
 import { ruleFile } from "./rules";
-import { screen } from "./screen";
+import { defineDashboard } from "./dashboard";
 
+/** @deprecated Use `dashboardSources` of dashboard-files.ts. */
 export { screenSources } from "./dashboard-files";
 
 const PROMETHEUS_PORT = port(9090);
@@ -87,7 +88,7 @@ const SHARED_TASK_SETTINGS = {
 function prometheusTask(env: Environment, lock: ImageLock): TaskSpec {
   const files = {
     "rules.json": stableJson(ruleFile(env), 2),
-    "screen/screen.json": stableJson(screen(env)),
+    "screen/screen.json": stableJson(defineDashboard(env)),
     ...Object.fromEntries(Object.entries(dashboardFiles()).map(([name, text]) => [`screen/${name}`, text.trim()])),
   };
   return {

@@ -6,7 +6,7 @@ import { FEED_NAMES } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { RECONCILE_RUNBOOK } from "../../runtime/shared/position-comparison";
-import { DISK_USED_PERCENT, ERROR_RATIO, OUTAGES } from "./measures";
+import { DISK_USED_PERCENT, ERROR_RATIO, OUTAGES } from "./queries";
 
 export interface AlertRule {
   readonly alert: string;

@@ -16,19 +16,19 @@ import { CDKTF_FOLDER, outputFolder } from "../../environments/output";
 /**
  * Runs a synth and moves the result into the environment's output directory.
  * @param synthesize writes the stacks to the given directory
- * @param asked directory that cdktf will read. The default, `cdktf.out`, gets a manifest that points to the
+ * @param cdktfOutdir directory that cdktf will read. The default, `cdktf.out`, gets a manifest that points to the
  * environment's directory; any other gets the stacks themselves.
  * @default none: cdktf is not the caller
  * @returns the directory that contains the stacks
  * @throws the synth's error, after removing all stack files from the directory
  */
-export function writeInPlace(environment: string, synthesize: (outdir: string) => void, asked?: string): string {
+export function writeInPlace(environment: string, synthesize: (outdir: string) => void, cdktfOutdir?: string): string {
   const own =
-    asked === undefined
+    cdktfOutdir === undefined
       ? outputFolder(environment)
-      : basename(asked) === CDKTF_FOLDER
-        ? join(dirname(asked), outputFolder(environment))
-        : asked;
+      : basename(cdktfOutdir) === CDKTF_FOLDER
+        ? join(dirname(cdktfOutdir), outputFolder(environment))
+        : cdktfOutdir;
   mkdirSync(own, { recursive: true });
   const tempDir = mkdtempSync(join(own, ".synth-"));
   try {
@@ -41,7 +41,7 @@ export function writeInPlace(environment: string, synthesize: (outdir: string) =
     rmSync(tempDir, { recursive: true, force: true });
     if (readdirSync(own).length === 0) rmdirSync(own);
   }
-  if (asked !== undefined && join(own) !== join(asked)) writeRedirectManifest(own, asked);
+  if (cdktfOutdir !== undefined && join(own) !== join(cdktfOutdir)) writeRedirectManifest(own, cdktfOutdir);
   return own;
 }
 
@@ -76,11 +76,11 @@ interface Manifest {
 }
 
 /** Writes a manifest to the directory that cdktf reads, pointing to the stacks in the environment's own directory. */
-function writeRedirectManifest(own: string, asked: string): void {
+function writeRedirectManifest(own: string, cdktfOutdir: string): void {
   const manifest = JSON.parse(readFileSync(join(own, MANIFEST), "utf8")) as Manifest;
   for (const stack of Object.values(manifest.stacks)) {
-    for (const path of STACK_PATHS) stack[path] = join(relative(asked, own), stack[path]);
+    for (const path of STACK_PATHS) stack[path] = join(relative(cdktfOutdir, own), stack[path]);
   }
-  mkdirSync(asked, { recursive: true });
-  writeFileSync(join(asked, MANIFEST), `${JSON.stringify(manifest, null, 2)}\n`);
+  mkdirSync(cdktfOutdir, { recursive: true });
+  writeFileSync(join(cdktfOutdir, MANIFEST), `${JSON.stringify(manifest, null, 2)}\n`);
 }

@@ -1,7 +1,7 @@
 /** Schema of the data plane's backups: schedule, retention, off-site copy and alert thresholds. */
 import * as z from "zod";
 import { parseS3Repository } from "../../contracts/s3-repository";
-import { caCertificateSchema } from "./authority";
+import { caCertificateSchema } from "./ca-certificate";
 import { count, duration, urlOrSecret, nonEmpty, size, withExample } from "./fields";
 
 const disabledSnapshotSchema = (reason: string) =>

@@ -1,6 +1,6 @@
 /** Schema of the worker lease's timings. environments/singleton defines the constraints between them. */
 import * as z from "zod";
-import { caCertificateSchema } from "./authority";
+import { caCertificateSchema } from "./ca-certificate";
 import { duration, nonEmpty } from "./fields";
 
 export const leaseSchema = z.strictObject({

@@ -1,5 +1,5 @@
 /** Entry point of the metrics page: runs the Prometheus queries defined in screen.json and renders the results. */
-import type { Screen } from "../../contracts/dashboard";
+import type { Dashboard } from "../../contracts/dashboard";
 import { formatDuration } from "../shared/format";
 import { formatTime } from "./format";
 import { drawGraph } from "./graph";
@@ -75,12 +75,12 @@ const createErrorItem = (error: unknown): HTMLElement =>
 
 async function showState(): Promise<void> {
   const results = await Promise.all(
-    Object.entries(screen.state.queries).map(async ([name, query]) => [
+    Object.entries(dashboard.state.queries).map(async ([name, query]) => [
       name,
       await queryInstant(query).catch(() => []),
     ]),
   );
-  const cards = buildStatusCards(screen.state, Object.fromEntries(results));
+  const cards = buildStatusCards(dashboard.state, Object.fromEntries(results));
   setChildren(
     "state",
     ...cards.map(({ title, level, value, detail }) =>
@@ -97,7 +97,7 @@ async function showState(): Promise<void> {
 }
 
 async function showPages(): Promise<void> {
-  const samples = await queryInstant(screen.pages);
+  const samples = await queryInstant(dashboard.pages);
   const items = samples
     .map(({ metric }) => metric)
     .filter(({ id }) => id)
@@ -139,7 +139,7 @@ async function showHistory(range: number): Promise<void> {
   const eventWindow = computeQueryWindow({ now, range, points: EVENT_POINTS });
   const [[first], ...found] = await Promise.all([
     queryInstant(`min_over_time(min(timestamp(up{job="nomad"}))[${range}s:${SCRAPE_INTERVAL_SECONDS}s])`),
-    ...screen.marks.map(async (mark) =>
+    ...dashboard.marks.map(async (mark) =>
       findTimelineEvents(mark, await queryRange(mark.expr, eventWindow), eventWindow),
     ),
   ]);
@@ -186,11 +186,11 @@ async function refresh(): Promise<void> {
   document.querySelector("main")?.setAttribute("aria-busy", "false");
 }
 
-const screen: Screen = await (await fetch("screen.json")).json();
-document.title = `tv-goldviewfx, ${screen.environment}`;
+const dashboard: Dashboard = await (await fetch("screen.json")).json();
+document.title = `tv-goldviewfx, ${dashboard.environment}`;
 setChildren("environment", document.title);
 const sections = document.getElementById("sections") as HTMLElement;
-const panelContainers = screen.sections.flatMap(({ title, panels }) => {
+const panelContainers = dashboard.sections.flatMap(({ title, panels }) => {
   const grid = createElement("div", "panels");
   sections.append(createElement("h2", "", title), grid);
   return panels.map((panel) => {

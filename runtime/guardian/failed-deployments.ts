@@ -20,7 +20,7 @@ const FAILED_VERSION_TAG = "gvfx-given-up";
 export interface FailedDeploymentSettings {
   ids: readonly string[];
   /** Minimum time between checks. */
-  lookIntervalMs: number;
+  checkIntervalMs: number;
   /** Delay between the first and second revert attempts. It doubles after each attempt. */
   firstPauseMs: number;
   longestPauseMs: number;
@@ -59,7 +59,7 @@ export class FailedDeploymentReverter {
     this.nomad = new NomadClient(nomad, settings.namespace);
     this.now = now;
     this.log = log;
-    this.check = createThrottledCheck(settings.ids, settings.lookIntervalMs, now, (id) => this.checkJob(id));
+    this.check = createThrottledCheck(settings.ids, settings.checkIntervalMs, now, (id) => this.checkJob(id));
     this.reverts = new Map(settings.ids.map((id) => [id, 0]));
   }
 

@@ -14,7 +14,7 @@ export interface RebalanceSettings {
   /** Names of the app nodes. Set only if the Nomad cluster has other clients, which must be ignored. */
   nodes?: readonly string[];
   /** Minimum time between checks. */
-  lookIntervalMs: number;
+  checkIntervalMs: number;
   /**
    * How long replicas must stay on one node, with another available, before one is moved. A node that has just
    * recovered may fail again.
@@ -61,7 +61,7 @@ export class ReplicaRebalancer {
     this.now = now;
     this.log = log;
     this.moves = new Map(settings.ids.map((id) => [id, 0]));
-    this.check = createThrottledCheck(settings.ids, settings.lookIntervalMs, now, (id) => this.checkJob(id));
+    this.check = createThrottledCheck(settings.ids, settings.checkIntervalMs, now, (id) => this.checkJob(id));
   }
 
   private async checkJob(id: string): Promise<void> {

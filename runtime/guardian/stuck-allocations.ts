@@ -35,13 +35,13 @@ export class StuckAllocationReplacer {
 
   /** @param isInDowntime Returns whether a procedure is within a planned downtime. */
   constructor(
-    { ids, lookIntervalMs, namespace }: { ids: readonly string[]; lookIntervalMs: number; namespace: string },
+    { ids, checkIntervalMs, namespace }: { ids: readonly string[]; checkIntervalMs: number; namespace: string },
     nomad: NomadConnection,
     private readonly runtime: ClockAndLogger,
     private readonly isInDowntime: () => Promise<boolean>,
   ) {
     this.nomad = new NomadClient(nomad, namespace);
-    this.checkJobs = createThrottledCheck(ids, lookIntervalMs, runtime.now, (id) => this.checkJob(id));
+    this.checkJobs = createThrottledCheck(ids, checkIntervalMs, runtime.now, (id) => this.checkJob(id));
   }
 
   private async checkJob(job: string): Promise<void> {

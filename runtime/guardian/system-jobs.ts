@@ -17,7 +17,7 @@ export interface SystemJobSettings {
   /** Names of the app nodes. Set only if the Nomad cluster has other clients, which must be ignored. */
   nodes?: readonly string[];
   /** Minimum time between checks. */
-  lookIntervalMs: number;
+  checkIntervalMs: number;
   /** Delay between the first and second evaluations for a node. It doubles after each evaluation. */
   firstPauseMs: number;
   longestPauseMs: number;
@@ -74,7 +74,7 @@ export class SystemJobRescheduler {
     this.nomad = new NomadClient(nomad, settings.namespace);
     this.now = now;
     this.log = log;
-    this.check = createThrottledCheck(settings.ids, settings.lookIntervalMs, now, (id) => this.checkJob(id));
+    this.check = createThrottledCheck(settings.ids, settings.checkIntervalMs, now, (id) => this.checkJob(id));
     this.retryStates = new Map(settings.ids.map((id) => [id, new Map()]));
     this.evaluations = new Map(settings.ids.map((id) => [id, 0]));
   }

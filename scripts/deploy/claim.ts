@@ -4,7 +4,7 @@ import { blocksDeploy, type HeldClaim } from "../procedure/claims";
 import { restartCausesDowntime, RESTART_DOWNTIME } from "../procedure/downtime";
 import { withLocks } from "../procedure/lock-lifetime";
 import type { Connection } from "../systems/connection";
-import { currentFence } from "../command/fence";
+import { currentWriteGuard } from "../command/write-guard";
 
 /**
  * Runs `apply` while holding the deploy's claim (its lock against conflicting procedures). `apply` passes each line of
@@ -18,7 +18,7 @@ export type LockedApplyRunner = (
 export function createLockedApplyRunner(task: ClaimingCommandContext): LockedApplyRunner {
   return (stack, apply) =>
     withLocks({ claim: () => claimForDeploy(task, [stack]) }, ({ claim }) => {
-      const fence = currentFence();
+      const fence = currentWriteGuard();
       // Only a revoked claim stops Terraform. While Consul is unreachable, this deploy may be restoring it.
       claim?.lost.addEventListener("abort", () => {
         if (!fence?.revoked.aborted)

@@ -24,8 +24,13 @@ import { openRegistry } from "../systems/registry-access";
 import { SshFailure } from "../systems/ssh";
 import { refuseVaultConflicts } from "../systems/vault-ownership";
 import { reviewAdoption } from "./adopt/review";
-import { needsFirstDeploy, runFirstDeploy, type PlatformHealthCheck, type FirstDeployOptions } from "./first/procedure";
-import { permitVolumeInitialization, createFirstBootClients, type FirstBootClients } from "./first/volumes";
+import {
+  needsFirstDeploy,
+  runFirstDeploy,
+  type PlatformHealthCheck,
+  type FirstDeployOptions,
+} from "./first-deploy/procedure";
+import { permitVolumeInitialization, createFirstBootClients, type FirstBootClients } from "./first-deploy/volumes";
 import { refuseDuringRestore, createLockedApplyRunner } from "./claim";
 import { openRegistryAsOperator } from "./images/command";
 import { reviewPostgresImage } from "./postgres-image";

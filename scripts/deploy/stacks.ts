@@ -15,7 +15,7 @@ import { requireExistingState } from "../../constructs/state/former-states";
 import { gvfxInvocation } from "../command/invocation";
 import { isDisposableEnvironment } from "../systems/connect";
 import { RunFailed } from "../systems/run";
-import { joinWithAnd } from "./preview/shared-text";
+import { joinWithAnd } from "./preview/descriptions";
 import { secretStoreName } from "../systems/secret-store";
 import { terraformBinary } from "../systems/terraform/binary";
 import type { SynthResult } from "../systems/terraform/synth-cache";

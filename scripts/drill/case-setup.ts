@@ -42,7 +42,7 @@ const LEADER_TRANSFER_TIMEOUT = Duration.seconds(30);
  */
 export async function setUpCase(given: CasePreconditions, stage: CaseSetupContext): Promise<void> {
   await waitUntilHealthy(stage);
-  if (given.awayFromData) await moveWorkerOffDataNode(stage);
+  if (given.offDataNode) await moveWorkerOffDataNode(stage);
   if (given.movableClock) await deployMovableClock(stage);
   await colocatePlainWorker(given, stage);
   if (given.leader) await ensureNomadLeader(given.leader, stage);

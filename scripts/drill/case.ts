@@ -76,7 +76,7 @@ export interface CasePreconditions {
    * Moves the worker off the data node before the case, so that the fault does not also take down Postgres.
    * @default false
    */
-  readonly awayFromData?: true;
+  readonly offDataNode?: true;
   /** Runs both workers with a wall clock that the drill can shift. @default false */
   readonly movableClock?: true;
 }

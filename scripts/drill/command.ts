@@ -67,8 +67,8 @@ export function drillCommand(io: DrillDependencies = {}): Command {
     )
     .action(
       run(async ({ env, write, signal }, flags: SingletonFlags) => {
-        const asked = flags.cases ? findCasesById(flags.cases) : DRILL_CASES;
-        const cases = flags.skipLong ? asked.filter(({ long }) => !long) : asked;
+        const requestedCases = flags.cases ? findCasesById(flags.cases) : DRILL_CASES;
+        const cases = flags.skipLong ? requestedCases.filter(({ long }) => !long) : requestedCases;
         if (flags.again && !flags.continue)
           throw new Error("--again repeats runs of the newest drill, so it needs --continue");
         if (cases.length === 0)
@@ -82,7 +82,7 @@ export function drillCommand(io: DrillDependencies = {}): Command {
         try {
           const { report, folder } = await drill(env, requireLab(env), {
             cases,
-            leftOut: asked.filter((it) => !cases.includes(it)),
+            leftOut: requestedCases.filter((it) => !cases.includes(it)),
             repetitions: flags.repeat,
             resume: flags.continue ? (flags.cases ? "these" : "its") : undefined,
             again: findCasesById(flags.again ?? []),

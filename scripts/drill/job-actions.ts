@@ -107,14 +107,14 @@ export class WorkerJobOperatorActions {
    */
   private async requestCountOfTwo(
     what: string,
-    ask: (job: RegisteredJob) => Promise<void>,
+    send: (job: RegisteredJob) => Promise<void>,
     undo: (job: RegisteredJob) => Promise<void>,
     mark: TimelineEventRecorder,
   ): Promise<DrillStepResult> {
     const both = await this.at.jobs.both();
     mark("action", what);
     const answers = await Promise.all(
-      both.map(async (job) => ({ job, refused: await ask(job).then(() => undefined, rejectionMessage) })),
+      both.map(async (job) => ({ job, refused: await send(job).then(() => undefined, rejectionMessage) })),
     );
     for (const { job, refused } of answers)
       mark("seen", `${job.ID}: ${refused === undefined ? "taken" : `refused: ${refused}`}`);
@@ -139,12 +139,12 @@ export class WorkerJobOperatorActions {
     const { jobs, wait } = this.at;
     await jobs.operator.deregister(job.ID, purge);
     try {
-      for (let looks = 0; (await jobs.current(job.ID)).length > 0; looks += 1) {
-        if (looks >= MAX_STOP_POLLS)
+      for (let polls = 0; (await jobs.current(job.ID)).length > 0; polls += 1) {
+        if (polls >= MAX_STOP_POLLS)
           throw new ProblemError(
             "not-stopped",
             { job: job.ID },
-            `${job.ID} was stopped, but after ${looks} checks Nomad still wants its allocations to run; see: npm run gvfx -- why ${job.ID}`,
+            `${job.ID} was stopped, but after ${polls} checks Nomad still wants its allocations to run; see: npm run gvfx -- why ${job.ID}`,
           );
         await wait(POLL_INTERVAL);
       }

@@ -1,5 +1,5 @@
 /**
- * Injects the drill's faults into a lab. Lasting faults are recorded in the ledger of `gvfx lab break`, so `gvfx lab
+ * Injects the drill's faults into a lab. Lasting faults are recorded as `gvfx lab break` does, so `gvfx lab
  * heal` reverts them.
  */
 import { setTimeout as pause } from "node:timers/promises";

@@ -94,9 +94,10 @@ export class HeartbeatTickReader {
    */
   async waitUntilCaughtUp(): Promise<void> {
     const { nodes, clock } = this.props;
-    const asked = clock.now();
+    const requestedAt = clock.now();
     const late = await pollUntil(
-      async () => nodes.map(({ name }) => name).filter((name) => (this.lastScanAt.get(name) ?? -Infinity) <= asked),
+      async () =>
+        nodes.map(({ name }) => name).filter((name) => (this.lastScanAt.get(name) ?? -Infinity) <= requestedAt),
       (names) => names.length === 0,
       { ms: CATCH_UP_TIMEOUT.milliseconds, everyMs: 100 },
     );

@@ -9,7 +9,7 @@ import { requireLab } from "../systems/connect";
 import { listLabMachines, type LabMachineDefinition } from "../systems/lab/machines";
 import { createLabClients } from "../systems/lab/clients";
 import type { NomadAllocation } from "../systems/nomad/client";
-import { selectTask, resolveJobName, runningTasks } from "../health/inside/tasks";
+import { selectTask, resolveJobName, runningTasks } from "../health/logs-and-exec/tasks";
 import { declareExitCodes } from "../command/exit-codes";
 
 interface ExecOptions {

@@ -9,9 +9,9 @@ import { DockerClient } from "../systems/docker";
 import { listLabMachines, type LabMachineDefinition } from "../systems/lab/machines";
 import { createLabClients } from "../systems/lab/clients";
 import type { NomadClient } from "../systems/nomad/client";
-import { printJobLogs } from "../health/inside/job-logs";
-import { LOG_UNITS, parseLineCount } from "../health/inside/options";
-import { resolveJobName } from "../health/inside/tasks";
+import { printJobLogs } from "../health/logs-and-exec/job-logs";
+import { LOG_UNITS, parseLineCount } from "../health/logs-and-exec/options";
+import { resolveJobName } from "../health/logs-and-exec/tasks";
 
 type SystemdLogUnit = (typeof LOG_UNITS)[number];
 

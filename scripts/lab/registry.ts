@@ -16,7 +16,7 @@ import { readImageLock } from "../../environments/files";
 import { Duration } from "../../contracts/units";
 import { updateImageLock } from "../systems/image-lock";
 import { pollUntil } from "../command/poll";
-import { selectImageTagToPin } from "../deploy/first/pin-images";
+import { selectImageTagToPin } from "../deploy/first-deploy/pin-images";
 import { pushWithRetries } from "../deploy/images/push";
 import { DockerClient, DockerError } from "../systems/docker";
 import { hasManifest, isRegistryUp } from "../systems/registry";

@@ -11,7 +11,7 @@ import { workerDisplayName, type LeaseCommandHints } from "../worker/assess";
 import { handOverWorker, type HandoverOptions } from "../worker/handover";
 import type { LeaseStateApi, WorkerOwnerConsulKey } from "../worker/sources";
 import type { CutoverSide } from "../systems/sides";
-import { formatHandoverResult } from "../worker/text";
+import { formatHandoverResult } from "../worker/format-lease";
 import { formatDuration } from "../command/format";
 
 interface InitialHandoverOptions extends Pick<HandoverOptions, "now" | "wait" | "say" | "claim"> {

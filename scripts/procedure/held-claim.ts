@@ -2,8 +2,8 @@
 import { Duration } from "../../contracts/units";
 import { updateClaims, type ProcedureClaim, type ClaimStore } from "./claim-store";
 import { UserError } from "../command/errors";
-import { withoutFence, type Fence } from "../command/fence";
-import { ClaimFence } from "./claim-fence";
+import { withoutWriteGuard, type WriteGuard } from "../command/write-guard";
+import { ClaimGuard } from "./claim-guard";
 
 const HEARTBEAT_INTERVAL = Duration.seconds(4);
 /** Time without a heartbeat after which a claim's process counts as dead: three heartbeats, plus one slow response. */
@@ -20,7 +20,7 @@ export interface HeldClaim {
    * The reason is an error for the operator.
    */
   readonly lost: AbortSignal;
-  readonly fence?: Fence;
+  readonly guard?: WriteGuard;
   /** Removes the claim, because the work is complete or never began. */
   release(): Promise<void>;
   /**
@@ -62,25 +62,25 @@ export function holdClaim(
   let isQueued = false;
   const write = async (): Promise<void> => {
     isQueued = false;
-    fence.tick();
+    guard.tick();
     const [began, wallTime] = [clock.now().getTime(), Date.now()];
     if (await updateClaims(store, patchOwn({ beat: ++beat, downtime }))) {
       beatAt = began;
-      return fence.recordRenewal(wallTime);
+      return guard.recordRenewal(wallTime);
     }
-    fence.revoke("this command lost its claim, as when another one starts while this computer is asleep or offline");
-    lost.abort(fence.revoked.reason);
+    guard.revoke("this command lost its claim, as when another one starts while this computer is asleep or offline");
+    lost.abort(guard.revoked.reason);
   };
   // At most one write waits, so that no queue builds up while Consul is unreachable.
   const renew = (): Promise<void> => {
     if (stopped || isQueued) return writing;
     isQueued = true;
-    writing = writing.then(() => withoutFence(write)).catch(() => fence.recordFailure());
+    writing = writing.then(() => withoutWriteGuard(write)).catch(() => guard.recordFailure());
     return writing;
   };
-  const fence = new ClaimFence(renew, CLAIM_HEARTBEAT_TIMEOUT.milliseconds);
+  const guard = new ClaimGuard(renew, CLAIM_HEARTBEAT_TIMEOUT.milliseconds);
   const timer = setInterval(() => {
-    fence.tick();
+    guard.tick();
     void renew();
     if (!resumable && clock.now().getTime() - beatAt >= CLAIM_HEARTBEAT_TIMEOUT.milliseconds)
       lost.abort(new UserError(EXPIRED));
@@ -93,7 +93,7 @@ export function holdClaim(
   };
   return {
     lost: lost.signal,
-    fence,
+    guard,
     release: async () => {
       await stop();
       await updateClaims(store, (claims) => claims.filter((claim) => claim.run !== run));

@@ -2,7 +2,7 @@
 import { setMaxListeners } from "node:events";
 import type { Claim, HeldClaim } from "./claims";
 import { CommandInterrupted, UserError } from "../command/errors";
-import { withFence } from "../command/fence";
+import { withWriteGuard } from "../command/write-guard";
 
 export interface HeldMutex {
   /** Aborted when another process may have taken the mutex. */
@@ -68,7 +68,7 @@ export async function withLocks<T>(
     async takeClaim() {
       if (claim) return claim;
       claim = await locks.claim?.();
-      claim?.fence?.revoked.addEventListener("abort", () => claimLost.abort());
+      claim?.guard?.revoked.addEventListener("abort", () => claimLost.abort());
       if (locks.stopOnLostClaim) claim?.lost.addEventListener("abort", () => claimLost.abort(claim?.lost.reason));
       return claim;
     },
@@ -78,8 +78,8 @@ export async function withLocks<T>(
   try {
     await locks.preconditions?.();
     if (!locks.deferClaim) await scope.takeClaim();
-    const result = await withFence(
-      () => (isEnded ? undefined : claim?.fence),
+    const result = await withWriteGuard(
+      () => (isEnded ? undefined : claim?.guard),
       () => work(scope),
     );
     failed = false;
@@ -87,7 +87,7 @@ export async function withLocks<T>(
   } catch (error) {
     const isBareAbort = error instanceof CommandInterrupted || /abort/i.test(String(error));
     const { reason } = claimLost.signal;
-    throw claim?.fence?.revoked.reason ?? (isBareAbort && reason instanceof UserError ? reason : error);
+    throw claim?.guard?.revoked.reason ?? (isBareAbort && reason instanceof UserError ? reason : error);
   } finally {
     isEnded = true;
     try {

@@ -1,5 +1,5 @@
 /** Separates a failure of the platform from a failure of this computer to observe it. */
-import { currentFence } from "../command/fence";
+import { currentWriteGuard } from "../command/write-guard";
 import { errorMessage } from "../command/format";
 
 /** Neither a pass nor a failure. The procedure stops and can be resumed. */
@@ -11,12 +11,12 @@ export class NotObserved extends Error {}
  * @throws NotObserved in place of a failure that does not count
  */
 export async function observe<T>(work: () => Promise<T>, attempts = 1): Promise<T> {
-  const fence = currentFence();
-  const lapses = await fence?.countLapses();
+  const guard = currentWriteGuard();
+  const lapses = await guard?.countLapses();
   try {
     return await work();
   } catch (error) {
-    if ((await fence?.countLapses()) === lapses) throw error;
+    if ((await guard?.countLapses()) === lapses) throw error;
     if (attempts > 1) return observe(work, attempts - 1);
     throw new NotObserved(
       `${errorMessage(error)}\nThis computer slept or could not reach Consul meanwhile, so the result is unknown.`,

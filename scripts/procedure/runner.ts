@@ -6,7 +6,7 @@ import type { StepJournal } from "./journal";
 import { withLocks, type ProcedureLockOptions, type LockedWorkContext } from "./lock-lifetime";
 import type { StepReporter } from "./reporter";
 import type { PlannedDowntime, RunnableProcedureStep, ProcedureStepSequence } from "./step";
-import { currentFence } from "../command/fence";
+import { currentWriteGuard } from "../command/write-guard";
 
 /**
  * A procedure's steps, locks and hooks. All hooks run under the locks, and stop the procedure by throwing. Their `step`
@@ -71,7 +71,7 @@ async function runSteps<Result>(
   const timings: StepTiming[] = [];
   let downtime: PlannedDowntime | undefined;
   await runSequence(procedure.steps);
-  await currentFence()?.check();
+  await currentWriteGuard()?.check();
   await procedure.onSuccess?.(scope);
   return timings;
 
@@ -85,14 +85,14 @@ async function runSteps<Result>(
 
   async function runStep(step: RunnableProcedureStep<Result>, id: string): Promise<void> {
     if (journal?.isDone?.(id)) return;
-    await currentFence()?.check();
+    await currentWriteGuard()?.check();
     try {
       if (signal.aborted && !step.uninterruptible) throw new CommandInterrupted(procedure.interruptMessage);
       await procedure.beforeStep?.(id, scope);
       const result = await runAndRecord(step, id);
       await procedure.afterStep?.(id, result);
     } catch (error) {
-      await currentFence()?.check();
+      await currentWriteGuard()?.check();
       await procedure.onFailure?.(id, toError(error));
       throw error;
     }

@@ -55,7 +55,7 @@ export interface StepRunbookText {
   /** The output that an operator sees when the system is healthy. */
   readonly normal: string;
   /** Commands for a manual check. */
-  readonly look: readonly string[];
+  readonly checkCommands: readonly string[];
   /** Actions to take, in order, if the step fails. */
   readonly otherwise: readonly string[];
 }

@@ -15,7 +15,7 @@ import { readFunctionsFolderName } from "../systems/convex/cli";
 import { reviewCommit } from "./commit-review";
 import { reviewContracts, REVIEWED_FOLDERS, type SourceFiles } from "./contract-review";
 import { copyFunctionPackages } from "./function-packages";
-import type { AppCommit } from "./world";
+import type { AppCommit } from "./operations";
 
 /** File beside a commit's functions with the SQL statements that define the backend's Postgres schema. */
 const SQL_SCHEMA_FILE = "postgres-schema.sql";

@@ -12,16 +12,16 @@ import { createGitRunner } from "../systems/app/repository";
 import { createCommandActionFactory, type CommandContext } from "../systems/command-context";
 import { imageLockPath } from "../systems/image-lock";
 import { AppSource } from "./app-source";
-import { createReleaseWorld, releasesFolder, type PlatformReleaseOptions } from "./platform";
+import { createReleaseOperations, releasesFolder, type PlatformReleaseOptions } from "./platform";
 import { ReleaseProcedure, type ReleaseResult } from "./procedure";
-import { formatReleaseHistory, formatReleaseResult } from "./text";
-import type { ReleaseWorld } from "./world";
+import { formatReleaseHistory, formatReleaseResult } from "./format-release";
+import type { ReleaseOperations } from "./operations";
 
 export interface ReleaseCommandDependencies extends CommandIo {
   /** Prompts the operator. Set it to undefined to disable prompts. @default a terminal prompt, if there is a terminal */
   readonly ask?: PlatformReleaseOptions["ask"];
   /** @default the environment's real systems */
-  readonly createWorld?: (context: CommandContext, options: PlatformReleaseOptions) => ReleaseWorld;
+  readonly createOperations?: (context: CommandContext, options: PlatformReleaseOptions) => ReleaseOperations;
 }
 
 interface Flags extends BuildFlags {
@@ -32,7 +32,7 @@ interface Flags extends BuildFlags {
 
 interface OpenedRelease {
   readonly procedure: ReleaseProcedure;
-  readonly world: ReleaseWorld;
+  readonly operations: ReleaseOperations;
   readonly source: AppSource;
 }
 
@@ -48,7 +48,7 @@ Exit status: ${EXIT_CODES}.`;
 const INTERRUPT_NOTICE = "interrupted: stopping at the next safe point. Nothing is rolled back";
 
 export function releaseCommand(environment: () => Environment, io: ReleaseCommandDependencies = {}): Command {
-  const { createWorld = createReleaseWorld } = io;
+  const { createOperations = createReleaseOperations } = io;
   const terminal = "ask" in io ? io.ask : process.stdin.isTTY ? promptLine : undefined;
   const run = createCommandActionFactory(environment, io, { interrupt: { notice: () => INTERRUPT_NOTICE } });
 
@@ -64,11 +64,17 @@ export function releaseCommand(environment: () => Environment, io: ReleaseComman
     });
     if (!flags.yes && !terminal)
       throw new Error("there is no terminal to ask for confirmation, so nothing was changed.\nFix: add --yes");
-    const world = createWorld(context, { ...flags, source, ask: flags.yes ? undefined : terminal });
+    const operations = createOperations(context, { ...flags, source, ask: flags.yes ? undefined : terminal });
     const author = { at: now().toISOString(), by: `${userInfo().username}@${hostname()}` };
     const reporter = createLogReporter(write);
-    const procedure = new ReleaseProcedure(world, { author, gvfx: gvfxInvocation(env.name), write, reporter, signal });
-    return { procedure, world, source };
+    const procedure = new ReleaseProcedure(operations, {
+      author,
+      gvfx: gvfxInvocation(env.name),
+      write,
+      reporter,
+      signal,
+    });
+    return { procedure, operations, source };
   };
 
   const command = declareExitCodes(new Command("release"), { meanings: EXIT_CODES })
@@ -84,8 +90,8 @@ export function releaseCommand(environment: () => Environment, io: ReleaseComman
     .addHelpText("after", HELP);
   addBuildOptions(command).action(
     run(async (context, revision: string | undefined, flags: Flags) => {
-      const { procedure, world, source } = open(context, flags);
-      const { pending } = await world.history.read();
+      const { procedure, operations, source } = open(context, flags);
+      const { pending } = await operations.history.read();
       // An unfinished release can be resumed without a checkout, because its images and functions exist.
       const named = revision === undefined || (revision.length >= 7 && pending?.commit?.startsWith(revision));
       if (pending && named && findCheckout(context, flags) === undefined)
@@ -107,7 +113,7 @@ export function releaseCommand(environment: () => Environment, io: ReleaseComman
         environment,
         io,
       )(async (context) => {
-        const history = await open(context, { yes: true }).world.history.read();
+        const history = await open(context, { yes: true }).operations.history.read();
         context.printResult(history, () => formatReleaseHistory(history));
       }),
     );

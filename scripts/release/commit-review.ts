@@ -2,7 +2,7 @@
 import { pluralize } from "../command/format";
 import { formatTruncatedList } from "../health/acceptance/result";
 import { abbreviateCommit } from "../systems/app/release-history";
-import type { AppCommit } from "./world";
+import type { AppCommit } from "./operations";
 
 /** Runs git in the app's checkout. */
 type CheckoutGit = (...args: string[]) => Promise<string>;

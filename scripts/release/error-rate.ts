@@ -5,7 +5,7 @@ import { errorMessage } from "../command/format";
 import { fail, inconclusive, pass, type CheckOutcome } from "../command/outcome";
 import { pollUntil, type PollOptions } from "../command/poll";
 import type { RequestCounts, RequestCountsByService } from "../systems/app/gateway";
-import type { Report } from "./world";
+import type { Report } from "./operations";
 import { NotObserved } from "../procedure/observe";
 
 const SERVICES: readonly GatewayService[] = ["api", "frontend", "rl-service"];

@@ -6,7 +6,7 @@ import { ConvexInstance } from "../systems/convex/instance";
 import type { CommandContext } from "../systems/command-context";
 import type { ConvexAdminAccess } from "../systems/convex/access";
 import type { AppSource } from "./app-source";
-import type { ReleaseWorld } from "./world";
+import type { ReleaseOperations } from "./operations";
 
 /** The size from which Convex's own CLI asks before it deletes an index. */
 const LARGE_TABLE_DOCUMENTS = 100_000;
@@ -15,7 +15,7 @@ export function createFunctionOperations(
   convex: ConvexAdminAccess,
   source: AppSource,
   { variables, write, signal }: CommandContext,
-): Pick<ReleaseWorld, "fetchFunctions" | "listSchemaChanges" | "reviewFunctions" | "deployFunctions"> {
+): Pick<ReleaseOperations, "fetchFunctions" | "listSchemaChanges" | "reviewFunctions" | "deployFunctions"> {
   return {
     fetchFunctions: (functions) => source.fetchFunctions(functions),
     listSchemaChanges: (from, to) => source.listSchemaChanges(from, to),

@@ -18,7 +18,7 @@ import { formatImageSource, type AppImages } from "../systems/app/release-histor
 import type { Connection } from "../systems/connection";
 import { DockerClient } from "../systems/docker";
 import type { RegistryClient } from "../systems/registry";
-import type { Report } from "./world";
+import type { Report } from "./operations";
 
 /** Local tag of the newest release's images. It keeps their layers as the build cache, and leaves older ones prunable. */
 const CACHE_TAG = "gvfx-release";

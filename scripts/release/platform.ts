@@ -44,7 +44,7 @@ import { ReleaseImages } from "./images";
 import { listBaselineFailures } from "./market-data-checks";
 import { pullImages } from "./pull";
 import { checkWorkerStable, WORKER_STABLE } from "./worker-checks";
-import type { ReleaseWorld } from "./world";
+import type { ReleaseOperations } from "./operations";
 import { observe } from "../procedure/observe";
 
 /** Gives each service 16 probes on an idle platform. */
@@ -66,7 +66,7 @@ export const releasesFolder = (environment: string): string => join(".gvfx", env
 const toLockEntries = (images: AppImages): Map<ImageRole, LockedImage> =>
   new Map(APP_IMAGE_ROLES.map((role) => [role, images[role]]));
 
-export function createReleaseWorld(context: CommandContext, options: PlatformReleaseOptions): ReleaseWorld {
+export function createReleaseOperations(context: CommandContext, options: PlatformReleaseOptions): ReleaseOperations {
   const { env, connection, write, logError, signal } = context;
   const { source, ask } = options;
   const gvfx = gvfxInvocation(env.name);
@@ -159,7 +159,7 @@ export function createReleaseWorld(context: CommandContext, options: PlatformRel
         [applied, deployBegan] = [true, Date.now()];
         return beforeApply();
       };
-      const askWithWarnings =
+      const promptWithWarnings =
         confirm && ask
           ? (question: string): Promise<string> => {
               for (const warning of warnings) write(`Warning: ${warning}`);
@@ -170,7 +170,7 @@ export function createReleaseWorld(context: CommandContext, options: PlatformRel
         terraform,
         synthesize: synthesizeCached,
         lackedSecrets: (_, jobs) => describeMissingSecrets(connection, jobs),
-        ask: askWithWarnings,
+        ask: promptWithWarnings,
         async underClaim(_, apply) {
           await begin();
           await apply(trackDowntime);
@@ -183,7 +183,7 @@ export function createReleaseWorld(context: CommandContext, options: PlatformRel
       });
       if (!approved || applied) return approved;
       // Terraform has nothing to confirm, but the functions may change.
-      if (askWithWarnings && !isYes(await askWithWarnings("Deploy the Convex functions? [y/N] "))) return false;
+      if (promptWithWarnings && !isYes(await promptWithWarnings("Deploy the Convex functions? [y/N] "))) return false;
       await begin();
       return true;
     },

@@ -28,9 +28,9 @@ import {
   type PendingRelease,
 } from "./history";
 import { findRegressions, isInBaseline } from "./market-data-checks";
-import type { AppCommit, ReleaseWorld, Report } from "./world";
+import type { AppCommit, ReleaseOperations, Report } from "./operations";
 import { ProblemError } from "../../contracts/problem";
-import { currentFence } from "../command/fence";
+import { currentWriteGuard } from "../command/write-guard";
 import { NotObserved, observe } from "../procedure/observe";
 
 /** Length at which the reason for a rollback is cut in the history. */
@@ -69,35 +69,35 @@ export class ReleaseProcedure {
   private readonly warnings: string[] = [];
 
   constructor(
-    private readonly world: ReleaseWorld,
+    private readonly operations: ReleaseOperations,
     private readonly context: ReleaseContext,
   ) {}
 
   /** Builds and releases a commit. It replaces an unfinished release of another commit. */
   async release(wanted: AppCommit): Promise<ReleaseResult> {
-    const { world } = this;
+    const { operations } = this;
     const { commit, subject } = wanted;
     const before = await this.step("Check the platform and the commit", async () => {
       const serving = await this.loadHistory();
-      this.warn(await world.reviewCommit(wanted, serving.commit));
-      await world.checkPlatform();
+      this.warn(await operations.reviewCommit(wanted, serving.commit));
+      await operations.checkPlatform();
       await this.reviewFunctions(commit, serving);
       return serving.images;
     });
     // Take the claim after the build and the pull, which can take hours and must not block an emergency.
     const images = await this.step(`Prepare the images of ${abbreviateCommit(commit)}`, (report) =>
-      world.prepareImages(commit, before, report),
+      operations.prepareImages(commit, before, report),
     );
     const changed = APP_IMAGE_ROLES.filter((role) => images[role].digest !== before[role].digest);
     this.context.write(`Changed images: ${changed.join(", ") || "none"}`);
     await this.pull(images);
     return this.underClaim(async (serving) => {
       const { pending } = this.history;
-      await world.fetchFunctions(serving.functions);
+      await operations.fetchFunctions(serving.functions);
       // An unfinished release has passed no check, so its error rates must not be the baseline.
       const baseline = pending
         ? (pending.baseline ?? HEALTHY_BASELINE)
-        : await this.step("Measure the running release", () => world.measureBaseline());
+        : await this.step("Measure the running release", () => operations.measureBaseline());
       const id = nextReleaseId(this.history);
       const release = { id, commit, subject, images, functions: commit, previous: serving.id, ...this.context.author };
       return this.deployOrRevert({ ...release, kind: "release", baseline }, serving);
@@ -136,7 +136,7 @@ export class ReleaseProcedure {
   }
 
   private async deployOrRevert(release: PendingRelease, serving: Release): Promise<ReleaseResult> {
-    const { world, context } = this;
+    const { operations, context } = this;
     let warnings: string[];
     try {
       if (!(await observe(() => this.deploy(release)))) return { outcome: "declined" };
@@ -144,7 +144,7 @@ export class ReleaseProcedure {
     } catch (error) {
       // Before the approval, a rollback would apply a plan that nobody has seen.
       if (context.signal.aborted || !this.began || error instanceof NotObserved) throw error;
-      await currentFence()?.check();
+      await currentWriteGuard()?.check();
       context.write(
         `${formatRelease(release)} failed: ${errorMessage(error)}\nRolling back to ${formatRelease(serving)}`,
       );
@@ -158,7 +158,7 @@ export class ReleaseProcedure {
     }
     // Without a claim, only this write shows that no newer release has pinned its images.
     await this.save(this.history);
-    world.pinImages(release.images);
+    operations.pinImages(release.images);
     await this.save(finishRelease(this.history, "deployed"));
     return { outcome: "released", serving: findServingRelease(this.history)!, warnings };
   }
@@ -166,12 +166,12 @@ export class ReleaseProcedure {
   /** Deploys the functions first, because the new app may call functions that the old one lacks. */
   private deploy(release: PendingRelease): Promise<boolean> {
     return this.step("Deploy the Convex functions and the app stack", (report) =>
-      this.world.deployApp(release.images, {
+      this.operations.deployApp(release.images, {
         confirm: true,
         warnings: this.warnings,
         beforeApply: async () => {
           await this.begin(release);
-          await this.world.deployFunctions(release.functions, report);
+          await this.operations.deployFunctions(release.functions, report);
         },
       }),
     );
@@ -179,11 +179,11 @@ export class ReleaseProcedure {
 
   /** @returns the checks that did not pass before the release either @throws Error if the release is worse */
   private async verify({ images }: Release, baseline: ReleaseBaseline): Promise<string[]> {
-    const { world } = this;
+    const { operations } = this;
     const warnings: string[] = [];
-    await observe(() => this.step("Check the allocations", () => world.waitForImages(images)), CHECK_ATTEMPTS);
+    await observe(() => this.step("Check the allocations", () => operations.waitForImages(images)), CHECK_ATTEMPTS);
     await this.step("Watch the error rate and the worker", async (report) => {
-      const { verdict, detail } = await world.watchErrorRate(baseline, report);
+      const { verdict, detail } = await operations.watchErrorRate(baseline, report);
       if (verdict === "fail") throw new Error(detail);
       if (verdict === "inconclusive") warnings.push(detail);
       return detail;
@@ -204,24 +204,24 @@ export class ReleaseProcedure {
    * @param pending the rollback, or the failed release that is reverted
    */
   private async restore(pending: PendingRelease, target: Release, confirm: boolean): Promise<ReleaseResult> {
-    const { world } = this;
-    await world.fetchFunctions(target.functions);
+    const { operations } = this;
+    await operations.fetchFunctions(target.functions);
     await this.prepareRollback(target, confirm);
     const approved = await this.step("Restore the app stack", () =>
-      world.deployApp(target.images, {
+      operations.deployApp(target.images, {
         confirm,
         warnings: this.warnings,
         beforeApply: async () => {
           if (confirm) await this.begin(pending);
-          await currentFence()?.check();
-          world.pinImages(target.images);
+          await currentWriteGuard()?.check();
+          operations.pinImages(target.images);
         },
       }),
     );
     if (!approved) return { outcome: "declined" };
-    await this.step("Check the allocations", () => world.waitForImages(target.images));
+    await this.step("Check the allocations", () => operations.waitForImages(target.images));
     await this.step("Restore the Convex functions", (report) =>
-      world.deployFunctions(target.functions, report).catch((error: unknown) => {
+      operations.deployFunctions(target.functions, report).catch((error: unknown) => {
         throw new Error(
           `the images are restored, but Convex still runs the newer functions: ${errorMessage(error)}\n` +
             "Convex refuses a schema that the stored documents do not match. In that case, release a commit whose schema accepts them.",
@@ -238,13 +238,13 @@ export class ReleaseProcedure {
 
   /** @param isManual false for the rollback of a failed release, whose predecessor's images the nodes have just run */
   private async prepareRollback(target: Release, isManual: boolean): Promise<void> {
-    const { world, history } = this;
+    const { operations, history } = this;
     const running = [findServingRelease(history)!, ...(history.pending ? [history.pending] : [])];
     const changes = new Set<string>();
     for (const { functions } of running.filter((release) => release.functions !== target.functions))
       try {
-        await world.fetchFunctions(functions);
-        for (const change of world.listSchemaChanges(functions, target.functions)) changes.add(change);
+        await operations.fetchFunctions(functions);
+        for (const change of operations.listSchemaChanges(functions, target.functions)) changes.add(change);
       } catch (error) {
         changes.add(`the schemas were not compared: ${errorMessage(error).split("\n")[0]}`);
       }
@@ -255,20 +255,26 @@ export class ReleaseProcedure {
     if (!isManual) return;
     // Nothing that can fail here may prevent a rollback.
     const toWarning = (error: unknown): void => this.warn([errorMessage(error).split("\n")[0]]);
-    if (changes.size > 0) await world.reviewFunctions(target.functions).then((found) => this.warn(found), toWarning);
+    if (changes.size > 0)
+      await operations.reviewFunctions(target.functions).then((found) => this.warn(found), toWarning);
     await this.pull(target.images).catch(toWarning);
     this.context.signal.throwIfAborted();
   }
 
   private async reviewFunctions(functions: string, serving: Release): Promise<void> {
-    const { world } = this;
-    await world.fetchFunctions(serving.functions);
-    await world.fetchFunctions(functions);
-    this.warn([...world.listSchemaChanges(serving.functions, functions), ...(await world.reviewFunctions(functions))]);
+    const { operations } = this;
+    await operations.fetchFunctions(serving.functions);
+    await operations.fetchFunctions(functions);
+    this.warn([
+      ...operations.listSchemaChanges(serving.functions, functions),
+      ...(await operations.reviewFunctions(functions)),
+    ]);
   }
 
   private async pull(images: AppImages): Promise<void> {
-    this.warn(await this.step("Pull the images onto the nodes", (report) => this.world.pullImages(images, report)));
+    this.warn(
+      await this.step("Pull the images onto the nodes", (report) => this.operations.pullImages(images, report)),
+    );
   }
 
   private warn(warnings: readonly string[]): void {
@@ -280,7 +286,7 @@ export class ReleaseProcedure {
   private async smoke(baseline: ReleaseBaseline | undefined, after: "release" | "rollback"): Promise<CheckResult[]> {
     let failing: CheckResult[] = [];
     await this.step("Run the smoke checks", async () => {
-      const checks = await this.world.runSmokeChecks(baseline?.failingChecks ?? [], after);
+      const checks = await this.operations.runSmokeChecks(baseline?.failingChecks ?? [], after);
       failing = checks.filter(({ outcome }) => outcome.verdict !== "pass");
       return `${checks.length - failing.length} of ${checks.length} passed`;
     });
@@ -294,7 +300,7 @@ export class ReleaseProcedure {
       const { pending } = this.history;
       return pending && `${formatRelease(pending)} is unfinished.\nFix: ${formatResumeHint(pending, gvfx)}`;
     };
-    return this.world.underClaim(async () => {
+    return this.operations.underClaim(async () => {
       const serving = await this.loadHistory();
       try {
         const result = await work(serving);
@@ -313,9 +319,9 @@ export class ReleaseProcedure {
 
   /** @returns the release that was last deployed completely */
   private async loadHistory(): Promise<Release> {
-    const { world, context } = this;
-    const [stored, images] = await Promise.all([world.history.read(), world.readDeployedImages()]);
-    this.history = recordDeployedImages(stored, images, world.findDataMoveFunctions(), context.author);
+    const { operations, context } = this;
+    const [stored, images] = await Promise.all([operations.history.read(), operations.readDeployedImages()]);
+    this.history = recordDeployedImages(stored, images, operations.findDataMoveFunctions(), context.author);
     return findServingRelease(this.history)!;
   }
 
@@ -328,7 +334,7 @@ export class ReleaseProcedure {
   /** Stores the history. A failed write may have been applied, so a begun release counts as unfinished in either case. */
   private async save(history: ReleaseHistory): Promise<void> {
     if (history.pending) this.history = history;
-    await this.world.history.write(history);
+    await this.operations.history.write(history);
     this.history = history;
   }
 

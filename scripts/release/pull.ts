@@ -5,7 +5,7 @@ import { Duration } from "../../contracts/units";
 import { pollUntil, type PollOptions } from "../command/poll";
 import type { NomadApi } from "../systems/nomad/api";
 import { formatTaskEvent, type AllocationListEntry } from "../systems/nomad/schemas";
-import type { Report } from "./world";
+import type { Report } from "./operations";
 
 /** Nomad evaluates a job within seconds. */
 const PLACEMENT_TIMEOUT = Duration.minutes(1);

@@ -13,7 +13,7 @@ import { createTradingHaltClients, type TradingHaltClients } from "./access";
 import { saveTradingCommand } from "./emergency/save";
 import { haltTrading, readTradingState, resumeTrading, type HaltTimeouts } from "./operations";
 import { haltExitCode, judgeTradingHalt, resumeExitCode, statusExitCode, type TradingHaltState } from "./state";
-import { formatHaltResult, formatResumeResult, formatTradingStatus } from "./text";
+import { formatHaltResult, formatResumeResult, formatTradingStatus } from "./format-halt";
 import { formatAgentStatus, type AgentStatus } from "./agent";
 import { findPositionFaults, formatPositions, listUnreadPositions, type PositionsStatus } from "./positions";
 

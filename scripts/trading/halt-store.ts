@@ -43,11 +43,13 @@ export function createConsulHaltStore(connection: Pick<Connection, "env" | "cons
     const { token, transport } = connection.consul();
     return new ConsulCluster([address], token, { ...transport, signal });
   };
-  const askAny = async <T>(ask: (consul: ConsulCluster) => Promise<T>): Promise<{ address: string; value: T }> => {
+  const queryAnyServer = async <T>(
+    query: (consul: ConsulCluster) => Promise<T>,
+  ): Promise<{ address: string; value: T }> => {
     const deadline = AbortSignal.timeout(READ_TIMEOUT.milliseconds);
     const attempts = connection.consul().addresses.map((address) => async (signal: AbortSignal) => ({
       address,
-      value: await ask(server(address, AbortSignal.any([signal, deadline]))),
+      value: await query(server(address, AbortSignal.any([signal, deadline]))),
     }));
     return runHedgedAttempts(attempts, HEDGE_AFTER.milliseconds).catch(({ errors }: AggregateError) => {
       const denied = errors.find((error) => error instanceof ConsulKeyAccessDenied);
@@ -56,7 +58,7 @@ export function createConsulHaltStore(connection: Pick<Connection, "env" | "cons
     });
   };
   const read = async (): Promise<{ address: string; entry: ConsulKvEntry | undefined; stored: StoredHalt }> => {
-    const { address, value } = await askAny((consul) =>
+    const { address, value } = await queryAnyServer((consul) =>
       Promise.all([consul.read(tradingHalt), consul.read(`${evidence}/data-move`)]),
     );
     const [entry, move] = value;
@@ -76,9 +78,9 @@ export function createConsulHaltStore(connection: Pick<Connection, "env" | "cons
       };
       return retry(updateOnce, { attempts: UPDATE_ATTEMPTS, signal: deadline });
     },
-    readTraffic: async () => (await askAny((consul) => consul.read(traffic))).value?.value,
+    readTraffic: async () => (await queryAnyServer((consul) => consul.read(traffic))).value?.value,
     async listHealthyGateways() {
-      const { value } = await askAny((consul) =>
+      const { value } = await queryAnyServer((consul) =>
         consul.serviceInstances(serviceName("api"), "the gateways' health", { passing: true }),
       );
       return value.map(({ Service, Node }) => Service.Address || Node.Address);

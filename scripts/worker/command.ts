@@ -18,7 +18,7 @@ import { createWorkerLeaseClients, leaseCommandHints, type WorkerLeaseClients } 
 import { LEGACY_STOPPED_FLAG } from "./legacy-stop-guard";
 import { readLease } from "./read-lease";
 import { CUTOVER_SIDES, type CutoverSide } from "../systems/sides";
-import { formatLeaseAlarm, formatHandoverResult, formatLeaseStatus } from "./text";
+import { formatLeaseAlarm, formatHandoverResult, formatLeaseStatus } from "./format-lease";
 
 interface LeaseDependencies extends CommandIo {
   /** Creates the clients for the lease. @default the environment's real clients */

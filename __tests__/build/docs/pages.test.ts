@@ -20,13 +20,13 @@ const { foundation } = synthesizeStacks(environment);
 test("generated pages are up to date, and a stale one is reported", async () => {
   const pages = await renderDocs(createProgram(() => environment));
   for (const { file, text } of pages) expect(read(file)).toBe(text);
-  const complaints: string[] = [];
-  const logError = (text: string): void => void complaints.push(text);
+  const errorLines: string[] = [];
+  const logError = (text: string): void => void errorLines.push(text);
   const check = docsCommand(async () => [...pages, { file: "docs/new.md", text: "# New\n" }], { logError });
   await parsed(check, ["--check"], logError);
   const status = process.exitCode;
   process.exitCode = undefined;
-  expectTranscript("docs", ["--check"], { written: "", complained: complaints.join("\n"), status });
+  expectTranscript("docs", ["--check"], { written: "", errorOutput: errorLines.join("\n"), status });
 });
 
 test("each address that docs/reference/foundation.md names is in the synthesized stack", () => {

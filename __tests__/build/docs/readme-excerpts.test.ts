@@ -9,7 +9,7 @@ import { reviewCommand } from "../../../scripts/deploy/review/command";
 import { declareStacks } from "../../../synth";
 import { parsed } from "../../command/parsed";
 import { colocated } from "../../environments/colocated";
-import { somebodys } from "../../environments/somebody";
+import { withRealMachines } from "../../environments/somebody";
 
 const readme = readFileSync("README.md", "utf8");
 const blocks = [...readme.matchAll(/```\w+\r?\n([^]*?)```/g)].map(([, block]) => block);
@@ -24,7 +24,7 @@ function findBlock(text: string): string {
 
 /** Evaluates the lines of an environment file in the block that contains `text`. */
 const readFields = (text: string) => new Function(`return {${findBlock(text)}}`)() as Record<string, unknown>;
-const parseWith = (fields: object) => parseEnvironment("production", somebodys({ ...colocated, ...fields }));
+const parseWith = (fields: object) => parseEnvironment("production", withRealMachines({ ...colocated, ...fields }));
 
 function synthesize(name: string, fields: object): App {
   const app = new App({ outdir: join(folder, name), stackTraces: false });

@@ -34,13 +34,13 @@ let folder: string;
 let now: number;
 let workerReport: ReportReading;
 let output: string[];
-let complaints: string[];
+let errorLines: string[];
 beforeEach(async () => {
   platform = await startPlatform();
   folder = mkdtempSync(join(tmpdir(), "gvfx-coverage-"));
   now = Date.now();
   workerReport = undefined;
-  [output, complaints] = [[], []];
+  [output, errorLines] = [[], []];
 });
 afterEach(async () => {
   await platform.close();
@@ -79,7 +79,7 @@ const transcript = (words: string, scene = "", changing: readonly (readonly [str
   expectTranscript(
     `data ${words.split(" ")[0]}`,
     words.split(" ").slice(1),
-    { written: output.join("\n"), complained: complaints.join("\n"), status: process.exitCode },
+    { written: output.join("\n"), errorOutput: errorLines.join("\n"), status: process.exitCode },
     [
       ...changing,
       [folder, ".gvfx/lab/data"],
@@ -96,7 +96,7 @@ const transcript = (words: string, scene = "", changing: readonly (readonly [str
 async function gvfx(words: string, io: BackfillDependencies = {}): Promise<string> {
   const commands = backfillCommands(() => env, {
     write: (text) => output.push(text),
-    logError: (text) => complaints.push(text),
+    logError: (text) => errorLines.push(text),
     progress: silentProgress,
     folder: () => folder,
     access: async (_env, _side, signal) => ({
@@ -113,7 +113,7 @@ async function gvfx(words: string, io: BackfillDependencies = {}): Promise<strin
     .exitOverride()
     .configureOutput({ writeErr: () => undefined });
   // This test has no Consul in which to take a claim.
-  await parsed(command, name === "backfill" ? [...args, "--yes"] : args, (text) => void complaints.push(text));
+  await parsed(command, name === "backfill" ? [...args, "--yes"] : args, (text) => void errorLines.push(text));
   return output.at(-1) ?? "";
 }
 
@@ -283,7 +283,7 @@ describe("backfill", () => {
     platform.network.push("swallowed");
     await gvfx("backfill --pairs BTC-USDT", { wait });
     transcript("backfill --pairs BTC-USDT", "interrupted");
-    [output, complaints] = [[], []];
+    [output, errorLines] = [[], []];
     await gvfx("backfill --pairs BTC-USDT", quick());
     transcript("backfill --pairs BTC-USDT", "after an interruption");
     expect(readdirSync(join(folder, "backfill")).filter((name) => name.endsWith(".pid"))).toEqual([]);

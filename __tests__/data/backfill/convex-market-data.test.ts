@@ -12,14 +12,14 @@ type Args = Record<string, unknown> & { readonly start?: string; readonly limit:
 
 function calls(
   query: (path: string, args: Args, adminKey: string | undefined) => unknown,
-): ConvexQueryClient & { readonly asked: string[] } {
-  const asked: string[] = [];
+): ConvexQueryClient & { readonly requested: string[] } {
+  const requested: string[] = [];
   return {
-    asked,
+    requested,
     address: "http://convex.test",
     clockAhead: async () => 0,
     query: async (path, args, { adminKey } = {}) => {
-      asked.push(path);
+      requested.push(path);
       return query(path, args as Args, adminKey);
     },
   };
@@ -116,7 +116,7 @@ describe("a table that is too large for the app's own query", () => {
     expect(btc.length + eth.length).toBe(300);
     // One page of 500 rows covers the whole window. The second pair needs no request, and the refused query is not
     // retried.
-    expect(convex.asked).toEqual(["data:query", "_system/cli/tableData:default"]);
+    expect(convex.requested).toEqual(["data:query", "_system/cli/tableData:default"]);
   });
 
   test("is reported without the admin key, naming both the refused query and the missing key", async () => {

@@ -7,26 +7,29 @@ import { environment } from "../../jobs/worked-example";
 const runs = { lockRuns: async () => [] };
 
 function data(...answers: readonly (readonly string[])[]) {
-  const asked: string[] = [];
-  const ask = async (sql: string) => answers[asked.push(sql) - 1] ?? [];
-  return { asked, market: createPostgresMarketDataReader({ address: "here", query: ask }, ["BTC-USDT", "O'X"], runs) };
+  const requested: string[] = [];
+  const ask = async (sql: string) => answers[requested.push(sql) - 1] ?? [];
+  return {
+    requested,
+    market: createPostgresMarketDataReader({ address: "here", query: ask }, ["BTC-USDT", "O'X"], runs),
+  };
 }
 
 test("one query returns a feed's times for all pairs; a different point in time needs another query", async () => {
-  const { asked, market } = data(["BTC-USDT|1000", "O'X|1500", "BTC-USDT|2000"], ["BTC-USDT|2000"]);
+  const { requested, market } = data(["BTC-USDT|1000", "O'X|1500", "BTC-USDT|2000"], ["BTC-USDT|2000"]);
   const times = [await market.times("ticker", "BTC-USDT", 500), await market.times("ticker", "O'X", 500)];
-  expect([times, asked.length]).toEqual([[[1000, 2000], [1500]], 1]);
+  expect([times, requested.length]).toEqual([[[1000, 2000], [1500]], 1]);
   expect(await market.times("ticker", "BTC-USDT", 1_500)).toEqual([2000]);
-  expect(asked[1]).toMatch(
+  expect(requested[1]).toMatch(
     /FROM bingx_tickers WHERE pair IN \('BTC-USDT', 'O''X'\) AND captured_at >= to_timestamp\(1.5\)/,
   );
 });
 
 test("reads candles by interval, with their first and last times", async () => {
-  const { asked, market } = data(["BTC-USDT|1000"], [], ["1000|61000"], ["|"]);
+  const { requested, market } = data(["BTC-USDT|1000"], [], ["1000|61000"], ["|"]);
   expect(await market.openTimes("BTC-USDT", "1m", 0)).toEqual([1000]);
   expect(await market.openTimes("BTC-USDT", "1h", 0)).toEqual([]);
-  expect(asked.map((sql) => /interval = '(\w+)'/.exec(sql)?.[1])).toEqual(["1m", "1h"]);
+  expect(requested.map((sql) => /interval = '(\w+)'/.exec(sql)?.[1])).toEqual(["1m", "1h"]);
   expect(await market.edges("BTC-USDT", "1m")).toEqual({ oldest: 1000, newest: 61000 });
   expect(await market.edges("BTC-USDT", "1m")).toEqual({ oldest: undefined, newest: undefined });
 });

@@ -114,10 +114,10 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
     calls: (address: string) => ConvexQueryClient = createConvexQueryClient,
   ): Promise<T> {
     const output: string[] = [];
-    const complaints: string[] = [];
+    const errorLines: string[] = [];
     const commands = backfillCommands(() => env, {
       write: (text) => output.push(text),
-      logError: (text) => complaints.push(text),
+      logError: (text) => errorLines.push(text),
       progress: silentProgress,
       folder: () => folder,
       access: async () => ({
@@ -132,8 +132,8 @@ describeWithBun("backfill and coverage with the doubles as processes", () => {
     // This test has no Consul in which to take a claim.
     if (name === "backfill") args.push("--yes");
     await commands.find((command) => command.name() === name)!.parseAsync([...args, "--json"], { from: "user" });
-    if (complaints.some((text) => !text.startsWith("the claims cannot be read")))
-      throw new Error(complaints.join("\n"));
+    if (errorLines.some((text) => !text.startsWith("the claims cannot be read")))
+      throw new Error(errorLines.join("\n"));
     return JSON.parse(output.at(-1)!) as T;
   }
   const failing = ({ cells }: CoverageReport): string[] =>

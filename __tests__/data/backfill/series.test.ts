@@ -13,10 +13,10 @@ function opens(count: number, without: readonly number[] = [], step = MINUTE): n
 
 describe("candles", () => {
   const window = { from: BEGIN, now: BEGIN + 120 * MINUTE + 30_000 };
-  const look = (times: readonly number[], lateMs = 2 * MINUTE) => analyzeCandleSeries("1m", times, window, lateMs);
+  const check = (times: readonly number[], lateMs = 2 * MINUTE) => analyzeCandleSeries("1m", times, window, lateMs);
 
   test("a complete window has no gap, and its bounds are reported", () => {
-    expect(look(opens(121))).toMatchObject({
+    expect(check(opens(121))).toMatchObject({
       interval: "1m",
       rows: 121,
       missing: 0,
@@ -30,7 +30,7 @@ describe("candles", () => {
   test("each candle removed from the middle counts as missing once, and the gaps give its position", () => {
     fc.assert(
       fc.property(fc.uniqueArray(fc.integer({ min: 1, max: 119 }), { maxLength: 60 }), (taken) => {
-        const series = look(opens(121, taken));
+        const series = check(opens(121, taken));
         expect(series.missing).toBe(taken.length);
         const runs = [...taken]
           .sort((a, b) => a - b)
@@ -49,13 +49,13 @@ describe("candles", () => {
     fc.assert(
       fc.property(fc.shuffledSubarray(opens(121)), fc.integer({ min: 0, max: 20 }), (subset, twice) => {
         const doubled = [...subset, ...subset.slice(0, twice)];
-        expect(look(doubled)).toEqual(look([...subset].sort((a, b) => a - b)));
+        expect(check(doubled)).toEqual(check([...subset].sort((a, b) => a - b)));
       }),
     );
   });
 
   test("candles missing at the window's start count, and earlier ones do not", () => {
-    expect(look(opens(121, [0, 1, 2]))).toMatchObject({
+    expect(check(opens(121, [0, 1, 2]))).toMatchObject({
       missing: 3,
       gapCount: 1,
       gaps: [{ from: "2026-01-01T00:00:00.000Z", to: "2026-01-01T00:03:00.000Z", missing: 3 }],
@@ -68,16 +68,16 @@ describe("candles", () => {
 
   test("the newest closed candle may be late by the allowed delay, but no more", () => {
     // The 02:00 candle is open. The 01:59 candle closed 30 s ago, 01:58 closed 90 s ago, and 01:57 closed 150 s ago.
-    expect(look(opens(120)).missing).toBe(0);
-    expect(look(opens(119)).missing).toBe(0);
-    expect(look(opens(118))).toMatchObject({
+    expect(check(opens(120)).missing).toBe(0);
+    expect(check(opens(119)).missing).toBe(0);
+    expect(check(opens(118))).toMatchObject({
       missing: 2,
       gaps: [{ from: "2026-01-01T01:57:00.000Z", to: "2026-01-01T02:00:30.000Z" }],
     });
   });
 
   test("an empty table is missing every candle", () => {
-    expect(look([])).toMatchObject({ rows: 0, missing: 120, gapCount: 1, oldest: undefined, newest: undefined });
+    expect(check([])).toMatchObject({ rows: 0, missing: 120, gapCount: 1, oldest: undefined, newest: undefined });
   });
 
   test("consecutive months have no gap, and a skipped month is a gap", () => {
@@ -116,7 +116,7 @@ describe("candles", () => {
       gaps: [{ from: "2026-01-01T00:49:00.000Z", missing: 1 }],
       holes: [{ missing: 2 }, { from: "2026-01-01T00:49:00.000Z", missing: 2 }],
     });
-    expect(look(opens(121, [50]))).not.toHaveProperty("holes");
+    expect(check(opens(121, [50]))).not.toHaveProperty("holes");
   });
 
   test("weekly and three-day candles need not be aligned with the Unix epoch", () => {

@@ -24,7 +24,7 @@ let root: string;
 let seconds: number;
 let supervisor: StreamSupervisor;
 let mirrorProblem: string | undefined;
-let world: {
+let fixture: {
   down: "nomad" | undefined;
   jobs: ReturnType<typeof job>[];
   published: StreamStatus[];
@@ -70,14 +70,14 @@ beforeEach(async () => {
   seconds = 0;
   mirrorProblem = undefined;
   const jobs = [job("gvfx-backup"), job("gvfx-backup-stream"), job("gvfx-postgres")];
-  world = { down: undefined, jobs, published: [], forced: [] };
+  fixture = { down: undefined, jobs, published: [], forced: [] };
   server = createServer(async (request, response) => {
     const { pathname, searchParams } = new URL(request.url!, "http://double");
     const body = await text(request);
-    if (world.down) response.statusCode = 503;
-    else if (pathname === `/v1/var/${STREAM_STATUS_VARIABLE}`) world.published.push(JSON.parse(body).Items);
-    else if (pathname === "/v1/job/gvfx-backup/periodic/force") world.forced.push(seconds);
-    else response.write(JSON.stringify(world.jobs.filter(({ ID }) => ID.startsWith(searchParams.get("prefix")!))));
+    if (fixture.down) response.statusCode = 503;
+    else if (pathname === `/v1/var/${STREAM_STATUS_VARIABLE}`) fixture.published.push(JSON.parse(body).Items);
+    else if (pathname === "/v1/job/gvfx-backup/periodic/force") fixture.forced.push(seconds);
+    else response.write(JSON.stringify(fixture.jobs.filter(({ ID }) => ID.startsWith(searchParams.get("prefix")!))));
     response.end();
   }).listen(0, "127.0.0.1");
   await once(server, "listening");
@@ -96,9 +96,9 @@ describe("the status", () => {
       if (seconds === 2) write(`a/${STREAM_FILES.base}`, "run");
       return supervisor.publishStatus();
     });
-    const times = world.published.map(({ reportedAt }) => (Date.parse(reportedAt!) - START) / 1000);
+    const times = fixture.published.map(({ reportedAt }) => (Date.parse(reportedAt!) - START) / 1000);
     expect(times).toEqual([0, 1, 2, 2 + STREAM_REPORT_SECONDS]);
-    expect(world.published.at(-1)).toEqual({ reportedAt: iso(), stream: "a", until: iso(), base: "run" });
+    expect(fixture.published.at(-1)).toEqual({ reportedAt: iso(), stream: "a", until: iso(), base: "run" });
   });
 
   test("says why the mark does not advance", () => {
@@ -123,7 +123,7 @@ describe("a broken chain", () => {
     await supervisor.publishStatus();
     write("broken", `${iso()} the slot is lost`);
     await supervisor.publishStatus();
-    expect(world.published[1]).toMatchObject({ brokenAt: iso(), broken: "the slot is lost" });
+    expect(fixture.published[1]).toMatchObject({ brokenAt: iso(), broken: "the slot is lost" });
   });
 
   test("is not reported for a stream that ended as expected", () => {
@@ -169,7 +169,7 @@ describe("the lag", () => {
   test.each([undefined, "nomad"] as const)(
     "is reported above maxLag, until the stream recovers (down: %s)",
     async (down) => {
-      world.down = down;
+      fixture.down = down;
       writeMark();
       await tickUntil(120, 20, tick);
       expect(isLate()).toBe(false);
@@ -183,9 +183,9 @@ describe("the lag", () => {
   );
 
   test("counts from the end of the data plane's downtime, also for a stream without a mark", async () => {
-    world.jobs[2] = { ...job("gvfx-postgres", "dead"), Stop: true };
+    fixture.jobs[2] = { ...job("gvfx-postgres", "dead"), Stop: true };
     await tickUntil(600, 20, tick);
-    world.jobs[2] = job("gvfx-postgres");
+    fixture.jobs[2] = job("gvfx-postgres");
     await tickUntil(720, 20, tick);
     expect(isLate()).toBe(false);
     await tickUntil(740, 20, tick);
@@ -199,35 +199,35 @@ describe("a base backup", () => {
   test("is forced once there is a mark, with backoff while runs leave no base", async () => {
     await supervisor.ensureBaseBackup();
     await tickUntil(480, 30, tick);
-    expect(world.forced).toEqual([30, 90, 210, 450]);
+    expect(fixture.forced).toEqual([30, 90, 210, 450]);
     write(`a/${STREAM_FILES.base}`, "run");
     await tickUntil(1_200, 120, tick);
-    expect(world.forced).toHaveLength(4);
+    expect(fixture.forced).toHaveLength(4);
     rmSync(join(root, "a", STREAM_FILES.base));
     await tick();
-    expect(world.forced).toHaveLength(5);
+    expect(fixture.forced).toHaveLength(5);
   });
 
   test.each(["pending", "running"])("is not forced while a run is %s", async (status) => {
-    world.jobs.push(job("gvfx-backup/periodic-1", status, "gvfx-backup"));
+    fixture.jobs.push(job("gvfx-backup/periodic-1", status, "gvfx-backup"));
     await tickUntil(60, 30, tick);
-    world.jobs[3].Status = "dead";
+    fixture.jobs[3].Status = "dead";
     await tickUntil(90, 30, tick);
-    expect(world.forced).toEqual([90]);
+    expect(fixture.forced).toEqual([90]);
   });
 
   test("is not forced for a stream that has ended", async () => {
     write(`a/${STREAM_FILES.ended}`, "the disk is full");
     await tick();
-    expect(world.forced).toEqual([]);
+    expect(fixture.forced).toEqual([]);
   });
 
   test("is not forced when the runs cannot be listed, or the job is stopped", async () => {
-    world.down = "nomad";
+    fixture.down = "nomad";
     await expect(tick()).rejects.toThrow("503");
-    world.down = undefined;
-    world.jobs[0].Stop = true;
+    fixture.down = undefined;
+    fixture.jobs[0].Stop = true;
     await tick();
-    expect(world.forced).toEqual([]);
+    expect(fixture.forced).toEqual([]);
   });
 });

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { compareSnapshotWithInstance } from "../../../scripts/data/convex/comparison";
-import { formatComparison } from "../../../scripts/data/convex/text";
-import { createConvexAdminClient } from "../../../scripts/migration/data-move/world/convex-side";
+import { formatComparison } from "../../../scripts/data/convex/format-results";
+import { createConvexAdminClient } from "../../../scripts/migration/data-move/adapters/convex-side";
 import type { ConvexDocument } from "../../../scripts/systems/convex/values";
 import { ConvexFake } from "./convex-fake";
 import { memorySnapshot } from "./memory-snapshot";
@@ -14,7 +14,7 @@ const MODEL = Buffer.from("the weights of a model");
 const hex = (content: Buffer) => createHash("sha256").update(content).digest("hex");
 
 /** Creates an instance and a snapshot with the same data. The caller then damages one of them. */
-function world() {
+function fixture() {
   const trades: ConvexDocument[] = Array.from({ length: 30 }, (_, i) => ({
     _id: `t${i}`,
     _creationTime: i + 0.5,
@@ -69,7 +69,7 @@ function world() {
 }
 
 test("counts, samples, files and artefacts match on both sides, and anything that cannot be checked is listed", async () => {
-  const result = await world().check();
+  const result = await fixture().check();
   expect(result.problems).toEqual([]);
   expect(result.files).toEqual({ inSnapshot: 2, inInstance: 2, whole: 2, bytes: MODEL.length + 4 });
   expect(result.artifacts).toEqual({
@@ -93,7 +93,7 @@ test("counts, samples, files and artefacts match on both sides, and anything tha
 });
 
 test("without the app's functions, files are looked up by their metadata in the snapshot", async () => {
-  const { check } = world();
+  const { check } = fixture();
   fake.deployed = false;
   // Neither the instance nor this snapshot has a URL for the files, so none may count as intact.
   const { problems, files } = await check();
@@ -101,7 +101,7 @@ test("without the app's functions, files are looked up by their metadata in the 
   expect(problems.filter(({ place }) => place.startsWith("_storage "))).toHaveLength(2);
 });
 
-test.each<[string, (w: ReturnType<typeof world>) => void, RegExp]>([
+test.each<[string, (w: ReturnType<typeof fixture>) => void, RegExp]>([
   ["a document is missing", ({ trades }) => void trades.splice(12, 1), /^trades: \D* 30 \D* 29$/],
   [
     "a document too many, counted",
@@ -164,7 +164,7 @@ test.each<[string, (w: ReturnType<typeof world>) => void, RegExp]>([
     /^model_artifacts m1: .*artifact_size_bytes .*1$/,
   ],
 ])("reports a mismatch: %s", async (_what, spoil, expected) => {
-  const w = world();
+  const w = fixture();
   spoil(w);
   const { problems } = await w.check();
   expect(problems.map(({ place, what }) => `${place}: ${what}`)).toContainEqual(expect.stringMatching(expected));
@@ -172,7 +172,7 @@ test.each<[string, (w: ReturnType<typeof world>) => void, RegExp]>([
 });
 
 test("a run closed by the import is accepted; a run changed by another client is not", async () => {
-  const closed = world();
+  const closed = fixture();
   Object.assign(closed.runs[0], {
     status: "failed",
     finished_at: "b",
@@ -186,7 +186,7 @@ test("a run closed by the import is accepted; a run changed by another client is
 });
 
 test("many problems of one kind are counted instead of listed", async () => {
-  const w = world();
+  const w = fixture();
   for (const trade of w.trades) Object.assign(trade, { price: 0 });
   const { problems } = await w.check();
   expect(problems).toHaveLength(5);

@@ -40,7 +40,7 @@ async function data(
   args: readonly string[],
   { key = KEY, address }: { readonly key?: string; readonly address?: string } = {},
 ) {
-  const [written, complaints, stored]: string[][] = [[], [], []];
+  const [written, errorLines, stored]: string[][] = [[], [], []];
   const group = new Command("data");
   const access = async () => ({ ...fake.access(key), ...(address ? { address } : {}) });
   const keys = () => ({
@@ -55,17 +55,17 @@ async function data(
     storage: () => nodes,
     progress: silentProgress,
     write: (text) => void written.push(text),
-    logError: (text) => void complaints.push(text),
+    logError: (text) => void errorLines.push(text),
   }))
     group.addCommand(command);
-  await parsed(new Command().addCommand(group), ["data", ...args], (text) => void complaints.push(text));
-  return { written: written.join("\n"), complained: complaints.join("\n"), stored, status: process.exitCode };
+  await parsed(new Command().addCommand(group), ["data", ...args], (text) => void errorLines.push(text));
+  return { written: written.join("\n"), errorOutput: errorLines.join("\n"), stored, status: process.exitCode };
 }
 const expectSaid = ([name, ...args]: readonly string[], said: Said, scene?: string): void =>
   expectTranscript(`data ${name}`, args, said, [[file, "monday.zip"], WITHOUT_CONSUL], scene);
 
 const nothingSent = (): void =>
-  expect(fake.asked.filter((line) => line.includes("import/") || line.includes("perform"))).toEqual([]);
+  expect(fake.requested.filter((line) => line.includes("import/") || line.includes("perform"))).toEqual([]);
 
 /** Imports the file and expects the import to be refused. */
 async function refused(scene: string): Promise<void> {
@@ -78,7 +78,7 @@ test("a truncated snapshot is refused before the target is contacted", async () 
   await writeDataset(file, { seed: 1, bytes: 60_000 });
   truncateSync(file, 20_000);
   await refused("a snapshot that is cut off");
-  expect(fake.asked).toEqual([]);
+  expect(fake.requested).toEqual([]);
 });
 
 test("a file that is not a snapshot is reported as such", async () => {
@@ -171,7 +171,7 @@ test("runs are closed on request, and the output says how many", async () => {
 test("the admin key is printed only on request", async () => {
   const quiet = await data(["admin-key"]);
   expect(quiet.status).toBe(0);
-  expect(quiet.written + quiet.complained).not.toContain(KEY.split("|")[1]);
+  expect(quiet.written + quiet.errorOutput).not.toContain(KEY.split("|")[1]);
   expect((await data(["admin-key", "--show"])).written).toBe(KEY);
 });
 

@@ -30,9 +30,9 @@ export class ConvexFake {
   >();
   readonly imports: FakeImport[] = [];
   /** Requests received, as `METHOD path`. A function call also includes the function's path. */
-  readonly asked: string[] = [];
+  readonly requested: string[] = [];
   /** Number of upcoming requests that get a 503. */
-  awayFor = 0;
+  downFor = 0;
   /** Selects requests that get a 500, as when the backend's Postgres or object store is down. */
   failsOn: (line: string) => boolean = () => false;
   /** Number of upcoming count requests that report that the tables are not counted yet. */
@@ -114,9 +114,9 @@ export class ConvexFake {
       ? (JSON.parse(body.toString()) as { path: string; args: [Parameters<typeof jsonToConvex>[0]] })
       : undefined;
     const line = call ? call.path : `${request.method} ${url.pathname}`;
-    this.asked.push(line);
+    this.requested.push(line);
     if (this.cutBefore(line)) return void request.socket.destroy();
-    if (this.awayFor-- > 0) return this.send(response, 503, { code: "ServiceUnavailable", message: "try again" });
+    if (this.downFor-- > 0) return this.send(response, 503, { code: "ServiceUnavailable", message: "try again" });
     if (this.failsOn(line)) return this.send(response, ...INTERNAL_ERROR);
     const admin = call
       ? call.path.startsWith("_system/")
@@ -160,7 +160,7 @@ export class ConvexFake {
         return ok(this.imports.map(({ _id, state }) => ({ _id, state })));
       case "_system/cli/queryImport:default":
         if (this.timesOutFor-- > 0) return failed("Function execution timed out (maximum duration: 1s)\n");
-        return ok(this.look(args.importId as string));
+        return ok(this.check(args.importId as string));
       case "_system/cli/exports:getLatest":
         return ok(null);
       case "ingestion_runs:complete": {
@@ -200,7 +200,7 @@ export class ConvexFake {
     return JSON.stringify(answer).length > this.pageLimit ? [200, Buffer.alloc(17 * 2 ** 20, " ")] : answer;
   }
 
-  private look(id: string): ConvexDocument | null {
+  private check(id: string): ConvexDocument | null {
     const found = this.imports.find(({ _id }) => _id === id);
     if (!found) return null;
     if (found.state.state === "uploaded")

@@ -39,10 +39,10 @@ const run = (options: Partial<ImportOptions> = {}, signal?: AbortSignal) =>
     signal,
     ...options,
   });
-const parts = () => fake.asked.filter((line) => line === "POST /api/import/upload_part").length;
+const parts = () => fake.requested.filter((line) => line === "POST /api/import/upload_part").length;
 const nth = (line: string, n: number) => {
   let seen = 0;
-  return (asked: string) => asked === line && ++seen >= n;
+  return (requested: string) => requested === line && ++seen >= n;
 };
 
 test("a snapshot is uploaded in parts, confirmed and polled; nothing is left on disk", async () => {
@@ -61,7 +61,7 @@ test("an upload that failed at the third part resumes there", async () => {
   fake.cutBefore = nth("POST /api/import/upload_part", 3);
   await expect(run()).rejects.toThrow("socket hang up");
   fake.cutBefore = () => false;
-  fake.asked.length = 0;
+  fake.requested.length = 0;
   await expect(run()).resolves.toMatchObject({ resumedParts: 2 });
   expect(parts()).toBe(2);
   expect(fake.imports[0].content.equals(content)).toBe(true);
@@ -132,7 +132,7 @@ test("after an interrupt before the confirmation, the upload is not repeated", a
   fake.cutBefore = (line) => line === "POST /api/perform_import";
   await expect(run()).rejects.toThrow();
   fake.cutBefore = () => false;
-  fake.asked.length = 0;
+  fake.requested.length = 0;
   await expect(run()).resolves.toMatchObject({ importId: "import1", written: content.length });
   expect(parts()).toBe(0);
 });

@@ -13,7 +13,7 @@ test("tables are counted, waiting until the backend's counts are ready", async (
     ["a", 0],
     ["b", 2],
   ]);
-  expect(fake.asked.filter((line) => line.includes("tableSize"))).toHaveLength(5);
+  expect(fake.requested.filter((line) => line.includes("tableSize"))).toHaveLength(5);
 });
 
 test("a backend that never counts its tables is reported as unavailable", async () => {
@@ -70,18 +70,18 @@ test("a key that is echoed in a response is redacted", async () => {
 
 test("a query is retried while the backend is down; a mutation is not, because it may have been applied", async () => {
   fake.tables.set("ingestion_runs", []);
-  fake.awayFor = 2;
+  fake.downFor = 2;
   await expect(fake.instance().tables()).resolves.toEqual(["ingestion_runs"]);
-  fake.awayFor = 1;
+  fake.downFor = 1;
   await expect(fake.instance().call("mutation", "ingestion_runs:complete", { id: "x" })).rejects.toMatchObject({
     reason: "unavailable",
   });
-  expect(fake.asked.filter((line) => line === "ingestion_runs:complete")).toHaveLength(1);
+  expect(fake.requested.filter((line) => line === "ingestion_runs:complete")).toHaveLength(1);
 });
 
 test("a query is retried while the backend's database is down", async () => {
   fake.tables.set("a", []);
-  fake.failsOn = () => fake.asked.length <= 2;
+  fake.failsOn = () => fake.requested.length <= 2;
   await expect(fake.instance().tables()).resolves.toEqual(["a"]);
 });
 

@@ -1,5 +1,5 @@
 /** Builds an in-memory snapshot that holds a backend's rows in export format. */
-import { toCanonicalText } from "../../../lab/doubles/convex/values/text";
+import { toCanonicalText } from "../../../lab/doubles/convex/values/snapshot-notation";
 import type { SnapshotReader, SnapshotValidationReport } from "../../../scripts/data/snapshot/types";
 import type { ConvexDocument } from "../../../scripts/systems/convex/values";
 

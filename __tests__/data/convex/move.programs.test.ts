@@ -66,22 +66,22 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
   });
 
   test("the export command's output matches its transcript", async () => {
-    const [written, complained]: [string[], string[]] = [[], []];
+    const [written, errorOutput]: [string[], string[]] = [[], []];
     const command = convexCommands(() => environment, {
       variables: process.env,
       access: () => legacy.access("legacy"),
       progress: silentProgress,
       write: (text) => void written.push(text),
-      logError: (text) => void complained.push(text),
+      logError: (text) => void errorOutput.push(text),
     }).find((it) => it.name() === "export")!;
     const out = file("said.zip");
-    await parsed(command, ["--from", "legacy", "--out", out], (text) => void complained.push(text));
+    await parsed(command, ["--from", "legacy", "--out", out], (text) => void errorOutput.push(text));
     const status = process.exitCode;
     process.exitCode = undefined;
     expectTranscript(
       "data export",
       ["--from", "legacy", "--out", "monday.zip"],
-      { written: written.join("\n"), complained: complained.join("\n"), status },
+      { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status },
       [
         [out, "monday.zip"],
         [/[\d,]+ bytes, SHA-256 \w{64}/g, "‹bytes› bytes, SHA-256 ‹hash›"],

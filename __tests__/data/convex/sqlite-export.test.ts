@@ -111,7 +111,7 @@ test("a backend on a database server is not limited, and one that cannot be insp
 
 test("the move's preflight reports both risks", async () => {
   const plan = await planSqliteExport(convex(sqlite({ availableBytes: 1e9 }), { candles: 3_000_000 }));
-  expect(await problems((world) => void (world.sqlite = plan))).toEqual([
+  expect(await problems((fixture) => void (fixture.sqlite = plan))).toEqual([
     expect.stringContaining("--accept-low-memory"),
     expect.stringContaining("EXPORT_WORKER_PAGE_SIZE=6000000"),
   ]);

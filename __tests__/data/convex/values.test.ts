@@ -1,6 +1,6 @@
 import { isArrayBuffer } from "node:util/types";
 import fc from "../../properties";
-import { toCanonicalText } from "../../../lab/doubles/convex/values/text";
+import { toCanonicalText } from "../../../lab/doubles/convex/values/snapshot-notation";
 import { convexToJson, jsonToConvex } from "convex/values";
 import { listDifferingFields, parseExportedDocument, isSameConvexValue } from "../../../scripts/systems/convex/values";
 

@@ -82,9 +82,9 @@ test("an undo that fails in its swap does not restart the API", async () => {
     for (const name of readdirSync(nodes.at()).filter((it) => it.includes(".before-restore-")))
       rmSync(nodes.at(name), { recursive: true });
   };
-  const { code, complained } = await nodes.gvfx("restore", ...UNDO);
+  const { code, errorOutput } = await nodes.gvfx("restore", ...UNDO);
   expect([code, nodes.stopped.has("gvfx-api"), stored()]).toMatchObject([2, true, [{ kind: "restore" }]]);
-  expect(complained).toContain("data restore --start");
+  expect(errorOutput).toContain("data restore --start");
 });
 
 test("--start halts trading even if the API was started by hand", async () => {

@@ -3,7 +3,7 @@ import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } 
 import { join } from "node:path";
 import type { StreamMark } from "../../../contracts/backup-stream";
 import type { RestoreReport } from "../../../scripts/data/restore/actions/report";
-import { formatReport } from "../../../scripts/data/restore/actions/text";
+import { formatReport } from "../../../scripts/data/restore/actions/format-restore";
 import { makeBackup } from "./backup-fixture";
 import { at, live, missing, restore, storeBase, storeStream, upload, useNodes } from "./stream-fixture";
 

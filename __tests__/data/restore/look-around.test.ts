@@ -12,13 +12,13 @@ const SOON = Duration.ms(1);
 
 /** Returns a Nomad double that fails with each of `failures` in turn, and then responds normally. */
 function nomad(...failures: readonly string[]) {
-  const counted = { asked: 0 };
+  const counted = { requested: 0 };
   const unasked = async (): Promise<never> => {
     throw new Error("a look neither starts nor stops anything");
   };
   const jobs: DataJobControl = {
     async facts() {
-      const failure = failures[counted.asked++];
+      const failure = failures[counted.requested++];
       if (failure !== undefined) throw new Error(failure);
       return SEEN;
     },
@@ -35,7 +35,7 @@ test("requests are retried while Nomad's servers forward them to a lost leader",
     "rpc error: failed to get conn: dial tcp 100.127.0.11:4647: no route to host",
   );
   expect(await inspectJobs(electing, undefined, SOON)).toBe(SEEN);
-  expect(electing.counted.asked).toBe(3);
+  expect(electing.counted.requested).toBe(3);
 });
 
 test("an error that a retry cannot fix is reported at once", async () => {
@@ -47,7 +47,7 @@ test("an error that a retry cannot fix is reported at once", async () => {
   ]) {
     const refusing = nomad(said, said);
     expect(await inspectJobs(refusing, undefined, SOON)).toEqual({ unknown: expect.stringContaining(said) });
-    expect([said, refusing.counted.asked]).toEqual([said, 1]);
+    expect([said, refusing.counted.requested]).toEqual([said, 1]);
   }
 });
 
@@ -56,10 +56,10 @@ test("the wait for a leader is limited to the duration of an election, and an in
   expect(await inspectJobs(leaderless, undefined, SOON)).toEqual({
     unknown: expect.stringContaining("rpc error: EOF"),
   });
-  expect(leaderless.counted.asked).toBe(10);
+  expect(leaderless.counted.requested).toBe(10);
   const interrupted = nomad("rpc error: EOF");
   await expect(inspectJobs(interrupted, AbortSignal.abort())).rejects.toThrow(/abort/i);
-  expect(interrupted.counted.asked).toBe(1);
+  expect(interrupted.counted.requested).toBe(1);
 });
 
 test("a lab without its data node is restored from the remaining node's backups, and the trading jobs are stopped", () => {

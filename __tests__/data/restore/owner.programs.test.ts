@@ -72,7 +72,7 @@ describe("commands", () => {
       turnOf(DEAD);
       nodes.container("gvfx-restore-postgres-7", DEAD);
       nodes.container("gvfx-restore-minio-8", DEAD);
-      expect(await nodes.gvfx("restore", ...command, "--take-over", DEAD)).toMatchObject({ code: 0, complained: "" });
+      expect(await nodes.gvfx("restore", ...command, "--take-over", DEAD)).toMatchObject({ code: 0, errorOutput: "" });
       expect([nodes.containers(), existsSync(nodes.at(OWNER))]).toEqual([[], false]);
     },
   );
@@ -81,11 +81,11 @@ describe("commands", () => {
     turnOf(DEAD);
     expect(await nodes.gvfx("restore", ...IN_PLACE, "--take-over", newId())).toMatchObject({
       code: 1,
-      complained: expect.stringContaining(`--take-over ${DEAD}`),
+      errorOutput: expect.stringContaining(`--take-over ${DEAD}`),
     });
     expect(await nodes.gvfx("restore", ...UNDO, "--take-over", newId())).toMatchObject({
       code: 2,
-      complained: expect.stringContaining(`--take-over ${DEAD}`),
+      errorOutput: expect.stringContaining(`--take-over ${DEAD}`),
     });
     expect(turn()).toEqual([DEAD]);
     rmSync(nodes.at(OWNER), { recursive: true });
@@ -109,7 +109,7 @@ describe("commands", () => {
     nodes.put("gvfx-restore-ffffffff/stamp", "T9\n");
     expect(await nodes.gvfx("restore", ...DISCARD)).toMatchObject({
       code: 2,
-      complained: expect.stringContaining("gvfx-restore-ffffffff"),
+      errorOutput: expect.stringContaining("gvfx-restore-ffffffff"),
     });
     expect(existsSync(nodes.at(OWNER))).toBe(false);
   });

@@ -4,7 +4,7 @@ import { runRestore, type RestoreResult } from "../../../scripts/data/restore/pr
 import type { RestoreOperations } from "../../../scripts/data/restore/operations";
 import { LEGACY_WRITERS_WARNING } from "../../../scripts/data/restore/plan/plan";
 import { isRecoveryPointTooOld, buildRestoreReport } from "../../../scripts/data/restore/actions/report";
-import { formatReport } from "../../../scripts/data/restore/actions/text";
+import { formatReport } from "../../../scripts/data/restore/actions/format-restore";
 import type { RestoreMode } from "../../../scripts/data/restore/types";
 import { Duration } from "../../../contracts/units";
 import { manifest } from "./facts";
@@ -17,8 +17,13 @@ const env = {
   dataPlane: { ...production.dataPlane, backup: { ...production.dataPlane.backup, interval: Duration.minutes(15) } },
 };
 
-const run = (world: OperationsDouble, mode: RestoreMode, signal?: AbortSignal, begun = false): Promise<RestoreResult> =>
-  runRestore({ ...plan(mode), begun }, world, {
+const run = (
+  operations: OperationsDouble,
+  mode: RestoreMode,
+  signal?: AbortSignal,
+  begun = false,
+): Promise<RestoreResult> =>
+  runRestore({ ...plan(mode), begun }, operations, {
     progress: silentProgress,
     signal,
     convexDatabase: "tv_goldviewfx",
@@ -27,8 +32,8 @@ const run = (world: OperationsDouble, mode: RestoreMode, signal?: AbortSignal, b
   });
 
 test("in place: the data is verified, then swapped between stop and start, and the report has the findings", async () => {
-  const world = new OperationsDouble();
-  const execution = await run(world, "in-place");
+  const operations = new OperationsDouble();
+  const execution = await run(operations, "in-place");
   expect(execution).toMatchObject({
     outcome: "done",
     problems: [],
@@ -39,7 +44,7 @@ test("in place: the data is verified, then swapped between stop and start, and t
       expect.stringMatching(/docs\/runbooks\/resume-trading.md/),
     ],
   });
-  expect(world).toMatchObject({ data: "restored", running: true });
+  expect(operations).toMatchObject({ data: "restored", running: true });
   const report = buildRestoreReport(
     env,
     plan("in-place"),
@@ -119,20 +124,20 @@ const defects: readonly (readonly [string, Partial<RestoreOperations>, RegExp])[
   ],
 ];
 test.each(defects)("verification fails: %s", async (_name, changes, message) => {
-  const world = new OperationsDouble(changes);
-  const execution = await run(world, "in-place");
+  const operations = new OperationsDouble(changes);
+  const execution = await run(operations, "in-place");
   expect(execution.outcome).toBe("not-proven");
   expect(execution.problems.join("\n")).toMatch(message);
   expect(execution.next.join("\n")).toMatch(/data backups$/);
-  expect(world).toMatchObject({ data: "old", running: true });
-  expect(world.done).not.toContain("mark-proven");
+  expect(operations).toMatchObject({ data: "old", running: true });
+  expect(operations.done).not.toContain("mark-proven");
 });
 
 test("a volume that is still in use is not renamed, and the data plane restarts on its unchanged data", async () => {
-  const world = new OperationsDouble({ volumeUsers: async () => ["gvfx-postgres container x"] });
-  const execution = await run(world, "in-place");
+  const operations = new OperationsDouble({ volumeUsers: async () => ["gvfx-postgres container x"] });
+  const execution = await run(operations, "in-place");
   expect(execution).toMatchObject({ outcome: "failed", halfDone: false, error: expect.stringMatching(/container x/) });
-  expect(world).toMatchObject({ data: "old", running: true });
+  expect(operations).toMatchObject({ data: "old", running: true });
   expect(execution.next.join("\n")).toMatch(/data restore --in-place/);
   const stuck = new OperationsDouble({ volumeUsers: async () => ["gvfx-postgres container x"] }, "start-jobs");
   expect((await run(stuck, "in-place")).next.join("\n")).toMatch(/data restore --start/);
@@ -146,16 +151,16 @@ test("a failure in any step reports what remains, never swaps under a running se
       async (mode, at) => {
         const steps = plan(mode).steps;
         const failAt = steps[at % steps.length].kind;
-        const world = new OperationsDouble({}, failAt);
-        const execution = await run(world, mode);
+        const operations = new OperationsDouble({}, failAt);
+        const execution = await run(operations, mode);
         if (failAt === "prove-references") return execution.outcome === "done";
         expect(execution).toMatchObject({ outcome: "failed", error: `${failAt} failed` });
         expect(execution.next.length).toBeGreaterThan(0);
-        expect(world.done).toContain("clean-up");
-        if (mode === "rehearse" && failAt !== "remove") expect(world.done.at(-1)).toBe("remove");
-        if (world.data === "restored") expect(execution.next.join("\n")).toMatch(/--undo/);
+        expect(operations.done).toContain("clean-up");
+        if (mode === "rehearse" && failAt !== "remove") expect(operations.done.at(-1)).toBe("remove");
+        if (operations.data === "restored") expect(execution.next.join("\n")).toMatch(/--undo/);
         else expect(execution.next.join("\n")).toMatch(/data restore --(in-place|discard-old)|data backups/);
-        if (["stop-backups", "stop-jobs", "prove-idle"].includes(failAt)) expect(world.running).toBe(true);
+        if (["stop-backups", "stop-jobs", "prove-idle"].includes(failAt)) expect(operations.running).toBe(true);
         return true;
       },
     ),
@@ -164,9 +169,9 @@ test("a failure in any step reports what remains, never swaps under a running se
 
 test("a resumed swap that fails before its renames starts no job on the mixed data", async () => {
   for (const failAt of ["stop-backups", "stop-jobs", "prove-idle", "swap"]) {
-    const world = new OperationsDouble({}, failAt);
-    const execution = await run(world, "in-place", undefined, true);
-    expect(world.done).not.toContain("start-jobs");
+    const operations = new OperationsDouble({}, failAt);
+    const execution = await run(operations, "in-place", undefined, true);
+    expect(operations.done).not.toContain("start-jobs");
     expect(execution.next.join("\n")).toMatch(
       /--in-place --snapshot 01234567 --from server-2 --node server-1 --confirm production.*--undo --confirm production/s,
     );
@@ -185,9 +190,9 @@ test("an interrupt before the swap ends the restore; an interrupt after the jobs
   expect(await run(early, "in-place", stop.signal)).toMatchObject({ outcome: "interrupted" });
   expect(early).toMatchObject({ data: "old", running: true });
   const late = new AbortController();
-  const world = new OperationsDouble({ volumeUsers: async () => (late.abort(), []) });
-  expect(await run(world, "in-place", late.signal)).toMatchObject({ outcome: "done" });
-  expect(world).toMatchObject({ data: "restored", running: true });
+  const operations = new OperationsDouble({ volumeUsers: async () => (late.abort(), []) });
+  expect(await run(operations, "in-place", late.signal)).toMatchObject({ outcome: "done" });
+  expect(operations).toMatchObject({ data: "restored", running: true });
   const between = new AbortController();
   const stopped = new OperationsDouble();
   const { stopJobs } = stopped;

@@ -227,7 +227,7 @@ test("a fingerprint is parsed, with sizes and hashes in either layout", () => {
 });
 
 test("a node's output, the manifests of several points, and hashes are parsed", () => {
-  const look = parseNodeFacts("server-1", "/srv/gvfx", [
+  const check = parseNodeFacts("server-1", "/srv/gvfx", [
     "missing docker",
     "free 1000",
     "repository",
@@ -244,7 +244,7 @@ test("a node's output, the manifests of several points, and hashes are parsed", 
     "restoring y",
     "restoring z",
   ]);
-  expect(look).toMatchObject({
+  expect(check).toMatchObject({
     freeBytes: 1000,
     hasRepository: true,
     missingPrograms: ["docker"],
@@ -253,7 +253,7 @@ test("a node's output, the manifests of several points, and hashes are parsed", 
     restoreContainers: ["y"],
     owner: { run: "aaaaaaaaaaaa", host: "laptop", since: "2026-11-26T02:00:00.000Z" },
   });
-  expect(look.volumes).toEqual([
+  expect(check.volumes).toEqual([
     {
       name: "gvfx-postgres",
       path: "/srv/gvfx/gvfx-postgres",
@@ -263,7 +263,7 @@ test("a node's output, the manifests of several points, and hashes are parsed", 
     },
     { name: "gvfx-objectstore", path: "/srv/gvfx/gvfx-objectstore", state: "missing", mountPoint: false, usedBy: [] },
   ]);
-  expect(look.restored).toEqual([
+  expect(check.restored).toEqual([
     { path: "/srv/gvfx/gvfx-restore-01234567", shortId: "01234567", state: "proven", begun: false },
   ]);
   expect(

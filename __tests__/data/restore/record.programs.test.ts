@@ -19,7 +19,7 @@ const IN_PLACE = ["--in-place", "--snapshot", "01234567", "--confirm", "producti
 test("verified data is put in place without the repository, its key or MinIO's key", async () => {
   expect(await nodes.gvfx("restore", ...IN_PLACE)).toMatchObject({
     code: 0,
-    complained: "",
+    errorOutput: "",
     said: expect.stringMatching(
       /01234567 of 2026-11-26T03:00:10\.000Z .*server-2.*server-1.*17\.6 .*2026-11-26T03:00:00Z/s,
     ),
@@ -42,13 +42,13 @@ test.each([
 ])("a folder with the record format of %s is put in place", async (_release, suffix, record, time) => {
   nodes.put("gvfx-restore-01234567/backup/point.json", JSON.stringify(record));
   renameSync(nodes.at("gvfx-restore-01234567"), nodes.at(`gvfx-restore-01234567${suffix}`));
-  expect(await nodes.gvfx("restore", ...IN_PLACE, ...time)).toMatchObject({ code: 0, complained: "" });
+  expect(await nodes.gvfx("restore", ...IN_PLACE, ...time)).toMatchObject({ code: 0, errorOutput: "" });
   expect(existsSync(nodes.at("gvfx-postgres/new"))).toBe(true);
 });
 
 test("an interrupted swap also resumes without the repository", async () => {
   writeFileSync(nodes.at("gvfx-restore-01234567/stamp"), "T1\n");
-  expect(await nodes.gvfx("restore", ...IN_PLACE)).toMatchObject({ code: 0, complained: "" });
+  expect(await nodes.gvfx("restore", ...IN_PLACE)).toMatchObject({ code: 0, errorOutput: "" });
   expect(existsSync(nodes.at("gvfx-postgres.before-restore-T1/old"))).toBe(true);
 });
 

@@ -97,10 +97,10 @@ describe("mirrored objects", () => {
 });
 
 test("a plan's folder and follow-up command carry the target time", () => {
-  const asked = request({ point: { ...POINT, replay: REPLAY } });
-  const { plan } = planRestore(facts(), asked) as { plan: RestorePlan };
+  const requested = request({ point: { ...POINT, replay: REPLAY } });
+  const { plan } = planRestore(facts(), requested) as { plan: RestorePlan };
   expect(plan.folder).toBe(`${FOLDER}-20261126T040000000Z`);
-  expect(inPlaceRestoreCommandLine("gvfx", "production", asked)).toContain(
+  expect(inPlaceRestoreCommandLine("gvfx", "production", requested)).toContain(
     "--snapshot 01234567 --time 2026-11-26T04:00:00.000Z",
   );
 });

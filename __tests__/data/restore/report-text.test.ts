@@ -1,5 +1,5 @@
 import type { RestoreReport } from "../../../scripts/data/restore/actions/report";
-import { formatReport } from "../../../scripts/data/restore/actions/text";
+import { formatReport } from "../../../scripts/data/restore/actions/format-restore";
 
 test("the report lists the app's tables after any number of Convex's system tables", () => {
   const names = [...Array.from({ length: 60 }, (_, index) => `_system_${index}`), "ingestion_runs"];

@@ -127,7 +127,7 @@ const root = (node: string): string => join(folder, node);
     process.exitCode = undefined;
     commands++;
     const said: string[] = [];
-    const complained: string[] = [];
+    const errorOutput: string[] = [];
     const program = new Command();
     for (const command of restoreCommands(() => env, {
       variables: {},
@@ -137,11 +137,11 @@ const root = (node: string): string => join(folder, node);
       now: () => new Date(Date.now() + commands * 2_000),
       write: (text) => void said.push(text),
       // This test has no Consul, so the warning about unreadable claims is expected.
-      logError: (text) => void (text.startsWith("the claims cannot be read") || complained.push(text)),
+      logError: (text) => void (text.startsWith("the claims cannot be read") || errorOutput.push(text)),
     }))
       program.addCommand(command);
-    await parsed(program, args, (text) => void complained.push(text));
-    return { code: process.exitCode, said: said.join("\n"), complained: complained.join("\n") };
+    await parsed(program, args, (text) => void errorOutput.push(text));
+    return { code: process.exitCode, said: said.join("\n"), errorOutput: errorOutput.join("\n") };
   }
   /**
    * Compares the output with the transcript. The app data's hashes and counts are fixed; Postgres' own depend on its
@@ -150,7 +150,7 @@ const root = (node: string): string => join(folder, node);
   const transcript = (
     name: string,
     args: readonly string[],
-    { code, said, complained }: Awaited<ReturnType<typeof gvfx>>,
+    { code, said, errorOutput }: Awaited<ReturnType<typeof gvfx>>,
     id: string,
     scene = "",
   ): void => {
@@ -169,7 +169,7 @@ const root = (node: string): string => join(folder, node);
       [/Postgres 1\d\.0/g, "Postgres ‹version›"],
       [/\d+ files/g, "‹n› files"],
     ] as const;
-    expectTranscript(`data ${name}`, args, { written: said, complained, status: code }, changing, scene);
+    expectTranscript(`data ${name}`, args, { written: said, errorOutput, status: code }, changing, scene);
   };
   /** Runs `gvfx data restore` and compares its output with a scene of the transcript. */
   const restores = async (scene: string, args: readonly string[] = [], id = "01234567"): Promise<void> =>
@@ -188,8 +188,8 @@ const root = (node: string): string => join(folder, node);
   test("a rehearsal verifies every count and hash on the backup node, and leaves nothing behind", async () => {
     mkdirSync(join(root("server-2"), "gvfx-backup"), { recursive: true });
     const id = store();
-    const { code, said, complained } = await gvfx("restore", "--rehearse", "--json");
-    expect({ code, complained }).toEqual({ code: 0, complained: "" });
+    const { code, said, errorOutput } = await gvfx("restore", "--rehearse", "--json");
+    expect({ code, errorOutput }).toEqual({ code: 0, errorOutput: "" });
     expect(report(said)).toMatchObject({
       verdict: "proven",
       mode: "rehearse",
@@ -254,7 +254,7 @@ const root = (node: string): string => join(folder, node);
     ]);
     try {
       const answers = () => docker("exec live psql --username=postgres --command", ["select 1"]) === 0;
-      for (let asked = 0; asked < 1_000 && !answers(); asked++);
+      for (let requested = 0; requested < 1_000 && !answers(); requested++);
       const counted = await gvfx("fingerprint");
       expect(counted.code).toBe(0);
       transcript("fingerprint", [], counted, id);
@@ -321,7 +321,7 @@ const root = (node: string): string => join(folder, node);
     });
 
     test("is undone, and the data it had put in place becomes a verified folder again", async () => {
-      expect(await gvfx("restore", ...UNDO)).toMatchObject({ code: 0, complained: "" });
+      expect(await gvfx("restore", ...UNDO)).toMatchObject({ code: 0, errorOutput: "" });
       expect([
         existsSync(at("gvfx-postgres/old")),
         existsSync(at("gvfx-objectstore/old")),

@@ -32,7 +32,7 @@ export interface TwoNodes {
   prove(): Promise<void>;
   gvfx(
     ...args: string[]
-  ): Promise<{ readonly code: typeof process.exitCode; readonly said: string; readonly complained: string }>;
+  ): Promise<{ readonly code: typeof process.exitCode; readonly said: string; readonly errorOutput: string }>;
   /** Runs `gvfx data restore` and compares its output with a scene of the transcript. */
   restores(scene: string, args: readonly string[]): Promise<void>;
   /** Job stops, job starts and halts, in order. */
@@ -140,7 +140,7 @@ export function twoNodes(onStop: (job: string) => unknown = () => undefined, pin
     async gvfx(...args) {
       process.exitCode = undefined;
       moment += 2_000;
-      const [said, complained]: string[][] = [[], []];
+      const [said, errorOutput]: string[][] = [[], []];
       const program = new Command();
       for (const command of restoreCommands(() => env, {
         variables: {},
@@ -149,22 +149,22 @@ export function twoNodes(onStop: (job: string) => unknown = () => undefined, pin
         reports: join(folder, "reports"),
         now: () => new Date(moment),
         write: (text) => void said.push(text),
-        logError: (text) => void complained.push(text),
+        logError: (text) => void errorOutput.push(text),
       }))
         program.addCommand(command);
-      await parsed(program, args, (text) => void complained.push(text));
+      await parsed(program, args, (text) => void errorOutput.push(text));
       const code = process.exitCode;
       process.exitCode = undefined;
       return {
         code,
         said: said.join("\n"),
-        complained: `${complained.join("\n")}\n`.replace(CONSUL_UNSEEN, "").trim(),
+        errorOutput: `${errorOutput.join("\n")}\n`.replace(CONSUL_UNSEEN, "").trim(),
       };
     },
     async restores(scene, args) {
-      const { code, said, complained } = await nodes.gvfx("restore", ...args);
+      const { code, said, errorOutput } = await nodes.gvfx("restore", ...args);
       const changing = [[join(folder, "server-1"), "/srv/gvfx"]] as const;
-      expectTranscript("data restore", args, { written: said, complained, status: code }, changing, scene);
+      expectTranscript("data restore", args, { written: said, errorOutput, status: code }, changing, scene);
     },
     container(name, run) {
       mkdirSync(join(containers, name), { recursive: true });

@@ -42,7 +42,7 @@ const OF_CONVEX = join(__dirname, "exports");
  */
 async function expectSaid(command: string, args: readonly string[], scene = ""): Promise<void> {
   const { code, out, err } = await run(command, ...args);
-  const said = { written: out, complained: err, status: code };
+  const said = { written: out, errorOutput: err, status: code };
   const changing = [
     [sound, "monday.zip"],
     [/\S+-snapshot\.zip/g, "tuesday.zip"],

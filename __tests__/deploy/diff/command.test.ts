@@ -54,14 +54,14 @@ async function gvfxDiff(
   io: DiffCommandDependencies = {},
 ): Promise<{
   readonly written: string;
-  readonly complained: string;
+  readonly errorOutput: string;
   readonly status: unknown;
-  readonly asked: string[];
+  readonly requested: string[];
 }> {
-  const [written, complained, asked]: string[][] = [[], [], []];
+  const [written, errorOutput, requested]: string[][] = [[], [], []];
   process.exitCode = undefined;
   const planner = () => async (stack: string) => {
-    asked.push(stack);
+    requested.push(stack);
     if (plans[stack] instanceof Error) throw plans[stack];
     return plans[stack];
   };
@@ -71,17 +71,17 @@ async function gvfxDiff(
     planner,
     ...io,
   });
-  await parsed(command, args, (text) => void complained.push(text));
+  await parsed(command, args, (text) => void errorOutput.push(text));
   const status = process.exitCode;
   process.exitCode = undefined;
-  return { written: written.join("\n"), complained: complained.join("\n"), status, asked };
+  return { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status, requested };
 }
 
 /** Runs a diff and compares its output with the transcript's scene. @returns the stacks that were planned */
 async function diffs(scene: string, ...run: Parameters<typeof gvfxDiff>): Promise<readonly string[]> {
-  const { asked, ...said } = await gvfxDiff(...run);
+  const { requested, ...said } = await gvfxDiff(...run);
   expectTranscript("diff", run[0], said, [[folder, "‹folder›"]], scene);
-  return asked;
+  return requested;
 }
 
 test("without a change: exit status 0, and one line per stack", async () => {
@@ -89,7 +89,7 @@ test("without a change: exit status 0, and one line per stack", async () => {
 });
 
 test("plans only the named stacks, in dependency order, and refuses an unknown one", async () => {
-  expect((await gvfxDiff(["app", "data-plane"])).asked).toEqual(["data-plane", "app"]);
+  expect((await gvfxDiff(["app", "data-plane"])).requested).toEqual(["data-plane", "app"]);
   expect(await diffs("no such stack", ["apps"])).toEqual([]);
 });
 

@@ -48,17 +48,17 @@ async function init(
   variables: Readonly<Record<string, string | undefined>> = CREDENTIALS,
   env = environment,
 ): Promise<Said> {
-  const [written, complained]: string[][] = [[], []];
+  const [written, errorOutput]: string[][] = [[], []];
   const command = hcpCommand(() => env, {
     variables: { TFE_TOKEN: double.token, ...variables },
     write: (text) => written.push(text),
     client: (of, token) => new HcpClient(double.address, of.organization, token),
   });
-  await parsed(command, ["init", ...args], (text) => void complained.push(text));
+  await parsed(command, ["init", ...args], (text) => void errorOutput.push(text));
   const status = process.exitCode;
   process.exitCode = undefined;
-  for (const value of Object.values(CREDENTIALS)) expect([...written, ...complained].join("\n")).not.toContain(value);
-  return { written: written.join("\n"), complained: complained.join("\n"), status };
+  for (const value of Object.values(CREDENTIALS)) expect([...written, ...errorOutput].join("\n")).not.toContain(value);
+  return { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status };
 }
 const inits = async (scene: string, ...run: Parameters<typeof init>): Promise<void> =>
   expectTranscript("hcp init", run[0] ?? ARGS, await init(...run), [], scene);
@@ -132,13 +132,13 @@ test.each<[Partial<HcpSetupState>, string[]]>([
   [{ hasLocalStates: true }, ["hcp move-state"]],
   [{ missingKeys: ["VAULT_TOKEN"] }, ["hcp init"]],
   [{ missingKeys: ["NOMAD_TOKEN"] }, ["deploy foundation", "hcp init"]],
-  [{ missingAuthorityFile: "ca.pem" }, ["deploy foundation", "authority", "hcp init"]],
+  [{ missingCaFile: "ca.pem" }, ["deploy foundation", "authority", "hcp init"]],
   [
-    { hasLocalStates: true, missingKeys: ["VAULT_TOKEN", "NOMAD_TOKEN"], missingAuthorityFile: "ca.pem" },
+    { hasLocalStates: true, missingKeys: ["VAULT_TOKEN", "NOMAD_TOKEN"], missingCaFile: "ca.pem" },
     ["hcp move-state", "hcp init", "deploy foundation", "authority", "hcp init"],
   ],
 ])("with %j, the remaining steps before the deploy are %j", (state, commands) => {
-  const done = { hasLocalStates: false, missingKeys: [], missingAuthorityFile: undefined };
+  const done = { hasLocalStates: false, missingKeys: [], missingCaFile: undefined };
   const steps = formatRemainingSteps({ environment: "production", agentPool: "pool", ...done, ...state });
   expect(steps.match(/(?<=gvfx (-- )?)(hcp [\w-]+|deploy( foundation)?|authority|diff)/g)).toEqual([
     ...commands,
@@ -168,7 +168,7 @@ test("after an interruption at any point, the same command resumes to the same r
     await double.close();
     await start();
     double.failAtChange = failsAt;
-    expect((await init()).complained).toMatch(/\b500\b/);
+    expect((await init()).errorOutput).toMatch(/\b500\b/);
     await init();
     expect([failsAt, double.changes.length]).toEqual([failsAt, whole + 1]);
     await inits("again");

@@ -64,17 +64,17 @@ const has = (stack: string, text: string) =>
   );
 
 async function move(args: readonly string[] = []): Promise<Said> {
-  const [written, complained]: string[][] = [[], []];
+  const [written, errorOutput]: string[][] = [[], []];
   const command = hcpCommand(() => env, {
     variables: { TFE_TOKEN: double.token },
     write: (text) => written.push(text),
     client: (of, token) => new HcpClient(double.address, of.organization, token),
   });
-  await parsed(command, ["move-state", ...args], (text) => void complained.push(text));
+  await parsed(command, ["move-state", ...args], (text) => void errorOutput.push(text));
   const status = process.exitCode;
   process.exitCode = undefined;
-  expect([...written, ...complained].join("\n")).not.toContain("hidden-value");
-  return { written: written.join("\n"), complained: complained.join("\n"), status };
+  expect([...written, ...errorOutput].join("\n")).not.toContain("hidden-value");
+  return { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status };
 }
 const moves = async (scene: string, args: readonly string[] = []): Promise<void> =>
   expectTranscript("hcp move-state", args, await move(args), [], scene);
@@ -100,7 +100,7 @@ test("after an interruption at any request, the same command resumes", async () 
     keep("app", state({ serial: at, outputs: {}, resources: [{ at }] }));
     double.changes.length = 0;
     double.failAtChange = at;
-    expect((await move()).complained).toMatch(/\b500\b/);
+    expect((await move()).errorOutput).toMatch(/\b500\b/);
     expect(existsSync(join(STATES, "app.tfstate"))).toBe(true);
     double.failAtChange = undefined;
     await move();

@@ -19,7 +19,7 @@ const digestOf = (n: number) => `sha256:${String(n).repeat(64)}`;
 const BACKEND = "registry.example.com/tv-goldviewfx-backend";
 
 /** A double of the engine and of every registry: images by reference, digests by repository and tag. */
-class World {
+class Fixture {
   readonly local = new Map<string, { digest: string; pushedTo: Set<string> }>();
   readonly remote = new Map<string, string>();
   /** The label of the inputs, by the digest of an image in a registry. */
@@ -88,11 +88,11 @@ class World {
   });
 }
 
-let world: World;
+let fixture: Fixture;
 let folder: string;
 let lockFile: string;
 beforeEach(() => {
-  world = new World();
+  fixture = new Fixture();
   folder = mkdtempSync(join(tmpdir(), "gvfx-images-"));
   lockFile = join(folder, "images.lock.json");
 });
@@ -104,25 +104,28 @@ async function images(
   args: readonly string[],
   { env = environment, ...io }: ImagesCommandDependencies & { readonly env?: Environment } = {},
 ): Promise<Said> {
-  const [written, complained]: string[][] = [[], []];
+  const [written, errorOutput]: string[][] = [[], []];
   const command = imagesCommand(() => ({ ...env, images: { ...env.images, lockFile } }), {
     variables: {},
     write: (text) => written.push(text),
-    logError: (text) => complained.push(text),
-    engine: world.engine,
-    registry: world.registry,
+    logError: (text) => errorOutput.push(text),
+    engine: fixture.engine,
+    registry: fixture.registry,
     build: async (of) => {
       for (const name of of[of.indexOf("--only") + 1].split(","))
-        world.local.set(`tv-goldviewfx-${name}:${COMMIT}`, { digest: digestOf(name.length % 9), pushedTo: new Set() });
+        fixture.local.set(`tv-goldviewfx-${name}:${COMMIT}`, {
+          digest: digestOf(name.length % 9),
+          pushedTo: new Set(),
+        });
     },
     tagOf: () => COMMIT,
-    wait: async (ms) => void world.pauses.push(ms),
+    wait: async (ms) => void fixture.pauses.push(ms),
     ...io,
   });
-  await parsed(command, args, (text) => void complained.push(text));
+  await parsed(command, args, (text) => void errorOutput.push(text));
   const status = process.exitCode;
   process.exitCode = undefined;
-  return { written: written.join("\n"), complained: complained.join("\n"), status };
+  return { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status };
 }
 const expectSaid = (name: string, args: readonly string[], said: Said, scene?: string): void =>
   expectTranscript(`images ${name}`, args, said, [[folder, "‹folder›"]], scene);
@@ -135,10 +138,10 @@ test("builds and pushes the three images under the commit's tag, and pins the re
   const args = ["--source", "/app"];
   expectSaid("build", args, await built());
   expectSaid("push", args, await images(["push", ...args]));
-  expect(lock().backend).toEqual({ digest: world.local.get(`${BACKEND}:${COMMIT}`)!.digest, source: COMMIT });
+  expect(lock().backend).toEqual({ digest: fixture.local.get(`${BACKEND}:${COMMIT}`)!.digest, source: COMMIT });
   expect([lock().frontend.source, lock().rlService.source, lock().postgres.digest]).toEqual([COMMIT, COMMIT, null]);
   // A second run pushes nothing and changes nothing.
-  const sent = () => world.calls.filter((call) => call.startsWith("push")).length;
+  const sent = () => fixture.calls.filter((call) => call.startsWith("push")).length;
   expect(sent()).toBe(3);
   await pushes("there already");
   expect(sent()).toBe(3);
@@ -154,18 +157,18 @@ test.each([
     [1, COMMIT, before],
     [2, next, after],
   ] as const) {
-    world.local.set(`${BACKEND}:${tag}`, { digest: digestOf(n), pushedTo: new Set() });
-    if (inputs) world.inputs.set(digestOf(n), inputs);
+    fixture.local.set(`${BACKEND}:${tag}`, { digest: digestOf(n), pushedTo: new Set() });
+    if (inputs) fixture.inputs.set(digestOf(n), inputs);
     await images(["push", "--source", "/app", "--only", "backend"], { tagOf: () => tag });
   }
   expect([lock().backend.digest, parseTagCommit(lock().backend.source)]).toEqual([digestOf(pinned), next]);
   // `release --image-tag` needs every image under the commit's tag.
-  expect(world.remote.get(`${BACKEND}:${next}`)).toBe(digestOf(2));
+  expect(fixture.remote.get(`${BACKEND}:${next}`)).toBe(digestOf(2));
 });
 
 test("a dirty checkout pushes its newest build, although the tag's time has passed", async () => {
   const tag = (second: number) => `${COMMIT}-dirty-2026030405060${second}`;
-  for (const n of [2, 1]) world.local.set(`${BACKEND}:${tag(n)}`, { digest: digestOf(n), pushedTo: new Set() });
+  for (const n of [2, 1]) fixture.local.set(`${BACKEND}:${tag(n)}`, { digest: digestOf(n), pushedTo: new Set() });
   await images(["push", "--source", "/app", "--allow-dirty", "--only", "backend"], { tagOf: () => tag(9) });
   expect(lock().backend).toEqual({ digest: digestOf(2), source: tag(2) });
 });
@@ -195,27 +198,27 @@ test("the build gets the environment's pairs, and builds only the requested imag
 
 test("a tag that names another image in the registry is never moved, and nothing is pinned", async () => {
   await built();
-  world.remote.set(`${BACKEND}:${COMMIT}`, digestOf(5)).set(`${BACKEND}:gvfx-${COMMIT}`, digestOf(6));
+  fixture.remote.set(`${BACKEND}:${COMMIT}`, digestOf(5)).set(`${BACKEND}:gvfx-${COMMIT}`, digestOf(6));
   await pushes("another image there");
   expect(() => lock()).toThrow(/ENOENT/);
 });
 
 test("an interrupted push is retried after a delay; a refused one is not", async () => {
   await built();
-  world.broken.push("unexpected EOF", "received unexpected HTTP status: 502");
+  fixture.broken.push("unexpected EOF", "received unexpected HTTP status: 502");
   await images(["push", "--source", "/app", "--only", "backend"]);
-  expect([world.pauses, lock().backend.source]).toEqual([[2_000, 4_000], COMMIT]);
+  expect([fixture.pauses, lock().backend.source]).toEqual([[2_000, 4_000], COMMIT]);
 
-  world.broken.push("denied: requested access to the resource is denied");
+  fixture.broken.push("denied: requested access to the resource is denied");
   await pushes("denied", ["--source", "/app", "--only", "frontend"]);
-  world.broken.push("EOF", "EOF", "EOF", "EOF");
+  fixture.broken.push("EOF", "EOF", "EOF", "EOF");
   await pushes("breaks off each time", ["--source", "/app", "--only", "frontend"]);
-  expect(world.pauses).toHaveLength(5);
+  expect(fixture.pauses).toHaveLength(5);
 });
 
 test("nothing is pinned when the registry's image differs from the pushed one", async () => {
   await built();
-  world.keeps = digestOf(9);
+  fixture.keeps = digestOf(9);
   await pushes("another image afterwards", ["--source", "/app", "--only", "backend"]);
   expect(() => lock()).toThrow(/ENOENT/);
 });
@@ -223,8 +226,8 @@ test("nothing is pinned when the registry's image differs from the pushed one", 
 test("an image that was not built is not pushed", () => pushes("not built"));
 
 test("resolve pins the tags' current digests, all or none", async () => {
-  world.remote.set("docker.io/library/postgres:17-bookworm", digestOf(1));
-  world.remote.set("docker.io/pgsty/silo:RELEASE.1", digestOf(2));
+  fixture.remote.set("docker.io/library/postgres:17-bookworm", digestOf(1));
+  fixture.remote.set("docker.io/pgsty/silo:RELEASE.1", digestOf(2));
   const args = ["postgres=17-bookworm", "minio=RELEASE.1"];
   expectSaid("resolve", args, await images(["resolve", ...args]));
   expect([lock().postgres, lock().minio]).toEqual([
@@ -237,25 +240,25 @@ test("resolve pins the tags' current digests, all or none", async () => {
     ["no tag", "postgres"],
   ])
     expectSaid("resolve", refused, await images(["resolve", ...refused]), scene);
-  world.reached = false;
+  fixture.reached = false;
   expectSaid("resolve", ["haproxy=lts"], await images(["resolve", "haproxy=lts"]), "a registry that does not answer");
   expect(lock().haproxy.digest).toBeNull();
 });
 
 test("an arm64-only image is neither pushed, mirrored nor pinned for amd64 nodes", async () => {
   await built();
-  world.platform = "linux/arm64";
-  world.platforms.delete("linux/amd64");
-  world.remote.set("docker.io/library/haproxy:lts", digestOf(1));
+  fixture.platform = "linux/arm64";
+  fixture.platforms.delete("linux/amd64");
+  fixture.remote.set("docker.io/library/haproxy:lts", digestOf(1));
   for (const [name, ...args] of [
     ["push", "--source", "/app"],
     ["resolve", "haproxy=lts"],
     ["mirror", "--role", "backend", "--from", `theirs@${digestOf(1)}`],
   ])
     expectSaid(name, args, await images([name, ...args]), "another platform");
-  expect(world.calls.filter((call) => call.startsWith("push"))).toEqual([]);
+  expect(fixture.calls.filter((call) => call.startsWith("push"))).toEqual([]);
   // When the engine reports no platform, the registry's is used.
-  world.platform = "/";
+  fixture.platform = "/";
   await images(["push", "--source", "/app"]);
   expect(() => lock()).toThrow(/ENOENT/);
 });
@@ -271,7 +274,7 @@ describe("mirror", () => {
   test("copies by digest to the environment's repository, and pins the copy", async () => {
     const args = ["--role", "postgres", "--from", from];
     expectSaid("mirror", args, await run(args));
-    expect(world.calls).toEqual([
+    expect(fixture.calls).toEqual([
       `pull postgres@${digestOf(4)} --platform=linux/amd64`,
       `tag postgres@${digestOf(4)} registry.example.com/mirror/postgres:444444444444`,
       "image inspect --format",
@@ -286,31 +289,31 @@ describe("mirror", () => {
     expectSaid("mirror", tag, await run(tag), "from a tag");
     const itself = ["--role", "postgres", "--from", from];
     expectSaid("mirror", itself, await run(itself, environment), "onto itself");
-    expect(world.calls).toEqual([]);
+    expect(fixture.calls).toEqual([]);
   });
 });
 
 describe("the tag is the commit", () => {
-  const ask =
+  const runCommand =
     (head: string | undefined, status = "") =>
     (_folder: string, [command]: readonly string[]) =>
       command === "rev-parse" ? head : status;
   const now = new Date("2026-03-04T05:06:07Z");
 
   test("for a clean checkout", () =>
-    expect(deriveImageTagFromCommit("/app", { allowDirty: false, now, ask: ask(COMMIT) })).toBe(COMMIT));
+    expect(deriveImageTagFromCommit("/app", { allowDirty: false, now, runCommand: runCommand(COMMIT) })).toBe(COMMIT));
   test("a checkout with changes is refused, and the first change is named", () =>
     expect(() =>
-      deriveImageTagFromCommit("/app", { allowDirty: false, now, ask: ask(COMMIT, " M a.ts\n?? b.ts") }),
+      deriveImageTagFromCommit("/app", { allowDirty: false, now, runCommand: runCommand(COMMIT, " M a.ts\n?? b.ts") }),
     ).toThrow(problem("uncommitted", { changes: [" M a.ts", "?? b.ts"] })));
   test("an allowed dirty checkout gets a distinct tag", () =>
-    expect(deriveImageTagFromCommit("/app", { allowDirty: true, now, ask: ask(COMMIT, " M a.ts") })).toBe(
+    expect(deriveImageTagFromCommit("/app", { allowDirty: true, now, runCommand: runCommand(COMMIT, " M a.ts") })).toBe(
       `${COMMIT}-dirty-20260304050607`,
     ));
   test("a folder without a commit is refused", () =>
-    expect(() => deriveImageTagFromCommit("/app", { allowDirty: true, now, ask: ask(undefined) })).toThrow(
-      problem("no-checkout"),
-    ));
+    expect(() =>
+      deriveImageTagFromCommit("/app", { allowDirty: true, now, runCommand: runCommand(undefined) }),
+    ).toThrow(problem("no-checkout")));
 });
 
 test.each([

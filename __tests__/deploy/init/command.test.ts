@@ -50,9 +50,9 @@ afterEach(() => {
 async function init(
   args: readonly string[],
   more: InitCommandDependencies = {},
-): Promise<Said & { complained: string }> {
-  const [written, complained]: string[][] = [[], []];
-  const logError = (text: string): void => void complained.push(text);
+): Promise<Said & { errorOutput: string }> {
+  const [written, errorOutput]: string[][] = [[], []];
+  const logError = (text: string): void => void errorOutput.push(text);
   const command = initCommand({
     ...sourcesFor(machines, join(folder, "home"), logins),
     variables: { CONSUL_HTTP_TOKEN: TOKEN, USER: "trader" },
@@ -69,7 +69,7 @@ async function init(
   await parsed(command, args, logError);
   const status = process.exitCode ?? 0;
   process.exitCode = undefined;
-  return { written: written.join("\n"), complained: complained.join("\n"), status };
+  return { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status };
 }
 
 async function initialized(
@@ -112,7 +112,7 @@ test("three existing machines become an environment that synthesizes", async () 
   const said = await init(ALL);
   expectTranscript("init", ALL, said, [[folder, ""]]);
   const source = readFileSync(FILE, "utf8");
-  expect(source + said.written + said.complained).not.toMatch(new RegExp(`[-@]secret|${TOKEN}`));
+  expect(source + said.written + said.errorOutput).not.toMatch(new RegExp(`[-@]secret|${TOKEN}`));
   expect(source.split("\n").length).toBeLessThanOrEqual(90);
   const env = validateLocalEnvironmentFile("production", readEnvironmentFile(join(folder, "work", FILE)));
   expect(env).toMatchObject({

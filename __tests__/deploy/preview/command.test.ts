@@ -32,18 +32,18 @@ afterEach(() => {
 
 /** Runs `gvfx preview` as on a machine without programs or credentials. */
 const preview = async (of: () => Environment, args: readonly string[] = []): Promise<string> => {
-  let complained = "";
-  const io = { variables: { PATH: folder }, write: (text: string) => void (written += text), look: {} };
-  await parsed(previewCommand(of, io), args, (text) => void (complained += text));
-  return complained;
+  let errorOutput = "";
+  const io = { variables: { PATH: folder }, write: (text: string) => void (written += text), terminal: {} };
+  await parsed(previewCommand(of, io), args, (text) => void (errorOutput += text));
+  return errorOutput;
 };
 
 test("synthesizes, prints, writes the page and ends with what to do next", async () => {
   const unpinned = { ...environment, images: { ...environment.images, lockFile: "images.lock.json" } };
-  const complained = await preview(() => unpinned);
+  const errorOutput = await preview(() => unpinned);
   for (const id of STACK_IDS) expect(existsSync(join("cdktf.out", "stacks", id, "cdk.tf.json"))).toBe(true);
   expect(readFileSync(join("dist", "preview", "index.html"), "utf8")).toContain("<h1>production</h1>");
-  expectTranscript("preview", [], { written, complained, status: process.exitCode });
+  expectTranscript("preview", [], { written, errorOutput, status: process.exitCode });
 });
 
 test.each([

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
-import { somebodys } from "../../environments/somebody";
+import { withRealMachines } from "../../environments/somebody";
 import { pinned } from "../../jobs/worked-example";
 import { checkPrerequisites, type ProgramResult } from "../../../scripts/deploy/preview/prerequisites";
 
@@ -18,7 +18,7 @@ afterEach(() => {
   rmSync(checkout, { recursive: true });
 });
 
-const own = somebodys({ ...production, images: { ...production.images, lockFile: "images.json" } });
+const own = withRealMachines({ ...production, images: { ...production.images, lockFile: "images.json" } });
 const environment = parseEnvironment("production", own);
 const ALL = {
   VULTR_API_KEY: "k",

@@ -1,6 +1,6 @@
 import { production, staging } from "../../../environments/example";
 import type { PlatformModel } from "../../../scripts/deploy/preview/model";
-import { renderPrerequisitesText, renderPreviewText } from "../../../scripts/deploy/preview/text";
+import { renderPrerequisitesText, renderPreviewText } from "../../../scripts/deploy/preview/format-preview";
 import { formatParagraph, formatWrappedTable, wrapWords } from "../../../scripts/deploy/preview/text/table";
 import { modelOf } from "./platform";
 

@@ -26,7 +26,7 @@ afterAll(async () => {
 beforeEach(() => github.reset());
 
 async function run(args: readonly string[], variables?: Readonly<Record<string, string>>): Promise<Said> {
-  const [written, complained]: string[][] = [[], []];
+  const [written, errorOutput]: string[][] = [[], []];
   const command = reviewCommand(() => environment, {
     variables: variables ?? {
       GITHUB_TOKEN: github.token,
@@ -35,10 +35,10 @@ async function run(args: readonly string[], variables?: Readonly<Record<string, 
     },
     write: (text) => written.push(text),
   });
-  await parsed(command, args, (text) => void complained.push(text));
+  await parsed(command, args, (text) => void errorOutput.push(text));
   const status = process.exitCode;
   process.exitCode = undefined;
-  return { written: written.join("\n"), complained: complained.join("\n"), status };
+  return { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status };
 }
 const review = async (...args: string[]): Promise<string> => (await run(args)).written;
 const reviews = async (
@@ -196,7 +196,7 @@ describe("comment", () => {
       github.add(`${MARKER}\nold`, JOB);
       github.limited = true;
       await reviews("asked too often", args("app", write("one.json", diff(planned("app")))));
-      expect(github.asked.filter((asked) => asked.startsWith("POST"))).toEqual([]);
+      expect(github.requested.filter((requested) => requested.startsWith("POST"))).toEqual([]);
     });
   });
 

@@ -26,7 +26,7 @@ const REFUSED = [403, { message: "Resource not accessible by integration" }] as 
 export class FakeGitHub {
   readonly comments: FakeComment[] = [];
   /** Requests received, such as "PATCH /repos/o/n/issues/comments/3". */
-  readonly asked: string[] = [];
+  readonly requested: string[] = [];
   /** The token's owner. */
   tokenOf = JOB;
   /** Makes the token read-only. */
@@ -66,7 +66,7 @@ export class FakeGitHub {
   close = (): Promise<void> => new Promise((done) => this.server.close(() => done()));
 
   reset(): void {
-    this.comments.length = this.asked.length = this.lastId = 0;
+    this.comments.length = this.requested.length = this.lastId = 0;
     Object.assign(this, { tokenOf: JOB, readOnly: false, limited: false, meanwhile: undefined });
   }
 
@@ -88,7 +88,7 @@ export class FakeGitHub {
   }
 
   private answer(method: string, url: URL, body: string): readonly [number, unknown] {
-    this.asked.push(`${method} ${url.pathname}`);
+    this.requested.push(`${method} ${url.pathname}`);
     if (url.pathname === "/user") return this.tokenOf.type === "User" ? [200, this.tokenOf] : REFUSED;
     const root = "/repos/example/platform/issues";
     if (method === "GET" && url.pathname === `${root}/7/comments`) {

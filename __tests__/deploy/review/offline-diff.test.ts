@@ -14,7 +14,7 @@ import { describeConfigurationChanges } from "../../../scripts/deploy/review/con
 import type { TerraformJson } from "../../../scripts/systems/terraform/manifest";
 import { parsed } from "../../command/parsed";
 import { expectTranscript, type Said } from "../../command/transcript";
-import { somebodys } from "../../environments/somebody";
+import { withRealMachines } from "../../environments/somebody";
 import { environment as example } from "../../jobs/worked-example";
 import { synthesizeStacks } from "../../stacks/synthesized";
 import { FakeGitHub, JOB } from "./fake-github";
@@ -22,7 +22,7 @@ import { FakeGitHub, JOB } from "./fake-github";
 const folder = mkdtempSync(join(tmpdir(), "review-diff-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-const environment = parseEnvironment("production", somebodys(production));
+const environment = parseEnvironment("production", withRealMachines(production));
 type Stacks = Readonly<Record<string, unknown>>;
 
 function pinImages(backendDigit: string): ImageLock {
@@ -43,12 +43,12 @@ function writeStacks(name: string, stacks: Stacks): string {
 }
 
 async function run(args: readonly string[], env = environment, variables = {}): Promise<Said> {
-  const [written, complained]: string[][] = [[], []];
+  const [written, errorOutput]: string[][] = [[], []];
   const command = reviewCommand(() => env, { variables, write: (text) => written.push(text) });
-  await parsed(command, args, (text) => void complained.push(text));
+  await parsed(command, args, (text) => void errorOutput.push(text));
   const status = process.exitCode;
   process.exitCode = undefined;
-  return { written: written.join("\n"), complained: complained.join("\n"), status };
+  return { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status };
 }
 
 async function diff(before: Stacks, after: Stacks, env: Environment = environment) {

@@ -163,16 +163,22 @@ async function why(
   env: Environment,
   variables: Readonly<Record<string, string>> = { NOMAD_TOKEN: "reader", NOMAD_CACERT: "ca.pem" },
 ): Promise<void> {
-  const [written, complained]: string[][] = [[], []];
+  const [written, errorOutput]: string[][] = [[], []];
   const command = explainFailedDeploymentCommand(() => env, {
     variables,
     readFile: () => "ca",
     write: (text) => written.push(text),
   });
-  await parsed(command, args, (text) => void complained.push(text));
+  await parsed(command, args, (text) => void errorOutput.push(text));
   const status = process.exitCode;
   process.exitCode = undefined;
-  expectTranscript("why", args, { written: written.join("\n"), complained: complained.join("\n"), status }, [], scene);
+  expectTranscript(
+    "why",
+    args,
+    { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status },
+    [],
+    scene,
+  );
 }
 const here = (): Environment => ({ ...environment, nomad: { ...environment.nomad, address, namespace: "gvfx" } });
 

@@ -80,8 +80,8 @@ export class AppDouble {
     readonly side: string | undefined;
   } {
     const { pathname, searchParams } = new URL(url, "http://double");
-    const asked = headers["x-gvfx-side"];
-    const side = this.heeds && asked !== undefined ? String(asked) : this.side;
+    const requested = headers["x-gvfx-side"];
+    const side = this.heeds && requested !== undefined ? String(requested) : this.side;
     const authorized = headers.authorization === `Bearer ${TOKEN}` || this.open || this.exempt.includes(pathname);
     const page = pathname === "/gold" || pathname === "/crypto" ? pathname.slice(1) : undefined;
     if (page !== undefined && this.sections === "closed")

@@ -63,11 +63,13 @@ test("median, 95th percentile and rate exclude each client's first request; fail
 
 describe("compared with a baseline", () => {
   const measured = [{ id: "read", p50: 10, p95: 30, perSecond: 50, failed: 0 }];
-  const asked = [workload("read", () => 0, { time: 0 })];
+  const requested = [workload("read", () => 0, { time: 0 })];
 
   test("passes at exactly the allowed ratio; a slower result fails with both numbers", () => {
-    expect(overallVerdict(compareWithBaseline(asked, measured, baseline(20), 1.5, "record one").checks)).toBe("pass");
-    const slower = compareWithBaseline(asked, measured, baseline(19.9), 1.5, "record one");
+    expect(overallVerdict(compareWithBaseline(requested, measured, baseline(20), 1.5, "record one").checks)).toBe(
+      "pass",
+    );
+    const slower = compareWithBaseline(requested, measured, baseline(19.9), 1.5, "record one");
     expect(slower.checks[0].outcome).toMatchObject({
       verdict: "fail",
       detail: expect.stringMatching(/30\.0 ms.*1\.51.*19\.9 ms.*1\.5/),
@@ -76,12 +78,13 @@ describe("compared with a baseline", () => {
   });
 
   test("is inconclusive without a baseline, and fails if requests failed", () => {
-    expect(compareWithBaseline(asked, measured, undefined, 1.5, "record one").checks[0].outcome).toMatchObject({
+    expect(compareWithBaseline(requested, measured, undefined, 1.5, "record one").checks[0].outcome).toMatchObject({
       verdict: "inconclusive",
       mend: "record one",
     });
     expect(
-      compareWithBaseline(asked, [{ ...measured[0], failed: 7 }], baseline(100), 1.5, "record one").checks[0].outcome,
+      compareWithBaseline(requested, [{ ...measured[0], failed: 7 }], baseline(100), 1.5, "record one").checks[0]
+        .outcome,
     ).toMatchObject({ verdict: "fail", detail: expect.stringContaining("7 ") });
   });
 });
@@ -126,10 +129,10 @@ test("a baseline recorded on one side is compared on the other; an invalid basel
 test("a baseline with failed requests is neither recorded nor compared with", async () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-perf-"));
   const file = join(folder, "perf-baseline.json");
-  const asked = [{ id: "read", title: "read", sendRequest: () => Promise.reject(new Error("timed out")) }];
+  const requested = [{ id: "read", title: "read", sendRequest: () => Promise.reject(new Error("timed out")) }];
   try {
     writeFileSync(file, "the last good one");
-    const io = { workloads: async () => asked, baseline: () => file };
+    const io = { workloads: async () => requested, baseline: () => file };
     const { status } = await saidBy(acceptanceCommands, ["perf", "--record"], io);
     expect([status, readFileSync(file, "utf8")]).toEqual([1, "the last good one"]);
   } finally {
@@ -137,5 +140,7 @@ test("a baseline with failed requests is neither recorded nor compared with", as
   }
   const { workloads } = baseline(14_000);
   const failing = { ...baseline(14_000), workloads: [{ ...workloads[0], failed: 199 }] };
-  expect(overallVerdict(compareWithBaseline(asked, workloads, failing, 1.5, "record one").checks)).toBe("inconclusive");
+  expect(overallVerdict(compareWithBaseline(requested, workloads, failing, 1.5, "record one").checks)).toBe(
+    "inconclusive",
+  );
 });

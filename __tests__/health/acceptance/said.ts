@@ -12,19 +12,19 @@ export async function saidBy<Given extends AcceptanceDependencies>(
   io: NoInfer<Given>,
   env: Environment = environment,
 ): Promise<Said> {
-  const [written, complained]: [string[], string[]] = [[], []];
+  const [written, errorOutput]: [string[], string[]] = [[], []];
   const command = commands(() => env, {
     variables: {},
     write: (text) => void written.push(text),
-    logError: (text) => void complained.push(text),
+    logError: (text) => void errorOutput.push(text),
     save: () => "report.html",
     now: () => new Date("2026-01-01T12:00:00.000Z"),
     ...io,
   }).find((it) => it.name() === name)!;
   process.exitCode = undefined;
   try {
-    await parsed(command, args, (text) => void complained.push(text));
-    return { written: written.join("\n"), complained: complained.join("\n"), status: process.exitCode };
+    await parsed(command, args, (text) => void errorOutput.push(text));
+    return { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status: process.exitCode };
   } finally {
     process.exitCode = undefined;
   }

@@ -130,14 +130,14 @@ test("detects one path that needs no token, and an RL service without its models
     "api-token": expect.stringContaining("/ops/gaps/health answered 200 without a token"),
   });
   app.exempt = [];
-  const ill = await new AppDouble().start();
+  const unhealthy = await new AppDouble().start();
   try {
-    ill.health = { status: 503, body: { detail: { error: "ml_dependencies_missing" } } };
-    expect(wrong(await smoke({ rlServices: [ill.url] }))).toEqual({
+    unhealthy.health = { status: 503, body: { detail: { error: "ml_dependencies_missing" } } };
+    expect(wrong(await smoke({ rlServices: [unhealthy.url] }))).toEqual({
       "rl-health": expect.stringMatching(/^fail: .*\/health answered 503/),
     });
   } finally {
-    await ill.close();
+    await unhealthy.close();
   }
 });
 

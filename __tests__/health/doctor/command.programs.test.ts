@@ -123,7 +123,7 @@ function nodes(change: (state: FakeNodeState, number: number) => unknown = () =>
 
 /** Makes the login fail, for tests that do not concern the nodes. */
 const notLoggedIn = (state: FakeNodeState): void => {
-  state.sshTrouble = "deploy@server: Permission denied (publickey).";
+  state.sshFailure = "deploy@server: Permission denied (publickey).";
 };
 
 async function run(

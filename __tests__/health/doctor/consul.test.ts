@@ -265,33 +265,33 @@ describe("TLS", () => {
     secure = await startDouble((request) => consul(state)(request), certificates);
   });
   afterAll(() => secure.close());
-  const asked = (address: string, consulCa?: string) =>
+  const requested = (address: string, consulCa?: string) =>
     runCheck(doubledEnvironment({ consul: address }), "consul.answers", { consulCa });
 
   test("verifies with the CA that CONSUL_CACERT names", async () => {
-    expect(await asked(secure.url, certificates.ca)).toMatchObject({ verdict: "pass" });
+    expect(await requested(secure.url, certificates.ca)).toMatchObject({ verdict: "pass" });
   });
 
   test("a CA unknown to this machine is inconclusive; one that differs from the configured CA fails", async () => {
-    expect(await asked(secure.url)).toMatchObject({
+    expect(await requested(secure.url)).toMatchObject({
       verdict: "inconclusive",
       mend: expect.stringContaining("export CONSUL_CACERT="),
     });
-    expect(await asked(secure.url, makeCertificates().ca)).toMatchObject({
+    expect(await requested(secure.url, makeCertificates().ca)).toMatchObject({
       verdict: "fail",
       mend: expect.stringContaining("CONSUL_CACERT"),
     });
   });
 
   test("a certificate for another name fails", async () => {
-    expect(await asked(secure.url.replace("127.0.0.1", "localhost"), certificates.ca)).toMatchObject({
+    expect(await requested(secure.url.replace("127.0.0.1", "localhost"), certificates.ca)).toMatchObject({
       verdict: "fail",
       mend: expect.stringMatching(/ localhost\b(?!:)/),
     });
   });
 
   test("https to a plain HTTP server fails", async () => {
-    expect(await asked(double.url.replace("http:", "https:"), certificates.ca)).toMatchObject({
+    expect(await requested(double.url.replace("http:", "https:"), certificates.ca)).toMatchObject({
       verdict: "fail",
       mend: expect.stringContaining(double.url.replace("http:", "https:")),
     });

@@ -344,8 +344,8 @@ describe("ssh", () => {
     ],
     ["Unable to negotiate with 100.64.0.11 port 22: no matching host key type found. Their offer: ssh-rsa", "host-key"],
     ["Bad configuration option: foo", "other"],
-  ])("%s", async (sshTrouble, reason) => {
-    network.node("server-1", { ...fakeNodeState(1), sshTrouble });
+  ])("%s", async (sshFailure, reason) => {
+    network.node("server-1", { ...fakeNodeState(1), sshFailure });
     await expect(runScript(node, "true", { variables: { PATH: network.path } })).rejects.toMatchObject({ reason });
   });
 

@@ -1,6 +1,6 @@
 /** Reconstructing a night's events from the data that Nomad still has in the morning. */
 import { listEvents } from "../../../scripts/health/history/events";
-import { formatEventHistory } from "../../../scripts/health/history/text";
+import { formatEventHistory } from "../../../scripts/health/history/format-events";
 import { environment } from "../../jobs/worked-example";
 import type { NomadHistory, PastAllocation } from "../../../scripts/systems/nomad/history";
 

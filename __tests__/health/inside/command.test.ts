@@ -9,7 +9,7 @@ import {
   logsAndExecCommands,
   killOnDisconnectScript,
   type LogsAndExecDependencies,
-} from "../../../scripts/health/inside/command";
+} from "../../../scripts/health/logs-and-exec/command";
 import type { NomadAllocation } from "../../../scripts/systems/nomad/client";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
@@ -110,7 +110,7 @@ test("an unknown name is reported with the valid ones", async () => {
     ["nothing of the job runs", "exec", "gvfx-worker", "--", "ls"],
     ["", "exec", "gvfx-api", "--task", "nginx", "--", "ls"],
   ]) {
-    const complained = (await run([command, ...args])).join("\n");
-    expectTranscript(command, args, { written: "", complained, status: process.exitCode }, [], scene);
+    const errorOutput = (await run([command, ...args])).join("\n");
+    expectTranscript(command, args, { written: "", errorOutput, status: process.exitCode }, [], scene);
   }
 });

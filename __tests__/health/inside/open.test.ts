@@ -1,4 +1,4 @@
-import { openCommand } from "../../../scripts/health/inside/open";
+import { openCommand } from "../../../scripts/health/open";
 import { expectTranscript } from "../../command/transcript";
 import { environment } from "../../jobs/worked-example";
 

@@ -1,5 +1,5 @@
 /** Runs `gvfx logs` in this process, and collects its output. */
-import { logsAndExecCommands, type LogsAndExecDependencies } from "../../../scripts/health/inside/command";
+import { logsAndExecCommands, type LogsAndExecDependencies } from "../../../scripts/health/logs-and-exec/command";
 import { parsed } from "../../command/parsed";
 import { environment } from "../../jobs/worked-example";
 

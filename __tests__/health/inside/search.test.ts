@@ -1,9 +1,9 @@
 /** `gvfx logs --since --grep`, with doubles of Nomad, SSH, Docker and journalctl. search.programs.test.ts has Nomad. */
 import { install, type Clock } from "@sinonjs/fake-timers";
-import type { LogsAndExecDependencies } from "../../../scripts/health/inside/command";
-import { parsePattern, parseSince } from "../../../scripts/health/inside/options";
-import { parseLineTime } from "../../../scripts/health/inside/search/line-time";
-import { LineSelection } from "../../../scripts/health/inside/search/selection";
+import type { LogsAndExecDependencies } from "../../../scripts/health/logs-and-exec/command";
+import { parsePattern, parseSince } from "../../../scripts/health/logs-and-exec/options";
+import { parseLineTime } from "../../../scripts/health/logs-and-exec/search/line-time";
+import { LineSelection } from "../../../scripts/health/logs-and-exec/search/selection";
 import { LogsUnavailable, type LoggedTask } from "../../../scripts/systems/nomad/task-logs";
 import { expectTranscript } from "../../command/transcript";
 import { runLogs } from "./run-logs";
@@ -86,7 +86,7 @@ test("merges Docker's exact times with a replaced allocation, and names what is 
     ]),
   );
   expect(status).toBe(1);
-  expectTranscript("logs", args, { written: lines.join("\n"), complained: notes.join("\n"), status }, [], "a search");
+  expectTranscript("logs", args, { written: lines.join("\n"), errorOutput: notes.join("\n"), status }, [], "a search");
 });
 
 test("uses Nomad's files for a running task only when Docker's log does not reach back far enough", async () => {

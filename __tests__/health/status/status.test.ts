@@ -274,8 +274,8 @@ describe("the command", () => {
   afterEach(() => void (process.exitCode = undefined));
   const run = async (seenNow: PlatformStatus, ...args: string[]): Promise<Said> => {
     const lines: string[] = [];
-    const look = async () => seenNow;
-    const command = statusCommand(() => environment, { write: (text) => void lines.push(text), readStatus: look });
+    const check = async () => seenNow;
+    const command = statusCommand(() => environment, { write: (text) => void lines.push(text), readStatus: check });
     await parsed(command, args, (text) => void lines.push(text));
     return { written: lines.join("\n"), status: process.exitCode };
   };

@@ -48,7 +48,7 @@ export async function gvfxKit(
       args,
       logError,
     );
-    return { written: out.join("\n"), complained: errors.join("\n"), status: Number(process.exitCode ?? 0) };
+    return { written: out.join("\n"), errorOutput: errors.join("\n"), status: Number(process.exitCode ?? 0) };
   } finally {
     process.exitCode = undefined;
   }

@@ -153,7 +153,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
       expect(await kit(["create", "../kit.age"], "operator", typed(...answers))).toMatchObject({ status: 1 });
     expect(await kit(["create", "../kit.age"], "operator", typed(PASSPHRASE, PASSPHRASE))).toMatchObject({ status: 0 });
     rmSync(".gvfx", { recursive: true });
-    expect((await kit(["restore", "../kit.age"], "operator", typed("wrong"))).complained).toContain("does not open");
+    expect((await kit(["restore", "../kit.age"], "operator", typed("wrong"))).errorOutput).toContain("does not open");
     await kit(["restore", "../kit.age"], "operator", { variables: { GVFX_KIT_PASSPHRASE: PASSPHRASE } });
     expect(readFileSync(FOUNDATION, "utf8")).toBe(stateText(7));
   });
@@ -168,7 +168,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
     await prepare();
     expect(await create(role)).toMatchObject({
       status: role === "reader" ? 2 : 1,
-      complained: expect.stringContaining(reason),
+      errorOutput: expect.stringContaining(reason),
     });
     expect([existsSync("../kit.age"), (await readKitStatus(as("operator"))).state]).toEqual([false, "missing"]);
   });
@@ -176,7 +176,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
   test("no kit is written during a deploy, or over a file", async () => {
     const deploy = await openStoredClaims(as("operator")).takeForDeploy(["foundation"]);
     const refused = await create().finally(() => deploy.release());
-    expect([refused.status, refused.complained]).toEqual([1, expect.stringContaining("a deploy")]);
+    expect([refused.status, refused.errorOutput]).toEqual([1, expect.stringContaining("a deploy")]);
     put("../kit.age", "an earlier kit");
     expect([(await create()).status, readFileSync("../kit.age", "utf8")]).toEqual([1, "an earlier kit"]);
   });

@@ -127,8 +127,8 @@ describe("bad input", () => {
 
   test("a damaged identity is not quoted", async () => {
     put("../key.txt", identity.slice(0, -1));
-    const { status, complained } = await restore();
-    expect([status, complained.toUpperCase().includes(identity.slice(20, 40))]).toEqual([2, false]);
+    const { status, errorOutput } = await restore();
+    expect([status, errorOutput.toUpperCase().includes(identity.slice(20, 40))]).toEqual([2, false]);
   });
 
   test.each(["utf8", "utf16le"] as const)(
@@ -223,11 +223,11 @@ describe("secrets", () => {
   });
 
   test("the kit of another environment is refused", async () => {
-    const { status, complained } = await gvfxKit(
+    const { status, errorOutput } = await gvfxKit(
       () => ({ ...env, name: "staging" }),
       ["restore", ...OPEN, "--secrets"],
     );
-    expect([status, complained]).toEqual([1, expect.stringContaining('belongs to "production"')]);
+    expect([status, errorOutput]).toEqual([1, expect.stringContaining('belongs to "production"')]);
   });
 
   test("keys prints only what a restore needs, and not to a terminal", async () => {

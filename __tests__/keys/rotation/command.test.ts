@@ -16,21 +16,21 @@ let nomad: NomadDouble;
 let deployer: DeployerDouble;
 let legacyHolds: boolean;
 let expiry: Date | undefined;
-let authorityIsStale: boolean;
+let isCaStale: boolean;
 beforeEach(() => {
   expiry = undefined;
   file = new FileDouble();
   nomad = new NomadDouble();
   deployer = new DeployerDouble(file, nomad);
-  [legacyHolds, authorityIsStale] = [false, false];
+  [legacyHolds, isCaStale] = [false, false];
 });
 
 let variables: Record<string, string>;
 beforeEach(() => void (variables = withConsul()));
 
 async function rotate(...args: readonly string[]): Promise<Said> {
-  const [written, complained]: string[][] = [[], []];
-  const logError = (line: string): void => void complained.push(line);
+  const [written, errorOutput]: string[][] = [[], []];
+  const logError = (line: string): void => void errorOutput.push(line);
   const command = rotateCommand(() => environment, {
     variables,
     logError,
@@ -40,17 +40,17 @@ async function rotate(...args: readonly string[]): Promise<Said> {
     management: () => nomad,
     legacyHolds: async () => legacyHolds,
     certificateExpiry: async () => expiry,
-    isCaFileStale: async () => authorityIsStale,
+    isCaFileStale: async () => isCaStale,
   });
   await parsed(command.exitOverride().configureOutput({ writeErr: () => undefined }), args, logError);
-  const said = { written: written.join("\n"), complained: complained.join("\n"), status: process.exitCode };
+  const said = { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status: process.exitCode };
   process.exitCode = undefined;
-  expect(said.written + said.complained).not.toMatch(/secret-\d/);
+  expect(said.written + said.errorOutput).not.toMatch(/secret-\d/);
   return said;
 }
 /** Arguments that confirm a rotation outside a lab. */
 const CONFIRMED = ["--confirm", environment.name];
-const DEPLOY_FAILED = { status: 1, complained: expect.stringContaining("the deploy failed") };
+const DEPLOY_FAILED = { status: 1, errorOutput: expect.stringContaining("the deploy failed") };
 
 /** Runs the command, and compares its output with the transcript's scene. */
 const scene = async (title: string, ...args: readonly string[]): Promise<void> =>
@@ -152,7 +152,7 @@ describe("the management token", () => {
   test("the old token stays when Nomad refuses the new one", async () => {
     nomad.refuses = true;
     const refused = await rotate("management-token", ...CONFIRMED);
-    expect(refused).toMatchObject({ status: 1, complained: expect.stringContaining("turned on before") });
+    expect(refused).toMatchObject({ status: 1, errorOutput: expect.stringContaining("turned on before") });
     expect([[...nomad.tokens], nomad.opened]).toEqual([["secret-1"], false]);
     // The new secret is in the state, but Nomad does not know it. The same command resumes with the old one.
     nomad.refuses = false;
@@ -176,7 +176,7 @@ test("an interrupt stops it between two steps, and the same command resumes", as
 
 test("with pull requests, a stale CA file blocks the step that would use the next CA", async () => {
   await rotate("authority", "--write-only");
-  authorityIsStale = true;
+  isCaStale = true;
   await scene("a stale CA file", "authority", "--write-only");
   expect(file.rotation.authority).toEqual({ accepted: [1, 2], used: 1 });
 });

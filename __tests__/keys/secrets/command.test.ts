@@ -13,8 +13,8 @@ beforeEach(() => {
 });
 
 async function gvfxSecrets(args: readonly string[], io: SecretsDependencies = {}): Promise<Said> {
-  const [written, complained]: string[][] = [[], []];
-  const logError = (text: string) => void complained.push(text);
+  const [written, errorOutput]: string[][] = [[], []];
+  const logError = (text: string) => void errorOutput.push(text);
   process.exitCode = undefined;
   try {
     await parsed(
@@ -29,9 +29,9 @@ async function gvfxSecrets(args: readonly string[], io: SecretsDependencies = {}
       [...args],
       logError,
     );
-    const said = { written: written.join("\n"), complained: complained.join("\n"), status: process.exitCode };
+    const said = { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status: process.exitCode };
     // No command ever shows a value.
-    for (const value of vault.values()) expect(said.written + said.complained).not.toContain(value);
+    for (const value of vault.values()) expect(said.written + said.errorOutput).not.toContain(value);
     return said;
   } finally {
     process.exitCode = undefined;
@@ -133,9 +133,9 @@ test("a password that an operator chose is encoded inside a URL", async () => {
 test.each(["APP_DB_PASSWORD", "CONVEX_DB_PASSWORD"])(
   "%s with a space, which its URL would alter, is refused",
   async (field) => {
-    const { status, complained } = await gvfxSecrets(["put", field, "--file", "-"], { readInput: () => "two words" });
+    const { status, errorOutput } = await gvfxSecrets(["put", field, "--file", "-"], { readInput: () => "two words" });
     expect([status, vault.writes]).toEqual([2, []]);
-    expect(complained).toContain(`${field} contains a space`);
+    expect(errorOutput).toContain(`${field} contains a space`);
   },
 );
 

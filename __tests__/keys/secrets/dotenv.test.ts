@@ -23,20 +23,20 @@ afterEach(() => {
  */
 async function init(content: string | Buffer, scene?: string) {
   const vault = new KeyValueDouble();
-  const [written, complained]: string[][] = [[], []];
+  const [written, errorOutput]: string[][] = [[], []];
   writeFileSync(file, content);
   await parsed(
     secretsCommand(() => environment, {
       variables: {},
       write: () => written.push("‹as gvfx secrets check›"),
-      logError: (text) => complained.push(text),
+      logError: (text) => errorOutput.push(text),
       store: () => vault.store,
       prompt: undefined,
     }),
     ["init", "--dotenv", file],
-    (text) => void complained.push(text),
+    (text) => void errorOutput.push(text),
   );
-  const said = { written: written.join("\n"), complained: complained.join("\n"), status: process.exitCode };
+  const said = { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status: process.exitCode };
   if (scene) expectTranscript("secrets init", ["--dotenv", file], said, [[folder, "‹folder›"]], scene);
   return {
     strays: parseDotenv(readText(file)).unparsedLines,

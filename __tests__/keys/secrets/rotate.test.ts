@@ -34,8 +34,8 @@ beforeEach(async () => {
 });
 
 async function gvfxSecrets(args: readonly string[], io: SecretsDependencies = {}): Promise<Said> {
-  const [written, complained]: string[][] = [[], []];
-  const logError = (text: string) => void complained.push(text);
+  const [written, errorOutput]: string[][] = [[], []];
+  const logError = (text: string) => void errorOutput.push(text);
   process.exitCode = undefined;
   const before = vault.values();
   try {
@@ -52,8 +52,8 @@ async function gvfxSecrets(args: readonly string[], io: SecretsDependencies = {}
       [...args],
       logError,
     );
-    const said = { written: written.join("\n"), complained: complained.join("\n"), status: process.exitCode };
-    for (const value of [...before, ...vault.values()]) expect(said.written + said.complained).not.toContain(value);
+    const said = { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status: process.exitCode };
+    for (const value of [...before, ...vault.values()]) expect(said.written + said.errorOutput).not.toContain(value);
     return said;
   } finally {
     process.exitCode = undefined;
@@ -84,7 +84,7 @@ test.each(ROTATABLE_SECRETS.map(({ field }) => field))(
     expect([said.status, written.map((secret) => secret.field)]).toEqual([0, expect.arrayContaining([field])]);
     const readers = Object.values(JOBS).filter((job) => written.some((secret) => secret.readers.includes(job)));
     expect(order().sort()).toEqual(readers.filter((job) => jobs.copiesOf.has(job)).sort());
-    expect(said.complained?.includes(JOBS.backup)).toBe(readers.includes(JOBS.backup));
+    expect(said.errorOutput?.includes(JOBS.backup)).toBe(readers.includes(JOBS.backup));
   },
 );
 

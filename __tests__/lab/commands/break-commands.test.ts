@@ -3,13 +3,13 @@ import { declareExitCodes } from "../../../scripts/command/exit-codes";
 import { registerBreakCommand, registerHealCommand } from "../../../scripts/lab/break/command";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
-import { breaker, engine, env, freshLab, ledger } from "./break-fixture";
+import { breaker, engine, env, freshLab, activeFaults } from "./break-fixture";
 
 freshLab();
 
 describe("the commands", () => {
   const lines: string[] = [];
-  const complaints: string[] = [];
+  const errorLines: string[] = [];
   const command = () => {
     const root = declareExitCodes(new Command("lab"), { onError: 1 })
       .exitOverride()
@@ -21,12 +21,12 @@ describe("the commands", () => {
     registerBreakCommand(root, () => env, io);
     registerHealCommand(root, () => env, io);
     root.commands.forEach((sub) => sub.exitOverride().configureOutput({ writeErr: () => undefined }));
-    return (...args: string[]) => parsed(root, args, (text) => void complaints.push(text));
+    return (...args: string[]) => parsed(root, args, (text) => void errorLines.push(text));
   };
   const says = async ([name, ...args]: readonly string[], scene?: string): Promise<void> => {
-    lines.length = complaints.length = 0;
+    lines.length = errorLines.length = 0;
     await command()(name, ...args);
-    const said = { written: lines.join("\n"), complained: complaints.join("\n"), status: process.exitCode };
+    const said = { written: lines.join("\n"), errorOutput: errorLines.join("\n"), status: process.exitCode };
     expectTranscript(`lab ${name}`, args, said, [[/\d{4}-\d\d-\d\dT\S+Z/g, "‹time›"]], scene);
   };
   beforeEach(() => void (lines.length = 0));
@@ -41,7 +41,7 @@ describe("the commands", () => {
   test("--for heals exactly what it broke, automatically", async () => {
     await command()("break", "pause", "device");
     await says(["break", "pause", "openbao", "--for", "50ms"], "for a time");
-    expect(ledger.read().map(({ name }) => name)).toEqual(["device"]);
+    expect(activeFaults.read().map(({ name }) => name)).toEqual(["device"]);
   });
 
   test("--for heals at once when interrupted", async () => {
@@ -49,7 +49,7 @@ describe("the commands", () => {
     while (!lines.some((line) => line.includes(" 1h"))) await new Promise((resolve) => setTimeout(resolve, 5));
     process.emit("SIGINT");
     await running;
-    expect(ledger.read()).toEqual([]);
+    expect(activeFaults.read()).toEqual([]);
     expect(process.exitCode).toBe(130);
   });
 
@@ -77,7 +77,7 @@ describe("the commands", () => {
     ["the Nomad servers are only cut off", "stop", "nomad-servers"],
   ])("refused, and nothing is done: %s", async (scene, ...args) => {
     await says(["break", ...args], scene);
-    expect([engine.calls, ledger.read()]).toEqual([[], []]);
+    expect([engine.calls, activeFaults.read()]).toEqual([[], []]);
   });
 
   test("heal reports what is still broken", async () => {

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadEnvironment } from "../../../environments/load";
 import { FaultInjector, type NomadJobOperations } from "../../../scripts/lab/break/fault-injector";
-import { FaultLedger } from "../../../scripts/lab/break/ledger";
+import { ActiveFaults } from "../../../scripts/lab/break/active-faults";
 import { listLabMachines } from "../../../scripts/systems/lab/machines";
 import type { NomadAllocation } from "../../../scripts/systems/nomad/client";
 import { EngineDouble } from "./engine-double";
@@ -18,7 +18,7 @@ export const machines = listLabMachines(env, lab);
 
 export let folder: string;
 export let engine: EngineDouble;
-export let ledger: FaultLedger;
+export let activeFaults: ActiveFaults;
 export const restarted: string[] = [];
 
 export const allocation = (job: string, node: string, id: string): NomadAllocation => ({
@@ -44,14 +44,21 @@ export const jobs: NomadJobOperations = {
   restartAllocation: async (id) => void restarted.push(id),
 };
 export const breaker = (control: NomadJobOperations | undefined = jobs) =>
-  new FaultInjector({ engine, machines, network: lab.network.name, toolImage: lab.images.node, jobs: control, ledger });
+  new FaultInjector({
+    engine,
+    machines,
+    network: lab.network.name,
+    toolImage: lab.images.node,
+    jobs: control,
+    activeFaults,
+  });
 
 /** Recreates the lab before each test. Call it at the top of a test file. */
 export function freshLab(): void {
   beforeEach(() => {
     folder = mkdtempSync(join(tmpdir(), "gvfx-break-"));
     engine = new EngineDouble(machines.map(({ container }) => container));
-    ledger = new FaultLedger(join(folder, "broken.json"));
+    activeFaults = new ActiveFaults(join(folder, "broken.json"));
     restarted.length = 0;
     engine.inside("gvfx-lab-server-1").place(["api-aaaaaaaa-1"]);
     engine.inside("gvfx-lab-server-2").place(["api-bbbbbbbb-2"]);

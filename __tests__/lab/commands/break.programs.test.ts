@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
 import { FaultInjector } from "../../../scripts/lab/break/fault-injector";
-import { FaultLedger } from "../../../scripts/lab/break/ledger";
+import { ActiveFaults } from "../../../scripts/lab/break/active-faults";
 import { DockerClient } from "../../../scripts/systems/docker";
 import type { LabMachineDefinition } from "../../../scripts/systems/lab/machines";
 import { request } from "../../../scripts/systems/http";
@@ -67,7 +67,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
       network: PREFIX,
       toolImage: IMAGE,
       jobs: undefined,
-      ledger: new FaultLedger(join(folder, "broken.json")),
+      activeFaults: new ActiveFaults(join(folder, "broken.json")),
     });
   });
   afterAll(() => {
@@ -148,7 +148,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
   test("two partitions of one machine are healed separately", async () => {
     await breaker.break("partition", ["server-1"]);
     await breaker.break("partition", ["nomad-servers"]);
-    await breaker.heal({ entries: breaker.ledger.read().filter(({ fault }) => fault === "partition") });
+    await breaker.heal({ entries: breaker.activeFaults.read().filter(({ fault }) => fault === "partition") });
     expect([reaches("server-1", "server-2", 8080), reaches("server-1", "server-2", 4647)]).toEqual([true, false]);
   });
 
@@ -166,7 +166,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
     await breaker.break("pause", ["server-2"]);
     await breaker.heal();
     expect(reaches("server-1", "server-2", 8080)).toBe(true);
-    expect(breaker.ledger.read()).toEqual([]);
+    expect(breaker.activeFaults.read()).toEqual([]);
   });
 
   test("a killed machine stays down until it is healed, and a restart repairs its network", async () => {
@@ -179,7 +179,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
     await breaker.break("restart", ["server-2"]);
     await until(() => reaches("server-1", "server-2", 8080), "server-1 reaches server-2");
     await breaker.heal();
-    expect(breaker.ledger.read()).toEqual([]);
+    expect(breaker.activeFaults.read()).toEqual([]);
   });
 
   test("a slowed machine has the added delay, or the error says that the kernel does not support it", async () => {
@@ -203,7 +203,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
     );
     if (outcome !== "slow") {
       expect(outcome).toContain("sch_netem");
-      expect(breaker.ledger.read()).toEqual([]);
+      expect(breaker.activeFaults.read()).toEqual([]);
       return;
     }
     expect(timed()).toBeGreaterThan(290);
@@ -218,7 +218,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
       network: PREFIX,
       toolImage: IMAGE,
       jobs: undefined,
-      ledger: breaker.ledger,
+      activeFaults: breaker.activeFaults,
     });
     await expect(absent.break("partition", ["server-1"])).rejects.toThrow("npm run lab");
   });

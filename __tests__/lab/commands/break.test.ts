@@ -1,14 +1,14 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { Duration } from "../../../contracts/units";
 import { FaultInjector } from "../../../scripts/lab/break/fault-injector";
-import { FaultLedger } from "../../../scripts/lab/break/ledger";
+import { ActiveFaults } from "../../../scripts/lab/break/active-faults";
 import {
   buildPartitionScript,
   buildBlockNomadPeersScript,
   buildRemoveChainScript,
 } from "../../../scripts/lab/break/network";
 import { resolveFaultTargets } from "../../../scripts/lab/break/targets";
-import { breaker, engine, freshLab, ledger, machines, replaceEngine, restarted } from "./break-fixture";
+import { breaker, engine, freshLab, activeFaults, machines, replaceEngine, restarted } from "./break-fixture";
 import { EngineDouble } from "./engine-double";
 
 const network = { name: "gvfx-lab", address: "100.127.0.11", prefixLength: 24, gateway: "100.127.0.1" };
@@ -28,10 +28,10 @@ describe("a node that is cut off from one cluster only", () => {
       expect(scripts()[0]).toContain(`-o "$device" -p tcp --dport ${dropped} -j DROP`);
       expect(scripts()[0]).toContain(`-A ${chain} -s 100.127.0.1 -j RETURN`);
       expect(scripts()[0]).not.toContain(kept);
-      expect(ledger.read()).toMatchObject([{ fault: action, name: "server-2" }]);
+      expect(activeFaults.read()).toMatchObject([{ fault: action, name: "server-2" }]);
       await breaker().heal();
       expect(scripts()[1]).toContain(`iptables -w -X ${chain}`);
-      expect(ledger.read()).toEqual([]);
+      expect(activeFaults.read()).toEqual([]);
     },
   );
 
@@ -45,7 +45,7 @@ describe("a node that is cut off from one cluster only", () => {
     );
     await breaker().heal();
     expect(engine.calls.at(-1)).toBe(`exec gvfx-lab-server-2 systemctl start ${unit}`);
-    expect(ledger.read()).toEqual([]);
+    expect(activeFaults.read()).toEqual([]);
   });
 });
 
@@ -78,10 +78,10 @@ describe("machines", () => {
   ] as const)("%s is recorded, and healed by its opposite", async (action, verb, opposite) => {
     await breaker().break(action, ["openbao"]);
     expect(engine.calls).toContain(`${verb} gvfx-lab-openbao`);
-    expect(ledger.read()).toMatchObject([{ fault: action, name: "openbao", container: "gvfx-lab-openbao" }]);
+    expect(activeFaults.read()).toMatchObject([{ fault: action, name: "openbao", container: "gvfx-lab-openbao" }]);
     await breaker().heal();
     expect(engine.calls).toContain(`${opposite} gvfx-lab-openbao`);
-    expect(ledger.read()).toEqual([]);
+    expect(activeFaults.read()).toEqual([]);
   });
 
   test("repeating a break or a heal changes nothing", async () => {
@@ -100,7 +100,7 @@ describe("machines", () => {
     engine.set("gvfx-lab-openbao", { paused: false });
     await breaker().break("pause", ["openbao"]);
     expect(engine.calls.filter((call) => call === "pause gvfx-lab-openbao")).toHaveLength(2);
-    expect(ledger.read()).toHaveLength(1);
+    expect(activeFaults.read()).toHaveLength(1);
   });
 
   test("a machine that was started or removed by hand heals without a command", async () => {
@@ -109,7 +109,7 @@ describe("machines", () => {
     engine.remove("gvfx-lab-device");
     await breaker().heal();
     expect(engine.calls.filter((call) => call.startsWith("start"))).toEqual([]);
-    expect(ledger.read()).toEqual([]);
+    expect(activeFaults.read()).toEqual([]);
   });
 
   test("only the faults that the engine accepted are recorded", async () => {
@@ -117,27 +117,27 @@ describe("machines", () => {
     await expect(breaker().break("stop", ["consul"])).rejects.toThrow(
       /^consul-2: stopped .*: no space left\n.* lab heal$/,
     );
-    expect(ledger.read().map(({ name }) => name)).toEqual(["consul-1", "consul-3"]);
+    expect(activeFaults.read().map(({ name }) => name)).toEqual(["consul-1", "consul-3"]);
   });
 
   test("what cannot be healed stays recorded", async () => {
     await breaker().break("stop", ["openbao"]);
     engine.answers.set("start", { status: 1, output: "", stderr: "port is allocated" });
     await expect(breaker().heal()).rejects.toThrow(/ lab heal\n.*port is allocated/);
-    expect(ledger.read()).toHaveLength(1);
+    expect(activeFaults.read()).toHaveLength(1);
   });
 
   test("consul means all three servers; one can be healed alone, and healing the group heals the rest", async () => {
     await breaker().break("stop", ["consul"]);
-    expect(ledger.read().map(({ name, group }) => [name, group])).toEqual([
+    expect(activeFaults.read().map(({ name, group }) => [name, group])).toEqual([
       ["consul-1", "consul"],
       ["consul-2", "consul"],
       ["consul-3", "consul"],
     ]);
     await breaker().heal({ names: ["consul-2"] });
-    expect(ledger.read().map(({ name }) => name)).toEqual(["consul-1", "consul-3"]);
+    expect(activeFaults.read().map(({ name }) => name)).toEqual(["consul-1", "consul-3"]);
     await breaker().heal({ names: ["consul"] });
-    expect(ledger.read()).toEqual([]);
+    expect(activeFaults.read()).toEqual([]);
   });
 
   test("a restart leaves no record", async () => {
@@ -179,7 +179,7 @@ describe("the network", () => {
       network: "gvfx-lab",
       toolImage: "node",
       jobs: undefined,
-      ledger,
+      activeFaults,
       operator,
     });
     await onTailnet.break("partition", ["server-2"]);
@@ -212,7 +212,7 @@ describe("the network", () => {
 
   test("of the Nomad servers is partitioned only on their own ports, and only between them", async () => {
     await breaker().break("partition", ["nomad-servers"]);
-    expect(ledger.read().map(({ fault, name, group }) => [fault, name, group])).toEqual([
+    expect(activeFaults.read().map(({ fault, name, group }) => [fault, name, group])).toEqual([
       ["quorum", "server-1", "nomad-servers"],
       ["quorum", "server-2", "nomad-servers"],
       ["quorum", "witness", "nomad-servers"],
@@ -224,7 +224,7 @@ describe("the network", () => {
     for (const rule of rules)
       expect(rule).toMatch(/-[sd] 100\.127\.0\.1[23] -p (tcp|udp) --[sd]port 4647:4648 -j DROP$/);
     await breaker().heal({ names: ["nomad-servers"] });
-    expect(ledger.read()).toEqual([]);
+    expect(activeFaults.read()).toEqual([]);
     expect(engine.calls.filter((call) => call.includes(buildRemoveChainScript("GVFX-QUORUM")))).toHaveLength(3);
   });
 
@@ -234,7 +234,7 @@ describe("the network", () => {
       /sch_netem.*modprobe/s,
     );
     expect(engine.calls.some((call) => call.includes("netem delay 50ms"))).toBe(true);
-    expect(ledger.read()).toEqual([]);
+    expect(activeFaults.read()).toEqual([]);
   });
 
   test("needs the node's image, and says how to build it", async () => {
@@ -252,7 +252,7 @@ describe("jobs", () => {
     await breaker().break("kill", ["api"]);
     expect(engine.inside("gvfx-lab-server-1").calls).toEqual(["kill api-aaaaaaaa-1"]);
     expect(engine.inside("gvfx-lab-server-2").calls).toEqual(["kill api-bbbbbbbb-2"]);
-    expect(ledger.read()).toEqual([]);
+    expect(activeFaults.read()).toEqual([]);
   });
 
   test("are restarted through Nomad, allocation by allocation", async () => {
@@ -262,18 +262,18 @@ describe("jobs", () => {
 
   test.each(["relay-only", "small-packets", "expire-key", "untag"] as const)("are not paused by %s", async (action) => {
     await expect(breaker().break(action, ["gvfx-api"])).rejects.toThrow(action);
-    expect([engine.inside("gvfx-lab-server-1").calls, ledger.read()]).toEqual([[], []]);
+    expect([engine.inside("gvfx-lab-server-1").calls, activeFaults.read()]).toEqual([[], []]);
   });
 
   test("stay paused until they are healed", async () => {
     await breaker().break("pause", ["gvfx-api"]);
-    expect(ledger.read().map(({ fault, within }) => [fault, within])).toEqual([
+    expect(activeFaults.read().map(({ fault, within }) => [fault, within])).toEqual([
       ["task-pause", "gvfx-lab-server-1"],
       ["task-pause", "gvfx-lab-server-2"],
     ]);
     await breaker().heal({ names: ["api"] });
     expect(engine.inside("gvfx-lab-server-2").calls).toContain("unpause api-bbbbbbbb-2");
-    expect(ledger.read()).toEqual([]);
+    expect(activeFaults.read()).toEqual([]);
   });
 
   test("are not found before Nomad is deployed", async () => {
@@ -283,7 +283,7 @@ describe("jobs", () => {
       network: "gvfx-lab",
       toolImage: "x",
       jobs: undefined,
-      ledger,
+      activeFaults,
     });
     await expect(before.break("kill", ["gvfx-worker"])).rejects.toThrow(/ gvfx-worker .*: npm run lab$/);
   });
@@ -306,20 +306,20 @@ describe("the ledger", () => {
       container: `c-${n}`,
       since: new Date().toISOString(),
     });
-    await Promise.all(Array.from({ length: 20 }, (_, n) => new FaultLedger(ledger.file).add([entry(n)])));
-    expect(ledger.read()).toHaveLength(20);
+    await Promise.all(Array.from({ length: 20 }, (_, n) => new ActiveFaults(activeFaults.file).add([entry(n)])));
+    expect(activeFaults.read()).toHaveLength(20);
   });
 
   test("is not treated as empty when it is unreadable", () => {
-    writeFileSync(ledger.file, "{}");
-    expect(() => ledger.read()).toThrow(/broken\.json .*lab down && npm run lab$/);
+    writeFileSync(activeFaults.file, "{}");
+    expect(() => activeFaults.read()).toThrow(/broken\.json .*lab down && npm run lab$/);
   });
 
   test("is written before anything is broken", async () => {
     let seen = "";
     const watched = new (class extends EngineDouble {
       override async call(args: readonly string[]) {
-        if (args[0] === "stop") seen = readFileSync(ledger.file, "utf8");
+        if (args[0] === "stop") seen = readFileSync(activeFaults.file, "utf8");
         return super.call(args);
       }
     })(machines.map(({ container }) => container));
@@ -346,7 +346,7 @@ describe("a pause that the kernel refuses for a moment", () => {
   test("is retried", async () => {
     replaceEngine(refusing(2, FROZEN));
     await breaker().break("pause", ["device"]);
-    expect(ledger.read().map(({ fault }) => fault)).toEqual(["pause"]);
+    expect(activeFaults.read().map(({ fault }) => fault)).toEqual(["pause"]);
   });
 
   test("is not retried indefinitely, or after a different error", async () => {

@@ -49,12 +49,12 @@ async function transcript(
   register: (lab: Command, environment: () => typeof env, said: { write: (text: string) => void }) => void,
   scene?: string,
 ): Promise<void> {
-  const [written, complained]: [string[], string[]] = [[], []];
+  const [written, errorOutput]: [string[], string[]] = [[], []];
   const command = declareExitCodes(new Command("lab"), { onError: 1 });
   register(command, () => env, { write: (text) => void written.push(text) });
   try {
-    await parsed(command, [name, ...args], (text) => void complained.push(text));
-    const said = { written: written.join("\n"), complained: complained.join("\n"), status: process.exitCode };
+    await parsed(command, [name, ...args], (text) => void errorOutput.push(text));
+    const said = { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status: process.exitCode };
     expectTranscript(`lab ${name}`, args, said, [], scene);
   } finally {
     process.exitCode = undefined;
@@ -164,11 +164,11 @@ describe("logs", () => {
           },
         ],
       });
-    const asked: string[] = [];
+    const requested: string[] = [];
     const client = {
       allocations: async () => [failed("cccccccc-old", 1), failed("dddddddd-new", 2)],
       taskLog: async (id: string, _task: string, stream: string) => (
-        asked.push(`${id} ${stream}`),
+        requested.push(`${id} ${stream}`),
         stream === "stderr" ? "first\nTypeError: x\n" : undefined
       ),
     };
@@ -176,7 +176,7 @@ describe("logs", () => {
     await transcript(["logs", "gvfx-api", "--tail", "1"], (command, environment, said) =>
       registerLogsCommand(command, environment, { ...said, sources }),
     );
-    expect(asked).toEqual(["dddddddd-new stdout", "dddddddd-new stderr"]);
+    expect(requested).toEqual(["dddddddd-new stdout", "dddddddd-new stderr"]);
   });
 
   const none = { allocations: async () => [] } as Partial<NomadClient> as NomadClient;

@@ -76,7 +76,7 @@ test("passes when nothing restarted and the lab is healthy afterwards, and repor
     tasks: 2,
     restarted: [],
     requests: { sent: 20, failed: 2 },
-    secondsUntilWell: 0,
+    secondsUntilHealthy: 0,
     problems: [],
   });
   expect(hasOutageTestPassed(result)).toBe(true);
@@ -100,14 +100,14 @@ test("a task that restarts only after the heal counts too", async () => {
 test("the lab must stay healthy: a relapse restarts the clock", async () => {
   const lab = new LabDouble();
   lab.well = (seconds) => seconds === 0 || (seconds >= 603 && seconds < 608) || seconds >= 620;
-  expect((await runOutageTest("nomad-servers", Duration.minutes(10), lab)).secondsUntilWell).toBe(20);
+  expect((await runOutageTest("nomad-servers", Duration.minutes(10), lab)).secondsUntilHealthy).toBe(20);
 });
 
 test("templates that wait for another attempt are not rendered yet", async () => {
   const lab = new LabDouble();
   lab.retryUntil = 650;
   const result = await runOutageTest("openbao", Duration.minutes(10), lab);
-  expect(result.secondsUntilWell).toBe(50);
+  expect(result.secondsUntilHealthy).toBe(50);
   expect(hasOutageTestPassed(result)).toBe(true);
 });
 
@@ -115,7 +115,7 @@ test("a lab that is not healthy within three minutes fails, and its problems are
   const lab = new LabDouble();
   lab.well = (seconds) => seconds === 0;
   const result = await runOutageTest("consul", Duration.minutes(1), lab);
-  expect(result).toMatchObject({ secondsUntilWell: undefined, problems: ["gvfx-api: 1 of 2 healthy"] });
+  expect(result).toMatchObject({ secondsUntilHealthy: undefined, problems: ["gvfx-api: 1 of 2 healthy"] });
   expect(hasOutageTestPassed(result)).toBe(false);
   expect(formatOutageTable([result])).toContain("| consul | 1.0 | 0 of 2 | 2 of 20 | not within 180 |");
 });

@@ -3,7 +3,7 @@ import { declareExitCodes } from "../../../scripts/command/exit-codes";
 import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { loadEnvironment } from "../../../environments/load";
-import type { FaultRecord } from "../../../scripts/lab/break/ledger";
+import type { FaultRecord } from "../../../scripts/lab/break/active-faults";
 import { registerLabStatusCommand } from "../../../scripts/lab/status/command";
 import type { NomadAllocation, NomadJob } from "../../../scripts/systems/nomad/client";
 import { jobStatus } from "../../../scripts/health/status/report";
@@ -243,19 +243,19 @@ describe("a job", () => {
       status: "failed",
       tasks: [{ name: "haproxy", state: "dead", failed: true, restarts: 0, lastEvent: "Setup Failure" }],
     });
-    const mends =
+    const fixes =
       'eval "$(npm run -s gvfx -- lab open --env)" && nomad job eval -namespace gvfx -force-reschedule gvfx-gateway';
 
     test("is fixed by an evaluation, and the hint gives the command", () => {
       expect(gateway([failed])).toEqual([
-        { what: expect.stringMatching(/^gvfx-gateway: 0 of 1 .*haproxy: Setup Failure/), help: mends },
+        { what: expect.stringMatching(/^gvfx-gateway: 0 of 1 .*haproxy: Setup Failure/), help: fixes },
       ]);
-      expect(gateway([allocation({ id: "older", createdAt: -1 }), failed]).map(({ help }) => help)).toEqual([mends]);
+      expect(gateway([allocation({ id: "older", createdAt: -1 }), failed]).map(({ help }) => help)).toEqual([fixes]);
     });
 
     test("no evaluation is suggested when the node is unhealthy, the newest allocation runs or starts, or the job is a service", () => {
       for (const change of [{ status: "down" }, { eligible: false }, { draining: true }])
-        expect(gateway([failed], { ...nomadValue!.nodes[0], ...change }).map(({ help }) => help)).not.toContain(mends);
+        expect(gateway([failed], { ...nomadValue!.nodes[0], ...change }).map(({ help }) => help)).not.toContain(fixes);
       expect(gateway([failed, allocation({ id: "newer", createdAt: 1 })])).toEqual([]);
       expect(
         gateway([failed, allocation({ id: "newer", createdAt: 1, status: "pending" })]).map(({ help }) => help),

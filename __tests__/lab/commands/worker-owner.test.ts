@@ -22,7 +22,7 @@ beforeEach(async () => {
 afterEach(() => consul.close());
 
 /** Runs the worker-owner step of `lab up`. At each wait, Nomad's worker checks the owner, as the real one does. */
-function up(choice?: CutoverSide, looks = true): Promise<string> {
+function up(choice?: CutoverSide, polls = true): Promise<string> {
   const { sources } = createWorkerLeaseClients(
     connect(environment, { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_HTTP_ADDR: consul.url }, () => ""),
   );
@@ -35,7 +35,7 @@ function up(choice?: CutoverSide, looks = true): Promise<string> {
     now: () => time,
     wait: async (step) => {
       time += step.milliseconds;
-      if (!looks || owner() !== "nomad") return;
+      if (!polls || owner() !== "nomad") return;
       consul.take("nomads");
       consul.says("active", "nomads");
     },

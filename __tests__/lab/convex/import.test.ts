@@ -172,12 +172,12 @@ describe("faults", () => {
 
   test("upload-part rejects a part only once, even across restarts", async () => {
     const facts = new MemoryFacts();
-    const asked: boolean[] = [];
+    const requested: boolean[] = [];
     for (const _start of [1, 2]) {
       const faults = new ImportFaultInjector(parseImportFaults("upload-part=2"), facts, () => undefined);
-      for (const part of [1, 2, 2]) asked.push(await faults.shouldRejectPart(part));
+      for (const part of [1, 2, 2]) requested.push(await faults.shouldRejectPart(part));
     }
-    expect(asked).toEqual([false, true, false, false, false, false]);
+    expect(requested).toEqual([false, true, false, false, false, false]);
   });
 
   test.each(["upload-part", "fail-after=0", "later=3", "pause-ms=1.5"])(

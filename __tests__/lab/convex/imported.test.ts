@@ -1,7 +1,7 @@
 import fc from "../../properties";
 import { scanCanonicalDocument } from "../../../lab/doubles/convex/values/canonical";
 import { parseImportedDocument } from "../../../lab/doubles/convex/values/document";
-import { parseSnapshotText, toCanonicalText } from "../../../lab/doubles/convex/values/text";
+import { parseSnapshotText, toCanonicalText } from "../../../lab/doubles/convex/values/snapshot-notation";
 import type { ConvexValue } from "../../../lab/doubles/convex/values/value";
 
 const head = '"_creationTime":1712345678901.5,"_id":"k1"';

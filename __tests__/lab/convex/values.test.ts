@@ -8,7 +8,7 @@ import {
   encodeWireValue,
   type ConvexValue,
 } from "../../../lab/doubles/convex/values/value";
-import { parseCanonicalText, toCanonicalText } from "../../../lab/doubles/convex/values/text";
+import { parseCanonicalText, toCanonicalText } from "../../../lab/doubles/convex/values/snapshot-notation";
 
 describe("the snapshot's text", () => {
   test.each<[ConvexValue, string]>([

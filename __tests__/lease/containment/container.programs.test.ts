@@ -124,9 +124,9 @@ describeOnLinux("containment in a container", "root", () => {
       command: ["sleep", "1000"],
     });
     await w.waitForProcesses(1);
-    const [stranger] = w.livePids();
+    const [foreignDevice] = w.livePids();
     await w.send("start", "kill").waitForMessage("dead");
-    return w.livePids().includes(stranger);
+    return w.livePids().includes(foreignDevice);
   }
   test("spares processes that were in the namespace before the wrapper", async () => {
     expect(await sparesExistingProcess(REAL_BUNDLE)).toBe(true);

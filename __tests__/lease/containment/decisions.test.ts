@@ -6,7 +6,7 @@ import { clock, FIRST_CHILD, kernel, OWN_NAMESPACE, useKernelDouble } from "./ke
 
 useKernelDouble();
 
-const [INIT, WORKER, ORPHAN, STRANGER] = [100, 101, 102, 103].map((offset) => FIRST_CHILD + offset);
+const [INIT, WORKER, ORPHAN, FOREIGN] = [100, 101, 102, 103].map((offset) => FIRST_CHILD + offset);
 const ENV = { PATH: "/usr/bin" };
 let containment: WorkerProcessContainment;
 let lines: LogLine[];
@@ -97,7 +97,7 @@ describe("in a container", () => {
     ["PID 1 is sh and our parent is PID 1", () => kernel.add(1, { name: "sh" })],
     ["PID 1 is hidden", () => kernel.processes.delete(1)],
     ["our parent is PID 7", () => replace(process, "ppid", 7)],
-    [`already running in this container: ${STRANGER} cron`, () => kernel.add(STRANGER, { name: "cron" })],
+    [`already running in this container: ${FOREIGN} cron`, () => kernel.add(FOREIGN, { name: "cron" })],
   ])("nothing is started or killed after the problem: %s", async (problem, arrange) => {
     arrange();
     expect(start).toThrow(problem);
@@ -106,7 +106,7 @@ describe("in a container", () => {
 
   test.each(["docker-init", "tini", "tini-static", "catatonit", "dumb-init"])("%s is a supported init", (name) => {
     kernel.add(1, { name });
-    kernel.add(STRANGER, { state: "Z" });
+    kernel.add(FOREIGN, { state: "Z" });
     expect(containment.problem()).toBeUndefined();
   });
 
@@ -226,7 +226,7 @@ describe("on a Linux host", () => {
   test("a kill during the start keeps the gate closed, and waits only for unshare", async () => {
     start();
     addInit();
-    kernel.add(STRANGER, { namespace: undefined });
+    kernel.add(FOREIGN, { namespace: undefined });
     await expectWaitFor(FIRST_CHILD, `${FIRST_CHILD} unshare`);
     expect([kernel.children[0].stdin.writableEnded, kernel.signals]).toEqual([false, [`SIGKILL ${FIRST_CHILD}`]]);
   });
@@ -243,7 +243,7 @@ describe("on a Linux host", () => {
     containment.signal("SIGHUP");
     addInit();
     kernel.add(ORPHAN, { parent: INIT, innerPid: 3, namespace });
-    kernel.add(STRANGER, { innerPid: 2 });
+    kernel.add(FOREIGN, { innerPid: 2 });
     await clock.tickAsync(11_000);
     expect(kernel.signals).toEqual([]);
     addWorker();
@@ -266,7 +266,7 @@ describe("on a Linux host", () => {
   test("a kill also signals PID 1, and waits for the namespace's live processes only", async () => {
     await startWorker();
     kernel.add(ORPHAN, { namespace, state: "Z" });
-    kernel.add(STRANGER);
+    kernel.add(FOREIGN);
     await expectWaitFor(WORKER, `${WORKER} bun`);
     expect(kernel.signals).toEqual([`SIGKILL ${FIRST_CHILD}`, `SIGKILL ${INIT}`]);
   });
@@ -299,7 +299,7 @@ describe("in a process group", () => {
     start();
     kernel.add(ORPHAN, { environment: `A=1 ${readMark()}` });
     kernel.add(WORKER, { group: FIRST_CHILD, state: "Z+", survives: "stuck" });
-    kernel.add(STRANGER, { environment: "WORKER_LEASE_RUN=another" });
+    kernel.add(FOREIGN, { environment: "WORKER_LEASE_RUN=another" });
     containment.signal("SIGTERM");
     expect(await killAll()(20)).toBe(true);
     expect(kernel.signals).toEqual([`SIGTERM ${FIRST_CHILD}`, `SIGKILL -${FIRST_CHILD}`, `SIGKILL ${ORPHAN}`]);

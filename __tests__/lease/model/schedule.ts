@@ -142,7 +142,7 @@ export const election = fc.record({
   staleMs: fc.integer({ min: 0, max: 2_500 }),
   contenders: fc.integer({ min: 0, max: 15 }),
 });
-const serversAway = fc.record({ at, type: faultType("servers-away"), forMs: longDuration });
+const serversDown = fc.record({ at, type: faultType("servers-away"), forMs: longDuration });
 export const ownerChange = fc.record({ at, type: faultType("owner"), to: owner });
 /** An owner change while a contender is acquiring the lease, or has just acquired it. */
 const ownerChangeOn = fc.record({
@@ -167,7 +167,7 @@ const anyFaults = fc.oneof(
       cut,
       endSession,
       election,
-      serversAway,
+      serversDown,
       ownerChange,
       ownerChangeOn,
       stop,

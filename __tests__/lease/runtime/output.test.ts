@@ -158,16 +158,16 @@ test("a line is one JSON object, with no token in any field", () => {
 test("a persistent problem is logged when it begins, changes and ends, and every 30 s", () => {
   const { log, lines } = recordingLog();
   let at = 0;
-  const trouble = new FailureLog(log, () => at);
-  for (; at < 65_000; at += 1_000) trouble.reportFailure("consul", "warning", "consul-fails", "m", { why: "w" });
+  const failure = new FailureLog(log, () => at);
+  for (; at < 65_000; at += 1_000) failure.reportFailure("consul", "warning", "consul-fails", "m", { why: "w" });
   expect(lines.map(({ fields }) => fields)).toEqual([
     { why: "w", times: 1, lastsMs: 0 },
     { why: "w", times: 31, lastsMs: 30_000 },
     { why: "w", times: 61, lastsMs: 60_000 },
   ]);
-  trouble.reportFailure("consul", "error", "consul-refuses", "other", {});
-  trouble.reportRecovery("consul");
-  trouble.reportRecovery("consul");
+  failure.reportFailure("consul", "error", "consul-refuses", "other", {});
+  failure.reportRecovery("consul");
+  failure.reportRecovery("consul");
   expect(lines.slice(3)).toEqual([
     { level: "error", event: "consul-refuses", message: "other", fields: { times: 66, lastsMs: 65_000 } },
     {

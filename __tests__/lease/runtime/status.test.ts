@@ -146,15 +146,15 @@ test("/metrics returns the metrics of a held lease, followed by the worker's", a
 });
 
 test("in standby, reports no remaining time and does not scrape the worker", async () => {
-  let asked = 0;
+  let requested = 0;
   const url = await serveWorkerMetrics((respond) => {
-    asked += 1;
+    requested += 1;
     respond(200, "");
   });
   const { text } = await (await startServer({ active: false, changes: { childMetricsUrl: url } })).get("/metrics");
   expect(text).not.toMatch(/remaining_seconds|since_renewal_seconds|child_metrics_up/);
   expect(text).toContain("gvfx_worker_lease_child_running 0\n");
-  expect(asked).toBe(0);
+  expect(requested).toBe(0);
 });
 
 test.each<[string, () => Promise<string>, RegExp]>([

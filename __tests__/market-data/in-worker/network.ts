@@ -3,7 +3,7 @@ import { Socket } from "node:net";
 import { gzipSync } from "node:zlib";
 import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
 import { StreamSession } from "../../../lab/doubles/exchange/stream-session";
-import { handleRequest as askRlService, type RlService } from "../../../lab/doubles/rl-service/app";
+import { handleRequest as requestRlService, type RlService } from "../../../lab/doubles/rl-service/app";
 import type { RlServiceSettings } from "../../../lab/doubles/rl-service/settings";
 import type { ConvexDouble } from "./convex-double";
 import { CONVEX_URL, EXCHANGE_URL, RL_SERVICE_URL, STREAM_URL, type ExchangeRequest } from "./plan";
@@ -18,12 +18,12 @@ const RL_SERVICE: RlService = {
 
 /** The RL service's double follows signals, so this gives it one: the direction of the last candle. */
 async function inferFromLastCandle(request: Request): Promise<Response> {
-  if (!request.url.endsWith("/inference")) return askRlService(request, RL_SERVICE);
+  if (!request.url.endsWith("/inference")) return requestRlService(request, RL_SERVICE);
   const body = (await request.json()) as { market: { candles: { open: number; close: number; timestamp: string }[] } };
   const { open, close, timestamp } = body.market.candles.at(-1)!;
   const signals = [{ source: "news", timestamp, score: close < open ? -1 : 1 }];
   const signalled = new Request(request.url, { method: "POST", body: JSON.stringify({ ...body, signals }) });
-  const answer = (await (await askRlService(signalled, RL_SERVICE)).json()) as { features: object };
+  const answer = (await (await requestRlService(signalled, RL_SERVICE)).json()) as { features: object };
   // The real service also returns these, and a live run requires them. Their values are placeholders.
   const required = { last_price: close, sma_20: close, ema_21: close, rsi_14: 50, atr_14: 0 };
   return Response.json({ ...answer, features: { ...answer.features, ...required } });

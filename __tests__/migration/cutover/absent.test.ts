@@ -7,12 +7,12 @@ import { Duration } from "../../../contracts/units";
 import { worstVerdict } from "../../../scripts/command/verdict";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { combineCheckResults } from "../../../scripts/health/acceptance/result";
-import { judgeFeedsBeforeHandover, judgeHistoryCoverage } from "../../../scripts/migration/cutover/world/coverage";
-import { undoDataMove } from "../../../scripts/migration/cutover/world/data-move";
-import { createLegacyProcessControl } from "../../../scripts/migration/cutover/world/legacy";
-import { findWorkers } from "../../../scripts/migration/cutover/world/machines";
+import { judgeFeedsBeforeHandover, judgeHistoryCoverage } from "../../../scripts/migration/cutover/adapters/coverage";
+import { undoDataMove } from "../../../scripts/migration/cutover/adapters/data-move";
+import { createLegacyProcessControl } from "../../../scripts/migration/cutover/adapters/legacy";
+import { findWorkers } from "../../../scripts/migration/cutover/adapters/machines";
 import { buildCheckUrlScript } from "../../../scripts/systems/legacy/scripts";
-import { FakeWorld } from "./fake-world";
+import { ClientsDouble } from "./clients-double";
 import { MemoryLedger } from "./memory-ledger";
 import { all, FORWARD, perform, SETTINGS } from "./procedure";
 
@@ -47,8 +47,8 @@ const noMove = () =>
     commands: { status: "status", undo: "undo" },
   });
 
-/** The gate, what is absent, the fault (planted in the world's double as the step begins), and the message. */
-const ABSENT: readonly (readonly [string, string, (world: FakeWorld) => unknown, RegExp])[] = [
+/** The gate, what is absent, the fault (planted in the clients' double as the step begins), and the message. */
+const ABSENT: readonly (readonly [string, string, (clients: ClientsDouble) => unknown, RegExp])[] = [
   ["preflight", "checks", (w) => (w.planted.doctor = NO_CHECKS), /nothing was checked/],
   ["deployed", "plans", (w) => (w.planted.plans = new Map()), /could not plan foundation/],
   [
@@ -129,17 +129,17 @@ test("every step has a case", () => {
 });
 
 test.each(ABSENT)("%s without %s", async (step, _, plant, message) => {
-  const [ledger, world] = [new MemoryLedger(), new FakeWorld()];
+  const [ledger, clients] = [new MemoryLedger(), new ClientsDouble()];
   const isForward = FORWARD.includes(step);
-  if (!isForward) await perform(ledger, world);
-  const execution = await perform(ledger, world, isForward ? "forward" : "roll-back", {
+  if (!isForward) await perform(ledger, clients);
+  const execution = await perform(ledger, clients, isForward ? "forward" : "roll-back", {
     data: !isForward,
-    beforeStep: (id) => id === step && plant(world),
+    beforeStep: (id) => id === step && plant(clients),
   });
   expect(execution).toMatchObject({ outcome: "stopped", step, detail: expect.stringMatching(message) });
   if (isForward) {
-    expect(world.changes).not.toContain("legacy frontend stopped");
-    expect(world.watchEvidence).toBe("none");
+    expect(clients.changes).not.toContain("legacy frontend stopped");
+    expect(clients.watchEvidence).toBe("none");
   }
 });
 

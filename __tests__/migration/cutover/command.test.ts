@@ -3,17 +3,17 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { claimsIn } from "../../procedure/memory-kv";
-import type { FakeWorld } from "./fake-world";
+import type { ClientsDouble } from "./clients-double";
 import type { MemoryLedger } from "./memory-ledger";
 import { Operator } from "./operator";
 
 let folder: string;
 let operator: Operator;
 let ledger: MemoryLedger;
-let world: FakeWorld;
+let clients: ClientsDouble;
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), "gvfx-cutover-"));
-  ({ ledger, world } = operator = new Operator());
+  ({ ledger, clients } = operator = new Operator());
 });
 afterEach(() => rmSync(folder, { recursive: true }));
 
@@ -30,7 +30,7 @@ test("cuts over and rolls back, with a status in between", async () => {
 
 test("a plan shows every step and changes nothing", async () => {
   await operator.reads("", "plan");
-  expect([ledger.texts, world.changes]).toEqual([[], []]);
+  expect([ledger.texts, clients.changes]).toEqual([[], []]);
 });
 
 test("all blockers are reported at once, and nothing is started", async () => {
@@ -45,18 +45,18 @@ test("all blockers are reported at once, and nothing is started", async () => {
 });
 
 test("a failed gate stops the run with a fix and the next options; an inconclusive gate has its own exit status", async () => {
-  world.planted.smoke = { verdict: "fail", detail: "a stale feed", mend: "see the worker" };
+  clients.planted.smoke = { verdict: "fail", detail: "a stale feed", mend: "see the worker" };
   await operator.reads("a gate that fails", "run");
   await operator.reads("", "status");
-  world.planted.smoke = { verdict: "inconclusive", detail: "no worker runs", mend: "start it" };
+  clients.planted.smoke = { verdict: "inconclusive", detail: "no worker runs", mend: "start it" };
   expect((await operator.reads("a gate that is inconclusive", "run")).status).toBe(3);
-  expect(world.changes).toEqual([]);
+  expect(clients.changes).toEqual([]);
   expect(await cutover("run", "--accept", "smoke=no model is trained yet")).toMatchObject({ status: 0 });
   expect((await cutover("status", "--json")).out).toContain('"reason": "no model is trained yet"');
 });
 
 test("a gate that may not be accepted cannot be overridden with a reason", async () => {
-  world.planted.doctor = { verdict: "inconclusive", detail: "a node does not answer", mend: "log in" };
+  clients.planted.doctor = { verdict: "inconclusive", detail: "a node does not answer", mend: "log in" };
   expect((await cutover("run")).out).not.toContain("--accept");
   const accept = ["--accept", "preflight=it will be fine", "--accept", "smok=typo"];
   expect((await operator.reads("gates that nobody may go past", "run", ...accept)).status).toBe(2);
@@ -64,7 +64,7 @@ test("a gate that may not be accepted cannot be overridden with a reason", async
 });
 
 test("a trigger stops the run before a step, and the rollback is suggested first", async () => {
-  world.planted.triggers = { verdict: "fail", detail: "apiErrorRatio: 0.2", mend: "" };
+  clients.planted.triggers = { verdict: "fail", detail: "apiErrorRatio: 0.2", mend: "" };
   expect((await operator.reads("a roll-back is due", "run")).status).toBe(1);
 });
 
@@ -79,22 +79,22 @@ test("a lost lock is reported as such, and the same command resumes", async () =
     if (body.kind === "ended" && body.step === "preflight") ledger.lost.abort();
   };
   expect((await operator.reads("the lock is lost", "run")).status).toBe(130);
-  expect(world.changes).toEqual([]);
+  expect(clients.changes).toEqual([]);
   ledger.afterAppend = async () => undefined;
   expect(await cutover("run")).toMatchObject({ status: 0 });
 });
 
 test("an interrupt while no worker runs is reported as such, here and on another machine", async () => {
   await cutover("run");
-  world.before = async (call) => {
+  clients.before = async (call) => {
     if (call === "legacy.start worker") throw new Error("the connection is lost");
   };
   expect((await operator.reads("no worker runs", "roll-back")).status).toBe(3);
   expect((await operator.reads("no worker runs", "status")).status).toBe(1);
   await expect(claimsIn(operator.kv, "ben@desk").take("give-nomad")).rejects.toThrow("gvfx cutover roll-back");
-  world.before = async () => undefined;
+  clients.before = async () => undefined;
   expect(await cutover("roll-back")).toMatchObject({ status: 0 });
-  expect([world.most, operator.kv.value]).toEqual([1, undefined]);
+  expect([clients.most, operator.kv.value]).toEqual([1, undefined]);
 });
 
 test("a data move that is suspended on another machine is reported here too", async () => {
@@ -112,42 +112,42 @@ test("data that a rollback left in place can be moved back afterwards", async ()
 
 test("a rollback that undid the data move ends with the halt, also when it was resumed after that step", async () => {
   await cutover("run");
-  const { holder } = world.lease;
-  world.undoDataMove = async () => {
-    world.lease.holder = () => Promise.reject(new Error("Consul is down"));
+  const { holder } = clients.lease;
+  clients.undoDataMove = async () => {
+    clients.lease.holder = () => Promise.reject(new Error("Consul is down"));
     return { verdict: "pass", detail: "undone", facts: { halted: true } };
   };
   const ending = /Trading is halted.*discarded the trades.*\n.*docs\/runbooks\/reconcile\.md.*trading resume$/;
   expect(await cutover("roll-back", "--data")).toMatchObject({ status: 3, out: expect.stringMatching(ending) });
-  world.lease.holder = holder;
+  clients.lease.holder = holder;
   expect(await cutover("roll-back")).toMatchObject({ status: 0, out: expect.stringMatching(ending) });
 });
 
 test("a finished cutover runs again after it was reverted manually", async () => {
   await cutover("run");
-  await world.lease.assign("legacy");
-  for (const name of ["worker", "api", "frontend"] as const) await world.legacy.start(name);
-  await world.setSwitch("traffic", "legacy");
+  await clients.lease.assign("legacy");
+  for (const name of ["worker", "api", "frontend"] as const) await clients.legacy.start(name);
+  await clients.setSwitch("traffic", "legacy");
   expect((await cutover("status")).out).toMatch(/^REVERTED SINCE: .* now at legacy\..* cutover run$/m);
   expect(await cutover("run")).toMatchObject({ status: 0, out: expect.stringContaining("is done") });
-  expect([await world.switches(), world.most]).toMatchObject([{ owner: "nomad", traffic: "nomad" }, 1]);
+  expect([await clients.switches(), clients.most]).toMatchObject([{ owner: "nomad", traffic: "nomad" }, 1]);
 });
 
 test.each([
-  ["worker", () => world.legacy.stop("worker").then(() => world.lease.assign("nomad"))],
-  ["traffic", () => world.setSwitch("traffic", "nomad")],
+  ["worker", () => clients.legacy.stop("worker").then(() => clients.lease.assign("nomad"))],
+  ["traffic", () => clients.setSwitch("traffic", "nomad")],
 ])("a finished rollback runs again after the %s was given to Nomad manually", async (_what, giveToNomad) => {
   await cutover("run");
   await cutover("roll-back");
   await giveToNomad();
   expect(JSON.parse((await cutover("status", "--json")).out).now).toMatch(/now at Nomad\..* cutover roll-back$/);
   expect(await cutover("roll-back")).toMatchObject({ status: 0, out: expect.stringContaining("is back at legacy") });
-  expect([await world.switches(), world.most]).toMatchObject([{ owner: "legacy", traffic: "legacy" }, 1]);
+  expect([await clients.switches(), clients.most]).toMatchObject([{ owner: "legacy", traffic: "legacy" }, 1]);
 });
 
 test("the status of a finished cutover says so when Consul cannot confirm it", async () => {
   await cutover("run");
-  jest.spyOn(world, "switches").mockRejectedValue(new Error("no leader"));
+  jest.spyOn(clients, "switches").mockRejectedValue(new Error("no leader"));
   expect(await cutover("status")).toMatchObject({
     status: 0,
     out: expect.stringMatching(/ledger's record only\..*no leader/),
@@ -168,12 +168,12 @@ describe("a saved plan", () => {
 
   test("is refused once the ledger has advanced, listing the newer entries", async () => {
     // Creates a second plan from the same ledger, one second later.
-    world.now += 1_000;
-    world.planted.smoke = { verdict: "fail", detail: "a stale feed", mend: "see the worker" };
+    clients.now += 1_000;
+    clients.planted.smoke = { verdict: "fail", detail: "a stale feed", mend: "see the worker" };
     await cutover("run");
     const before = ledger.texts.length;
     expect(JSON.parse(readFileSync(file, "utf8")).parent).toBe("none");
-    world.planted.smoke = undefined;
+    clients.planted.smoke = undefined;
     await operator.reads("a plan that is stale", "run", "--plan", file);
     expect(ledger.texts).toHaveLength(before);
   });

@@ -1,4 +1,4 @@
-/** A five-step cutover over a world of three facts, for the planner and gate tests. */
+/** A five-step cutover over a state of three facts, for the planner and gate tests. */
 import { runCutover, type CutoverRunResult } from "../../../scripts/migration/cutover/procedure";
 import type { CutoverDirection, LedgerEntry } from "../../../scripts/migration/cutover/ledger-entry";
 import { planCutover, type PlanResult, type PlanInputs } from "../../../scripts/migration/cutover/planner";
@@ -6,7 +6,7 @@ import type { CutoverStepDefinition, StepOutcome } from "../../../scripts/migrat
 import type { CheckOutcome } from "../../../scripts/command/outcome";
 import type { CutoverLedger } from "../../../scripts/migration/cutover/ledger";
 
-export class World {
+export class Clients {
   owner = "legacy";
   traffic = "legacy";
   /** Every change made, in order. No change may appear twice. */
@@ -19,24 +19,24 @@ export class World {
   }
 }
 
-const text = { proves: "it", normal: "well", look: [], otherwise: [] };
-const check = (id: string): CutoverStepDefinition<World> => ({
+const text = { proves: "it", normal: "well", checkCommands: [], otherwise: [] };
+const check = (id: string): CutoverStepDefinition<Clients> => ({
   id,
   kind: "check",
   title: id,
   ...text,
   acceptable: id === "smoke",
-  perform: ({ world }) => Promise.resolve(world.outcomes.get(id) ?? { verdict: "pass", detail: "well" }),
+  perform: ({ clients }) => Promise.resolve(clients.outcomes.get(id) ?? { verdict: "pass", detail: "well" }),
 });
-const change = (id: string, key: "owner" | "traffic", to: string): CutoverStepDefinition<World> => ({
+const change = (id: string, key: "owner" | "traffic", to: string): CutoverStepDefinition<Clients> => ({
   id,
   kind: "change",
   title: id,
   ...text,
-  perform: ({ world }) => {
-    const planted = world.outcomes.get(id);
+  perform: ({ clients }) => {
+    const planted = clients.outcomes.get(id);
     if (planted) return Promise.resolve(planted);
-    world.set(key, to);
+    clients.set(key, to);
     return Promise.resolve({ verdict: "pass", detail: `${key} is ${to}`, facts: { [key]: to } });
   },
 });
@@ -96,7 +96,7 @@ export interface RunOptions {
 /** Plans from the current state and executes the plan, as `gvfx cutover run` does. */
 export async function run(
   ledger: CutoverLedger,
-  world: World,
+  clients: Clients,
   {
     direction = "forward",
     accept = {},
@@ -110,7 +110,7 @@ export async function run(
   return runCutover({
     plan,
     ledger,
-    world,
+    clients,
     steps: STEPS,
     triggers,
     accept: new Map(Object.entries(accept)),

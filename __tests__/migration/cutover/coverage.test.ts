@@ -4,10 +4,10 @@ import { Duration } from "../../../contracts/units";
 import { fail, pass } from "../../../scripts/command/outcome";
 import type { MarketDataReader } from "../../../scripts/data/backfill/market-data";
 import { measureCoverage } from "../../../scripts/data/backfill/measure";
-import { waitForPolledFeeds } from "../../../scripts/migration/cutover/world/acceptance";
-import { judgeFeedsBeforeHandover, judgeHistoryCoverage } from "../../../scripts/migration/cutover/world/coverage";
+import { waitForPolledFeeds } from "../../../scripts/migration/cutover/adapters/acceptance";
+import { judgeFeedsBeforeHandover, judgeHistoryCoverage } from "../../../scripts/migration/cutover/adapters/coverage";
 import { environment } from "../../jobs/worked-example";
-import { FakeWorld } from "./fake-world";
+import { ClientsDouble } from "./clients-double";
 import { MemoryLedger } from "./memory-ledger";
 import { perform, SETTINGS } from "./procedure";
 
@@ -75,16 +75,16 @@ test.each([
   ["stops filling them after 20 minutes", 10, 30, undefined],
   ["fills none", 30, 10, undefined],
 ])("the traffic waits for a worker that %s", async (_, left, minutes, switched) => {
-  const world = new FakeWorld();
-  const began = world.now;
+  const clients = new ClientsDouble();
+  const began = clients.now;
   let waited = 0;
-  world.before = async (call) => {
+  clients.before = async (call) => {
     if (call !== "coverage") return;
-    waited = (world.now - began) / MINUTE;
-    world.planted.missingRows = Math.max(left, 30 - Math.floor(waited));
+    waited = (clients.now - began) / MINUTE;
+    clients.planted.missingRows = Math.max(left, 30 - Math.floor(waited));
   };
-  await perform(new MemoryLedger(), world);
-  expect([waited, world.changes[1], world.changes[2]]).toEqual([minutes, "owner nomad", switched]);
+  await perform(new MemoryLedger(), clients);
+  expect([waited, clients.changes[1], clients.changes[2]]).toEqual([minutes, "owner nomad", switched]);
 });
 
 test.each([

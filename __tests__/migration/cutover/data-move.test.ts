@@ -2,13 +2,17 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { undoDataMove, toDataMoveStatus, isSnapshotIntact } from "../../../scripts/migration/cutover/world/data-move";
+import {
+  undoDataMove,
+  toDataMoveStatus,
+  isSnapshotIntact,
+} from "../../../scripts/migration/cutover/adapters/data-move";
 import { JournalFile } from "../../../scripts/migration/data-move/journal";
 import { listStoredMoves } from "../../../scripts/migration/data-move/stored-moves";
 import { performMove } from "../../../scripts/migration/data-move/procedure";
 import type { SnapshotValidationReport } from "../../../scripts/data/snapshot/types";
 import { options } from "../data-move/drive";
-import { FakeWorld } from "../data-move/fake-world";
+import { ClientsDouble } from "../data-move/clients-double";
 
 let folder: string;
 beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "gvfx-moves-"))));
@@ -63,52 +67,52 @@ describe("after a move that was refused", () => {
     journal.append({ event: "failed", step: "preflight", message: "its data has moved" });
     journal.append({ event: "undone" });
   };
-  let world: FakeWorld;
+  let clients: ClientsDouble;
   const back = () =>
     undoDataMove({
       folder,
       storedMoves: listStoredMoves(folder),
-      evidence: world.keys.evidence,
-      openMove: async ({ journal, folder: own }) => options(world, journal, { folder: own }),
+      evidence: clients.keys.evidence,
+      openMove: async ({ journal, folder: own }) => options(clients, journal, { folder: own }),
       commands,
     });
   beforeEach(async () => {
-    world = new FakeWorld();
+    clients = new ClientsDouble();
     mkdirSync(join(folder, "m1"));
     const journal = new JournalFile(join(folder, "m1"));
     const begun = { replaceEverything: false, appCannotTrade: false, app: "abc of git" };
     journal.append({ event: "start", move: "m1", environment: "test", options: begun });
-    await performMove(options(world, journal, { folder: join(folder, "m1") }));
+    await performMove(options(clients, journal, { folder: join(folder, "m1") }));
     refused("m2");
   });
 
   test("legacy's data is restored by undoing the move that transferred it", async () => {
     expect(await back()).toMatchObject({ verdict: "pass", detail: expect.stringContaining(join(folder, "m1")) });
-    expect(world.state.files["backend/.env"]).toContain("CONVEX_URL='http://127.0.0.1:3210'");
+    expect(clients.state.files["backend/.env"]).toContain("CONVEX_URL='http://127.0.0.1:3210'");
     expect(await back()).toMatchObject({ verdict: "pass", detail: expect.stringMatching(/\bm1\b/) });
   });
 
   test("the undo fails when legacy's own Convex has lost rows of the snapshot", async () => {
-    world.state.source.rows.trades.pop();
+    clients.state.source.rows.trades.pop();
     expect(await back()).toMatchObject({
       verdict: "fail",
       detail: expect.stringMatching(/trades: 2 .*\b1\b.*gvfx data import \S+legacy\.zip --to legacy/),
     });
-    expect(world.state.running).toEqual({ worker: true, api: true });
+    expect(clients.state.running).toEqual({ worker: true, api: true });
   });
 
   test("another machine's move is not mistaken for this machine's", async () => {
-    world.state.evidence = { verdict: "pass", record: '{"move":"m9"}' };
+    clients.state.evidence = { verdict: "pass", record: '{"move":"m9"}' };
     expect(await back()).toMatchObject({ verdict: "fail", detail: expect.stringContaining("m9") });
   });
 
   test("the undo leaves trading halted, and reports that until it is resumed", async () => {
     expect([await back(), await back()]).toMatchObject([{ facts: { halted: true } }, { facts: { halted: true } }]);
-    expect([world.state.halt?.reason, (await world.api.killSwitch()).enabled]).toEqual([
+    expect([clients.state.halt?.reason, (await clients.api.killSwitch()).enabled]).toEqual([
       expect.stringContaining("m1"),
       true,
     ]);
-    world.state.halt = undefined;
+    clients.state.halt = undefined;
     expect((await back()).facts).toBeUndefined();
   });
 });

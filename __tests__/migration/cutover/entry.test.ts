@@ -2,12 +2,12 @@
 import fc from "../../properties";
 import { parseEntryChain, hashJson } from "../../../scripts/migration/cutover/ledger-entry";
 import { problem } from "../../command/problem";
-import { run, World } from "./core";
+import { run, Clients } from "./core";
 import { MemoryLedger } from "./memory-ledger";
 
 async function texts(): Promise<string[]> {
   const ledger = new MemoryLedger();
-  await run(ledger, new World());
+  await run(ledger, new Clients());
   return ledger.texts;
 }
 

@@ -1,20 +1,20 @@
 /** Gates stop the cutover, and after any kill the same command reaches the same end state. */
 import { runCutover } from "../../../scripts/migration/cutover/procedure";
 import { planCutover } from "../../../scripts/migration/cutover/planner";
-import { FORWARD, inputs, planOf, ROLL_BACK, run, STEPS, World } from "./core";
+import { FORWARD, inputs, planOf, ROLL_BACK, run, STEPS, Clients } from "./core";
 import { MemoryLedger } from "./memory-ledger";
 
 let ledger: MemoryLedger;
-let world: World;
+let clients: Clients;
 beforeEach(() => {
   ledger = new MemoryLedger();
-  world = new World();
+  clients = new Clients();
 });
 
 /** Runs the cutover until `point` is reached and never continues, like a killed process. */
 async function killed(point: (reached: () => Promise<never>) => void): Promise<boolean> {
   const dead = new Promise<"dead">((resolve) => point(() => new Promise<never>(() => resolve("dead"))));
-  const outcome = await Promise.race([dead, run(ledger, world)]);
+  const outcome = await Promise.race([dead, run(ledger, clients)]);
   ledger.beforeAppend = ledger.afterAppend = () => Promise.resolve();
   // The lock is released when its holder dies.
   ledger.holder = undefined;
@@ -22,31 +22,31 @@ async function killed(point: (reached: () => Promise<never>) => void): Promise<b
 }
 
 test("success: every step is recorded before and after", async () => {
-  expect(await run(ledger, world)).toEqual({ outcome: "finished" });
+  expect(await run(ledger, clients)).toEqual({ outcome: "finished" });
   expect(ledger.lines()).toEqual([
     "plan forward: preflight smoke give-worker one-writer switch-traffic",
     ...FORWARD.flatMap(({ id }) => [`began ${id}`, `ended ${id}: pass`]),
     "finished",
   ]);
-  expect(world.changes).toEqual(["owner nomad", "traffic nomad"]);
+  expect(clients.changes).toEqual(["owner nomad", "traffic nomad"]);
   expect(ledger.holder).toBeUndefined();
 });
 
 test("after a kill before or after any entry, the same command reaches the same end state, and nothing is changed twice", async () => {
   const whole = new MemoryLedger();
-  await run(whole, new World());
+  await run(whole, new Clients());
   for (let point = 0; point < whole.texts.length; point++) {
     for (const when of ["beforeAppend", "afterAppend"] as const) {
       ledger = new MemoryLedger();
-      world = new World();
+      clients = new Clients();
       const dead = await killed((reached) => {
         let seen = 0;
         ledger[when] = () => (seen++ === point ? reached() : Promise.resolve());
       });
       expect([point, when, dead]).toEqual([point, when, true]);
       if (point === whole.texts.length - 1 && when === "afterAppend") continue;
-      expect([point, when, await run(ledger, world)]).toEqual([point, when, { outcome: "finished" }]);
-      expect([point, when, world.changes]).toEqual([point, when, ["owner nomad", "traffic nomad"]]);
+      expect([point, when, await run(ledger, clients)]).toEqual([point, when, { outcome: "finished" }]);
+      expect([point, when, clients.changes]).toEqual([point, when, ["owner nomad", "traffic nomad"]]);
     }
   }
 });
@@ -57,7 +57,7 @@ test("a plan saved in a file resumes where it was after a kill at any step", asy
     runCutover({
       plan,
       ledger,
-      world,
+      clients,
       steps: STEPS,
       triggers: () => Promise.resolve({ verdict: "pass", detail: "" }),
       accept: new Map(),
@@ -81,8 +81,8 @@ describe("a gate that does not pass stops the cutover", () => {
   test.each(FORWARD.flatMap(({ id }) => (["fail", "inconclusive"] as const).map((verdict) => [id, verdict] as const)))(
     "%s: %s",
     async (id, verdict) => {
-      world.outcomes.set(id, { verdict, detail: "not so", mend: "fix it" });
-      expect(await run(ledger, world)).toEqual({
+      clients.outcomes.set(id, { verdict, detail: "not so", mend: "fix it" });
+      expect(await run(ledger, clients)).toEqual({
         outcome: "stopped",
         step: id,
         verdict,
@@ -93,32 +93,34 @@ describe("a gate that does not pass stops the cutover", () => {
       const index = FORWARD.findIndex((step) => step.id === id);
       expect(ledger.lines().at(-1)).toBe(`ended ${id}: ${verdict}`);
       for (const later of FORWARD.slice(index + 1)) expect(ledger.lines()).not.toContain(`began ${later.id}`);
-      world.outcomes.clear();
-      expect(await run(ledger, world)).toEqual({ outcome: "finished" });
+      clients.outcomes.clear();
+      expect(await run(ledger, clients)).toEqual({ outcome: "finished" });
     },
   );
 
   test("an inconclusive gate can be accepted with a reason where that is allowed, and the reason is recorded", async () => {
-    world.outcomes.set("smoke", { verdict: "inconclusive", detail: "no data", mend: "wait" });
-    expect(await run(ledger, world, { accept: { smoke: "the exchange is closed" } })).toEqual({ outcome: "finished" });
+    clients.outcomes.set("smoke", { verdict: "inconclusive", detail: "no data", mend: "wait" });
+    expect(await run(ledger, clients, { accept: { smoke: "the exchange is closed" } })).toEqual({
+      outcome: "finished",
+    });
     expect(ledger.lines()).toContain("accepted smoke: the exchange is closed");
   });
 
   test("neither a failed gate nor one that others rely on can be accepted", async () => {
-    world.outcomes.set("smoke", { verdict: "fail", detail: "500", mend: "mend" });
-    expect(await run(ledger, world, { accept: { smoke: "never mind" } })).toMatchObject({
+    clients.outcomes.set("smoke", { verdict: "fail", detail: "500", mend: "mend" });
+    expect(await run(ledger, clients, { accept: { smoke: "never mind" } })).toMatchObject({
       outcome: "stopped",
       step: "smoke",
       acceptable: false,
     });
-    world.outcomes.clear();
-    world.outcomes.set("one-writer", { verdict: "inconclusive", detail: "not seen", mend: "look" });
-    expect(await run(ledger, world, { accept: { "one-writer": "never mind" } })).toMatchObject({
+    clients.outcomes.clear();
+    clients.outcomes.set("one-writer", { verdict: "inconclusive", detail: "not seen", mend: "look" });
+    expect(await run(ledger, clients, { accept: { "one-writer": "never mind" } })).toMatchObject({
       outcome: "stopped",
       step: "one-writer",
       acceptable: false,
     });
-    expect(world.traffic).toBe("legacy");
+    expect(clients.traffic).toBe("legacy");
   });
 
   test("a gate that throws is inconclusive", async () => {
@@ -130,7 +132,7 @@ describe("a gate that does not pass stops the cutover", () => {
       await runCutover({
         plan,
         ledger,
-        world,
+        clients,
         steps,
         triggers: () => Promise.resolve({ verdict: "pass", detail: "" }),
         accept: new Map(),
@@ -150,13 +152,13 @@ describe("roll-back triggers", () => {
   test("are checked before every step, and a failed one prevents the step", async () => {
     for (const [index, { id }] of FORWARD.entries()) {
       ledger = new MemoryLedger();
-      world = new World();
-      let looks = 0;
+      clients = new Clients();
+      let polls = 0;
       expect(
-        await run(ledger, world, {
+        await run(ledger, clients, {
           triggers: () =>
             Promise.resolve(
-              looks++ === index
+              polls++ === index
                 ? { verdict: "fail", detail: "5 duplicates", mend: "roll back" }
                 : { verdict: "pass", detail: "" },
             ),
@@ -168,57 +170,57 @@ describe("roll-back triggers", () => {
   });
 
   test("do not block a rollback", async () => {
-    await run(ledger, world);
+    await run(ledger, clients);
     expect(
-      await run(ledger, world, {
+      await run(ledger, clients, {
         direction: "roll-back",
         triggers: () => Promise.resolve({ verdict: "fail", detail: "5 duplicates", mend: "roll back" }),
       }),
     ).toEqual({ outcome: "finished" });
-    expect([world.owner, world.traffic]).toEqual(["legacy", "legacy"]);
+    expect([clients.owner, clients.traffic]).toEqual(["legacy", "legacy"]);
   });
 });
 
 test("a rollback after a kill or a stop at any step restores the initial state, and the cycle can be repeated", async () => {
   for (const { id } of FORWARD) {
     ledger = new MemoryLedger();
-    world = new World();
+    clients = new Clients();
     await killed(
       (reached) =>
         (ledger.afterAppend = (body) => (body.kind === "began" && body.step === id ? reached() : Promise.resolve())),
     );
-    expect([id, await run(ledger, world, { direction: "roll-back" })]).toEqual([id, { outcome: "finished" }]);
-    expect([world.owner, world.traffic]).toEqual(["legacy", "legacy"]);
-    expect(await run(ledger, world)).toEqual({ outcome: "finished" });
-    expect([world.owner, world.traffic]).toEqual(["nomad", "nomad"]);
+    expect([id, await run(ledger, clients, { direction: "roll-back" })]).toEqual([id, { outcome: "finished" }]);
+    expect([clients.owner, clients.traffic]).toEqual(["legacy", "legacy"]);
+    expect(await run(ledger, clients)).toEqual({ outcome: "finished" });
+    expect([clients.owner, clients.traffic]).toEqual(["nomad", "nomad"]);
   }
 });
 
 test("the data is moved back only on request", async () => {
-  await run(ledger, world);
-  await run(ledger, world, { direction: "roll-back" });
+  await run(ledger, clients);
+  await run(ledger, clients, { direction: "roll-back" });
   expect(ledger.lines()).not.toContain("began data-back");
-  await run(ledger, world);
-  await run(ledger, world, { direction: "roll-back", data: true });
+  await run(ledger, clients);
+  await run(ledger, clients, { direction: "roll-back", data: true });
   expect(ledger.lines()).toContain("began data-back");
   expect(ledger.lines().at(-2)).toBe(`ended ${ROLL_BACK.at(-1)!.id}: pass`);
 });
 
 test("a second operator is refused, with the lock's holder and start time", async () => {
   ledger.holder = { held: false, who: "other@desk, process 7", since: "2026-01-01T11:00:00.000Z" };
-  expect(await run(ledger, world)).toEqual({ outcome: "refused", why: "locked", holder: ledger.holder });
+  expect(await run(ledger, clients)).toEqual({ outcome: "refused", why: "locked", holder: ledger.holder });
   expect(ledger.texts).toEqual([]);
 });
 
 test("a plan that is older than another operator's steps is refused, and those steps are named", async () => {
   const stale = planOf(planCutover(inputs([], "forward", { now: "2026-01-01T11:59:00.000Z" })));
-  await run(ledger, world);
-  world.changes.length = 0;
+  await run(ledger, clients);
+  clients.changes.length = 0;
   const before = ledger.texts.length;
   const execution = await runCutover({
     plan: stale,
     ledger,
-    world,
+    clients,
     steps: STEPS,
     triggers: () => Promise.resolve({ verdict: "pass", detail: "" }),
     accept: new Map(),
@@ -227,7 +229,7 @@ test("a plan that is older than another operator's steps is refused, and those s
   });
   expect(execution).toMatchObject({ outcome: "refused", why: "stale" });
   expect((execution as unknown as { since: unknown[] }).since).toHaveLength(before);
-  expect([ledger.texts.length, world.changes]).toEqual([before, []]);
+  expect([ledger.texts.length, clients.changes]).toEqual([before, []]);
 });
 
 test("of two operators that got past the lock, the one whose entry comes second stops", async () => {
@@ -236,7 +238,7 @@ test("of two operators that got past the lock, the one whose entry comes second 
     runCutover({
       plan,
       ledger: writes,
-      world,
+      clients,
       steps: STEPS,
       triggers: () => Promise.resolve({ verdict: "pass", detail: "" }),
       accept: new Map(),
@@ -254,12 +256,12 @@ test("Ctrl-C stops the run between steps or during one, and the same command res
   const controller = new AbortController();
   ledger.afterAppend = (body) =>
     Promise.resolve(void (body.kind === "ended" && body.step === "give-worker" && controller.abort()));
-  expect(await run(ledger, world, { signal: controller.signal })).toEqual({
+  expect(await run(ledger, clients, { signal: controller.signal })).toEqual({
     outcome: "interrupted",
     step: "one-writer",
   });
   expect(ledger.holder).toBeUndefined();
-  expect(await run(ledger, world)).toEqual({ outcome: "finished" });
+  expect(await run(ledger, clients)).toEqual({ outcome: "finished" });
 });
 
 test("a step that this version does not know is reported before execution reaches it", async () => {
@@ -268,7 +270,7 @@ test("a step that this version does not know is reported before execution reache
     runCutover({
       plan,
       ledger,
-      world,
+      clients,
       steps: STEPS,
       triggers: () => Promise.resolve({ verdict: "pass", detail: "" }),
       accept: new Map(),

@@ -9,7 +9,7 @@ import { LedgerConflictError } from "../../../scripts/migration/cutover/ledger";
 import { NomadVariableLedger } from "../../../scripts/migration/cutover/nomad-ledger";
 import { NomadApi, type NomadEndpoint } from "../../../scripts/systems/nomad/api";
 import { NomadVariablesClient } from "../../../scripts/systems/nomad/variables";
-import { run, World } from "./core";
+import { run, Clients } from "./core";
 import { createWait } from "../../wait";
 
 /**
@@ -139,9 +139,9 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
 
   test("a whole cutover is recorded, entry by entry", async () => {
     const kept = ledger();
-    const world = new World();
-    expect(await run(kept, world)).toEqual({ outcome: "finished" });
-    expect(world.changes).toEqual(["owner nomad", "traffic nomad"]);
+    const clients = new Clients();
+    expect(await run(kept, clients)).toEqual({ outcome: "finished" });
+    expect(clients.changes).toEqual(["owner nomad", "traffic nomad"]);
     expect((await kept.entries()).at(-1)!.body).toEqual({ kind: "finished" });
   });
 }

@@ -1,6 +1,6 @@
 /** Tests how a cutover controls the legacy host's processes. An in-memory host interprets the scripts. */
 import { Duration } from "../../../contracts/units";
-import { createLegacyProcessControl } from "../../../scripts/migration/cutover/world/legacy";
+import { createLegacyProcessControl } from "../../../scripts/migration/cutover/adapters/legacy";
 
 const b64 = (text: string) => Buffer.from(text).toString("base64");
 const WORKER = "bun run src/jobs/worker.ts";
@@ -61,7 +61,7 @@ test("the worker is the process in its pid file, and a process in no pid file is
     running: `process 12 (${WORKER})`,
     ours: true,
     underLease: false,
-    strangers: ["process 99 (bun /home/trader/app/src/jobs/worker.ts)"],
+    foreign: ["process 99 (bun /home/trader/app/src/jobs/worker.ts)"],
   });
   host.worker = "/usr/bin/node /usr/local/lib/worker-lease.mjs -- bun run src/jobs/worker.ts";
   expect(await side().worker()).toMatchObject({ ours: true, underLease: true });

@@ -1,6 +1,6 @@
 import { loadEnvironment } from "../../../environments/load";
-import { exchangeHosts } from "../../../scripts/migration/cutover/world/exchange";
-import { findWorkers } from "../../../scripts/migration/cutover/world/machines";
+import { exchangeHosts } from "../../../scripts/migration/cutover/adapters/exchange";
+import { findWorkers } from "../../../scripts/migration/cutover/adapters/machines";
 
 const well = (name: string, lines: readonly string[]) => ({ name, run: () => Promise.resolve(lines) });
 

@@ -7,7 +7,7 @@ import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { environment } from "../../jobs/worked-example";
 import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
-import { FakeWorld } from "./fake-world";
+import { ClientsDouble } from "./clients-double";
 import { MemoryLedger } from "./memory-ledger";
 
 const env = { ...environment, cutover: { ...environment.cutover, watch: Duration.minutes(2) } };
@@ -24,7 +24,7 @@ export class Operator {
   dataMove = "pass";
 
   constructor(
-    readonly world = new FakeWorld(),
+    readonly clients = new ClientsDouble(),
     readonly ledger = new MemoryLedger(),
   ) {}
 
@@ -35,7 +35,7 @@ export class Operator {
       variables: {},
       write: (text) => out.push(text),
       logError: (text) => err.push(text),
-      now: () => new Date(this.world.now),
+      now: () => new Date(this.clients.now),
       open: () => ({
         ledger: this.ledger,
         settings: cutoverSettings(env),
@@ -43,7 +43,7 @@ export class Operator {
         claim: (direction) => claimsIn(this.kv).take(direction === "forward" ? "cutover" : "roll-back", "cutover"),
         listOtherProcedures: async () => describeUnfinishedClaims(await claimsIn(this.kv).all(), "gvfx", ["cutover"]),
         endClaim: () => claimsIn(this.kv).end("cutover"),
-        world: () => this.world,
+        clients: () => this.clients,
       }),
     });
     for (const sub of command.commands) sub.exitOverride().configureOutput({ writeErr: () => undefined });
@@ -60,7 +60,7 @@ export class Operator {
    */
   async reads(scene: string, name: string, ...args: readonly string[]): Promise<CommandOutput> {
     const output = await this.types(name, ...args);
-    const { out: written, err: complained, status } = output;
+    const { out: written, err: errorOutput, status } = output;
     const steps = [
       [/^2> Steps of the [^]*\n(?=2> \d+\/\d+ )/gm, "2> …\n"],
       [/^2> Steps of the .*\n(2> {5}.*\n?)+/gm, "2> …\n"],
@@ -69,7 +69,7 @@ export class Operator {
     expectTranscript(
       `cutover ${name}`,
       args,
-      { written, complained, status },
+      { written, errorOutput, status },
       [
         [/\bplan [0-9a-f]{12}\b/g, "plan ‹hash›"],
         [/\S*\/gvfx-cutover-\w+\//g, "‹folder›/"],

@@ -1,7 +1,7 @@
 /** Tests the planner on every transition between no plan, a cutover and a rollback, finished or not. */
 import type { LedgerEntry } from "../../../scripts/migration/cutover/ledger-entry";
 import { planCutover, type PlanResult } from "../../../scripts/migration/cutover/planner";
-import { inputs, planOf, run, World } from "./core";
+import { inputs, planOf, run, Clients } from "./core";
 import { MemoryLedger } from "./memory-ledger";
 
 const ALL = ["preflight", "smoke", "give-worker", "one-writer", "switch-traffic"];
@@ -11,13 +11,13 @@ const steps = (planned: PlanResult) => planOf(planned).steps;
 const problems = (planned: PlanResult) => ("problems" in planned ? planned.problems.join("\n") : "");
 
 let ledger: MemoryLedger;
-let world: World;
+let clients: Clients;
 const entries = (): Promise<readonly LedgerEntry[]> => ledger.entries();
 beforeEach(() => {
   ledger = new MemoryLedger();
-  world = new World();
+  clients = new Clients();
 });
-const stopAt = (id: string) => world.outcomes.set(id, { verdict: "fail", detail: "", mend: "" });
+const stopAt = (id: string) => clients.outcomes.set(id, { verdict: "fail", detail: "", mend: "" });
 
 test("an empty ledger plans the whole cutover, and has nothing to roll back", async () => {
   expect(steps(planCutover(inputs(await entries())))).toEqual(ALL);
@@ -26,19 +26,19 @@ test("an empty ledger plans the whole cutover, and has nothing to roll back", as
 
 test("after a stop before the first change, every step is repeated, because old checks prove nothing now", async () => {
   stopAt("give-worker");
-  await run(ledger, world);
+  await run(ledger, clients);
   expect(planCutover(inputs(await entries()))).toMatchObject({ plan: { steps: ALL }, done: [] });
 });
 
 test("after a stop that follows a change, the plan has the preflight and the steps after that change", async () => {
   stopAt("switch-traffic");
-  await run(ledger, world);
+  await run(ledger, clients);
   expect(planCutover(inputs(await entries()))).toMatchObject({
     plan: { steps: ["preflight", "one-writer", "switch-traffic"] },
     done: ["smoke", "give-worker"],
   });
   // The same holds after a second stop, when the change was made by a plan before the last one.
-  await run(ledger, world);
+  await run(ledger, clients);
   expect(planCutover(inputs(await entries()))).toMatchObject({
     plan: { steps: ["preflight", "one-writer", "switch-traffic"] },
     done: ["smoke", "give-worker"],
@@ -46,7 +46,7 @@ test("after a stop that follows a change, the plan has the preflight and the ste
 });
 
 test("after a kill during a change, every later plan repeats that change, but not the checks before it", async () => {
-  await run(ledger, world);
+  await run(ledger, clients);
   const all = await entries();
   const killed = all.slice(0, all.findIndex(({ body }) => body.kind === "began" && body.step === "give-worker") + 1);
   expect(planCutover(inputs(killed))).toMatchObject({
@@ -71,15 +71,15 @@ test("after a kill during a change, every later plan repeats that change, but no
 
 test("a plan that was killed after its last step is complete, and is not refused", async () => {
   const atItsEnd = async (direction: "forward" | "roll-back") => planCutover(inputs(await entries(), direction));
-  await run(ledger, world);
+  await run(ledger, clients);
   expect(await atItsEnd("forward")).toMatchObject({ atItsEnd: true });
-  await run(ledger, world, { direction: "roll-back" });
+  await run(ledger, clients, { direction: "roll-back" });
   expect(await atItsEnd("roll-back")).toMatchObject({ atItsEnd: true });
   expect(planCutover(inputs([], "roll-back"))).toMatchObject({ atItsEnd: false });
 });
 
 test("a finished cutover has no forward steps left, and plans the whole rollback", async () => {
-  await run(ledger, world);
+  await run(ledger, clients);
   expect(problems(planCutover(inputs(await entries())))).toMatch(/gvfx cutover status.*gvfx cutover roll-back$/);
   expect(steps(planCutover(inputs(await entries(), "roll-back")))).toEqual(BACK);
   expect(steps(planCutover(inputs(await entries(), "roll-back", { data: true })))).toEqual([
@@ -91,9 +91,9 @@ test("a finished cutover has no forward steps left, and plans the whole rollback
 });
 
 test("during a rollback, a cutover is refused and the remaining rollback steps are planned", async () => {
-  await run(ledger, world);
+  await run(ledger, clients);
   stopAt("traffic-back");
-  await run(ledger, world, { direction: "roll-back" });
+  await run(ledger, clients, { direction: "roll-back" });
   expect(problems(planCutover(inputs(await entries())))).toMatch(/^(?!.*gvfx cutover status).*gvfx cutover roll-back$/);
   expect(planCutover(inputs(await entries(), "roll-back"))).toMatchObject({
     plan: { steps: ["take-worker", "traffic-back", "legacy-serves"] },
@@ -102,12 +102,12 @@ test("during a rollback, a cutover is refused and the remaining rollback steps a
 });
 
 test("after a rollback, the whole cutover is planned again, and there is nothing to roll back", async () => {
-  await run(ledger, world);
-  await run(ledger, world, { direction: "roll-back" });
+  await run(ledger, clients);
+  await run(ledger, clients, { direction: "roll-back" });
   expect(steps(planCutover(inputs(await entries())))).toEqual(ALL);
   expect(problems(planCutover(inputs(await entries(), "roll-back")))).toMatch(/gvfx cutover status.*gvfx cutover run$/);
   stopAt("smoke");
-  await run(ledger, world);
+  await run(ledger, clients);
   expect(steps(planCutover(inputs(await entries(), "roll-back")))).toEqual(BACK);
 });
 
@@ -121,7 +121,7 @@ test("all blockers are reported at once", () => {
 });
 
 test("another environment's ledger is not mistaken for this one's", async () => {
-  await run(ledger, world);
+  await run(ledger, clients);
   expect(problems(planCutover(inputs(await entries(), "roll-back", { environment: "staging" })))).toMatch(
     /"production".*"staging"/,
   );
@@ -134,6 +134,6 @@ test("a plan depends only on its inputs, and on each of them", async () => {
   expect(hash({ settings: { watch: "1h" } })).not.toBe(hash());
   expect(hash({ now: "2026-01-01T12:00:01.000Z" })).not.toBe(hash());
   stopAt("smoke");
-  await run(ledger, world);
+  await run(ledger, clients);
   expect(planOf(planCutover(inputs(await entries()))).parent).toBe((await entries()).at(-1)!.hash);
 });

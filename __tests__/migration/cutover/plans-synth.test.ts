@@ -5,7 +5,7 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createStackChangeDetector } from "../../../scripts/migration/cutover/world/plans";
+import { createStackChangeDetector } from "../../../scripts/migration/cutover/adapters/plans";
 
 const home = process.cwd();
 let folder: string;

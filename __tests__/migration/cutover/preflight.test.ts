@@ -1,8 +1,8 @@
 import { NomadApi } from "../../../scripts/systems/nomad/api";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { runPreflightChecks, type PreflightOptions } from "../../../scripts/migration/cutover/world/preflight";
-import type { LegacyWorkerStatus } from "../../../scripts/migration/cutover/world";
+import { runPreflightChecks, type PreflightOptions } from "../../../scripts/migration/cutover/adapters/preflight";
+import type { LegacyWorkerStatus } from "../../../scripts/migration/cutover/clients";
 import { NODE } from "../../systems/nomad-doubles";
 
 const READY = ["server-1", "server-2"].map((Name) => ({ ...NODE, Name }));
@@ -18,7 +18,7 @@ beforeEach(async () => {
       running: "process 12 (bun run src/jobs/worker.ts)",
       ours: true,
       underLease: false,
-      strangers: [],
+      foreign: [],
     });
   server = createServer((request, response) =>
     response.end(JSON.stringify(answers[request.url!.split("?")[0]])),

@@ -1,18 +1,18 @@
 /**
- * Runs whole procedures on the world double: a planted fault for each gate, a kill at each call, and a rollback from
+ * Runs whole procedures on the clients' double: a planted fault for each gate, a kill at each call, and a rollback from
  * each.
  */
 import type { CheckOutcome } from "../../../scripts/command/outcome";
-import { FakeWorld } from "./fake-world";
+import { ClientsDouble } from "./clients-double";
 import { MemoryLedger } from "./memory-ledger";
 import { Operator } from "./operator";
 import { all, FORWARD, order, perform, SETTINGS } from "./procedure";
 
 let ledger: MemoryLedger;
-let world: FakeWorld;
+let clients: ClientsDouble;
 beforeEach(() => {
   ledger = new MemoryLedger();
-  world = new FakeWorld();
+  clients = new ClientsDouble();
 });
 
 const FAIL: CheckOutcome = { verdict: "fail", detail: "planted", mend: "fix it" };
@@ -21,12 +21,12 @@ const NOMAD_SERVES = { owner: "nomad", traffic: "nomad", sections: "open" };
 /**
  * Returns the switches and the running processes. Before the worker is handed over, only the legacy worker may change.
  */
-const atLegacy = () => [world.switches(), [...world.running].sort()];
+const atLegacy = () => [clients.switches(), [...clients.running].sort()];
 
 test("a cutover without faults finishes", async () => {
-  expect(await perform(ledger, world)).toEqual({ outcome: "finished" });
-  expect(await world.switches()).toEqual(NOMAD_SERVES);
-  expect(world.changes).toEqual([
+  expect(await perform(ledger, clients)).toEqual({ outcome: "finished" });
+  expect(await clients.switches()).toEqual(NOMAD_SERVES);
+  expect(clients.changes).toEqual([
     "legacy worker stopped",
     "owner nomad",
     "traffic nomad",
@@ -34,25 +34,25 @@ test("a cutover without faults finishes", async () => {
     "legacy frontend stopped",
     "legacy api stopped",
   ]);
-  expect([world.most, world.watchEvidence]).toEqual([1, "pass"]);
+  expect([clients.most, clients.watchEvidence]).toEqual([1, "pass"]);
 });
 
 test("cuts over, rolls back, cuts over again, and rolls back with the data", async () => {
   for (const data of [false, true]) {
-    const began = world.now;
-    expect(await perform(ledger, world)).toEqual({ outcome: "finished" });
+    const began = clients.now;
+    expect(await perform(ledger, clients)).toEqual({ outcome: "finished" });
     // The second watch lasts as long as the first.
-    expect(world.now - began).toBe(SETTINGS.watch.milliseconds);
-    expect(await perform(ledger, world, "roll-back", { data })).toEqual({ outcome: "finished" });
-    expect(await world.switches()).toEqual(LEGACY_SERVES);
-    expect([...world.running].sort()).toEqual(["api", "frontend", "worker"]);
+    expect(clients.now - began).toBe(SETTINGS.watch.milliseconds);
+    expect(await perform(ledger, clients, "roll-back", { data })).toEqual({ outcome: "finished" });
+    expect(await clients.switches()).toEqual(LEGACY_SERVES);
+    expect([...clients.running].sort()).toEqual(["api", "frontend", "worker"]);
   }
-  expect([world.most, world.watchEvidence]).toEqual([1, "none"]);
+  expect([clients.most, clients.watchEvidence]).toEqual([1, "none"]);
 });
 
 describe("each gate stops the cutover before any harm is done", () => {
   /** The step that must stop the cutover, the fault's name, the fault, and the changes that are allowed by then. */
-  const faults: readonly (readonly [string, string, (world: FakeWorld) => void, readonly string[]])[] = [
+  const faults: readonly (readonly [string, string, (clients: ClientsDouble) => void, readonly string[]])[] = [
     ["preflight", "a node is unhealthy", (w) => (w.planted.doctor = FAIL), []],
     [
       "deployed",
@@ -94,7 +94,7 @@ describe("each gate stops the cutover before any harm is done", () => {
     [
       "stop-legacy-worker",
       "a worker that no pid file names",
-      (w) => (w.planted.legacyWorker = { strangers: ["process 9"] }),
+      (w) => (w.planted.legacyWorker = { foreign: ["process 9"] }),
       [],
     ],
     [
@@ -179,59 +179,59 @@ describe("each gate stops the cutover before any harm is done", () => {
   });
 
   test.each(faults)("%s: %s", async (step, scene, plant, changed) => {
-    plant(world);
-    await new Operator(world, ledger).reads(scene, "run");
+    plant(clients);
+    await new Operator(clients, ledger).reads(scene, "run");
     expect(ledger.lines().at(-1)).toMatch(`ended ${step}: `);
-    expect(world.changes).toEqual(changed);
-    expect([world.most, world.watchEvidence]).toEqual([1, "none"]);
+    expect(clients.changes).toEqual(changed);
+    expect([clients.most, clients.watchEvidence]).toEqual([1, "none"]);
     if (changed.length === 0) expect(await atLegacy()[0]).toEqual(LEGACY_SERVES);
     // Once the fault is fixed, the same command finishes the cutover, or the rollback reverts it.
-    for (const key of Object.keys(world.planted)) delete world.planted[key as keyof typeof world.planted];
-    if (step === "stop-legacy-worker") world.running.add("worker");
-    expect(await perform(ledger, world)).toEqual({ outcome: "finished" });
-    expect([await world.switches(), world.most]).toEqual([NOMAD_SERVES, 1]);
+    for (const key of Object.keys(clients.planted)) delete clients.planted[key as keyof typeof clients.planted];
+    if (step === "stop-legacy-worker") clients.running.add("worker");
+    expect(await perform(ledger, clients)).toEqual({ outcome: "finished" });
+    expect([await clients.switches(), clients.most]).toEqual([NOMAD_SERVES, 1]);
   });
 
   test("retire-legacy reports failed user requests", async () => {
-    let looks = 0;
-    const seen = world.traffic.bind(world);
-    world.traffic = async (requests) =>
-      ++looks === 3 ? { requests, failed: 3, bySide: { nomad: requests - 3, legacy: 0 } } : seen(requests);
-    await new Operator(world, ledger).reads("users notice", "run");
+    let polls = 0;
+    const seen = clients.traffic.bind(clients);
+    clients.traffic = async (requests) =>
+      ++polls === 3 ? { requests, failed: 3, bySide: { nomad: requests - 3, legacy: 0 } } : seen(requests);
+    await new Operator(clients, ledger).reads("users notice", "run");
   });
 
   test.each(FORWARD)("a roll-back trigger before %s", async (step) => {
-    const began = new FakeWorld();
-    world = began;
+    const began = new ClientsDouble();
+    clients = began;
     let index = -1;
-    world.triggers = () =>
+    clients.triggers = () =>
       Promise.resolve(
         FORWARD[++index] === step
           ? { verdict: "fail", detail: "3 duplicate runs in 5 min", mend: "go back" }
           : { verdict: "pass", detail: "" },
       );
-    expect(await perform(ledger, world)).toMatchObject({
+    expect(await perform(ledger, clients)).toMatchObject({
       outcome: "triggered",
       step,
       detail: "3 duplicate runs in 5 min",
     });
-    expect(await perform(ledger, world, "roll-back")).toEqual({ outcome: "finished" });
-    expect([await world.switches(), world.most]).toEqual([LEGACY_SERVES, 1]);
+    expect(await perform(ledger, clients, "roll-back")).toEqual({ outcome: "finished" });
+    expect([await clients.switches(), clients.most]).toEqual([LEGACY_SERVES, 1]);
   });
 });
 
 /**
- * Kills a procedure at its nth call to the world double.
+ * Kills a procedure at its nth call to the clients' double.
  * @returns whether it reached that call
  */
 async function killAt(nth: number, direction: "forward" | "roll-back"): Promise<boolean> {
   let calls = 0;
   const dead = new Promise<"dead">(
     (resolve) =>
-      (world.before = () => (calls++ === nth ? new Promise<never>(() => resolve("dead")) : Promise.resolve())),
+      (clients.before = () => (calls++ === nth ? new Promise<never>(() => resolve("dead")) : Promise.resolve())),
   );
-  const outcome = await Promise.race([dead, perform(ledger, world, direction)]);
-  world.before = () => Promise.resolve();
+  const outcome = await Promise.race([dead, perform(ledger, clients, direction)]);
+  clients.before = () => Promise.resolve();
   ledger.holder = undefined;
   return outcome === "dead";
 }
@@ -239,23 +239,23 @@ async function killAt(nth: number, direction: "forward" | "roll-back"): Promise<
 test("after a kill at any call, the same command reaches the same end state, and so does a rollback from there", async () => {
   for (let nth = 0; ; nth++) {
     ledger = new MemoryLedger();
-    world = new FakeWorld();
+    clients = new ClientsDouble();
     if (!(await killAt(nth, "forward"))) {
       expect(nth).toBeGreaterThan(20);
       break;
     }
-    const [kept, running, state] = [[...ledger.texts], [...world.running], await world.switches()];
-    expect([nth, await perform(ledger, world)]).toEqual([nth, { outcome: "finished" }]);
-    expect([nth, await world.switches(), world.most]).toEqual([nth, NOMAD_SERVES, 1]);
+    const [kept, running, state] = [[...ledger.texts], [...clients.running], await clients.switches()];
+    expect([nth, await perform(ledger, clients)]).toEqual([nth, { outcome: "finished" }]);
+    expect([nth, await clients.switches(), clients.most]).toEqual([nth, NOMAD_SERVES, 1]);
 
     ledger = new MemoryLedger();
     ledger.texts.push(...kept);
-    world = new FakeWorld();
-    world.running.clear();
-    for (const name of running) world.running.add(name);
-    [world.owner, world.traffic_, world.sections_] = [state.owner!, state.traffic!, state.sections!];
-    expect([nth, await perform(ledger, world, "roll-back")]).toEqual([nth, { outcome: "finished" }]);
-    expect([nth, await world.switches(), [...world.running].sort(), world.most]).toEqual([
+    clients = new ClientsDouble();
+    clients.running.clear();
+    for (const name of running) clients.running.add(name);
+    [clients.owner, clients.traffic_, clients.sections_] = [state.owner!, state.traffic!, state.sections!];
+    expect([nth, await perform(ledger, clients, "roll-back")]).toEqual([nth, { outcome: "finished" }]);
+    expect([nth, await clients.switches(), [...clients.running].sort(), clients.most]).toEqual([
       nth,
       LEGACY_SERVES,
       ["api", "frontend", "worker"],
@@ -267,46 +267,46 @@ test("after a kill at any call, the same command reaches the same end state, and
 test("a rollback that is killed at any call resumes, and reaches the same end state", async () => {
   for (let nth = 0; ; nth++) {
     ledger = new MemoryLedger();
-    world = new FakeWorld();
-    await perform(ledger, world);
+    clients = new ClientsDouble();
+    await perform(ledger, clients);
     if (!(await killAt(nth, "roll-back"))) {
       expect(nth).toBeGreaterThan(8);
       break;
     }
-    expect([nth, await perform(ledger, world, "roll-back")]).toEqual([nth, { outcome: "finished" }]);
-    expect([nth, await world.switches(), world.most]).toEqual([nth, LEGACY_SERVES, 1]);
+    expect([nth, await perform(ledger, clients, "roll-back")]).toEqual([nth, { outcome: "finished" }]);
+    expect([nth, await clients.switches(), clients.most]).toEqual([nth, LEGACY_SERVES, 1]);
   }
 });
 
 test("a trigger that failed while no command was running restarts the watch", async () => {
-  world.planted.guardian = { apiErrorRatio: "fail: 0.4 is more than 0.05" };
-  await perform(ledger, world);
-  world.planted.guardian = undefined;
-  world.now = Date.parse("2026-01-01T18:00:00.000Z");
-  expect(await perform(ledger, world)).toEqual({ outcome: "finished" });
-  expect(new Date(world.now).toISOString()).toBe("2026-01-03T18:00:00.000Z");
+  clients.planted.guardian = { apiErrorRatio: "fail: 0.4 is more than 0.05" };
+  await perform(ledger, clients);
+  clients.planted.guardian = undefined;
+  clients.now = Date.parse("2026-01-01T18:00:00.000Z");
+  expect(await perform(ledger, clients)).toEqual({ outcome: "finished" });
+  expect(new Date(clients.now).toISOString()).toBe("2026-01-03T18:00:00.000Z");
 });
 
 test("the guardian's own rollback, which set the owner to nobody and traffic to legacy, is continued", async () => {
-  await perform(ledger, world);
-  [world.owner, world.traffic_] = ["nobody", "legacy"];
-  expect(await perform(ledger, world, "roll-back")).toEqual({ outcome: "finished" });
-  expect(await world.switches()).toEqual(LEGACY_SERVES);
+  await perform(ledger, clients);
+  [clients.owner, clients.traffic_] = ["nobody", "legacy"];
+  expect(await perform(ledger, clients, "roll-back")).toEqual({ outcome: "finished" });
+  expect(await clients.switches()).toEqual(LEGACY_SERVES);
 });
 
 test("two workers that ran a moment ago are a reason to roll back, and do not keep the rollback from finishing", async () => {
-  await perform(ledger, world);
-  world.planted.triggers = FAIL;
-  expect(await perform(ledger, world, "roll-back")).toEqual({ outcome: "finished" });
+  await perform(ledger, clients);
+  clients.planted.triggers = FAIL;
+  expect(await perform(ledger, clients, "roll-back")).toEqual({ outcome: "finished" });
 });
 
 test("every step documents what it proves, what is normal, how to check and what to do", () => {
   expect(all.map(({ id }) => id)).toEqual([...new Set(all.map(({ id }) => id))]);
-  for (const { id, title, proves, normal, look, otherwise } of all)
+  for (const { id, title, proves, normal, checkCommands, otherwise } of all)
     expect([
       id,
-      [title, proves, normal, ...look, ...otherwise].every((words) => words.length > 5),
-      look.length > 0,
+      [title, proves, normal, ...checkCommands, ...otherwise].every((words) => words.length > 5),
+      checkCommands.length > 0,
       otherwise.length > 0,
     ]).toEqual([id, true, true, true]);
   expect(order["roll-back"].map(({ id }) => id)).toEqual([
@@ -320,24 +320,24 @@ test("every step documents what it proves, what is normal, how to check and what
 });
 
 describe("a legacy worker that was started without the lease", () => {
-  beforeEach(() => (world.planted.legacyWorker = { underLease: false }));
+  beforeEach(() => (clients.planted.legacyWorker = { underLease: false }));
 
   test("is detected by its process during a rollback, which does not wait for it to take the lease", async () => {
-    world.planted.legacyWorker = undefined;
-    expect(await perform(ledger, world)).toEqual({ outcome: "finished" });
-    world.planted.legacyWorker = { underLease: false };
+    clients.planted.legacyWorker = undefined;
+    expect(await perform(ledger, clients)).toEqual({ outcome: "finished" });
+    clients.planted.legacyWorker = { underLease: false };
     const calls: string[] = [];
-    world.before = (call) => Promise.resolve(void calls.push(call));
-    expect(await perform(ledger, world, "roll-back")).toEqual({ outcome: "finished" });
+    clients.before = (call) => Promise.resolve(void calls.push(call));
+    expect(await perform(ledger, clients, "roll-back")).toEqual({ outcome: "finished" });
     expect(calls.filter((call) => call.startsWith("lease."))).toEqual(["lease.giveToNobody", "lease.assign legacy"]);
-    expect([await world.switches(), world.most]).toEqual([LEGACY_SERVES, 1]);
+    expect([await clients.switches(), clients.most]).toEqual([LEGACY_SERVES, 1]);
   });
 
   test("stops the rollback if it is not running after its start, before users are sent to legacy", async () => {
-    world.planted.legacyWorker = undefined;
-    await perform(ledger, world);
-    world.planted.legacyWorker = { underLease: false, running: undefined, ours: false };
-    await new Operator(world, ledger).reads("a legacy worker that is not there", "roll-back");
-    expect((await world.switches()).traffic).toBe("nomad");
+    clients.planted.legacyWorker = undefined;
+    await perform(ledger, clients);
+    clients.planted.legacyWorker = { underLease: false, running: undefined, ours: false };
+    await new Operator(clients, ledger).reads("a legacy worker that is not there", "roll-back");
+    expect((await clients.switches()).traffic).toBe("nomad");
   });
 });

@@ -1,4 +1,4 @@
-/** Runs the real steps on the world double, as `gvfx cutover` would. */
+/** Runs the real steps on the clients' double, as `gvfx cutover` would. */
 import { Duration } from "../../../contracts/units";
 import { runCutover, type CutoverRunResult } from "../../../scripts/migration/cutover/procedure";
 import type { CutoverDirection } from "../../../scripts/migration/cutover/ledger-entry";
@@ -9,7 +9,7 @@ import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
 import { cutoverSteps } from "../../../scripts/migration/cutover/steps/all";
 import type { CutoverSettings } from "../../../scripts/migration/cutover/settings";
 import { inputs, planOf } from "./core";
-import { TRIGGERS, type FakeWorld } from "./fake-world";
+import { TRIGGERS, type ClientsDouble } from "./clients-double";
 import type { MemoryLedger } from "./memory-ledger";
 
 export const SETTINGS: CutoverSettings = {
@@ -47,7 +47,7 @@ export const FORWARD = order.forward.map(({ id }) => id);
 
 export async function perform(
   ledger: MemoryLedger,
-  world: FakeWorld,
+  clients: ClientsDouble,
   direction: CutoverDirection = "forward",
   {
     data = false,
@@ -71,7 +71,7 @@ export async function perform(
     plan,
     claim: () => claims.take(direction === "forward" ? "cutover" : "roll-back", CUTOVER_CLAIM_ID),
     ledger,
-    world,
+    clients,
     steps: all.map((step): typeof step => ({
       ...step,
       perform(context) {
@@ -79,7 +79,7 @@ export async function perform(
         return step.perform(context);
       },
     })),
-    triggers: world.triggers,
+    triggers: clients.triggers,
     accept: new Map(Object.entries(accept)),
     say: (line) => lines.push(line),
     signal,

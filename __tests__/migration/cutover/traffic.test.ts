@@ -1,16 +1,16 @@
 import { SIDE_HEADER } from "../../../constructs/gateway/haproxy";
-import { checkTraffic } from "../../../scripts/migration/cutover/world/traffic";
+import { checkTraffic } from "../../../scripts/migration/cutover/adapters/traffic";
 import { createServer, type AddressInfo, type Server } from "node:net";
 
 /** Starts a gateway double that answers each request with the next of the given responses. */
 function gateway(
   answers: readonly (readonly [number, string | undefined] | "nothing")[],
-): Promise<{ readonly url: string; readonly server: Server; readonly asked: () => number }> {
-  let asked = 0;
+): Promise<{ readonly url: string; readonly server: Server; readonly requested: () => number }> {
+  let requested = 0;
   const server = createServer((socket) => {
     socket.on("error", () => undefined);
     socket.once("data", () => {
-      const answer = answers[asked++ % answers.length];
+      const answer = answers[requested++ % answers.length];
       if (answer === "nothing") return socket.destroy();
       const [status, side] = answer;
       socket.end(
@@ -20,7 +20,11 @@ function gateway(
   }).listen(0, "127.0.0.1");
   return new Promise((resolve) =>
     server.once("listening", () =>
-      resolve({ url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/health`, server, asked: () => asked }),
+      resolve({
+        url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/health`,
+        server,
+        requested: () => requested,
+      }),
     ),
   );
 }
@@ -41,7 +45,7 @@ test("every gateway gets an equal share of requests, and responses are counted b
     failed: 0,
     bySide: { nomad: 20, legacy: 0 },
   });
-  expect([one.asked(), two.asked()]).toEqual([10, 10]);
+  expect([one.requested(), two.requested()]).toEqual([10, 10]);
 });
 
 test("a gateway that has not applied the switch is detected", async () => {

@@ -1,28 +1,28 @@
 /**
- * The watch over the world's double and its clock. `Operator` has a 2 min watch, no longer than the failover budget.
+ * The watch over the clients' double and its clock. `Operator` has a 2 min watch, no longer than the failover budget.
  */
 import { LONGEST_GAP } from "../../../contracts/singleton";
 import { Duration } from "../../../contracts/units";
 import { smokeChecks, type SmokeOptions } from "../../../scripts/health/acceptance/smoke";
 import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian";
 import { WORKER_DOWNTIME_BUDGET, computeHealthWatchProgress } from "../../../scripts/migration/cutover/watch-progress";
-import { FRESH_DATA_CHECK_IDS } from "../../../scripts/migration/cutover/world/acceptance";
+import { FRESH_DATA_CHECK_IDS } from "../../../scripts/migration/cutover/adapters/acceptance";
 import { reportAt } from "../../health/acceptance/worker-report";
-import { FakeWorld } from "./fake-world";
+import { ClientsDouble } from "./clients-double";
 import { Operator } from "./operator";
 import { perform } from "./procedure";
 
 const UNCOMPARED = { startedAt: 0, missing: [], isPaused: false };
 
 /** @param change applied before each read of the guardian's ledger, with the seconds since the traffic switch */
-function createWatch(change: (planted: FakeWorld["planted"], seconds: number) => unknown = () => undefined) {
-  const world = new FakeWorld();
-  const start = world.now;
-  const elapsed = () => (world.now - start) / 1_000;
-  world.before = async (call) => void (call === "guardian" && change(world.planted, elapsed()));
-  return { world, elapsed, operator: new Operator(world) };
+function createWatch(change: (planted: ClientsDouble["planted"], seconds: number) => unknown = () => undefined) {
+  const clients = new ClientsDouble();
+  const start = clients.now;
+  const elapsed = () => (clients.now - start) / 1_000;
+  clients.before = async (call) => void (call === "guardian" && change(clients.planted, elapsed()));
+  return { clients, elapsed, operator: new Operator(clients) };
 }
-const expectLegacyKept = ({ running, watchEvidence }: FakeWorld) =>
+const expectLegacyKept = ({ running, watchEvidence }: ClientsDouble) =>
   expect([[...running], watchEvidence]).toEqual([["api", "frontend"], "none"]);
 
 test.each<readonly [string, number, Parameters<typeof createWatch>[0]]>([
@@ -41,17 +41,17 @@ test.each<readonly [string, number, Parameters<typeof createWatch>[0]]>([
     (planted, s) => (planted.workerReport = s < 100 ? new Error("503") : undefined),
   ],
 ])("when %s, the watch passes after %i s", async (_, seconds, change) => {
-  const { operator, elapsed, world } = createWatch(change);
-  expect([(await operator.types("run")).status, elapsed(), world.watchEvidence]).toEqual([0, seconds, "pass"]);
+  const { operator, elapsed, clients } = createWatch(change);
+  expect([(await operator.types("run")).status, elapsed(), clients.watchEvidence]).toEqual([0, seconds, "pass"]);
 });
 
 test("a stopped worker fails the watch, also on resume, and a full watch follows its recovery", async () => {
-  const { operator, elapsed, world } = createWatch((planted, s) => (planted.notTaken = s < 280));
+  const { operator, elapsed, clients } = createWatch((planted, s) => (planted.notTaken = s < 280));
   expect([(await operator.reads("the worker is stopped as the watch begins", "run")).status, elapsed()]).toEqual([
     1, 130,
   ]);
   expect([(await operator.types("run")).status, elapsed()]).toEqual([1, 260]);
-  expectLegacyKept(world);
+  expectLegacyKept(clients);
   expect([(await operator.types("run")).status, elapsed()]).toEqual([0, 400]);
 });
 
@@ -60,45 +60,45 @@ test.each([
   ["inconclusive: Consul is unreachable", 3],
   ["unreadable", 3],
 ])("trading that stays %j exits %i", async (trading, status) => {
-  const { operator, world } = createWatch((planted) => (planted.guardian = { trading }));
+  const { operator, clients } = createWatch((planted) => (planted.guardian = { trading }));
   expect((await operator.types("run")).status).toBe(status);
-  expectLegacyKept(world);
+  expectLegacyKept(clients);
 });
 
-test.each<readonly [string, number, number, (now: number) => FakeWorld["planted"]["workerReport"]]>([
+test.each<readonly [string, number, number, (now: number) => ClientsDouble["planted"]["workerReport"]]>([
   ["rows differ", 1, 60, (now) => reportAt(now, ["BTC-USDT 1h"])],
   ["the app lacks a function", 1, 60, (now) => ({ ...reportAt(now), missing: ["listBingxCandles in src/db"] })],
   ["the comparison is out of date", 3, 730, () => reportAt(0)],
   ["the candle feed is paused", 3, 730, (now) => ({ ...reportAt(now), isPaused: true })],
 ])("when %s, the watch exits %i after %i s", async (scene, status, seconds, report) => {
-  const { operator, elapsed, world } = createWatch(
-    (planted, s) => s >= 60 && (planted.workerReport = report(world.now)),
+  const { operator, elapsed, clients } = createWatch(
+    (planted, s) => s >= 60 && (planted.workerReport = report(clients.now)),
   );
   expect([(await operator.reads(scene, "run")).status, elapsed()]).toEqual([status, seconds]);
-  expectLegacyKept(world);
+  expectLegacyKept(clients);
 });
 
 test("an older guardian stops the watch at once, and its time does not count after the upgrade", async () => {
-  const { operator, elapsed, world } = createWatch(
+  const { operator, elapsed, clients } = createWatch(
     (planted, s) => (planted.guardian = s < 150 ? { trading: undefined } : {}),
   );
   expect([(await operator.reads("an older guardian", "run")).status, elapsed()]).toEqual([3, 0]);
-  expectLegacyKept(world);
-  world.now += 150_000;
+  expectLegacyKept(clients);
+  clients.now += 150_000;
   expect([(await operator.types("run")).status, elapsed()]).toEqual([0, 270]);
 });
 
 test("a run that was killed in retire-legacy checks the worker again on resume", async () => {
-  const { operator, world } = createWatch();
+  const { operator, clients } = createWatch();
   await new Promise<void>((killed) => {
-    world.before = async (call) => (call === "legacy.stop frontend" ? new Promise(() => killed()) : undefined);
-    void perform(operator.ledger, world);
+    clients.before = async (call) => (call === "legacy.stop frontend" ? new Promise(() => killed()) : undefined);
+    void perform(operator.ledger, clients);
   });
   operator.ledger.holder = undefined;
-  world.before = async () => undefined;
-  world.planted.notTaken = true;
-  expect(await perform(operator.ledger, world)).toMatchObject({ step: "retire-legacy", verdict: "fail" });
-  expectLegacyKept(world);
+  clients.before = async () => undefined;
+  clients.planted.notTaken = true;
+  expect(await perform(operator.ledger, clients)).toMatchObject({ step: "retire-legacy", verdict: "fail" });
+  expectLegacyKept(clients);
 });
 
 test("the direct data checks exist, and the budget covers a failover", () => {

@@ -1,8 +1,8 @@
 /** Tests how a cutover uses the lease, on the same Consul double as the lease commands' tests. */
 import { connect } from "../../../scripts/systems/connect";
-import { createWorkerLease } from "../../../scripts/migration/cutover/world/worker-lease";
+import { createWorkerLease } from "../../../scripts/migration/cutover/adapters/worker-lease";
 import { createWorkerLeaseClients, leaseCommandHints } from "../../../scripts/worker/lease-access";
-import type { WorkerLease } from "../../../scripts/migration/cutover/world";
+import type { WorkerLease } from "../../../scripts/migration/cutover/clients";
 import { CommandInterrupted } from "../../../scripts/command/errors";
 import { ConsulDouble, OWNER, TOKEN } from "../../worker/consul-double";
 import { environment as production } from "../../jobs/worked-example";

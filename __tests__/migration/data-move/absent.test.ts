@@ -8,7 +8,7 @@ import { replayJournal } from "../../../scripts/migration/data-move/state";
 import { MOVE_STEPS } from "../../../scripts/migration/data-move/plan";
 import type { DataMoveStep } from "../../../scripts/migration/data-move/step";
 import { MemoryJournal, options, type Plant } from "./drive";
-import { FakeWorld, SETTINGS } from "./fake-world";
+import { ClientsDouble, SETTINGS } from "./clients-double";
 
 type Id = keyof DataMoveStepResults;
 const doNothing = async (): Promise<void> => undefined;
@@ -65,12 +65,12 @@ const NOT_GATES: Partial<Record<Id, string>> = {
 };
 
 function createMove() {
-  const world = new FakeWorld().withTimescale();
-  world.state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=true\nTIMESCALE_URL=postgres://legacy/app";
-  world.state.target.rows = { notes: ["n1"] };
-  const journal = new MemoryJournal(world, true);
+  const clients = new ClientsDouble().withTimescale();
+  clients.state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=true\nTIMESCALE_URL=postgres://legacy/app";
+  clients.state.target.rows = { notes: ["n1"] };
+  const journal = new MemoryJournal(clients, true);
   const settings = { ...SETTINGS, switchesOn: ["TIMESCALE_RL_OPS_ENABLED"] };
-  return { world, mover: options(world, journal, { settings }), situation: () => replayJournal(journal.entries()) };
+  return { clients, mover: options(clients, journal, { settings }), situation: () => replayJournal(journal.entries()) };
 }
 
 test("every step has a case, or a reason why it is not a gate", () => {
@@ -81,13 +81,13 @@ test("every step has a case, or a reason why it is not a gate", () => {
 
 for (const [id, what, plant, message, gate = id] of ABSENT)
   test(`${id} without ${what}`, async () => {
-    const { world, mover, situation } = createMove();
+    const { clients, mover, situation } = createMove();
     const plan = MOVE_STEPS.map((step): DataMoveStep => ({
       ...step,
       run(context) {
         // Only a Convex with leftovers is erased.
-        if (id === "erase") world.nodes.convexDatabaseBytes = 1e9;
-        if (step.id === id) plant(world);
+        if (id === "erase") clients.nodes.convexDatabaseBytes = 1e9;
+        if (step.id === id) plant(clients);
         return step.run(context);
       },
     }));
@@ -102,9 +102,9 @@ test.each<readonly [string, Plant, RegExp]>([
   ["the old address", (w) => (w.host.replaceFile = doNothing), /still reads/],
   ["the worker", (w) => (w.host.start = async () => void (w.state.running.api = true)), /worker is not running/],
 ])("an undo without %s stops before it replaces the platform's rows", async (_, plant, message) => {
-  const { world, mover } = createMove();
+  const { clients, mover } = createMove();
   await performMove(mover);
-  plant(world);
+  plant(clients);
   await expect(undoMove(mover, true)).rejects.toThrow(message);
-  expect(world.state.target.rows.trades).toEqual(["t1", "t2"]);
+  expect(clients.state.target.rows.trades).toEqual(["t1", "t2"]);
 });

@@ -2,9 +2,9 @@
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { kvPaths } from "../../../contracts/kv";
-import { createTradingHaltAnnouncer } from "../../../scripts/migration/data-move/world/announce";
+import { createTradingHaltAnnouncer } from "../../../scripts/migration/data-move/adapters/announce";
 import { createLegacyApiClient, TradingStoreUnavailable } from "../../../scripts/systems/app/trading";
-import { createMoveConsulKeys } from "../../../scripts/migration/data-move/world/keys";
+import { createMoveConsulKeys } from "../../../scripts/migration/data-move/adapters/keys";
 import { problem } from "../../command/problem";
 
 interface Heard {
@@ -84,8 +84,8 @@ test("a failed reconciliation is an error", async () => {
 });
 
 test("an API is unhealthy when it is unreachable or reports that it is unhealthy", async () => {
-  const ill = await serve({ "GET /health": 503 });
-  await expect(api(ill.address).healthy()).rejects.toThrow(answered(503));
+  const unhealthy = await serve({ "GET /health": 503 });
+  await expect(api(unhealthy.address).healthy()).rejects.toThrow(answered(503));
   await expect(api("http://127.0.0.1:9").healthy()).rejects.toThrow(/127\.0\.0\.1:9/);
 });
 

@@ -9,50 +9,50 @@ import { reduceSnapshot } from "../../../scripts/data/snapshot/reduce";
 import { validateSnapshot } from "../../../scripts/data/snapshot/validate";
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
 import { MemoryJournal, options, problems, revive } from "./drive";
-import { FakeWorld, SETTINGS } from "./fake-world";
+import { ClientsDouble, SETTINGS } from "./clients-double";
 
 const SWITCH = STORE_SWITCHES.marketData;
 const settings = { ...SETTINGS, archiveMarketData: true, switchesOn: [SWITCH] };
 
 function setUp(overrides = {}) {
-  const world = new FakeWorld().withTimescale();
-  world.state.files["backend/.env"] += `\n${SWITCH}=true\nTIMESCALE_URL=postgres://127.0.0.1/legacy\n`;
-  world.state.source.rows.bingx_candles = ["c1", "c2"];
-  world.hasChangeLog = true;
-  const journal = new MemoryJournal(world);
-  return { world, journal, run: options(world, journal, { settings, ...overrides }) };
+  const clients = new ClientsDouble().withTimescale();
+  clients.state.files["backend/.env"] += `\n${SWITCH}=true\nTIMESCALE_URL=postgres://127.0.0.1/legacy\n`;
+  clients.state.source.rows.bingx_candles = ["c1", "c2"];
+  clients.hasChangeLog = true;
+  const journal = new MemoryJournal(clients);
+  return { clients, journal, run: options(clients, journal, { settings, ...overrides }) };
 }
 
 test.each([true, false])("archives only the market rows, and can be undone; change log: %s", async (hasChangeLog) => {
-  const { world, run } = setUp();
-  world.hasChangeLog = hasChangeLog;
-  const { source, target } = world.state;
+  const { clients, run } = setUp();
+  clients.hasChangeLog = hasChangeLog;
+  const { source, target } = clients.state;
   const rows = structuredClone(source.rows);
   await performMove(run);
   expect([target.rows.trades, target.rows.bingx_candles]).toEqual([rows.trades, undefined]);
-  expect([source.rows, world.disk.get(world.nodes.archived!)]).toMatchObject(
+  expect([source.rows, clients.disk.get(clients.nodes.archived!)]).toMatchObject(
     Array(2).fill({ bingx_candles: rows.bingx_candles, trades: rows.trades }),
   );
-  expect(world.calls.filter((call) => call === "legacy.exportTo")).toHaveLength(hasChangeLog ? 2 : 3);
-  expect(world.said.join("\n")).toMatch(/A full import: .* With dataMove.archiveMarketData[^]*bingx_candles 2/);
-  expect(world.nodes.importMode).toBe(false);
+  expect(clients.calls.filter((call) => call === "legacy.exportTo")).toHaveLength(hasChangeLog ? 2 : 3);
+  expect(clients.said.join("\n")).toMatch(/A full import: .* With dataMove.archiveMarketData[^]*bingx_candles 2/);
+  expect(clients.nodes.importMode).toBe(false);
   await undoMove(run, true);
   expect(target.rows).toEqual({});
 });
 
-test.each<[string, (world: FakeWorld) => unknown]>([
-  ["changed by the import", (world) => (world.faults.importChanges = "trades")],
-  ["the digests differ", (world) => (world.snapshots.reduce = async (_, to) => void world.disk.set(to, {}))],
+test.each<[string, (clients: ClientsDouble) => unknown]>([
+  ["changed by the import", (clients) => (clients.faults.importChanges = "trades")],
+  ["the digests differ", (clients) => (clients.snapshots.reduce = async (_, to) => void clients.disk.set(to, {}))],
   [
     "bingx_candles: written since",
-    (world) => (world.target.closeRuns = async () => ((world.state.source.rows.bingx_candles[0] = "new"), 0)),
+    (clients) => (clients.target.closeRuns = async () => ((clients.state.source.rows.bingx_candles[0] = "new"), 0)),
   ],
-  ["import failed", (world) => (world.target.importFrom = () => Promise.reject(new Error("import failed")))],
+  ["import failed", (clients) => (clients.target.importFrom = () => Promise.reject(new Error("import failed")))],
 ])("stops without a pass, and with Postgres reset: %s", async (message, plant) => {
-  const { world, run } = setUp();
-  plant(world);
+  const { clients, run } = setUp();
+  plant(clients);
   await expect(performMove(run)).rejects.toThrow(message);
-  expect([world.state.evidence.verdict, world.nodes.importMode]).toEqual([undefined, false]);
+  expect([clients.state.evidence.verdict, clients.nodes.importMode]).toEqual([undefined, false]);
 });
 
 test.each(["resume", "undo"])(
@@ -60,14 +60,18 @@ test.each(["resume", "undo"])(
   async (next) => {
     const whole = setUp();
     await performMove(whole.run);
-    const { world, journal, run } = setUp();
-    world.killAt = { call: whole.world.calls.indexOf("nomad.importFrom") + 1, after: true };
-    await performMove(run).catch(() => revive(world, journal));
-    expect(world.nodes.importMode).toBe(true);
+    const { clients, journal, run } = setUp();
+    clients.killAt = { call: whole.clients.calls.indexOf("nomad.importFrom") + 1, after: true };
+    await performMove(run).catch(() => revive(clients, journal));
+    expect(clients.nodes.importMode).toBe(true);
     const edited = { ...run, settings: { ...settings, archiveMarketData: false } };
     await (next === "undo" ? undoMove(edited, false) : performMove(edited));
-    const { bingx_candles, trades = [] } = world.state.target.rows;
-    expect([world.nodes.importMode, bingx_candles, trades.length]).toEqual([false, undefined, next === "undo" ? 0 : 2]);
+    const { bingx_candles, trades = [] } = clients.state.target.rows;
+    expect([clients.nodes.importMode, bingx_candles, trades.length]).toEqual([
+      false,
+      undefined,
+      next === "undo" ? 0 : 2,
+    ]);
   },
 );
 
@@ -83,13 +87,13 @@ test("the archive is refused where legacy's or the platform's app reads the tabl
 test.each(["open", "unreadable"])(
   "with %s positions, a terminal can decline the halt, and a script is warned",
   async (state) => {
-    const { world, run } = setUp({ ask: async () => "" });
-    world.positions = [{ id: "t1", instrument: "XAUTUSDT", side: "long", size: 2 }];
-    if (state === "unreadable") world.api.livePositions = () => Promise.reject(new Error("timeout"));
+    const { clients, run } = setUp({ ask: async () => "" });
+    clients.positions = [{ id: "t1", instrument: "XAUTUSDT", side: "long", size: 2 }];
+    if (state === "unreadable") clients.api.livePositions = () => Promise.reject(new Error("timeout"));
     await expect(performMove(run)).rejects.toThrow("declined");
-    expect(world.calls).not.toContain("api.setKillSwitch");
+    expect(clients.calls).not.toContain("api.setKillSwitch");
     await performMove({ ...run, ask: undefined });
-    expect(world.said.find((line) => line.startsWith("data move m1"))).toMatch(
+    expect(clients.said.find((line) => line.startsWith("data move m1"))).toMatch(
       /Estimated trading halt.*Warning: .*(XAUTUSDT long 2|timeout).*orderbook/,
     );
   },
@@ -111,9 +115,9 @@ test("an export in Convex's format is valid with an emptied table", async () => 
 });
 
 test("the move is unfinished until the archive is stored, but trading resumes", async () => {
-  const { world, journal, run } = setUp();
-  world.nodes.keepArchive = () => Promise.reject(new Error("no route"));
+  const { clients, journal, run } = setUp();
+  clients.nodes.keepArchive = () => Promise.reject(new Error("no route"));
   await expect(performMove(run)).rejects.toThrow("no route");
   expect(journal.entries().at(-1)).toMatchObject({ event: "failed", step: "archive" });
-  expect((await world.api.killSwitch()).enabled).toBe(false);
+  expect((await clients.api.killSwitch()).enabled).toBe(false);
 });

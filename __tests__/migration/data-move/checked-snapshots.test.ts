@@ -1,17 +1,17 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createCachingValidator } from "../../../scripts/migration/data-move/world/snapshot-validator";
+import { createCachingValidator } from "../../../scripts/migration/data-move/adapters/snapshot-validator";
 import type { SnapshotProblem } from "../../../scripts/data/snapshot/types";
 
 test("a valid file is checked once, a changed file again, and a file with problems every time", async () => {
   const folder = mkdtempSync(join(tmpdir(), "checked-"));
   try {
     const file = join(folder, "a.zip");
-    let [looks, problems]: [number, SnapshotProblem[]] = [0, []];
+    let [polls, problems]: [number, SnapshotProblem[]] = [0, []];
     const check = createCachingValidator({}, async (path) => ({
       path,
-      bytes: ++looks,
+      bytes: ++polls,
       sha256: "",
       tables: [],
       files: undefined,

@@ -6,13 +6,13 @@ import { moveCommands } from "../../../scripts/migration/data-move/command";
 import { listMoveIds } from "../../../scripts/migration/data-move/journal";
 import type { MoveStatus } from "../../../scripts/migration/data-move/status";
 import { parsed } from "../../command/parsed";
-import type { FakeWorld } from "./fake-world";
+import type { ClientsDouble } from "./clients-double";
 import { environment, Operator } from "./operator";
 
 let operator: Operator;
-let world: FakeWorld;
+let clients: ClientsDouble;
 let folder: string;
-beforeEach(() => ({ world, folder } = operator = new Operator()));
+beforeEach(() => ({ clients, folder } = operator = new Operator()));
 
 const typed = (...args: readonly string[]) => operator.types(...args);
 
@@ -29,15 +29,15 @@ test("a move prints its steps and the freeze's duration, and leaves its record",
 test("a dry run shows the plan and its blockers, and changes nothing", async () => {
   await operator.reads("nothing stands in the way", "move", "--dry-run");
   expect(listMoveIds(folder)).toEqual([]);
-  world.state.owners.worker = "nomad";
-  world.faults.stranger = "worker";
+  clients.state.owners.worker = "nomad";
+  clients.faults.stranger = "worker";
   expect((await typed("move", "--dry-run")).code).toBe(1);
   const json = JSON.parse((await typed("move", "--dry-run", "--json")).out) as { problems: string[]; steps: object[] };
   expect([json.problems.length, json.steps.length]).toEqual([2, 27]);
 });
 
 test("a move that stops reports how long legacy has been down, and how to resume or undo", async () => {
-  world.faults.importLoses = "trades";
+  clients.faults.importLoses = "trades";
   await operator.reads("an import that loses a row", "move");
   await operator.reads("", "move status");
   const parsed = JSON.parse((await typed("move", "status", "--json")).out) as MoveStatus;
@@ -46,31 +46,31 @@ test("a move that stops reports how long legacy has been down, and how to resume
   // Another move is refused meanwhile, with any options.
   await operator.reads("another has not ended", "move");
 
-  world.faults = {};
+  clients.faults = {};
   await operator.reads("", "move undo");
-  expect(world.state.running).toEqual({ worker: true, api: true });
+  expect(clients.state.running).toEqual({ worker: true, api: true });
   expect([(await typed("move", "undo")).code, (await typed("move", "--resume")).code]).toEqual([1, 1]);
   expect((await typed("move")).code).toBe(0);
   expect(listMoveIds(folder)).toHaveLength(2);
 });
 
 test("a killed move is resumed by the next command, but not with different functions", async () => {
-  world.killAt = { call: 80, after: true };
+  clients.killAt = { call: 80, after: true };
   expect((await typed("move")).code).toBe(2);
-  world.dead = false;
-  world.killAt = undefined;
-  Object.assign(world.app, { name: "def of git" });
+  clients.dead = false;
+  clients.killAt = undefined;
+  Object.assign(clients.app, { name: "def of git" });
   await operator.reads("other functions than it was begun with", "move", "--resume");
-  Object.assign(world.app, { name: "abc of git" });
+  Object.assign(clients.app, { name: "abc of git" });
   expect((await typed("move", "--resume", "--json")).code).toBe(0);
 });
 
 test("a move that is refused before any change leaves nothing to resume, so the next move is a new one", async () => {
-  world.state.owners.worker = "nomad";
+  clients.state.owners.worker = "nomad";
   expect((await typed("move")).code).toBe(1);
   await operator.reads("refused before anything was changed", "move status");
   await operator.reads("nothing to take up", "move", "--resume");
-  world.state.owners.worker = "legacy";
+  clients.state.owners.worker = "legacy";
   expect((await typed("move")).code).toBe(0);
   expect(listMoveIds(folder)).toHaveLength(2);
 });
@@ -78,14 +78,14 @@ test("a move that is refused before any change leaves nothing to resume, so the 
 test.each([["--replace-everything"], ["--app-cannot-trade"], ["--accept-mixed-numbers"]])(
   "%s is refused for a move that was started without it, and accepted for one that was started with it",
   async (flag) => {
-    world.faults.importLoses = "trades";
+    clients.faults.importLoses = "trades";
     await typed("move");
-    const calls = world.calls.length;
+    const calls = clients.calls.length;
     await operator.reads(flag, "move", "--resume", flag);
-    expect(world.calls.length).toBe(calls);
-    world.faults = {};
+    expect(clients.calls.length).toBe(calls);
+    clients.faults = {};
     await typed("move", "undo");
-    world.faults.importLoses = "trades";
+    clients.faults.importLoses = "trades";
     expect((await typed("move", flag)).code).toBe(1);
     // The move resumes, and stops at the same defect.
     expect((await typed("move", "--resume", flag)).said).toContain("trades");
@@ -96,31 +96,31 @@ test("a dry run cannot be combined with a resume", () =>
   operator.reads("a dry run with --resume", "move", "--resume", "--dry-run"));
 
 test("--accept-mixed-numbers applies to the whole move, including its resume and undo", async () => {
-  world.faults.importLoses = "trades";
+  clients.faults.importLoses = "trades";
   await typed("move", "--accept-mixed-numbers");
   await typed("move", "--resume");
   await typed("move", "undo");
   expect(operator.accepted).toEqual([true, true, true]);
-  world.faults = {};
+  clients.faults = {};
   await typed("move");
   expect(operator.accepted.at(-1)).toBe(false);
 });
 
 test("an interrupt prints the status command, as it is typed in this environment", async () => {
-  const { announce } = world;
-  world.announce = async (message) => {
+  const { announce } = clients;
+  clients.announce = async (message) => {
     process.emit("SIGINT");
-    return announce.call(world, message);
+    return announce.call(clients, message);
   };
   await operator.reads("interrupted", "move");
 });
 
 test("an undo that stops after the thaw reports what is still in effect, and no longer does once it has finished", async () => {
   await typed("move");
-  const { exportTo } = world.target;
-  Object.assign(world.target, { exportTo: async () => Promise.reject(new Error("no space left")) });
+  const { exportTo } = clients.target;
+  Object.assign(clients.target, { exportTo: async () => Promise.reject(new Error("no space left")) });
   await operator.reads("an export that fails", "move undo", "--give-up-new-writes");
-  Object.assign(world.target, { exportTo });
+  Object.assign(clients.target, { exportTo });
   await operator.reads("an undo that is taken up", "move undo");
 });
 
@@ -128,7 +128,7 @@ test("a finished move is undone only with --give-up-new-writes", async () => {
   await typed("move");
   await operator.reads("finished", "move undo");
   expect((await typed("move", "undo", "--give-up-new-writes")).code).toBe(0);
-  expect(world.state.files["backend/.env"]).toContain("'http://127.0.0.1:3210'");
+  expect(clients.state.files["backend/.env"]).toContain("'http://127.0.0.1:3210'");
 });
 
 test("without a move there is nothing to resume, undo or show", async () => {
@@ -138,12 +138,12 @@ test("without a move there is nothing to resume, undo or show", async () => {
 });
 
 test("exits 2 when machines are unreachable, and starts nothing", async () => {
-  Object.assign(world.host, { inspect: () => Promise.reject(new Error("no route")) });
+  Object.assign(clients.host, { inspect: () => Promise.reject(new Error("no route")) });
   await operator.reads("a host that is not reached", "move");
   const unopened = moveCommands(() => environment, {
     variables: {},
     logError: () => undefined,
-    world: () => Promise.reject(new Error("CONSUL_HTTP_TOKEN is not set")),
+    clients: () => Promise.reject(new Error("CONSUL_HTTP_TOKEN is not set")),
     folder: () => join(folder, "b"),
   });
   await parsed(new Command("data").addCommand(unopened[0]), ["move"], () => undefined);

@@ -5,16 +5,16 @@ import { replayJournal } from "../../../scripts/migration/data-move/state";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
 import { runPreflight } from "../../../scripts/migration/data-move/steps/preflight";
 import { silentProgress } from "../../../scripts/command/progress";
-import { FakeWorld, Killed, SETTINGS } from "./fake-world";
+import { ClientsDouble, Killed, SETTINGS } from "./clients-double";
 
 export class MemoryJournal implements DataMoveJournal {
   /** Number of entries after which the operator's machine dies. */
   dieAfter = Infinity;
   readonly lines: JournalEntry[] = [];
 
-  /** @param world dies together with the journal's writer */
+  /** @param clients dies together with the journal's writer */
   constructor(
-    private readonly world: FakeWorld,
+    private readonly clients: ClientsDouble,
     replaceEverything = false,
     appCannotTrade = false,
     move = "m1",
@@ -33,72 +33,72 @@ export class MemoryJournal implements DataMoveJournal {
   }
 
   append(entry: NewJournalEntry): void {
-    if (this.world.dead) throw new Killed();
+    if (this.clients.dead) throw new Killed();
     this.lines.push({
       at: new Date(Date.parse("2026-02-01T12:00:00Z") + this.lines.length * 1_000).toISOString(),
       ...entry,
     } as JournalEntry);
     if (this.lines.length > this.dieAfter) {
-      this.world.dead = true;
+      this.clients.dead = true;
       throw new Killed();
     }
   }
 }
 
 export function options(
-  world: FakeWorld,
+  clients: ClientsDouble,
   journal: DataMoveJournal,
   overrides: Partial<MoveRunOptions> = {},
 ): MoveRunOptions {
   return {
-    world,
+    clients,
     journal,
     settings: SETTINGS,
     folder: "/moves/m1",
     progress: silentProgress,
-    say: (line) => void world.said.push(line),
+    say: (line) => void clients.said.push(line),
     signal: new AbortController().signal,
     ...overrides,
   };
 }
 
 /** Runs a move to its end, resuming it after the configured kill. */
-export async function moveThroughDeath(world: FakeWorld, journal: MemoryJournal): Promise<void> {
-  await performMove(options(world, journal)).catch((error: unknown) => {
-    if (!world.dead) throw error;
+export async function moveThroughDeath(clients: ClientsDouble, journal: MemoryJournal): Promise<void> {
+  await performMove(options(clients, journal)).catch((error: unknown) => {
+    if (!clients.dead) throw error;
   });
-  revive(world, journal);
-  if (replayJournal(journal.entries()).state === "open") await performMove(options(world, journal));
+  revive(clients, journal);
+  if (replayJournal(journal.entries()).state === "open") await performMove(options(clients, journal));
 }
 
-export async function undoThroughDeath(world: FakeWorld, journal: MemoryJournal, giveUp = false): Promise<void> {
-  await undoMove(options(world, journal), giveUp).catch((error: unknown) => {
-    if (!world.dead) throw error;
+export async function undoThroughDeath(clients: ClientsDouble, journal: MemoryJournal, giveUp = false): Promise<void> {
+  await undoMove(options(clients, journal), giveUp).catch((error: unknown) => {
+    if (!clients.dead) throw error;
   });
-  revive(world, journal);
-  if (replayJournal(journal.entries()).state !== "undone") await undoMove(options(world, journal), giveUp);
+  revive(clients, journal);
+  if (replayJournal(journal.entries()).state !== "undone") await undoMove(options(clients, journal), giveUp);
 }
 
 /** Restarts the operator's machine after a kill. */
-export function revive(world: FakeWorld, journal: MemoryJournal): void {
-  world.dead = false;
-  world.killAt = undefined;
+export function revive(clients: ClientsDouble, journal: MemoryJournal): void {
+  clients.dead = false;
+  clients.killAt = undefined;
   journal.dieAfter = Infinity;
 }
 
 /** Plants a defect. */
-export type Plant = (world: FakeWorld) => void;
+export type Plant = (clients: ClientsDouble) => void;
 
 /** Returns the blockers that a move finds before it changes anything. */
 export async function problems(
   plant: Plant,
   settings: Partial<MoveSettings> = {},
-  world = new FakeWorld(),
+  clients = new ClientsDouble(),
 ): Promise<readonly string[]> {
-  plant(world);
+  plant(clients);
   return (
     await runPreflight({
-      world,
+      clients,
       settings: { ...SETTINGS, ...settings },
       options: { replaceEverything: false, appCannotTrade: false, app: "" },
     })

@@ -16,7 +16,7 @@ import type { MoveStatus } from "../../../scripts/migration/data-move/status";
 import type { ProcedureClaim } from "../../../scripts/procedure/claim-store";
 import type { StoredFile } from "../../../scripts/systems/convex/instance";
 import { MemoryJournal, options } from "./drive";
-import { FakeWorld, SETTINGS } from "./fake-world";
+import { ClientsDouble, SETTINGS } from "./clients-double";
 import { Operator } from "./operator";
 
 const GB = 1e9;
@@ -33,21 +33,21 @@ const convex = (gigabytes: number, more: Partial<DataSize> = {}): DataSize => ({
 const stepOf = ({ steps }: TradingHaltEstimate, id: string) => steps.find(({ step }) => step === id);
 
 /** Legacy's Convex holds 5 GB, an export of either side takes 10 minutes and an import an hour. */
-function largeWorld(): FakeWorld {
-  const world = new FakeWorld();
-  const take = (seconds: number) => world.clock.wait(seconds * 1_000, new AbortController().signal);
-  for (const side of [world.source, world.target]) {
+function largeClients(): ClientsDouble {
+  const clients = new ClientsDouble();
+  const take = (seconds: number) => clients.clock.wait(seconds * 1_000, new AbortController().signal);
+  for (const side of [clients.source, clients.target]) {
     const { exportTo, importFrom } = side;
     side.exportTo = (file) => take(600).then(() => exportTo(file));
     side.importFrom = (file) => take(3_600).then(() => importFrom(file));
   }
-  world.source.size = async () => ({ convexBytes: 5 * GB, fileBytes: 5 * GB, documents: 4, indexEntries: 12 });
-  const { validate } = world.snapshots;
-  world.snapshots.validate = async (file) => ({
+  clients.source.size = async () => ({ convexBytes: 5 * GB, fileBytes: 5 * GB, documents: 4, indexEntries: 12 });
+  const { validate } = clients.snapshots;
+  clients.snapshots.validate = async (file) => ({
     ...(await validate(file)),
     files: { count: 1, bytes: 5 * GB, digest: "f" },
   });
-  return world;
+  return clients;
 }
 
 async function dryRun(operator: Operator) {
@@ -109,7 +109,7 @@ test("the newest measurement of a step counts, unless it was of far less data", 
 });
 
 test("the trial export refines the estimate, and a move that was undone predicts the next one", async () => {
-  const operator = new Operator(largeWorld());
+  const operator = new Operator(largeClients());
   expect(stepOf((await dryRun(operator)).estimate, "export")!.basis).toBe("reference");
   await operator.reads("5 GB", "move", "--dry-run");
 
@@ -125,7 +125,7 @@ test("the trial export refines the estimate, and a move that was undone predicts
 
 test("a size that cannot be read stops the move, because the disk space cannot be checked", async () => {
   const operator = new Operator();
-  operator.world.source.size = () => Promise.reject(new Error("no page"));
+  operator.clients.source.size = () => Promise.reject(new Error("no page"));
   expect(await dryRun(operator)).toMatchObject({ code: 1, estimate: null, estimateError: "no page" });
   const { code, said } = await operator.types("move");
   expect([code, said]).toEqual([1, expect.stringContaining("cannot be read (no page)")]);
@@ -157,19 +157,19 @@ test("a journal without estimates, as earlier releases wrote it, provides measur
 });
 
 test("a large Postgres beside a small Convex counts, and its copy gets the downtime that it needs", async () => {
-  const world = new FakeWorld().withTimescale();
-  world.state.files["backend/.env"] += "\nTIMESCALE_MARKET_DATA_ENABLED=true\nTIMESCALE_URL=postgres://legacy";
+  const clients = new ClientsDouble().withTimescale();
+  clients.state.files["backend/.env"] += "\nTIMESCALE_MARKET_DATA_ENABLED=true\nTIMESCALE_URL=postgres://legacy";
   const settings = { ...SETTINGS, switchesOn: ["TIMESCALE_MARKET_DATA_ENABLED"] };
-  const timescale = world.timescale!;
+  const timescale = clients.timescale!;
   const { copy } = timescale;
   let allowedSeconds = 0;
   timescale.bytes = async () => 50 * GB;
   timescale.copy = () => {
-    const [{ downtime }] = JSON.parse(world.state.lock!) as ProcedureClaim[];
-    allowedSeconds = (Date.parse(downtime!.until) - world.clock.now().getTime()) / 1_000;
+    const [{ downtime }] = JSON.parse(clients.state.lock!) as ProcedureClaim[];
+    allowedSeconds = (Date.parse(downtime!.until) - clients.clock.now().getTime()) / 1_000;
     return copy();
   };
-  await performMove(options(world, new MemoryJournal(world), { settings }));
+  await performMove(options(clients, new MemoryJournal(clients), { settings }));
   const { seconds } = stepOf(estimateTradingHalt(convex(0, { postgresBytes: 50 * GB }), QUIET, []), "timescale")!;
   expect(seconds).toBeGreaterThan(600);
   expect(allowedSeconds).toBeGreaterThan(2 * seconds);

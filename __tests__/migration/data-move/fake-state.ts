@@ -1,6 +1,6 @@
-/** The data that FakeWorld holds, and its value before a move. */
+/** The data that ClientsDouble holds, and its value before a move. */
 import type { TradingHalt } from "../../../runtime/guardian/halt-record";
-import type { DataMoveVerdictAndRecord } from "../../../scripts/migration/data-move/world";
+import type { DataMoveVerdictAndRecord } from "../../../scripts/migration/data-move/clients";
 import type { KillSwitchSetting } from "../../../scripts/systems/app/trading";
 import type { DatabaseWriterProcess } from "../../../scripts/systems/legacy/types";
 

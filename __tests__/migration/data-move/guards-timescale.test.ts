@@ -1,21 +1,21 @@
 /** Tests the guards of a move that includes the database of TIMESCALE_URL, each with the defect that it must catch. */
 import { TRADING_STORE_VARIABLE, TIMESCALE_STORE_FLAGS } from "../../../scripts/systems/legacy/variables";
 import { problems } from "./drive";
-import { FakeWorld, NEW_URL } from "./fake-world";
+import { ClientsDouble, NEW_URL } from "./clients-double";
 import { moved, Operator, stops } from "./operator";
 
 const TARGET = "postgres://app:pw@100.64.0.11:5432/gvfx";
 const GIVE_UP = ["move undo", "--give-up-new-writes"] as const;
 
-const timescaleWorld = (): FakeWorld => {
-  const world = new FakeWorld().withTimescale();
-  world.state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=true\nTIMESCALE_URL=postgres://old\n";
-  return world;
+const timescaleClients = (): ClientsDouble => {
+  const clients = new ClientsDouble().withTimescale();
+  clients.state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=true\nTIMESCALE_URL=postgres://old\n";
+  return clients;
 };
 
 describe("the database of TIMESCALE_URL", () => {
   test("is moved, compared and switched with the rest", async () => {
-    const { said, state } = (await moved(timescaleWorld())).world;
+    const { said, state } = (await moved(timescaleClients())).clients;
     expect(state.timescale.target).toEqual({ orders: ["o1"] });
     expect(state.files["backend/.env"]).toContain(`\nTIMESCALE_URL=${TARGET}\n`);
     expect(state.evidence.record).toContain('"timescale":{"tables":1,"rows":1}');
@@ -23,30 +23,30 @@ describe("the database of TIMESCALE_URL", () => {
   });
 
   test("records the TimescaleDB-only objects that are not copied", async () => {
-    const world = timescaleWorld();
-    world.faults.leftBehind = ["continuous aggregate public.hourly"];
-    await moved(world);
-    expect(world.state.evidence.record).toContain('"leftBehind":["continuous aggregate public.hourly"]');
+    const clients = timescaleClients();
+    clients.faults.leftBehind = ["continuous aggregate public.hourly"];
+    await moved(clients);
+    expect(clients.state.evidence.record).toContain('"leftBehind":["continuous aggregate public.hourly"]');
   });
 
   describe("when its address is set in a different file from CONVEX_URL", () => {
-    const inAnotherFile = (): FakeWorld => {
-      const world = new FakeWorld().withTimescale();
-      world.state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=true\n";
-      world.state.files[".env.local"] = "# mine\nTIMESCALE_URL=postgres://old\n";
-      return world;
+    const inAnotherFile = (): ClientsDouble => {
+      const clients = new ClientsDouble().withTimescale();
+      clients.state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=true\n";
+      clients.state.files[".env.local"] = "# mine\nTIMESCALE_URL=postgres://old\n";
+      return clients;
     };
 
     test("is switched and reverted in that file", async () => {
-      const world = inAnotherFile();
-      const before = structuredClone(world.state.files);
-      const operator = await moved(world);
-      expect(world.state.files[".env.local"]).toBe(`# mine\nTIMESCALE_URL=${TARGET}\n`);
-      expect(world.state.files["backend/.env"]).toBe(
+      const clients = inAnotherFile();
+      const before = structuredClone(clients.state.files);
+      const operator = await moved(clients);
+      expect(clients.state.files[".env.local"]).toBe(`# mine\nTIMESCALE_URL=${TARGET}\n`);
+      expect(clients.state.files["backend/.env"]).toBe(
         before["backend/.env"].replace("'http://127.0.0.1:3210'", NEW_URL),
       );
       await operator.types("move", "undo", "--give-up-new-writes");
-      expect({ ...world.state.files }).toMatchObject(before);
+      expect({ ...clients.state.files }).toMatchObject(before);
     });
 
     test("does not count as switched while a file with higher precedence overrides it", () =>
@@ -78,7 +78,7 @@ describe("the database of TIMESCALE_URL", () => {
       ));
 
     /** Sets the database URL that the processes have after their next start. */
-    const startsWith = ({ host, processVariables }: FakeWorld, url: string): void => {
+    const startsWith = ({ host, processVariables }: ClientsDouble, url: string): void => {
       const { start } = host;
       Object.assign(host, {
         start: async (writers: never) => {
@@ -89,18 +89,18 @@ describe("the database of TIMESCALE_URL", () => {
     };
 
     test("is detected in processes that start with the old address", () =>
-      stops("started with the old database", (world) => startsWith(world, "postgres://old"), inAnotherFile()));
+      stops("started with the old database", (clients) => startsWith(clients, "postgres://old"), inAnotherFile()));
 
     test("is verified as reverted before the platform's database is emptied", async () => {
       const operator = await moved(inAnotherFile());
-      startsWith(operator.world, TARGET);
+      startsWith(operator.clients, TARGET);
       await operator.reads("processes that still have the platform's database", ...GIVE_UP);
-      expect(operator.world.state.timescale.target).toEqual({ orders: ["o1"] });
+      expect(operator.clients.state.timescale.target).toEqual({ orders: ["o1"] });
     });
 
     test("is reported when an undo fails to revert its file", async () => {
       const operator = await moved(inAnotherFile());
-      const { host, state } = operator.world;
+      const { host, state } = operator.clients;
       Object.assign(host, {
         replaceFile: async (path: string, text: string) => {
           if (path !== ".env.local") state.files[path] = text;
@@ -112,12 +112,16 @@ describe("the database of TIMESCALE_URL", () => {
     test("is refused when a running process uses a different database", () =>
       stops(
         "processes with another database",
-        (world) => (world.processVariables.TIMESCALE_URL = "postgres://s3cret"),
+        (clients) => (clients.processVariables.TIMESCALE_URL = "postgres://s3cret"),
         inAnotherFile(),
       ));
 
     test("is refused when no file sets it, because it could not be switched", () =>
-      stops("no file with the database", (world) => (world.state.files[".env.local"] = "# none\n"), inAnotherFile()));
+      stops(
+        "no file with the database",
+        (clients) => (clients.state.files[".env.local"] = "# none\n"),
+        inAnotherFile(),
+      ));
   });
 
   test("that is changed in place after the copy stops the move", () =>
@@ -132,12 +136,12 @@ describe("the database of TIMESCALE_URL", () => {
           },
         });
       },
-      timescaleWorld(),
+      timescaleClients(),
     ));
 
   test("is dumped to a file before --give-up-new-writes drops it, and is not dropped if the dump fails", async () => {
-    const operator = await moved(timescaleWorld());
-    const { disk, state, timescale } = operator.world;
+    const operator = await moved(timescaleClients());
+    const { disk, state, timescale } = operator.clients;
     state.timescale.target.orders = ["o1", "o2 of today"];
     const { keep } = timescale!;
     Object.assign(timescale!, { keep: async () => Promise.reject(new Error("no space left")) });
@@ -161,14 +165,14 @@ describe("the database of TIMESCALE_URL", () => {
           },
         });
       },
-      timescaleWorld(),
+      timescaleClients(),
     ));
 
   test("that preflight cannot use is reported together with the other blockers", async () => {
     const missing = "pg_dump is not on the legacy host";
-    const world = timescaleWorld();
-    Object.assign(world.timescale!, { check: async () => [missing] });
-    expect(await problems(() => undefined, { switchesOn: [TRADING_STORE_VARIABLE] }, world)).toEqual([missing]);
+    const clients = timescaleClients();
+    Object.assign(clients.timescale!, { check: async () => [missing] });
+    expect(await problems(() => undefined, { switchesOn: [TRADING_STORE_VARIABLE] }, clients)).toEqual([missing]);
   });
 });
 
@@ -177,20 +181,20 @@ test("the move is refused unless legacy and the platform have the same Timescale
   expect(messages.map((text) => TIMESCALE_STORE_FLAGS.filter((key) => text.includes(key)))).toEqual(
     TIMESCALE_STORE_FLAGS.map((key) => [key]),
   );
-  expect(await problems(() => undefined, { switchesOn: [TRADING_STORE_VARIABLE] }, timescaleWorld())).toEqual([]);
-  expect(await problems(() => undefined, {}, timescaleWorld())).toEqual([
+  expect(await problems(() => undefined, { switchesOn: [TRADING_STORE_VARIABLE] }, timescaleClients())).toEqual([]);
+  expect(await problems(() => undefined, {}, timescaleClients())).toEqual([
     expect.stringContaining(TRADING_STORE_VARIABLE),
   ]);
 });
 
 test("rows in the platform's own database are replaced only on request, and are saved first", async () => {
-  const world = timescaleWorld();
-  world.state.timescale.target.agents = ["a default"];
-  const operator = new Operator(world);
+  const clients = timescaleClients();
+  clients.state.timescale.target.agents = ["a default"];
+  const operator = new Operator(clients);
   expect((await operator.types("move")).code).toBe(1);
   expect((await operator.types("move", "--replace-everything")).code).toBe(0);
-  expect([...world.disk.values()]).toContainEqual({ agents: ["a default"] });
-  expect(world.state.timescale.target).toEqual(world.state.timescale.source);
+  expect([...clients.disk.values()]).toContainEqual({ agents: ["a default"] });
+  expect(clients.state.timescale.target).toEqual(clients.state.timescale.source);
   await operator.types("move", "undo", "--give-up-new-writes");
-  expect(world.state.timescale.target).toEqual({ agents: ["a default"] });
+  expect(clients.state.timescale.target).toEqual({ agents: ["a default"] });
 });

@@ -4,7 +4,7 @@
 import { Duration, Size } from "../../../contracts/units";
 import { performMove } from "../../../scripts/migration/data-move/procedure";
 import { MemoryJournal, options, problems, type Plant } from "./drive";
-import { FakeWorld, NEW_URL, SETTINGS } from "./fake-world";
+import { ClientsDouble, NEW_URL, SETTINGS } from "./clients-double";
 import { Operator, stops } from "./operator";
 
 test("without a defect there are no blockers", async () => {
@@ -12,32 +12,38 @@ test("without a defect there are no blockers", async () => {
 });
 
 const BEFORE: readonly (readonly [string, Plant])[] = [
-  ["a pid file that names somebody else", (world) => (world.faults.otherPid = "worker")],
-  ["a second worker that was started by hand", (world) => (world.faults.stranger = "worker")],
+  ["a pid file that names somebody else", (clients) => (clients.faults.otherPid = "worker")],
+  ["a second worker that was started by hand", (clients) => (clients.faults.stranger = "worker")],
   [
     "a process that writes elsewhere than its file says",
-    (world) => (world.state.files["backend/.env"] = "CONVEX_URL=http://100.64.0.99:3210\n"),
+    (clients) => (clients.state.files["backend/.env"] = "CONVEX_URL=http://100.64.0.99:3210\n"),
   ],
-  ["a host that hides the environment of its processes", (world) => (world.faults.hidesEnvironment = true)],
-  ["a host that could not start them again", (world) => (world.faults.unready = ["the login shell does not find bun"])],
-  ["a token that may not write the evidence", (world) => (world.faults.unwritableKeys = ["gvfx/evidence/data-move"])],
-  ["no API", (world) => (world.state.running.api = false)],
+  ["a host that hides the environment of its processes", (clients) => (clients.faults.hidesEnvironment = true)],
+  [
+    "a host that could not start them again",
+    (clients) => (clients.faults.unready = ["the login shell does not find bun"]),
+  ],
+  [
+    "a token that may not write the evidence",
+    (clients) => (clients.faults.unwritableKeys = ["gvfx/evidence/data-move"]),
+  ],
+  ["no API", (clients) => (clients.state.running.api = false)],
   [
     "TIMESCALE_ on, and no database named",
-    (world) => (world.state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=true\n"),
+    (clients) => (clients.state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=true\n"),
   ],
-  ["a target that is not empty", (world) => (world.state.target.rows = { old: ["o1"] })],
-  ["an empty source", (world) => (world.state.source.rows = {})],
-  ["another value of a Convex variable", (world) => (world.state.target.variables = { MODEL_KEY: "other" })],
-  ["Nomad's worker", (world) => (world.state.owners.worker = "nomad")],
-  ["Nomad's API", (world) => (world.state.owners.traffic = "nomad")],
-  ["a full disk", (world) => (world.free = 2 ** 20)],
-  ["an address that the legacy host does not reach", (world) => (world.reachable = false)],
+  ["a target that is not empty", (clients) => (clients.state.target.rows = { old: ["o1"] })],
+  ["an empty source", (clients) => (clients.state.source.rows = {})],
+  ["another value of a Convex variable", (clients) => (clients.state.target.variables = { MODEL_KEY: "other" })],
+  ["Nomad's worker", (clients) => (clients.state.owners.worker = "nomad")],
+  ["Nomad's API", (clients) => (clients.state.owners.traffic = "nomad")],
+  ["a full disk", (clients) => (clients.free = 2 ** 20)],
+  ["an address that the legacy host does not reach", (clients) => (clients.reachable = false)],
   [
     "env files without CONVEX_URL",
-    (world) => (world.state.files["backend/.env"] = "API_TOKEN=x\n#CONVEX_URL=http://127.0.0.1:3210\n"),
+    (clients) => (clients.state.files["backend/.env"] = "API_TOKEN=x\n#CONVEX_URL=http://127.0.0.1:3210\n"),
   ],
-  ["a move that was done before", (world) => (world.state.files["backend/.env"] = `CONVEX_URL=${NEW_URL}\n`)],
+  ["a move that was done before", (clients) => (clients.state.files["backend/.env"] = `CONVEX_URL=${NEW_URL}\n`)],
 ];
 
 test.each(BEFORE)("before anything is changed: %s", async (scene, plant) => {
@@ -50,40 +56,40 @@ test.each(BEFORE)("before anything is changed: %s", async (scene, plant) => {
 });
 
 test("all blockers are reported at once, even when an earlier check cannot run", () =>
-  stops("several at once", (world) => {
-    world.state.running.api = false;
-    world.reachable = false;
-    world.state.owners.worker = "nomad";
-    world.snapshots.freeBytes = () => Promise.reject(new Error("no such folder"));
+  stops("several at once", (clients) => {
+    clients.state.running.api = false;
+    clients.reachable = false;
+    clients.state.owners.worker = "nomad";
+    clients.snapshots.freeBytes = () => Promise.reject(new Error("no such folder"));
   }));
 
 test("a switch is off when the app reads it as off, from any of its files", async () => {
   expect(
-    await problems((world) => (world.state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=false\n")),
+    await problems((clients) => (clients.state.files["backend/.env"] += "\nTIMESCALE_RL_OPS_ENABLED=false\n")),
   ).toEqual([]);
   expect(
-    await problems((world) => (world.state.files[".env.local"] = "TIMESCALE_MARKET_DATA_ENABLED=1\n"), {
+    await problems((clients) => (clients.state.files[".env.local"] = "TIMESCALE_MARKET_DATA_ENABLED=1\n"), {
       switchesOn: ["TIMESCALE_MARKET_DATA_ENABLED"],
     }),
   ).toEqual([expect.stringContaining("TIMESCALE_MARKET_DATA_ENABLED")]);
   // The file with the highest precedence decides.
   expect(
-    await problems((world) => {
-      world.state.files["backend/.env"] += "\nTIMESCALE_MARKET_DATA_ENABLED=off\n";
-      world.state.files[".env.local"] = "TIMESCALE_MARKET_DATA_ENABLED=1\n";
+    await problems((clients) => {
+      clients.state.files["backend/.env"] += "\nTIMESCALE_MARKET_DATA_ENABLED=off\n";
+      clients.state.files[".env.local"] = "TIMESCALE_MARKET_DATA_ENABLED=1\n";
     }),
   ).toEqual([]);
 });
 
 test("a switch that only a unit or a shell has set counts as on, even if the files say off", () =>
-  stops("on by a unit alone", (world) => {
-    world.state.files["backend/.env"] += "\nTIMESCALE_MARKET_DATA_ENABLED=off\n";
-    world.processVariables.TIMESCALE_MARKET_DATA_ENABLED = "1";
+  stops("on by a unit alone", (clients) => {
+    clients.state.files["backend/.env"] += "\nTIMESCALE_MARKET_DATA_ENABLED=off\n";
+    clients.processVariables.TIMESCALE_MARKET_DATA_ENABLED = "1";
   }));
 
 describe("--app-cannot-trade while TIMESCALE_RL_OPS_ENABLED is on", () => {
-  const world = (): FakeWorld => {
-    const it = new FakeWorld().withTimescale();
+  const clients = (): ClientsDouble => {
+    const it = new ClientsDouble().withTimescale();
     it.state.files["backend/.env"] += "\nTIMESCALE_URL=postgres://old\n";
     it.faults.tradingImpossible = "the store fails";
     return it;
@@ -94,7 +100,7 @@ describe("--app-cannot-trade while TIMESCALE_RL_OPS_ENABLED is on", () => {
     ["an env file", inFile],
     ["a unit", (it) => (it.processVariables.TIMESCALE_RL_OPS_ENABLED = "true")],
   ])("by %s is refused before anything is changed", (_, plant) =>
-    stops("an app that trades all the same", plant, world(), "--app-cannot-trade"),
+    stops("an app that trades all the same", plant, clients(), "--app-cannot-trade"),
   );
 
   test("switched on after the preflight stops the freeze", async () => {
@@ -105,13 +111,13 @@ describe("--app-cannot-trade while TIMESCALE_RL_OPS_ENABLED is on", () => {
         return announce.call(it, said);
       };
     };
-    const { calls } = await stops("an app that trades since the first look", plant, world(), "--app-cannot-trade");
+    const { calls } = await stops("an app that trades since the first look", plant, clients(), "--app-cannot-trade");
     expect(calls).not.toContain("host.stop");
   });
 });
 
 test("a stopped worker is not a blocker, unless starting the API would start it", async () => {
-  const plant: Plant = (world) => (world.state.running.worker = false);
+  const plant: Plant = (clients) => (clients.state.running.worker = false);
   expect(await problems(plant)).toEqual([]);
   expect(await problems(plant, { apiStartsAlone: false })).toEqual([
     expect.stringContaining("legacy.commands.startApi"),
@@ -119,16 +125,16 @@ test("a stopped worker is not a blocker, unless starting the API would start it"
 });
 
 test("the required disk space comes from the environment", async () => {
-  expect(await problems((world) => (world.free = 3 * 2 ** 30), { room: Size.parse("2GiB") })).toEqual([]);
+  expect(await problems((clients) => (clients.free = 3 * 2 ** 30), { room: Size.parse("2GiB") })).toEqual([]);
 });
 
 const FROZEN: readonly (readonly [string, Plant])[] = [
-  ["open orders that do not settle are listed", (world) => (world.faults.ordersStay = true)],
-  ["a writer that a supervisor starts again", (world) => (world.faults.comesBack = "worker")],
-  ["somebody else who writes", (world) => (world.faults.strangerWrites = true)],
-  ["a damaged export", (world) => (world.faults.exportDamaged = true)],
-  ["an import that loses a row", (world) => (world.faults.importLoses = "trades")],
-  ["an import that turns 1 into 1.0", (world) => (world.faults.importChanges = "trades")],
+  ["open orders that do not settle are listed", (clients) => (clients.faults.ordersStay = true)],
+  ["a writer that a supervisor starts again", (clients) => (clients.faults.comesBack = "worker")],
+  ["somebody else who writes", (clients) => (clients.faults.foreignWrites = true)],
+  ["a damaged export", (clients) => (clients.faults.exportDamaged = true)],
+  ["an import that loses a row", (clients) => (clients.faults.importLoses = "trades")],
+  ["an import that turns 1 into 1.0", (clients) => (clients.faults.importChanges = "trades")],
 ];
 
 test.each(FROZEN)("%s", async (scene, plant) => {
@@ -137,12 +143,12 @@ test.each(FROZEN)("%s", async (scene, plant) => {
 });
 
 test("a process that starts with the old address is detected", () =>
-  stops("started with the old address", (world) => {
-    const { start } = world.host;
-    Object.assign(world.host, {
+  stops("started with the old address", (clients) => {
+    const { start } = clients.host;
+    Object.assign(clients.host, {
       start: async (writers: never) => {
         await start(writers);
-        world.faults.startsWithOldUrl = true;
+        clients.faults.startsWithOldUrl = true;
       },
     });
   }));
@@ -156,7 +162,7 @@ describe("a row that is changed in place after the export", () => {
 
   test("is also detected before the switch, when that comes long after the evidence", async () => {
     const operator = new Operator();
-    const { calls, clock, faults, keys, state } = operator.world;
+    const { calls, clock, faults, keys, state } = operator.clients;
     const { setEvidence } = keys;
     Object.assign(keys, {
       setEvidence: async (evidence: never) => {
@@ -176,16 +182,16 @@ describe("a row that is changed in place after the export", () => {
 
 describe("an address that resolves to a different Convex on the legacy host", () => {
   test("is detected before anything is changed, if that Convex has other imports", () =>
-    stops("another Convex from the beginning", (world) => (world.faults.hostSeesOther = true)));
+    stops("another Convex from the beginning", (clients) => (clients.faults.hostSeesOther = true)));
 
   const afterImport =
     (plant: Plant): Plant =>
-    (world) => {
-      const { importFrom } = world.target;
-      Object.assign(world.target, {
+    (clients) => {
+      const { importFrom } = clients.target;
+      Object.assign(clients.target, {
         importFrom: async (file: string) => {
           await importFrom(file);
-          plant(world);
+          plant(clients);
         },
       });
     };
@@ -193,16 +199,16 @@ describe("an address that resolves to a different Convex on the legacy host", ()
   test("is detected right after the import", () =>
     stops(
       "another Convex after the import",
-      afterImport((world) => (world.faults.hostSeesOther = true)),
+      afterImport((clients) => (clients.faults.hostSeesOther = true)),
     ));
 
   test("is detected before the switch, if the name's resolution has changed", async () => {
-    const { state } = await stops("another Convex before the switch", (world) => {
-      const { setEvidence } = world.keys;
-      Object.assign(world.keys, {
+    const { state } = await stops("another Convex before the switch", (clients) => {
+      const { setEvidence } = clients.keys;
+      Object.assign(clients.keys, {
         setEvidence: async (evidence: never) => {
           await setEvidence(evidence);
-          world.faults.hostSeesOther = true;
+          clients.faults.hostSeesOther = true;
         },
       });
     });
@@ -210,16 +216,16 @@ describe("an address that resolves to a different Convex on the legacy host", ()
   });
 
   test("cannot be distinguished from the right one when neither has an import", () =>
-    stops("no import to tell a Convex by", (world) => {
-      Object.assign(world, { importsFromHost: async () => [] });
-      Object.assign(world.target, { imports: async () => [] });
+    stops("no import to tell a Convex by", (clients) => {
+      Object.assign(clients, { importsFromHost: async () => [] });
+      Object.assign(clients.target, { imports: async () => [] });
     }));
 
   test("is not verified when it refuses the key or does not respond", () =>
     stops(
       "a Convex that refuses the key",
-      afterImport((world) =>
-        Object.assign(world, { importsFromHost: () => Promise.reject(new Error("it refuses the key (status 401)")) }),
+      afterImport((clients) =>
+        Object.assign(clients, { importsFromHost: () => Promise.reject(new Error("it refuses the key (status 401)")) }),
       ),
     ));
 });
@@ -235,9 +241,9 @@ test("CONVEX_URL is not changed when the evidence is not on record", async () =>
 test("evidence of another move is not this move's", () =>
   stops("evidence of another move", ({ keys }) => {
     const { evidence } = keys;
-    let asked = 0;
+    let requested = 0;
     Object.assign(keys, {
-      evidence: async () => (++asked > 4 ? { verdict: "pass", record: '{"move":"m0"}' } : evidence()),
+      evidence: async () => (++requested > 4 ? { verdict: "pass", record: '{"move":"m0"}' } : evidence()),
     });
   }));
 
@@ -254,20 +260,20 @@ test("a worker that restarts between export and import is detected", () =>
 
 test("a kill switch that cannot be read stops the move, until the operator states that the app does not trade", async () => {
   const why = "getAgentConfig requires TIMESCALE_RL_OPS_ENABLED=true; Convex fallback is disabled.";
-  const plant: Plant = (world) => (world.faults.tradingImpossible = why);
+  const plant: Plant = (clients) => (clients.faults.tradingImpossible = why);
   await stops("a kill switch that cannot be read", plant);
-  const world = new FakeWorld();
-  plant(world);
-  await performMove(options(world, new MemoryJournal(world, false, true)));
-  expect(world.said.join("\n")).toContain(why);
-  expect(world.calls).not.toContain("api.setKillSwitch");
+  const clients = new ClientsDouble();
+  plant(clients);
+  await performMove(options(clients, new MemoryJournal(clients, false, true)));
+  expect(clients.said.join("\n")).toContain(why);
+  expect(clients.calls).not.toContain("api.setKillSwitch");
 });
 
 test("the wait for orders ends after the environment's timeout", async () => {
-  const world = new FakeWorld();
-  world.faults.ordersStay = true;
+  const clients = new ClientsDouble();
+  clients.faults.ordersStay = true;
   const settings = { ...SETTINGS, ordersWithin: Duration.parse("10s") };
-  await expect(performMove(options(world, new MemoryJournal(world), { settings }))).rejects.toThrow("10s");
-  expect(world.calls.filter((call) => call === "api.reconcile")).toHaveLength(1);
-  expect(world.said.filter((line) => line.includes("not settled yet"))).toHaveLength(2);
+  await expect(performMove(options(clients, new MemoryJournal(clients), { settings }))).rejects.toThrow("10s");
+  expect(clients.calls.filter((call) => call === "api.reconcile")).toHaveLength(1);
+  expect(clients.said.filter((line) => line.includes("not settled yet"))).toHaveLength(2);
 });

@@ -18,7 +18,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
-import { createRemoteConvexImportLister } from "../../../scripts/migration/data-move/world/host-convex";
+import { createRemoteConvexImportLister } from "../../../scripts/migration/data-move/adapters/host-convex";
 import { createLegacyHostClient, type LegacyProcessSettings } from "../../../scripts/systems/legacy/host";
 import { runLegacyScript as run } from "../macos-tools";
 
@@ -93,10 +93,10 @@ test("a started process is reported with its identity and environment, and no st
   const { writers, freeBytes } = await legacy.inspect();
   expect(writers.worker).toMatchObject({
     ours: true,
-    strangers: [],
+    foreign: [],
     running: { args: expect.stringContaining("backend/src/jobs/worker.ts") as string },
   });
-  expect(writers.api).toMatchObject({ ours: true, strangers: [] });
+  expect(writers.api).toMatchObject({ ours: true, foreign: [] });
   expect(writers.worker.convexUrl).toBe("http://old:1");
   expect(writers.worker.variables).toEqual({
     TIMESCALE_URL: "postgres://a:p w@b/c",
@@ -144,15 +144,15 @@ test("a second worker of the checkout is a stray; an editor and another checkout
   const elsewhere = spawn(join(folder, "bun"), ["run", "/app/src/jobs/worker.ts"], { cwd: folder });
   children.push(second, editor, elsewhere);
   await new Promise((done) => setTimeout(done, 100));
-  const { strangers } = (await legacy.inspect()).writers.worker;
-  expect(strangers.map(({ pid }) => pid)).toEqual([second.pid]);
+  const { foreign } = (await legacy.inspect()).writers.worker;
+  expect(foreign.map(({ pid }) => pid)).toEqual([second.pid]);
 });
 
 test("a worker's child process is not a stray", async () => {
   writeFileSync(join(folder, "bun"), `#!/bin/bash\nif [ -z "$BELOW" ]; then BELOW=1 "$0" "$@"; else sleep 60; fi\n`);
   const legacy = host();
   await legacy.start(["worker"]);
-  expect((await legacy.inspect()).writers.worker).toMatchObject({ ours: true, strangers: [] });
+  expect((await legacy.inspect()).writers.worker).toMatchObject({ ours: true, foreign: [] });
 });
 
 test("a stop command is used instead of the PID; if it has no effect, SIGKILL follows", async () => {
@@ -240,12 +240,12 @@ describe("a Convex queried from the host", () => {
     body: unknown,
   ): Promise<{
     readonly ids: readonly string[];
-    readonly asked: { readonly path?: string; readonly key?: string; readonly body: string };
+    readonly requested: { readonly path?: string; readonly key?: string; readonly body: string };
   }> => {
-    let asked: { path?: string; key?: string; body: string } = { body: "" };
+    let requested: { path?: string; key?: string; body: string } = { body: "" };
     const server = createServer((request, response) => {
-      asked = { path: request.url, key: request.headers.authorization, body: "" };
-      request.on("data", (chunk: Buffer) => (asked.body += chunk.toString()));
+      requested = { path: request.url, key: request.headers.authorization, body: "" };
+      request.on("data", (chunk: Buffer) => (requested.body += chunk.toString()));
       request.on("end", () => response.writeHead(status).end(typeof body === "string" ? body : JSON.stringify(body)));
     }).listen(0, "127.0.0.1");
     await new Promise((done) => server.once("listening", done));
@@ -254,14 +254,14 @@ describe("a Convex queried from the host", () => {
       const ids = await createRemoteConvexImportLister({ checkout, adminKey: async () => 'an "odd\\key|01ab', run })(
         `http://127.0.0.1:${port}`,
       );
-      return { ids, asked };
+      return { ids, requested };
     } finally {
       await new Promise((done) => server.close(done));
     }
   };
 
   test("shows the imports that it has completed to a caller with its key", async () => {
-    const { ids, asked } = await answered(200, {
+    const { ids, requested } = await answered(200, {
       status: "success",
       value: [
         { _id: "b", state: { state: "completed", num_rows_written: "AQ==" } },
@@ -270,7 +270,7 @@ describe("a Convex queried from the host", () => {
       ],
     });
     expect(ids).toEqual(["a", "b"]);
-    expect(asked).toEqual({
+    expect(requested).toEqual({
       path: "/api/query",
       key: 'Convex an "odd\\key|01ab',
       body: '{"path":"_system/cli/queryImport:list","args":[{}],"format":"convex_encoded_json"}',

@@ -1,4 +1,4 @@
-/** Runs `gvfx data move` as an operator would, on the in-memory world. */
+/** Runs `gvfx data move` as an operator would, on the in-memory clients. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { parsed } from "../../command/parsed";
 import { expectTranscript } from "../../command/transcript";
 import { environment as production } from "../../jobs/worked-example";
 import type { Plant } from "./drive";
-import { ACCEPTED_DIFFERENCES, FakeWorld, NEW_URL } from "./fake-world";
+import { ACCEPTED_DIFFERENCES, ClientsDouble, NEW_URL } from "./clients-double";
 
 export const environment = {
   ...production,
@@ -21,7 +21,7 @@ export const environment = {
 };
 
 /** Returns an environment in which the platform's app has the same switches as the legacy host. */
-function alike({ state, processVariables }: FakeWorld): typeof environment {
+function alike({ state, processVariables }: ClientsDouble): typeof environment {
   const texts = Object.values(state.files).join("\n");
   const switches = Object.fromEntries(
     Object.values(STORE_SWITCHES).map((key) => {
@@ -40,7 +40,7 @@ afterEach(() => {
   process.exitCode = undefined;
 });
 
-export interface Told {
+export interface Reported {
   readonly code: number | undefined;
   readonly out: string;
   readonly said: string;
@@ -49,28 +49,28 @@ export interface Told {
 export class Operator {
   /** The folder in which this operator's machine stores its moves. */
   readonly folder = mkdtempSync(join(tmpdir(), "gvfx-move-"));
-  /** The value of `acceptMixedNumbers` each time the world was opened. */
+  /** The value of `acceptMixedNumbers` each time the clients were opened. */
   readonly accepted: boolean[] = [];
 
-  constructor(readonly world = new FakeWorld()) {
+  constructor(readonly clients = new ClientsDouble()) {
     folders.push(this.folder);
   }
 
   /** @param args what follows `gvfx data` */
-  async types(...args: readonly string[]): Promise<Told> {
+  async types(...args: readonly string[]): Promise<Reported> {
     const [out, said]: string[][] = [[], []];
     const program = new Command("data").exitOverride();
-    for (const command of moveCommands(() => alike(this.world), {
+    for (const command of moveCommands(() => alike(this.clients), {
       variables: {},
       write: (text) => out.push(text),
       logError: (text) => said.push(text),
       progress: silentProgress,
-      world: async (_, { acceptMixedNumbers }) => {
+      clients: async (_, { acceptMixedNumbers }) => {
         this.accepted.push(acceptMixedNumbers);
-        return this.world;
+        return this.clients;
       },
       folder: () => this.folder,
-      now: () => this.world.clock.now(),
+      now: () => this.clients.clock.now(),
     }))
       program.addCommand(command);
     process.exitCode = undefined;
@@ -87,9 +87,9 @@ export class Operator {
    * Runs the command and compares its output with the transcript.
    * @param scene "" for a successful run; other scenes show only the last steps
    */
-  async reads(scene: string, name: string, ...args: readonly string[]): Promise<Told> {
+  async reads(scene: string, name: string, ...args: readonly string[]): Promise<Reported> {
     const result = await this.types(...name.split(" "), ...args);
-    const { out: written, said: complained, code: status } = result;
+    const { out: written, said: errorOutput, code: status } = result;
     const steps = [
       [/^2> Data move [^]*\n(?=2> \d+\/\d+ )/gm, "2> …\n"],
       [/(^2> undo: .*\n)+(?=2> undo: )/gm, "2> …\n"],
@@ -98,7 +98,7 @@ export class Operator {
     expectTranscript(
       `data ${name}`,
       args,
-      { written, complained, status },
+      { written, errorOutput, status },
       [[this.folder, "‹folder›"], ...(scene === "" ? [] : steps)],
       scene,
     );
@@ -107,8 +107,8 @@ export class Operator {
 }
 
 /** Returns an operator who has completed a successful move. */
-export async function moved(world = new FakeWorld()): Promise<Operator> {
-  const operator = new Operator(world);
+export async function moved(clients = new ClientsDouble()): Promise<Operator> {
+  const operator = new Operator(clients);
   expect((await operator.types("move")).code).toBe(0);
   return operator;
 }
@@ -117,10 +117,10 @@ export async function moved(world = new FakeWorld()): Promise<Operator> {
 export async function stops(
   scene: string,
   plant: Plant,
-  world = new FakeWorld(),
+  clients = new ClientsDouble(),
   ...flags: readonly string[]
-): Promise<FakeWorld> {
-  plant(world);
-  await new Operator(world).reads(scene, "move", ...flags);
-  return world;
+): Promise<ClientsDouble> {
+  plant(clients);
+  await new Operator(clients).reads(scene, "move", ...flags);
+  return clients;
 }

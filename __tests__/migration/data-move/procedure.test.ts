@@ -5,19 +5,19 @@ import { replayJournal, hasLegacyRestartBegun } from "../../../scripts/migration
 import { MOVE_STEPS } from "../../../scripts/migration/data-move/plan";
 import { MemoryJournal, moveThroughDeath, options, revive, undoThroughDeath } from "./drive";
 import { KEPT_LINE } from "./fake-state";
-import { FakeWorld, Killed, NEW_URL } from "./fake-world";
+import { ClientsDouble, Killed, NEW_URL } from "./clients-double";
 import { Operator } from "./operator";
 
-async function moved(): Promise<{ world: FakeWorld; journal: MemoryJournal }> {
-  const world = new FakeWorld();
-  const journal = new MemoryJournal(world);
-  await performMove(options(world, journal));
-  return { world, journal };
+async function moved(): Promise<{ clients: ClientsDouble; journal: MemoryJournal }> {
+  const clients = new ClientsDouble();
+  const journal = new MemoryJournal(clients);
+  await performMove(options(clients, journal));
+  return { clients, journal };
 }
 
-/** Returns the world's state without the workers' rows, which depend on how long everything took. */
-function settled(world: FakeWorld): unknown {
-  const essence = world.essence() as {
+/** Returns the double's state without the workers' rows, which depend on how long everything took. */
+function settled(clients: ClientsDouble): unknown {
+  const essence = clients.essence() as {
     target: { rows: Record<string, string[]> };
     source: { rows: Record<string, string[]> };
     evidence: { record?: string };
@@ -32,18 +32,18 @@ function settled(world: FakeWorld): unknown {
   return essence;
 }
 
-/** Returns the initial state with the halt that an undo after the thaw leaves, at the time that `world` has. */
-function haltedStart({ state }: FakeWorld): unknown {
-  const world = new FakeWorld();
-  world.state.halt = state.halt!;
-  world.switches.legacy.killSwitch = { enabled: true, reason: formatKillSwitchReason(state.halt!) };
-  return settled(world);
+/** Returns the initial state with the halt that an undo after the thaw leaves, at the time that `clients` has. */
+function haltedStart({ state }: ClientsDouble): unknown {
+  const clients = new ClientsDouble();
+  clients.state.halt = state.halt!;
+  clients.switches.legacy.killSwitch = { enabled: true, reason: formatKillSwitchReason(state.halt!) };
+  return settled(clients);
 }
 
 test("a move ends with the data in the new Convex, the legacy processes on it, and everything else as it was", async () => {
-  const { world, journal } = await moved();
+  const { clients, journal } = await moved();
   expect(replayJournal(journal.entries()).state).toBe("finished");
-  const { state } = world;
+  const { state } = clients;
   expect(state.target.rows.trades).toEqual(["t1", "t2"]);
   expect(state.target.rows._storage).toEqual(["file1"]);
   expect(state.target.rows.ingestion_runs.slice(0, 2)).toEqual([
@@ -72,19 +72,19 @@ test("a move ends with the data in the new Convex, the legacy processes on it, a
 });
 
 test("no secret is in the journal, the output or Consul", async () => {
-  const { world, journal } = await moved();
-  const output = JSON.stringify([journal.lines, world.said, world.state.evidence]);
+  const { clients, journal } = await moved();
+  const output = JSON.stringify([journal.lines, clients.said, clients.state.evidence]);
   expect(output).not.toContain("s3cret-of-convex");
   expect(output).not.toContain("t0p-secret");
 });
 
 test("trading halts before orders are reconciled, the worker stops before the API, and the export starts once both are confirmed dead", async () => {
-  const { world } = await moved();
-  const at = (call: string): number => world.calls.indexOf(call);
+  const { clients } = await moved();
+  const at = (call: string): number => clients.calls.indexOf(call);
   expect(at("api.setKillSwitch")).toBeLessThan(at("api.reconcile"));
   expect(at("api.reconcile")).toBeLessThan(at("host.stop"));
   // The first export is the trial export.
-  expect(at("host.stop")).toBeLessThan(world.calls.indexOf("legacy.exportTo", at("legacy.exportTo") + 1));
+  expect(at("host.stop")).toBeLessThan(clients.calls.indexOf("legacy.exportTo", at("legacy.exportTo") + 1));
   expect(at("keys.setEvidence")).toBeLessThan(at("host.replaceFile"));
   expect(at("host.replaceFile")).toBeLessThan(at("host.start"));
 });
@@ -94,34 +94,37 @@ describe("a killed move resumes", () => {
   let CALLS = 0;
   let end: unknown;
   beforeAll(async () => {
-    const { world, journal } = await moved();
-    [ENTRIES, CALLS, end] = [journal.lines.length, world.calls.length, settled(world)];
+    const { clients, journal } = await moved();
+    [ENTRIES, CALLS, end] = [journal.lines.length, clients.calls.length, settled(clients)];
   });
 
   test("after any entry of the journal, and reaches the same end state", async () => {
     for (let entry = 1; entry < ENTRIES; entry++) {
-      const world = new FakeWorld();
-      const journal = new MemoryJournal(world);
+      const clients = new ClientsDouble();
+      const journal = new MemoryJournal(clients);
       journal.dieAfter = entry;
-      await moveThroughDeath(world, journal);
-      expect({ entry, end: settled(world) }).toEqual({ entry, end });
+      await moveThroughDeath(clients, journal);
+      expect({ entry, end: settled(clients) }).toEqual({ entry, end });
     }
   });
 
   test("before or after any call, and reaches the same end state", async () => {
     for (let call = 1; call <= CALLS; call++) {
       for (const after of [false, true]) {
-        const world = new FakeWorld();
-        const journal = new MemoryJournal(world);
-        world.killAt = { call, after };
-        await moveThroughDeath(world, journal);
-        expect({ call: world.calls[call - 1], end: settled(world) }).toEqual({ call: world.calls[call - 1], end });
+        const clients = new ClientsDouble();
+        const journal = new MemoryJournal(clients);
+        clients.killAt = { call, after };
+        await moveThroughDeath(clients, journal);
+        expect({ call: clients.calls[call - 1], end: settled(clients) }).toEqual({
+          call: clients.calls[call - 1],
+          end,
+        });
       }
     }
   });
 
   test("an undo from any point before the thaw restores the initial state, even if the undo is killed", async () => {
-    const start = settled(new FakeWorld());
+    const start = settled(new ClientsDouble());
     await fc.assert(
       fc.asyncProperty(
         fc.integer({ min: 1, max: CALLS }),
@@ -129,17 +132,17 @@ describe("a killed move resumes", () => {
         fc.option(fc.integer({ min: 1, max: 40 })),
         fc.boolean(),
         async (call, after, undoDies, undoAfter) => {
-          const world = new FakeWorld();
-          const journal = new MemoryJournal(world);
-          world.killAt = { call, after };
-          await performMove(options(world, journal)).catch((error: unknown) => {
+          const clients = new ClientsDouble();
+          const journal = new MemoryJournal(clients);
+          clients.killAt = { call, after };
+          await performMove(options(clients, journal)).catch((error: unknown) => {
             if (!(error instanceof Killed)) throw error;
           });
           fc.pre(!hasLegacyRestartBegun(replayJournal(journal.entries())));
-          revive(world, journal);
-          world.killAt = undoDies === null ? undefined : { call: world.calls.length + undoDies, after: undoAfter };
-          await undoThroughDeath(world, journal);
-          expect(settled(world)).toEqual(start);
+          revive(clients, journal);
+          clients.killAt = undoDies === null ? undefined : { call: clients.calls.length + undoDies, after: undoAfter };
+          await undoThroughDeath(clients, journal);
+          expect(settled(clients)).toEqual(start);
         },
       ),
       { numRuns: 100 },
@@ -147,68 +150,68 @@ describe("a killed move resumes", () => {
   });
 
   test("an undo after any journal entry before the thaw restores the initial state", async () => {
-    const start = settled(new FakeWorld());
+    const start = settled(new ClientsDouble());
     for (let entry = 1; entry < ENTRIES; entry++) {
-      const world = new FakeWorld();
-      const journal = new MemoryJournal(world);
+      const clients = new ClientsDouble();
+      const journal = new MemoryJournal(clients);
       journal.dieAfter = entry;
-      await performMove(options(world, journal)).catch((error: unknown) => {
+      await performMove(options(clients, journal)).catch((error: unknown) => {
         if (!(error instanceof Killed)) throw error;
       });
       if (hasLegacyRestartBegun(replayJournal(journal.entries()))) continue;
-      revive(world, journal);
-      await undoMove(options(world, journal), false);
-      expect({ entry, state: settled(world) }).toEqual({ entry, state: start });
+      revive(clients, journal);
+      await undoMove(options(clients, journal), false);
+      expect({ entry, state: settled(clients) }).toEqual({ entry, state: start });
     }
   });
 });
 
 test("an undo restores the target's previous data", async () => {
-  const world = new FakeWorld();
-  world.state.target.rows = { old: ["o1", "o2"] };
-  const journal = new MemoryJournal(world, true);
-  world.faults.importChanges = "trades";
-  await expect(performMove(options(world, journal))).rejects.toThrow(/trades.*t1/);
-  await undoMove(options(world, journal), false);
-  expect(world.state.target.rows).toEqual({ old: ["o1", "o2"] });
+  const clients = new ClientsDouble();
+  clients.state.target.rows = { old: ["o1", "o2"] };
+  const journal = new MemoryJournal(clients, true);
+  clients.faults.importChanges = "trades";
+  await expect(performMove(options(clients, journal))).rejects.toThrow(/trades.*t1/);
+  await undoMove(options(clients, journal), false);
+  expect(clients.state.target.rows).toEqual({ old: ["o1", "o2"] });
 });
 
 test("after the thaw an undo is refused, unless the new writes are given up", async () => {
   const operator = new Operator();
-  const { disk, faults } = operator.world;
+  const { disk, faults } = operator.clients;
   faults.workerWritesNothing = true;
   await operator.reads("a worker that writes nothing", "move");
   await operator.reads("after the thaw", "move undo");
   expect(await operator.state()).toBe("open");
   await operator.types("move", "undo", "--give-up-new-writes");
-  expect(settled(operator.world)).toEqual(haltedStart(operator.world));
+  expect(settled(operator.clients)).toEqual(haltedStart(operator.clients));
   expect([...disk].find(([path]) => path.endsWith("/given-up.zip"))?.[1].trades).toEqual(["t1", "t2"]);
 });
 
 test("a finished move is undone even if the undo is killed, and the new writes are saved to a file", async () => {
-  const { world: whole, journal: done } = await moved();
+  const { clients: whole, journal: done } = await moved();
   const calls = whole.calls.length;
   await undoMove(options(whole, done), true);
   const start = haltedStart(whole);
   expect(settled(whole)).toEqual(start);
   for (let call = calls + 1; call <= whole.calls.length; call++) {
-    const { world, journal } = await moved();
-    const written = world.state.target.rows.ingestion_runs.length;
-    world.killAt = { call, after: true };
-    await undoThroughDeath(world, journal, true);
-    expect({ call, state: settled(world) }).toEqual({ call, state: start });
-    expect(world.disk.get("/moves/m1/given-up.zip")?.ingestion_runs).toHaveLength(written);
+    const { clients, journal } = await moved();
+    const written = clients.state.target.rows.ingestion_runs.length;
+    clients.killAt = { call, after: true };
+    await undoThroughDeath(clients, journal, true);
+    expect({ call, state: settled(clients) }).toEqual({ call, state: start });
+    expect(clients.disk.get("/moves/m1/given-up.zip")?.ingestion_runs).toHaveLength(written);
   }
 });
 
 test("an interrupt stops the move between two steps, and the journal matches the actual state", async () => {
-  const [world, stop] = [new FakeWorld(), new AbortController()];
-  const journal = new MemoryJournal(world);
+  const [clients, stop] = [new ClientsDouble(), new AbortController()];
+  const journal = new MemoryJournal(clients);
   const { title } = MOVE_STEPS.find(({ id }) => id === "announce")!;
   const said = (line: string): void => void (line.includes(title) && stop.abort());
-  await expect(performMove(options(world, journal, { signal: stop.signal, say: said }))).rejects.toThrow(/abort/i);
+  await expect(performMove(options(clients, journal, { signal: stop.signal, say: said }))).rejects.toThrow(/abort/i);
   expect(replayJournal(journal.entries()).done.has("announce")).toBe(true);
-  expect(world.state.running).toEqual({ worker: true, api: true });
+  expect(clients.state.running).toEqual({ worker: true, api: true });
 });
 
 test("step ids are unique, and the freeze and thaw phases are each contiguous", () => {

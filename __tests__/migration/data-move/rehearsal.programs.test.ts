@@ -21,12 +21,12 @@ import { replayJournal } from "../../../scripts/migration/data-move/state";
 import type { MoveSettings } from "../../../scripts/migration/data-move/step";
 import { validateImportedDataStep } from "../../../scripts/migration/data-move/steps/data";
 import { runPreflight } from "../../../scripts/migration/data-move/steps/preflight";
-import type { DataMoveVerdictAndRecord, DataMoveClients } from "../../../scripts/migration/data-move/world";
+import type { DataMoveVerdictAndRecord, DataMoveClients } from "../../../scripts/migration/data-move/clients";
 import { createLegacyApiClient } from "../../../scripts/systems/app/trading";
-import { resolveConvexFunctionsSourceCode } from "../../../scripts/migration/data-move/world/app-source";
-import { createCachingValidator } from "../../../scripts/migration/data-move/world/snapshot-validator";
-import { createConvexAdminClient } from "../../../scripts/migration/data-move/world/convex-side";
-import { createRemoteConvexImportLister } from "../../../scripts/migration/data-move/world/host-convex";
+import { resolveConvexFunctionsSourceCode } from "../../../scripts/migration/data-move/adapters/app-source";
+import { createCachingValidator } from "../../../scripts/migration/data-move/adapters/snapshot-validator";
+import { createConvexAdminClient } from "../../../scripts/migration/data-move/adapters/convex-side";
+import { createRemoteConvexImportLister } from "../../../scripts/migration/data-move/adapters/host-convex";
 import { createLegacyHostClient } from "../../../scripts/systems/legacy/host";
 import { silentProgress } from "../../../scripts/command/progress";
 import { diffSnapshots } from "../../../scripts/data/snapshot/diff";
@@ -85,7 +85,7 @@ describeWithBun("a move between two doubles of Convex", () => {
   let source: Process;
   let target: Process;
   let exchange: Server;
-  let world: DataMoveClients;
+  let clients: DataMoveClients;
   let settings: MoveSettings;
   let evidence: DataMoveVerdictAndRecord = { verdict: undefined, record: undefined };
   const stop = new AbortController();
@@ -163,7 +163,7 @@ describeWithBun("a move between two doubles of Convex", () => {
     );
     const kv = new MemoryKv();
     const [from, to] = [opened("legacy", source), opened("nomad", target)];
-    world = {
+    clients = {
       host,
       api: createLegacyApiClient(
         `http://127.0.0.1:${apiPort}`,
@@ -262,10 +262,10 @@ describeWithBun("a move between two doubles of Convex", () => {
         event: "start",
         move: id,
         environment: "rehearsal",
-        options: { replaceEverything: false, appCannotTrade: false, app: world.app.name },
+        options: { replaceEverything: false, appCannotTrade: false, app: clients.app.name },
       });
     return {
-      world,
+      clients,
       settings,
       journal,
       folder: join(folder, id),
@@ -275,13 +275,13 @@ describeWithBun("a move between two doubles of Convex", () => {
       ...overrides,
     };
   };
-  const killSwitch = async () => (await world.api.killSwitch()).enabled;
+  const killSwitch = async () => (await clients.api.killSwitch()).enabled;
 
   test("finds no blockers", async () => {
     expect(
       (
         await runPreflight({
-          world,
+          clients,
           settings,
           options: { replaceEverything: false, appCannotTrade: false, app: "" },
         })
@@ -298,15 +298,15 @@ describeWithBun("a move between two doubles of Convex", () => {
     });
     await expect(performMove(first)).rejects.toThrow();
     expect(replayJournal(first.journal.entries()).done.has("import")).toBe(true);
-    expect((await world.host.inspect()).writers.worker.running).toBeUndefined();
+    expect((await clients.host.inspect()).writers.worker.running).toBeUndefined();
     await undoMove(mover("m1"), false);
-    expect([...(await world.target.counts())]).toEqual([]);
-    expect([...(await world.target.environment()).keys()]).toEqual([]);
+    expect([...(await clients.target.counts())]).toEqual([]);
+    expect([...(await clients.target.environment()).keys()]).toEqual([]);
     expect(readFileSync(join(checkout, "backend/.env"), "utf8")).toBe(before);
     expect(await killSwitch()).toBe(false);
-    const runs = (await world.source.counts()).get("ingestion_runs")!;
+    const runs = (await clients.source.counts()).get("ingestion_runs")!;
     await until(
-      async () => (await world.source.counts()).get("ingestion_runs")! > runs,
+      async () => (await clients.source.counts()).get("ingestion_runs")! > runs,
       "the worker writes into legacy's again",
       60_000,
     );
@@ -324,18 +324,18 @@ describeWithBun("a move between two doubles of Convex", () => {
       criticalTables: { ingestion_runs: expect.any(Number) as number },
       freeze: { stoppedSeconds: expect.any(Number) as number },
     });
-    expect((await world.target.environment()).get("MODEL_KEY")).toBe("of convex\nin two lines");
-    const { writers } = await world.host.inspect();
+    expect((await clients.target.environment()).get("MODEL_KEY")).toBe("of convex\nin two lines");
+    const { writers } = await clients.host.inspect();
     expect([writers.api.convexUrl, writers.worker.convexUrl]).toEqual([target.url, target.url]);
     expect(await killSwitch()).toBe(false);
-    const counts = await world.source.counts();
+    const counts = await clients.source.counts();
     await new Promise((done) => setTimeout(done, 2_000));
-    expect(await world.source.counts()).toEqual(counts);
+    expect(await clients.source.counts()).toEqual(counts);
   });
 
   test("a second move is refused, because the data has already moved", async () => {
     const { problems } = await runPreflight({
-      world,
+      clients,
       settings,
       options: { replaceEverything: false, appCannotTrade: false, app: "" },
     });

@@ -4,17 +4,17 @@ import { performMove, undoMove } from "../../../scripts/migration/data-move/proc
 import { replayJournal } from "../../../scripts/migration/data-move/state";
 import { MemoryJournal, moveThroughDeath, options, problems, revive, undoThroughDeath, type Plant } from "./drive";
 import { KEPT_LINE } from "./fake-state";
-import { FakeWorld, NEW_URL, OLD_URL } from "./fake-world";
+import { ClientsDouble, NEW_URL, OLD_URL } from "./clients-double";
 import { Operator } from "./operator";
 
 const ERASE = "storage.eraseConvex";
 const REHEARSED = { rows: { trades: ["t1"] }, variables: { MODEL_KEY: "s3cret-of-convex" }, functions: "v2" };
 
-function rehearsed(): { world: FakeWorld; journal: MemoryJournal } {
-  const world = new FakeWorld();
-  Object.assign(world.state.target, structuredClone(REHEARSED));
-  world.imports.nomad.push("rehearsal");
-  return { world, journal: new MemoryJournal(world, true) };
+function rehearsed(): { clients: ClientsDouble; journal: MemoryJournal } {
+  const clients = new ClientsDouble();
+  Object.assign(clients.state.target, structuredClone(REHEARSED));
+  clients.imports.nomad.push("rehearsal");
+  return { clients, journal: new MemoryJournal(clients, true) };
 }
 
 /** Returns the steps of a move, with `plant` running just before one of them. */
@@ -32,15 +32,15 @@ test.each<[string, Plant, RegExp]>([
 });
 
 test("a disk that fills after the preflight stops the move before the halt", async () => {
-  const world = new FakeWorld();
-  const plan = plantBefore("functions", () => void (world.nodes.free.data = 1e9));
-  await expect(performMove(options(world, new MemoryJournal(world), { plan }))).rejects.toThrow(/data needs/);
-  expect(world.calls).not.toContain("api.setKillSwitch");
+  const clients = new ClientsDouble();
+  const plan = plantBefore("functions", () => void (clients.nodes.free.data = 1e9));
+  await expect(performMove(options(clients, new MemoryJournal(clients), { plan }))).rejects.toThrow(/data needs/);
+  expect(clients.calls).not.toContain("api.setKillSwitch");
 });
 
 test("the base backup is requested after trading has resumed, and a move without one says so", async () => {
   const operator = new Operator();
-  const { nodes, calls } = operator.world;
+  const { nodes, calls } = operator.clients;
   nodes.run = "fails";
   const { code, out } = await operator.types("move");
   expect([code, out]).toEqual([0, expect.stringContaining("NO BASE BACKUP")]);
@@ -48,42 +48,42 @@ test("the base backup is requested after trading has resumed, and a move without
 });
 
 test("a first move erases nothing, and its undo does", async () => {
-  const world = new FakeWorld();
-  const journal = new MemoryJournal(world);
-  await performMove(options(world, journal));
-  expect(world.calls).not.toContain(ERASE);
-  await undoMove(options(world, journal), true);
-  expect(world.calls.indexOf(ERASE)).toBeGreaterThan(world.calls.lastIndexOf("host.start"));
-  expect(world.state.target).toEqual({ rows: {}, variables: {}, functions: "v2" });
+  const clients = new ClientsDouble();
+  const journal = new MemoryJournal(clients);
+  await performMove(options(clients, journal));
+  expect(clients.calls).not.toContain(ERASE);
+  await undoMove(options(clients, journal), true);
+  expect(clients.calls.indexOf(ERASE)).toBeGreaterThan(clients.calls.lastIndexOf("host.start"));
+  expect(clients.state.target).toEqual({ rows: {}, variables: {}, functions: "v2" });
 });
 
 test("a rehearsal is erased before the halt; killed at any call, the move resumes or is undone without loss", async () => {
   const whole = rehearsed();
-  await performMove(options(whole.world, whole.journal));
-  const { calls } = whole.world;
+  await performMove(options(whole.clients, whole.journal));
+  const { calls } = whole.clients;
   const halt = calls.indexOf("api.setKillSwitch");
   expect(calls.slice(0, halt)).toContain(ERASE);
   for (let call = calls.indexOf(ERASE); call < halt; call++) {
     const [resumed, undone] = [rehearsed(), rehearsed()];
-    resumed.world.killAt = undone.world.killAt = { call, after: true };
-    await moveThroughDeath(resumed.world, resumed.journal);
-    expect(resumed.world.state.target).toMatchObject({ ...REHEARSED, rows: { trades: ["t1", "t2"] } });
-    await expect(performMove(options(undone.world, undone.journal))).rejects.toThrow();
-    revive(undone.world, undone.journal);
-    await undoMove(options(undone.world, undone.journal), false);
-    expect({ call, ...undone.world.state.target }).toEqual({ call, ...REHEARSED });
+    resumed.clients.killAt = undone.clients.killAt = { call, after: true };
+    await moveThroughDeath(resumed.clients, resumed.journal);
+    expect(resumed.clients.state.target).toMatchObject({ ...REHEARSED, rows: { trades: ["t1", "t2"] } });
+    await expect(performMove(options(undone.clients, undone.journal))).rejects.toThrow();
+    revive(undone.clients, undone.journal);
+    await undoMove(options(undone.clients, undone.journal), false);
+    expect({ call, ...undone.clients.state.target }).toEqual({ call, ...REHEARSED });
   }
 });
 
 test("an undo that is killed at any call restores the previous rows, variables and functions", async () => {
   for (let call = 1, killed = true; killed; call++) {
-    const { world, journal } = rehearsed();
-    await performMove(options(world, journal));
-    const at = world.calls.length + call;
-    world.killAt = { call: at, after: true };
-    await undoThroughDeath(world, journal, true);
-    expect({ call, ...world.state.target }).toEqual({ call, ...REHEARSED });
-    killed = world.calls.length > at;
+    const { clients, journal } = rehearsed();
+    await performMove(options(clients, journal));
+    const at = clients.calls.length + call;
+    clients.killAt = { call: at, after: true };
+    await undoThroughDeath(clients, journal, true);
+    expect({ call, ...clients.state.target }).toEqual({ call, ...REHEARSED });
+    killed = clients.calls.length > at;
   }
 });
 
@@ -96,63 +96,64 @@ test.each<[string, Plant]>([
   ["legacy's URL leads to it", ({ imports }) => void imports.legacy.push("rehearsal")],
   ["its backup is damaged", ({ snapshots }) => void (snapshots.validate = () => Promise.reject(new Error("no file")))],
 ])("the platform's Convex is not erased if %s", async (_, plant) => {
-  const { world, journal } = rehearsed();
-  const plan = plantBefore("erase", () => plant(world));
-  await expect(performMove(options(world, journal, { plan }))).rejects.toThrow();
+  const { clients, journal } = rehearsed();
+  const plan = plantBefore("erase", () => plant(clients));
+  await expect(performMove(options(clients, journal, { plan }))).rejects.toThrow();
   expect(replayJournal(journal.entries()).failure?.step).toBe("erase");
-  const { rows } = structuredClone(world.state.target);
-  await undoMove(options(world, journal), false).catch(() => undefined);
-  expect([world.calls.includes(ERASE), world.state.target.rows]).toEqual([false, rows]);
+  const { rows } = structuredClone(clients.state.target);
+  await undoMove(options(clients, journal), false).catch(() => undefined);
+  expect([clients.calls.includes(ERASE), clients.state.target.rows]).toEqual([false, rows]);
 });
 
 describe.each(["first", "rehearsed"])(
   "another client writes to the platform's Convex before a %s move's import",
   (kind) => {
     test.each(["undo", "resume"])("its rows survive the refusal and the %s", async (action) => {
-      const fresh = new FakeWorld();
-      const { world, journal } = kind === "first" ? { world: fresh, journal: new MemoryJournal(fresh) } : rehearsed();
-      const plan = plantBefore("import", () => void (world.state.target.rows.orders = ["foreign"]));
-      await expect(performMove(options(world, journal, { plan }))).rejects.toThrow(/another client/);
-      if (action === "undo") await undoMove(options(world, journal), false);
-      else await expect(performMove(options(world, journal))).rejects.toThrow(/another client/);
-      expect(world.state.target.rows).toEqual({ orders: ["foreign"] });
+      const fresh = new ClientsDouble();
+      const { clients, journal } =
+        kind === "first" ? { clients: fresh, journal: new MemoryJournal(fresh) } : rehearsed();
+      const plan = plantBefore("import", () => void (clients.state.target.rows.orders = ["foreign"]));
+      await expect(performMove(options(clients, journal, { plan }))).rejects.toThrow(/another client/);
+      if (action === "undo") await undoMove(options(clients, journal), false);
+      else await expect(performMove(options(clients, journal))).rejects.toThrow(/another client/);
+      expect(clients.state.target.rows).toEqual({ orders: ["foreign"] });
     });
   },
 );
 
 test("an undo finishes without erasing if the nodes cannot be reached", async () => {
-  const { world, journal } = rehearsed();
-  await performMove(options(world, journal));
-  world.nodes.failure = "no route";
-  await undoMove(options(world, journal), true);
-  expect([world.state.target, world.said]).toEqual([
+  const { clients, journal } = rehearsed();
+  await performMove(options(clients, journal));
+  clients.nodes.failure = "no route";
+  await undoMove(options(clients, journal), true);
+  expect([clients.state.target, clients.said]).toEqual([
     REHEARSED,
     expect.arrayContaining([expect.stringMatching(/not erased.*no route/)]),
   ]);
 });
 
 test("a variable that only the platform's Convex has is never erased", async () => {
-  const { world, journal } = rehearsed();
-  world.state.target.variables.OWN = "value";
-  await performMove(options(world, journal));
-  await undoMove(options(world, journal), true);
-  expect([world.calls.includes(ERASE), world.state.target.variables.OWN]).toEqual([false, "value"]);
+  const { clients, journal } = rehearsed();
+  clients.state.target.variables.OWN = "value";
+  await performMove(options(clients, journal));
+  await undoMove(options(clients, journal), true);
+  expect([clients.calls.includes(ERASE), clients.state.target.variables.OWN]).toEqual([false, "value"]);
 });
 
 test.each(["resumed", "undone"])(
   "a journal without the new steps and facts is %s, and erases nothing",
   async (action) => {
-    const { world, journal } = rehearsed();
-    world.hasChangeLog = false;
+    const { clients, journal } = rehearsed();
+    clients.hasChangeLog = false;
     const plan = plantBefore("evidence", () => {
       throw new Error("killed");
     }).filter(({ id }) => !["erase", "capacity", "backup"].includes(id));
-    await expect(performMove(options(world, journal, { plan }))).rejects.toThrow("killed");
+    await expect(performMove(options(clients, journal, { plan }))).rejects.toThrow("killed");
     delete (replayJournal(journal.entries()).done.get("preflight") as { erasure?: unknown }).erasure;
-    world.hasChangeLog = true;
-    world.nodes.free.data = 0;
-    await (action === "resumed" ? performMove(options(world, journal)) : undoMove(options(world, journal), false));
-    expect(world.calls).not.toContain(ERASE);
-    expect(world.state.target.rows.trades).toEqual(action === "resumed" ? ["t1", "t2"] : ["t1"]);
+    clients.hasChangeLog = true;
+    clients.nodes.free.data = 0;
+    await (action === "resumed" ? performMove(options(clients, journal)) : undoMove(options(clients, journal), false));
+    expect(clients.calls).not.toContain(ERASE);
+    expect(clients.state.target.rows.trades).toEqual(action === "resumed" ? ["t1", "t2"] : ["t1"]);
   },
 );

@@ -5,8 +5,8 @@ import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { port } from "../../../contracts/units";
-import { createTimescaleMover } from "../../../scripts/migration/data-move/world/timescale";
-import { createLegacyTradeStore } from "../../../scripts/migration/data-move/world/trade-store";
+import { createTimescaleMover } from "../../../scripts/migration/data-move/adapters/timescale";
+import { createLegacyTradeStore } from "../../../scripts/migration/data-move/adapters/trade-store";
 import { libpqVariables } from "../../../scripts/systems/legacy/psql";
 import { MACOS_PATH, runLegacyScript } from "../macos-tools";
 

@@ -2,7 +2,7 @@
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
 import { MemoryJournal, options } from "./drive";
-import { FakeWorld, NEW_URL } from "./fake-world";
+import { ClientsDouble, NEW_URL } from "./clients-double";
 import { moved, Operator } from "./operator";
 
 const GIVE_UP = ["move undo", "--give-up-new-writes"] as const;
@@ -10,7 +10,7 @@ const GIVE_UP = ["move undo", "--give-up-new-writes"] as const;
 /** Returns an operator whose move stopped during the freeze, because the import lost a row. */
 async function frozen(): Promise<Operator> {
   const operator = new Operator();
-  operator.world.faults.importLoses = "trades";
+  operator.clients.faults.importLoses = "trades";
   expect((await operator.types("move")).code).toBe(1);
   return operator;
 }
@@ -25,7 +25,7 @@ test.each([
   ["Nomad's API", "traffic"],
 ] as const)("an undo changes nothing while %s is active", async (scene, key) => {
   const operator = await moved();
-  const { calls, state } = operator.world;
+  const { calls, state } = operator.clients;
   state.owners[key] = "nomad";
   calls.length = 0;
   await operator.reads(scene, ...GIVE_UP);
@@ -34,7 +34,7 @@ test.each([
 
 test("the platform's Convex is not emptied when the worker was given to Nomad while legacy started", async () => {
   const operator = await moved();
-  const { host, state } = operator.world;
+  const { host, state } = operator.clients;
   const { start } = host;
   Object.assign(host, {
     start: async (writers: never) => {
@@ -52,7 +52,7 @@ test("the platform's Convex is not emptied when the worker was given to Nomad wh
 
 test("an env file whose backup is missing does not count as reverted, and the Convex that it names is not emptied", async () => {
   const operator = await moved();
-  const { state } = operator.world;
+  const { state } = operator.clients;
   for (const path of Object.keys(state.files)) if (path.includes(".before-move-")) delete state.files[path];
   await operator.reads("a backup that is gone", ...GIVE_UP);
   expect(state.target.rows.trades).toEqual(["t1", "t2"]);
@@ -63,7 +63,7 @@ test("an env file whose backup is missing does not count as reverted, and the Co
 
 test("a file that was set to the platform's Convex by hand keeps the processes from being started on it", async () => {
   const operator = await frozen();
-  const { state } = operator.world;
+  const { state } = operator.clients;
   state.files["backend/.env"] = `CONVEX_URL=${NEW_URL}\n`;
   await operator.reads("a file with the platform's Convex", "move undo");
   expect([state.running.worker, "trades" in state.target.rows]).toEqual([false, true]);
@@ -71,12 +71,12 @@ test("a file that was set to the platform's Convex by hand keeps the processes f
 
 test("a process that still starts on the platform's Convex is detected before that Convex is emptied", async () => {
   const operator = await moved();
-  const { host, state } = operator.world;
-  const { inspect: look } = host;
+  const { host, state } = operator.clients;
+  const { inspect: checkCommands } = host;
   let elsewhere = true;
   Object.assign(host, {
     inspect: async () => {
-      const seen = await look();
+      const seen = await checkCommands();
       return elsewhere && seen.writers.worker.running
         ? { ...seen, writers: { ...seen.writers, worker: { ...seen.writers.worker, convexUrl: NEW_URL } } }
         : seen;
@@ -91,7 +91,7 @@ test("a process that still starts on the platform's Convex is detected before th
 
 describe("an operator's emergency stop", () => {
   const STOP = { enabled: true, reason: "losing money" };
-  const thrownAtStart = ({ host, api }: FakeWorld): void => {
+  const thrownAtStart = ({ host, api }: ClientsDouble): void => {
     const { start } = host;
     Object.assign(host, {
       start: async (writers: never) => {
@@ -103,30 +103,30 @@ describe("an operator's emergency stop", () => {
 
   test("during the freeze outlasts the thaw", async () => {
     const operator = new Operator();
-    thrownAtStart(operator.world);
+    thrownAtStart(operator.clients);
     expect((await operator.types("move")).said).toContain(`(${STOP.reason})`);
-    expect(await operator.world.api.killSwitch()).toEqual(STOP);
+    expect(await operator.clients.api.killSwitch()).toEqual(STOP);
   });
 
   test("outlasts an undo", async () => {
     const operator = await frozen();
-    thrownAtStart(operator.world);
+    thrownAtStart(operator.clients);
     await operator.types("move", "undo");
-    expect(await operator.world.api.killSwitch()).toEqual(STOP);
+    expect(await operator.clients.api.killSwitch()).toEqual(STOP);
   });
 
   test("before the move is unchanged afterwards", async () => {
-    const world = new FakeWorld();
-    await world.api.setKillSwitch("gold-rl-agent", STOP);
-    await moved(world);
-    expect(await world.api.killSwitch()).toEqual(STOP);
+    const clients = new ClientsDouble();
+    await clients.api.setKillSwitch("gold-rl-agent", STOP);
+    await moved(clients);
+    expect(await clients.api.killSwitch()).toEqual(STOP);
   });
 });
 
 describe("after the thaw, before anything is stopped,", () => {
   test("trading is halted and open orders are reconciled, and trading stays halted once legacy is on its own Convex", async () => {
     const operator = await moved();
-    const { api, host, state } = operator.world;
+    const { api, host, state } = operator.clients;
     state.openOrders = 2;
     const seen: unknown[] = [];
     const { stop } = host;
@@ -143,7 +143,7 @@ describe("after the thaw, before anything is stopped,", () => {
 
   test("orders that do not settle block the undo, and are listed", async () => {
     const operator = await moved();
-    const { calls, faults, state } = operator.world;
+    const { calls, faults, state } = operator.clients;
     state.openOrders = 1;
     faults.ordersStay = true;
     calls.length = 0;
@@ -156,7 +156,7 @@ describe("after the thaw, before anything is stopped,", () => {
 
   test("an unreachable API blocks the undo, until the operator states that trading was halted manually", async () => {
     const operator = await moved();
-    const { calls, state } = operator.world;
+    const { calls, state } = operator.clients;
     state.running.api = false;
     calls.length = 0;
     await operator.reads("an API that does not answer", ...GIVE_UP);
@@ -167,7 +167,7 @@ describe("after the thaw, before anything is stopped,", () => {
 
   test("no kill switch is set for an app that cannot trade", async () => {
     const operator = new Operator();
-    const { calls, faults } = operator.world;
+    const { calls, faults } = operator.clients;
     faults.tradingImpossible = "the store is not configured";
     await operator.types("move", "--app-cannot-trade");
     await operator.types("move", "undo", "--give-up-new-writes");
@@ -176,7 +176,7 @@ describe("after the thaw, before anything is stopped,", () => {
 
   test("an emergency stop since the thaw is kept, and is on in legacy's own Convex afterwards", async () => {
     const operator = await moved();
-    const { api, state } = operator.world;
+    const { api, state } = operator.clients;
     await api.setKillSwitch("gold-rl-agent", { enabled: true, reason: "losing money" });
     await operator.reads("an emergency stop since the thaw", ...GIVE_UP);
     expect(state.files["backend/.env"]).not.toContain(NEW_URL);
@@ -184,22 +184,22 @@ describe("after the thaw, before anything is stopped,", () => {
   });
 
   test("trading is halted only once, even if the undo is resumed after the API was stopped", async () => {
-    const world = new FakeWorld();
-    const journal = new MemoryJournal(world);
-    await performMove(options(world, journal));
-    const { exportTo } = world.target;
-    Object.assign(world.target, { exportTo: async () => Promise.reject(new Error("no space left")) });
-    await expect(undoMove(options(world, journal), true)).rejects.toThrow("no space left");
-    expect(world.state.running).toEqual({ worker: false, api: false });
-    Object.assign(world.target, { exportTo });
-    await undoMove(options(world, journal), false);
+    const clients = new ClientsDouble();
+    const journal = new MemoryJournal(clients);
+    await performMove(options(clients, journal));
+    const { exportTo } = clients.target;
+    Object.assign(clients.target, { exportTo: async () => Promise.reject(new Error("no space left")) });
+    await expect(undoMove(options(clients, journal), true)).rejects.toThrow("no space left");
+    expect(clients.state.running).toEqual({ worker: false, api: false });
+    Object.assign(clients.target, { exportTo });
+    await undoMove(options(clients, journal), false);
     expect(replayJournal(journal.entries()).state).toBe("undone");
   });
 });
 
 test("the run that legacy's stopped worker left is ended before it starts again", async () => {
   const operator = await frozen();
-  const { state } = operator.world;
+  const { state } = operator.clients;
   expect(state.source.rows.ingestion_runs.join()).toContain("running");
   await operator.types("move", "undo");
   expect(state.source.rows.ingestion_runs.join()).not.toContain("running");
@@ -207,7 +207,7 @@ test("the run that legacy's stopped worker left is ended before it starts again"
 
 test("an undo that is refused before it starts takes no claim, so the suggested fix can be applied", async () => {
   const operator = await moved();
-  const { state } = operator.world;
+  const { state } = operator.clients;
   const kept = state.source.rows.trades.splice(0, 1);
   await operator.reads("legacy's own Convex has lost a row", ...GIVE_UP);
   expect([state.lock, await operator.state()]).toEqual([undefined, "finished"]);
@@ -224,7 +224,7 @@ test("--trading-halted-by-hand is refused before the thaw, where it would mean n
 
 test("an unreachable platform Convex does not block legacy's return, and is left unchanged", async () => {
   const operator = await moved();
-  const { state, target } = operator.world;
+  const { state, target } = operator.clients;
   const rows = structuredClone(state.target.rows.trades);
   const down = () => Promise.reject(new Error("connection refused"));
   for (const call of ["answers", "exportTo", "importFrom", "removeVariable"] as const)
@@ -236,7 +236,7 @@ test("an unreachable platform Convex does not block legacy's return, and is left
 
 test("the platform's data is not replaced while its export is damaged", async () => {
   const operator = await moved();
-  const { faults, state } = operator.world;
+  const { faults, state } = operator.clients;
   faults.exportDamaged = true;
   await operator.reads("a damaged export of what is given up", ...GIVE_UP);
   expect(state.target.rows.trades).toEqual(["t1", "t2"]);

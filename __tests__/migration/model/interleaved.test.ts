@@ -17,7 +17,7 @@ interface Typed {
 }
 type Terminal = readonly Typed[];
 
-const WELL: Fate = { at: 0, what: "nothing" };
+const HEALTHY: Fate = { at: 0, what: "nothing" };
 
 function perform(
   machines: Machines,
@@ -58,7 +58,7 @@ const GOES_ON: Readonly<Partial<Record<string, Command>>> = {
  */
 async function play(terminals: readonly Terminal[], stretches: readonly number[], broken = false): Promise<string[]> {
   const machines = new Machines(broken);
-  const processes = new Processes(stretches, machines.look);
+  const processes = new Processes(stretches, machines.check);
   const homes = terminals.map((): StoredMove[] => []);
   const type = async (terminal: Terminal, index: number): Promise<void> => {
     for (const typed of terminal) await perform(machines, processes, typed, index, homes[index]);
@@ -71,7 +71,13 @@ async function play(terminals: readonly Terminal[], stretches: readonly number[]
         const its = homes.findIndex((kept) => kept.some((move) => move.id === id));
         const home = its < 0 ? tries % homes.length : its;
         // The next operator's command removes any claim that ended with its process.
-        await perform(machines, processes, { command: GOES_ON[kind] ?? "give nomad", fate: WELL }, home, homes[home]);
+        await perform(
+          machines,
+          processes,
+          { command: GOES_ON[kind] ?? "give nomad", fate: HEALTHY },
+          home,
+          homes[home],
+        );
       }
   };
   await processes.run(recover());
@@ -101,7 +107,7 @@ test("in any order, at most one worker runs and no data is lost", async () => {
 
 /** Gives the worker to Nomad at each call of a data move, whose thaw starts legacy's worker. Returns the violations. */
 async function givenAway(broken?: boolean): Promise<Set<string>> {
-  const [move, give] = (["data move", "give nomad"] as const).map((command): Terminal => [{ command, fate: WELL }]);
+  const [move, give] = (["data move", "give nomad"] as const).map((command): Terminal => [{ command, fate: HEALTHY }]);
   const wrong = new Set<string>();
   for (let at = 0; at < 120; at++) for (const what of await play([move, give], [at, 40], broken)) wrong.add(what);
   return wrong;

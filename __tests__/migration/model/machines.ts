@@ -7,8 +7,8 @@ import { runCutover } from "../../../scripts/migration/cutover/procedure";
 import { CUTOVER_CLAIM_ID } from "../../../scripts/migration/cutover/half-done";
 import type { CutoverLedger } from "../../../scripts/migration/cutover/ledger";
 import { planCutover } from "../../../scripts/migration/cutover/planner";
-import type { LegacyProcess } from "../../../scripts/migration/cutover/world";
-import { undoDataMove } from "../../../scripts/migration/cutover/world/data-move";
+import type { LegacyProcess } from "../../../scripts/migration/cutover/clients";
+import { undoDataMove } from "../../../scripts/migration/cutover/adapters/data-move";
 import {
   releaseEndedMoveClaims,
   findLastMove,
@@ -16,15 +16,15 @@ import {
 } from "../../../scripts/migration/data-move/stored-moves";
 import { performMove, undoMove, type MoveRunOptions } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
-import type { DataMoveClients } from "../../../scripts/migration/data-move/world";
+import type { DataMoveClients } from "../../../scripts/migration/data-move/clients";
 import { ProcedureClaimClient, type HeldClaim, type ClaimKind } from "../../../scripts/procedure/claims";
 import { KEY, MemoryKv } from "../../procedure/memory-kv";
 import { inputs } from "../cutover/core";
-import { CONVEX, FakeWorld as CutoverDouble } from "../cutover/fake-world";
+import { CONVEX, ClientsDouble as CutoverDouble } from "../cutover/clients-double";
 import { MemoryLedger } from "../cutover/memory-ledger";
 import { all, order } from "../cutover/procedure";
 import { MemoryJournal, options } from "../data-move/drive";
-import { FakeWorld as MoveDouble, NEW_URL } from "../data-move/fake-world";
+import { ClientsDouble as MoveDouble, NEW_URL } from "../data-move/clients-double";
 import type { Process, Processes } from "./processes";
 
 const NO_CLAIM: HeldClaim = {
@@ -77,7 +77,7 @@ export class Machines {
     return JSON.parse(this.legacy.state.lock ?? "[]") as { kind: ClaimKind; id: string }[];
   }
 
-  readonly look = (): void => {
+  readonly check = (): void => {
     this.mostWorkers = Math.max(this.mostWorkers, this.workers.length);
     for (const rows of this.rows()) for (const row of rows) this.written.add(row.split(" ")[0]);
   };
@@ -157,7 +157,7 @@ export class Machines {
   ): Promise<MoveRunOptions> {
     const { legacy } = this;
     const keys = { ...pick(process.seen(legacy.keys)), hold };
-    const world: DataMoveClients = {
+    const clients: DataMoveClients = {
       host: process.seen(legacy.host),
       api: process.seen(legacy.api),
       trades: process.seen(legacy.trades),
@@ -175,7 +175,7 @@ export class Machines {
         wait: (ms, signal) => process.call(() => legacy.clock.wait(ms, signal)),
       },
     };
-    return options(legacy, journal, { world, folder });
+    return options(legacy, journal, { clients, folder });
   }
 
   /** Runs `gvfx cutover run` or `gvfx cutover roll-back`. */
@@ -195,15 +195,15 @@ export class Machines {
     );
     if ("problems" in planned)
       return planned.atItsEnd ? this.claimsOf(process, processes).end(CUTOVER_CLAIM_ID) : undefined;
-    const world = this.cutoverWorld(process, processes, kept);
+    const clients = this.cutoverClients(process, processes, kept);
     await runCutover({
       plan: planned.plan,
       ledger: this.ledgerOf(process, processes),
       claim: () =>
         this.claimsOf(process, processes).take(direction === "forward" ? "cutover" : "roll-back", CUTOVER_CLAIM_ID),
-      world,
+      clients,
       steps: all,
-      triggers: world.triggers,
+      triggers: clients.triggers,
       accept: new Map(),
       say: () => undefined,
       signal: new AbortController().signal,
@@ -227,7 +227,7 @@ export class Machines {
     };
   }
 
-  private cutoverWorld(process: Process, processes: Processes, kept: readonly StoredMove[]): CutoverDouble {
+  private cutoverClients(process: Process, processes: Processes, kept: readonly StoredMove[]): CutoverDouble {
     const { state } = this.legacy;
     const view = new CutoverDouble();
     const link = (name: string, get: () => unknown, set: (to: never) => void): void =>

@@ -1,5 +1,5 @@
 /**
- * Schedules simulated processes: each call to the world decides which one continues, is killed, or loses its response.
+ * Schedules simulated processes: each call to a client decides which one continues, is killed, or loses its response.
  */
 
 /** The fault that one command suffers: none, or a kill or a lost response at one of its calls. */
@@ -25,7 +25,7 @@ export class Processes {
   constructor(
     stretches: readonly number[],
     /** Called after each call. */
-    private readonly look: () => void,
+    private readonly check: () => void,
   ) {
     this.order = stretches.flatMap((turns, index) => Array<number>(turns).fill(index % 2));
   }
@@ -40,7 +40,7 @@ export class Processes {
         name,
         fate,
         () => this.turn(terminal),
-        this.look,
+        this.check,
         () => {
           this.living.delete(name);
           this.busy.delete(terminal);
@@ -86,7 +86,7 @@ export class Process {
     readonly name: string,
     private readonly fate: Fate,
     private readonly turn: () => Promise<void>,
-    private readonly look: () => void,
+    private readonly check: () => void,
     private readonly over: () => void,
   ) {}
 
@@ -100,7 +100,7 @@ export class Process {
     const fate = ++this.calls === this.fate.at ? this.fate.what : "nothing";
     if (this.dead || fate === "killed before") return this.die();
     const result = await work();
-    this.look();
+    this.check();
     if (fate === "killed after") return this.die();
     if (fate === "answer lost") throw new Error("no answer");
     return result;

@@ -7,7 +7,7 @@ import { readText } from "../../../contracts/text-file";
 import { readCaFromVariables } from "../../../scripts/systems/client-variables";
 import { connect } from "../../../scripts/systems/connect";
 import { formatOperatorShellExports, unsetDefaultNomadToken } from "../../../scripts/systems/operator/shell-exports";
-import { somebodys } from "../../environments/somebody";
+import { withRealMachines } from "../../environments/somebody";
 import { environment } from "../../jobs/worked-example";
 import { missingProgram } from "../../keys/secrets/dev-servers";
 import { describeUnless } from "./terraform";
@@ -22,7 +22,7 @@ describeUnless(missingProgram("terraform"), "the prepared shell", () => {
   };
   const output = (value: string) => ({ value, type: "string", sensitive: true });
   const outputs = { "reader-token": output("of-reader"), "operator-token": output("of-operator") };
-  writeFileSync(authorityFile, somebodys("-----BEGIN"));
+  writeFileSync(authorityFile, withRealMachines("-----BEGIN"));
   writeFileSync(join(folder, "foundation.tfstate"), JSON.stringify({ version: 4, serial: 1, lineage: "a", outputs }));
   afterAll(() => rmSync(folder, { recursive: true }));
 

@@ -225,7 +225,7 @@ export class WorkspaceRuns {
   }
 
   private async plan(run: Run): Promise<void> {
-    const { requestedOptions: asked, configuration, workspace } = run;
+    const { requestedOptions, configuration, workspace } = run;
     await waitUntil(() => workspace.attributes.locked !== true);
     run.status = "planning";
     run.folder = mkdtempSync(join(tmpdir(), "gvfx-hcp-run-"));
@@ -239,9 +239,9 @@ export class WorkspaceRuns {
     if (state !== undefined) writeFileSync(join(run.folder, "terraform.tfstate"), state);
 
     const options = [
-      ...(asked["target-addrs"] ?? []).map((address) => `-target=${address}`),
-      ...(asked["replace-addrs"] ?? []).map((address) => `-replace=${address}`),
-      ...(asked.refresh === false ? ["-refresh=false"] : []),
+      ...(requestedOptions["target-addrs"] ?? []).map((address) => `-target=${address}`),
+      ...(requestedOptions["replace-addrs"] ?? []).map((address) => `-replace=${address}`),
+      ...(requestedOptions.refresh === false ? ["-refresh=false"] : []),
     ];
     const init = await runProgram(run, "terraform", "init", "-input=false", "-no-color");
     const planned =
@@ -266,11 +266,11 @@ export class WorkspaceRuns {
           ? "errored"
           : configuration!.speculative
             ? "planned_and_finished"
-            : asked["save-plan"]
+            : requestedOptions["save-plan"]
               ? "planned_and_saved"
               : "planned";
     run.logs.plan = planned.combinedOutput;
-    if (run.status === "planned" && asked["auto-apply"]) await this.apply(run);
+    if (run.status === "planned" && requestedOptions["auto-apply"]) await this.apply(run);
   }
 
   private async apply(run: Run): Promise<void> {

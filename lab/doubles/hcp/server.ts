@@ -57,11 +57,11 @@ export class HcpDouble {
     pageSize = 100,
     agent = false,
   }: HcpDoubleOptions = {}): Promise<HcpDouble> {
-    const authority = tls ? createTemporaryCa(["localhost"]) : undefined;
+    const issuer = tls ? createTemporaryCa(["localhost"]) : undefined;
     const of = new Organization(organization, agent, pageSize);
     const address = (): string => double.address;
     const states = new StateVersions(of, address);
-    const double: HcpDouble = new HcpDouble(of, states, new WorkspaceRuns(of, states, address), token, authority);
+    const double: HcpDouble = new HcpDouble(of, states, new WorkspaceRuns(of, states, address), token, issuer);
     const listener: http.RequestListener = (request, response) => {
       const chunks: Buffer[] = [];
       request.on("data", (chunk: Buffer) => chunks.push(chunk));
@@ -87,8 +87,8 @@ export class HcpDouble {
         response.end(body === undefined || bytes ? body : JSON.stringify(body));
       });
     };
-    double.server = authority
-      ? https.createServer({ cert: authority.certificate, key: authority.key }, listener)
+    double.server = issuer
+      ? https.createServer({ cert: issuer.certificate, key: issuer.key }, listener)
       : http.createServer(listener);
     await new Promise<void>((done) => double.server.listen(port, "127.0.0.1", done));
     return double;

@@ -24,7 +24,7 @@ export function laptopLostRunbook(env: Environment, gvfx: string): Runbook {
         title: "compare the states with the cluster",
         proves: "the kit's tokens work, and its states are current",
         normal: "a healthy platform, a current kit, and no change in any stack",
-        look: [`${gvfx} status`, `${gvfx} diff`],
+        checkCommands: [`${gvfx} status`, `${gvfx} diff`],
         otherwise: [
           `If only jobs differ, the kit predates their last deploy. With the newest commit checked out: ${inlineCode(`${gvfx} deploy`)}.`,
           "**If foundation would create a CA or a gossip key, or Nomad rejects the management token, do not deploy:** they were rotated after the kit was created. " +
@@ -42,7 +42,7 @@ export function laptopLostRunbook(env: Environment, gvfx: string): Runbook {
           newRecoveryKitInstruction(gvfx),
         ],
         normal: "a healthy platform",
-        look: [`${gvfx} status`],
+        checkCommands: [`${gvfx} status`],
         otherwise: [
           "Repeat the command to resume an interrupted [rotation](../guides/secrets.md#rotate-the-ca-and-tokens).",
         ],

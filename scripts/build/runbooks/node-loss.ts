@@ -28,7 +28,7 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
       {
         title: "find the lost node",
         normal: "one node is down or disconnected, the others are ready, and Nomad has a leader",
-        look: ["nomad node status", "nomad server members"],
+        checkCommands: ["nomad node status", "nomad server members"],
         otherwise: [
           "If Nomad does not respond, point `NOMAD_ADDR` at the other app node. If `consul.address` names the lost node, point it and `CONSUL_HTTP_ADDR` at another Consul server.",
           "If Nomad has no leader: [quorum-loss.md](quorum-loss.md). If both app nodes are lost: [app-nodes-lost.md](app-nodes-lost.md).",
@@ -39,7 +39,7 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
         title: "check the worker",
         normal:
           "after the [failover time](../design/worker.md#failover-times), a worker on the remaining app node holds the lease. None starts while the data node is down",
-        look: [`${gvfx} lease status`],
+        checkCommands: [`${gvfx} lease status`],
         otherwise: [
           `Find out why it did not start: ${inlineCode(`${gvfx} why gvfx-worker`)}.`,
           "A worker on an unreachable node [stops itself](../design/worker.md) before its lease expires.",
@@ -50,7 +50,7 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
       {
         title: "check the app",
         normal: `new rows arrive, and only requests to the lost node fail. Without ${dataPlane.node}, all data reads fail`,
-        look: [`${gvfx} smoke`],
+        checkCommands: [`${gvfx} smoke`],
         otherwise: [`List the failed deployments: ${inlineCode(`${gvfx} why`)}.`],
       },
     ],
@@ -73,7 +73,7 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
             `On the new node as root: ${inlineCode(`touch ${nodeWithoutData(env).volumesRoot}/gvfx-backup/accept-repository`)}.`,
         ],
         normal: "three Nomad servers and two app nodes",
-        look: ["nomad node status", "nomad server members", `${gvfx} status`],
+        checkCommands: ["nomad node status", "nomad server members", `${gvfx} status`],
         otherwise: [
           `Read its logs, on the node as root: ${inlineCode("journalctl -u nomad -u consul -n 50 --no-pager")}.`,
         ],
@@ -83,7 +83,13 @@ export function nodeLossRunbook(env: Environment, gvfx: string): Runbook {
       {
         title: "check the platform",
         normal: "no failed deployment, one worker, fresh data, a recent backup, and no pending change",
-        look: [`${gvfx} why`, `${gvfx} lease status`, `${gvfx} smoke`, `${gvfx} data backups`, `${gvfx} diff app`],
+        checkCommands: [
+          `${gvfx} why`,
+          `${gvfx} lease status`,
+          `${gvfx} smoke`,
+          `${gvfx} data backups`,
+          `${gvfx} diff app`,
+        ],
         otherwise: [
           `If the newest backup predates the loss, take one: ${inlineCode("nomad job periodic force gvfx-backup")}.`,
           ...(env.metrics

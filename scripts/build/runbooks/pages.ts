@@ -58,7 +58,7 @@ function runbookPage(runbook: Runbook): string {
  */
 export function renderStep(
   lead: string,
-  { title, actions, proves, normal, look, otherwise }: RunbookStep,
+  { title, actions, proves, normal, checkCommands, otherwise }: RunbookStep,
   index: number,
 ): string[] {
   const fixes = otherwise.map((fix) => (/^(npm|npx|GVFX_ENV)/.test(fix) ? `\`${fix}\`` : fix));
@@ -69,7 +69,7 @@ export function renderStep(
     ...(actions ? [...actions.map((action, at) => `${at + 1}. ${action}`), ""] : []),
     ...(proves ? [`${lead}Verifies: ${proves}.`, ""] : actions ? ["Check:", ""] : []),
     "```sh",
-    ...new Set(look),
+    ...new Set(checkCommands),
     "```",
     "",
     `Expected: ${normal}.`,

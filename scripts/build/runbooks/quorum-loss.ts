@@ -34,7 +34,7 @@ export function quorumLossRunbook(env: Environment, gvfx: string): Runbook {
         title: "find the servers that are down",
         proves: "the servers are down, not just unreachable",
         normal: 'at most one prints "active"',
-        look: servers.map(({ name }) => `${sshCommandForServer(env, name)} systemctl is-active nomad`),
+        checkCommands: servers.map(({ name }) => `${sshCommandForServer(env, name)} systemctl is-active nomad`),
         otherwise: ["Fix the network between the servers."],
       },
     ],
@@ -48,7 +48,7 @@ export function quorumLossRunbook(env: Environment, gvfx: string): Runbook {
           `If the machine runs a Consul server, check that too: ${inlineCode("systemctl is-active consul")}.`,
         ],
         normal: "a leader within seconds. Continue with step 4",
-        look: ["nomad server members", "nomad job status"],
+        checkCommands: ["nomad server members", "nomad job status"],
         otherwise: [
           "Do not deploy foundation yet: its plan needs a leader.",
           "If two servers are permanently lost, continue with step 3.",
@@ -72,7 +72,7 @@ export function quorumLossRunbook(env: Environment, gvfx: string): Runbook {
             "Otherwise, once it leads, [replace both machines](node-loss.md#4-the-node-returns-or-is-replaced) in one deploy, which waits for three servers.",
         ],
         normal: "a leader, and every job listed",
-        look: ["nomad server members", "nomad job status"],
+        checkCommands: ["nomad server members", "nomad job status"],
         otherwise: ["If no server is left: [total-loss.md](total-loss.md)."],
       },
     ],
@@ -80,7 +80,7 @@ export function quorumLossRunbook(env: Environment, gvfx: string): Runbook {
       {
         title: "check the platform",
         normal: "a failure tolerance of 1, no failed deployment, one worker",
-        look: ["nomad operator autopilot health", `${gvfx} why`, `${gvfx} lease status`, `${gvfx} status`],
+        checkCommands: ["nomad operator autopilot health", `${gvfx} why`, `${gvfx} lease status`, `${gvfx} status`],
         otherwise: [
           `If a cutover was running, ${inlineCode(`${gvfx} cutover status`)} shows where it stopped. Repeat its command to resume.`,
         ],

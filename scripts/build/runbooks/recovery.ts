@@ -32,7 +32,7 @@ export function restoreFromRecoveryKitStep(gvfx: string): RunbookStep {
       `Write the states and configuration: ${inlineCode(`${gvfx} kit restore KIT`)}.`,
     ],
     normal: "every file is unchanged",
-    look: [`${gvfx} kit restore KIT`],
+    checkCommands: [`${gvfx} kit restore KIT`],
     otherwise: [
       "If a committed file differs, keep the newer: `--keep-existing` keeps the clone's, `--overwrite` takes the kit's.",
       "If it names another revision, check that out, unless you have deployed a later one.",
@@ -48,7 +48,7 @@ export function restoreFromS3Step(env: Environment, gvfx: string): RunbookStep {
       `Start Postgres, the object store, Convex and the backups: ${inlineCode(`${gvfx} deploy data-plane --alone`)}.`,
     ],
     normal: "the hashes match the restore's report, except for Convex's lease and system tables",
-    look: [`${gvfx} data fingerprint`],
+    checkCommands: [`${gvfx} data fingerprint`],
     otherwise: [
       "If a job refuses an empty volume, the restore has not run. **Never set `initializeEmptyVolumes`:** an empty database would become the newest recovery point in S3.",
       "If the key does not open the repository, it has been rotated. Use a later kit.",
@@ -68,7 +68,7 @@ export function resumeTradingStep(gvfx: string): RunbookStep {
       newRecoveryKitInstruction(gvfx),
     ],
     normal: "one worker, and no halt",
-    look: [`${gvfx} lease status`, `${gvfx} trading status`],
+    checkCommands: [`${gvfx} lease status`, `${gvfx} trading status`],
     otherwise: [
       "If the exchange rejects the new machines, add their public addresses to the API key and `egress.addresses`.",
     ],
@@ -79,7 +79,7 @@ export function verifyRecoveryStep(gvfx: string): RunbookStep {
   return {
     title: "check the platform",
     normal: "fresh data, a current kit, and a backup within one `interval`",
-    look: [`${gvfx} status`],
+    checkCommands: [`${gvfx} status`],
     otherwise: [`List the failed deployments: ${inlineCode(`${gvfx} why`)}.`],
   };
 }

@@ -26,7 +26,7 @@ export function secretStoreLostRunbook(_env: Environment, gvfx: string): Runbook
         actions: [firstDeployCredentialsInstruction(gvfx)],
         proves: "the secrets are lost, not just unreachable",
         normal: "required secrets are missing",
-        look: [`${gvfx} secrets check`],
+        checkCommands: [`${gvfx} secrets check`],
         otherwise: [
           "If Vault is sealed or down: [vault-sealed.md](vault-sealed.md). If a path is only soft-deleted, run the printed undelete command.",
           "If Nomad has no leader: [quorum-loss.md](quorum-loss.md). If no Nomad server is left, its variables are lost too: [total-loss.md](total-loss.md).",
@@ -42,7 +42,7 @@ export function secretStoreLostRunbook(_env: Environment, gvfx: string): Runbook
           `Store the kit's secrets: ${inlineCode(`${gvfx} kit restore KIT --secrets`)}.`,
         ],
         normal: "no required secret is missing",
-        look: [`${gvfx} secrets check`],
+        checkCommands: [`${gvfx} secrets check`],
         otherwise: [
           "If the restore finds other values: `--keep-existing` keeps those rotated since the kit, and `--overwrite` replaces those of a mistaken `secrets init`.",
           `Store secrets added since the kit: ${inlineCode(`${gvfx} secrets put FIELD`)}.`,
@@ -54,7 +54,7 @@ export function secretStoreLostRunbook(_env: Environment, gvfx: string): Runbook
         title: "check the platform",
         actions: [newRecoveryKitInstruction(gvfx)],
         normal: "no failed deployment, one worker, and readable backups",
-        look: [`${gvfx} why`, `${gvfx} lease status`, `${gvfx} data backups`],
+        checkCommands: [`${gvfx} why`, `${gvfx} lease status`, `${gvfx} data backups`],
         otherwise: [
           `If a job still waits, or runs with a value from after the kit: ${inlineCode(`${gvfx} secrets restart JOB`)}.`,
           "If the backups are unreadable, `BACKUP_KEY` has been rotated. Use a later kit.",

@@ -53,7 +53,7 @@ export function totalLossRunbook(env: Environment, gvfx: string): Runbook {
           `Recreate the namespace, tokens and identities: ${inlineCode(`${gvfx} deploy foundation`)}.`,
         ],
         normal: "no change",
-        look: [`${gvfx} diff foundation`],
+        checkCommands: [`${gvfx} diff foundation`],
         otherwise: [`Check the machines with ${inlineCode(`${gvfx} doctor`)}, and repeat the failed step.`],
       },
       {
@@ -64,7 +64,7 @@ export function totalLossRunbook(env: Environment, gvfx: string): Runbook {
         ],
         proves: "the kit's keys open the off-site backup",
         normal: "a list of recovery points",
-        look: [`${gvfx} data backups --from s3`],
+        checkCommands: [`${gvfx} data backups --from s3`],
         otherwise: [
           "If S3 rejects the keys, create new ones there, and store them with `secrets put BACKUP_S3_KEY_ID --overwrite` and likewise `BACKUP_S3_SECRET_KEY`.",
           "If the data node's disk survived, its data is newer than any backup: in step 4 only deploy data-plane.",
@@ -78,7 +78,7 @@ export function totalLossRunbook(env: Environment, gvfx: string): Runbook {
           `Deploy the rest. The worker waits for the lease: ${inlineCode(`${gvfx} deploy app cutover`)}.`,
         ],
         normal: "no failed deployment",
-        look: [`${gvfx} why`],
+        checkCommands: [`${gvfx} why`],
         otherwise: [
           "Every token but Nomad's management token is new. Update pipelines, " +
             "[HCP Terraform](../guides/review.md#hcp-terraform-terraform-cloud) and a [legacy worker under the lease](../guides/legacy-lease.md).",

@@ -20,7 +20,7 @@ export function upgradeRunbook(env: Environment, gvfx: string): Runbook {
         title: "read the upgrade notes",
         normal:
           "no note between the two versions affects workload identity, system jobs, host volumes, the Docker driver or Consul sessions",
-        look: [`${gvfx} doctor`],
+        checkCommands: [`${gvfx} doctor`],
         otherwise: [
           "If the notes require an intermediate version, upgrade to that first.",
           "If a setting was renamed, change it in `constructs/cluster`, and test it in the lab.",
@@ -30,7 +30,7 @@ export function upgradeRunbook(env: Environment, gvfx: string): Runbook {
         title: "rehearse in the lab",
         proves: "your current versions upgrade to the lab's under load",
         normal: "no failed request, at least two servers up, and no overlap of workers",
-        look: [
+        checkCommands: [
           "GVFX_UPGRADE_FROM_NOMAD=CURRENT_VERSION GVFX_UPGRADE_FROM_CONSUL=CURRENT_VERSION npm run test:e2e -- upgrade",
         ],
         otherwise: [`Read the node's logs: ${inlineCode(`${gvfx} lab logs witness`)}.`],
@@ -41,7 +41,7 @@ export function upgradeRunbook(env: Environment, gvfx: string): Runbook {
         title: "take a snapshot",
         proves: "a rollback is possible, although an older Nomad cannot read a newer one's state",
         normal: "a snapshot file, and a backup less than an hour old",
-        look: ["nomad operator snapshot save before-upgrade.snap", `${gvfx} data backups`],
+        checkCommands: ["nomad operator snapshot save before-upgrade.snap", `${gvfx} data backups`],
         otherwise: ["Fix a failed [backup](../guides/backup.md) first."],
       },
       {
@@ -53,7 +53,7 @@ export function upgradeRunbook(env: Environment, gvfx: string): Runbook {
         ],
         proves: "no agent is newer than its servers",
         normal: "every server is a voter on the new version, and one leads",
-        look: ["consul members", "consul operator raft list-peers"],
+        checkCommands: ["consul members", "consul operator raft list-peers"],
         otherwise: ["Wait until each server is a voter before you restart the next."],
       },
       {
@@ -65,7 +65,7 @@ export function upgradeRunbook(env: Environment, gvfx: string): Runbook {
             "the witness runs no jobs, and the data node is last. Agents restart, tasks do not. An older server may lead newer ones meanwhile.",
         ],
         normal: "three servers and two clients on the new version",
-        look: ["nomad server members", "nomad node status"],
+        checkCommands: ["nomad server members", "nomad node status"],
         otherwise: [
           "If the deploy stops at a node, later nodes are untouched and the other two keep the quorum. Fix the reported error, and deploy again.",
           "If the new version does not start, revert it in the environment file. " +
@@ -81,7 +81,7 @@ export function upgradeRunbook(env: Environment, gvfx: string): Runbook {
       {
         title: "check the platform",
         normal: "three voters, no failed deployment, one worker, and no pending change",
-        look: [
+        checkCommands: [
           "nomad operator autopilot health",
           `${gvfx} why`,
           `${gvfx} lease status`,

@@ -21,7 +21,7 @@ export function vaultSealedRunbook(env: Environment, gvfx: string): Runbook {
         title: "find the sealed servers",
         proves: "Vault is the cause, not the network",
         normal: "`Sealed true`",
-        look: status,
+        checkCommands: status,
         otherwise: [
           "If a server does not respond, start it.",
           "If its certificate is rejected, check `VAULT_CACERT` and the certificate's expiry.",
@@ -36,7 +36,7 @@ export function vaultSealedRunbook(env: Environment, gvfx: string): Runbook {
             "Never pass a key as an argument: the shell history would keep it.",
         ],
         normal: "`Sealed false` on every server, and one is active",
-        look: status,
+        checkCommands: status,
         otherwise: [
           "With auto-unseal, fix the connection to the key service and restart Vault. If it was sealed manually, use the recovery keys.",
         ],
@@ -46,7 +46,7 @@ export function vaultSealedRunbook(env: Environment, gvfx: string): Runbook {
       {
         title: "check the platform",
         normal: "no failed deployment, no pending allocation, one worker, a recent backup",
-        look: [`${gvfx} why`, "nomad job status", `${gvfx} lease status`, `${gvfx} data backups`],
+        checkCommands: [`${gvfx} why`, "nomad job status", `${gvfx} lease status`, `${gvfx} data backups`],
         otherwise: [
           `If an allocation still waits, ${inlineCode("nomad alloc status ALLOC_ID")} shows why, and ${inlineCode("nomad alloc stop ALLOC_ID")} replaces it.`,
           `If a backup was missed: ${inlineCode("nomad job periodic force gvfx-backup")}.`,

@@ -20,7 +20,7 @@ import { openJournal, type PairBackfillResult } from "./journal";
 import { measureCoverage } from "./measure";
 import type { CoverageReport, CoverageVerdict } from "./report";
 import { selectPairs } from "./select-pairs";
-import { adviseOnGaps, describeMarketDataStore, formatCoverage } from "./text";
+import { adviseOnGaps, describeMarketDataStore, formatCoverage } from "./format-coverage";
 import { listExchangeHoles } from "./worker-report";
 import { numericWorkerSetting } from "../../../environments/worker-tuning";
 

@@ -25,7 +25,12 @@ import { importSnapshotWithCli, importSnapshot, type ImportTargetContents } from
 import { CLOSED_RUN_ERROR_SUMMARY, closeRunningIngestionRuns, type ClosedIngestionRuns } from "./runs";
 import { localDataPath, createConvexClients, type ConvexDependencies } from "./sides";
 import { acceptLowMemoryOption, requireSafeToRead } from "./sqlite-export";
-import { formatComparison, formatImportTargetContents, formatSnapshotProblems, formatSnapshotSummary } from "./text";
+import {
+  formatComparison,
+  formatImportTargetContents,
+  formatSnapshotProblems,
+  formatSnapshotSummary,
+} from "./format-results";
 
 interface ConvexCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {
   /** Opens the store of Convex's admin key. @default the environment's secret store */

@@ -11,7 +11,7 @@ import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import { diffSnapshotWithConvex, compareSnapshotWithConvex } from "../convex/file-comparison";
 import { explainConvexError } from "../convex/error-hints";
 import type { ConvexDependencies } from "../convex/sides";
-import { formatComparison, formatSnapshotProblems, formatSnapshotSummary } from "../convex/text";
+import { formatComparison, formatSnapshotProblems, formatSnapshotSummary } from "../convex/format-results";
 import { diffSnapshots } from "./diff";
 import { formatSnapshotDiff } from "./text-diff";
 import { SnapshotError, type TableDiff } from "./types";

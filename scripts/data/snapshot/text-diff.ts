@@ -1,5 +1,5 @@
 /** Formats a snapshot diff for the terminal. */
-import { formatCountTable } from "../convex/text";
+import { formatCountTable } from "../convex/format-results";
 import { formatCount } from "../../command/format";
 import type { TableDiff } from "./types";
 

@@ -6,7 +6,7 @@ import { protectedResource } from "../../../constructs/guardrails/protected";
 import { APP_SERVICE_JOB, JOBS } from "../../../contracts/services";
 import { MARKET_VARIABLE, TUNED_SERVICES, tuningVariable } from "../../../contracts/variables";
 import { isRecord, parseJson } from "../../command/json";
-import { joinWithAnd } from "../preview/shared-text";
+import { joinWithAnd } from "../preview/descriptions";
 import { z } from "zod";
 import { describeRolloutEffect, describeJobChanges, describeListChange, type JsonObject } from "./job-changes";
 import { describePostgresDanger, type ImageVersions } from "./image-changes";

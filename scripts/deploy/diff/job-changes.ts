@@ -3,7 +3,7 @@
  * `DESCRIPTION_RULES` does not cover is described by its JSON path. Has no side effects.
  */
 import { Duration } from "../../../contracts/units";
-import { joinWithAnd } from "../preview/shared-text";
+import { joinWithAnd } from "../preview/descriptions";
 import { pluralize } from "../../command/format";
 import { isRecord } from "../../command/json";
 import { describeImageChange, type ImageVersions } from "./image-changes";

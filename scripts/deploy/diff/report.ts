@@ -1,6 +1,6 @@
 /** Formats an environment's diff as terminal text or as a pull request comment. Has no side effects. */
 import { gvfxInvocation } from "../../command/invocation";
-import { joinWithAnd } from "../preview/shared-text";
+import { joinWithAnd } from "../preview/descriptions";
 import { pluralize } from "../../command/format";
 import { z } from "zod";
 import { stackPlanDescriptionSchema, type DescribedChange, type StackPlanDescription } from "./describe";

@@ -2,7 +2,7 @@
 import { secretVariable } from "../../../contracts/secrets";
 import { pluralize } from "../../command/format";
 import { isRecord, parseJson } from "../../command/json";
-import { joinWithAnd } from "../preview/shared-text";
+import { joinWithAnd } from "../preview/descriptions";
 import { describeArgumentChanges, subtractLines } from "./argument-changes";
 import { formatValueChange } from "./value-changes";
 

@@ -59,18 +59,18 @@ export interface DesiredWorkspace {
 
 /**
  * Returns the desired workspaces, in the stacks' dependency order.
- * @param authorityKnown true if the environment's CA file exists, so that no stack needs to read another's state
+ * @param hasCaFile true if the environment's CA file exists, so that no stack needs to read another's state
  */
 export function desiredWorkspaces(
   env: Environment,
   { workspacePrefix }: Pick<HcpBackend, "workspacePrefix">,
-  authorityKnown = existsSync(env.nomad.authorityFile),
+  hasCaFile = existsSync(env.nomad.authorityFile),
 ): DesiredWorkspace[] {
   const nameOf = (stack: StackId): string => `${workspacePrefix}-${stack}`;
   return STACK_IDS.map((stack) => ({
     stack,
     name: nameOf(stack),
-    readers: (authorityKnown ? [] : STATE_READERS[stack]).map(nameOf),
+    readers: (hasCaFile ? [] : STATE_READERS[stack]).map(nameOf),
     triggeredBy: RUN_TRIGGER_SOURCES[stack].map(nameOf),
     variables: desiredVariables(env, stack),
   }));

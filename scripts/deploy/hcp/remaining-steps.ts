@@ -9,7 +9,7 @@ export interface HcpSetupState {
   /** Keys of the workspace variables that have no value yet. */
   readonly missingKeys: readonly string[];
   /** Path of Nomad's CA file, if it does not exist yet. */
-  readonly missingAuthorityFile: string | undefined;
+  readonly missingCaFile: string | undefined;
 }
 
 /** Returns the remaining steps as a numbered list, in the order in which to take them. */
@@ -18,7 +18,7 @@ export function formatRemainingSteps({
   agentPool,
   hasLocalStates,
   missingKeys,
-  missingAuthorityFile,
+  missingCaFile,
 }: HcpSetupState): string {
   const gvfx = gvfxInvocation(environment);
   const init = `${gvfx} hcp init --agent-pool ${/^[\w.-]+$/.test(agentPool) ? agentPool : JSON.stringify(agentPool)}`;
@@ -28,12 +28,12 @@ export function formatRemainingSteps({
     hasLocalStates && `Move the local states to the workspaces: ${gvfx} hcp move-state`,
     missingKeys.some((key) => key !== "NOMAD_TOKEN") &&
       `Export the missing credentials listed above, except Nomad's tokens, and rerun: ${init}`,
-    (lacksNomadToken || missingAuthorityFile !== undefined) &&
+    (lacksNomadToken || missingCaFile !== undefined) &&
       `If foundation is not deployed yet, deploy it: ${gvfx} deploy foundation`,
-    missingAuthorityFile !== undefined && `Write ${missingAuthorityFile}, and commit it: ${gvfx} authority`,
+    missingCaFile !== undefined && `Write ${missingCaFile}, and commit it: ${gvfx} authority`,
     lacksNomadToken
       ? `Export the missing Nomad tokens, which are outputs of foundation, and rerun: ${init}`
-      : missingAuthorityFile !== undefined && `Stop sharing foundation's state, which holds its keys: ${init}`,
+      : missingCaFile !== undefined && `Stop sharing foundation's state, which holds its keys: ${init}`,
     `Review the plan with ${gvfx} diff, and apply it with ${gvfx} deploy`,
     "Optional: set up live plans and deploys on GitHub (docs/guides/review.md). " +
       "Their scoped team tokens need a paid HCP Terraform plan.",

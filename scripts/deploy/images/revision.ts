@@ -32,16 +32,20 @@ const runGit: RunGit = (folder, args) => {
  */
 export function deriveImageTagFromCommit(
   folder: string,
-  { allowDirty, now, ask = runGit }: { readonly allowDirty: boolean; readonly now: Date; readonly ask?: RunGit },
+  {
+    allowDirty,
+    now,
+    runCommand = runGit,
+  }: { readonly allowDirty: boolean; readonly now: Date; readonly runCommand?: RunGit },
 ): string {
-  const head = ask(folder, ["rev-parse", "HEAD"]);
+  const head = runCommand(folder, ["rev-parse", "HEAD"]);
   if (head === undefined)
     throw new ProblemError(
       "no-checkout",
       { folder },
       `${folder} is not a checkout of the app: git finds no commit there; clone the app, and pass its folder with --source`,
     );
-  const changes = (ask(folder, ["status", "--porcelain"]) ?? "").split("\n").filter(Boolean);
+  const changes = (runCommand(folder, ["status", "--porcelain"]) ?? "").split("\n").filter(Boolean);
   if (changes.length === 0) return head;
   if (!allowDirty)
     throw new ProblemError(

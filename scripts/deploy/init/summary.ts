@@ -3,7 +3,7 @@ import { DEFAULT_ENVIRONMENT } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { GVFX_BASE_COMMAND } from "../../command/invocation";
 import type { ProcessEnvVariables } from "../../command/io";
-import { formatImageBuildCommands } from "../first/pin-images";
+import { formatImageBuildCommands } from "../first-deploy/pin-images";
 import type { PrerequisiteCheck } from "../preview/prerequisites";
 
 export function formatSummary(

@@ -11,7 +11,12 @@ import type { CommandIo } from "../../command/io";
 import { gvfxInvocation } from "../../command/invocation";
 import { checkPrerequisites } from "./prerequisites";
 import { readSynthesizedStacks } from "../../systems/terraform/manifest";
-import { renderPrerequisitesText, renderPreviewText, renderPreviewSummary, type TerminalTextOptions } from "./text";
+import {
+  renderPrerequisitesText,
+  renderPreviewText,
+  renderPreviewSummary,
+  type TerminalTextOptions,
+} from "./format-preview";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 
 const PREVIEW_PAGE_PATH = join("dist", "preview", "index.html");
@@ -24,22 +29,22 @@ const WIDTH = { least: 88, most: 120, unknown: 100 } as const;
 
 interface PreviewCommandDependencies extends CommandIo {
   /** Width and color of the output. @default detected from the terminal */
-  readonly look?: TerminalTextOptions;
+  readonly terminal?: TerminalTextOptions;
 }
 
 export function previewCommand(environment: () => Environment, io: PreviewCommandDependencies = {}): Command {
-  const { look = detectTerminalOptions(), write = (text) => void process.stdout.write(text) } = io;
+  const { terminal = detectTerminalOptions(), write = (text) => void process.stdout.write(text) } = io;
   return declareExitCodes(new Command("preview"), { onError: EXIT_CODE.failed })
     .description("summarize what would be deployed, and write the details as an HTML page")
     .option("--all", "also print the details, and missing prerequisites", false)
     .action(
       createCommandActionFactory(environment, { ...io, write })((task, { all }: { readonly all: boolean }) =>
-        runPreview(task, look, all),
+        runPreview(task, terminal, all),
       ),
     );
 }
 
-async function runPreview(task: CommandContext, look: TerminalTextOptions, all: boolean): Promise<void> {
+async function runPreview(task: CommandContext, terminal: TerminalTextOptions, all: boolean): Promise<void> {
   // An invalid environment throws here, before anything is written.
   const environment = task.env;
   // Check the installed programs concurrently with synthesis.
@@ -63,11 +68,11 @@ async function runPreview(task: CommandContext, look: TerminalTextOptions, all: 
   task.write(
     all
       ? [
-          renderPreviewText(model, look),
+          renderPreviewText(model, terminal),
           `With a topology diagram: ${PREVIEW_PAGE_PATH}\n`,
-          renderPrerequisitesText(report, look),
+          renderPrerequisitesText(report, terminal),
         ].join("\n")
-      : renderPreviewSummary(model, report, details, look),
+      : renderPreviewSummary(model, report, details, terminal),
   );
 }
 

@@ -9,7 +9,7 @@ import { isStateOfAny, type Backend } from "../../../constructs/state/initializa
 import { STACK_IDS } from "../../../contracts/stacks";
 import { isRecord, parseJson } from "../../command/json";
 import type { TerraformJson } from "../../systems/terraform/manifest";
-import { joinWithAnd } from "../preview/shared-text";
+import { joinWithAnd } from "../preview/descriptions";
 
 const manifestSchema = z.object({ stacks: z.record(z.string(), z.object({ synthesizedStackPath: z.string() })) });
 

@@ -50,9 +50,9 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
     .option("--of <stacks>", "only these stacks, comma-separated", STACK_IDS.join(","))
     .action(
       run(({ env: { name }, write }, before: string, after: string | undefined, { of }: { readonly of: string }) => {
-        const asked: readonly string[] = parseStackList(of);
+        const requestedStacks: readonly string[] = parseStackList(of);
         const changed = readChangedStacks(name, before, after).map(({ stack }) => stack);
-        write(JSON.stringify(changed.filter((stack) => asked.includes(stack))));
+        write(JSON.stringify(changed.filter((stack) => requestedStacks.includes(stack))));
       }),
     );
 

@@ -15,7 +15,7 @@ import type { PlannedAction, PlannedChange } from "../diff/plan";
 import { mapAddressesToConstructPaths } from "../diff/planner";
 import { describeImageChange, type ImageVersions } from "../diff/image-changes";
 import { formatValue } from "../diff/value-changes";
-import { joinWithAnd } from "../preview/shared-text";
+import { joinWithAnd } from "../preview/descriptions";
 import { describeArgumentChanges } from "../diff/argument-changes";
 import { omitCdktfMetadata, type ChangedStack } from "./changed-stacks";
 

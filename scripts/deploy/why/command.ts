@@ -30,11 +30,13 @@ export function explainFailedDeploymentCommand(environment: () => Environment, i
       run(async ({ env, connection, write }, jobs: readonly string[]) => {
         const endpoint = connection.nomad("reader");
         const nomad = new NomadApi(endpoint);
-        const asked: readonly string[] = jobs.length > 0 ? jobs : jobsOf(env);
+        const requestedJobs: readonly string[] = jobs.length > 0 ? jobs : jobsOf(env);
         const [deployments, deaths, allocations] = await Promise.all([
-          Promise.all(asked.map((job) => findFailedDeployment(nomad, job))),
+          Promise.all(requestedJobs.map((job) => findFailedDeployment(nomad, job))),
           Promise.all(
-            asked.map((job) => findDeadAllocations(nomad, job, env.nomad.adopt && env.nodes.map(({ name }) => name))),
+            requestedJobs.map((job) =>
+              findDeadAllocations(nomad, job, env.nomad.adopt && env.nodes.map(({ name }) => name)),
+            ),
           ),
           new NomadClient(endpoint).allocations(),
         ]);
@@ -43,12 +45,14 @@ export function explainFailedDeploymentCommand(environment: () => Environment, i
         for (const failure of failures) write(formatFailedDeployment(failure, createCommandHints(env).allocation));
         for (const death of dead) write(formatDeadAllocation(death, env.nomad.namespace));
         // Compare only the id's first segment, to include the runs of a periodic job (<job>/periodic-<time>).
-        const ofAsked = allocations.filter(({ jobId }) => asked.includes(jobId.split("/")[0]));
-        const runs = ofAsked.filter(({ status }) => ["pending", "running"].includes(status)).map(({ jobId }) => jobId);
-        const found = [...new Set([...asked, ...runs])].map((job) => findJobProblems(nomad, connection, job));
+        const ownAllocations = allocations.filter(({ jobId }) => requestedJobs.includes(jobId.split("/")[0]));
+        const runs = ownAllocations
+          .filter(({ status }) => ["pending", "running"].includes(status))
+          .map(({ jobId }) => jobId);
+        const found = [...new Set([...requestedJobs, ...runs])].map((job) => findJobProblems(nomad, connection, job));
         const problems = (await Promise.all(found)).flat();
         for (const problem of problems) write(await problem.describe());
-        for (const line of formatRecentOomKills(ofAsked, new Date())) write(line);
+        for (const line of formatRecentOomKills(ownAllocations, new Date())) write(line);
         if (failures.length + dead.length + problems.length > 0) return EXIT_CODE.failed;
         write("no task is failing, no job's latest deployment failed, and no system job is down");
         return EXIT_CODE.ok;

@@ -28,7 +28,7 @@ export async function connectApiLoad(connection: Connection): Promise<ProbeTarge
 export function createApiLoadTarget(node: string, url: string, token: string | undefined): ProbeTarget {
   return {
     label: `API reads of Convex by ${node}`,
-    async ask(signal) {
+    async send(signal) {
       const options = { side: "nomad", token, signal, responseTimeout: RESPONSE_TIMEOUT } as const;
       const { status, text } = await sendAppRequest(`${url}${CONVEX_ROUTE}`, options);
       if (status !== 200) throw new Error(`${CONVEX_ROUTE} answered ${status}`);

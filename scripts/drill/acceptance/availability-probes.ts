@@ -6,7 +6,7 @@ export interface ProbeTarget {
   /** Display name, such as "API by server-1". */
   readonly label: string;
   /** Sends one probe. @throws Error when it fails */
-  ask(signal: AbortSignal): Promise<void>;
+  send(signal: AbortSignal): Promise<void>;
 }
 
 interface ProbeSample {
@@ -29,7 +29,7 @@ export function catchErrorMessage(work: Promise<unknown>): Promise<string | unde
 
 /** Probes each target once, and describes those that fail. */
 export async function findFailingTargets(targets: readonly ProbeTarget[], signal: AbortSignal): Promise<string[]> {
-  const errors = await Promise.all(targets.map(({ ask }) => catchErrorMessage(ask(signal))));
+  const errors = await Promise.all(targets.map(({ send }) => catchErrorMessage(send(signal))));
   return targets.flatMap(({ label }, index) => (errors[index] === undefined ? [] : [`${label}: ${errors[index]}`]));
 }
 
@@ -48,11 +48,11 @@ export function startProbing(
   const stopped = new AbortController();
   const never = new AbortController().signal;
   const histories = targets.map(({ label }) => ({ label, samples: [] as ProbeSample[] }));
-  const probe = async ({ label, ask }: ProbeTarget, index: number): Promise<ProbeHistory> => {
+  const probe = async ({ label, send }: ProbeTarget, index: number): Promise<ProbeHistory> => {
     const { samples } = histories[index];
     while (!signal.aborted && !stopped.signal.aborted) {
       const at = now() - began;
-      const failure = await catchErrorMessage(ask(never));
+      const failure = await catchErrorMessage(send(never));
       samples.push({ at, tookMs: now() - began - at, failure });
       await wait(Math.max(0, everyMs - samples.at(-1)!.tookMs));
     }

@@ -19,7 +19,7 @@ const ARTEFACT_BYTES = 256 * 1_024;
 
 interface AcceptanceDrillDependencies extends AcceptanceDependencies {
   /** Creates the interface through which a drill acts on the cluster. @default connectDrillCluster */
-  readonly world?: (
+  readonly cluster?: (
     connection: Connection,
     signal: AbortSignal,
   ) => InferenceDrillCluster | Promise<InferenceDrillCluster>;
@@ -28,7 +28,7 @@ interface AcceptanceDrillDependencies extends AcceptanceDependencies {
 interface Drill {
   readonly name: string;
   readonly description: string;
-  run(world: InferenceDrillCluster, context: CommandContext, underClaim: UnderClaim): Promise<DrillOutcome>;
+  run(cluster: InferenceDrillCluster, context: CommandContext, underClaim: UnderClaim): Promise<DrillOutcome>;
 }
 
 type UnderClaim = <Result>(work: (signal: AbortSignal, held?: ActiveClaim) => Promise<Result>) => Promise<Result>;
@@ -37,23 +37,23 @@ const DRILLS: readonly Drill[] = [
   {
     name: "failover",
     description: "drain the app node without data, then the worker's node, and check that the app fails over",
-    run: (world, { say }, underClaim) => underClaim((signal) => runFailoverDrill(world, say, signal)),
+    run: (cluster, { say }, underClaim) => underClaim((signal) => runFailoverDrill(cluster, say, signal)),
   },
   {
     name: "data-plane",
     description:
       "restart Postgres, the object store and Convex under load, and check that no acknowledged write is lost",
-    run: (world, { say }, underClaim) =>
+    run: (cluster, { say }, underClaim) =>
       underClaim((signal, held) =>
-        runDataPlaneDrill(world, randomBytes(ARTEFACT_BYTES / 2).toString("hex"), say, signal, held),
+        runDataPlaneDrill(cluster, randomBytes(ARTEFACT_BYTES / 2).toString("hex"), say, signal, held),
       ),
   },
   {
     name: "inference",
     description:
       "lose an app node during inference and training (outside a lab, you cut its power): inference must continue, and no lost call be retried",
-    run: (world, { env, say, logError, signal }, underClaim) =>
-      runInferenceDrill(world, say, signal, {
+    run: (cluster, { env, say, logError, signal }, underClaim) =>
+      runInferenceDrill(cluster, say, signal, {
         underClaim,
         ...(!isDisposableEnvironment(env) && { instruct: logError }),
       }),
@@ -64,7 +64,7 @@ export function acceptanceDrillCommands(
   environment: () => Environment,
   io: AcceptanceDrillDependencies = {},
 ): Command[] {
-  const { world = connectDrillCluster } = io;
+  const { cluster = connectDrillCluster } = io;
   const perform = createAcceptanceActionFactory(environment, io);
   return DRILLS.map(({ name, description, run }) =>
     new Command(name)
@@ -80,7 +80,7 @@ export function acceptanceDrillCommands(
             const { env, connection, signal } = task;
             const inLab = `GVFX_ENV=lab npm run gvfx -- drill ${name}`;
             requireConfirmation(env, confirm, `disrupts parts of "${env.name}" while it serves users`, inLab);
-            const opened = await world(connection, signal);
+            const opened = await cluster(connection, signal);
             return run(opened, task, (work) => withClaim({ ...task, yes }, "drill", work));
           },
         ),

@@ -35,15 +35,15 @@ const UNREADABLE_FIX = `see why Convex does not answer (gvfx why ${JOBS.convex})
  * @param artefact stands in for a model: it is stored first, and read back after all restarts
  */
 export async function runDataPlaneDrill(
-  world: DrillCluster,
+  cluster: DrillCluster,
   artefact: string,
   say: (line: string) => void,
   signal: AbortSignal,
   held?: Pick<HeldClaim, "beginDowntime" | "endDowntime">,
 ): Promise<DrillOutcome> {
-  const { clock, files } = world;
-  const apiLoad = await world.apiLoad();
-  const failing = await findFailingTargets([...apiLoad, ...world.targets], signal);
+  const { clock, files } = cluster;
+  const apiLoad = await cluster.apiLoad();
+  const failing = await findFailingTargets([...apiLoad, ...cluster.targets], signal);
   if (failing.length > 0)
     return preconditionFailureOutcome(
       "the platform is healthy before the drill",
@@ -56,21 +56,21 @@ export async function runDataPlaneDrill(
   // Once store() returns, the write is acknowledged, and the file must remain readable from then on.
   const writer: ProbeTarget = {
     label: "writes",
-    async ask() {
+    async send() {
       const content = `acceptance ${(number += 1)} ${artefact.slice(0, 20)}`;
       stored.set(await files.store(content), content);
     },
   };
   const reader: ProbeTarget = {
     label: "reads of what was written",
-    async ask() {
+    async send() {
       const found = await files.fetch(model);
       if (found !== artefact) throw new Error(found === undefined ? "not found" : "different content");
     },
   };
   const began = clock.now();
   const elapsed = (): number => clock.now() - began;
-  const watch = startProbing([...apiLoad, reader, writer, ...world.targets], clock, signal);
+  const watch = startProbing([...apiLoad, reader, writer, ...cluster.targets], clock, signal);
   const checks: CheckResult[] = [];
   const faults: { from: number; to: number; kind: "fault"; what: string }[] = [];
   let apiOutcome = inconclusive(`${JOBS.convex} was not restarted`, "resolve the failure above, and run it again");
@@ -78,7 +78,7 @@ export async function runDataPlaneDrill(
     await clock.wait(STEADY_STATE_MS);
     for (const job of RESTARTED_JOBS) {
       signal.throwIfAborted();
-      const copy = (await world.healthyAllocations()).find((candidate) => candidate.job === job);
+      const copy = (await cluster.healthyAllocations()).find((candidate) => candidate.job === job);
       if (!copy) {
         checks.push({
           id: job,
@@ -90,13 +90,13 @@ export async function runDataPlaneDrill(
       say(`${job}: restarted on ${copy.node}`);
       await held?.beginDowntime(`restart ${job}`, Duration.ms(RESTART_TIMEOUT_MS + STEADY_STATE_MS));
       const from = elapsed();
-      await world.restartAllocation(copy.id);
+      await cluster.restartAllocation(copy.id);
       const restartedAt = elapsed();
       const outcome = await waitUntilNoProblems(
-        world,
+        cluster,
         signal,
         async () => [
-          ...((await world.healthyAllocations()).some((candidate) => candidate.job === job)
+          ...((await cluster.healthyAllocations()).some((candidate) => candidate.job === job)
             ? []
             : [`${job} does not run`]),
           ...describeUnsteadyTargets(watch.histories, restartedAt),
@@ -120,7 +120,7 @@ export async function runDataPlaneDrill(
     {
       id: "acknowledged",
       title: "nothing that was acknowledged is lost",
-      outcome: await verifyFiles(world, stored, say, signal),
+      outcome: await verifyFiles(cluster, stored, say, signal),
     },
     {
       id: "artefact",
@@ -132,7 +132,7 @@ export async function runDataPlaneDrill(
       ),
     },
   );
-  checks.push(...(await removeFiles(world, [model, ...stored.keys()], say)));
+  checks.push(...(await removeFiles(cluster, [model, ...stored.keys()], say)));
   const writes: AcceptanceMeasurement = { title: "writes acknowledged", value: stored.size, unit: "files" };
   return {
     checks,

@@ -49,13 +49,13 @@ export function preconditionFailureOutcome(title: string, detail: string, fix: s
  * @param signal aborts the drill; ineligible nodes are made eligible again
  */
 export async function runFailoverDrill(
-  world: DrillCluster,
+  cluster: DrillCluster,
   say: (line: string) => void,
   signal: AbortSignal,
 ): Promise<DrillOutcome> {
-  const { clock, appNodes, dataNode } = world;
+  const { clock, appNodes, dataNode } = cluster;
   const began = clock.now();
-  const before = await world.healthyAllocations();
+  const before = await cluster.healthyAllocations();
   const missing = MOVABLE_JOBS.filter((job) => before.filter((copy) => copy.job === job).length === 0);
   const together = MOVABLE_JOBS.filter((job) => {
     const nodes = before.filter((copy) => copy.job === job).map((copy) => copy.node);
@@ -64,8 +64,8 @@ export async function runFailoverDrill(
   const unmetPreconditions = [
     ...(together.length > 0 ? [`all replicas share one node: ${together.join(", ")}`] : []),
     ...(missing.length > 0 ? [`no running allocation of ${missing.join(", ")}`] : []),
-    ...((await world.workerNode()) === undefined ? ["nobody holds the worker's lease"] : []),
-    ...(await findFailingTargets(world.targets, signal)),
+    ...((await cluster.workerNode()) === undefined ? ["nobody holds the worker's lease"] : []),
+    ...(await findFailingTargets(cluster.targets, signal)),
   ];
   if (unmetPreconditions.length > 0)
     return preconditionFailureOutcome(
@@ -73,7 +73,7 @@ export async function runFailoverDrill(
       unmetPreconditions.join("; "),
       "resolve that first, or wait: a drill needs a healthy platform",
     );
-  const watch = startProbing(world.targets, clock, signal);
+  const watch = startProbing(cluster.targets, clock, signal);
   const checks: CheckResult[] = [];
   const faults: { from: number; to: number; kind: "fault"; what: string }[] = [];
   const gaps: { title: string; value: number | undefined }[] = [];
@@ -81,7 +81,7 @@ export async function runFailoverDrill(
     const spare = appNodes.find((node) => node !== dataNode)!;
     for (const id of ["drained", "worker-node"]) {
       signal.throwIfAborted();
-      const node = id === "drained" ? spare : await world.workerNode();
+      const node = id === "drained" ? spare : await cluster.workerNode();
       if (node === undefined) {
         const outcome = fail("nobody holds the worker's lease", "see why: gvfx lease status");
         checks.push({ id, title: "the worker's node is drained", outcome });
@@ -89,24 +89,24 @@ export async function runFailoverDrill(
       }
       const [from, since] = [clock.now() - began, clock.wall()];
       say(`${node}: drained`);
-      const outcome = await evacuateNode(world, node, say, signal);
+      const outcome = await evacuateNode(cluster, node, say, signal);
       checks.push({ id, title: `${node} is drained, and everything runs on the other node`, outcome });
-      await world.open(node);
+      await cluster.open(node);
       faults.push({ from, to: clock.now() - began, kind: "fault", what: `${node} drained` });
       checks.push({
         id: `${id}-back`,
         title: `after ${node} is eligible again, every job has as many replicas as before`,
         outcome: await waitUntilNoProblems(
-          world,
+          cluster,
           signal,
-          async () => describeMissingReplicas(before, await world.healthyAllocations()),
+          async () => describeMissingReplicas(before, await cluster.healthyAllocations()),
           CONVERGENCE_TIMEOUT_MS,
           say,
         ),
       });
       // Let the gateways discover the replacement replicas first, because the next round may stop them immediately.
       await clock.wait(GATEWAY_DISCOVERY_MS);
-      const gap = await world.longestIngestionGap(since);
+      const gap = await cluster.longestIngestionGap(since);
       gaps.push({
         title: `${node} drained: longest time without a write by the worker`,
         value: gap === undefined ? undefined : Math.round(gap),
@@ -118,7 +118,7 @@ export async function runFailoverDrill(
     // Make the nodes eligible again even after a failure: an ineligible node goes unnoticed until the other node is
     // lost.
     for (const node of appNodes)
-      await world
+      await cluster
         .open(node)
         .catch((error: unknown) =>
           say(
@@ -147,12 +147,13 @@ function judgeAvailability(watched: readonly ProbeHistory[]): CheckOutcome {
   const failed = watched.flatMap(({ label, samples }) =>
     samples.filter(({ failure }) => failure !== undefined).map(({ failure }) => `${label}: ${failure}`),
   );
-  const asked = watched.reduce((sum, { samples }) => sum + samples.length, 0);
-  if (asked === 0) return inconclusive("no request was sent", "check the gateways (gvfx smoke), and run it again");
+  const requestCount = watched.reduce((sum, { samples }) => sum + samples.length, 0);
+  if (requestCount === 0)
+    return inconclusive("no request was sent", "check the gateways (gvfx smoke), and run it again");
   return failed.length === 0
-    ? pass(`${asked} of ${asked} requests were answered`)
+    ? pass(`${requestCount} of ${requestCount} requests were answered`)
     : fail(
-        `${failed.length} of ${asked} requests failed, first ${failed[0]}; for ${Math.round(Math.max(...watched.map(measureLongestOutage)))} ms at most`,
+        `${failed.length} of ${requestCount} requests failed, first ${failed[0]}; for ${Math.round(Math.max(...watched.map(measureLongestOutage)))} ms at most`,
         "see the gateway and the drain of that service in docs/guides/lab.md",
       );
 }
@@ -170,29 +171,29 @@ function judgeIngestionGap(ms: number | undefined): CheckOutcome {
  * data node is not drained: it is marked ineligible, and the movable allocations are stopped in rounds.
  */
 async function evacuateNode(
-  world: DrillCluster,
+  cluster: DrillCluster,
   node: string,
   say: (line: string) => void,
   signal: AbortSignal,
 ): Promise<CheckOutcome> {
-  if (node !== world.dataNode) await world.drain(node);
+  if (node !== cluster.dataNode) await cluster.drain(node);
   else {
-    await world.close(node);
-    const unmoved = await migrateAllocations(world, node, say, signal);
+    await cluster.close(node);
+    const unmoved = await migrateAllocations(cluster, node, say, signal);
     if (unmoved) return unmoved;
   }
   return waitUntilNoProblems(
-    world,
+    cluster,
     signal,
     async () => {
-      const copies = await world.healthyAllocations();
+      const copies = await cluster.healthyAllocations();
       const left = copies
         .filter((copy) => copy.node === node && MOVABLE_JOBS.includes(copy.job))
         .map(({ job }) => `${job} is still on ${node}`);
       const absent = MOVABLE_JOBS.filter((job) => !copies.some((copy) => copy.job === job && copy.node !== node)).map(
         (job) => `${job} runs nowhere else`,
       );
-      const worker = await world.workerNode();
+      const worker = await cluster.workerNode();
       return [
         ...left,
         ...absent,
@@ -213,31 +214,31 @@ async function evacuateNode(
  * @returns the failed outcome, or undefined on success
  */
 async function migrateAllocations(
-  world: DrillCluster,
+  cluster: DrillCluster,
   node: string,
   say: (line: string) => void,
   signal: AbortSignal,
 ): Promise<CheckOutcome | undefined> {
   for (;;) {
     signal.throwIfAborted();
-    const before = await world.healthyAllocations();
+    const before = await cluster.healthyAllocations();
     const round = MOVABLE_JOBS.flatMap((job) => before.find((copy) => copy.job === job && copy.node === node) ?? []);
     if (round.length === 0) return undefined;
-    for (const { id } of round) await world.stopAllocation(id);
+    for (const { id } of round) await cluster.stopAllocation(id);
     const stopped = new Set(round.map(({ id }) => id));
     const outcome = await waitUntilNoProblems(
-      world,
+      cluster,
       signal,
       async () =>
         describeMissingReplicas(
           before,
-          (await world.healthyAllocations()).filter(({ id }) => !stopped.has(id)),
+          (await cluster.healthyAllocations()).filter(({ id }) => !stopped.has(id)),
         ),
       CONVERGENCE_TIMEOUT_MS,
       say,
     );
     if (outcome.verdict !== "pass") return outcome;
-    await world.clock.wait(GATEWAY_DISCOVERY_MS);
+    await cluster.clock.wait(GATEWAY_DISCOVERY_MS);
   }
 }
 

@@ -63,7 +63,7 @@ interface Training {
 }
 
 interface Run {
-  readonly world: InferenceDrillCluster;
+  readonly cluster: InferenceDrillCluster;
   readonly say: (line: string) => void;
   readonly signal: AbortSignal;
   readonly instruct: InferenceDrillOptions["instruct"];
@@ -73,18 +73,18 @@ interface Run {
 
 /** Runs the inference drill. The app node without the data dies, so requests use the data node's gateway. */
 export async function runInferenceDrill(
-  world: InferenceDrillCluster,
+  cluster: InferenceDrillCluster,
   say: (line: string) => void,
   signal: AbortSignal,
   { instruct, underClaim = (work) => work(signal) }: InferenceDrillOptions = {},
 ): Promise<DrillOutcome> {
-  const { appNodes, dataNode } = world;
-  const run: Run = { world, say, signal, instruct, lost: appNodes.find((node) => node !== dataNode)! };
-  const listReplicas = async () => (await world.healthyAllocations()).filter(({ job }) => job === JOBS.rlService);
+  const { appNodes, dataNode } = cluster;
+  const run: Run = { cluster, say, signal, instruct, lost: appNodes.find((node) => node !== dataNode)! };
+  const listReplicas = async () => (await cluster.healthyAllocations()).filter(({ job }) => job === JOBS.rlService);
   const before = await listReplicas();
   const callers = Array.from({ length: CALLERS }, (_, index) => ({
     label: `inference by ${dataNode}'s gateway, caller ${index + 1}`,
-    ask: () => world.infer(dataNode),
+    send: () => cluster.infer(dataNode),
   }));
   let watch: ReturnType<typeof startProbing> | undefined;
   try {
@@ -92,7 +92,7 @@ export async function runInferenceDrill(
       const steps = await prepareTraining({ ...run, signal: claimed }, before);
       if (typeof steps !== "number") return steps;
       return loseNode({ ...run, signal: claimed }, steps, () => {
-        watch = startProbing(callers, world.clock, signal, POLL_INTERVAL_MS);
+        watch = startProbing(callers, cluster.clock, signal, POLL_INTERVAL_MS);
       });
     });
     if (!watch) return loss;
@@ -125,8 +125,8 @@ export async function runInferenceDrill(
 
 /** Returns the number of steps that makes a training last long enough here, or why the drill cannot start. */
 async function prepareTraining(run: Run, before: readonly HealthyAllocation[]): Promise<number | DrillOutcome> {
-  const { world, signal, lost } = run;
-  const { clock, dataNode } = world;
+  const { cluster, signal, lost } = run;
+  const { clock, dataNode } = cluster;
   if (![lost, dataNode].every((name) => before.some(({ node }) => node === name)))
     return preconditionFailureOutcome(
       "a replica of the RL service on each app node",
@@ -135,7 +135,7 @@ async function prepareTraining(run: Run, before: readonly HealthyAllocation[]): 
         ? `see why one of its replicas is not running: gvfx why ${JOBS.rlService}`
         : `stop one of them, and Nomad places it on the other node: nomad alloc stop ${before[0].id}`,
     );
-  if (!(await world.answers(lost)))
+  if (!(await cluster.answers(lost)))
     return preconditionFailureOutcome(
       `the gateway on ${lost} responds`,
       "it does not, so the loss of its node could not be detected",
@@ -144,10 +144,10 @@ async function prepareTraining(run: Run, before: readonly HealthyAllocation[]): 
   const durations: number[] = [];
   const warmUp = async (): Promise<void> => {
     // A replica's first calls load libraries. With three of each kind, both replicas are warm, and one run is too.
-    for (let n = 0; n < 3; n++) await world.infer(dataNode);
+    for (let n = 0; n < 3; n++) await cluster.infer(dataNode);
     for (let n = 0; n < 3; n++) {
       const began = clock.now();
-      await world.train(dataNode, ROLLOUT_STEPS, signal);
+      await cluster.train(dataNode, ROLLOUT_STEPS, signal);
       durations.push(Math.max(1, clock.now() - began));
     }
   };
@@ -165,14 +165,14 @@ async function prepareTraining(run: Run, before: readonly HealthyAllocation[]): 
 
 /** Starts two trainings, has the node killed, judges the trainings, and brings the node back. */
 async function loseNode(run: Run, steps: number, startInference: () => void): Promise<DrillOutcome> {
-  const { world, say, instruct, lost } = run;
-  const { clock } = world;
+  const { cluster, say, instruct, lost } = run;
+  const { clock } = cluster;
   const finished = new AbortController();
   // The gateway picks the replica with fewer requests in flight, so two concurrent runs go to different replicas as
   // long as nothing else is requested.
   const trainings: Training[] = [{}, {}];
   for (const training of trainings) {
-    void world.train(world.dataNode, steps, finished.signal).then(
+    void cluster.train(cluster.dataNode, steps, finished.signal).then(
       () => (training.end = { at: clock.now() }),
       (error: unknown) => {
         const isOwnTimeout = error instanceof Unreachable && error.reason === "timeout";
@@ -190,7 +190,7 @@ async function loseNode(run: Run, steps: number, startInference: () => void): Pr
     run.signal.throwIfAborted();
     killing = instruct
       ? Promise.resolve(instruct(`Cut the power of ${lost} now, without a shutdown.`))
-      : world.kill(lost);
+      : cluster.kill(lost);
     const [lostAt] = await Promise.all([
       waitForLoss({ ...run, signal: AbortSignal.any([run.signal, finished.signal]) }),
       killing,
@@ -211,20 +211,20 @@ async function loseNode(run: Run, steps: number, startInference: () => void): Pr
   } finally {
     finished.abort();
     if (killing && instruct) instruct(`Power ${lost} on again.`);
-    else if (killing) await killing.finally(() => world.heal(lost));
+    else if (killing) await killing.finally(() => cluster.heal(lost));
   }
-  await waitFor(run, `${lost} to answer again`, BOOT_TIMEOUT_MS, () => world.answers(lost));
+  await waitFor(run, `${lost} to answer again`, BOOT_TIMEOUT_MS, () => cluster.answers(lost));
   return loss;
 }
 
 /** Returns when the last answered request was sent, which never understates the time since the loss. */
 async function waitForLoss(run: Run): Promise<number | undefined> {
-  const { world, lost } = run;
-  let answeredAt = world.clock.now();
+  const { cluster, lost } = run;
+  let answeredAt = cluster.clock.now();
   let misses = 0;
   const isLost = await waitFor(run, `${lost} to stop answering`, LOSS_TIMEOUT_MS, async () => {
-    const sentAt = world.clock.now();
-    if (await world.answers(lost)) [answeredAt, misses] = [sentAt, 0];
+    const sentAt = cluster.clock.now();
+    if (await cluster.answers(lost)) [answeredAt, misses] = [sentAt, 0];
     else misses += 1;
     return misses >= MISSES_UNTIL_LOST;
   });
@@ -304,11 +304,11 @@ async function waitForRecovery(
   before: readonly HealthyAllocation[],
   listReplicas: () => Promise<readonly HealthyAllocation[]>,
 ): Promise<CheckOutcome> {
-  const { world, lost } = run;
-  const began = world.clock.now();
+  const { cluster, lost } = run;
+  const began = cluster.clock.now();
   let problems: string[] = [];
   const isBack = await waitFor(run, `a healthy replica on ${lost}`, RECOVERY_TIMEOUT_MS, async () => {
-    problems = (await world.answers(lost))
+    problems = (await cluster.answers(lost))
       ? await listReplicas().then(
           (now) => findRecoveryProblems(before, now),
           (error: unknown) => [errorMessage(error)],
@@ -316,7 +316,7 @@ async function waitForRecovery(
       : [`${lost} does not answer`];
     return problems.length === 0;
   });
-  const took = `${toSeconds(world.clock.now() - began).toFixed(1)} s`;
+  const took = `${toSeconds(cluster.clock.now() - began).toFixed(1)} s`;
   return isBack ? pass(took) : fail(`after ${took}: ${problems.join("; ")}`, "see why: gvfx why");
 }
 
@@ -334,7 +334,7 @@ function findRecoveryProblems(before: readonly HealthyAllocation[], now: readonl
  * @param timeoutMs Infinity for requests, which have their own timeouts
  */
 async function waitFor(
-  { world: { clock }, say, signal }: Run,
+  { cluster: { clock }, say, signal }: Run,
   what: string,
   timeoutMs: number,
   holds: () => boolean | Promise<boolean>,

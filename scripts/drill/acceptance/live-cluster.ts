@@ -61,11 +61,11 @@ export function connectDrillCluster(connection: Connection, signal: AbortSignal)
     targets: [
       ...apiAddresses(connection, "nomad").map((url, index) => ({
         label: `API by ${env.nodes[index].name}`,
-        ask: () => requireHttpOk(`${url}/health`),
+        send: () => requireHttpOk(`${url}/health`),
       })),
       ...frontendAddresses(connection, "nomad").map((url, index) => ({
         label: `frontend by ${env.nodes[index].name}`,
-        ask: () => requireHttpOk(`${url}/`),
+        send: () => requireHttpOk(`${url}/`),
       })),
     ],
     apiLoad: () => connectApiLoad(connection),

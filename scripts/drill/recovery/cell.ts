@@ -80,7 +80,7 @@ const POLL_INTERVAL = Duration.seconds(1);
 export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: RecoveryLab): Promise<RecoveryResult> {
   const { fault, moment, lasts, atMost = lasts } = cell;
   const before = await waitUntilHealthy(scene, scene.now());
-  if (before.wellAt === undefined)
+  if (before.healthyAt === undefined)
     throw new Error(
       `the lab is unhealthy, so the drill would be inconclusive: ${before.problems.join("; ")}.\nFix: see what is wrong: npm run gvfx -- lab status`,
     );
@@ -143,7 +143,7 @@ export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: Rec
     ...(requests.sent > requests.failed ? [] : [`none of ${requests.sent} requests was answered`]),
     ...(noneMs < observedMs ? [] : ["no worker was seen"]),
   ];
-  if (after.wellAt !== undefined && unobserved.length > 0)
+  if (after.healthyAt !== undefined && unobserved.length > 0)
     throw new Error(
       `the drill is inconclusive, although the lab is healthy: ${unobserved.join(", and ")}.\n` +
         "Fix: check the API and the worker with npm run gvfx -- smoke, and run the drill again",
@@ -152,7 +152,7 @@ export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: Rec
     fault: fault.id,
     moment: moment.id,
     lastsSeconds: lasts.seconds + Math.round(extendedMs / 1_000),
-    wellAfterSeconds: after.wellAt === undefined ? null : Math.round((after.wellAt - backAt) / 1_000),
+    wellAfterSeconds: after.healthyAt === undefined ? null : Math.round((after.healthyAt - backAt) / 1_000),
     away: after.away,
     twoWorkersMs: twoMs,
     noWorkerMs: noneMs,
@@ -183,12 +183,12 @@ async function waitUntil(
   return now() - from;
 }
 
-/** Waits until the lab stays healthy. `wellAt` is when it became healthy, or undefined after a timeout. */
+/** Waits until the lab stays healthy. `healthyAt` is when it became healthy, or undefined after a timeout. */
 async function waitUntilHealthy(
-  { checkHealth: look, now, wait, say }: RecoveryLab,
+  { checkHealth, now, wait, say }: RecoveryLab,
   from: number,
 ): Promise<{
-  readonly wellAt: number | undefined;
+  readonly healthyAt: number | undefined;
   readonly away: Readonly<Record<string, number>>;
   readonly problems: readonly string[];
 }> {
@@ -197,18 +197,18 @@ async function waitUntilHealthy(
   let since: number | undefined;
   let problems: readonly string[] = [];
   while (now() - from <= RECOVERY_TIMEOUT.milliseconds) {
-    const seen = await look();
+    const seen = await checkHealth();
     const at = now();
     for (const job of seen.away) away[job] = Math.round((at - from) / 1_000);
     problems = seen.problems;
     since = problems.length === 0 ? (since ?? at) : undefined;
-    if (since !== undefined && at - since >= MIN_HEALTHY_TIME.milliseconds) return { wellAt: since, away, problems };
+    if (since !== undefined && at - since >= MIN_HEALTHY_TIME.milliseconds) return { healthyAt: since, away, problems };
     report(
       `waiting for a healthy lab, ${Math.round((at - from) / 1_000)} s: ${problems.join("; ") || "it must stay so"}`,
     );
     await wait(POLL_INTERVAL);
   }
-  return { wellAt: undefined, away, problems };
+  return { healthyAt: undefined, away, problems };
 }
 
 /**

@@ -3,7 +3,7 @@ import { nodeWithoutData, type Environment, type Lab } from "../../../environmen
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { createLabFaultInjector } from "../../lab/break/command";
-import type { FaultRecord } from "../../lab/break/ledger";
+import type { FaultRecord } from "../../lab/break/active-faults";
 import { startLoadTest } from "../../lab/load/generator";
 import { collectStatus } from "../../lab/status/collect";
 import { DockerClient } from "../../systems/docker";

@@ -87,8 +87,8 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
           const { env, connection, say, signal, now } = task;
           const file = baselineFile(env);
           const known = record ? undefined : readBaseline(file);
-          const asked = await workloads(connection, side);
-          const measured = await measureWorkloads(asked, DEFAULT_LOAD_TEST_SETTINGS, {
+          const selectedWorkloads = await workloads(connection, side);
+          const measured = await measureWorkloads(selectedWorkloads, DEFAULT_LOAD_TEST_SETTINGS, {
             now: () => performance.now(),
             signal,
             say,
@@ -108,7 +108,7 @@ export function acceptanceCommands(environment: () => Environment, io: Acceptanc
             say(`baseline: ${file}`);
           }
           return compareWithBaseline(
-            asked,
+            selectedWorkloads,
             measured,
             record ? own : known,
             env.cutover.perfAtMostRatio,

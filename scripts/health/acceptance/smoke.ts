@@ -108,7 +108,7 @@ export const LIVE_FEEDS = (Object.keys(FEEDS) as Feed[]).filter((feed) => feed !
 
 export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
   const { apis, frontends, rlServices, token, side } = options;
-  const ask = (url: string, given: string | undefined, signal: AbortSignal) => requestSide(side, url, given, signal);
+  const query = (url: string, given: string | undefined, signal: AbortSignal) => requestSide(side, url, given, signal);
   const each =
     (urls: readonly string[], judge: (url: string, signal: AbortSignal) => Promise<CheckOutcome>) =>
     async (signal: AbortSignal): Promise<CheckOutcome> =>
@@ -121,7 +121,7 @@ export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
       );
   const read = (path: string, shape: z.ZodType, found: (body: unknown) => string) =>
     each(apis, async (url, signal) =>
-      checkResponseSchema(await ask(`${url}${path}`, token, signal), path, shape, found),
+      checkResponseSchema(await query(`${url}${path}`, token, signal), path, shape, found),
     );
   return [
     ...(options.twoWorkers ? [singleWorkerCheck(options.twoWorkers, options)] : []),
@@ -164,7 +164,7 @@ export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
               checkAllUnauthorized(
                 await Promise.all(
                   PROTECTED_PATHS.map(
-                    async (path) => [path, (await ask(`${url}${path}`, undefined, signal)).status] as const,
+                    async (path) => [path, (await query(`${url}${path}`, undefined, signal)).status] as const,
                   ),
                 ),
               ),
@@ -176,7 +176,7 @@ export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
       title: "the RL service is healthy",
       run: each(rlServices, async (url, signal) =>
         checkResponseSchema(
-          await ask(`${url}/health`, undefined, signal),
+          await query(`${url}/health`, undefined, signal),
           "the RL service's /health",
           RESPONSE_SCHEMAS.health,
           () => "ok",
@@ -186,14 +186,14 @@ export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
     {
       id: "frontend",
       title: `${side}'s frontend shows a page`,
-      run: each(frontends, async (url, signal) => checkHtmlPage(await ask(`${url}/`, undefined, signal))),
+      run: each(frontends, async (url, signal) => checkHtmlPage(await query(`${url}/`, undefined, signal))),
     },
     {
       id: "frontend-api",
       title: "the frontend reaches the API",
       run: each(frontends, async (url, signal) =>
         checkResponseSchema(
-          await ask(`${url}${FRONTEND_PROXY_PREFIX}/ops/alerts`, undefined, signal),
+          await query(`${url}${FRONTEND_PROXY_PREFIX}/ops/alerts`, undefined, signal),
           `${FRONTEND_PROXY_PREFIX}/ops/alerts`,
           RESPONSE_SCHEMAS.alerts,
           rowCountFormatter("alert"),
@@ -213,12 +213,12 @@ export function smokeChecks(options: SmokeOptions): AcceptanceCheck[] {
   ];
 }
 
-function singleWorkerCheck(ask: () => Promise<string | undefined>, { commands }: SmokeOptions): AcceptanceCheck {
+function singleWorkerCheck(query: () => Promise<string | undefined>, { commands }: SmokeOptions): AcceptanceCheck {
   return {
     id: "one-worker",
     title: "no two workers run",
     async run() {
-      const found = await ask().catch((error: Error) => error);
+      const found = await query().catch((error: Error) => error);
       if (found instanceof Error)
         return inconclusive(found.message, `see which workers are running: ${commands.lease}`);
       return found === undefined
@@ -229,7 +229,7 @@ function singleWorkerCheck(ask: () => Promise<string | undefined>, { commands }:
 }
 
 function publicAddressCheck(
-  ask: NonNullable<SmokeOptions["publicAddress"]>,
+  query: NonNullable<SmokeOptions["publicAddress"]>,
   { commands }: SmokeOptions,
 ): AcceptanceCheck {
   const see = `check the worker's state: ${commands.lease}`;
@@ -237,7 +237,7 @@ function publicAddressCheck(
     id: "public-address",
     title: "the worker's address is on the exchange's allowlist",
     async run() {
-      const found = await ask().catch((error: Error) => error);
+      const found = await query().catch((error: Error) => error);
       if (found instanceof Error) return inconclusive(found.message, see);
       if (!found?.address)
         return inconclusive(found ? "the address is not reported" : "the worker has no allocation on Nomad", see);
@@ -409,13 +409,13 @@ async function checkNewRowsArrive(options: SmokeOptions, signal: AbortSignal): P
   const faults = (await options.exchangeFaults?.()) ?? [];
   const pair = streamed.find((one) => !findExchangeFault(faults, one)) ?? streamed[0] ?? options.pairs[0];
   // Both feeds are streamed. A polled one, such as trades, gets new rows only every minute or two.
-  const look = async (): Promise<number> =>
+  const readNewestRow = async (): Promise<number> =>
     Math.max(...(await readNewestRowTimes(options, pair, ["orderbook", "ticker"])).map((time) => time ?? 0));
-  const before = await look();
+  const before = await readNewestRow();
   let after = before;
   for (let read = 0; read < NEW_ROW_READS && after <= before; read++) {
     await options.wait(Duration.ms(Math.ceil(options.apart.milliseconds / NEW_ROW_READS)), signal);
-    after = await look();
+    after = await readNewestRow();
   }
   if (after > before) return pass(`${pair} has rows that are ${formatDuration(after - before)} newer`);
   return (await options.workerRuns())

@@ -15,7 +15,7 @@ import { EXIT_CODE } from "../../command/exit-codes";
 import type { Connection } from "../../systems/connection";
 import { NomadClient } from "../../systems/nomad/client";
 import { runScript } from "../../systems/ssh";
-import { runningTasks } from "../inside/tasks";
+import { runningTasks } from "../logs-and-exec/tasks";
 import { silenceCommand, type SilenceDependencies } from "./silence";
 
 interface AlertsDependencies extends SilenceDependencies {

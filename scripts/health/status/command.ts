@@ -13,7 +13,7 @@ import { NomadApi } from "../../systems/nomad/api";
 import { readNomadHistory, type NomadHistory } from "../../systems/nomad/history";
 import { formatRecentOomKills } from "../../systems/nomad/oom-kills";
 import { listEvents } from "../history/events";
-import { formatEventHistory } from "../history/text";
+import { formatEventHistory } from "../history/format-events";
 import { readAlertHistory } from "../history/alerts";
 import { formatClaimsSection } from "./claims";
 import { formatMarketDataSection } from "./market-data";
@@ -29,7 +29,7 @@ import {
   formatFreshnessAndExpiry,
   formatRecoverySection,
   formatHealthVerdict,
-} from "./text";
+} from "./format-status";
 import { formatAgentSection, formatTradingHalt } from "./trading";
 
 /** Pause between refreshes with `--watch`. Collecting the status takes one to two seconds. */
@@ -48,10 +48,10 @@ export interface StatusDependencies extends CommandIo {
 }
 
 export function statusCommand(environment: () => Environment, io: StatusDependencies = {}): Command {
-  const { terminal = process.stdout.isTTY, readStatus: look = collectPlatformStatus } = io;
+  const { terminal = process.stdout.isTTY, readStatus: readStatus = collectPlatformStatus } = io;
   const { readHistory: past = (connection: Connection) => readNomadHistory(new NomadApi(connection.nomad("reader"))) } =
     io;
-  const { readAlerts: alsoTold = readAlertHistory } = io;
+  const { readAlerts: readAlerts = readAlertHistory } = io;
   return new Command("status")
     .description(
       "check the platform's health (quorum, running commit, jobs, worker, agent, positions, trading halt, claims, open pages, feeds, market data, backups, disks, recovery kit, certificates) and print a fix for each problem",
@@ -87,7 +87,7 @@ Exit status: 0 when healthy (or with --since), 1 when unhealthy or a page is ope
             const since = new Date(now.getTime() - length.milliseconds);
             const [byNomad, others] = await Promise.all([
               past(connection),
-              alsoTold(connection, since.getTime(), now.getTime()),
+              readAlerts(connection, since.getTime(), now.getTime()),
             ]);
             const found = [...listEvents(byNomad, since.getTime(), now.getTime()), ...others.events].sort(
               (a, b) => a.at - b.at,
@@ -100,7 +100,7 @@ Exit status: 0 when healthy (or with --since), 1 when unhealthy or a page is ope
             return EXIT_CODE.ok;
           }
           for (;;) {
-            const status = await look(connection);
+            const status = await readStatus(connection);
             write(
               `${watch && terminal ? CLEAR_TERMINAL : ""}${json ? formatJson(status) : formatPlatformStatus(status)}`,
             );

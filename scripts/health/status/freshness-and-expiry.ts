@@ -62,12 +62,12 @@ export async function measureFeedAges(
 /**
  * Returns the expiry dates of the Nomad server certificates, and of the Nomad and Consul CAs.
  * @param servers Nomad's API on each node
- * @param authority Nomad's CA certificates, in PEM
+ * @param ca Nomad's CA certificates, in PEM
  */
 export async function readCertificateExpiries(
   env: Environment,
   servers: readonly { readonly node: string; readonly url: string }[],
-  authority: string | undefined,
+  ca: string | undefined,
 ): Promise<ExpiringItem[]> {
   const gvfx = gvfxInvocation(env.name);
   const { fallback } = env.lease;
@@ -80,7 +80,7 @@ export async function readCertificateExpiries(
         ? [certificateExpiry(nomadCertificateLabel(servers[n].node), end.value, renewalCommand(env))]
         : [],
     ),
-    ...caBundleExpiry("Nomad's CA certificate", authority ?? "", `${gvfx} rotate authority`),
+    ...caBundleExpiry("Nomad's CA certificate", ca ?? "", `${gvfx} rotate authority`),
     ...caBundleExpiry("Consul's CA certificate", consul, "docs/guides/secrets.md#rotate-the-ca-and-tokens"),
   ];
 }

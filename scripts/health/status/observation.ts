@@ -45,9 +45,9 @@ export async function observePlatform(sources: PlatformStatusClients): Promise<O
   return { nomad, consul, ...(vault && { vault }), gateways, lease, expected: sources.expected };
 }
 
-export async function tryQuery<T>(ask: () => Promise<T>): Promise<QueryResult<T>> {
+export async function tryQuery<T>(query: () => Promise<T>): Promise<QueryResult<T>> {
   try {
-    return { value: await ask() };
+    return { value: await query() };
   } catch (error) {
     if (error instanceof MissingCredential) return { error: error.message, unasked: true };
     return { error: error instanceof z.ZodError ? "unexpected response" : (error as Error).message };

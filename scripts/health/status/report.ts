@@ -4,7 +4,7 @@ import { JOBS } from "../../../contracts/services";
 import type { Duration } from "../../../contracts/units";
 import type { NomadAllocation, NomadJob, NomadNode, NomadServer } from "../../systems/nomad/client";
 import type { LeaseStatus } from "../../worker/assess";
-import { formatLeaseAlarm } from "../../worker/text";
+import { formatLeaseAlarm } from "../../worker/format-lease";
 import { formatDuration } from "../../command/format";
 
 /** A query's value, or the reason why it is unavailable. */
@@ -276,10 +276,10 @@ function consulProblems({ consul, expected }: ObservedPlatform, help: CommandHin
 
 function vaultProblems(
   { vault }: ObservedPlatform,
-  { vault: look, sealed, deploy, vaultName }: CommandHints,
+  { vault: vaultStatusCommand, sealed, deploy, vaultName }: CommandHints,
 ): StatusProblem[] {
   if (!vault) return [];
-  if ("error" in vault) return failedQueryProblems(vaultName, vault, look);
+  if ("error" in vault) return failedQueryProblems(vaultName, vault, vaultStatusCommand);
   if (!vault.value.initialized) return [{ what: `${vaultName} is not initialized`, help: deploy }];
   return vault.value.sealed ? [{ what: `${vaultName} is sealed`, help: sealed }] : [];
 }

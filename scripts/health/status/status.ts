@@ -1,7 +1,7 @@
 /** Collects everything that `gvfx status` reports about an environment. */
 import { ProblemError } from "../../../contracts/problem";
 import { JOBS } from "../../../contracts/services";
-import { authorityOf } from "../../../environments/files";
+import { readCaFile } from "../../../environments/files";
 import type { MarketDataReport } from "../../../contracts/market-data-report";
 import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
 import type { PageReport } from "../../../runtime/guardian/paging/silences";
@@ -169,7 +169,7 @@ async function requireAdminKey(connection: Connection): Promise<void> {
 }
 
 const nomadCaCertificate = (connection: Connection): string | undefined =>
-  openClientIfCredentialsSet(() => connection.nomad("reader"))?.transport?.ca ?? authorityOf(connection.env);
+  openClientIfCredentialsSet(() => connection.nomad("reader"))?.transport?.ca ?? readCaFile(connection.env);
 
 interface StatusQueryResults
   extends ObservedProcedureClaims, ObservedRelease, Pick<PlatformStatus, "silences" | "undeliveredAlerts"> {

@@ -27,7 +27,7 @@ import { gvfxInvocation } from "../../command/invocation";
 import type { CommandHints } from "../../systems/connection";
 import type { NomadClient } from "../../systems/nomad/client";
 import { type ObservedPlatform, type QueryResult, type StatusProblem } from "./report";
-import { formatQueryError } from "./text";
+import { formatQueryError } from "./format-status";
 
 export interface StorageStatus {
   readonly rehearsals: readonly RehearsalAssessment[];

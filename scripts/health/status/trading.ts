@@ -1,6 +1,6 @@
 /** Evaluates and formats a trading halt and the agent's runs for `gvfx status`. */
 import { judgeTradingHalt, type TradingHaltState } from "../../trading/state";
-import { formatHaltHeadline, listUnconfirmedHaltLayers } from "../../trading/text";
+import { formatHaltHeadline, listUnconfirmedHaltLayers } from "../../trading/format-halt";
 import type { StatusProblem } from "./report";
 import { describeAgentRun } from "../../../runtime/guardian/agent-runs";
 import type { AgentStatus } from "../../trading/agent";

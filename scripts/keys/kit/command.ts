@@ -58,7 +58,7 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
   const identityOption = (): Option =>
     new Option("--identity <file>", "the private key of a recipient, as age-keygen wrote it; - is standard input");
 
-  async function askPassphrase(question: string): Promise<string> {
+  async function promptForPassphrase(question: string): Promise<string> {
     if (variables[PASSPHRASE_VARIABLE]) return variables[PASSPHRASE_VARIABLE];
     if (given.prompt) return given.prompt(question);
     throw new UserError(`there is no terminal to prompt for the passphrase.\nFix: set ${PASSPHRASE_VARIABLE}`);
@@ -67,19 +67,19 @@ export function kitCommand(environment: () => Environment, io: KitDependencies =
   async function chooseEncryptionKey(recipients: readonly string[]): Promise<EncryptionKey> {
     await checkRecipients(recipients);
     if (recipients.length > 0) return { recipients };
-    const passphrase = await askPassphrase("Passphrase of the new kit:");
+    const passphrase = await promptForPassphrase("Passphrase of the new kit:");
     if (passphrase.trim().length < MIN_PASSPHRASE_LENGTH)
       throw new UserError(
         `the passphrase is shorter than ${MIN_PASSPHRASE_LENGTH} characters, and protects every secret.\nFix: use six random words, or --recipient`,
       );
-    if (passphrase !== (await askPassphrase("Repeat it:")))
+    if (passphrase !== (await promptForPassphrase("Repeat it:")))
       throw new UserError("the passphrases differ, so no kit was written.\nFix: repeat the command");
     return { passphrase };
   }
 
   async function openKit(file: string, { identity }: OpenFlags): Promise<RecoveryKit> {
     const archive = await decryptWithAge(file, readKitFile(file), async (byPassphrase) => {
-      if (byPassphrase) return { passphrase: await askPassphrase("Passphrase of the kit:") };
+      if (byPassphrase) return { passphrase: await promptForPassphrase("Passphrase of the kit:") };
       if (identity === undefined)
         throw new UserError(`${file} is encrypted to a recipient's key.\nFix: add --identity KEY_FILE`);
       const text = given.readText(identity);

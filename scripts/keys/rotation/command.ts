@@ -131,7 +131,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
                   : [],
               () =>
                 what.includes("management-token")
-                  ? planManagementTokenRotation({ ...options, world: management(connection, deployer) })
+                  ? planManagementTokenRotation({ ...options, bootstrapClient: management(connection, deployer) })
                   : [],
             ],
             interruptMessage: "interrupted between two steps; run the same command to resume",

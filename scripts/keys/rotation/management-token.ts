@@ -27,7 +27,7 @@ export interface AclBootstrapClient {
 interface ManagementTokenOptions {
   readonly deployer: TerraformDeployOperations;
   readonly file: KeyGenerationsFile;
-  readonly world: AclBootstrapClient;
+  readonly bootstrapClient: AclBootstrapClient;
   readonly say: (line: string) => void;
 }
 
@@ -37,7 +37,7 @@ const TOKEN_OUTPUT_NAME = "management-token";
 export async function planManagementTokenRotation({
   deployer,
   file,
-  world,
+  bootstrapClient,
   say,
 }: ManagementTokenOptions): Promise<ProcedureStepSequence> {
   await deployer.synthesize();
@@ -62,11 +62,11 @@ export async function planManagementTokenRotation({
   }
 
   async function bootstrap(): Promise<void> {
-    if (!(await world.isManagementToken(before))) return;
+    if (!(await bootstrapClient.isManagementToken(before))) return;
     // Remove any reset file that a killed run left. With it in place, querying the reset index would bootstrap the
     // ACLs.
-    await world.close();
-    await world.open(await world.resetIndex(), before);
+    await bootstrapClient.close();
+    await bootstrapClient.open(await bootstrapClient.resetIndex(), before);
     try {
       // Apply only the bootstrap secret and the ACL bootstrap resource: while the new secret is unknown, a full plan
       // would query Nomad without a token.
@@ -74,7 +74,7 @@ export async function planManagementTokenRotation({
         targets: [...currentSecretAddresses(deployer), ...deployer.addresses("foundation", /\/acl\/bootstrap$/)],
       });
     } finally {
-      await world.close();
+      await bootstrapClient.close();
     }
     say("Nomad accepts the new management token");
   }
@@ -82,8 +82,8 @@ export async function planManagementTokenRotation({
   async function revokeOld(): Promise<void> {
     await deployer.apply("foundation");
     const after = (await deployer.outputs("foundation"))[TOKEN_OUTPUT_NAME];
-    const removed = await world.deleteOtherTokens(after);
-    if (after !== before && (await world.isManagementToken(before)))
+    const removed = await bootstrapClient.deleteOtherTokens(after);
+    if (after !== before && (await bootstrapClient.isManagementToken(before)))
       throw new Error(
         "the new management token works, but so does the old one, which the platform did not create: delete it manually (nomad acl token list; nomad acl token delete ACCESSOR)",
       );

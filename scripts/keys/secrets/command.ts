@@ -14,7 +14,7 @@ import { createJobRestarter } from "./restarter";
 import type { JobRestarter } from "./rotate";
 import { addRestartCommand, addRotateCommand } from "./rotate-command";
 import { readSecretPaths, computeSecretsState, type SecretStoreState } from "./state";
-import { secretsExitCode, formatSecretsState } from "./text";
+import { secretsExitCode, formatSecretsState } from "./format-missing";
 import { findUndeclaredSecrets, formatUndeclaredSecrets, type UndeclaredSecrets } from "./undeclared";
 
 export interface SecretsDependencies extends Omit<CommandIo, "readFile">, ValueSourceDependencies {

@@ -37,7 +37,7 @@ interface FillSecretsResult {
 export async function fillMissingSecrets(
   env: Environment,
   store: SecretStore,
-  ask: MissingSecretSupplier,
+  supply: MissingSecretSupplier,
 ): Promise<FillSecretsResult> {
   const paths = await readSecretPaths(store, env);
   const state = computeSecretsState(env, paths);
@@ -53,7 +53,8 @@ export async function fillMissingSecrets(
   for (const { secret, required } of absent) {
     if (secret.origin === "derived") continue;
     const value =
-      (await ask(secret, required)) ?? (secret.origin === "generated" ? generateSecretValue(secret.field) : undefined);
+      (await supply(secret, required)) ??
+      (secret.origin === "generated" ? generateSecretValue(secret.field) : undefined);
     if (value !== undefined) add(secret, prepareSecretValue(secret.field, value));
   }
   for (const { secret, required } of absent) {

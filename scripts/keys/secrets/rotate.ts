@@ -197,7 +197,7 @@ function jobsReadingSecrets(env: Environment, secrets: readonly Secret[]): reado
 async function requireHealthy(jobs: readonly JobName[], restarter: JobRestarter): Promise<void> {
   const unhealthy: string[] = [];
   for (const job of jobs.filter((one) => !isPeriodic(one)))
-    if (!(await restarter.listReplicas(job)).every(({ healthy: well }) => well)) unhealthy.push(job);
+    if (!(await restarter.listReplicas(job)).every(({ healthy }) => healthy)) unhealthy.push(job);
   for (const job of jobs.filter(isPeriodic))
     if (await restarter.isRunInProgress(job))
       throw new Error(

@@ -15,7 +15,7 @@ import {
   type FaultAction,
   type NomadJobOperations,
 } from "./fault-injector";
-import { describeFaultRecord } from "./ledger";
+import { describeFaultRecord } from "./active-faults";
 import { CONSUL_SERVERS_TARGET, NOMAD_SERVERS_TARGET } from "./targets";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
@@ -122,7 +122,7 @@ export function registerHealCommand(
       run(async ({ env, write }, names: string[]) => {
         const faults = breaker(env, requireLab(env));
         const healed = await faults.heal(names.length > 0 ? { names } : {}, write);
-        const left = faults.ledger.read();
+        const left = faults.activeFaults.read();
         if (healed.length === 0)
           write(`nothing ${names.length > 0 ? `of ${names.join(", ")} ` : ""}is recorded as broken`);
         for (const entry of left) write(`still broken: ${describeFaultRecord(entry)}`);

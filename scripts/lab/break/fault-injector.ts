@@ -1,9 +1,9 @@
-/** Injects faults into the lab and reverts them. Active faults are recorded in the fault ledger. */
+/** Injects faults into the lab and reverts them. Active faults are recorded on disk. */
 import { Duration } from "../../../contracts/units";
 import { filterNomadServers, type LabMachineDefinition } from "../../systems/lab/machines";
 import type { ContainerNetwork } from "../../systems/docker";
 import type { NomadAllocation } from "../../systems/nomad/client";
-import { runningTasks, type RunningTask } from "../../health/inside/tasks";
+import { runningTasks, type RunningTask } from "../../health/logs-and-exec/tasks";
 import { groupBy } from "../../command/collections";
 import { retry } from "../../../runtime/shared/retry";
 import {
@@ -13,7 +13,7 @@ import {
   CHAIN_BY_FAULT,
   HEALED_MESSAGES,
 } from "./fault-tables";
-import { PERSISTENT_FAULTS, FaultLedger, isSameFault, type FaultRecord, type PersistentFault } from "./ledger";
+import { PERSISTENT_FAULTS, ActiveFaults, isSameFault, type FaultRecord, type PersistentFault } from "./active-faults";
 import { isMembershipFault, MEMBERSHIP_FAULT_SCRIPTS, type MembershipFault } from "./tailnet-membership";
 import { NetworkNamespaceRunner, type NetworkNamespaceRunnerProps } from "./namespaces";
 import {
@@ -63,7 +63,7 @@ interface FaultInjectorProps extends NetworkNamespaceRunnerProps {
    */
   readonly operator?: { readonly tailnet: string; readonly container: string };
   /** Record of the active faults. @default .gvfx/lab/broken.json */
-  readonly ledger?: FaultLedger;
+  readonly activeFaults?: ActiveFaults;
 }
 
 interface FaultInjectionOptions {
@@ -82,7 +82,7 @@ export const DEFAULT_PACKET_DELAY = Duration.ms(200);
 const FREEZE_ATTEMPTS = 4;
 const FREEZE_RETRY_INTERVAL = Duration.ms(500);
 
-/** A planned fault injection. A fault that lasts until it is reverted also has an entry for the fault ledger. */
+/** A planned fault injection. A fault that lasts until it is reverted also has an entry for the list of active faults. */
 interface Injection {
   readonly title: string;
   readonly record?: FaultRecord;
@@ -90,17 +90,17 @@ interface Injection {
 }
 
 export class FaultInjector {
-  readonly ledger: FaultLedger;
+  readonly activeFaults: ActiveFaults;
   private readonly namespaces: NetworkNamespaceRunner;
 
   constructor(private readonly props: FaultInjectorProps) {
     this.namespaces = new NetworkNamespaceRunner(props);
-    this.ledger = props.ledger ?? new FaultLedger();
+    this.activeFaults = props.activeFaults ?? new ActiveFaults();
   }
 
   /**
    * Injects a fault into the named targets, skipping those that already have it.
-   * @returns the new fault ledger entries, so that the caller can revert exactly these faults
+   * @returns the new active faults, so that the caller can revert exactly these faults
    * @throws Error when a name is unknown or does not support the action (nothing is injected then), or Docker fails
    */
   async break(
@@ -124,7 +124,7 @@ export class FaultInjector {
         ),
       )
     ).flat();
-    const before = this.ledger.read();
+    const before = this.activeFaults.read();
     const holding = await Promise.all(
       injections.map(
         async ({ record }) =>
@@ -133,14 +133,14 @@ export class FaultInjector {
     );
     const fresh = injections.filter((_, index) => !holding[index]);
     for (const { title } of injections.filter((_, index) => holding[index])) report(`${title}: already in effect`);
-    await this.ledger.add(fresh.flatMap(({ record }) => record ?? []));
+    await this.activeFaults.add(fresh.flatMap(({ record }) => record ?? []));
     // Inject concurrently, because servers that stop one after another are a different failure from a simultaneous
     // outage.
     const results = await Promise.allSettled(fresh.map(async ({ act, title }) => (await act(), report(title))));
     const failed = results.flatMap((result, index) =>
       result.status === "rejected" ? [{ injection: fresh[index], error: result.reason as Error }] : [],
     );
-    for (const { injection } of failed) if (injection.record) await this.ledger.remove(injection.record);
+    for (const { injection } of failed) if (injection.record) await this.activeFaults.remove(injection.record);
     if (failed.length > 0)
       throw new Error(
         failed.map(({ injection, error }) => `${injection.title} did not work: ${error.message}`).join("\n") +
@@ -159,7 +159,7 @@ export class FaultInjector {
     const { names, entries } = which;
     const known =
       names && new Set([...names, ...resolveFaultTargets(names, this.props.machines).map(({ name }) => name)]);
-    const chosen = this.ledger
+    const chosen = this.activeFaults
       .read()
       .filter((entry) =>
         entries
@@ -177,7 +177,7 @@ export class FaultInjector {
           (a, b) => PERSISTENT_FAULTS.indexOf(a.fault) - PERSISTENT_FAULTS.indexOf(b.fault),
         )) {
           await this.undo(entry);
-          await this.ledger.remove(entry);
+          await this.activeFaults.remove(entry);
           report(`${entry.name}: ${HEALED_MESSAGES[entry.fault]}`);
         }
       }),

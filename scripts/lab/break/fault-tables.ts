@@ -1,5 +1,5 @@
 /** Maps each fault to its systemd units, iptables chain and messages. */
-import { type PersistentFault } from "./ledger";
+import { type PersistentFault } from "./active-faults";
 import {
   CLUSTER_BLOCK_IPTABLES_CHAINS,
   MAX_PACKET_BYTES,

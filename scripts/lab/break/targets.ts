@@ -1,7 +1,7 @@
 /** Resolves command-line names to fault targets: a machine, a group of machines, the Nomad quorum, or a job. */
 import { JOBS, type JobName } from "../../../contracts/services";
 import type { LabMachineDefinition } from "../../systems/lab/machines";
-import { resolveJobName } from "../../health/inside/tasks";
+import { resolveJobName } from "../../health/logs-and-exec/tasks";
 
 export type FaultTarget =
   | { readonly kind: "machine"; readonly name: string; readonly machine: LabMachineDefinition }

@@ -10,7 +10,7 @@ import { startLoadTest } from "../load/generator";
 import { listLabMachines, findPublishedPortAddress } from "../../systems/lab/machines";
 import { createLabClients } from "../../systems/lab/clients";
 import { collectStatus } from "../status/collect";
-import { runningTasks } from "../../health/inside/tasks";
+import { runningTasks } from "../../health/logs-and-exec/tasks";
 import type { OutageTarget, OutageTestOperations, TaskContainer } from "./outage";
 import { findLastTemplateRetryTime } from "./template-retries";
 

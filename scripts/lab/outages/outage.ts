@@ -42,7 +42,7 @@ export interface OutageResult {
   readonly requests: { readonly sent: number; readonly failed: number };
   readonly firstFailures: LoadTestResult["firstFailures"];
   /** Seconds from the end of the outage until the lab was healthy; undefined if it did not recover in time. */
-  readonly secondsUntilWell: number | undefined;
+  readonly secondsUntilHealthy: number | undefined;
   /** Problems that remained when the recovery timeout expired. */
   readonly problems: readonly string[];
 }
@@ -101,7 +101,7 @@ export async function runOutageTest(
     }
   };
 
-  let wellAt: number | undefined;
+  let healthyAt: number | undefined;
   let problems: readonly string[] = [];
   let healedAt = began;
   try {
@@ -117,7 +117,7 @@ export async function runOutageTest(
       healedAt = now();
       write(`${outage}: back after ${((healedAt - began) / 1_000).toFixed(0)} s`);
     }
-    ({ wellAt, problems } = await waitUntilRecovered(healedAt, sources, signal));
+    ({ healthyAt, problems } = await waitUntilRecovered(healedAt, sources, signal));
     await sample();
   } finally {
     stop.abort();
@@ -133,7 +133,7 @@ export async function runOutageTest(
       failed: loads.reduce((sum, { failed }) => sum + failed, 0),
     },
     firstFailures: loads.flatMap(({ firstFailures }) => firstFailures),
-    secondsUntilWell: wellAt === undefined ? undefined : Math.max(0, wellAt - healedAt) / 1_000,
+    secondsUntilHealthy: healthyAt === undefined ? undefined : Math.max(0, healthyAt - healedAt) / 1_000,
     problems,
   };
 }
@@ -146,7 +146,7 @@ async function waitUntilRecovered(
   healedAt: number,
   { status, lastTemplateRetry, now, wait, write }: OutageTestOperations,
   signal?: AbortSignal,
-): Promise<{ wellAt: number | undefined; problems: readonly string[] }> {
+): Promise<{ healthyAt: number | undefined; problems: readonly string[] }> {
   let since: number | undefined;
   let problems: readonly string[] = [];
   while (!signal?.aborted) {
@@ -157,18 +157,18 @@ async function waitUntilRecovered(
     else since ??= at;
     const rendered = retry === undefined || at > retry + TEMPLATE_RETRY_DURATION.milliseconds;
     if (since !== undefined && rendered && at - since >= MIN_HEALTHY_TIME.milliseconds)
-      return { wellAt: Math.max(since, retry ?? 0), problems: [] };
+      return { healthyAt: Math.max(since, retry ?? 0), problems: [] };
     if (problems.length === 0 && !rendered) problems = ["templates still wait for another attempt"];
     if (at - healedAt > RECOVERY_TIMEOUT.plus(MIN_HEALTHY_TIME).milliseconds) break;
     await wait(Duration.seconds(1), signal);
   }
   write(`unhealthy: ${problems.join("; ") || "interrupted"}`);
-  return { wellAt: undefined, problems };
+  return { healthyAt: undefined, problems };
 }
 
 /** Whether no task restarted and the lab recovered in time. Failed requests are reported, but do not fail the test. */
-export function hasOutageTestPassed({ restarted, secondsUntilWell }: OutageResult): boolean {
-  return restarted.length === 0 && secondsUntilWell !== undefined && secondsUntilWell <= RECOVERY_TIMEOUT.seconds;
+export function hasOutageTestPassed({ restarted, secondsUntilHealthy }: OutageResult): boolean {
+  return restarted.length === 0 && secondsUntilHealthy !== undefined && secondsUntilHealthy <= RECOVERY_TIMEOUT.seconds;
 }
 
 /** Formats the outage results as a Markdown table, for docs/guides/lab.md. */
@@ -177,10 +177,10 @@ export function formatOutageTable(results: readonly OutageResult[]): string {
     "| down | minutes | tasks restarted | failed requests | seconds until healthy |",
     "|---|---|---|---|---|",
     ...results.map(
-      ({ outage, minutes, tasks, restarted, requests, secondsUntilWell }) =>
+      ({ outage, minutes, tasks, restarted, requests, secondsUntilHealthy }) =>
         `| ${outage} | ${minutes.toFixed(1)} | ${restarted.length} of ${tasks} | ` +
         `${requests.failed} of ${requests.sent} | ` +
-        `${secondsUntilWell === undefined ? "not within 180" : secondsUntilWell.toFixed(0)} |`,
+        `${secondsUntilHealthy === undefined ? "not within 180" : secondsUntilHealthy.toFixed(0)} |`,
     ),
   ].join("\n");
 }

@@ -7,7 +7,7 @@ import { observePlatform } from "../../health/status/observation";
 import type { ObservedPlatform } from "../../health/status/report";
 import { DockerClient, type ContainerState } from "../../systems/docker";
 import { readStackOutputs } from "../../systems/lab/credentials";
-import { FaultLedger } from "../break/ledger";
+import { ActiveFaults } from "../break/active-faults";
 import { listLabMachines, type LabMachineDefinition } from "../../systems/lab/machines";
 import { deriveLabStatus, type LabStatus, type MachineStatus } from "./report";
 
@@ -15,7 +15,7 @@ interface LabStatusCollectorDependencies {
   /** Docker client. @default the local Docker daemon */
   readonly engine?: DockerClient;
   /** Record of the injected faults. @default .gvfx/lab/broken.json */
-  readonly ledger?: FaultLedger;
+  readonly activeFaults?: ActiveFaults;
 }
 
 /**
@@ -25,7 +25,7 @@ interface LabStatusCollectorDependencies {
 export async function collectStatus(
   env: Environment,
   lab: Lab,
-  { engine = new DockerClient(), ledger = new FaultLedger() }: LabStatusCollectorDependencies = {},
+  { engine = new DockerClient(), activeFaults = new ActiveFaults() }: LabStatusCollectorDependencies = {},
 ): Promise<LabStatus> {
   const isUp = readStackOutputs(env, "lab") !== undefined;
   const machines = listLabMachines(env, lab);
@@ -44,7 +44,7 @@ export async function collectStatus(
           containers.find(({ name }) => name === machine.container),
         ),
       ),
-      broken: ledger.read(),
+      broken: activeFaults.read(),
     });
   // Drills poll an unhealthy lab, and the checks' processes would slow its recovery without changing the verdict.
   const status = derive(states);

@@ -9,7 +9,7 @@ import { findClaimProblems, readClaims, type ObservedProcedureClaims } from "../
 import { connect, createCommandHints, requireLab } from "../../systems/connect";
 import { collectStatus } from "./collect";
 import { isLabHealthy, type LabStatus } from "./report";
-import { formatLabStatus } from "./text";
+import { formatLabStatus } from "./format-status";
 
 export interface StatusDependencies extends CommandIo {
   /** Collects the status. @default queries Docker, Consul, OpenBao and Nomad */

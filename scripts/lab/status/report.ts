@@ -7,7 +7,7 @@ import {
   type StatusProblem,
 } from "../../health/status/report";
 import { createLabCommandHints } from "../../systems/lab/hints";
-import { describeFaultRecord, type FaultRecord } from "../break/ledger";
+import { describeFaultRecord, type FaultRecord } from "../break/active-faults";
 
 export interface MachineStatus {
   readonly name: string;

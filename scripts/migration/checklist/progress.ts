@@ -7,7 +7,7 @@ import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import { parseJson } from "../../command/json";
-import { firstDeployMarkerPath } from "../../deploy/first/progress";
+import { firstDeployMarkerPath } from "../../deploy/first-deploy/progress";
 import { perfBaselinePath } from "../../health/acceptance/perf";
 import { hasKitRecord } from "../../keys/kit/status";
 import type { Connection } from "../../systems/connection";

@@ -13,12 +13,7 @@ import { describeUnfinishedClaims, type HeldClaim } from "../../procedure/claims
 import { isDisposableEnvironment } from "../../systems/connect";
 import { listCutoverWarnings } from "../checklist/progress";
 import type { Connection } from "../../systems/connection";
-import {
-  openCutoverLedger,
-  createCutoverClients,
-  readDataMoveVerdict,
-  type CutoverClientsOptions,
-} from "./cutover-world";
+import { openCutoverLedger, createCutoverClients, readDataMoveVerdict, type CutoverClientsOptions } from "./connect";
 import { cutoverPlanSchema, hashJson, type CutoverDirection, type CutoverPlan } from "./ledger-entry";
 import { runCutover, type CutoverRunResult } from "./procedure";
 import type { CutoverLedger } from "./ledger";
@@ -35,7 +30,7 @@ import {
 import { cutoverSettings, type CutoverSettings } from "./settings";
 import { cutoverSteps } from "./steps/all";
 import { cutoverStatus, formatCutoverResult, formatPlan, formatStatus } from "./format";
-import type { CutoverClients } from "./world";
+import type { CutoverClients } from "./clients";
 
 interface CutoverDependencies extends CommandIo {
   /**
@@ -58,7 +53,7 @@ interface CutoverSession {
   listOtherProcedures(): Promise<readonly string[]>;
   /** Releases a finished cutover's claim (its lock in Consul), in case its process was killed before releasing it. */
   endClaim(): Promise<void>;
-  world(): CutoverClients;
+  clients(): CutoverClients;
 }
 
 /** Timeout for checking which worker runs. A machine that has not responded by then is reported as not checked. */
@@ -92,12 +87,12 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
    * already aborted after an interrupt.
    */
   const now = ({ connection }: CommandContext): Promise<string> => {
-    const { settings, world } = open(connection, {
+    const { settings, clients } = open(connection, {
       say: () => undefined,
       signal: AbortSignal.timeout(CHECK_TIMEOUT_MS),
     });
     return Promise.resolve()
-      .then(() => readWorkerAndTrafficState(world()))
+      .then(() => readWorkerAndTrafficState(clients()))
       .then(
         (seen) => formatWorkerAndTrafficState(seen, settings),
         (error: Error) => `Could not check which worker runs (${error.message}): ${settings.commands.lease}`,
@@ -106,7 +101,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
 
   const createPlan = async (
     { env, now }: CommandContext,
-    { ledger, settings, dataMoveVerdict: dataMove, world }: CutoverSession,
+    { ledger, settings, dataMoveVerdict: dataMove, clients }: CutoverSession,
     direction: CutoverDirection,
     data = false,
   ): Promise<PlanResult> => {
@@ -125,7 +120,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     };
     const byLedger = planCutover(inputs);
     if (!("problems" in byLedger && byLedger.atItsEnd)) return byLedger;
-    return planCutover({ ...inputs, reverted: await isCutoverReverted(world(), direction) });
+    return planCutover({ ...inputs, reverted: await isCutoverReverted(clients(), direction) });
   };
 
   const runPlan = async (
@@ -148,15 +143,15 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
     }
     const { all } = cutoverSteps(settings);
     warnBeforeCutover(task, direction);
-    const world = session.world();
+    const clients = session.clients();
     logError(formatPlan(plan, all));
     const execution = await runCutover({
       plan: plan.plan,
       ledger,
-      world,
+      clients,
       steps: all,
       claim: () => session.claim(direction),
-      triggers: () => world.triggers(),
+      triggers: () => clients.triggers(),
       accept,
       say: logError,
       signal,
@@ -247,7 +242,7 @@ export function cutoverCommand(environment: () => Environment, io: CutoverDepend
         const isOpen = state === "stopped" || state === "open" || others.length > 0;
         const liveState = isOpen
           ? await now(task)
-          : direction && (await warnIfCutoverReverted(session.world, direction, settings));
+          : direction && (await warnIfCutoverReverted(session.clients, direction, settings));
         task.printResult({ environment: name, ...status, others, now: liveState }, () =>
           [formatStatus(name, status), ...others, ...(liveState ? [liveState] : [])].join("\n"),
         );
@@ -277,7 +272,7 @@ function openCutover(connection: Connection, access: CutoverClientsOptions): Cut
         CUTOVER_CLAIM_ID,
       ]),
     endClaim: () => openProcedureClaims(connection).end(CUTOVER_CLAIM_ID),
-    world: () => createCutoverClients(connection, access),
+    clients: () => createCutoverClients(connection, access),
   };
 }
 

@@ -6,7 +6,7 @@ import { replayLedger } from "./state";
 import type { CutoverSettings } from "./settings";
 import type { CutoverStepDefinition } from "./step";
 import type { CutoverSteps } from "./steps/all";
-import type { CutoverClients } from "./world";
+import type { CutoverClients } from "./clients";
 
 type SuccessfulPlanResult = Extract<PlanResult, { plan: CutoverPlan }>;
 type CutoverStep = CutoverStepDefinition<CutoverClients>;

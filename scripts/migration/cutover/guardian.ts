@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { fail, inconclusive, type CheckOutcome } from "../../command/outcome";
 import type { Duration } from "../../../contracts/units";
-import type { GuardianStatus } from "./world";
+import type { GuardianStatus } from "./clients";
 
 /**
  * A guardian entry, as written by runtime/guardian/ledger.ts. A summary also has one "<verdict>: <reason>" item per

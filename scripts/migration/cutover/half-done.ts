@@ -1,7 +1,7 @@
 /** Determines from the ledger whether a cutover has left the system partly on legacy and partly on Nomad. */
 import type { Claim } from "../../procedure/claims";
 import type { Connection } from "../../systems/connection";
-import { openCutoverLedger } from "./cutover-world";
+import { openCutoverLedger } from "./connect";
 import type { CutoverDirection, LedgerEntry } from "./ledger-entry";
 import { cutoverSettings } from "./settings";
 import { replayLedger } from "./state";

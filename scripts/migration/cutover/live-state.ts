@@ -4,7 +4,7 @@
  */
 import type { CutoverDirection } from "./ledger-entry";
 import type { CutoverSettings } from "./settings";
-import type { CutoverClients } from "./world";
+import type { CutoverClients } from "./clients";
 
 interface WorkerAndTrafficState {
   /** One description per running worker: whether it is legacy's or Nomad's, and where it runs. */
@@ -15,9 +15,9 @@ interface WorkerAndTrafficState {
 }
 
 export async function readWorkerAndTrafficState(
-  world: Pick<CutoverClients, "workers" | "switches">,
+  clients: Pick<CutoverClients, "workers" | "switches">,
 ): Promise<WorkerAndTrafficState> {
-  const [{ seen, hidden }, { traffic }] = await Promise.all([world.workers(), world.switches()]);
+  const [{ seen, hidden }, { traffic }] = await Promise.all([clients.workers(), clients.switches()]);
   return { workers: seen.map(({ side, where }) => `${side}'s (${where})`), uninspected: hidden, traffic };
 }
 
@@ -40,10 +40,10 @@ export function formatWorkerAndTrafficState(
  * Consul, because `gvfx lease give` and the guardian change the switches without writing to the cutover's ledger.
  */
 export async function isCutoverReverted(
-  world: Pick<CutoverClients, "switches">,
+  clients: Pick<CutoverClients, "switches">,
   finished: CutoverDirection,
 ): Promise<boolean> {
-  const { owner, traffic } = await world.switches();
+  const { owner, traffic } = await clients.switches();
   return [owner, traffic].includes(finished === "forward" ? "legacy" : "nomad");
 }
 
@@ -52,13 +52,13 @@ export async function isCutoverReverted(
  * @returns a warning if the worker-owner or traffic key in Consul points to the other side, or cannot be read
  */
 export async function warnIfCutoverReverted(
-  world: () => Pick<CutoverClients, "switches">,
+  clients: () => Pick<CutoverClients, "switches">,
   finished: CutoverDirection,
   { commands }: CutoverSettings,
 ): Promise<string | undefined> {
   const [side, again] = finished === "forward" ? ["legacy", commands.run] : ["Nomad", commands.rollBack];
   try {
-    if (!(await isCutoverReverted(world(), finished))) return undefined;
+    if (!(await isCutoverReverted(clients(), finished))) return undefined;
     return `REVERTED SINCE: the worker or the traffic is now at ${side}. Check: ${commands.lease}; to repeat the procedure: ${again}`;
   } catch (error) {
     return `This is the ledger's record only. Could not check where the worker and the traffic are now (${(error as Error).message}): ${commands.lease}`;

@@ -20,7 +20,7 @@ import { isCutoverHalfDone } from "./half-done";
 import { replayLedger } from "./state";
 import type { CutoverStepDefinition, CutoverStepContext, StepOutcome } from "./step";
 
-interface CutoverRunOptions<World> {
+interface CutoverRunOptions<Clients> {
   readonly plan: CutoverPlan;
   readonly ledger: CutoverLedger;
   /**
@@ -30,9 +30,9 @@ interface CutoverRunOptions<World> {
    * @default the caller already holds a claim
    */
   readonly claim?: () => Promise<HeldClaim>;
-  readonly world: World;
+  readonly clients: Clients;
   /** Every step that a plan may name. */
-  readonly steps: readonly CutoverStepDefinition<World>[];
+  readonly steps: readonly CutoverStepDefinition<Clients>[];
   /** Evaluates the rollback triggers. Called before every forward step. */
   readonly triggers: () => Promise<CheckOutcome>;
   /** Step ids whose inconclusive verdict the operator accepts, mapped to the reason to record in the ledger. */
@@ -72,7 +72,7 @@ class CutoverStopped extends Error {
  * @throws LedgerConflictError if the lock was lost and another process wrote to the ledger
  * @throws Error if the ledger is unreachable. The last step may not be recorded; rerunning the command repeats it
  */
-export async function runCutover<World>(options: CutoverRunOptions<World>): Promise<CutoverRunResult> {
+export async function runCutover<Clients>(options: CutoverRunOptions<Clients>): Promise<CutoverRunResult> {
   try {
     await runProcedure(defineCutoverProcedure(options), {
       signal: options.signal,
@@ -85,8 +85,8 @@ export async function runCutover<World>(options: CutoverRunOptions<World>): Prom
   }
 }
 
-function defineCutoverProcedure<World>(options: CutoverRunOptions<World>): Procedure<StepOutcome> {
-  const { plan, ledger, world, steps, triggers, accept } = options;
+function defineCutoverProcedure<Clients>(options: CutoverRunOptions<Clients>): Procedure<StepOutcome> {
+  const { plan, ledger, clients, steps, triggers, accept } = options;
   const say = (line: string): void => options.say(`     ${line}`);
   const entries: LedgerEntry[] = [];
   const record = async (body: LedgerEntryBody): Promise<void> =>
@@ -136,7 +136,7 @@ function defineCutoverProcedure<World>(options: CutoverRunOptions<World>): Proce
       id: step.id,
       title: `${index + 1}/${planned.length} ${step.title}`,
       downtime: step.downtime && { reason: step.id, atMost: step.downtime },
-      run: ({ claim, signal }) => evaluateStep(step, { world, claim, fact, say, signal }),
+      run: ({ claim, signal }) => evaluateStep(step, { clients, claim, fact, say, signal }),
     }));
   }
 
@@ -166,9 +166,9 @@ function defineCutoverProcedure<World>(options: CutoverRunOptions<World>): Proce
  * Runs a step, and converts an exception to an inconclusive outcome.
  * @throws Interrupted if an interrupt or a lost lock aborted the step, which then has no verdict
  */
-async function evaluateStep<World>(
-  step: CutoverStepDefinition<World>,
-  context: CutoverStepContext<World>,
+async function evaluateStep<Clients>(
+  step: CutoverStepDefinition<Clients>,
+  context: CutoverStepContext<Clients>,
 ): Promise<StepOutcome> {
   let outcome: StepOutcome;
   try {
@@ -184,7 +184,10 @@ async function evaluateStep<World>(
   return outcome;
 }
 
-function findStep<World>(steps: readonly CutoverStepDefinition<World>[], id: string): CutoverStepDefinition<World> {
+function findStep<Clients>(
+  steps: readonly CutoverStepDefinition<Clients>[],
+  id: string,
+): CutoverStepDefinition<Clients> {
   const step = steps.find((candidate) => candidate.id === id);
   if (!step)
     throw new Error(

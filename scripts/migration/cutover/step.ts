@@ -25,7 +25,7 @@ export const markOutcomeUnchanged = (outcome: CheckOutcome): StepOutcome => ({
   facts: { unchanged: true },
 });
 
-export interface CutoverStepDefinition<World, Id extends string = string> extends StepRunbookText {
+export interface CutoverStepDefinition<Clients, Id extends string = string> extends StepRunbookText {
   readonly id: Id;
   readonly kind: StepKind;
   /**
@@ -43,11 +43,11 @@ export interface CutoverStepDefinition<World, Id extends string = string> extend
    * @default false
    */
   readonly restoresLegacy?: boolean;
-  perform(context: CutoverStepContext<World>): Promise<StepOutcome>;
+  perform(context: CutoverStepContext<Clients>): Promise<StepOutcome>;
 }
 
-export interface CutoverStepContext<World> {
-  readonly world: World;
+export interface CutoverStepContext<Clients> {
+  readonly clients: Clients;
   /** The cutover's claim (its lock in Consul), on which a step can announce planned worker downtime to the guardian. */
   readonly claim?: PlannedDowntimeAnnouncer;
   /** Returns the values that a step last recorded in the ledger, or undefined if it has no result yet. */

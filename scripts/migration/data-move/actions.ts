@@ -17,7 +17,7 @@ import { replayJournal } from "./state";
 import { moveSettings } from "./settings";
 import { createMoveRefusalError, type MoveSettings } from "./step";
 import { moveStatus, formatHaltDurations, formatStatus } from "./status";
-import type { DataMoveClients } from "./world";
+import type { DataMoveClients } from "./clients";
 
 export interface MoveFlags {
   readonly resume: boolean;
@@ -87,7 +87,7 @@ export async function startOrResumeMove(
     ]);
   say(`Data move ${id} of "${env.name}": ${opened.source.address} -> ${opened.target.address}`);
   const runOptions = {
-    world: opened,
+    clients: opened,
     settings,
     journal,
     folder: join(folder, id),
@@ -121,7 +121,7 @@ export async function undoLastMove(
     ]);
   const [start] = journal.entries();
   const runOptions = {
-    world: await open(start?.event === "start" ? start.options : {}),
+    clients: await open(start?.event === "start" ? start.options : {}),
     settings: moveSettings(env),
     journal,
     folder: last.folder,

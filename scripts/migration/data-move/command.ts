@@ -11,10 +11,10 @@ import { explainConvexError } from "../../data/convex/error-hints";
 import type { Connection } from "../../systems/connection";
 import { acceptLowMemoryOption } from "../../data/convex/sqlite-export";
 import { acquireDataMoveFileLock, movesFolder } from "./journal";
-import { createDataMoveClients, type DataMoveClientsOptions } from "./move-world";
+import { createDataMoveClients, type DataMoveClientsOptions } from "./connect";
 import { moveSettings } from "./settings";
 import { HALTED_BY_HAND_FLAG } from "./steps/kill-switch";
-import type { DataMoveClients } from "./world";
+import type { DataMoveClients } from "./clients";
 import {
   type MoveFlags,
   type UndoFlags,
@@ -29,7 +29,7 @@ interface MoveDependencies extends CommandIo {
    * Creates the clients that a move uses. Tests replace it.
    * @default connects to the environment's machines
    */
-  readonly world?: (connection: Connection, access: DataMoveClientsOptions) => Promise<DataMoveClients>;
+  readonly clients?: (connection: Connection, access: DataMoveClientsOptions) => Promise<DataMoveClients>;
   /**
    * Returns the local folder that stores the moves' journals and snapshots.
    * @default .gvfx/<environment>/data/move
@@ -38,7 +38,7 @@ interface MoveDependencies extends CommandIo {
 }
 
 export function moveCommands(environment: () => Environment, io: MoveDependencies = {}): Command[] {
-  const { world = createDataMoveClients, folder: folderOf = (env) => movesFolder(env.name) } = io;
+  const { clients = createDataMoveClients, folder: folderOf = (env) => movesFolder(env.name) } = io;
   const run = createCommandActionFactory(environment, io, {
     explain: explainConvexError,
     interrupt: {
@@ -58,7 +58,7 @@ export function moveCommands(environment: () => Environment, io: MoveDependencie
   ): Promise<number> => {
     const folder = folderOf(env);
     const open: LockedMoveFolder["open"] = ({ acceptMixedNumbers = false } = {}) =>
-      world(connection, {
+      clients(connection, {
         checkout: appSource ?? (variables.GVFX_APP_SOURCE?.trim() || undefined),
         acceptMixedNumbers,
         progress,

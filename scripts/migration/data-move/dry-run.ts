@@ -13,7 +13,7 @@ import {
   runPreflight,
 } from "./steps/preflight";
 import { describeHaltEstimate } from "./steps/preflight-halt";
-import type { DataMoveClients } from "./world";
+import type { DataMoveClients } from "./clients";
 
 export async function dryRun(
   { env, printResult }: CommandContext,
@@ -23,7 +23,7 @@ export async function dryRun(
 ): Promise<number> {
   const settings = moveSettings(env);
   const findings = await runPreflight({
-    world: opened,
+    clients: opened,
     settings,
     options,
     measurements,

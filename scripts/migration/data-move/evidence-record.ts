@@ -40,7 +40,7 @@ export const secondsBetween = (from: string | undefined, to: string | undefined)
  * about 150 bytes.
  */
 export function buildMoveEvidenceRecord(context: DataMoveStepContext): string {
-  const { move, environment, world, fact, optionalFact: maybe, settings } = context;
+  const { move, environment, clients, fact, optionalFact: maybe, settings } = context;
   const snapshot = fact("export");
   const times = context.times();
   const freeze = tradingHaltTimestamps(times);
@@ -48,10 +48,10 @@ export function buildMoveEvidenceRecord(context: DataMoveStepContext): string {
     version: 1,
     move,
     environment,
-    at: world.clock.now().toISOString(),
+    at: clients.clock.now().toISOString(),
     app: maybe("functions")?.app,
-    from: world.source.address,
-    to: world.target.address,
+    from: clients.source.address,
+    to: clients.target.address,
     convexUrl: settings.convexUrl,
     snapshot: { bytes: snapshot.bytes, sha256: snapshot.sha256, tables: snapshot.tables, files: snapshot.files },
     criticalTables: Object.fromEntries(

@@ -28,11 +28,11 @@ import { HALTED_BY_HAND_FLAG, haltTradingForUndo } from "./steps/kill-switch";
 import { applyRewindHalt, recordRewindHalt } from "./steps/rewind-halt";
 import { requireLegacyConvexUnchanged, requireLegacyOwnsWorkerAndTraffic } from "./steps/safety-checks";
 import { createMoveRefusalError, type MoveSettings, type DataMoveStep, type DataMoveStepContext } from "./step";
-import type { DataMoveClients } from "./world";
+import type { DataMoveClients } from "./clients";
 import type { KillSwitchSetting } from "../../systems/app/trading";
 
 export interface MoveRunOptions {
-  readonly world: DataMoveClients;
+  readonly clients: DataMoveClients;
   readonly settings: MoveSettings;
   readonly journal: DataMoveJournal;
   /** The local folder for this move's journal and snapshots. */
@@ -118,7 +118,7 @@ interface UndoResult {
  * uses the data that would be replaced
  */
 export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean, haltedByHand = false): Promise<void> {
-  const { journal, plan = MOVE_STEPS, settings, world } = options;
+  const { journal, plan = MOVE_STEPS, settings, clients } = options;
   const context = createContext(options);
   const journalState = replayJournal(journal.entries());
   await runUnderClaim<UndoResult>(options, context.move, {
@@ -148,7 +148,7 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
       throw createMoveRefusalError([
         `${HALTED_BY_HAND_FLAG} is for an undo after the thaw; until then the move keeps trading halted. Fix: ${settings.commands.undo}`,
       ]);
-    await requireLegacyOwnsWorkerAndTraffic(world, settings);
+    await requireLegacyOwnsWorkerAndTraffic(clients, settings);
   }
 
   async function planUndo(): Promise<ProcedureStepSequence<UndoResult>> {
@@ -187,7 +187,7 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
       async run() {
         // Check again that legacy owns the worker: its processes have restarted since the first check, and the worker
         // may have been handed over to Nomad.
-        if (step.undoAfterRestart) await requireLegacyOwnsWorkerAndTraffic(world, settings);
+        if (step.undoAfterRestart) await requireLegacyOwnsWorkerAndTraffic(clients, settings);
         return (await step.undo?.(context)) === "left" ? { left: true } : {};
       },
     };
@@ -199,14 +199,14 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
  * machines until the move has ended.
  */
 async function runUnderClaim<Result>(
-  { world, journal, say, signal }: MoveRunOptions,
+  { clients, journal, say, signal }: MoveRunOptions,
   move: string,
   procedure: Procedure<Result>,
 ): Promise<void> {
   await runProcedure(
     {
       ...procedure,
-      claim: () => world.keys.hold(move),
+      claim: () => clients.keys.hold(move),
       onSuccess: requireClaim,
       endState: (failed) => ({ state: failed && isMoveHalfDone(journal.entries()) ? "half-done" : "done" }),
       // Gives `--json` the same `error` text as an interrupt inside a step.
@@ -228,14 +228,14 @@ async function requireClaim(scope: LockedWorkContext): Promise<void> {
 }
 
 function createContext(options: MoveRunOptions): DataMoveStepContext {
-  const { journal, world, settings, folder, measurements, progress, say, signal } = options;
+  const { journal, clients, settings, folder, measurements, progress, say, signal } = options;
   const [start] = journal.entries();
   if (start?.event !== "start")
     throw new Error("the journal's first entry is not the start of a move, so the move cannot be identified");
   const maybe = <K extends keyof DataMoveStepResults>(step: K): DataMoveStepResults[K] | undefined =>
     replayJournal(journal.entries()).done.get(step) as DataMoveStepResults[K] | undefined;
   return {
-    world,
+    clients,
     settings,
     environment: start.environment,
     move: start.move,

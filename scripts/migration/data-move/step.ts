@@ -7,7 +7,7 @@ import type { PlatformSettings } from "../../systems/legacy/settings/compare";
 import type { MoveMeasurement } from "./estimate";
 import type { DataMoveStepResults } from "./facts";
 import type { MoveOptions } from "./journal";
-import type { DataMoveClients } from "./world";
+import type { DataMoveClients } from "./clients";
 import type { KillSwitchSetting } from "../../systems/app/trading";
 
 /** An environment's settings for a data move. */
@@ -49,7 +49,7 @@ export interface MoveSettings extends Pick<
 }
 
 export interface DataMoveStepContext {
-  readonly world: DataMoveClients;
+  readonly clients: DataMoveClients;
   readonly settings: MoveSettings;
   readonly environment: string;
   /** The move's id. It is also part of the names of the backup files that the move writes on the legacy host. */

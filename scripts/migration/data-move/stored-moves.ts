@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { JournalFile, listMoveIds, type DataMoveJournal } from "./journal";
 import { hasOnlyRunPreflight, replayJournal } from "./state";
-import type { MoveConsulKeys } from "./world";
+import type { MoveConsulKeys } from "./clients";
 
 export interface StoredMove {
   readonly id: string;

@@ -11,7 +11,7 @@ import { readText } from "../../../contracts/text-file";
 import type { ProcessEnvVariables } from "../../command/io";
 import { FUNCTION_SUPPORT_PATHS } from "../app/repository";
 import type { ConvexAdminAccess } from "./access";
-import { currentFence, untilRevoked } from "../../command/fence";
+import { currentWriteGuard, untilRevoked } from "../../command/write-guard";
 import { isPrivateUrl } from "../proxy";
 
 /** The Convex CLI version, pinned in package.json, that this code was written for and tested with. */
@@ -209,7 +209,7 @@ async function runCli(
   input = "",
 ): Promise<void> {
   const key = await access.adminKey();
-  await currentFence()?.check();
+  await currentWriteGuard()?.check();
   const signal = untilRevoked(interrupt);
   const isDirect = isPrivateUrl(new URL(access.address));
   const kept = Object.fromEntries(

@@ -59,8 +59,8 @@ export function connectToLegacyDatabase(connection: Connection, signal?: AbortSi
  */
 export async function findWorkersWithoutLease(connection: Connection): Promise<readonly string[]> {
   if (connection.env.legacy.retired) return [];
-  const { running, ours, strangers } = (await connectToLegacyHost(connection).inspect()).writers.worker;
-  return [...(running && ours ? [running] : []), ...strangers]
+  const { running, ours, foreign } = (await connectToLegacyHost(connection).inspect()).writers.worker;
+  return [...(running && ours ? [running] : []), ...foreign]
     .filter(({ args }) => !args.includes(LEASE_PROGRAM_NAME))
     .map(({ pid, args }) => `process ${pid} (${args})`);
 }

@@ -150,7 +150,7 @@ function parseHostStatus(lines: readonly string[], checkout: string): HostStatus
     const { [CONVEX_URL_VARIABLE]: convexUrl, ...variables } = Object.fromEntries(
       isAmbiguous ? [] : assignments.map(([key, value]) => [key, decodeEnvValue(value)]),
     );
-    const strangers = linesOf("match").flatMap(([pid, args, directory]) => {
+    const foreign = linesOf("match").flatMap(([pid, args, directory]) => {
       const other = { pid: Number(pid), args: decodeBase64(args) };
       // Do not report descendants of the PID file's process as extra processes: a worker started by the lease program
       // is one.
@@ -163,7 +163,7 @@ function parseHostStatus(lines: readonly string[], checkout: string): HostStatus
       ours: running?.args.includes(DATABASE_WRITER_ENTRY_FILES[name]) === true,
       convexUrl,
       variables,
-      strangers,
+      foreign,
     };
   };
   const free = words.find(([kind]) => kind === "free")?.[1];

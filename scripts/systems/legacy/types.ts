@@ -31,7 +31,7 @@ export interface DatabaseWriterStatus {
    */
   readonly variables: Readonly<Record<string, string>>;
   /** Other processes that run the same program from the same checkout, but are in no PID file. */
-  readonly strangers: readonly HostProcess[];
+  readonly foreign: readonly HostProcess[];
 }
 
 export interface HostStatus {

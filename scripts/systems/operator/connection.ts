@@ -1,6 +1,6 @@
 /** Connects over the tailnet, with credentials from environment variables, or else from local Terraform states. */
 import { Duration } from "../../../contracts/units";
-import { authorityOf } from "../../../environments/files";
+import { readCaFile } from "../../../environments/files";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
@@ -123,7 +123,7 @@ function readNomadCa(env: Environment, variables: ProcessEnvVariables, readFile:
   const fromState = (): string | undefined => readLocalStackOutput(env, "foundation", "nomad-ca");
   let committed: string | undefined;
   try {
-    committed = authorityOf(env);
+    committed = readCaFile(env);
   } catch (error) {
     // The file is written from this output, so a conflict in it need not stop a command.
     committed = fromState();

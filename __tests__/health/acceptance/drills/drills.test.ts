@@ -7,12 +7,12 @@ import { runFailoverDrill, type DrillOutcome } from "../../../../scripts/drill/a
 import { runInferenceDrill } from "../../../../scripts/drill/acceptance/inference";
 import { JOBS } from "../../../../contracts/services";
 import { saidBy } from "../said";
-import { FakeWorld } from "./fake-world";
+import { ClusterDouble } from "./cluster-double";
 
 // A lab that is up on this machine is left alone.
 const notUp = { ...loadEnvironment("lab"), backend: { kind: "local" as const, folder: "/nowhere" } };
-let world: FakeWorld;
-beforeEach(() => (world = new FakeWorld()));
+let cluster: ClusterDouble;
+beforeEach(() => (cluster = new ClusterDouble()));
 const never = new AbortController().signal;
 const silent = () => undefined;
 const wrong = ({ checks }: DrillOutcome) =>
@@ -24,13 +24,13 @@ const wrong = ({ checks }: DrillOutcome) =>
 
 /** Runs the command, and compares its output with the transcript's scene. */
 async function scene(title: string, name: string): Promise<void> {
-  const said = await saidBy(acceptanceDrillCommands, [name, "--yes"], { world: () => world }, notUp);
+  const said = await saidBy(acceptanceDrillCommands, [name, "--yes"], { cluster: () => cluster }, notUp);
   expectTranscript(`drill ${name}`, [], said, [WITHOUT_CONSUL], title);
 }
 
 describe("failover", () => {
   test("drains the spare node, then the worker's; everything moves to the other node and returns, and users notice nothing", async () => {
-    const outcome = await runFailoverDrill(world, silent, never);
+    const outcome = await runFailoverDrill(cluster, silent, never);
     expect(wrong(outcome)).toEqual({});
     expect(outcome.checks.map(({ id }) => id)).toEqual([
       "drained",
@@ -41,72 +41,74 @@ describe("failover", () => {
       expect.stringMatching(/^gap-/),
       expect.stringMatching(/^gap-/),
     ]);
-    expect([...world.closed]).toEqual([]);
+    expect([...cluster.closed]).toEqual([]);
     expect(outcome.lanes[0].stretches.map(({ what }) => what)).toEqual(["server-2 drained", "server-1 drained"]);
     // The data plane stayed where its data is.
-    expect((await world.healthyAllocations()).filter(({ job }) => job === JOBS.convex).map(({ node }) => node)).toEqual(
-      ["server-1"],
-    );
+    expect(
+      (await cluster.healthyAllocations()).filter(({ job }) => job === JOBS.convex).map(({ node }) => node),
+    ).toEqual(["server-1"]);
   });
 
   test("fails on a replica that does not move, a refused request or a long worker outage", async () => {
-    world.planted.stays = JOBS.frontend;
-    expect(wrong(await runFailoverDrill(world, silent, never))).toMatchObject({
+    cluster.planted.stays = JOBS.frontend;
+    expect(wrong(await runFailoverDrill(cluster, silent, never))).toMatchObject({
       drained: expect.stringMatching(`${JOBS.frontend}.*server-2`),
     });
-    world = new FakeWorld();
-    world.planted.fails = true;
-    expect(wrong(await runFailoverDrill(world, silent, never))).toEqual({
+    cluster = new ClusterDouble();
+    cluster.planted.fails = true;
+    expect(wrong(await runFailoverDrill(cluster, silent, never))).toEqual({
       served: expect.stringContaining("API by server-1: answered 503"),
     });
-    world = new FakeWorld();
-    world.planted.gapMs = 9_000;
-    expect(wrong(await runFailoverDrill(world, silent, never))).toEqual({
+    cluster = new ClusterDouble();
+    cluster.planted.gapMs = 9_000;
+    expect(wrong(await runFailoverDrill(cluster, silent, never))).toEqual({
       gap: expect.stringMatching(/9000 ms.*6000 ms/),
     });
   });
 
   test("does not start while something is unhealthy", async () => {
-    world.worker = undefined;
+    cluster.worker = undefined;
     await scene("while nobody holds the lease", "failover");
-    expect(world.said).toEqual([]);
+    expect(cluster.said).toEqual([]);
     // A gateway that is still recovering from a node loss.
-    world = new FakeWorld();
-    Object.assign(world.targets[1], { ask: () => Promise.reject(new Error("socket hang up")) });
-    expect(wrong(await runFailoverDrill(world, silent, never))).toEqual({ before: "API by server-2: socket hang up" });
-    expect([world.said, [...world.closed]]).toEqual([[], []]);
+    cluster = new ClusterDouble();
+    Object.assign(cluster.targets[1], { send: () => Promise.reject(new Error("socket hang up")) });
+    expect(wrong(await runFailoverDrill(cluster, silent, never))).toEqual({
+      before: "API by server-2: socket hang up",
+    });
+    expect([cluster.said, [...cluster.closed]]).toEqual([[], []]);
   });
 
   test("an interrupt midway leaves no node ineligible", async () => {
     const stop = new AbortController();
-    await expect(runFailoverDrill(world, () => stop.abort(), stop.signal)).rejects.toThrow();
-    expect([[...world.closed], world.said]).toEqual([[], ["opened server-1", "opened server-2"]]);
+    await expect(runFailoverDrill(cluster, () => stop.abort(), stop.signal)).rejects.toThrow();
+    expect([[...cluster.closed], cluster.said]).toEqual([[], ["opened server-1", "opened server-2"]]);
   });
 });
 
 describe("data-plane", () => {
   test("each job restarts once, reads and writes continue, no acknowledged write is lost, and the drill's files are removed", async () => {
-    const outcome = await runDataPlaneDrill(world, "artefact", silent, never);
+    const outcome = await runDataPlaneDrill(cluster, "artefact", silent, never);
     expect(wrong(outcome)).toEqual({});
-    expect(world.said).toEqual([JOBS.postgres, JOBS.objectstore, JOBS.convex].map((job) => `restarted ${job}`));
+    expect(cluster.said).toEqual([JOBS.postgres, JOBS.objectstore, JOBS.convex].map((job) => `restarted ${job}`));
     expect(outcome.figures.find(({ title }) => title === "writes acknowledged")!.value).toBeGreaterThan(50);
     expect(outcome.figures.find(({ title }) => title.startsWith("writes: longest"))!.value).toBeGreaterThan(2_900);
-    expect(world.content.size).toBe(0);
+    expect(cluster.content.size).toBe(0);
   });
 
   test("declares a downtime around each restart", async () => {
-    await runDataPlaneDrill(world, "artefact", silent, never, {
-      beginDowntime: async () => void world.said.push("begin"),
-      endDowntime: async () => void world.said.push("end"),
+    await runDataPlaneDrill(cluster, "artefact", silent, never, {
+      beginDowntime: async () => void cluster.said.push("begin"),
+      endDowntime: async () => void cluster.said.push("end"),
     });
-    expect(world.said).toEqual(
+    expect(cluster.said).toEqual(
       [JOBS.postgres, JOBS.objectstore, JOBS.convex].flatMap((job) => ["begin", `restarted ${job}`, "end"]),
     );
   });
 
   test("an acknowledged write that is lost is found and named", async () => {
-    world.planted.loses = true;
-    expect(wrong(await runDataPlaneDrill(world, "artefact", silent, never))).toEqual({
+    cluster.planted.loses = true;
+    expect(wrong(await runDataPlaneDrill(cluster, "artefact", silent, never))).toEqual({
       acknowledged: expect.stringMatching(/^3 of \d+: file-\d+/),
     });
   });
@@ -114,35 +116,35 @@ describe("data-plane", () => {
 
 describe("inference", () => {
   test("the lost node's training fails visibly, the other finishes, inference continues, and the replica returns", async () => {
-    const outcome = await runInferenceDrill(world, silent, never);
+    const outcome = await runInferenceDrill(cluster, silent, never);
     expect(wrong(outcome)).toEqual({});
     expect(outcome.figures).toEqual([
       expect.objectContaining({ unit: "ms", atMost: 10_000 }),
       expect.objectContaining({ unit: "s", value: expect.closeTo(23, 0), atMost: 30 }),
     ]);
-    expect([...world.dead]).toEqual([]);
+    expect([...cluster.dead]).toEqual([]);
   });
 
   test("detects replicas that all return to one node", async () => {
     // Nomad reschedules the lost replica on the data node, and nothing moves it back.
-    world.heal = async (node) => {
-      if (world.dead.delete(node)) await world.drain(node);
+    cluster.heal = async (node) => {
+      if (cluster.dead.delete(node)) await cluster.drain(node);
     };
-    expect(wrong(await runInferenceDrill(world, silent, never))).toEqual({
+    expect(wrong(await runInferenceDrill(cluster, silent, never))).toEqual({
       back: expect.stringContaining("no replica runs on server-2"),
     });
   });
 
   test("detects a repeated training, two failed trainings and a missing inference replica", async () => {
-    world.planted.repeats = true;
+    cluster.planted.repeats = true;
     await scene("a training that was repeated", "inference");
-    world = new FakeWorld();
-    world.planted.bothFail = true;
+    cluster = new ClusterDouble();
+    cluster.planted.bothFail = true;
     await scene("one that nobody ended well", "inference");
-    world = new FakeWorld();
-    await world.drain("server-2");
-    world.time += 5_000;
-    expect(wrong(await runInferenceDrill(world, silent, never))).toEqual({
+    cluster = new ClusterDouble();
+    await cluster.drain("server-2");
+    cluster.time += 5_000;
+    expect(wrong(await runInferenceDrill(cluster, silent, never))).toEqual({
       before: expect.stringContaining("server-1, server-1"),
     });
   });
@@ -150,7 +152,7 @@ describe("inference", () => {
 
 test("the output of each passing drill matches its transcript", async () => {
   for (const name of ["failover", "data-plane", "inference"]) {
-    world = new FakeWorld();
+    cluster = new ClusterDouble();
     await scene("", name);
   }
 });

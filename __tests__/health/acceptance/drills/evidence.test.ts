@@ -6,31 +6,31 @@ import { createApiLoadTarget } from "../../../../scripts/drill/acceptance/api-lo
 import { runDataPlaneDrill } from "../../../../scripts/drill/acceptance/data-plane";
 import { runFailoverDrill, type DrillOutcome } from "../../../../scripts/drill/acceptance/failover";
 import { longestIngestionGap } from "../../../../scripts/drill/acceptance/ingestion-gap";
-import { FakeWorld } from "./fake-world";
+import { ClusterDouble } from "./cluster-double";
 
-let world: FakeWorld;
-beforeEach(() => (world = new FakeWorld()));
+let cluster: ClusterDouble;
+beforeEach(() => (cluster = new ClusterDouble()));
 const never = new AbortController().signal;
 const silent = () => undefined;
 const notPassed = ({ checks }: DrillOutcome) =>
   Object.fromEntries(
     checks.filter(({ outcome }) => outcome.verdict !== "pass").map(({ id, outcome }) => [id, outcome.verdict]),
   );
-const restarts = () => world.said.filter((line) => line.startsWith("restarted")).length;
+const restarts = () => cluster.said.filter((line) => line.startsWith("restarted")).length;
 
 describe("data-plane", () => {
-  const run = async () => notPassed(await runDataPlaneDrill(world, "artefact", silent, never));
+  const run = async () => notPassed(await runDataPlaneDrill(cluster, "artefact", silent, never));
   const loadThatFails = (when: () => boolean) => async () => [
-    { label: "API load", ask: () => (when() ? Promise.reject(new Error("answered 500")) : Promise.resolve()) },
+    { label: "API load", send: () => (when() ? Promise.reject(new Error("answered 500")) : Promise.resolve()) },
   ];
 
   test("an API that does not recover from Convex's restart fails, although Convex does", async () => {
-    world.apiLoad = loadThatFails(() => restarts() === 3);
+    cluster.apiLoad = loadThatFails(() => restarts() === 3);
     expect(await run()).toEqual({ [JOBS.convex]: "fail", api: "fail" });
   });
 
   test("an API that answers only now and then has not recovered", async () => {
-    world.apiLoad = loadThatFails(() => restarts() === 3 && world.time % 3_000 < 1_000);
+    cluster.apiLoad = loadThatFails(() => restarts() === 3 && cluster.time % 3_000 < 1_000);
     expect(await run()).toEqual({ [JOBS.convex]: "fail", api: "fail" });
   });
 
@@ -38,29 +38,29 @@ describe("data-plane", () => {
     ["load that the restart does not affect", loadThatFails(() => false)],
     ["no load", async () => []],
   ])("%s is inconclusive", async (_title, load) => {
-    world.apiLoad = load;
+    cluster.apiLoad = load;
     expect(await run()).toEqual({ api: "inconclusive" });
   });
 
   test("restarts nothing while the load already fails", async () => {
-    world.apiLoad = loadThatFails(() => true);
-    expect([await run(), restarts(), world.content.size]).toEqual([{ before: "fail" }, 0, 0]);
+    cluster.apiLoad = loadThatFails(() => true);
+    expect([await run(), restarts(), cluster.content.size]).toEqual([{ before: "fail" }, 0, 0]);
   });
 
   test("a job that does not recover fails, ends the restarts, and is waited for with progress", async () => {
-    world.planted.neverBack = true;
+    cluster.planted.neverBack = true;
     const times = [0];
-    const outcome = await runDataPlaneDrill(world, "artefact", () => void times.push(world.time), never);
+    const outcome = await runDataPlaneDrill(cluster, "artefact", () => void times.push(cluster.time), never);
     expect([notPassed(outcome), restarts()]).toEqual([
       { [JOBS.postgres]: "fail", api: "inconclusive", acknowledged: "inconclusive", artefact: "inconclusive" },
       1,
     ]);
-    expect(world.time).toBeGreaterThan(120_000);
-    expect(Math.max(...times.map((time, index) => (times[index + 1] ?? world.time) - time))).toBeLessThan(30_000);
+    expect(cluster.time).toBeGreaterThan(120_000);
+    expect(Math.max(...times.map((time, index) => (times[index + 1] ?? cluster.time) - time))).toBeLessThan(30_000);
   });
 
   test("files that cannot be removed are reported with the other results", async () => {
-    world.files.remove = () => Promise.reject(new Error("answered 500"));
+    cluster.files.remove = () => Promise.reject(new Error("answered 500"));
     expect(await run()).toEqual({ cleanup: "fail" });
   });
 
@@ -79,14 +79,14 @@ describe("data-plane", () => {
     });
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
     try {
-      const { ask } = createApiLoadTarget(
+      const { send } = createApiLoadTarget(
         "server-1",
         `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
         "t",
       );
-      await ask(never);
-      await expect(ask(never)).rejects.toThrow("without a list");
-      await expect(ask(never)).rejects.toThrow("answered 500");
+      await send(never);
+      await expect(send(never)).rejects.toThrow("without a list");
+      await expect(send(never)).rejects.toThrow("answered 500");
       expect([...seen]).toEqual(["/sync/runs Bearer t nomad"]);
     } finally {
       server.close();
@@ -95,20 +95,20 @@ describe("data-plane", () => {
 });
 
 describe("failover", () => {
-  const run = async () => notPassed(await runFailoverDrill(world, silent, never));
+  const run = async () => notPassed(await runFailoverDrill(cluster, silent, never));
 
   test("0 of 0 requests is inconclusive", async () => {
-    Object.assign(world, { targets: [] });
+    Object.assign(cluster, { targets: [] });
     expect(await run()).toEqual({ served: "inconclusive" });
   });
 
   test("without a lease holder, no other node is drained in place of the worker's", async () => {
-    const { open } = world;
-    world.open = (node) => {
-      world.worker = undefined;
+    const { open } = cluster;
+    cluster.open = (node) => {
+      cluster.worker = undefined;
       return open(node);
     };
-    const outcome = await runFailoverDrill(world, silent, never);
+    const outcome = await runFailoverDrill(cluster, silent, never);
     expect([notPassed(outcome), outcome.lanes[0].stretches.length]).toEqual([{ "worker-node": "fail" }, 1]);
   });
 
@@ -116,14 +116,14 @@ describe("failover", () => {
     // The operator's clock is ahead of the store's, so the drill seems to have begun two seconds ago.
     const gap = await longestIngestionGap({ now: async () => 12_000, times: async () => [] }, ["BTC-USDT"], 10_000);
     expect(gap).toBeUndefined();
-    Object.assign(world, { longestIngestionGap: async () => gap });
+    Object.assign(cluster, { longestIngestionGap: async () => gap });
     expect(Object.values(await run())).toEqual(["fail", "fail"]);
   });
 
   test("says what it waits for", async () => {
-    world.planted.stays = JOBS.frontend;
+    cluster.planted.stays = JOBS.frontend;
     const lines: string[] = [];
-    await runFailoverDrill(world, (line) => void lines.push(line), never);
+    await runFailoverDrill(cluster, (line) => void lines.push(line), never);
     expect(lines.filter((line) => line.includes(`${JOBS.frontend} is still on server-2`)).length).toBeGreaterThan(5);
   });
 });

@@ -4,31 +4,31 @@ import { runInferenceDrill, type InferenceDrillOptions } from "../../../../scrip
 import { Unreachable } from "../../../../scripts/systems/http";
 import { environment } from "../../../jobs/worked-example";
 import { saidBy } from "../said";
-import { FakeWorld } from "./fake-world";
+import { ClusterDouble } from "./cluster-double";
 
 const [CUT, POWER_ON] = ["Cut the power of server-2 now, without a shutdown.", "Power server-2 on again."];
-let world: FakeWorld;
+let cluster: ClusterDouble;
 let progress: { at: number; line: string }[];
 beforeEach(() => {
-  world = new FakeWorld();
+  cluster = new ClusterDouble();
   progress = [];
 });
 
 /** Runs the drill, and returns the verdict and detail of each check that did not pass. */
 async function findProblems(options?: InferenceDrillOptions, signal = new AbortController().signal) {
-  const say = (line: string) => void progress.push({ at: world.time, line });
-  const { checks } = await runInferenceDrill(world, say, signal, options);
+  const say = (line: string) => void progress.push({ at: cluster.time, line });
+  const { checks } = await runInferenceDrill(cluster, say, signal, options);
   const problems = checks.filter(({ outcome }) => outcome.verdict !== "pass");
   return Object.fromEntries(problems.map(({ id, outcome }) => [id, `${outcome.verdict}: ${outcome.detail}`]));
 }
 
 /** Simulates an operator who follows each instruction after a delay. */
 function operate(afterMs: number): (line: string) => void {
-  const { kill, heal } = world;
-  world.kill = world.heal = () => Promise.reject(new Error("there is no lab"));
+  const { kill, heal } = cluster;
+  cluster.kill = cluster.heal = () => Promise.reject(new Error("there is no lab"));
   return (line) => {
     const act = { [CUT]: kill, [POWER_ON]: heal }[line];
-    if (act) void world.clock.wait(afterMs).then(() => act("server-2"));
+    if (act) void cluster.clock.wait(afterMs).then(() => act("server-2"));
   };
 }
 
@@ -37,26 +37,26 @@ test.each([
   ["ends by the drill's own timeout", { trainingError: new Unreachable("timeout", "20m") }, /^fail: .* no response/],
   ["fails after 31 s", { errorAfterMs: 31_000 }, /^fail: .* after 31(\.\d)? s.*30 s are allowed/],
 ])("the drill fails if the lost training %s", async (_title, planted, detail) => {
-  Object.assign(world.planted, planted);
+  Object.assign(cluster.planted, planted);
   expect(await findProblems()).toEqual({ training: expect.stringMatching(detail) });
-  expect(world.time).toBeLessThan(90_000);
-  expect([...world.dead]).toEqual([]);
+  expect(cluster.time).toBeLessThan(90_000);
+  expect([...cluster.dead]).toEqual([]);
 });
 
 test.each([0.01, 10])("the trainings outlast the kill at %d ms a step, with progress meanwhile", async (msPerStep) => {
-  world.planted.msPerStep = msPerStep;
+  cluster.planted.msPerStep = msPerStep;
   expect(await findProblems()).toEqual({});
-  const times = [...progress.map(({ at }) => at), world.time];
+  const times = [...progress.map(({ at }) => at), cluster.time];
   expect(Math.max(...times.slice(1).map((at, index) => at - times[index]))).toBeLessThan(20_000);
 });
 
 test("detects inference that fails, or is never answered, once it is measured", async () => {
-  world.planted.rlStays = true;
-  world.heal = async (node) => void (await world.clock.wait(1_000), world.dead.delete(node));
+  cluster.planted.rlStays = true;
+  cluster.heal = async (node) => void (await cluster.clock.wait(1_000), cluster.dead.delete(node));
   expect(await findProblems()).toEqual({ inference: expect.stringMatching(/^fail: \d+ ms without a response/) });
-  world = new FakeWorld();
+  cluster = new ClusterDouble();
   let calls = 0;
-  world.infer = () => (++calls <= 3 ? Promise.resolve() : Promise.reject(new Error("answered 503")));
+  cluster.infer = () => (++calls <= 3 ? Promise.resolve() : Promise.reject(new Error("answered 503")));
   expect(await findProblems()).toEqual({ inference: expect.stringMatching(/^fail: none of \d+/) });
 });
 
@@ -65,28 +65,28 @@ test.each([
   [40_000, { inference: expect.stringMatching(/^fail: a request failed only after 40 s/) }],
 ])("one inference that waits %d ms for the dead node is no outage, but has its limit", async (ms, problems) => {
   let isLost = false;
-  world.infer = async () => {
-    if (isLost || world.dead.size === 0) return;
+  cluster.infer = async () => {
+    if (isLost || cluster.dead.size === 0) return;
     isLost = true;
-    await world.clock.wait(ms);
+    await cluster.clock.wait(ms);
     throw new Error("no answer");
   };
-  const { heal } = world;
-  world.heal = (node) => world.clock.wait(20_000).then(() => heal(node));
+  const { heal } = cluster;
+  cluster.heal = (node) => cluster.clock.wait(20_000).then(() => heal(node));
   expect(await findProblems()).toEqual(problems);
 });
 
 test("the recovery is awaited without the claim, under which the guardian moves no replica", async () => {
-  const { healthyAllocations } = world;
+  const { healthyAllocations } = cluster;
   let isClaimed = false;
-  world.healthyAllocations = async () =>
-    (await healthyAllocations()).filter(({ node }) => !isClaimed || node === world.dataNode);
+  cluster.healthyAllocations = async () =>
+    (await healthyAllocations()).filter(({ node }) => !isClaimed || node === cluster.dataNode);
   const underClaim: InferenceDrillOptions["underClaim"] = (work) => {
     isClaimed = true;
     return work(new AbortController().signal).finally(() => (isClaimed = false));
   };
-  const { kill } = world;
-  world.kill = (node) => (isClaimed ? kill(node) : Promise.reject(new Error("killed without the claim")));
+  const { kill } = cluster;
+  cluster.kill = (node) => (isClaimed ? kill(node) : Promise.reject(new Error("killed without the claim")));
   expect(await findProblems({ underClaim })).toEqual({});
 });
 
@@ -96,7 +96,7 @@ describe("outside a lab", () => {
     const lines: string[] = [];
     const logError = (line: string) => void (lines.push(line), follow(line));
     const args = ["--confirm", environment.name, "--yes", "--json"];
-    const said = await saidBy(acceptanceDrillCommands, ["inference", ...args], { world: () => world, logError });
+    const said = await saidBy(acceptanceDrillCommands, ["inference", ...args], { cluster: () => cluster, logError });
     expect(lines.filter((line) => line.includes("server-2"))).toEqual([CUT, POWER_ON]);
     expect(JSON.parse(said.written)).toMatchObject({
       verdict: "pass",

@@ -14,7 +14,7 @@ export const OTHER_HOST_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIKc0u4nJm3dQ0
 export interface FakeNodeState {
   hostKey: string;
   /** Error that ssh prints instead of logging in. */
-  sshTrouble?: string;
+  sshFailure?: string;
   sshDelaySeconds: number;
   /** The login is root, or may become it. */
   root: boolean;
@@ -90,7 +90,7 @@ export class FakeNetwork {
     rmSync(folder, { recursive: true, force: true });
     mkdirSync(bin, { recursive: true });
     writeFileSync(join(folder, "host_key"), `${state.hostKey}\n`);
-    if (state.sshTrouble !== undefined) writeFileSync(join(folder, "trouble"), `${state.sshTrouble}\n`);
+    if (state.sshFailure !== undefined) writeFileSync(join(folder, "trouble"), `${state.sshFailure}\n`);
     if (state.sshDelaySeconds > 0) writeFileSync(join(folder, "delay"), `${state.sshDelaySeconds}`);
     for (const [name, body] of Object.entries(tools(state))) this.program(bin, name, body);
   }

@@ -1,7 +1,7 @@
 /** Double of the app's data.ts: generic queries and writes on any table. */
 import type { DocumentReader, DocumentWriter } from "../store/documents";
 import { parseDocumentFields, omitSystemFields, type StoredDocument } from "../values/document";
-import { toCanonicalText } from "../values/text";
+import { toCanonicalText } from "../values/snapshot-notation";
 import { isConvexObject, type ConvexObject, type ConvexValue } from "../values/value";
 import { ensureRowId, applyInsertDefaults, applyUpdateDefaults } from "./defaults";
 import type { FunctionsByPath } from "./definition";

@@ -7,7 +7,7 @@ import { parseFileMetadata } from "../storage-files";
 import type { DocumentStore } from "../store/store";
 import { parseDocumentFields, type StoredDocument } from "../values/document";
 import { generateDocumentId } from "../values/id";
-import { toCanonicalText } from "../values/text";
+import { toCanonicalText } from "../values/snapshot-notation";
 import {
   storedFilePath,
   tableDocumentsEntryPath,

@@ -11,7 +11,7 @@ import {
   patchDocument,
   type StoredDocument,
 } from "../values/document";
-import { toCanonicalText } from "../values/text";
+import { toCanonicalText } from "../values/snapshot-notation";
 import type { ImportFaultInjector } from "./faults";
 import { tableDocumentsEntryPath, FILE_METADATA_ENTRY_PATH } from "./layout";
 import { readSnapshotBatches, type SnapshotZipReader } from "./snapshot";

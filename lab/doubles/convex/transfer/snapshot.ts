@@ -1,7 +1,7 @@
 /** Reads the tables and stored files of a snapshot zip, for an import. */
 import { parseImportedDocument, type StoredDocument } from "../values/document";
 import { parseTableNumber } from "../values/id";
-import { parseCanonicalText, type SnapshotNotation } from "../values/text";
+import { parseCanonicalText, type SnapshotNotation } from "../values/snapshot-notation";
 import type { ConvexObject } from "../values/value";
 import {
   fileIdFromPath,

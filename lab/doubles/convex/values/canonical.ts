@@ -2,7 +2,7 @@
  * Checks in a single pass whether a snapshot line is canonical, that is, identical to what an export would write. An
  * import stores such a line without parsing and reserializing it.
  */
-import { formatFloat, parseSnapshotText, toCanonicalText, validateFieldName } from "./text";
+import { formatFloat, parseSnapshotText, toCanonicalText, validateFieldName } from "./snapshot-notation";
 
 const QUOTE = 34;
 const MINUS = 45;

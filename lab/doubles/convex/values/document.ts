@@ -5,7 +5,7 @@
 import { scanCanonicalDocument } from "./canonical";
 import { FIRST_TABLE_NUMBER, generateDocumentId } from "./id";
 import { JsonScanner } from "./scanner";
-import { parseCanonicalText, parseSnapshotText, toCanonicalText, type SnapshotNotation } from "./text";
+import { parseCanonicalText, parseSnapshotText, toCanonicalText, type SnapshotNotation } from "./snapshot-notation";
 import { isConvexObject, type ConvexObject, type ConvexValue } from "./value";
 
 export interface StoredDocument {

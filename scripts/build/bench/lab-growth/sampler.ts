@@ -6,7 +6,7 @@ import { isOn, STORE_SWITCHES } from "../../../../contracts/app-store";
 import { CONVEX_BUCKETS, JOBS } from "../../../../contracts/services";
 import { hostVolume } from "../../../../contracts/volumes";
 import type { Environment } from "../../../../environments/schema";
-import { runningTasks, type RunningTask } from "../../../health/inside/tasks";
+import { runningTasks, type RunningTask } from "../../../health/logs-and-exec/tasks";
 import { requireLab } from "../../../systems/connect";
 import type { ConvexInstance } from "../../../systems/convex/instance";
 import { DockerClient } from "../../../systems/docker";

@@ -5,7 +5,7 @@ import { findNewestRestorePoint } from "../select/points";
 import { findBackups, readManifests } from "../select/points-source";
 import { formatRange, recoverableRanges } from "../select/ranges";
 import { FUTURE_POINT_WARNING } from "./report";
-import { formatRestorePoints } from "./text";
+import { formatRestorePoints } from "./format-restore";
 import { recoveryTargetTime } from "../types";
 
 /** Number of backups listed without `--all`, chosen to fit one terminal screen. */

@@ -23,7 +23,7 @@ import { isRecoveryPointTooOld, buildRestoreReport, type RestoreReport } from ".
 import { createSshRestoreOperations } from "../ssh-operations";
 import { haltBeforeSwap } from "./follow-up-actions";
 import { formatFileTimestamp } from "../swap/swap";
-import { formatPlan, formatProblems, formatReport } from "./text";
+import { formatPlan, formatProblems, formatReport } from "./format-restore";
 import {
   inPlaceRestoreCommandLine,
   recoveryTargetTime,

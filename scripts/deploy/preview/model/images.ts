@@ -8,7 +8,7 @@ import {
 } from "../../../../contracts/images";
 import type { JobSpec } from "../../../../constructs/nomad/spec";
 import type { Environment } from "../../../../environments/schema";
-import { selectImageTagToPin } from "../../first/pin-images";
+import { selectImageTagToPin } from "../../first-deploy/pin-images";
 
 export interface ImageModel {
   readonly role: ImageRole;

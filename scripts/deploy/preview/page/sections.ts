@@ -7,7 +7,7 @@ import {
   buildOverviewLines,
   joinWithAnd,
   findSharedJobSettings,
-} from "../shared-text";
+} from "../descriptions";
 import { pluralize } from "../../../command/format";
 import type { HtmlPageSection } from "./document";
 import { html, rawHtml, type Html } from "./html";

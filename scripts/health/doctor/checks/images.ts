@@ -11,7 +11,7 @@ import {
 import { imageLock } from "../../../../environments/files";
 import type { Environment } from "../../../../environments/schema";
 import { gvfxInvocation } from "../../../command/invocation";
-import { formatImageBuildCommands, selectImageTagToPin } from "../../../deploy/first/pin-images";
+import { formatImageBuildCommands, selectImageTagToPin } from "../../../deploy/first-deploy/pin-images";
 import { parseImageLocation } from "../../../deploy/images/reference";
 import { UnexpectedResponse } from "../../../systems/http";
 import { canonicalRegistryName } from "../../../systems/registry";

@@ -19,11 +19,11 @@ const GOSSIP_KEY_BYTES = [16, 24, 32];
 export function findSecretFileProblem(
   path: string,
   facts: FileFacts | undefined,
-  mendAbsent: string,
+  fixIfAbsent: string,
 ): CheckOutcome | undefined {
   if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO_FIX);
-  if (facts.state === "absent") return fail(`${path} does not exist`, mendAbsent);
-  if (facts.isFolder) return fail(`${path} is a folder`, `sudo rm -r ${path}; ${mendAbsent}`);
+  if (facts.state === "absent") return fail(`${path} does not exist`, fixIfAbsent);
+  if (facts.isFolder) return fail(`${path} is a folder`, `sudo rm -r ${path}; ${fixIfAbsent}`);
   if ((facts.mode & GROUP_AND_OTHER_PERMISSIONS) !== 0)
     return fail(`${path} has mode 0${facts.mode.toString(8)}, and holds a secret`, `sudo chmod 0600 ${path}`);
   return undefined;

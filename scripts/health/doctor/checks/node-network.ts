@@ -106,7 +106,7 @@ const DNS_NOERROR = 0;
 const DNS_NXDOMAIN = 3;
 
 /** Checks that Consul's recursors respond. Once Consul is the node's resolver, all other names go through them. */
-export function checkDnsRecursors(node: ProbedNode, { recursors }: NodeFacts, askedFor: string): CheckOutcome {
+export function checkDnsRecursors(node: ProbedNode, { recursors }: NodeFacts, queriedName: string): CheckOutcome {
   if (!recursors)
     return inconclusive("resolvers could not be queried", `On ${node.name}: apt-get install -y bash coreutils`);
   const wrong = [...recursors].flatMap(([address, bytes]) => {
@@ -116,17 +116,17 @@ export function checkDnsRecursors(node: ProbedNode, { recursors }: NodeFacts, as
     const code = bytes[3] & 0x0f;
     const answers = bytes[6] * 256 + bytes[7];
     if (
-      askedFor === NONEXISTENT_DNS_NAME
+      queriedName === NONEXISTENT_DNS_NAME
         ? code === DNS_NOERROR || code === DNS_NXDOMAIN
         : code === DNS_NOERROR && answers > 0
     )
       return [];
-    return [`${address} does not resolve ${askedFor} (code ${code}, ${answers} answers)`];
+    return [`${address} does not resolve ${queriedName} (code ${code}, ${answers} answers)`];
   });
   return wrong.length > 0
     ? fail(
         wrong.join("; "),
-        `On ${node.name}: resolvectl query ${askedFor}; put resolvers that the nodes can reach into consul.recursors of the environment file`,
+        `On ${node.name}: resolvectl query ${queriedName}; put resolvers that the nodes can reach into consul.recursors of the environment file`,
       )
     : pass([...recursors.keys()].join(", "));
 }

@@ -66,11 +66,11 @@ async function checkRegistryReachable({
       "uses plain HTTP: the nodes would send it their password in the clear",
       `Enable TLS on the registry, or allow anonymous pulls (images.registry.credentials.delivery "none")`,
     );
-  const authority =
+  const ca =
     registryCa === undefined
       ? ""
       : ` (each node's Docker daemon needs the same CA in /etc/docker/certs.d/${host}/ca.crt)`;
-  const way = scheme === "http" ? "plain HTTP (each node's Docker daemon must allow it)" : `TLS${authority}`;
+  const way = scheme === "http" ? "plain HTTP (each node's Docker daemon must allow it)" : `TLS${ca}`;
   return pass(`${host}, ${way}, ${open ? "open" : "requires credentials"}`);
 }
 

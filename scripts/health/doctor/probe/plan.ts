@@ -174,7 +174,7 @@ export function buildProbePlan(env: Environment, node: ProbedNode): ProbePlan {
   const { registry } = env.images;
   const installsConsul = !hasExistingConsul(env, node.name);
   const consulFiles = needsConsulFiles(env, node);
-  const authorities = [
+  const caFiles = [
     ...(consulFiles && consulUsesTls(env) ? [env.consul.caFile] : []),
     ...(isApp && env.vault?.caFile ? [env.vault.caFile] : []),
   ];
@@ -185,14 +185,14 @@ export function buildProbePlan(env: Environment, node: ProbedNode): ProbePlan {
     syncPaths: [env.nomad.dataDir, ...(volumes && node.holdsData ? [volumes] : [])],
     files: [
       ...(consulFiles ? [env.consul.gossipKeyFile] : []),
-      ...authorities,
+      ...caFiles,
       nomadPaths(env).certificate,
       ...HOST_KEY_FILES,
       ...(registryFile ? [registryFile] : []),
       ...(volumes ? [volumes] : []),
       ...(node.holdsData ? [postgresVersionFile(env)] : []),
     ],
-    certificates: [...authorities, nomadPaths(env).certificate],
+    certificates: [...caFiles, nomadPaths(env).certificate],
     ...(consulFiles ? { gossipKeyFile: env.consul.gossipKeyFile } : {}),
     registryHost: canonicalRegistryName(registry.host),
     ...(registryFile ? { registryFile } : {}),

@@ -15,7 +15,7 @@ export async function probeNode(
   plan: ProbePlan,
   options: Pick<RunScriptOptions, "signal" | "variables">,
 ): Promise<NodeFacts> {
-  let askedAt = 0;
+  let requestedAt = 0;
   let best: ClockOffset | undefined;
   let startupOutput: string | undefined;
   const lines = await runScript(node, buildProbeScript(plan), {
@@ -24,12 +24,12 @@ export async function probeNode(
     onLine: (line, answer) => {
       const now = preciseNow();
       if (line === CLOCK_SAMPLE_PROMPT) {
-        askedAt = now;
+        requestedAt = now;
         answer("");
-      } else if (line.startsWith("clock=") && askedAt > 0) {
-        const sample = estimateNodeClockOffset(line.slice("clock=".length), askedAt, now);
+      } else if (line.startsWith("clock=") && requestedAt > 0) {
+        const sample = estimateNodeClockOffset(line.slice("clock=".length), requestedAt, now);
         if (sample && (!best || sample.uncertainty < best.uncertainty)) best = sample;
-        askedAt = 0;
+        requestedAt = 0;
       }
     },
   });
@@ -46,13 +46,17 @@ function preciseNow(): number {
  * half the round-trip time.
  * @param text epoch nanoseconds, or epoch seconds if the node's `date` lacks %N
  */
-export function estimateNodeClockOffset(text: string, askedAt: number, answeredAt: number): ClockOffset | undefined {
+export function estimateNodeClockOffset(
+  text: string,
+  requestedAt: number,
+  answeredAt: number,
+): ClockOffset | undefined {
   const match = /^(\d{10})(\d{9})?/.exec(text);
   if (!match) return undefined;
   const [, seconds, nanoseconds] = match;
   const theirs = Number(seconds) * 1_000 + (nanoseconds === undefined ? 500 : Number(nanoseconds) / 1e6);
   return {
-    milliseconds: theirs - (askedAt + answeredAt) / 2,
-    uncertainty: (answeredAt - askedAt) / 2 + (nanoseconds === undefined ? 500 : 0),
+    milliseconds: theirs - (requestedAt + answeredAt) / 2,
+    uncertainty: (answeredAt - requestedAt) / 2 + (nanoseconds === undefined ? 500 : 0),
   };
 }

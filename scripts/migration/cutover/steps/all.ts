@@ -2,7 +2,7 @@
 import type { StepOrder } from "../planner";
 import type { CutoverSettings } from "../settings";
 import type { CutoverStepDefinition } from "../step";
-import type { CutoverClients } from "../world";
+import type { CutoverClients } from "../clients";
 import { forwardSteps } from "./forward";
 import { rollBackSteps } from "./roll-back";
 

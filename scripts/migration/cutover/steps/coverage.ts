@@ -1,7 +1,7 @@
 /** The coverage step: waits while Nomad's worker fills the gaps that legacy's worker left in the history. */
 import { Duration } from "../../../../contracts/units";
 import type { CutoverStepContext, StepOutcome } from "../step";
-import type { CutoverClients } from "../world";
+import type { CutoverClients } from "../clients";
 
 /**
  * Longest wait in which no gap closes. It covers the worker's first poll, which refreshes funding (up to 150 s), and
@@ -11,21 +11,21 @@ export const REPAIR_STALL_TIMEOUT = Duration.minutes(10);
 const POLL_INTERVAL = Duration.seconds(15);
 
 export async function waitForCoverage({
-  world,
+  clients,
   signal,
   say,
 }: CutoverStepContext<CutoverClients>): Promise<StepOutcome> {
   let fewest = Infinity;
   let deadline = 0;
   for (;;) {
-    const { outcome, missingRows } = await world.coverage(signal);
+    const { outcome, missingRows } = await clients.coverage(signal);
     if (outcome.verdict !== "fail") return outcome;
-    const now = world.clock.now().getTime();
+    const now = clients.clock.now().getTime();
     if (missingRows < fewest) {
       [fewest, deadline] = [missingRows, now + REPAIR_STALL_TIMEOUT.milliseconds];
       say(`waiting for Nomad's worker to fill the gaps; rows missing: at least ${missingRows}`);
     }
     if (now >= deadline) return outcome;
-    await world.clock.wait(POLL_INTERVAL.milliseconds, signal);
+    await clients.clock.wait(POLL_INTERVAL.milliseconds, signal);
   }
 }

@@ -5,7 +5,7 @@ import { pollUntil } from "../../../command/poll";
 import type { CutoverSettings } from "../settings";
 import { markOutcomeUnchanged, type CutoverStepDefinition, type CutoverStepContext } from "../step";
 import { WORKER_DOWNTIME_BUDGET_TEXT } from "../watch-progress";
-import type { CutoverClients } from "../world";
+import type { CutoverClients } from "../clients";
 import { REPAIR_STALL_TIMEOUT, waitForCoverage } from "./coverage";
 import { judgeWorkerHandover, judgeSingleWorker } from "./outcomes";
 import { checkWorkerAndFreshData, checkWorkerReport, watchPlatformHealth } from "./watch";
@@ -23,9 +23,9 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       title: "machines, cluster, secrets and clocks are healthy",
       proves: "the cutover's dependencies are reachable and match the environment, and the app keeps legacy's settings",
       normal: "every check passes",
-      look: [commands.doctor],
+      checkCommands: [commands.doctor],
       otherwise: ["Apply the fix that the failed check prints.", commands.run],
-      perform: ({ world, signal }) => world.doctor(signal),
+      perform: ({ clients, signal }) => clients.doctor(signal),
     },
     {
       id: "deployed",
@@ -33,10 +33,10 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       title: "no stack has a pending change",
       proves: "the deployed stacks match the repository, so a later deploy changes nothing",
       normal: "every plan is empty",
-      look: STACK_IDS.map((stack) => commands.diff(stack)),
+      checkCommands: STACK_IDS.map((stack) => commands.diff(stack)),
       otherwise: ["Deploy that stack, or revert the change in the environment file.", commands.run],
-      async perform({ world, signal }) {
-        const plans = new Map(await world.plans(signal));
+      async perform({ clients, signal }) {
+        const plans = new Map(await clients.plans(signal));
         for (const stack of STACK_IDS) if (!plans.has(stack)) plans.set(stack, { problem: "not planned" });
         const stacksWith = (wanted: "changes" | "problem") =>
           [...plans]
@@ -62,7 +62,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       title: "the data was moved, and legacy uses the same Convex",
       proves: "both sides write to one Convex, so neither cutover nor rollback loses rows",
       normal: "the data-move gate passes, legacy uses the platform's CONVEX_URL, and the move's snapshot is intact",
-      look: [commands.moveStatus],
+      checkCommands: [commands.moveStatus],
       otherwise: [commands.move, "Restart any legacy process that has a different CONVEX_URL.", commands.run],
       perform: (context) => checkDataMoved(context, settings),
     },
@@ -72,10 +72,10 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       title: "Nomad's API, frontend and RL service respond with fresh data",
       proves: "the platform works before it receives traffic",
       normal: "every check passes",
-      look: [commands.smoke],
+      checkCommands: [commands.smoke],
       otherwise: ["Apply the fix that the failed check prints.", commands.run],
       acceptable: true,
-      perform: ({ world, signal }) => world.smoke("nomad", signal),
+      perform: ({ clients, signal }) => clients.smoke("nomad", signal),
     },
     {
       id: "feeds",
@@ -85,10 +85,10 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       normal:
         "every feed has recent rows. The command may still exit with 1 for stale funding or for gaps between candles. " +
         "Those do not fail this step, because Nomad's worker fills them after the handover",
-      look: [commands.coverage],
+      checkCommands: [commands.coverage],
       otherwise: [commands.backfill, commands.run],
       acceptable: true,
-      perform: ({ world, signal }) => world.feeds(signal),
+      perform: ({ clients, signal }) => clients.feeds(signal),
     },
     {
       id: "stop-legacy-worker",
@@ -96,7 +96,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       title: "the legacy worker is stopped",
       proves: "legacy no longer ingests data or reconciles orders",
       normal: "the process in the pid file has exited, and no other worker runs from the checkout",
-      look: [commands.seeLegacyWorker],
+      checkCommands: [commands.seeLegacyWorker],
       otherwise: ["Identify each reported process, then stop it manually.", commands.run, orRollBack],
       downtime: settings.handoverDowntime,
       perform: (context) => stopLegacyWorker(context, settings),
@@ -107,11 +107,11 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       title: "the worker is handed over to Nomad",
       proves: "Nomad's worker holds the lease",
       normal: "it acquires the lease within seconds",
-      look: [commands.lease],
+      checkCommands: [commands.lease],
       otherwise: [commands.why, orRollBack],
       downtime: settings.handoverDowntime,
-      perform: async ({ world, signal }) =>
-        judgeWorkerHandover(await world.lease.give("nomad", { legacyWorkerStopped: true }, signal), settings),
+      perform: async ({ clients, signal }) =>
+        judgeWorkerHandover(await clients.lease.give("nomad", { legacyWorkerStopped: true }, signal), settings),
     },
     {
       id: "one-writer",
@@ -119,10 +119,10 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       title: "exactly one worker runs, and it is Nomad's",
       proves: "nothing is ingested or reconciled twice",
       normal: "allocations, lease, process lists and exchange connections all show one worker",
-      look: [commands.lease, commands.seeLegacyWorker],
+      checkCommands: [commands.lease, commands.seeLegacyWorker],
       otherwise: [`Roll back immediately: \`${commands.rollBack}\``],
-      perform: async ({ world }) =>
-        judgeSingleWorker(await world.workers(), "nomad", await world.lease.holder(), settings),
+      perform: async ({ clients }) =>
+        judgeSingleWorker(await clients.workers(), "nomad", await clients.lease.holder(), settings),
     },
     {
       id: "coverage",
@@ -130,7 +130,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       title: "no candle or funding rate is missing",
       proves: "the history that strategies read is complete, apart from the exchange's own holes",
       normal: `Nomad's worker fills legacy's gaps within minutes. The step waits until no gap has closed for ${REPAIR_STALL_TIMEOUT}`,
-      look: [commands.coverage],
+      checkCommands: [commands.coverage],
       otherwise: ["Follow the advice below the coverage report.", commands.run, orRollBack],
       acceptable: true,
       perform: waitForCoverage,
@@ -141,17 +141,17 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       title: "the gateway routes traffic to Nomad",
       proves: "only Nomad's services serve requests",
       normal: "every request reaches Nomad and succeeds",
-      look: [commands.status],
+      checkCommands: [commands.status],
       otherwise: [commands.rollBack],
       async perform(context) {
-        await context.world.setSwitch("traffic", "nomad");
+        await context.clients.setSwitch("traffic", "nomad");
         const outcome = await checkTrafficSwitchTookEffect(context, "nomad", settings);
         return outcome.verdict === "pass"
           ? {
               ...outcome,
               facts: {
                 switchedAt: String(
-                  context.fact("switch-traffic")?.switchedAt ?? context.world.clock.now().toISOString(),
+                  context.fact("switch-traffic")?.switchedAt ?? context.clients.clock.now().toISOString(),
                 ),
               },
             }
@@ -164,14 +164,14 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       title: "the Gold and Crypto sections are open",
       proves: "their pages serve the market catalog's pairs",
       normal: "every route responds, and every pair is listed",
-      look: [commands.sections],
+      checkCommands: [commands.sections],
       otherwise: ["Compare the frontend image's pairs with the environment's market catalog.", orRollBack],
-      async perform({ world, signal }) {
-        await world.setSwitch("sections", "open");
+      async perform({ clients, signal }) {
+        await clients.setSwitch("sections", "open");
         return pollUntil(
-          () => world.sections("open", signal),
+          () => clients.sections("open", signal),
           ({ verdict }) => verdict === "pass",
-          { ms: SWITCH_TIMEOUT_MS, everyMs: POLL_INTERVAL_MS, clock: world.clock, signal },
+          { ms: SWITCH_TIMEOUT_MS, everyMs: POLL_INTERVAL_MS, clock: clients.clock, signal },
         );
       },
     },
@@ -181,7 +181,7 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       title: `no rollback trigger fails for ${settings.watch.toString()}`,
       proves: "the platform is stable under normal load, with legacy on standby",
       normal: `the worker runs with fresh data (failover budget: ${WORKER_DOWNTIME_BUDGET_TEXT}), its rows equal the exchange's, every trigger passes, and the guardian writes regularly`,
-      look: [commands.status],
+      checkCommands: [commands.status],
       otherwise: [
         `If a trigger failed: \`${commands.rollBack}\``,
         "If rows differ from the exchange's, see [Known faults of the app](../reference/app-faults.md).",
@@ -198,19 +198,19 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
       title: "legacy's API and frontend are stopped",
       proves: "legacy is unused, but can be restarted",
       normal: "traffic, worker and data pass a final check, then legacy stops with no failed request",
-      look: [commands.status, commands.seeLegacyWorker],
+      checkCommands: [commands.status, commands.seeLegacyWorker],
       otherwise: [commands.run, orRollBack],
       async perform(context) {
         // Recheck the traffic, the worker and its data before retiring legacy, because a run that was killed in this
         // step resumes without repeating the watch step.
-        await context.world.recordWatch("none");
+        await context.clients.recordWatch("none");
         const serving = await checkTrafficSwitchTookEffect(context, "nomad", settings);
         const running = serving.verdict === "pass" ? await checkWorkerAndFreshData(context, settings) : serving;
         const ready = running.verdict === "pass" ? await checkWorkerReport(context) : running;
         if (ready.verdict !== "pass") return { ...ready, detail: `legacy was not retired: ${ready.detail}` };
-        await context.world.recordWatch("pass");
-        await context.world.legacy.stop("frontend");
-        await context.world.legacy.stop("api");
+        await context.clients.recordWatch("pass");
+        await context.clients.legacy.stop("frontend");
+        await context.clients.legacy.stop("api");
         const outcome = await checkTrafficSwitchTookEffect(context, "nomad", settings);
         return outcome.verdict === "pass"
           ? {
@@ -225,23 +225,23 @@ export function forwardSteps(settings: CutoverSettings): readonly CutoverStep[] 
   ];
 }
 
-async function checkDataMoved({ world }: Context, { commands }: CutoverSettings) {
-  const { verdict, snapshot } = await world.dataMove();
+async function checkDataMoved({ clients }: Context, { commands }: CutoverSettings) {
+  const { verdict, snapshot } = await clients.dataMove();
   if (verdict !== "pass")
     return fail(
       `the gate data-move has ${verdict === undefined ? "no verdict" : `the verdict ${verdict}`}`,
       commands.move,
     );
-  const urls = await world.legacy.convexUrls();
+  const urls = await clients.legacy.convexUrls();
   if (urls.size === 0)
     return inconclusive(
       "no legacy process is running, so legacy's CONVEX_URL cannot be checked",
       "start the legacy API and worker, or correct their pid files",
     );
-  const others = [...urls].filter(([, url]) => url !== "unknown" && url !== world.convexUrl);
+  const others = [...urls].filter(([, url]) => url !== "unknown" && url !== clients.convexUrl);
   if (others.length > 0)
     return fail(
-      `legacy does not use the platform's Convex (${world.convexUrl}): ${others.map(([process, url]) => `${process} has ${url}`).join(", ")}`,
+      `legacy does not use the platform's Convex (${clients.convexUrl}): ${others.map(([process, url]) => `${process} has ${url}`).join(", ")}`,
       `restart those processes with the env files that the move wrote; see: ${commands.moveStatus}`,
     );
   const hidden = [...urls].filter(([, url]) => url === "unknown").map(([process]) => process);
@@ -250,28 +250,28 @@ async function checkDataMoved({ world }: Context, { commands }: CutoverSettings)
       `the legacy host does not show which Convex ${hidden.join(", ")} uses`,
       "connect over SSH as the user that owns the processes",
     );
-  if (snapshot === undefined || !(await world.isSnapshotIntact(snapshot)))
+  if (snapshot === undefined || !(await clients.isSnapshotIntact(snapshot)))
     return fail(
       `the move's snapshot${snapshot === undefined ? "" : ` ${snapshot}`} is missing or corrupt, and a data rollback needs it`,
       `locate the move: ${commands.moveStatus}; or create a new snapshot: gvfx data export --from legacy`,
     );
   return {
     verdict: "pass" as const,
-    detail: `one Convex, ${world.convexUrl}; the snapshot ${snapshot} is intact`,
+    detail: `one Convex, ${clients.convexUrl}; the snapshot ${snapshot} is intact`,
     facts: { snapshot },
   };
 }
 
-async function stopLegacyWorker({ world, say }: Context, { commands }: CutoverSettings) {
-  const before = await world.legacy.worker().catch((error: Error) => error);
+async function stopLegacyWorker({ clients, say }: Context, { commands }: CutoverSettings) {
+  const before = await clients.legacy.worker().catch((error: Error) => error);
   if (before instanceof Error)
     return markOutcomeUnchanged(
       inconclusive(`the legacy worker could not be checked: ${before.message}`, commands.seeLegacyWorker),
     );
-  if (before.strangers.length > 0)
+  if (before.foreign.length > 0)
     return markOutcomeUnchanged(
       fail(
-        `workers without a pid file are running from the legacy checkout: ${before.strangers.join("; ")}`,
+        `workers without a pid file are running from the legacy checkout: ${before.foreign.join("; ")}`,
         "identify them, and stop them manually",
       ),
     );
@@ -284,12 +284,12 @@ async function stopLegacyWorker({ world, say }: Context, { commands }: CutoverSe
     );
   if (before.running !== undefined) {
     say(`stopping ${before.running}`);
-    await world.legacy.stop("worker");
+    await clients.legacy.stop("worker");
   }
-  const after = await world.legacy.worker();
-  if (after.running !== undefined || after.strangers.length > 0)
+  const after = await clients.legacy.worker();
+  if (after.running !== undefined || after.foreign.length > 0)
     return fail(
-      `a legacy worker is still running, or was restarted: ${[after.running, ...after.strangers].filter(Boolean).join("; ")}`,
+      `a legacy worker is still running, or was restarted: ${[after.running, ...after.foreign].filter(Boolean).join("; ")}`,
       "disable the supervisor or cron job that restarts it",
     );
   return {
@@ -311,14 +311,14 @@ const POLL_INTERVAL_MS = 500;
  * request fails the check immediately.
  */
 export async function checkTrafficSwitchTookEffect(
-  { world, signal }: Context,
+  { clients, signal }: Context,
   side: "legacy" | "nomad",
   { trafficRequests, commands }: CutoverSettings,
 ) {
   const { requests, failed, bySide } = await pollUntil(
-    () => world.traffic(trafficRequests, signal),
+    () => clients.traffic(trafficRequests, signal),
     (seen) => seen.failed > 0 || seen.bySide[side] === seen.requests,
-    { ms: SWITCH_TIMEOUT_MS, everyMs: POLL_INTERVAL_MS, clock: world.clock, signal },
+    { ms: SWITCH_TIMEOUT_MS, everyMs: POLL_INTERVAL_MS, clock: clients.clock, signal },
   );
   const facts = { requests, failed, landed: bySide[side] };
   if (failed > 0)

@@ -3,7 +3,7 @@ import { fail, inconclusive, type CheckOutcome } from "../../../command/outcome"
 import type { HandoverResult } from "../../../worker/handover";
 import { formatDuration } from "../../../command/format";
 import type { CutoverSettings } from "../settings";
-import type { WorkerInventory } from "../world";
+import type { WorkerInventory } from "../clients";
 
 /** Converts the result of a worker handover to a step outcome. */
 export function judgeWorkerHandover(result: HandoverResult, { commands }: CutoverSettings): CheckOutcome {

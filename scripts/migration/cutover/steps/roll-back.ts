@@ -7,7 +7,7 @@ import { fail, pass, type CheckOutcome } from "../../../command/outcome";
 import { UNDO_DATA_MOVE_STEP } from "../planner";
 import type { CutoverSettings } from "../settings";
 import { markOutcomeUnchanged, type CutoverStepDefinition } from "../step";
-import type { CutoverClients } from "../world";
+import type { CutoverClients } from "../clients";
 import { checkTrafficSwitchTookEffect } from "./forward";
 import { judgeWorkerHandover, judgeSingleWorker } from "./outcomes";
 
@@ -20,17 +20,17 @@ export function rollBackSteps(settings: CutoverSettings): readonly CutoverStepDe
       title: "Nomad's worker is stopped",
       proves: "Nomad no longer ingests data or reconciles orders",
       normal: "the lease is released within seconds",
-      look: [commands.lease],
+      checkCommands: [commands.lease],
       otherwise: [commands.why, commands.rollBack],
-      async perform({ world, signal, claim }) {
+      async perform({ clients, signal, claim }) {
         // If legacy already owns the worker, keep that owner: clearing it would stop the only worker.
-        if ((await world.switches()).owner === "legacy") {
-          const stopped = await checkNomadStopped(world, settings);
+        if ((await clients.switches()).owner === "legacy") {
+          const stopped = await checkNomadStopped(clients, settings);
           return markOutcomeUnchanged(stopped.verdict === "pass" ? pass("the owner is already legacy") : stopped);
         }
         await claim?.beginDowntime("take-worker", settings.handoverDowntime);
-        await world.lease.giveToNobody(signal);
-        return checkNomadStopped(world, settings);
+        await clients.lease.giveToNobody(signal);
+        return checkNomadStopped(clients, settings);
       },
     },
     {
@@ -40,18 +40,18 @@ export function rollBackSteps(settings: CutoverSettings): readonly CutoverStepDe
       title: "the legacy worker runs",
       proves: "legacy ingests data and reconciles orders again",
       normal: "its process appears within seconds",
-      look: [commands.seeLegacyWorker, commands.lease],
+      checkCommands: [commands.seeLegacyWorker, commands.lease],
       otherwise: ["Check its log on the legacy host.", commands.rollBack],
       downtime: settings.handoverDowntime,
-      async perform({ world, signal }) {
+      async perform({ clients, signal }) {
         // Assign the worker to legacy in Consul before starting the legacy worker, which could otherwise run at the
         // same time as Nomad's.
-        await world.lease.assign("legacy");
-        await world.legacy.start("worker");
-        const { running, ours, underLease } = await world.legacy.worker();
+        await clients.lease.assign("legacy");
+        await clients.legacy.start("worker");
+        const { running, ours, underLease } = await clients.legacy.worker();
         if (underLease)
           return judgeWorkerHandover(
-            await world.lease.give("legacy", { legacyWorkerStopped: false }, signal),
+            await clients.lease.give("legacy", { legacyWorkerStopped: false }, signal),
             settings,
           );
         // This legacy worker does not use the lease, so check its process instead. The owner key keeps Nomad's worker
@@ -71,12 +71,12 @@ export function rollBackSteps(settings: CutoverSettings): readonly CutoverStepDe
       title: "legacy's API and frontend run",
       proves: "legacy can serve traffic",
       normal: "both respond",
-      look: [`${commands.smoke} --side legacy`],
+      checkCommands: [`${commands.smoke} --side legacy`],
       otherwise: ["Check their logs on the legacy host.", commands.rollBack],
-      async perform({ world, signal }) {
-        await world.legacy.start("api");
-        await world.legacy.start("frontend");
-        return world.smoke("legacy", signal);
+      async perform({ clients, signal }) {
+        await clients.legacy.start("api");
+        await clients.legacy.start("frontend");
+        return clients.smoke("legacy", signal);
       },
     },
     {
@@ -86,17 +86,17 @@ export function rollBackSteps(settings: CutoverSettings): readonly CutoverStepDe
       title: "the gateway routes traffic to legacy",
       proves: "only legacy serves requests",
       normal: "every request reaches legacy and succeeds",
-      look: [commands.status],
+      checkCommands: [commands.status],
       otherwise: [
         "Check the job `gvfx-gateway` on both nodes.",
         "If a node is down, legacy already has the worker and the traffic, but this check fails until the node recovers or is replaced.",
         commands.rollBack,
       ],
       async perform(context) {
-        const { world } = context;
-        await world.recordWatch("none");
-        await world.setSwitch("traffic", "legacy");
-        await world.setSwitch("sections", "closed");
+        const { clients } = context;
+        await clients.recordWatch("none");
+        await clients.setSwitch("traffic", "legacy");
+        await clients.setSwitch("sections", "closed");
         return checkTrafficSwitchTookEffect(context, "legacy", settings);
       },
     },
@@ -106,9 +106,9 @@ export function rollBackSteps(settings: CutoverSettings): readonly CutoverStepDe
       title: "the data move is undone (only with --data)",
       proves: "legacy writes to its own Convex again",
       normal: "writes since the move are exported to a file, then discarded; trading stays halted",
-      look: [commands.moveStatus],
+      checkCommands: [commands.moveStatus],
       otherwise: [commands.rollBack],
-      perform: ({ world, signal, claim }) => world.undoDataMove(signal, claim),
+      perform: ({ clients, signal, claim }) => clients.undoDataMove(signal, claim),
     },
     {
       id: "legacy-serves",
@@ -116,16 +116,16 @@ export function rollBackSteps(settings: CutoverSettings): readonly CutoverStepDe
       title: "legacy serves traffic, and exactly one worker runs",
       proves: "the cutover is fully reverted",
       normal: "only legacy's worker runs, and every request reaches legacy",
-      look: [commands.lease, commands.seeLegacyWorker],
+      checkCommands: [commands.lease, commands.seeLegacyWorker],
       otherwise: [commands.rollBack],
       async perform(context) {
         const landed = await checkTrafficSwitchTookEffect(context, "legacy", settings);
         if (landed.verdict !== "pass") return landed;
-        const { world } = context;
+        const { clients } = context;
         // A legacy worker may not use the lease, so a free lease passes too. Only another holder is a failure.
-        const holder = await world.lease.holder();
+        const holder = await clients.lease.holder();
         const writer = judgeSingleWorker(
-          await world.workers(),
+          await clients.workers(),
           "legacy",
           holder === undefined ? "legacy" : holder,
           settings,
@@ -140,15 +140,15 @@ export function rollBackSteps(settings: CutoverSettings): readonly CutoverStepDe
  * Checks that Nomad's worker has stopped. For an unreachable node, a free lease is sufficient proof, because a worker
  * exits before its lease expires.
  */
-async function checkNomadStopped(world: CutoverClients, { commands }: CutoverSettings): Promise<CheckOutcome> {
-  const { seen, hidden } = await world.workers();
+async function checkNomadStopped(clients: CutoverClients, { commands }: CutoverSettings): Promise<CheckOutcome> {
+  const { seen, hidden } = await clients.workers();
   const nomads = seen.filter(({ side }) => side === "nomad");
   if (nomads.length > 0)
     return fail(
       `Nomad's worker is still running: ${nomads.map(({ where }) => where).join("; ")}`,
       `find the cause: ${commands.why}`,
     );
-  if ((await world.lease.holder()) === "nomad")
+  if ((await clients.lease.holder()) === "nomad")
     return fail("Nomad's worker still holds the lease", `wait until it is released: ${commands.lease}`);
   return pass(
     hidden.length > 0

@@ -14,7 +14,7 @@ import {
   computeHealthWatchProgress,
   type HealthWatchProgress,
 } from "../watch-progress";
-import type { CutoverClients, GuardianStatus } from "../world";
+import type { CutoverClients, GuardianStatus } from "../clients";
 import { judgeSingleWorker } from "./outcomes";
 
 type Context = CutoverStepContext<CutoverClients>;
@@ -29,40 +29,40 @@ const RECHECK_INTERVAL_MS = 10_000;
 export const COMPARISON_TIMEOUT = Duration.minutes(10);
 
 /** Checks that the app has the preload's functions, and that the rows of Nomad's worker equal the exchange's. */
-export async function checkWorkerReport({ world, signal }: Context): Promise<CheckOutcome> {
-  const report = await world.workerReport(signal);
+export async function checkWorkerReport({ clients, signal }: Context): Promise<CheckOutcome> {
+  const report = await clients.workerReport(signal);
   if (report && !(report instanceof Error) && report.missing.length > 0) return failMissingFunctions(report.missing);
-  return judgeExchangeComparison(report, world.clock.now().getTime());
+  return judgeExchangeComparison(report, clients.clock.now().getTime());
 }
 
 /** Checks, without the guardian, that exactly one worker runs, that it is Nomad's, and that new market data arrives. */
 export async function checkWorkerAndFreshData(
-  { world, signal }: Context,
+  { clients, signal }: Context,
   settings: CutoverSettings,
 ): Promise<CheckOutcome> {
   // Run the 15 s data check first, so that the worker check's result is still current at the end.
-  const data = await world.freshData(signal);
-  const worker = judgeSingleWorker(await world.workers(), "nomad", await world.lease.holder(), settings);
+  const data = await clients.freshData(signal);
+  const worker = judgeSingleWorker(await clients.workers(), "nomad", await clients.lease.holder(), settings);
   if (worker.verdict !== "pass") return worker;
   return data.verdict === "pass" ? pass("Nomad's worker runs and its data is fresh") : data;
 }
 
 export async function watchPlatformHealth(context: Context, settings: CutoverSettings): Promise<StepOutcome> {
-  const { world, signal, fact, say } = context;
+  const { clients, signal, fact, say } = context;
   const { commands, triggers, guardianSilentAfter: silentAfter } = settings;
   const since = fact("switch-traffic")?.switchedAt;
   if (typeof since !== "string")
     return inconclusive("the ledger has no time for the traffic switch, so the watch cannot be timed", commands.status);
-  await world.recordWatch("none");
-  const began = world.clock.now().getTime();
+  await clients.recordWatch("none");
+  const began = clients.clock.now().getTime();
   let pendingSince: number | undefined;
   let unconfirmedSince: number | undefined;
   let uncomparedSince: number | undefined;
   let lastPrinted: string | undefined;
   for (;;) {
     // Read far enough back to include a summary entry, which lists every trigger's verdict.
-    const entries = await world.guardianEntries(new Date(Date.parse(since) - silentAfter.milliseconds));
-    const now = world.clock.now().getTime();
+    const entries = await clients.guardianEntries(new Date(Date.parse(since) - silentAfter.milliseconds));
+    const now = clients.clock.now().getTime();
     const guardian = computeGuardianStatus(entries, { now: new Date(now), silentAfter, triggers });
     const { wellSince } = guardian;
     if (wellSince === undefined) return unhealthyGuardianOutcome(guardian, settings);
@@ -100,7 +100,7 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
       : "";
     const line = `${formatTimeLeft(left)} to go${restarted}; ${waitingFor ? `paused, waiting for ${waitingFor}` : "the guardian reports pass"}`;
     if (line !== lastPrinted) say((lastPrinted = line));
-    await world.clock.wait(
+    await clients.clock.wait(
       waitingFor
         ? RECHECK_INTERVAL_MS
         : Math.min(settings.watchPollInterval.milliseconds, Math.max(left, RECHECK_INTERVAL_MS)),

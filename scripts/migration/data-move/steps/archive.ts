@@ -11,12 +11,12 @@ export function selectImportedSnapshot({ fact }: Pick<DataMoveStepContext, "fact
 
 /** Writes the snapshot to import, and verifies that it differs from the complete one only by the archived rows. */
 export async function createReducedSnapshot(
-  { world, file }: DataMoveStepContext,
+  { clients, file }: DataMoveStepContext,
   complete: ExportedSnapshot,
 ): Promise<ExportedSnapshot> {
   const path = file("reduced-legacy.zip");
-  await world.snapshots.reduce(complete.file, path, ARCHIVED_TABLES);
-  const { problems, bytes, sha256, tables, files = null } = await world.snapshots.validate(path);
+  await clients.snapshots.reduce(complete.file, path, ARCHIVED_TABLES);
+  const { problems, bytes, sha256, tables, files = null } = await clients.snapshots.validate(path);
   const expected = complete.tables.filter(({ name, documents }) => documents > 0 && !ARCHIVED_TABLES.includes(name));
   const found = tables.filter(({ documents }) => documents > 0);
   if (problems.length > 0 || !isDeepStrictEqual([found, files], [expected, complete.files]))
@@ -32,8 +32,8 @@ export const keepArchiveStep: DataMoveStep<"archive"> = {
   id: "archive",
   title: "With archiveMarketData, copy the complete export to both app nodes",
   phase: "thaw",
-  async run({ world, fact, move, say }) {
-    const copies = fact("export").imported ? await world.storage.keepArchive(fact("export"), `${move}.zip`) : [];
+  async run({ clients, fact, move, say }) {
+    const copies = fact("export").imported ? await clients.storage.keepArchive(fact("export"), `${move}.zip`) : [];
     for (const copy of copies) say(`verified: ${copy}`);
     return { copies };
   },

@@ -3,7 +3,7 @@ import { findCapacityProblems, planImportCapacity } from "../../../data/convex/c
 import { backUpAfterImport } from "../../../data/convex/import-backup";
 import { refineDataSize, type DataSize } from "../estimate";
 import { createMoveRefusalError, type DataMoveStep } from "../step";
-import type { DataMoveClients } from "../world";
+import type { DataMoveClients } from "../clients";
 
 export async function measureDataSize(
   { source, timescale }: DataMoveClients,
@@ -22,14 +22,14 @@ export const checkCapacityStep: DataMoveStep<"capacity"> = {
   title: "Check the nodes' disk space",
   phase: "prepare",
   readOnly: true,
-  async run({ world, attempts, fact, optionalFact: maybe }) {
+  async run({ clients, attempts, fact, optionalFact: maybe }) {
     // An earlier release, which lacked this step, may already have halted trading.
     if (attempts("halt-trading") > 0) return {};
     const exact = maybe("trial")?.estimate?.size;
     const size = exact
       ? refineDataSize(exact)
-      : await measureDataSize(world, await world.source.counts(), fact("preflight").timescale);
-    const [usage, { stream }] = await Promise.all([world.storage.usage(), world.storage.backupState()]);
+      : await measureDataSize(clients, await clients.source.counts(), fact("preflight").timescale);
+    const [usage, { stream }] = await Promise.all([clients.storage.usage(), clients.storage.backupState()]);
     const problems = findCapacityProblems(planImportCapacity(size, usage));
     if (problems.length > 0) throw createMoveRefusalError(problems);
     return { stream };
@@ -41,6 +41,6 @@ export const takeBaseBackupStep: DataMoveStep<"backup"> = {
   id: "backup",
   title: "Request a base backup, and wait for it",
   phase: "thaw",
-  run: ({ world: { storage, clock }, optionalFact: maybe, signal }) =>
+  run: ({ clients: { storage, clock }, optionalFact: maybe, signal }) =>
     backUpAfterImport(storage, maybe("capacity")?.stream, { clock, signal }),
 };

@@ -4,7 +4,7 @@ import { settleAll } from "../../../command/settle";
 import { leaveImportMode, withImportMode } from "../../../data/convex/import-mode";
 import type { SnapshotTableSummary, TableDiff } from "../../../data/snapshot/types";
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
-import type { ConvexAdminClient, TimescaleMover } from "../world";
+import type { ConvexAdminClient, TimescaleMover } from "../clients";
 import { createReducedSnapshot, selectImportedSnapshot } from "./archive";
 import { undoImport } from "./erase";
 import { requireNoWritesSinceFreeze } from "./write-activity";
@@ -22,12 +22,12 @@ export const exportStep: DataMoveStep<"export"> = {
   title: "Export legacy's Convex, and check the snapshot",
   phase: "freeze",
   async run(context) {
-    const { world, file, fact } = context;
+    const { clients, file, fact } = context;
     const path = file("legacy.zip");
     const { archive } = fact("preflight");
-    const legacyMarker = archive && (await world.source.markWrites());
-    await world.source.exportTo(path);
-    const { problems, ...report } = await world.snapshots.validate(path);
+    const legacyMarker = archive && (await clients.source.markWrites());
+    await clients.source.exportTo(path);
+    const { problems, ...report } = await clients.snapshots.validate(path);
     if (problems.length > 0)
       throw createMoveRefusalError(
         truncateProblems(problems.map(({ place, what, fix }) => `${place}: ${what}. ${fix}`)),
@@ -71,12 +71,12 @@ export const importStep: DataMoveStep<"import"> = {
     await requireNoWritesSinceFreeze(context);
     await requireUnchangedSincePreflight(context);
     if (context.attempts("import") > 1) await requireKnownTargetCounts(context);
-    const { storage, target } = context.world;
+    const { storage, target } = context.clients;
     await withImportMode(storage, context.say, () => target.importFrom(selectImportedSnapshot(context).file));
     return {};
   },
   async undo(context) {
-    await leaveImportMode(context.world.storage, context.say);
+    await leaveImportMode(context.clients.storage, context.say);
     if (context.optionalFact("keep-target") && !context.isTargetLeftInPlace()) await undoImport(context);
   },
 };
@@ -85,7 +85,7 @@ export const importStep: DataMoveStep<"import"> = {
  * Guards a repeated import, whose first attempt may have been refused because of another client's rows. An import is
  * atomic, so the platform's Convex must be empty, or have the row counts of its backup or of legacy's snapshot.
  */
-async function requireKnownTargetCounts({ world, fact, settings }: DataMoveStepContext): Promise<void> {
+async function requireKnownTargetCounts({ clients, fact, settings }: DataMoveStepContext): Promise<void> {
   const format = (counts: Iterable<readonly [string, number]>): string =>
     [...counts]
       .filter(([table, rows]) => rows > 0 && !table.startsWith("_"))
@@ -94,7 +94,7 @@ async function requireKnownTargetCounts({ world, fact, settings }: DataMoveStepC
       .join();
   const exported = selectImportedSnapshot({ fact }).tables.map(({ name, documents }) => [name, documents] as const);
   const known = [[], Object.entries(fact("keep-target").counts), exported].map(format);
-  if (!known.includes(format(await world.target.counts())))
+  if (!known.includes(format(await clients.target.counts())))
     throw createMoveRefusalError(
       [
         "the platform's Convex has changed since its backup: another client writes to it, and the import would replace its rows",
@@ -108,10 +108,10 @@ export const validateImportedDataStep: DataMoveStep<"validate"> = {
   title: "Validate the platform's Convex against the snapshot",
   phase: "freeze",
   async run(context) {
-    const { world, fact, settings } = context;
+    const { clients, fact, settings } = context;
     await requireHostReachesTargetConvex(context);
     const { file, tables } = selectImportedSnapshot({ fact });
-    const counts = await world.target.counts();
+    const counts = await clients.target.counts();
     const problems = tables.flatMap(({ name, documents }) =>
       (counts.get(name) ?? 0) === documents
         ? []
@@ -123,7 +123,7 @@ export const validateImportedDataStep: DataMoveStep<"validate"> = {
       (name) => !name.startsWith("_") && !tables.some((table) => table.name === name),
     );
     problems.push(...surplus.map((name) => `${name}: ${counts.get(name)} rows, and the snapshot has no such table`));
-    problems.push(...(await world.target.compare(file)));
+    problems.push(...(await clients.target.compare(file)));
     if (problems.length > 0) throw createMoveRefusalError(truncateProblems(problems));
     return { tables: tables.length };
   },
@@ -143,7 +143,7 @@ export const compareCopiedDataStep: DataMoveStep<"compare"> = {
     // A marker from before the first export saves a second one, which would be half of an archiving move's halt.
     const earlyMarker = context.fact("export").legacyMarker;
     // Take the marker before the export starts, so that the two leave no gap.
-    const legacyMarker = earlyMarker ?? (await context.world.source.markWrites());
+    const legacyMarker = earlyMarker ?? (await context.clients.source.markWrites());
     await settleAll([
       requireIdenticalCopy(context),
       legacyMarker && !earlyMarker ? requireIdenticalLegacyExport(context) : undefined,
@@ -159,25 +159,25 @@ export const compareCopiedDataStep: DataMoveStep<"compare"> = {
 
 /** Exports a Convex again, and returns its differences from the move's snapshot. Keeps the file only if it differs. */
 async function diffNewExport(
-  { world, file, fact }: DataMoveStepContext,
+  { clients, file, fact }: DataMoveStepContext,
   convex: ConvexAdminClient,
   name: string,
 ): Promise<readonly TableDiff[]> {
   await convex.exportTo(file(name));
   const expected = convex.side === "legacy" ? fact("export") : selectImportedSnapshot({ fact });
-  const diffs = await world.snapshots.diff(expected.file, file(name));
+  const diffs = await clients.snapshots.diff(expected.file, file(name));
   if (diffs.length === 0) await rm(file(name), { force: true });
   return diffs;
 }
 
 async function requireIdenticalCopy(context: DataMoveStepContext): Promise<void> {
-  const diffs = await diffNewExport(context, context.world.target, "again.zip");
+  const diffs = await diffNewExport(context, context.clients.target, "again.zip");
   if (diffs.length > 0)
     throw createMoveRefusalError(truncateProblems(diffs.map((diff) => formatTableDiff(diff, "by the import"))));
 }
 
 async function requireIdenticalLegacyExport(context: DataMoveStepContext): Promise<void> {
-  const diffs = await diffNewExport(context, context.world.source, "legacy-again.zip");
+  const diffs = await diffNewExport(context, context.clients.source, "legacy-again.zip");
   refuseLegacyChanges(
     context,
     diffs.map((diff) => formatTableDiff(diff, "since the export")),
@@ -208,8 +208,8 @@ export const closeIngestionRunsStep: DataMoveStep<"close-runs"> = {
   id: "close-runs",
   title: "Close ingestion runs that were left running",
   phase: "freeze",
-  async run({ world, say }) {
-    const closed = await world.target.closeRuns();
+  async run({ clients, say }) {
+    const closed = await clients.target.closeRuns();
     if (closed > 0)
       say(
         `${closed} ingestion run${closed === 1 ? " that was" : "s that were"} running when the worker stopped ${closed === 1 ? "is" : "are"} now closed ("closed by data import")`,
@@ -223,12 +223,12 @@ export const copyTimescaleStep: DataMoveStep<"timescale"> = {
   title: "Copy the TIMESCALE_URL database",
   phase: "freeze",
   undoAfterRestart: true,
-  async run({ world, fact, progress, say }) {
+  async run({ clients, fact, progress, say }) {
     if (!fact("preflight").timescale) return null;
     // The preflight refuses the move if `dataMove.timescale` is needed but not set.
-    const timescale = world.timescale!;
+    const timescale = clients.timescale!;
     const step = progress.step("copy the database of TIMESCALE_URL");
-    await withImportMode(world.storage, say, () => timescale.copy());
+    await withImportMode(clients.storage, say, () => timescale.copy());
     const { wrong: problems, tables, rows } = await compareDatabases(timescale);
     if (problems.length > 0) throw createMoveRefusalError(truncateProblems(problems));
     if (tables === 0)
@@ -240,7 +240,7 @@ export const copyTimescaleStep: DataMoveStep<"timescale"> = {
   },
   async undo(context) {
     const {
-      world: { timescale },
+      clients: { timescale },
       optionalFact: maybe,
       isTargetLeftInPlace: left,
       settings,
@@ -258,7 +258,7 @@ export const copyTimescaleStep: DataMoveStep<"timescale"> = {
     if (before !== undefined) await timescale.bringBack(before);
     // The previous tables have a kill switch of their own, which Nomad's API uses.
     const halt = context.rewindHalt();
-    if (halt) await context.world.trades.enableKillSwitch(halt, await timescale.targetUrl());
+    if (halt) await context.clients.trades.enableKillSwitch(halt, await timescale.targetUrl());
   },
 };
 
@@ -297,10 +297,10 @@ export async function requireUnchangedSinceExport(
   context: DataMoveStepContext,
   database = context.fact("preflight").timescale,
 ): Promise<void> {
-  const { world, fact, say } = context;
+  const { clients, fact, say } = context;
   await requireNoWritesSinceFreeze(context);
   const { legacyMarker } = fact("compare");
-  const written = legacyMarker && (await world.source.writtenSince(legacyMarker));
+  const written = legacyMarker && (await clients.source.writtenSince(legacyMarker));
   if (legacyMarker && !written) say("the change log of legacy's Convex cannot be read, so it is exported again");
   if (written)
     refuseLegacyChanges(
@@ -308,7 +308,7 @@ export async function requireUnchangedSinceExport(
       written.map((table) => `${table}: written since the export`),
     );
   else await requireIdenticalLegacyExport(context);
-  if (database) refuseLegacyChanges(context, (await compareDatabases(world.timescale!)).wrong);
+  if (database) refuseLegacyChanges(context, (await compareDatabases(clients.timescale!)).wrong);
 }
 
 /**

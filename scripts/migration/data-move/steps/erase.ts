@@ -57,13 +57,13 @@ export const eraseTargetStep: DataMoveStep<"erase"> = {
     return { erased };
   },
   async undo(context) {
-    const { world, fact, attempts, isTargetLeftInPlace: left } = context;
+    const { clients, fact, attempts, isTargetLeftInPlace: left } = context;
     if (!fact("preflight").erasure?.beforeImport || attempts("import") > 0 || left()) return;
     // The step may have been refused because another client wrote to Convex, so never replace existing rows here.
-    if ((await world.target.counts()).size > 0) return;
+    if ((await clients.target.counts()).size > 0) return;
     await deployFunctions(context);
     await restoreVariables(context);
-    await world.target.importFrom(fact("keep-target").file);
+    await clients.target.importFrom(fact("keep-target").file);
   },
 };
 
@@ -72,7 +72,7 @@ export const eraseTargetStep: DataMoveStep<"erase"> = {
  * unchanged if the import did not finish and another client has written to it.
  */
 export async function undoImport(context: DataMoveStepContext): Promise<void> {
-  const { world, fact, optionalFact: maybe, say, settings } = context;
+  const { clients, fact, optionalFact: maybe, say, settings } = context;
   const kept = fact("keep-target");
   if (!maybe("import") && (await hasRowsOfAnotherClient(context))) {
     say(
@@ -86,30 +86,30 @@ export async function undoImport(context: DataMoveStepContext): Promise<void> {
     // Also if nothing was erased now, because an interrupted attempt may have done so.
     await restoreVariables(context);
   }
-  await world.target.importFrom(kept.file);
+  await clients.target.importFrom(kept.file);
 }
 
 /**
  * Returns whether the platform's Convex has rows that only it holds. An import is atomic, so without another client it
  * has either legacy's snapshot or nothing beyond its backup. Compares contents, because counts miss an update in place.
  */
-async function hasRowsOfAnotherClient({ world, fact, file }: DataMoveStepContext): Promise<boolean> {
+async function hasRowsOfAnotherClient({ clients, fact, file }: DataMoveStepContext): Promise<boolean> {
   const path = file("target-now.zip");
-  await world.target.exportTo(path);
+  await clients.target.exportTo(path);
   try {
-    const sinceBackup = await world.snapshots.diff(fact("keep-target").file, path);
+    const sinceBackup = await clients.snapshots.diff(fact("keep-target").file, path);
     if (sinceBackup.every(({ added, changed }) => added + changed === 0)) return false;
-    return (await world.snapshots.diff(selectImportedSnapshot({ fact }).file, path)).length > 0;
+    return (await clients.snapshots.diff(selectImportedSnapshot({ fact }).file, path)).length > 0;
   } finally {
     await rm(path, { force: true });
   }
 }
 
 /** Returns whether the nodes and the app's functions are available. An undo must be able to finish without them. */
-async function canEraseAndRebuild({ world, say, signal }: DataMoveStepContext): Promise<boolean> {
+async function canEraseAndRebuild({ clients, say, signal }: DataMoveStepContext): Promise<boolean> {
   try {
-    await world.storage.usage();
-    await world.app.check();
+    await clients.storage.usage();
+    await clients.app.check();
     return true;
   } catch (error) {
     signal.throwIfAborted();
@@ -120,19 +120,19 @@ async function canEraseAndRebuild({ world, say, signal }: DataMoveStepContext): 
   }
 }
 
-export async function deployFunctions({ world, file }: DataMoveStepContext): Promise<void> {
+export async function deployFunctions({ clients, file }: DataMoveStepContext): Promise<void> {
   const folder = file("app");
-  await world.app.place(folder);
-  await world.target.deploy(folder);
+  await clients.app.place(folder);
+  await clients.target.deploy(folder);
   await rm(folder, { recursive: true, force: true });
 }
 
-async function restoreVariables({ world, fact }: DataMoveStepContext): Promise<void> {
+async function restoreVariables({ clients, fact }: DataMoveStepContext): Promise<void> {
   const names = fact("preflight").erasure?.variables ?? [];
   if (names.length === 0) return;
-  const [source, target] = await Promise.all([world.source.environment(), world.target.environment()]);
+  const [source, target] = await Promise.all([clients.source.environment(), clients.target.environment()]);
   for (const [name, value] of source)
-    if (names.includes(name) && !target.has(name)) await world.target.setVariable(name, value);
+    if (names.includes(name) && !target.has(name)) await clients.target.setVariable(name, value);
 }
 
 /**
@@ -141,26 +141,26 @@ async function restoreVariables({ world, fact }: DataMoveStepContext): Promise<v
  * @throws UserError if it may be in use, or its backup is unusable
  */
 async function eraseTarget(context: DataMoveStepContext): Promise<boolean> {
-  const { world, fact, say, signal } = context;
-  const [source, target] = await Promise.all([world.source.environment(), world.target.environment()]);
+  const { clients, fact, say, signal } = context;
+  const [source, target] = await Promise.all([clients.source.environment(), clients.target.environment()]);
   const restorable = fact("preflight").erasure?.variables ?? [];
   if ([...target].some(([name, value]) => !restorable.includes(name) || source.get(name) !== value)) {
     say(NOT_ERASED_NOTICE);
     return false;
   }
   await requireUnusedAndBackedUp(context);
-  const filesProblem = await world.storage.eraseConvex();
+  const filesProblem = await clients.storage.eraseConvex();
   if (filesProblem !== undefined)
     say(`the replaced stored files still use disk space in the object store: ${filesProblem}`);
   const findProblem = (): Promise<string | undefined> =>
-    Promise.all([world.target.imports(), world.target.counts()]).then(
+    Promise.all([clients.target.imports(), clients.target.counts()]).then(
       ([imports, counts]) => (imports.length + counts.size > 0 ? "it still has data" : undefined),
       (error: Error) => error.message,
     );
   const problem = await pollUntil(findProblem, (found) => found === undefined, {
     ms: RESTART_TIMEOUT.milliseconds,
     everyMs: POLL_INTERVAL.milliseconds,
-    clock: world.clock,
+    clock: clients.clock,
     signal,
   });
   if (problem !== undefined)
@@ -171,21 +171,21 @@ async function eraseTarget(context: DataMoveStepContext): Promise<boolean> {
 }
 
 async function requireUnusedAndBackedUp(context: DataMoveStepContext): Promise<void> {
-  const { world, settings, fact } = context;
+  const { clients, settings, fact } = context;
   const backup = fact("keep-target").file;
-  const { problems: defects } = await world.snapshots.validate(backup, { filesRequired: false });
+  const { problems: defects } = await clients.snapshots.validate(backup, { filesRequired: false });
   const [owners, { verdict }, files, writers, sourceImports, targetImports] = await Promise.all([
-    world.keys.owners(),
-    world.keys.evidence(),
+    clients.keys.owners(),
+    clients.keys.evidence(),
     findEnvFilesWithWrongConvexUrl(context),
     findWritersWithWrongConvexUrl(context),
-    world.source.imports(),
-    world.target.imports(),
+    clients.source.imports(),
+    clients.target.imports(),
   ]);
   const problems = [...findNomadWriterProblems(owners, settings), ...files, ...writers];
   if (verdict === "pass") problems.push("Consul records a completed data move, so the platform's Convex may be in use");
   if (targetImports.some((id) => sourceImports.includes(id)))
-    problems.push(`${world.source.address} is the platform's Convex, not legacy's. Fix: correct legacy.convexUrl`);
+    problems.push(`${clients.source.address} is the platform's Convex, not legacy's. Fix: correct legacy.convexUrl`);
   if (defects.length > 0)
     problems.push(`${backup}, the only backup of the platform's Convex, is invalid: ${defects[0].what}`);
   if (problems.length > 0) throw createMoveRefusalError(problems, "The platform's Convex was not erased.");

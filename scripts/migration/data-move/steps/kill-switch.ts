@@ -21,8 +21,8 @@ export const recordKillSwitchStep: DataMoveStep<"note-trading"> = {
   id: "note-trading",
   title: "Record the kill switch's state",
   phase: "freeze",
-  async run({ world, settings, options, say }) {
-    const { api } = world;
+  async run({ clients, settings, options, say }) {
+    const { api } = clients;
     try {
       const [agents, killSwitch] = await Promise.all([api.agents(), api.killSwitch()]);
       return { agents, killSwitch, impossible: null };
@@ -30,8 +30,8 @@ export const recordKillSwitchStep: DataMoveStep<"note-trading"> = {
       if (!(error instanceof TradingStoreUnavailable)) throw error;
       if (!options.appCannotTrade) throw createMoveRefusalError([describeUnreadableKillSwitch(error)]);
       const [values, host] = await Promise.all([
-        readEffectiveEnvValues(world.host, settings, TIMESCALE_STORE_FLAGS),
-        world.host.inspect(),
+        readEffectiveEnvValues(clients.host, settings, TIMESCALE_STORE_FLAGS),
+        clients.host.inspect(),
       ]);
       if (findEnabledTimescaleFlags(values, host).some(({ key }) => key === TRADING_STORE_VARIABLE))
         throw createMoveRefusalError([APP_CAN_TRADE_PROBLEM]);
@@ -62,7 +62,7 @@ export const haltTradingStep: DataMoveStep<"halt-trading"> = {
   id: "halt-trading",
   title: "Enable every agent's kill switch",
   phase: "freeze",
-  async run({ world: { api }, fact, move }) {
+  async run({ clients: { api }, fact, move }) {
     const { agents, killSwitch } = fact("note-trading");
     if (!killSwitch) return {};
     const now = await api.killSwitch();
@@ -78,7 +78,7 @@ export const haltTradingStep: DataMoveStep<"halt-trading"> = {
   async undo(context) {
     const halt = context.rewindHalt();
     if (!halt) return restoreKillSwitch(context);
-    await waitForHealthyApi(context.world, context.signal);
+    await waitForHealthyApi(context.clients, context.signal);
     return applyRewindHalt(context, halt);
   },
 };
@@ -88,7 +88,7 @@ export const haltTradingStep: DataMoveStep<"halt-trading"> = {
  * has enabled since stays on.
  */
 export async function restoreKillSwitch({
-  world,
+  clients,
   optionalFact: maybe,
   signal,
   move,
@@ -96,13 +96,13 @@ export async function restoreKillSwitch({
 }: DataMoveStepContext): Promise<void> {
   const noted = maybe("note-trading");
   if (!noted?.killSwitch) return;
-  await waitForHealthyApi(world, signal);
-  const [now, halt] = await Promise.all([world.api.killSwitch(), world.keys.halt()]);
+  await waitForHealthyApi(clients, signal);
+  const [now, halt] = await Promise.all([clients.api.killSwitch(), clients.keys.halt()]);
   // A `gvfx trading halt` issued during the move exists only in Consul, so apply it to the kill switch now. A kill
   // switch that was enabled earlier for another reason is restored below.
   if (halt && (!now.enabled || (now.reason === moveHaltReason(move) && !noted.killSwitch.enabled))) {
     for (const agent of noted.agents)
-      await world.api.setKillSwitch(agent, { enabled: true, reason: formatKillSwitchReason(halt) });
+      await clients.api.setKillSwitch(agent, { enabled: true, reason: formatKillSwitchReason(halt) });
     say(`trading stays halted (${halt.reason}). To resume: gvfx trading resume`);
     return;
   }
@@ -119,8 +119,8 @@ export async function restoreKillSwitch({
     );
     return;
   }
-  for (const agent of noted.agents) await world.api.setKillSwitch(agent, noted.killSwitch);
-  const stored = await world.api.killSwitch();
+  for (const agent of noted.agents) await clients.api.setKillSwitch(agent, noted.killSwitch);
+  const stored = await clients.api.killSwitch();
   if (stored.enabled && stored.reason === moveHaltReason(move))
     throw new Error(
       "trading is still halted by this move: the API did not store the kill switch. Fix: check backend-api.log on the legacy host",
@@ -140,7 +140,7 @@ export async function haltTradingForUndo(
   byHand: boolean,
 ): Promise<KillSwitchSetting | undefined> {
   const {
-    world: { api },
+    clients: { api },
     optionalFact: maybe,
     settings,
     say,
@@ -183,7 +183,7 @@ export async function haltTradingForUndo(
 export const HALTED_BY_HAND_FLAG = "--trading-halted-by-hand";
 
 async function reenableKillSwitch({
-  world: { api },
+  clients: { api },
   optionalFact: maybe,
   move,
 }: DataMoveStepContext): Promise<KillSwitchSetting | undefined> {

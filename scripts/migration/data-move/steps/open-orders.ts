@@ -3,7 +3,7 @@ import { UNSETTLED_AFTER_MS } from "../../../../contracts/positions";
 import { describeUnsettledOrder, RECONCILE_RUNBOOK } from "../../../../runtime/shared/position-comparison";
 import { formatDuration, pluralize } from "../../../command/format";
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
-import type { DataMoveClients, LegacyOrder } from "../world";
+import type { DataMoveClients, LegacyOrder } from "../clients";
 
 /** Poll interval for open orders. A market order settles within seconds. */
 const ORDER_POLL_INTERVAL_MS = 5_000;
@@ -36,7 +36,7 @@ export async function findStuckOrderProblems({ trades }: DataMoveClients): Promi
  * @throws UserError if orders are still open after `dataMove.ordersWithin`
  */
 export async function settleOrders(
-  { world: { api, trades, clock }, settings, say, signal }: DataMoveStepContext,
+  { clients: { api, trades, clock }, settings, say, signal }: DataMoveStepContext,
   next: string,
 ): Promise<number> {
   const now = (): number => clock.now().getTime();

@@ -8,7 +8,7 @@ import {
 import { hasAssignment } from "../env-file";
 import type { EnvFile } from "../facts";
 import type { MoveSettings } from "../step";
-import type { DataMoveClients } from "../world";
+import type { DataMoveClients } from "../clients";
 import { isLegacyConvexUrl, type EnabledTimescaleFlag } from "./safety-checks";
 
 interface EnvFileSummary {
@@ -21,14 +21,14 @@ interface EnvFileSummary {
   readonly values: Readonly<Record<string, string>>;
 }
 
-export async function inspectEnvFiles(world: DataMoveClients, settings: MoveSettings): Promise<EnvFileSummary> {
+export async function inspectEnvFiles(clients: DataMoveClients, settings: MoveSettings): Promise<EnvFileSummary> {
   const [values, ...files] = await Promise.all([
-    readEffectiveEnvValues(world.host, settings, [
+    readEffectiveEnvValues(clients.host, settings, [
       CONVEX_URL_VARIABLE,
       TIMESCALE_URL_VARIABLE,
       ...TIMESCALE_STORE_FLAGS,
     ]),
-    ...settings.envFiles.map(async (path) => ({ path, text: (await world.host.readFile(path))?.text ?? "" })),
+    ...settings.envFiles.map(async (path) => ({ path, text: (await clients.host.readFile(path))?.text ?? "" })),
   ]);
   return {
     setting: files.map(({ path, text }) => ({

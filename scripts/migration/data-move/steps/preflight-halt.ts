@@ -36,22 +36,24 @@ interface LegacyData {
 
 export async function assessHalt(
   {
-    world,
+    clients,
     settings,
     options,
     measurements = [],
-  }: Pick<DataMoveStepContext, "world" | "settings" | "options" | "measurements">,
+  }: Pick<DataMoveStepContext, "clients" | "settings" | "options" | "measurements">,
   { counts, sqlite, movesPostgres }: LegacyData,
 ): Promise<HaltFindings> {
   const size = {
-    ...(await measureDataSize(world, counts, movesPostgres)),
+    ...(await measureDataSize(clients, counts, movesPostgres)),
     ...(sqlite && { reloadedRows: sqlite.reloadedRows }),
   };
   const full = estimateTradingHalt(size, settings.quietFor, measurements);
   const unreadRows = findUnreadRows(counts, settings.switchesOn);
-  const findings = { sqlite, unreadRows, risk: await assessHaltRisk(world.api, options.appCannotTrade) };
+  const findings = { sqlite, unreadRows, risk: await assessHaltRisk(clients.api, options.appCannotTrade) };
   if (!settings.archiveMarketData && !unreadRows[STORE_SWITCHES.marketData]) return { ...findings, estimate: full };
-  const imported = await world.source.size(new Map([...counts].filter(([table]) => !ARCHIVED_TABLES.includes(table))));
+  const imported = await clients.source.size(
+    new Map([...counts].filter(([table]) => !ARCHIVED_TABLES.includes(table))),
+  );
   const archive = estimateTradingHalt({ ...size, imported }, settings.quietFor, measurements);
   return {
     ...findings,

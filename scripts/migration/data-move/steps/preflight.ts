@@ -27,7 +27,7 @@ import {
   findNomadWriterProblems,
   findEnabledTimescaleFlags,
 } from "./safety-checks";
-import type { DataMoveClients } from "../world";
+import type { DataMoveClients } from "../clients";
 import { TradingStoreUnavailable } from "../../../systems/app/trading";
 import { buildProcessSearchCommand } from "../../../systems/legacy/processes";
 import {
@@ -89,11 +89,11 @@ export function describeSettingsComparison({ settingDifferences = [], settingsEr
  * @returns all problems found, and the facts that later steps need (undefined if a system could not be inspected)
  */
 export async function runPreflight({
-  world,
+  clients,
   settings,
   options,
   measurements = [],
-}: Pick<DataMoveStepContext, "world" | "settings" | "options" | "measurements">): Promise<PreflightFindings> {
+}: Pick<DataMoveStepContext, "clients" | "settings" | "options" | "measurements">): Promise<PreflightFindings> {
   const problems: string[] = [];
   /** Runs a check and records an exception as a problem, so that the other checks still run. */
   const tryCheck = async <T>(what: string, check: () => Promise<T>): Promise<T | undefined> => {
@@ -105,11 +105,11 @@ export async function runPreflight({
     }
   };
   const [host, files, , source, target, owners, evidence, free, usage] = await Promise.all([
-    tryCheck("the legacy host", () => world.host.inspect()),
-    tryCheck("the legacy host's env files", () => inspectEnvFiles(world, settings)),
+    tryCheck("the legacy host", () => clients.host.inspect()),
+    tryCheck("the legacy host's env files", () => inspectEnvFiles(clients, settings)),
     tryCheck("legacy's API", async () => {
-      await world.api.healthy();
-      const unread = await world.api.killSwitch().then(
+      await clients.api.healthy();
+      const unread = await clients.api.killSwitch().then(
         () => undefined,
         (error: unknown) => error,
       );
@@ -117,22 +117,22 @@ export async function runPreflight({
         if (!options.appCannotTrade) problems.push(describeUnreadableKillSwitch(unread));
       } else if (unread !== undefined) throw unread;
     }),
-    tryCheck("legacy's Convex", () => inspectConvex(world.source)),
-    tryCheck("the platform's Convex", () => inspectConvex(world.target)),
-    tryCheck("Consul's keys", () => world.keys.owners()),
-    tryCheck("Consul's evidence", () => world.keys.evidence()),
-    tryCheck("local disk space", () => world.snapshots.freeBytes()),
-    world.storage.usage().catch((error: Error) => void problems.push(describeUnreadableCapacity(error))),
+    tryCheck("legacy's Convex", () => inspectConvex(clients.source)),
+    tryCheck("the platform's Convex", () => inspectConvex(clients.target)),
+    tryCheck("Consul's keys", () => clients.keys.owners()),
+    tryCheck("Consul's evidence", () => clients.keys.evidence()),
+    tryCheck("local disk space", () => clients.snapshots.freeBytes()),
+    clients.storage.usage().catch((error: Error) => void problems.push(describeUnreadableCapacity(error))),
     tryCheck("the Consul token's permissions", async () => {
-      const keys = await world.keys.unwritable();
+      const keys = await clients.keys.unwritable();
       if (keys.length > 0)
         problems.push(
           `Consul's token may not write ${keys.join(", ")}, so the move would stop during the freeze. Fix: set CONSUL_HTTP_TOKEN to a token that may`,
         );
     }),
-    tryCheck("the app's functions", () => world.app.check()),
+    tryCheck("the app's functions", () => clients.app.check()),
     tryCheck("the new CONVEX_URL", async () => {
-      if (!(await world.host.reaches(`${settings.convexUrl}/version`)))
+      if (!(await clients.host.reaches(`${settings.convexUrl}/version`)))
         problems.push(
           `the legacy host cannot reach ${settings.convexUrl}, its new CONVEX_URL (dataMove.convexUrl): ` +
             `it could not write there after the move. ` +
@@ -141,12 +141,12 @@ export async function runPreflight({
         );
       // Check only that the legacy host can reach the URL. Whether the URL leads to the platform's Convex can be
       // verified only after the import.
-      else await requireHostReachesTargetConvex({ world, settings }, false);
+      else await requireHostReachesTargetConvex({ clients, settings }, false);
     }),
   ]);
   if (host) {
     const unready = await tryCheck("the legacy host's tools", () =>
-      world.host.checkReadiness({ files: settings.envFiles }),
+      clients.host.checkReadiness({ files: settings.envFiles }),
     );
     problems.push(...hostProblems(host, settings), ...(unready ?? []));
   }
@@ -160,21 +160,21 @@ export async function runPreflight({
           host?.writers[writer].variables[TIMESCALE_URL_VARIABLE],
         ),
     );
-    if (world.timescale && stale.length > 0)
+    if (clients.timescale && stale.length > 0)
       problems.push(
         `the running legacy ${stale.join(" and ")} ${stale.length > 1 ? "have" : "has"} a different ` +
           `${TIMESCALE_URL_VARIABLE} than the env files, so the move would copy the wrong database. ` +
           `Fix: make them match (a unit or a shell may set it), and restart ${stale.length > 1 ? "them" : "it"}`,
       );
-    problems.push(...(await timescaleProblems(timescale, files, world, tryCheck, options.replaceEverything)));
+    problems.push(...(await timescaleProblems(timescale, files, clients, tryCheck, options.replaceEverything)));
   }
   if (host && files)
-    problems.push(...((await tryCheck("legacy's pending orders", () => findStuckOrderProblems(world))) ?? []));
+    problems.push(...((await tryCheck("legacy's pending orders", () => findStuckOrderProblems(clients))) ?? []));
   if (options.appCannotTrade && timescale.some(({ key }) => key === TRADING_STORE_VARIABLE))
     problems.push(APP_CAN_TRADE_PROBLEM);
   if (source && totalRows(source.counts) === 0)
     problems.push(
-      `legacy's Convex (${world.source.address}) has no rows: it is the wrong instance, or was emptied. Fix: correct legacy.convexUrl`,
+      `legacy's Convex (${clients.source.address}) has no rows: it is the wrong instance, or was emptied. Fix: correct legacy.convexUrl`,
     );
   const targetRows = target ? totalRows(target.counts) : 0;
   if (targetRows > 0 && !options.replaceEverything)
@@ -189,8 +189,8 @@ export async function runPreflight({
     else if (targetValue !== value)
       problems.push(
         `Convex's environment variable ${name} differs between the platform's Convex and legacy's. ` +
-          `Fix: set it on either side; this sets the platform's (for legacy's, use ${world.source.address} ` +
-          `and --side legacy): CONVEX_SELF_HOSTED_URL=${world.target.address} ` +
+          `Fix: set it on either side; this sets the platform's (for legacy's, use ${clients.source.address} ` +
+          `and --side legacy): CONVEX_SELF_HOSTED_URL=${clients.target.address} ` +
           `CONVEX_SELF_HOSTED_ADMIN_KEY="$(${settings.commands.adminKey} --side nomad --show)" ` +
           `npx convex env set ${name}`,
       );
@@ -206,12 +206,13 @@ export async function runPreflight({
           `an export that fills the disk would fail during the freeze. Fix: free disk space, or lower dataMove.room if the data is known to be smaller`,
       );
   }
-  const sqlite = source && host && (await tryCheck("the store of legacy's Convex", () => world.source.sqliteExport()));
+  const sqlite =
+    source && host && (await tryCheck("the store of legacy's Convex", () => clients.source.sqliteExport()));
   if (sqlite) problems.push(...findSqliteExportProblems(sqlite, options.acceptLowMemory === true));
   const halt: HaltFindings =
     source && host && files
       ? await assessHalt(
-          { world, settings, options, measurements },
+          { clients, settings, options, measurements },
           { counts: source.counts, sqlite, movesPostgres: timescale.length > 0 },
         ).catch((error: Error) => ({ estimateError: error.message }))
       : {};
@@ -224,14 +225,14 @@ export async function runPreflight({
   const capacity = halt.estimate && usage && planImportCapacity(halt.estimate.size, usage, erasure?.beforeImport);
   if (capacity) problems.push(...findCapacityProblems(capacity));
   const comparison: SettingFindings = files
-    ? await readLegacySettings(world.host, settings.envFiles).then(
+    ? await readLegacySettings(clients.host, settings.envFiles).then(
         (legacy) => ({ settingDifferences: compareSettings(legacy, settings.platform) }),
         (error: Error) => ({ settingsError: error.message }),
       )
     : {};
   const allInspected = host && files && source && target && evidence && usage;
   if (!allInspected) return { facts: undefined, problems, capacity, ...halt, ...comparison };
-  const database = timescale.length > 0 && problems.length === 0 ? world.timescale : undefined;
+  const database = timescale.length > 0 && problems.length === 0 ? clients.timescale : undefined;
   const leftBehind = database && (await tryCheck("the objects of Timescale", () => database.leftBehind()));
   const running = DATABASE_WRITER_PROCESSES.filter((writer) => host.writers[writer].running !== undefined);
   // The TIMESCALE_URL database is moved only if the app uses it.
@@ -272,7 +273,7 @@ async function inspectConvex(side: DataMoveClients["source"]): Promise<{
 function hostProblems({ writers }: HostStatus, settings: MoveSettings): string[] {
   const problems: string[] = [];
   for (const writer of DATABASE_WRITER_PROCESSES) {
-    const { running, ours, strangers, convexUrl } = writers[writer];
+    const { running, ours, foreign, convexUrl } = writers[writer];
     if (running && !ours)
       problems.push(
         `the pid file of the legacy ${writer} names process ${running.pid}, ` +
@@ -280,7 +281,7 @@ function hostProblems({ writers }: HostStatus, settings: MoveSettings): string[]
           `Find the ${writer} (${buildProcessSearchCommand(DATABASE_WRITER_ENTRY_FILES[writer])}), and write its pid into the file; ` +
           `or remove the file if it is not running`,
       );
-    for (const { pid, args, directoryUnknown } of strangers)
+    for (const { pid, args, directoryUnknown } of foreign)
       problems.push(
         directoryUnknown
           ? `process ${pid} ("${args}") on the legacy host may be another ${writer} of this checkout: the SSH user cannot see its working directory. Fix: stop it for the move`

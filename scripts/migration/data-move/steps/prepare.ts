@@ -18,15 +18,15 @@ export const trialExportStep: DataMoveStep<"trial"> = {
   title: "Run a trial export of legacy's Convex",
   phase: "prepare",
   readOnly: true,
-  async run({ world, file, attempts, say, optionalFact: maybe, move, settings, measurements = [] }) {
+  async run({ clients, file, attempts, say, optionalFact: maybe, move, settings, measurements = [] }) {
     // Skip the trial if an earlier release, which lacked this step, started the move and has already reached the
     // freeze.
     if (attempts("stop") > 0) return { seconds: null };
     const path = file("trial.zip");
-    const began = world.clock.now().getTime();
-    await world.source.exportTo(path);
-    const seconds = (world.clock.now().getTime() - began) / 1_000;
-    const { problems, tables, files } = await world.snapshots.validate(path);
+    const began = clients.clock.now().getTime();
+    await clients.source.exportTo(path);
+    const seconds = (clients.clock.now().getTime() - began) / 1_000;
+    const { problems, tables, files } = await clients.snapshots.validate(path);
     await rm(path, { force: true });
     if (problems.length > 0)
       throw createMoveRefusalError(
@@ -54,16 +54,16 @@ export const backUpTargetDatabasesStep: DataMoveStep<"keep-target"> = {
   title: "Back up the platform's Convex",
   phase: "prepare",
   readOnly: true,
-  async run({ world, file, optionalFact: maybe, move, say }) {
-    const timescale = maybe("preflight")?.timescale ? world.timescale : undefined;
+  async run({ clients, file, optionalFact: maybe, move, say }) {
+    const timescale = maybe("preflight")?.timescale ? clients.timescale : undefined;
     const database = `replaced-${move}.dump`;
     const hasTables = timescale !== undefined && (await timescale.fingerprint("nomad")).size > 0;
     if (hasTables) say(`the platform's database is backed up on the legacy host: ${await timescale.keep(database)}`);
     const path = file("target-before.zip");
-    const counts = await world.target.counts();
-    await world.target.exportTo(path);
+    const counts = await clients.target.counts();
+    await clients.target.exportTo(path);
     // Validate the backup: an undo restores the platform's Convex from it.
-    const { problems, tables } = await world.snapshots.validate(path, { filesRequired: false });
+    const { problems, tables } = await clients.snapshots.validate(path, { filesRequired: false });
     if (problems.length > 0)
       throw createMoveRefusalError([
         `the export of the platform's Convex (${path}) is not a usable backup: ${problems[0].place}: ` +
@@ -75,7 +75,7 @@ export const backUpTargetDatabasesStep: DataMoveStep<"keep-target"> = {
       ...(hasTables ? { database } : {}),
       file: path,
       rows: maybe("preflight")?.targetRows ?? 0,
-      counts: Object.fromEntries(await world.target.counts()),
+      counts: Object.fromEntries(await clients.target.counts()),
     };
   },
 };
@@ -86,7 +86,7 @@ export const deployFunctionsStep: DataMoveStep<"functions"> = {
   phase: "prepare",
   async run(context) {
     await deployFunctions(context);
-    return { app: context.world.app.name };
+    return { app: context.clients.app.name };
   },
 };
 
@@ -94,14 +94,14 @@ export const copyConvexEnvVariablesStep: DataMoveStep<"variables"> = {
   id: "variables",
   title: "Copy Convex's environment variables",
   phase: "prepare",
-  async run({ world, fact }) {
-    const values = await world.source.environment();
+  async run({ clients, fact }) {
+    const values = await clients.source.environment();
     const set = fact("preflight").variables;
     for (const name of set) {
       const value = values.get(name);
-      if (value !== undefined) await world.target.setVariable(name, value);
+      if (value !== undefined) await clients.target.setVariable(name, value);
     }
-    const stored = await world.target.environment();
+    const stored = await clients.target.environment();
     const missing = set.filter((name) => values.has(name) && !stored.has(name));
     if (missing.length > 0)
       throw createMoveRefusalError([
@@ -109,9 +109,9 @@ export const copyConvexEnvVariablesStep: DataMoveStep<"variables"> = {
       ]);
     return { set };
   },
-  async undo({ world, optionalFact: maybe, isTargetLeftInPlace: left }) {
+  async undo({ clients, optionalFact: maybe, isTargetLeftInPlace: left }) {
     if (left()) return;
-    for (const name of maybe("preflight")?.variables ?? []) await world.target.removeVariable(name);
+    for (const name of maybe("preflight")?.variables ?? []) await clients.target.removeVariable(name);
   },
 };
 
@@ -119,11 +119,11 @@ export const announceTradingHaltStep: DataMoveStep<"announce"> = {
   id: "announce",
   title: "Announce the freeze",
   phase: "prepare",
-  async run({ world, environment, move, options, optionalFact: maybe, say, ask }) {
+  async run({ clients, environment, move, options, optionalFact: maybe, say, ask }) {
     // Read the orders and positions again, because legacy has traded since the preflight.
-    const stuck = await findStuckOrderProblems(world);
+    const stuck = await findStuckOrderProblems(clients);
     if (stuck.length > 0) throw createMoveRefusalError(stuck, "Trading was not halted. Then resume the move.");
-    const risk = await assessHaltRisk(world.api, options.appCannotTrade);
+    const risk = await assessHaltRisk(clients.api, options.appCannotTrade);
     const estimate = maybe("trial")?.estimate ?? maybe("preflight")?.estimate;
     const lines = [...(estimate ? [`${formatEstimateSummary(estimate)}.`] : []), ...describeHaltRisk(risk)];
     for (const line of lines) say(line);
@@ -131,7 +131,7 @@ export const announceTradingHaltStep: DataMoveStep<"announce"> = {
       throw createMoveRefusalError([
         "the halt was declined, and legacy still trades. Fix: close or protect the positions, and resume the move",
       ]);
-    const deliveryError = await world.announce(
+    const deliveryError = await clients.announce(
       `data move ${move} of "${environment}" begins: trading halts now, and the legacy worker and API stop until the data is moved and checked. ${lines.join(" ")}`,
     );
     if (deliveryError !== undefined) say(`the announcement was not delivered: ${deliveryError}`);

@@ -21,12 +21,12 @@ export const describeRewindHalt = ({ resumeTrading }: Pick<MoveSettings["command
 ];
 
 /** Stores the halt in Consul, where the gateways and the guardian enforce it. Returns the active halt. */
-export async function recordRewindHalt({ world, move, say }: DataMoveStepContext): Promise<TradingHalt> {
+export async function recordRewindHalt({ clients, move, say }: DataMoveStepContext): Promise<TradingHalt> {
   const wanted = {
-    since: world.clock.now().toISOString(),
+    since: clients.clock.now().toISOString(),
     reason: `the undo of data move ${move} discarded the trades since the thaw; reconcile with the exchange`,
   };
-  const stored = await world.keys.setHalt(wanted);
+  const stored = await clients.keys.setHalt(wanted);
   // A deploy is refused until the undo ends, so the undo cannot wait for one.
   if (!stored)
     say(
@@ -37,7 +37,7 @@ export async function recordRewindHalt({ world, move, say }: DataMoveStepContext
 
 /** Gives legacy's kill switch the halt's reason, so that `gvfx trading resume` clears it, and nothing else does. */
 export async function applyRewindHalt(
-  { world: { api }, optionalFact, emergencyStop, move, say }: DataMoveStepContext,
+  { clients: { api }, optionalFact, emergencyStop, move, say }: DataMoveStepContext,
   halt: TradingHalt,
 ): Promise<void> {
   const noted = optionalFact("note-trading");

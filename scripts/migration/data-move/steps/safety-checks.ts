@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { createMoveRefusalError, type MoveSettings, type DataMoveStepContext } from "../step";
 import { isOn } from "../../../../contracts/app-store";
 import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, TIMESCALE_STORE_FLAGS } from "../../../systems/legacy/variables";
-import type { WorkerAndTrafficOwners, DataMoveClients } from "../world";
+import type { WorkerAndTrafficOwners, DataMoveClients } from "../clients";
 import {
   DATABASE_WRITER_PROCESSES,
   describeUnreadableConvexUrl,
@@ -55,14 +55,14 @@ export function findEnabledTimescaleFlags(
  * @throws UserError if the legacy host reaches a different Convex, or none
  */
 export async function requireHostReachesTargetConvex(
-  { world, settings }: Pick<DataMoveStepContext, "world" | "settings">,
+  { clients, settings }: Pick<DataMoveStepContext, "clients" | "settings">,
   imported = true,
 ): Promise<void> {
   const { convexUrl } = settings;
   const fixHint = `Check on the legacy host: ping -c 1 ${new URL(convexUrl).hostname}; curl ${convexUrl}/version. Fix: correct name resolution there, or dataMove.convexUrl`;
   const [targetImports, importsSeenByHost] = await Promise.all([
-    world.target.imports(),
-    world.importsFromHost(convexUrl).catch((error: Error) => {
+    clients.target.imports(),
+    clients.importsFromHost(convexUrl).catch((error: Error) => {
       throw createMoveRefusalError([
         `the legacy host cannot verify that ${convexUrl} (dataMove.convexUrl) is the platform's Convex: ${error.message}. ${fixHint}`,
       ]);
@@ -70,7 +70,7 @@ export async function requireHostReachesTargetConvex(
   ]);
   if (imported && targetImports.length === 0)
     throw createMoveRefusalError([
-      `the platform's Convex, ${world.target.address}, shows no completed import, ` +
+      `the platform's Convex, ${clients.target.address}, shows no completed import, ` +
         `although this move has just imported into it. Its imports identify it, ` +
         `so it is unknown whether the legacy host reaches it at ${convexUrl}. Fix: check its log; ` +
         `then undo and start over: ${settings.commands.undo}; then ${settings.commands.move}`,
@@ -78,7 +78,7 @@ export async function requireHostReachesTargetConvex(
   if (targetImports.join() !== importsSeenByHost.join())
     throw createMoveRefusalError([
       `the Convex that the legacy host reaches at ${convexUrl} (dataMove.convexUrl) is not the platform's, ` +
-        `${world.target.address}: its count of completed imports is ` +
+        `${clients.target.address}: its count of completed imports is ` +
         `${importsSeenByHost.length}` +
         `${importsSeenByHost.length > 0 ? `, ${importsSeenByHost.at(-1)} among them` : ""}, ` +
         "and the platform's " +
@@ -120,14 +120,14 @@ export async function requireLegacyOwnsWorkerAndTraffic(
  * because the guardian or an operator may have reassigned it.
  */
 export async function startLegacyWriters(
-  { world, settings }: Pick<DataMoveStepContext, "world" | "settings">,
+  { clients, settings }: Pick<DataMoveStepContext, "clients" | "settings">,
   writers: readonly DatabaseWriterProcess[],
 ): Promise<void> {
   const requireWorkerOwnership = async (done: string): Promise<void> => {
-    const { worker } = await world.keys.owners();
+    const { worker } = await clients.keys.owners();
     // If the worker-owner key does not exist, only legacy can run the worker.
     if (worker === undefined || worker === "legacy") return;
-    if (done !== "") await world.host.stop("worker");
+    if (done !== "") await clients.host.stop("worker");
     throw createMoveRefusalError([
       `worker-owner is ${worker}, and the legacy worker starts only when legacy is the owner: two workers would ingest and reconcile twice. ` +
         `${done || "Nothing was started"}. Fix: give the worker to legacy, and retry: ${settings.commands.giveBack}`,
@@ -135,7 +135,7 @@ export async function startLegacyWriters(
   };
   const startsWorker = writers.includes("worker");
   if (startsWorker) await requireWorkerOwnership("");
-  await world.host.start(writers);
+  await clients.host.start(writers);
   if (startsWorker) await requireWorkerOwnership("It was stopped again");
 }
 
@@ -162,12 +162,17 @@ export async function requireLegacyWritersRunning(
  * Verifies that legacy's own Convex still matches the move's snapshot, before an undo points legacy back at it.
  * @throws UserError listing the differences
  */
-export async function requireLegacyConvexUnchanged({ world, fact, settings, say }: DataMoveStepContext): Promise<void> {
+export async function requireLegacyConvexUnchanged({
+  clients,
+  fact,
+  settings,
+  say,
+}: DataMoveStepContext): Promise<void> {
   const { file, tables } = fact("export");
   const fix = `restore the snapshot, and retry: ${settings.commands.import("legacy", file)}`;
-  const counts = await world.source.counts().catch((error: Error) => {
+  const counts = await clients.source.counts().catch((error: Error) => {
     throw createMoveRefusalError([
-      `legacy's own Convex (${world.source.address}) does not respond, and the undo needs it: ${error.message}. Nothing was changed. Fix: start it, and retry`,
+      `legacy's own Convex (${clients.source.address}) does not respond, and the undo needs it: ${error.message}. Nothing was changed. Fix: start it, and retry`,
     ]);
   });
   const wrong = tables.flatMap(({ name, documents }) =>
@@ -175,7 +180,7 @@ export async function requireLegacyConvexUnchanged({ world, fact, settings, say 
       ? []
       : [`${name}: ${documents} rows in the snapshot, but it has ${counts.get(name) ?? 0}`],
   );
-  if (wrong.length === 0 && existsSync(file)) wrong.push(...(await world.source.compare(file)));
+  if (wrong.length === 0 && existsSync(file)) wrong.push(...(await clients.source.compare(file)));
   if (wrong.length > 0)
     throw createMoveRefusalError([
       "legacy's own Convex no longer matches the move's snapshot " +
@@ -187,14 +192,14 @@ export async function requireLegacyConvexUnchanged({ world, fact, settings, say 
 
 /** Returns a problem for each of the move's env files whose CONVEX_URL does not point at legacy's own Convex. */
 export async function findEnvFilesWithWrongConvexUrl({
-  world,
+  clients,
   settings,
   optionalFact: maybe,
 }: DataMoveStepContext): Promise<string[]> {
   const found: { readonly path: string; readonly url: string }[] = [];
   for (const { path, keys } of maybe("preflight")?.envFiles ?? []) {
     if (!keys.includes(CONVEX_URL_VARIABLE)) continue;
-    const { [CONVEX_URL_VARIABLE]: url } = await world.host.envValues(path, [CONVEX_URL_VARIABLE]);
+    const { [CONVEX_URL_VARIABLE]: url } = await clients.host.envValues(path, [CONVEX_URL_VARIABLE]);
     if (url !== undefined) found.push({ path, url });
   }
   // The first env file that sets CONVEX_URL takes precedence, so it must point at legacy's own Convex. Later files may
@@ -210,10 +215,10 @@ export async function findEnvFilesWithWrongConvexUrl({
 
 /** Returns a problem for each running legacy process whose CONVEX_URL is unknown, or is not legacy's own Convex. */
 export async function findWritersWithWrongConvexUrl({
-  world,
+  clients,
   settings,
-}: Pick<DataMoveStepContext, "world" | "settings">): Promise<string[]> {
-  const { writers } = await world.host.inspect();
+}: Pick<DataMoveStepContext, "clients" | "settings">): Promise<string[]> {
+  const { writers } = await clients.host.inspect();
   return DATABASE_WRITER_PROCESSES.flatMap((writer) => {
     const { running, convexUrl } = writers[writer];
     if (!running) return [];
@@ -232,14 +237,14 @@ export async function findWritersWithWrongConvexUrl({
  * The messages omit the URL, which contains a password.
  */
 export async function findTargetDatabaseUsers(
-  { world, settings }: DataMoveStepContext,
+  { clients, settings }: DataMoveStepContext,
   target: string,
 ): Promise<string[]> {
   const [{ writers }, ...files] = await Promise.all([
-    world.host.inspect(),
+    clients.host.inspect(),
     ...settings.envFiles.map(async (path) => ({
       path,
-      values: await world.host.envValues(path, [TIMESCALE_URL_VARIABLE]),
+      values: await clients.host.envValues(path, [TIMESCALE_URL_VARIABLE]),
     })),
   ]);
   return [
@@ -264,9 +269,9 @@ export async function findTargetDatabaseUsers(
  * Returns a problem if the "data-move" gate's verdict or record in Consul has changed since this move's preflight, as
  * it does when another move has run.
  */
-async function findEvidenceChanges({ world, fact }: DataMoveStepContext): Promise<string[]> {
+async function findEvidenceChanges({ clients, fact }: DataMoveStepContext): Promise<string[]> {
   const before = fact("preflight").evidence;
-  const { verdict = null, record = null } = await world.keys.evidence();
+  const { verdict = null, record = null } = await clients.keys.evidence();
   return verdict === before.verdict && record === before.record
     ? []
     : [
@@ -282,9 +287,9 @@ async function findEvidenceChanges({ world, fact }: DataMoveStepContext): Promis
  * @throws UserError listing everything that has changed
  */
 export async function requireUnchangedSincePreflight(context: DataMoveStepContext): Promise<void> {
-  const { world, settings, fact, attempts } = context;
+  const { clients, settings, fact, attempts } = context;
   const [owners, evidence, files, writers] = await Promise.all([
-    world.keys.owners(),
+    clients.keys.owners(),
     findEvidenceChanges(context),
     findEnvFilesWithWrongConvexUrl(context),
     findWritersWithWrongConvexUrl(context),
@@ -293,7 +298,7 @@ export async function requireUnchangedSincePreflight(context: DataMoveStepContex
   // Check that the platform's Convex still has the row counts of its backup. Skip this when the import is retried,
   // because the first attempt has changed those counts itself.
   if (attempts("import") <= 1) {
-    const now = await world.target.counts();
+    const now = await clients.target.counts();
     // An interrupted attempt to erase it may also have emptied it.
     const isErased = context.optionalFact("erase")?.erased ?? (attempts("erase") > 1 && now.size === 0);
     const counts: Readonly<Record<string, number>> = isErased ? {} : fact("keep-target").counts;

@@ -8,7 +8,7 @@ import {
   startLegacyWriters,
   findWritersWithWrongConvexUrl,
 } from "./safety-checks";
-import type { DataMoveClients } from "../world";
+import type { DataMoveClients } from "../clients";
 import { DATABASE_WRITER_PROCESSES } from "../../../systems/legacy/types";
 
 /**
@@ -30,18 +30,18 @@ export const stopLegacyWorkerAndApiStep: DataMoveStep<"stop"> = {
   title: "Stop the legacy worker and API",
   phase: "freeze",
   async run(context) {
-    const { world, signal } = context;
+    const { clients, signal } = context;
     await requireUnchangedSincePreflight(context);
     // Stop the worker, then the API. Neither depends on the other: the worker sends no requests to the API, and the API
     // does not wait for the worker.
-    for (const writer of DATABASE_WRITER_PROCESSES) await world.host.stop(writer);
-    await requireLegacyWritersStopped(world, `although it was stopped: ${SUPERVISOR_RESTART_HINT}`);
-    await world.clock.wait(SUPERVISOR_RESTART_WAIT_MS, signal);
-    await requireLegacyWritersStopped(world, `again: ${SUPERVISOR_RESTART_HINT}`);
+    for (const writer of DATABASE_WRITER_PROCESSES) await clients.host.stop(writer);
+    await requireLegacyWritersStopped(clients, `although it was stopped: ${SUPERVISOR_RESTART_HINT}`);
+    await clients.clock.wait(SUPERVISOR_RESTART_WAIT_MS, signal);
+    await requireLegacyWritersStopped(clients, `again: ${SUPERVISOR_RESTART_HINT}`);
     return {};
   },
   async undo(context) {
-    const { world, optionalFact: maybe, say, signal, settings } = context;
+    const { clients, optionalFact: maybe, say, signal, settings } = context;
     const running = maybe("preflight")?.running ?? [];
     // A later undo step empties the platform's Convex, so no env file may still point at it.
     const files = await findEnvFilesWithWrongConvexUrl(context);
@@ -49,16 +49,16 @@ export const stopLegacyWorkerAndApiStep: DataMoveStep<"stop"> = {
       throw createMoveRefusalError(files, `Nothing was started. Then resume: ${settings.commands.undo}`);
     // Legacy's own Convex still has the ingestion runs that the freeze interrupted. Left open, they would block
     // ingestion for half an hour.
-    if ((await world.host.inspect()).writers.worker.running === undefined)
-      await world.source
+    if ((await clients.host.inspect()).writers.worker.running === undefined)
+      await clients.source
         .closeRuns()
         .catch((error: Error) => say(`could not close the ingestion runs still marked as running: ${error.message}`));
     // The freeze left the kill switch on in legacy's own database, unless it was turned off before the API stopped.
     const halt = context.rewindHalt();
-    if (halt) await world.trades.enableKillSwitch(halt);
+    if (halt) await clients.trades.enableKillSwitch(halt);
     await startLegacyWriters(context, running);
-    if (running.includes("api")) await waitForHealthyApi(world, signal);
-    await requireLegacyWritersRunning(world, running);
+    if (running.includes("api")) await waitForHealthyApi(clients, signal);
+    await requireLegacyWritersRunning(clients, running);
     const writers = await findWritersWithWrongConvexUrl(context);
     if (writers.length > 0) throw createMoveRefusalError(writers, `Then resume: ${settings.commands.undo}`);
   },
@@ -71,8 +71,8 @@ export const stopLegacyWorkerAndApiStep: DataMoveStep<"stop"> = {
 export async function requireLegacyWritersStopped({ host, api }: DataMoveClients, when: string): Promise<void> {
   const { writers } = await host.inspect();
   const alive = DATABASE_WRITER_PROCESSES.flatMap((writer) => {
-    const { running, strangers } = writers[writer];
-    return [...(running ? [running] : []), ...strangers].map(
+    const { running, foreign } = writers[writer];
+    return [...(running ? [running] : []), ...foreign].map(
       ({ pid, args }) => `the legacy ${writer} (process ${pid}, "${args}") runs ${when}`,
     );
   });

@@ -28,13 +28,13 @@ export const recordMoveVerdictStep: DataMoveStep<"evidence"> = {
   phase: "freeze",
   async run(context) {
     await requireUnchangedSinceExport(context);
-    await context.world.keys.setEvidence({ verdict: "pass", record: buildMoveEvidenceRecord(context) });
+    await context.clients.keys.setEvidence({ verdict: "pass", record: buildMoveEvidenceRecord(context) });
     return {};
   },
-  async undo({ world, optionalFact: maybe }) {
+  async undo({ clients, optionalFact: maybe }) {
     const before = maybe("preflight")?.evidence;
     if (before)
-      await world.keys.setEvidence({ verdict: before.verdict ?? undefined, record: before.record ?? undefined });
+      await clients.keys.setEvidence({ verdict: before.verdict ?? undefined, record: before.record ?? undefined });
   },
 };
 
@@ -42,10 +42,14 @@ export const recordMoveVerdictStep: DataMoveStep<"evidence"> = {
 const envBackupPath = (path: string, move: string): string => `${path}.before-move-${move}`;
 
 /** Returns the new CONVEX_URL and, if its database is moved, the new TIMESCALE_URL. Treat the values as secrets. */
-async function newEnvValues({ world, fact, settings }: DataMoveStepContext): Promise<Readonly<Record<string, string>>> {
+async function newEnvValues({
+  clients,
+  fact,
+  settings,
+}: DataMoveStepContext): Promise<Readonly<Record<string, string>>> {
   return {
     [CONVEX_URL_VARIABLE]: settings.convexUrl,
-    ...(fact("preflight").timescale ? { [TIMESCALE_URL_VARIABLE]: await world.timescale!.targetUrl() } : {}),
+    ...(fact("preflight").timescale ? { [TIMESCALE_URL_VARIABLE]: await clients.timescale!.targetUrl() } : {}),
   };
 }
 
@@ -54,9 +58,9 @@ const formatRedactedAssignment = (key: string, value: string | undefined): strin
   `${key}=${value === undefined ? "nothing" : key === CONVEX_URL_VARIABLE ? value : "another address"}`;
 
 async function requireCurrentEvidence(context: DataMoveStepContext): Promise<void> {
-  const { world, times, attempts, fact, say } = context;
+  const { clients, times, attempts, fact, say } = context;
   const proven = times().find(({ step }) => step === "evidence")?.done;
-  if (proven !== undefined && world.clock.now().getTime() - Date.parse(proven) <= EVIDENCE_MAX_AGE_MS)
+  if (proven !== undefined && clients.clock.now().getTime() - Date.parse(proven) <= EVIDENCE_MAX_AGE_MS)
     // Reading the change log is cheap, so repeat it to cover the time since the evidence too.
     return fact("compare").legacyMarker
       ? requireUnchangedSinceExport(context, false)
@@ -76,10 +80,10 @@ export const switchDatabaseUrlsStep: DataMoveStep<"switch"> = {
   title: "Point the legacy processes at the platform's Convex",
   phase: "freeze",
   async run(context) {
-    const { world, fact, move, settings } = context;
+    const { clients, fact, move, settings } = context;
     await requireCurrentEvidence(context);
     await requireHostReachesTargetConvex(context);
-    const { verdict, record } = await world.keys.evidence();
+    const { verdict, record } = await clients.keys.evidence();
     const by = parseMoveId(record);
     if (verdict !== "pass" || by !== move)
       throw createMoveRefusalError([
@@ -90,15 +94,15 @@ export const switchDatabaseUrlsStep: DataMoveStep<"switch"> = {
     const values = await newEnvValues(context);
     const { envFiles } = fact("preflight");
     for (const { path, keys } of envFiles) {
-      const file = await world.host.readFile(path);
+      const file = await clients.host.readFile(path);
       if (!file)
         throw new Error(
           `${path} has disappeared from the legacy checkout since the move began. Fix: restore it, and resume the move`,
         );
       const text = replaceEnvValues(file.text, Object.fromEntries(keys.map((key) => [key, values[key]])));
       if (text !== file.text)
-        await world.host.replaceFile(path, text, { expected: file.sha256, backup: envBackupPath(path, move) });
-      const read = await world.host.envValues(path, keys);
+        await clients.host.replaceFile(path, text, { expected: file.sha256, backup: envBackupPath(path, move) });
+      const read = await clients.host.envValues(path, keys);
       const mismatchedKeys = keys.filter((key) => read[key] !== values[key]);
       if (mismatchedKeys.length > 0)
         throw new Error(
@@ -108,7 +112,7 @@ export const switchDatabaseUrlsStep: DataMoveStep<"switch"> = {
         );
     }
     // An env file that was added or edited since the preflight may override the files changed here.
-    const effective = await readEffectiveEnvValues(world.host, settings, Object.keys(values));
+    const effective = await readEffectiveEnvValues(clients.host, settings, Object.keys(values));
     const other = Object.keys(values).filter((key) => effective[key] !== values[key]);
     if (other.length > 0)
       throw new Error(
@@ -119,22 +123,22 @@ export const switchDatabaseUrlsStep: DataMoveStep<"switch"> = {
     return { files: envFiles.map(({ path }) => path) };
   },
   async undo(context) {
-    const { world, optionalFact: maybe, move, settings, say } = context;
+    const { clients, optionalFact: maybe, move, settings, say } = context;
     for (const { path, keys } of maybe("preflight")?.envFiles ?? []) {
       const [now, before] = await Promise.all([
-        world.host.readFile(path),
-        world.host.readFile(envBackupPath(path, move)),
+        clients.host.readFile(path),
+        clients.host.readFile(envBackupPath(path, move)),
       ]);
       if (!now) continue;
       if (!before) {
-        const { [CONVEX_URL_VARIABLE]: url, [TIMESCALE_URL_VARIABLE]: database } = await world.host.envValues(
+        const { [CONVEX_URL_VARIABLE]: url, [TIMESCALE_URL_VARIABLE]: database } = await clients.host.envValues(
           path,
           keys,
         );
         const target =
           database === undefined
             ? undefined
-            : await world.timescale?.targetUrl().catch((error: Error) => {
+            : await clients.timescale?.targetUrl().catch((error: Error) => {
                 // Only warn, because a secret store outage must not delay legacy's restart. TIMESCALE_URL is checked
                 // again before the platform's database is emptied.
                 say(
@@ -165,10 +169,10 @@ export const switchDatabaseUrlsStep: DataMoveStep<"switch"> = {
             `set ${keys.join(" and ")} by hand as in ${envBackupPath(path, move)}, and undo again`,
         );
       }
-      if (text !== now.text) await world.host.replaceFile(path, text, { expected: now.sha256 });
+      if (text !== now.text) await clients.host.replaceFile(path, text, { expected: now.sha256 });
       const [read, had] = await Promise.all([
-        world.host.envValues(path, keys),
-        world.host.envValues(envBackupPath(path, move), keys),
+        clients.host.envValues(path, keys),
+        clients.host.envValues(envBackupPath(path, move), keys),
       ]);
       const mismatchedKeys = keys.filter((key) => read[key] !== had[key]);
       if (mismatchedKeys.length > 0)
@@ -186,13 +190,13 @@ export const startLegacyWorkerAndApiStep: DataMoveStep<"start"> = {
   title: "Restart the legacy processes",
   phase: "thaw",
   async run(context) {
-    const { world, fact, settings, signal } = context;
-    const at = world.clock.now().toISOString();
+    const { clients, fact, settings, signal } = context;
+    const at = clients.clock.now().toISOString();
     const { running } = fact("preflight");
     await startLegacyWriters(context, running);
-    if (running.includes("api")) await waitForHealthyApi(world, signal);
-    await requireLegacyWritersRunning(world, running);
-    const { writers } = await world.host.inspect();
+    if (running.includes("api")) await waitForHealthyApi(clients, signal);
+    await requireLegacyWritersRunning(clients, running);
+    const { writers } = await clients.host.inspect();
     const values = await newEnvValues(context);
     const elsewhere = DATABASE_WRITER_PROCESSES.filter((writer) => writers[writer].running).flatMap((writer) => {
       const { convexUrl, variables } = writers[writer];
@@ -217,13 +221,13 @@ export const startLegacyWorkerAndApiStep: DataMoveStep<"start"> = {
     if (elsewhere.length > 0) throw createMoveRefusalError(elsewhere);
     return { at };
   },
-  async undo({ world, file, say, optionalFact: maybe, move, settings }) {
+  async undo({ clients, file, say, optionalFact: maybe, move, settings }) {
     // Check reachability first: an unreachable Convex must not make the undo fail while legacy is stopped.
-    const connectionError = await world.target.answers().then(
+    const connectionError = await clients.target.answers().then(
       () => undefined,
       (error: Error) => error.message,
     );
-    for (const writer of DATABASE_WRITER_PROCESSES) await world.host.stop(writer);
+    for (const writer of DATABASE_WRITER_PROCESSES) await clients.host.stop(writer);
     if (connectionError !== undefined) {
       say(
         `the platform's Convex does not respond (${connectionError}): ` +
@@ -234,9 +238,9 @@ export const startLegacyWorkerAndApiStep: DataMoveStep<"start"> = {
     }
     // Export the platform's Convex before it is replaced: legacy's writes since the switch exist only there.
     const path = file(DISCARDED_WRITES_FILE);
-    const counts = await world.target.counts();
-    await world.target.exportTo(path);
-    const { problems, tables } = await world.snapshots.validate(path, { filesRequired: false });
+    const counts = await clients.target.counts();
+    await clients.target.exportTo(path);
+    const { problems, tables } = await clients.snapshots.validate(path, { filesRequired: false });
     if (problems.length > 0)
       throw createMoveRefusalError([
         `${path}, the only copy of the writes since the thaw, is invalid: ` +
@@ -246,13 +250,13 @@ export const startLegacyWorkerAndApiStep: DataMoveStep<"start"> = {
     requireExportedRows(path, tables, counts);
     say(`the platform's Convex data, including all writes since the thaw, is saved in ${path}`);
     if (!maybe("preflight")?.timescale) return undefined;
-    if (!world.timescale)
+    if (!clients.timescale)
       throw new Error(
         "the environment does not name the database of TIMESCALE_URL any more (dataMove.timescale), " +
           "which this move has moved too: its writes since the thaw cannot be saved. " +
           "Fix: restore that setting, and undo again",
       );
-    const dump = await world.timescale.keep(`given-up-${move}.dump`).catch((error: Error) => {
+    const dump = await clients.timescale.keep(`given-up-${move}.dump`).catch((error: Error) => {
       throw new Error(
         `the platform's TIMESCALE_URL database, with its writes since the thaw, could not be saved (${error.message}), ` +
           `so it was not dropped. Fix: resolve that, and resume: ${settings.commands.undo}`,
@@ -267,16 +271,16 @@ export const verifyWritesStep: DataMoveStep<"writing"> = {
   id: "writing",
   title: "Verify that the worker writes to the platform's Convex",
   phase: "thaw",
-  async run({ world, fact, settings, signal }) {
+  async run({ clients, fact, settings, signal }) {
     const { counts, newestRun } = fact("quiet");
     if (!fact("preflight").running.includes("worker")) return { run: null };
     // Detect a new ingestion run by comparing it with the newest imported run instead of the local time, so that both
     // timestamps come from the legacy host's clock.
     const isNew = (run: string | undefined): run is string => run !== undefined && run > (newestRun ?? "");
-    const run = await pollUntil(() => world.target.newestRun(), isNew, {
+    const run = await pollUntil(() => clients.target.newestRun(), isNew, {
       ms: settings.writesWithin.milliseconds,
       everyMs: POLL_INTERVAL_MS,
-      clock: world.clock,
+      clock: clients.clock,
       signal,
     });
     if (!isNew(run))
@@ -284,7 +288,7 @@ export const verifyWritesStep: DataMoveStep<"writing"> = {
         `no ingestion run has begun in the platform's Convex within ${settings.writesWithin} of the thaw: ` +
           `see backend-jobs.log on the legacy host; a worker under the lease waits for worker-owner to be legacy`,
       );
-    const left = [...(await world.source.counts())]
+    const left = [...(await clients.source.counts())]
       .filter(([table, rows]) => counts[table] !== rows)
       .map(([table]) => table);
     if (left.length > 0)
@@ -312,7 +316,7 @@ export const finalizeEvidenceRecordStep: DataMoveStep<"record"> = {
   title: "Complete the record",
   phase: "thaw",
   async run(context) {
-    await context.world.keys.setEvidence({ verdict: "pass", record: buildMoveEvidenceRecord(context) });
+    await context.clients.keys.setEvidence({ verdict: "pass", record: buildMoveEvidenceRecord(context) });
     return {};
   },
 };

@@ -1,16 +1,16 @@
 /** Verifies that nothing writes to legacy's Convex during the freeze. */
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
-import type { DataMoveClients } from "../world";
+import type { DataMoveClients } from "../clients";
 import { requireLegacyWritersStopped } from "./stop-writers";
 
 export const verifyNoWritesStep: DataMoveStep<"quiet"> = {
   id: "quiet",
   title: "Verify that writes have stopped",
   phase: "freeze",
-  async run({ world, settings, signal }) {
-    const before = await readWriteActivity(world);
-    await world.clock.wait(settings.quietFor.milliseconds, signal);
-    const after = await readWriteActivity(world);
+  async run({ clients, settings, signal }) {
+    const before = await readWriteActivity(clients);
+    await clients.clock.wait(settings.quietFor.milliseconds, signal);
+    const after = await readWriteActivity(clients);
     const changes = describeActivityChanges(before, after);
     if (changes.length > 0)
       throw createMoveRefusalError([
@@ -55,13 +55,13 @@ function describeActivityChanges(before: WriteActivity, after: WriteActivity): s
  * unchanged.
  * @throws UserError if the copy may be out of date
  */
-export async function requireNoWritesSinceFreeze({ world, fact, settings }: DataMoveStepContext): Promise<void> {
+export async function requireNoWritesSinceFreeze({ clients, fact, settings }: DataMoveStepContext): Promise<void> {
   const startOverCommands = `${settings.commands.undo}; then ${settings.commands.move}`;
   await requireLegacyWritersStopped(
-    world,
+    clients,
     `during the freeze: what it writes is not in the copy. Find out what started it, and start over: ${startOverCommands}`,
   );
-  const changes = describeActivityChanges(fact("quiet"), await readWriteActivity(world));
+  const changes = describeActivityChanges(fact("quiet"), await readWriteActivity(clients));
   if (changes.length > 0)
     throw createMoveRefusalError([
       `legacy's Convex has changed since it was exported (${changes.join(", ")}): what was written since is not in the copy. Start over: ${startOverCommands}`,

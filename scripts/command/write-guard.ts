@@ -1,0 +1,42 @@
+/**
+ * Keeps a procedure from changing anything once its claim is revoked. The guard follows the procedure's asynchronous
+ * calls, and each transport checks it, so that no step or cleanup can omit the check.
+ */
+import { AsyncLocalStorage } from "node:async_hooks";
+import { UserError } from "./errors";
+
+/** Thrown in a procedure that may change nothing more. */
+export class ClaimRevoked extends UserError {}
+
+export interface WriteGuard {
+  /** Aborted with a ClaimRevoked. */
+  readonly revoked: AbortSignal;
+  /** Renews the claim unless that was done recently. @throws ClaimRevoked */
+  check(): Promise<void>;
+  /** Renews the claim, and returns how often this process has been suspended or unable to reach Consul. */
+  countLapses(): Promise<number>;
+}
+
+const storage = new AsyncLocalStorage<() => WriteGuard | undefined>();
+
+export const currentWriteGuard = (): WriteGuard | undefined => storage.getStore()?.();
+
+/** @param find returns undefined while there is no claim; an outer procedure's fence then applies */
+export function withWriteGuard<T>(find: () => WriteGuard | undefined, work: () => T): T {
+  const findOuter = storage.getStore();
+  return storage.run(() => find() ?? findOuter?.(), work);
+}
+
+/** For the requests that maintain the claim itself. */
+export const withoutWriteGuard = <T>(work: () => T): T => storage.run(() => undefined, work);
+
+/** Calls `change` if the fence permits it; synchronously if there is no fence. */
+export function guarded<T>(change: () => Promise<T>): Promise<T> {
+  return currentWriteGuard()?.check().then(change) ?? change();
+}
+
+/** Returns a signal that is also aborted when the claim is revoked. */
+export function untilRevoked(signal: AbortSignal | undefined): AbortSignal | undefined {
+  const revoked = currentWriteGuard()?.revoked;
+  return revoked && signal ? AbortSignal.any([signal, revoked]) : (revoked ?? signal);
+}

@@ -1,0 +1,22 @@
+/** `gvfx open`: prints the URLs of an environment's pages and APIs, and the token that each needs. */
+import { Command } from "commander";
+import type { Environment } from "../../environments/schema";
+import { createCommandActionFactory } from "../systems/command-context";
+import type { CommandIo } from "../command/io";
+import type { OpenCommandOptions } from "../systems/connection";
+import { formatEndpoints } from "../systems/connect";
+
+export function openCommand(environment: () => Environment, io: CommandIo = {}): Command {
+  const run = createCommandActionFactory(environment, io);
+  return new Command("open")
+    .description("print the URLs of the frontend, the APIs and the cluster UIs, and where to find each token")
+    .option("--tokens", "also print the tokens (lab only)", false)
+    .option(
+      "--env",
+      "print shell exports for cdktf, nomad, consul and vault instead; in a lab they include the tokens",
+      false,
+    )
+    .action(
+      run(({ env, variables, write }, options: OpenCommandOptions) => write(formatEndpoints(env, options, variables))),
+    );
+}

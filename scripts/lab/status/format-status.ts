@@ -1,0 +1,36 @@
+/** Formats the lab's status for the terminal. */
+import { pluralize, formatTable } from "../../command/format";
+import { formatClaimsSection, type ObservedProcedureClaims } from "../../health/status/claims";
+import {
+  formatWorkerCountAlarm,
+  formatClusterSection,
+  formatJobsSection,
+  formatHealthVerdict,
+} from "../../health/status/format-status";
+import type { LabStatus } from "./report";
+
+export function formatLabStatus(status: LabStatus & Partial<ObservedProcedureClaims>): string {
+  const { machines, broken, jobs, problems } = status;
+  return [
+    ...formatWorkerCountAlarm(status),
+    "Machines",
+    ...formatTable(
+      machines.map(({ name, address, state, restarts, health }) => [
+        name,
+        address,
+        health === undefined ? state : `${state}, ${health}`,
+        restarts > 0 ? `restarted ${pluralize(restarts, "time")}` : "",
+        broken
+          .filter((entry) => entry.name === name)
+          .map(({ fault }) => `broken on purpose: ${fault}`)
+          .join(", "),
+      ]),
+    ),
+    "",
+    ...formatClusterSection(status, "OpenBao"),
+    ...formatClaimsSection(status.claims),
+    ...formatJobsSection(jobs),
+    "",
+    ...formatHealthVerdict(problems),
+  ].join("\n");
+}

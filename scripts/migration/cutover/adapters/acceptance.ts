@@ -1,0 +1,61 @@
+/** Runs the checks of `gvfx smoke` and `gvfx sections` as cutover gates. */
+import { pollUntil, type PollOptions } from "../../../command/poll";
+import type { Connection } from "../../../systems/connection";
+import { resolveSectionCheckOptions, resolveSmokeOptions } from "../../../health/acceptance/options";
+import { combineCheckResults, runAcceptanceChecks, type CheckResult } from "../../../health/acceptance/result";
+import { marketSectionChecks } from "../../../health/acceptance/sections";
+import { POLLED_ROW_TIMEOUT, smokeChecks } from "../../../health/acceptance/smoke";
+import type { CutoverSettings } from "../settings";
+import type { CutoverClients } from "../clients";
+
+/**
+ * Ids of the smoke checks for market data. Both are needed: "fresh" alone would keep passing for minutes after the
+ * worker stopped writing.
+ */
+export const FRESH_DATA_CHECK_IDS = ["fresh", "alive"];
+
+const POLL_INTERVAL_MS = 5_000;
+
+/**
+ * Repeats the smoke checks while only "fresh" fails. A worker that the data move or a rollback has just started writes
+ * trades and open interest only in its first poll.
+ */
+export async function waitForPolledFeeds(
+  runOnce: () => Promise<CheckResult[]>,
+  say: (line: string) => void,
+  polling: Pick<PollOptions, "signal" | "clock">,
+): Promise<CheckResult[]> {
+  const isFinal = (checks: readonly CheckResult[]): boolean =>
+    checks.flatMap(({ id, outcome }) => (outcome.verdict === "fail" ? [id] : [])).join() !== "fresh";
+  const checks = await runOnce();
+  if (isFinal(checks)) return checks;
+  say(`waiting up to ${POLLED_ROW_TIMEOUT} for the worker's next poll: some feeds are stale`);
+  return pollUntil(runOnce, isFinal, { ...polling, ms: POLLED_ROW_TIMEOUT.milliseconds, everyMs: POLL_INTERVAL_MS });
+}
+
+export function createAcceptanceGates(
+  connection: Connection,
+  { commands }: CutoverSettings,
+  say: (line: string) => void,
+): Pick<CutoverClients, "smoke" | "freshData" | "sections"> {
+  return {
+    async smoke(side, signal) {
+      const checks = smokeChecks(await resolveSmokeOptions(connection, side, signal));
+      return combineCheckResults(
+        await waitForPolledFeeds(() => runAcceptanceChecks(checks, signal), say, { signal }),
+        `${commands.smoke}${side === "nomad" ? "" : ` --side ${side}`}`,
+      );
+    },
+    async freshData(signal) {
+      const checks = smokeChecks(await resolveSmokeOptions(connection, "nomad", signal)).filter(({ id }) =>
+        FRESH_DATA_CHECK_IDS.includes(id),
+      );
+      return combineCheckResults(await runAcceptanceChecks(checks, signal), commands.smoke);
+    },
+    sections: async (expected, signal) =>
+      combineCheckResults(
+        await runAcceptanceChecks(marketSectionChecks(await resolveSectionCheckOptions(connection, expected)), signal),
+        `${commands.sections}${expected === "open" ? "" : ` --expect ${expected}`}`,
+      ),
+  };
+}

@@ -1,0 +1,78 @@
+/**
+ * Converts a market data coverage report to the outcomes of two gates. Legacy's worker never refreshes funding or fills
+ * a single missing candle, so those are judged after the handover, and everything else before it.
+ */
+import { FEED_RECORDS } from "../../../../contracts/markets";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import { worstVerdict } from "../../../command/verdict";
+import { coverageWindow, type CoverageSettings } from "../../../data/backfill/assess";
+import type { MarketDataReader } from "../../../data/backfill/market-data";
+import type { CoverageReport, PairFeedCoverage } from "../../../data/backfill/report";
+import { reachesBackTo } from "../../../data/backfill/series";
+import { describeHoles } from "../../../data/backfill/format-coverage";
+import { formatTruncatedList } from "../../../health/acceptance/result";
+import type { HistoryCoverage } from "../clients";
+
+interface CoverageCommands {
+  readonly coverage: string;
+  readonly backfill: string;
+}
+
+/** Judges the feeds that have no history, and whether the candles reach back far enough. */
+export async function judgeFeedsBeforeHandover(
+  report: CoverageReport,
+  data: Pick<MarketDataReader, "edges">,
+  settings: CoverageSettings,
+  commands: CoverageCommands,
+): Promise<CheckOutcome> {
+  const cells: PairFeedCoverage[] = [];
+  let deferred = 0;
+  for (const cell of report.cells) {
+    if (cell.verdict !== "fail" || !FEED_RECORDS[cell.feed].past) {
+      cells.push(cell);
+      continue;
+    }
+    const reasons: string[] = [];
+    for (const { interval, rows, missing } of cell.series) {
+      if (interval === undefined || missing === 0) continue;
+      const { from } = coverageWindow("candles", settings, Date.parse(report.at), interval);
+      if (rows === 0 || !reachesBackTo(interval, (await data.edges(cell.pair, interval)).oldest, from))
+        reasons.push(`${interval}: the candles do not span coverage.history`);
+    }
+    if (reasons.length === 0) deferred += 1;
+    cells.push({ ...cell, reasons, verdict: reasons.length > 0 ? "fail" : "pass" });
+  }
+  const rest = deferred > 0 ? `; Nomad's worker must fill gaps in ${deferred} of them after the handover` : "";
+  return judgeCells(cells, `${cells.length} pairs and feeds${rest}`, commands);
+}
+
+/** Judges every candle and funding rate. The handover itself may be a gap in the other feeds. */
+export function judgeHistoryCoverage(report: CoverageReport, commands: CoverageCommands): HistoryCoverage {
+  const cells = report.cells.filter(({ feed }) => FEED_RECORDS[feed].past);
+  const holes = describeHoles(report);
+  const except = holes.length > 0 ? `, except the exchange's own holes: ${formatTruncatedList(holes)}` : "";
+  return {
+    outcome: judgeCells(cells, `${report.pairs.length} pairs, every candle and funding rate${except}`, commands),
+    missingRows: cells.flatMap(({ series }) => series).reduce((sum, one) => sum + (one.missing ?? one.gapCount), 0),
+  };
+}
+
+function judgeCells(
+  cells: readonly PairFeedCoverage[],
+  passed: string,
+  { coverage: again, backfill }: CoverageCommands,
+): CheckOutcome {
+  const verdict = worstVerdict(cells.map((cell) => cell.verdict));
+  if (verdict === "pass") return pass(passed);
+  const bad = cells.filter((cell) => cell.verdict === verdict);
+  const detail = formatTruncatedList(bad.map(({ pair, feed, reasons }) => `${pair} ${feed}: ${reasons.join(", ")}`));
+  return verdict === "fail"
+    ? fail(
+        `${bad.length} of ${cells.length} pairs and feeds lack data: ${detail}`,
+        `if the history starts late: ${backfill}; full report and advice: ${again}`,
+      )
+    : inconclusive(
+        `${bad.length} of ${cells.length} pairs and feeds are inconclusive: ${detail}`,
+        `full report: ${again}`,
+      );
+}

@@ -1,0 +1,217 @@
+/**
+ * Preflight checks that a cutover adds to those of `gvfx doctor`: Nomad has a leader, every node is ready, and the
+ * later steps and a rollback can succeed.
+ */
+import type { NomadApi } from "../../../systems/nomad/api";
+import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
+import type { CheckResult } from "../../../health/acceptance/result";
+import type { SettingDifference } from "../../../systems/legacy/settings/compare";
+import { formatDifferences } from "../../../systems/legacy/settings/report";
+import type { LegacyProcessControl, WorkerInventory } from "../clients";
+import type { ClientNode } from "../../../systems/nomad/schemas";
+import type { AppReader } from "../../../../runtime/guardian/agent-runs";
+import { checkModelStorage } from "./models";
+
+export interface PreflightOptions {
+  readonly nomad: NomadApi;
+  /** Expected number of Nomad servers. */
+  readonly servers: number;
+  readonly appNodes: readonly string[];
+  readonly legacy: Pick<LegacyProcessControl, "worker"> & { checkReadiness(): Promise<readonly string[]> };
+  /** Differences between legacy's settings and the platform's that the operator has not accepted. */
+  readonly settingDifferences: () => Promise<readonly SettingDifference[]>;
+  /** Reads the app's API. Omitted if the app's settings disable the agent's store. */
+  readonly readApp?: AppReader;
+  readonly workers: () => Promise<WorkerInventory>;
+  /** Returns the Consul keys that a cutover or rollback sets but the token may not write. */
+  readonly unwritableKeys: () => Promise<readonly string[]>;
+  /**
+   * Set only for an adopted Nomad cluster.
+   * @throws Error if the app already runs there in jobs that the platform does not manage
+   */
+  readonly requireNoForeignApp?: () => Promise<void>;
+  /**
+   * The exchange API key's address allowlist, and a lookup of legacy's current public address. Omitted if the key has
+   * no allowlist.
+   */
+  readonly egress?: { readonly addresses: readonly string[]; readonly legacy: () => Promise<string | undefined> };
+  /** The command that shows which worker runs on the legacy host. */
+  readonly seeLegacy: string;
+}
+
+export async function runPreflightChecks({
+  nomad,
+  servers,
+  appNodes,
+  legacy,
+  settingDifferences,
+  readApp,
+  workers,
+  unwritableKeys,
+  requireNoForeignApp,
+  egress,
+  seeLegacy,
+}: PreflightOptions): Promise<CheckResult[]> {
+  const judgeOrInconclusive = async (judge: () => Promise<CheckOutcome>, fix: string): Promise<CheckOutcome> =>
+    judge().catch((error: unknown) => inconclusive((error as Error).message, fix));
+  return [
+    {
+      id: "nomad-quorum",
+      title: "Nomad: quorum",
+      outcome: await judgeOrInconclusive(
+        async () => judgeQuorum(await nomad.leader(), await nomad.peers(), servers),
+        "see docs/runbooks/quorum-loss.md",
+      ),
+    },
+    {
+      id: "nomad-nodes",
+      title: "Nomad: both app nodes are ready",
+      outcome: await judgeOrInconclusive(
+        async () => judgeAppNodes(await nomad.nodes(), appNodes),
+        "see docs/runbooks/node-loss.md",
+      ),
+    },
+    {
+      id: "legacy",
+      title: "legacy: its host is reachable",
+      outcome: await judgeOrInconclusive(async () => {
+        const { running, foreign } = await legacy.worker();
+        return pass(`${running ?? "no worker runs"}${foreign.length > 0 ? `; also ${foreign.join(", ")}` : ""}`);
+      }, `see: ${seeLegacy}`),
+    },
+    {
+      id: "legacy-commands",
+      title: "legacy: its processes can be stopped and started again",
+      outcome: await judgeOrInconclusive(async () => {
+        const problems = await legacy.checkReadiness();
+        return problems.length === 0
+          ? pass("the login shell finds the programs of legacy.commands")
+          : fail(problems.join("; "), "fix these on the legacy host: a rollback needs them");
+      }, `see: ${seeLegacy}`),
+    },
+    {
+      id: "legacy-settings",
+      title: "legacy: the platform has the settings of its env files",
+      outcome: await judgeOrInconclusive(
+        async () => judgeSettings(await settingDifferences()),
+        "check that dataMove.envFiles names legacy's env files, and that the SSH user can read them",
+      ),
+    },
+    {
+      id: "worker-inspection",
+      title: "workers and their connections can be listed on every machine",
+      outcome: await judgeOrInconclusive(async () => judgeWorkerVisibility(await workers()), `see: ${seeLegacy}`),
+    },
+    {
+      id: "consul-rights",
+      title: "Consul: the token may set the switches",
+      outcome: await judgeOrInconclusive(async () => {
+        const keys = await unwritableKeys();
+        return keys.length === 0
+          ? pass("worker owner, traffic, sections and evidence")
+          : fail(`the token may not write ${keys.join(", ")}`, "set CONSUL_HTTP_TOKEN to a token that may");
+      }, "check CONSUL_HTTP_TOKEN, and that Consul has a leader"),
+    },
+    ...(readApp
+      ? [
+          {
+            id: "legacy-models",
+            title: "legacy: no model in use is a file on its host",
+            outcome: await judgeOrInconclusive(() => checkModelStorage(readApp), "see: gvfx logs api"),
+          },
+        ]
+      : []),
+    ...(requireNoForeignApp
+      ? [
+          {
+            id: "foreign-app",
+            title: "Nomad: the app does not run as foreign jobs",
+            outcome: await judgeOrInconclusive(
+              () => requireNoForeignApp().then(() => pass("no such job")),
+              "see: nomad job status -namespace '*'",
+            ),
+          },
+        ]
+      : []),
+    ...(egress
+      ? [
+          {
+            id: "legacy-address",
+            title: "legacy: the exchange's addresses",
+            outcome: await judgeOrInconclusive(
+              async () => judgeLegacyAddress(egress.addresses, await egress.legacy()),
+              `see: ${seeLegacy}`,
+            ),
+          },
+        ]
+      : []),
+  ];
+}
+
+function judgeSettings(differences: readonly SettingDifference[]): CheckOutcome {
+  if (differences.length === 0) return pass("every setting is equal, or its difference is accepted");
+  const keys = new Set(differences.map(({ key }) => key));
+  return fail(
+    `differences in ${[...keys].join(", ")}`,
+    ["remove or accept each difference.", ...formatDifferences(differences)].join("\n"),
+  );
+}
+
+/**
+ * Checks that worker processes and their exchange connections can be listed on every machine. The later check for a
+ * single worker needs this, and would otherwise fail only after the legacy worker has been stopped.
+ */
+function judgeWorkerVisibility({ seen, hidden }: WorkerInventory): CheckOutcome {
+  const withoutSocketCount = seen
+    .filter(({ exchangeSockets }) => exchangeSockets === undefined)
+    .map(({ where }) => where);
+  if (hidden.length > 0)
+    return inconclusive(`not every machine could be inspected: ${hidden.join("; ")}`, "fix SSH access to it");
+  if (withoutSocketCount.length > 0)
+    return inconclusive(
+      `the connections of the worker cannot be seen: ${withoutSocketCount.join("; ")}`,
+      "make that machine resolve the exchange's names; on macOS, make `lsof -i` work in an SSH session",
+    );
+  return pass(seen.map(({ where }) => where).join("; ") || "no worker runs");
+}
+
+/**
+ * Checks that `egress.addresses` includes legacy's public address. The exchange accepts legacy's requests, so that
+ * address is on the API key's allowlist, and a list without it must be wrong.
+ */
+function judgeLegacyAddress(addresses: readonly string[], legacy: string | undefined): CheckOutcome {
+  if (!legacy)
+    return inconclusive("legacy's public address is not known", "compare egress.addresses with the exchange");
+  return addresses.includes(legacy)
+    ? pass(`${legacy} is one of ${addresses.length}`)
+    : fail(
+        `legacy trades from ${legacy}, which is not in egress.addresses: the exchange may refuse the first order`,
+        "at the exchange, add egress.addresses and legacy's address to the API key's allowlist; then add legacy's to the environment file",
+      );
+}
+
+function judgeQuorum(leader: string, peers: readonly string[], servers: number): CheckOutcome {
+  if (leader === "") return fail("there is no leader", "see docs/runbooks/quorum-loss.md");
+  return peers.length >= servers
+    ? pass(`${peers.length} servers, leader ${leader}`)
+    : fail(
+        `${peers.length} of ${servers} servers are voters: one more failure loses the quorum`,
+        "start the missing server; see docs/runbooks/node-loss.md",
+      );
+}
+
+function judgeAppNodes(all: readonly ClientNode[], wanted: readonly string[]): CheckOutcome {
+  const problems = wanted.flatMap((name) => {
+    const node = all.find(({ Name }) => Name === name);
+    if (!node) return [`${name} is not registered`];
+    return node.Status === "ready" && node.SchedulingEligibility === "eligible"
+      ? []
+      : [`${name} is ${node.Status}, ${node.SchedulingEligibility}`];
+  });
+  return problems.length === 0
+    ? pass(wanted.join(", "))
+    : fail(
+        problems.join("; "),
+        "see docs/runbooks/node-loss.md; make a drained node eligible again: nomad node eligibility -enable NODE",
+      );
+}

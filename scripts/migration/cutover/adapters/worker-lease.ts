@@ -1,0 +1,53 @@
+/** Implements the cutover's `WorkerLease` with the functions behind `gvfx lease`. */
+import { CommandInterrupted } from "../../../command/errors";
+import { assessLease, type LeaseCommandHints } from "../../../worker/assess";
+import { handOverWorker } from "../../../worker/handover";
+import { readLease } from "../../../worker/read-lease";
+import type { LeaseStateApi } from "../../../worker/sources";
+import { revokeWorkerOwnership } from "../../../worker/revoke-ownership";
+import type { WorkerLease } from "../clients";
+
+export function createWorkerLease(sources: LeaseStateApi, commands: LeaseCommandHints): WorkerLease {
+  return {
+    async holder() {
+      const { holder } = assessLease(await readLease(sources), commands);
+      return holder && (holder.side ?? "other");
+    },
+    give: (to, { legacyWorkerStopped }, signal) =>
+      handOverWorker(sources, to, { commands, legacyWorkerStopped, signal }),
+    async assign(to) {
+      const { owner } = await sources.readKeys();
+      if (!owner)
+        throw new Error(`the worker-owner key does not exist, so the owner cannot be set. Fix: ${commands.deploy}`);
+      if (owner.value === to || (await sources.setOwner(to, owner.index))) return;
+      const found = (await sources.readKeys()).owner?.value;
+      if (found !== to)
+        throw new Error(
+          `another client gave the worker to ${found ?? "nobody"} at the same moment; check: ${commands.status}`,
+        );
+    },
+    async giveToNobody(signal) {
+      const result = await revokeWorkerOwnership(sources, { signal });
+      switch (result.outcome) {
+        case "taken":
+          return;
+        case "no-key":
+          throw new Error(
+            `the worker-owner key does not exist, so the owner cannot be cleared. Fix: ${commands.deploy}`,
+          );
+        case "still-held":
+          throw new Error(
+            `the owner is nobody, and the lease is still held after ${Math.round(result.waitedMs / 1_000)} s: ` +
+              `its worker stops by its own deadline at the latest; check: ` +
+              `${commands.status}${result.lastError ? ` (${result.lastError.message})` : ""}`,
+          );
+        case "set-again":
+          throw new Error(
+            `during the wait for the lease, another client gave the worker to ${result.found ?? "nobody"}; check: ${commands.status}`,
+          );
+        case "interrupted":
+          throw new CommandInterrupted("interrupted during the wait for the lease");
+      }
+    },
+  };
+}

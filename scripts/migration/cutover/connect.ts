@@ -1,0 +1,303 @@
+/** Connects the cutover's `CutoverClients` and `Ledger` interfaces to an environment's real machines. */
+import { hostname, userInfo } from "node:os";
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { kvPaths } from "../../../contracts/kv";
+import { STACK_IDS } from "../../../contracts/stacks";
+import { Duration } from "../../../contracts/units";
+import { isProcessAlive } from "../../procedure/lock";
+import { ConsulCluster } from "../../systems/consul/cluster";
+import { NomadVariablesClient } from "../../systems/nomad/variables";
+import { runScript, type SshTarget } from "../../systems/ssh";
+import { createBackfillConnections } from "../../data/backfill/backfill-access";
+import { measureCoverage } from "../../data/backfill/measure";
+import type { CoverageReport } from "../../data/backfill/report";
+import { selectPairs } from "../../data/backfill/select-pairs";
+import { listExchangeHoles, readWorkerReport } from "../../data/backfill/worker-report";
+import { refuseExistingAppJobs } from "../../systems/existing-app-jobs";
+import { LEGACY_MACHINE_NAME } from "../../systems/machines";
+import { findUnwritableKeys } from "../key-permissions";
+import { createUnreleasableClaim } from "../downtime";
+import { createDataMoveClients } from "../data-move/connect";
+import { moveSettings } from "../data-move/settings";
+import { movesFolder } from "../data-move/journal";
+import { listStoredMoves } from "../data-move/stored-moves";
+import { createCachingValidator } from "../data-move/adapters/snapshot-validator";
+import type { MoveConsulKeys } from "../data-move/clients";
+import { createMoveConsulKeys } from "../data-move/adapters/keys";
+import { buildLegacyProcessSettings } from "../../systems/legacy/connect";
+import { compareSettings } from "../../systems/legacy/settings/compare";
+import { silentProgress } from "../../command/progress";
+import { combineCheckResults, type CheckResult } from "../../health/acceptance/result";
+import { allChecks } from "../../health/doctor/command";
+import { createDoctorContext } from "../../health/doctor/context";
+import { listSecretValues, omitCredentialVariables } from "../../systems/credentials";
+import { redactSecrets } from "../../health/doctor/report";
+import { createTimeoutSignal, runChecks } from "../../health/doctor/runner";
+import { createWorkerLeaseClients, leaseCommandHints } from "../../worker/lease-access";
+import type { Connection } from "../../systems/connection";
+import { isDisposableEnvironment } from "../../systems/connect";
+import { NomadApi, type NomadEndpoint } from "../../systems/nomad/api";
+
+import { computeGuardianStatus, judgeRollbackTriggers } from "./guardian";
+import { NomadVariableLedger } from "./nomad-ledger";
+import { cutoverSettings } from "./settings";
+import type { CutoverClients } from "./clients";
+import { createAcceptanceGates } from "./adapters/acceptance";
+import { judgeFeedsBeforeHandover, judgeHistoryCoverage } from "./adapters/coverage";
+import { undoDataMove, toDataMoveStatus, isSnapshotIntact } from "./adapters/data-move";
+import { exchangeHosts, lookUpPublicAddress } from "./adapters/exchange";
+import { readGuardianLedgerEntries } from "./adapters/guardian-entries";
+import { createLegacyProcessControl } from "./adapters/legacy";
+import { findWorkers, type WorkerMachine } from "./adapters/machines";
+import { createStackChangeDetector, checkStacksForChanges } from "./adapters/plans";
+import { Terraform } from "../../systems/terraform/terraform";
+import { runPreflightChecks } from "./adapters/preflight";
+import { gatewayUrls, checkTraffic } from "./adapters/traffic";
+import { createWorkerLease } from "./adapters/worker-lease";
+import { inPostgres, STORE_SWITCHES } from "../../../contracts/app-store";
+import { createAppReader } from "../../systems/app/reader";
+
+/**
+ * Matches the doctor checks that test a lab's host machine: disk speed and public DNS. A lab skips them, so that a
+ * cutover can be rehearsed on a slow or offline host.
+ */
+const LAB_HOST_CHECK_IDS = /\.(fsync|recursors)$/;
+/**
+ * Timeout for the doctor checks, the same as in `gvfx doctor`. It allows for a node with slow SSH logins and slow disk
+ * writes.
+ */
+const DOCTOR_TIMEOUT = Duration.seconds(60);
+
+export interface CutoverClientsOptions {
+  readonly say: (line: string) => void;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Opens the cutover's ledger in the environment's Nomad cluster.
+ * @throws MissingCredential, or Error if the lab is not running
+ */
+export function openCutoverLedger(connection: Connection): NomadVariableLedger {
+  return new NomadVariableLedger({
+    variables: new NomadVariablesClient(connection.nomad("cutover-operator")),
+    folder: join(".gvfx", connection.env.name, "cutover"),
+    by: `${userInfo().username}@${hostname()}`,
+    pid: process.pid,
+    alive: isProcessAlive,
+  });
+}
+
+/**
+ * Returns the verdict that the data move recorded in Consul, or "none". A forward cutover can only be planned on
+ * "pass".
+ */
+export async function readDataMoveVerdict(connection: Connection): Promise<string> {
+  return (await openEvidenceKeys(connection).evidence()).verdict ?? "none";
+}
+
+function openEvidenceKeys(connection: Connection): Omit<MoveConsulKeys, "hold" | "end"> {
+  const { addresses, token, transport } = connection.consul();
+  return createMoveConsulKeys(addresses, token, kvPaths(connection.env.nomad.namespace), transport);
+}
+
+/**
+ * Creates the clients through which the cutover's steps inspect and change the environment.
+ * @throws MissingCredential, or Error if the lab is not running
+ */
+export function createCutoverClients(connection: Connection, { say, signal }: CutoverClientsOptions): CutoverClients {
+  const { env, variables } = connection;
+  const settings = cutoverSettings(env);
+  const paths = kvPaths(env.nomad.namespace);
+  const consul = connection.consul();
+  const kv = new ConsulCluster(consul.addresses, consul.token, consul.transport);
+  const evidence = openEvidenceKeys(connection);
+  const nomad = new NomadVariablesClient(connection.nomad("cutover-operator"));
+  const sshVariables = omitCredentialVariables(variables);
+  const scriptRunnerFor =
+    (machine: SshTarget): WorkerMachine["run"] =>
+    (script) =>
+      runScript(machine, script, { variables: sshVariables, signal });
+  const read = async (key: string): Promise<string | undefined> => (await kv.read(key))?.value;
+  const { legacy, dataMove } = env;
+  const check = createCachingValidator({ signal, acceptMixedNumbers: true });
+  const guardian = async () =>
+    computeGuardianStatus(
+      await readGuardianLedgerEntries(
+        nomad,
+        new Date(Date.now() - env.cutover.watch.milliseconds - settings.guardianSilentAfter.milliseconds),
+      ),
+      { now: new Date(), silentAfter: settings.guardianSilentAfter, triggers: settings.triggers },
+    );
+  const legacyHost = createLegacyProcessControl({
+    ...buildLegacyProcessSettings(env),
+    startFrontend: legacy.commands.startFrontend,
+    stopFrontend: legacy.commands.stopFrontend,
+    frontendUrl: `http://127.0.0.1:${legacy.ports.frontend}/`,
+    run: scriptRunnerFor(connection.machine(LEGACY_MACHINE_NAME)),
+    wait: (ms) => pause(ms, undefined, { signal }),
+  });
+  const workers = () =>
+    findWorkers({
+      machines: workerMachines(connection).map((machine) => ({ name: machine.name, run: scriptRunnerFor(machine) })),
+      exchange: exchangeHosts(env.tuning.worker),
+    });
+  const lease = createWorkerLease(createWorkerLeaseClients(connection).sources, leaseCommandHints(env));
+  const requireNoForeignApp = () => refuseExistingAppJobs(env, connection.nomad("cutover-operator"));
+  const measure = async (stepSignal: AbortSignal): Promise<CoverageReport> =>
+    measureCoverage(createBackfillConnections(connection, "nomad", stepSignal).data, {
+      environment: env.name,
+      side: "nomad",
+      pairs: selectPairs(env.markets, { gold: true }),
+      settings: env.coverage,
+      holes: listExchangeHoles(await readWorkerReport(connection, stepSignal)),
+      signal: stepSignal,
+    });
+  return {
+    legacy: legacyHost,
+    lease: {
+      ...lease,
+      async give(to, ...rest) {
+        // Refuse if the app already runs in Nomad jobs that the platform does not manage. The preflight checks this
+        // too, but a resumed run may skip the preflight.
+        if (to === "nomad") await requireNoForeignApp();
+        return lease.give(to, ...rest);
+      },
+    },
+    async switches() {
+      const [owner, traffic, sections] = await Promise.all(
+        [paths.workerOwner, paths.traffic, paths.sections].map(read),
+      );
+      return { owner, traffic, sections };
+    },
+    setSwitch: (name, to) => kv.set(paths[name], to),
+    doctor: async (stepSignal) => {
+      const checkResults = await Promise.all([
+        runDoctorChecks(connection, stepSignal),
+        runPreflightChecks({
+          nomad: new NomadApi(withAbortSignal(connection.nomad("cutover-operator"), stepSignal)),
+          servers: env.nodes.length + 1,
+          appNodes: env.nodes.map(({ name }) => name),
+          legacy: legacyHost,
+          settingDifferences: async () => compareSettings(await legacyHost.readSettings(dataMove.envFiles), env),
+          ...(inPostgres(env.tuning.api, STORE_SWITCHES.trading) && { readApp: createAppReader(connection, "nomad") }),
+          workers,
+          ...(env.nomad.adopt ? { requireNoForeignApp } : {}),
+          unwritableKeys: () =>
+            findUnwritableKeys(kv, [paths.workerOwner, paths.traffic, paths.sections, `${paths.evidence}/watch`]),
+          ...(env.egress
+            ? {
+                egress: {
+                  addresses: env.egress.addresses,
+                  legacy: () =>
+                    lookUpPublicAddress(env.egress!.askedAt, scriptRunnerFor(connection.machine(LEGACY_MACHINE_NAME))),
+                },
+              }
+            : {}),
+          seeLegacy: settings.commands.seeLegacyWorker,
+        }),
+      ]);
+      return combineCheckResults(checkResults.flat(), settings.commands.doctor);
+    },
+    plans: (stepSignal) =>
+      checkStacksForChanges({
+        stacks: STACK_IDS,
+        hasChanges: createStackChangeDetector(env.name, new Terraform(env)),
+        signal: stepSignal,
+      }),
+    convexUrl: dataMove.convexUrl.replace(/\/+$/, ""),
+    dataMove: async () => toDataMoveStatus(await evidence.evidence(), movesFolder(env.name)),
+    isSnapshotIntact: (path) => isSnapshotIntact(path, check),
+    ...createAcceptanceGates(connection, settings, say),
+    async feeds(stepSignal) {
+      const { data } = createBackfillConnections(connection, "nomad", stepSignal);
+      return judgeFeedsBeforeHandover(await measure(stepSignal), data, env.coverage, settings.commands);
+    },
+    coverage: async (stepSignal) => judgeHistoryCoverage(await measure(stepSignal), settings.commands),
+    workerReport: (stepSignal) => readWorkerReport(connection, stepSignal),
+    workers,
+    traffic: (requests, stepSignal) => checkTraffic({ urls: gatewayUrls(connection), requests, signal: stepSignal }),
+    guardianEntries: (since) => readGuardianLedgerEntries(nomad, since),
+    triggers: async () =>
+      judgeRollbackTriggers(await guardian(), settings.guardianSilentAfter, settings.commands.rollBack),
+    undoDataMove: (stepSignal, claim) =>
+      undoDataMove({
+        folder: movesFolder(env.name),
+        evidence: () => evidence.evidence(),
+        storedMoves: listStoredMoves(movesFolder(env.name)),
+        openMove: async ({ journal, folder }) => {
+          const [start] = journal.entries();
+          const clients = await createDataMoveClients(connection, {
+            checkout: variables.GVFX_APP_SOURCE?.trim() || undefined,
+            acceptMixedNumbers: start?.event === "start" && start.options.acceptMixedNumbers === true,
+            progress: silentProgress,
+            say,
+            signal: stepSignal,
+          });
+          // The rollback already holds a claim (a lock in Consul), so the data move's undo reuses it instead of taking
+          // another.
+          const hold = async () => createUnreleasableClaim(claim);
+          return {
+            clients: { ...clients, keys: { ...clients.keys, hold } },
+            settings: moveSettings(env),
+            journal,
+            folder,
+            progress: silentProgress,
+            say,
+            signal: stepSignal,
+          };
+        },
+        commands: { status: settings.commands.moveStatus, undo: `${settings.commands.move} undo --give-up-new-writes` },
+      }),
+    recordWatch: (verdict) => kv.set(`${paths.evidence}/watch`, verdict),
+    clock: {
+      now: () => new Date(),
+      wait: async (ms, stepSignal) => {
+        await pause(ms, undefined, { signal: stepSignal });
+      },
+    },
+  };
+}
+
+/**
+ * Lists the machines that can run a worker: the app nodes and the legacy host. A legacy host that is itself an app node
+ * is not listed twice, except in a lab, where it shares that node's address but not its processes.
+ */
+function workerMachines({ env, machine }: Connection): SshTarget[] {
+  const nodes = env.nodes.map(({ name }) => machine(name));
+  return env.legacy.host.node === undefined || isDisposableEnvironment(env)
+    ? [...nodes, machine(LEGACY_MACHINE_NAME)]
+    : nodes;
+}
+
+async function runDoctorChecks(connection: Connection, stepSignal: AbortSignal): Promise<CheckResult[]> {
+  const { env, variables } = connection;
+  const credentials = connection.credentials();
+  const { signal, release } = createTimeoutSignal(DOCTOR_TIMEOUT, stepSignal);
+  try {
+    const results = await runChecks(
+      // Skip the image checks: the images are already running, and a public registry's rate limit must not block a
+      // cutover.
+      allChecks(env)
+        .filter(({ id }) => !id.startsWith("images."))
+        .filter(({ id }) => !isDisposableEnvironment(env) || !LAB_HOST_CHECK_IDS.test(id)),
+      createDoctorContext(env, credentials, {
+        signal,
+        sshVariables: omitCredentialVariables(variables),
+        identityFile: connection.identityFile(),
+        reach: connection.translateAddress,
+      }),
+      { signal },
+    );
+    return results
+      .map((result) => redactSecrets(result, listSecretValues(credentials)))
+      .map(({ check, outcome }) => ({ id: check.id, title: `${check.target}: ${check.title}`, outcome }));
+  } finally {
+    release();
+  }
+}
+
+const withAbortSignal = (endpoint: NomadEndpoint, signal: AbortSignal): NomadEndpoint => ({
+  ...endpoint,
+  transport: { ...endpoint.transport, signal },
+});

@@ -1,0 +1,64 @@
+/**
+ * Accesses the Consul keys that a data move uses: the worker's owner, the traffic switch, the trading halt, and the
+ * move's evidence.
+ */
+import type { KvPaths } from "../../../../contracts/kv";
+import {
+  findActiveHalt,
+  formatHaltRecord,
+  parseHaltRecord,
+  type TradingHalt,
+} from "../../../../runtime/guardian/halt-record";
+import { ConsulKeyAccessDenied, ConsulCluster } from "../../../systems/consul/cluster";
+import type { TransportOptions } from "../../../systems/http";
+import { findUnwritableKeys } from "../../key-permissions";
+import type { DataMoveVerdictAndRecord, MoveConsulKeys } from "../clients";
+
+/** Name of the data move's gate. Must match constructs/cutover/evidence.ts. */
+const DATA_MOVE_GATE = "data-move";
+
+/** A cluster deployed by an earlier release denies access to the halt's key, and does not support trading halts. */
+function ignoreDenial(error: unknown): undefined {
+  if (!(error instanceof ConsulKeyAccessDenied)) throw error;
+  return undefined;
+}
+
+/**
+ * Creates a client for the data move's Consul keys.
+ * @param addresses one or more Consul servers; each request goes to the first that responds
+ */
+export function createMoveConsulKeys(
+  addresses: readonly string[],
+  token: string,
+  paths: Pick<KvPaths, "workerOwner" | "traffic" | "tradingHalt" | "evidence">,
+  transport: TransportOptions = {},
+): Omit<MoveConsulKeys, "hold" | "end"> {
+  const [verdictKey, recordKey] = [`${paths.evidence}/${DATA_MOVE_GATE}`, `${paths.evidence}/${DATA_MOVE_GATE}.record`];
+  const kv = new ConsulCluster(addresses, token, transport);
+  const read = async (key: string): Promise<string | undefined> => (await kv.read(key))?.value;
+  return {
+    async owners() {
+      const [worker, traffic] = await Promise.all([read(paths.workerOwner), read(paths.traffic)]);
+      return { worker, traffic };
+    },
+    halt: async () => findActiveHalt(parseHaltRecord(await read(paths.tradingHalt).catch(ignoreDenial)), []),
+    async setHalt(wanted) {
+      const store = async (): Promise<TradingHalt> => {
+        const entry = await kv.read(paths.tradingHalt);
+        const active = findActiveHalt(parseHaltRecord(entry?.value), []);
+        if (active) return active;
+        if (await kv.write(paths.tradingHalt, formatHaltRecord({ state: "halted", ...wanted }), entry)) return wanted;
+        throw new Error(`another client has just changed ${paths.tradingHalt}. Fix: repeat this command`);
+      };
+      return store().catch(ignoreDenial);
+    },
+    async evidence(): Promise<DataMoveVerdictAndRecord> {
+      const [verdict, record] = await Promise.all([read(verdictKey), read(recordKey)]);
+      return { verdict, record };
+    },
+    unwritable: () => findUnwritableKeys(kv, [verdictKey, recordKey]),
+    // Write both keys atomically, so that a verdict is never paired with another move's record.
+    setEvidence: ({ verdict, record }) =>
+      kv.writeAll(paths.evidence, { [DATA_MOVE_GATE]: verdict, [`${DATA_MOVE_GATE}.record`]: record }),
+  };
+}

@@ -1,0 +1,196 @@
+/** Connects the data move's `DataMoveClients` interface to an environment's real machines. */
+import { mkdir, rm, statfs } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
+import { kvPaths } from "../../../contracts/kv";
+import { apiAddresses } from "../../data/backfill/backfill-access";
+import { connectToPlatformStorage } from "../../data/convex/platform-storage";
+import { localDataPath, createConvexClients, type ConvexClients } from "../../data/convex/sides";
+import type { ProgressReporter } from "../../command/progress";
+import { reduceSnapshot } from "../../data/snapshot/reduce";
+import { omitCredentialVariables } from "../../systems/credentials";
+import { openProcedureClaims } from "../../procedure/open-claims";
+import type { Connection } from "../../systems/connection";
+import { secretStoreName } from "../../systems/secret-store";
+import { findStoredSecret } from "../../systems/secrets";
+import { LEGACY_MACHINE_NAME } from "../../systems/machines";
+import { runScript } from "../../systems/ssh";
+import type { CutoverSide } from "../../systems/sides";
+import { diffSnapshots } from "../../data/snapshot/diff";
+import { TIMESCALE_URL_VARIABLE, TRADING_STORE_VARIABLE, readEffectiveEnvValues } from "../../systems/legacy/variables";
+import type { Clock, DataMoveClients } from "./clients";
+import { CommandInterrupted } from "../../command/errors";
+import { createTradingHaltAnnouncer } from "./adapters/announce";
+import { createLegacyApiClient } from "../../systems/app/trading";
+import { resolveConvexFunctionsSourceCode } from "./adapters/app-source";
+import { createCachingValidator } from "./adapters/snapshot-validator";
+import { createConvexAdminClient } from "./adapters/convex-side";
+import { createRemoteConvexImportLister } from "./adapters/host-convex";
+import { createMoveConsulKeys } from "./adapters/keys";
+import { connectToLegacyHost } from "../../systems/legacy/connect";
+import { createTimescaleMover } from "./adapters/timescale";
+import { createLegacyTradeStore } from "./adapters/trade-store";
+import { findEnabledTimescaleFlags } from "./steps/safety-checks";
+
+const API_TOKEN_KEY = "API_TOKEN";
+
+export interface DataMoveClientsOptions {
+  /** Path of an app checkout from which to deploy the Convex functions. */
+  readonly checkout: string | undefined;
+  /** Whether the operator has confirmed that the app writes both int64 and fractional values to the same field. */
+  readonly acceptMixedNumbers: boolean;
+  readonly progress: ProgressReporter;
+  readonly say: (line: string) => void;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Creates the clients through which the move's steps inspect and change the environment.
+ * @throws MissingCredential, or Error if the lab is not running
+ */
+export async function createDataMoveClients(
+  connection: Connection,
+  { checkout, acceptMixedNumbers, progress, say, signal }: DataMoveClientsOptions,
+): Promise<DataMoveClients> {
+  const { env, variables } = connection;
+  const machine = connection.machine(LEGACY_MACHINE_NAME);
+  const childVariables = omitCredentialVariables(variables);
+  const run = (script: string): Promise<readonly string[]> => runScript(machine, script, { variables: childVariables });
+  const { legacy, dataMove } = env;
+  const host = connectToLegacyHost(connection);
+  /** Reads a variable as the legacy processes see it: from the first env file that sets it. */
+  const hostValue = async (key: string): Promise<string | undefined> =>
+    (await readEffectiveEnvValues(host, dataMove, [key]))[key];
+  const check = createCachingValidator({ progress, signal, acceptMixedNumbers });
+  const open = (side: CutoverSide): Promise<ConvexClients> => createConvexClients(connection, side, { signal, say });
+  const convex = (opened: ConvexClients): DataMoveClients["source"] =>
+    createConvexAdminClient(opened, {
+      recordFolder: localDataPath(env, "imports"),
+      criticalTables: dataMove.criticalTables,
+      check,
+      progress,
+      say,
+      signal,
+    });
+  const [legacySide, platformSide] = await Promise.all([open("legacy"), open("nomad")]);
+  const consul = connection.consul();
+  const storage = connectToPlatformStorage(connection, signal);
+  return {
+    host,
+    api: createLegacyApiClient(
+      apiAddresses(connection, "legacy")[0],
+      memoizeSuccess(() => hostValue(API_TOKEN_KEY)),
+      signal,
+    ),
+    trades: createLegacyTradeStore({
+      checkout: legacy.checkout,
+      isUsed: memoizeSuccess(async () =>
+        findEnabledTimescaleFlags(
+          await readEffectiveEnvValues(host, dataMove, [TRADING_STORE_VARIABLE]),
+          await host.inspect(),
+        ).some(({ key }) => key === TRADING_STORE_VARIABLE),
+      ),
+      currentUrl: () => hostValue(TIMESCALE_URL_VARIABLE),
+      run,
+      signal,
+    }),
+    source: convex(legacySide),
+    target: convex(platformSide),
+    importsFromHost: createRemoteConvexImportLister({
+      checkout: legacy.checkout,
+      adminKey: () => platformSide.instance.access.adminKey(),
+      run,
+    }),
+    snapshots: {
+      validate: check,
+      reduce: (from, to, emptied) => reduceSnapshot(from, to, emptied, signal),
+      diff: async (a, b) =>
+        (await diffSnapshots(a, b, { progress, signal })).filter(
+          ({ added, removed, changed }) => added + removed + changed > 0,
+        ),
+      async freeBytes() {
+        await mkdir(localDataPath(env), { recursive: true, mode: 0o700 });
+        const { bavail, bsize } = await statfs(localDataPath(env));
+        return bavail * bsize;
+      },
+    },
+    storage: {
+      ...storage,
+      async eraseConvex() {
+        // An erased Convex knows none of the uploads that were recorded for resuming.
+        await rm(localDataPath(env, "imports"), { recursive: true, force: true });
+        return storage.eraseConvex();
+      },
+    },
+    keys: {
+      ...createMoveConsulKeys(consul.addresses, consul.token, kvPaths(env.nomad.namespace), consul.transport),
+      hold: (move) => openProcedureClaims(connection, say).take("data-move", move),
+      end: (move) => openProcedureClaims(connection).end(move),
+    },
+    app: await resolveConvexFunctionsSourceCode(dataMove.app, {
+      checkout,
+      cache: join(localDataPath(env), "app.git"),
+      variables: childVariables,
+      signal,
+    }),
+    timescale:
+      dataMove.timescale &&
+      createTimescaleMover({
+        settings: dataMove.timescale,
+        checkout: legacy.checkout,
+        sourceUrl: memoizeSuccess(() => hostValue(TIMESCALE_URL_VARIABLE)),
+        targetUrl: memoizeSuccess(async () => {
+          const url = await findStoredSecret(connection, TIMESCALE_URL_VARIABLE);
+          if (!url)
+            throw new Error(
+              `${TIMESCALE_URL_VARIABLE}, which the legacy processes would get, is not in ${secretStoreName(env)}; write it, or use a token that may read it`,
+            );
+          return url;
+        }),
+        run,
+      }),
+    announce: createTradingHaltAnnouncer({
+      alerts: env.alerts,
+      reach: (url) => reachableAlertUrl(connection, url),
+      environment: env.name,
+      readSecret: async (field) => variables[field]?.trim() || (await findStoredSecret(connection, field)),
+      now: () => new Date(),
+      signal,
+    }),
+    clock: SYSTEM_CLOCK,
+  };
+}
+
+const SYSTEM_CLOCK: Clock = {
+  now: () => new Date(),
+  async wait(ms, signal) {
+    try {
+      await pause(ms, undefined, { signal });
+    } catch {
+      throw new CommandInterrupted();
+    }
+  },
+};
+
+/** Caches the first successful result of `load`, because the move itself changes the values being read. */
+function memoizeSuccess<T>(load: () => Promise<T>): () => Promise<T> {
+  let cached: Promise<T> | undefined;
+  return () => {
+    cached ??= load().catch((error: unknown) => {
+      cached = undefined;
+      throw error;
+    });
+    return cached;
+  };
+}
+
+/** Translates the alert receiver's URL to one that is reachable from this machine. */
+function reachableAlertUrl({ urls }: Connection, destination: string): string {
+  const { origin, hostname: address, port } = new URL(destination);
+  try {
+    const [reached] = urls("the alert receiver", [{ name: "exchange", address, port: Number(port), url: origin }]);
+    return destination.replace(origin, reached);
+  } catch {
+    return destination;
+  }
+}

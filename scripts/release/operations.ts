@@ -1,0 +1,64 @@
+/** The operations that a release needs. platform.ts implements them for an environment, and tests with doubles. */
+import type { CheckOutcome } from "../command/outcome";
+import type { CheckResult } from "../health/acceptance/result";
+import type { AppImages, ReleaseBaseline, ReleaseHistoryStore } from "../systems/app/release-history";
+
+export interface AppCommit {
+  readonly commit: string;
+  readonly subject: string;
+  /** The branch, tag or other revision by which the operator named it. */
+  readonly name: string;
+}
+
+/** Displays what a step is doing. */
+export type Report = (line: string) => void;
+
+interface AppDeploy {
+  /** Whether the operator confirms the plan. An automatic rollback asks nobody. */
+  readonly confirm: boolean;
+  /** Repeated with the question, since a build and the plan have scrolled past them. */
+  readonly warnings: readonly string[];
+  /** Runs once the plan is approved, before the apply. It also runs if the plan has no changes. */
+  readonly beforeApply: () => Promise<void>;
+}
+
+/** Every operation that changes something is idempotent, so that a resumed release can repeat all of them. */
+export interface ReleaseOperations {
+  readonly history: ReleaseHistoryStore;
+  /** Runs `work` under the claim that excludes other releases, deploys and procedures. */
+  underClaim<T>(work: () => Promise<T>): Promise<T>;
+  /** Checks the credentials, and that the stacks before `app` are deployed. @throws Error with the fix */
+  checkPlatform(): Promise<void>;
+  /** Returns the images with which the app's jobs are registered. `source` is null unless the lock file pins them. */
+  readDeployedImages(): Promise<AppImages>;
+  /** Returns the functions that the data move deployed, as a `Release.functions`; undefined if they are unknown. */
+  findDataMoveFunctions(): string | undefined;
+  /** Returns warnings about a commit's place in the history, its files, and the contracts. */
+  reviewCommit(wanted: AppCommit, running: string | null): Promise<string[]>;
+  /** Returns warnings about the functions' indexes. @throws ProblemError if they cannot be deployed */
+  reviewFunctions(functions: string): Promise<string[]>;
+  /** Returns a commit's images in the registry. It builds those that are not there, and keeps unchanged serving ones. */
+  prepareImages(commit: string, serving: AppImages, report: Report): Promise<AppImages>;
+  /** Pulls the images onto the app nodes. @returns warnings @throws Error if an available node cannot pull one */
+  pullImages(images: AppImages, report: Report): Promise<string[]>;
+  /** Writes the images to the lock file. */
+  pinImages(images: AppImages): void;
+  /** Makes sure that this machine has the functions, so that deploying them needs no checkout. */
+  fetchFunctions(functions: string): Promise<void>;
+  /** Describes how the Convex and Postgres schemas of two releases differ. */
+  listSchemaChanges(from: string, to: string): string[];
+  deployFunctions(functions: string, report: Report): Promise<void>;
+  /** Plans the app stack with the images, shows the plan, and applies it. @returns false if it was declined */
+  deployApp(images: AppImages, deploy: AppDeploy): Promise<boolean>;
+  /** Waits until every allocation of the app runs the images. @returns a summary @throws Error if one does not */
+  waitForImages(images: AppImages): Promise<string>;
+  measureBaseline(): Promise<ReleaseBaseline>;
+  /** Watches the error rate and the worker. The result is inconclusive if the release is no worse than its baseline. */
+  watchErrorRate(baseline: ReleaseBaseline, report: Report): Promise<CheckOutcome>;
+  /**
+   * Runs the smoke checks. After a rollback, they wait neither for the restored worker's first poll nor for its
+   * comparison with the exchange.
+   * @param failing ids of the checks for which it does not wait, because they failed before
+   */
+  runSmokeChecks(failing: readonly string[], after: "release" | "rollback"): Promise<CheckResult[]>;
+}
