@@ -19,10 +19,10 @@ module.exports = {
   // Test files share a few processes and their loaded modules. A separate sandbox for each file took half of the run
   // time.
   runner: ["jest-light-runner", { runtime: "child_process" }],
-  setupFiles: ["<rootDir>/__tests__/in-node.mjs"],
+  setupFiles: ["<rootDir>/__tests__/support/in-node.mjs"],
   // The time limit applies only in CI. A developer may deliberately request a very long run, such as 100,000
   // iterations.
-  reporters: ["default", ...(process.env.CI ? ["<rootDir>/__tests__/time-limit.cjs"] : [])],
+  reporters: ["default", ...(process.env.CI ? ["<rootDir>/__tests__/support/time-limit.cjs"] : [])],
   // One extra worker fills the time that tests spend waiting. Each worker loads the modules again.
   maxWorkers: availableParallelism() + 1,
 };

@@ -9,9 +9,9 @@ import {
 } from "../../constructs/access/nomad-rules";
 import { NOMAD_ROLES } from "../../contracts/identity";
 import { APP_SERVICE_JOB, APP_SERVICES, JOB_KEYS } from "../../contracts/services";
-import { pinned } from "../jobs/worked-example";
-import { all, named, production, staging, synthesize } from "./identities";
-import { labelled, only, readPolicy, type PolicyBlock } from "./policy-reader";
+import { pinned } from "../jobs/support/example-environment";
+import { all, named, production, staging, synthesize } from "./support/identities";
+import { labelled, only, readPolicy, type PolicyBlock } from "./support/policy-reader";
 
 const { resource, text } = synthesize(production);
 const rules = (name: string) => readPolicy(named(resource, "nomad_acl_policy", name).rules_hcl as string);

@@ -1,6 +1,6 @@
-import fc from "../properties";
+import fc from "../support/properties";
 import { policyText, type PolicyTree } from "../../constructs/access/policy-text";
-import { readPolicy, type PolicyBlock } from "./policy-reader";
+import { readPolicy, type PolicyBlock } from "./support/policy-reader";
 
 const LABELLED = new Set(["namespace", "path"]);
 

@@ -1,7 +1,7 @@
 import { migrationSecretVariables } from "../../constructs/access/secret-rights";
 import { parseEnvironment } from "../../environments/parse";
-import { colocated } from "../environments/colocated";
-import { production, synthesize } from "./identities";
+import { colocated } from "../environments/support/colocated";
+import { production, synthesize } from "./support/identities";
 
 const env = parseEnvironment("production", colocated);
 

@@ -6,7 +6,7 @@ import { ORDINARY_TIMEOUT } from "../../contracts/http";
 import { RL_SERVICE_WRITES } from "../../contracts/http-writes";
 import { wrapApiHandler } from "../../runtime/app-preload/api-handler";
 import { WORK_REPORT_PATH } from "../../runtime/shared/work-report";
-import { clock, useFakeClock } from "./app-double";
+import { clock, useFakeClock } from "./support/app-double";
 
 useFakeClock(0);
 let root: string;

@@ -8,7 +8,7 @@ import { SampleComparison } from "../../runtime/app-preload/comparison";
 import type { ExchangeCandle } from "../../runtime/app-preload/exchange-client";
 import { MarketDataChecks } from "../../runtime/app-preload/market-data-checks";
 import { HOUR_MS, MINUTE_MS, pause, toIso } from "../../runtime/app-preload/time";
-import { clock, createMarket, finish, toRow, useFakeClock } from "./app-double";
+import { clock, createMarket, finish, toRow, useFakeClock } from "./support/app-double";
 
 const PAIRS = ["BTC-USDT", "ETH-USDT"];
 const START = Date.UTC(2027, 0, 31, 12, 10, 20);

@@ -3,8 +3,8 @@ import zlib, { gunzipSync, gzipSync } from "node:zlib";
 import { DAY_MS } from "../../contracts/candle-interval";
 import { KlineCorrection } from "../../runtime/app-preload/kline-correction";
 import { MINUTE_MS, toIso } from "../../runtime/app-preload/time";
-import { replace } from "../replace";
-import { clock, createMarket, useFakeClock } from "./app-double";
+import { replace } from "../support/replace-export";
+import { clock, createMarket, useFakeClock } from "./support/app-double";
 
 const BTC = "BTC-USDT";
 const MINUTE = Date.UTC(2027, 0, 31, 12, 10);

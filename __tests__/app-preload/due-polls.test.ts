@@ -3,7 +3,7 @@ import { FEED_NAMES } from "../../contracts/markets";
 import type { AppFunctions } from "../../runtime/app-preload/app-functions";
 import { pollWhenDue } from "../../runtime/app-preload/due-polls";
 import { pause, toIso } from "../../runtime/app-preload/time";
-import { clock, useFakeClock } from "./app-double";
+import { clock, useFakeClock } from "./support/app-double";
 
 useFakeClock(0);
 

@@ -2,7 +2,7 @@
 import { createHmac } from "node:crypto";
 import { ExchangeClient } from "../../runtime/app-preload/exchange-client";
 import { HOUR_MS, MINUTE_MS, toIso } from "../../runtime/app-preload/time";
-import { clock, EXCHANGE_URL, finish, useFakeClock } from "./app-double";
+import { clock, EXCHANGE_URL, finish, useFakeClock } from "./support/app-double";
 
 const NOW = Date.UTC(2027, 0, 31, 12, 0, 5);
 useFakeClock(NOW);

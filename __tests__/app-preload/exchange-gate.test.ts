@@ -4,7 +4,7 @@ import { ExchangeClient } from "../../runtime/app-preload/exchange-client";
 import { ExchangeGate } from "../../runtime/app-preload/exchange-gate";
 import { HOUR_MS, MINUTE_MS } from "../../runtime/app-preload/time";
 import { classifyReply } from "../../runtime/shared/exchange-faults";
-import { clock, createMarket, EXCHANGE_URL, finish, useFakeClock } from "./app-double";
+import { clock, createMarket, EXCHANGE_URL, finish, useFakeClock } from "./support/app-double";
 
 const NOW = Date.UTC(2027, 0, 31, 12);
 const [BTC, SOL] = ["BTC-USDT", "SOL-USDT"];

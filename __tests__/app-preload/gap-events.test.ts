@@ -1,7 +1,7 @@
 /** Which of the app's gap events the worker resolves. */
 import { resolveFilledGapEvents } from "../../runtime/app-preload/gap-events";
 import { MINUTE_MS } from "../../runtime/app-preload/time";
-import { createMarket, useFakeClock } from "./app-double";
+import { createMarket, useFakeClock } from "./support/app-double";
 
 const BTC = "BTC-USDT";
 useFakeClock(Date.UTC(2027, 0, 31, 12));

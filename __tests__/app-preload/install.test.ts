@@ -20,8 +20,8 @@ import {
   WORK_FOLDER_VARIABLE,
   WORKER_ENTRY_VARIABLE,
 } from "../../runtime/shared/work-report";
-import { reload, replace } from "../replace";
-import { createMarket, EXCHANGE_URL } from "./app-double";
+import { reload, replace } from "../support/replace-export";
+import { createMarket, EXCHANGE_URL } from "./support/app-double";
 
 const [API, WORKER, SCRIPT] = ["api/server", "jobs/worker", "script"].map((name) => `/app/src/${name}.ts`);
 const START = Date.UTC(2027, 0, 31, 12, 0, 20);

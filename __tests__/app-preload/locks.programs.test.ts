@@ -12,9 +12,9 @@ import { DRAIN_SCRIPT } from "../../constructs/jobs/drain";
 import { programText } from "../../constructs/jobs/program";
 import { IngestLockReaper } from "../../runtime/guardian/lock-reaper";
 import { CLEARED_BY_SCRIPT } from "../../runtime/shared/ingest-locks";
-import { MemoryStore } from "../lab/convex/memory-store";
-import { describeUnless } from "../systems/terraform/terraform";
-import { createWait } from "../wait";
+import { MemoryStore } from "../lab/convex/support/memory-store";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { createWait } from "../support/wait";
 
 /** An ingest takes two locks, and holds them until the file `finish` exists. */
 const APP_DOUBLE = `

@@ -7,10 +7,10 @@ import { join } from "node:path";
 import { programText } from "../../constructs/jobs/program";
 import { POSITIONS_PATH, UNSETTLED_AFTER_MS } from "../../contracts/positions";
 import { comparePositions } from "../../runtime/shared/position-comparison";
-import { freePort, POSTGRES_PATH, postgresMissing, PostgresServer } from "../data/backup/postgres-server";
-import { describeUnless } from "../systems/terraform/terraform";
-import { long, short } from "../trading/readings";
-import { createWait } from "../wait";
+import { freePort, POSTGRES_PATH, postgresMissing, PostgresServer } from "../data/backup/support/postgres-server";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { long, short } from "../trading/support/readings";
+import { createWait } from "../support/wait";
 
 /** The columns of the app's tables that the reading uses. */
 const SCHEMA = `

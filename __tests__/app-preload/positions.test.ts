@@ -1,8 +1,8 @@
 /** The preload's reading of the positions, with answers in the shapes of BingX's documents. */
 import { POSITIONS_PATH, POSITIONS_TIMEOUT_MS } from "../../contracts/positions";
 import { createPositionsReader, servePositions } from "../../runtime/app-preload/positions";
-import { books, long, short } from "../trading/readings";
-import { finish, useFakeClock } from "./app-double";
+import { books, long, short } from "../trading/support/readings";
+import { finish, useFakeClock } from "./support/app-double";
 
 const ENV = { BINGX_API_KEY: "the-key", BINGX_SECRET_KEY: "the-secret", BINGX_BASE_URL: "http://127.0.0.1:1" };
 

@@ -5,7 +5,7 @@ import type { ExchangeCandle } from "../../runtime/app-preload/exchange-client";
 import { fillFundingGaps, refreshFunding } from "../../runtime/app-preload/funding-repair";
 import { MarketDataRepair } from "../../runtime/app-preload/market-data-repair";
 import { HOUR_MS, MINUTE_MS, toIso } from "../../runtime/app-preload/time";
-import { clock, createMarket, finish, toRow, useFakeClock } from "./app-double";
+import { clock, createMarket, finish, toRow, useFakeClock } from "./support/app-double";
 
 const BTC = "BTC-USDT";
 const START = Date.UTC(2027, 0, 31, 12, 0, 20);

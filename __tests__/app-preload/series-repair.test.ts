@@ -3,7 +3,7 @@ import { DAY_MS } from "../../contracts/candle-interval";
 import type { ExchangeCandle } from "../../runtime/app-preload/exchange-client";
 import { SeriesRepair } from "../../runtime/app-preload/series-repair";
 import { HOUR_MS, MINUTE_MS } from "../../runtime/app-preload/time";
-import { clock, createMarket, finish, toRow, useFakeClock } from "./app-double";
+import { clock, createMarket, finish, toRow, useFakeClock } from "./support/app-double";
 
 const BTC = "BTC-USDT";
 /** The start of a page, which holds 480 candles. Times below are counted in candles from it. */

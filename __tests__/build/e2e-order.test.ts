@@ -1,7 +1,7 @@
 /** The order of the end-to-end tests, which share one lab. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import ByName from "../e2e/by-name.cjs";
+import TestSequencer from "../e2e/support/test-sequencer.cjs";
 
 const FOLDER = join(__dirname, "..", "e2e");
 
@@ -10,7 +10,7 @@ const LAST = ["teardown.e2e.test.ts", "first-deploy.e2e.test.ts"];
 
 test("sorts by name, and runs the tests that cannot share the lab last", () => {
   const files = readdirSync(FOLDER).filter((name) => name.endsWith(".e2e.test.ts"));
-  const order = new ByName({ contextConfigs: [], globalConfig: {} })
+  const order = new TestSequencer({ contextConfigs: [], globalConfig: {} })
     .sort(files.map((name) => ({ path: join(FOLDER, name) })).reverse())
     .map(({ path }) => path.slice(FOLDER.length + 1));
   expect(files).toEqual(expect.arrayContaining(LAST));

@@ -7,10 +7,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse } from "yaml";
 import { run } from "../../scripts/systems/run";
-import { check, step } from "../e2e/sequence";
-import { DECLARATIONS } from "../jobs/guide-example";
-import { FIRST_DEPLOY_FILES } from "./docs/checklist-page";
-import { readReadmeCommands } from "./docs/readme-commands";
+import { check, step } from "../e2e/support/sequence";
+import { DECLARATIONS } from "../jobs/support/guide-example";
+import { FIRST_DEPLOY_FILES } from "./docs/support/checklist-page";
+import { readReadmeCommands } from "./docs/support/readme-commands";
 
 const folder = realpathSync(mkdtempSync(join(tmpdir(), "gvfx-first-run-")));
 const [laptop, summary] = ["laptop", "summary"].map((name) => join(folder, name));
@@ -57,7 +57,7 @@ step("the README's commands write the files to commit", 10, async () => {
     laptop,
     `git rm -q --ignore-unmatch ${FIRST_DEPLOY_FILES.slice(0, 2).join(" ")} && npm ci --no-audit --no-fund`,
   );
-  await shell(laptop, "npx tsx __tests__/build/first-run-commands.ts");
+  await shell(laptop, "npx tsx __tests__/build/support/first-run-commands.ts");
   const written = await shell(laptop, "git ls-files --modified --others --exclude-standard | sort");
   expect(written.split("\n")).toEqual(FIRST_DEPLOY_FILES);
   await commit();

@@ -15,12 +15,12 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { renderCommand } from "../../scripts/build/render";
-import { parsed } from "../command/parsed";
-import { expectTranscript } from "../command/transcript";
+import { parsed } from "../command/support/parsed";
+import { expectTranscript } from "../command/support/transcript";
 import { jobsOf } from "../../contracts/services";
 import { imageLock } from "../../environments/files";
 import { loadEnvironment } from "../../environments/load";
-import { isUneditedExample } from "../environments/unedited-example";
+import { isUneditedExample } from "../environments/support/unedited-example";
 
 const root = join(__dirname, "..", "..");
 const committed = join(root, "deploy", "nomad");

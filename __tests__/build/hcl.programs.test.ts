@@ -13,10 +13,10 @@ import { collectFileReferences } from "../../scripts/build/hcl/file-references";
 import { renderJobHcl } from "../../scripts/build/hcl/job";
 import { referenceLockFile, withDigestPlaceholders } from "../../scripts/build/hcl/lock-references";
 import { STACK_IDS } from "../../synth";
-import { environment, everything, pinned } from "../jobs/worked-example";
-import fc from "../properties";
-import { jobsOf, synthesizeStacks } from "../stacks/synthesized";
-import { describeUnless } from "../systems/terraform/terraform";
+import { environment, everything, pinned } from "../jobs/support/example-environment";
+import fc from "../support/properties";
+import { jobsOf, synthesizeStacks } from "../stacks/support/synthesized";
+import { describeUnless } from "../systems/terraform/support/terraform";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-hcl-"));
 afterAll(() => rmSync(folder, { recursive: true }));

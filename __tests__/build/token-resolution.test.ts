@@ -10,7 +10,7 @@ import {
   Token,
   Tokenization,
 } from "cdktf";
-import fc from "../properties";
+import fc from "../support/properties";
 import { withFastResolution } from "../../constructs/state/token-resolution";
 
 const scope = new TerraformStack(Testing.app(), "stack");

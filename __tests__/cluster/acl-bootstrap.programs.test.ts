@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { AclBootstrap, BOOTSTRAP } from "../../constructs/cluster/acl-bootstrap";
-import { one, synthesize } from "./cluster";
+import { one, synthesize } from "./support/cluster";
 
 // These tests use the real retries and delays.
 

@@ -6,8 +6,8 @@ import {
   buildNomadSurveyScript,
   type AdoptionPlan,
 } from "../../scripts/deploy/adopt/plan";
-import { FORMER_CONFIG, FormerAgentDouble, SERVERS } from "./former-agent-double";
-import { NodeDouble } from "./node-double";
+import { FORMER_CONFIG, FormerAgentDouble, SERVERS } from "./support/former-agent-double";
+import { NodeDouble } from "./support/node-double";
 
 const KEPT = "var/lib/gvfx-adoption";
 const UNIT = "etc/systemd/system/nomad.service";

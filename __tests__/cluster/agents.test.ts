@@ -11,7 +11,7 @@ import { postgresJob } from "../../constructs/jobs/postgres";
 import { LONGEST_CALL } from "../../contracts/http";
 import { UNPINNED_IMAGES } from "../../contracts/images";
 import { Duration } from "../../contracts/units";
-import { cluster, existing, secretsOf } from "./cluster";
+import { cluster, existing, secretsOf } from "./support/cluster";
 
 const { env, all, server1, server2, witness } = cluster();
 

@@ -15,12 +15,12 @@ import { Duration } from "../../contracts/units";
 import { GUARDIAN_LEDGER } from "../../contracts/variables";
 import { readNomadRevision } from "../../runtime/backup/nomad-revision";
 import { STREAM_STATUS_INTERVAL_MS } from "../../runtime/backup/supervisor";
-import { ReceiverDouble } from "../data/backup/receiver-double";
-import { ResticTask } from "../data/backup/restic-task";
-import { RunFolder } from "../data/backup/run-folder";
-import { pinned } from "../jobs/worked-example";
-import { AcceleratedNomad } from "./accelerated-nomad";
-import { cluster } from "./cluster";
+import { ReceiverDouble } from "../data/backup/support/receiver-double";
+import { ResticTask } from "../data/backup/support/restic-task";
+import { RunFolder } from "../data/backup/support/run-folder";
+import { pinned } from "../jobs/support/example-environment";
+import { AcceleratedNomad } from "./support/accelerated-nomad";
+import { cluster } from "./support/cluster";
 
 const [INTERVAL_MS, PACE_MS, RUNS_PER_DAY] = [600_000, 1_500, 144];
 const [AGED_RUNS, RUNS] = [3 * RUNS_PER_DAY, 7 * RUNS_PER_DAY];

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { Duration } from "../../contracts/units";
 import { APPLY_BODY } from "../../constructs/cluster/apply/script";
 import { assertPlain } from "../../constructs/cluster/bundle";
-import { NodeDouble, NOMAD_PROGRAM } from "./node-double";
+import { NodeDouble, NOMAD_PROGRAM } from "./support/node-double";
 
 const nodes: NodeDouble[] = [];
 const double = (name?: string): NodeDouble => {

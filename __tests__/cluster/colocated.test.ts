@@ -9,8 +9,8 @@ import { FIRST_GENERATIONS } from "../../contracts/rotation";
 import { parseEnvironment } from "../../environments/parse";
 import type { Environment } from "../../environments/schema";
 import { FoundationStack } from "../../stacks/foundation";
-import { colocated } from "../environments/colocated";
-import { cluster, existing, one, secretsOf, type Synthesized } from "./cluster";
+import { colocated } from "../environments/support/colocated";
+import { cluster, existing, one, secretsOf, type Synthesized } from "./support/cluster";
 
 const env = parseEnvironment("colocated", colocated);
 const { all, server1, server2 } = cluster(env);

@@ -3,7 +3,7 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, st
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ConsulTrust, COPY } from "../../constructs/cluster/consul-trust";
-import { cluster, one, synthesize } from "./cluster";
+import { cluster, one, synthesize } from "./support/cluster";
 
 const { env, server1, server2, witness } = cluster();
 

@@ -8,7 +8,7 @@ import { workerJob } from "../../constructs/jobs/worker";
 import { renderJob } from "../../constructs/nomad/render";
 import { UNPINNED_IMAGES } from "../../contracts/images";
 import type { Environment, EnvironmentInput } from "../../environments/schema";
-import { cluster, existing, secretsOf } from "./cluster";
+import { cluster, existing, secretsOf } from "./support/cluster";
 
 type EgressInput = NonNullable<EnvironmentInput["egress"]>;
 const OTHER = "100.64.0.99";

@@ -2,8 +2,8 @@
 import { spawnSync } from "node:child_process";
 import { chmodSync, readFileSync, utimesSync } from "node:fs";
 import { imageGcFiles } from "../../constructs/cluster/image-gc";
-import { RunFolder } from "../data/backup/run-folder";
-import { environment } from "../jobs/worked-example";
+import { RunFolder } from "../data/backup/support/run-folder";
+import { environment } from "../jobs/support/example-environment";
 
 const DOCKER_DOUBLE = `#!/bin/sh
 for last; do :; done

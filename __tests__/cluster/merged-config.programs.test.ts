@@ -2,9 +2,9 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { Duration } from "../../contracts/units";
 import { makeCertificates } from "../health/doctor/doubles/certificates";
-import { missingProgram } from "../keys/secrets/dev-servers";
-import { describeUnless } from "../systems/terraform/terraform";
-import { FormerAgentDouble } from "./former-agent-double";
+import { missingProgram } from "../keys/secrets/support/dev-servers";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { FormerAgentDouble } from "./support/former-agent-double";
 
 const missing = (): string | undefined =>
   missingProgram("nomad") ??

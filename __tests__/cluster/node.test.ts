@@ -1,5 +1,5 @@
 import { clusterNodes, rolloutOrder } from "../../constructs/cluster/node";
-import { cluster, environment, existing, WITNESS_KEY } from "./cluster";
+import { cluster, environment, existing, WITNESS_KEY } from "./support/cluster";
 
 test("three voters: two app nodes and the witness, each with its SSH address", () => {
   const { all } = cluster(

@@ -1,7 +1,7 @@
 /** The apply script on nodes that it did not create, and on those of earlier releases. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { NodeDouble } from "./node-double";
+import { NodeDouble } from "./support/node-double";
 
 const STATE = "var/lib/gvfx-rollout";
 let node: NodeDouble;

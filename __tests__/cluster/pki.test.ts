@@ -1,6 +1,6 @@
 import { certificateNames, ClusterPki } from "../../constructs/cluster/pki";
 import { FIRST_GENERATIONS, type Rotation } from "../../contracts/rotation";
-import { cluster, one, synthesize, type Cluster } from "./cluster";
+import { cluster, one, synthesize, type Cluster } from "./support/cluster";
 
 function pki({ env, all }: Cluster, protect = true, rotation: Rotation = FIRST_GENERATIONS) {
   return synthesize((stack) => {

@@ -1,5 +1,5 @@
 /** The whole guardian with its production intervals, for seven simulated days. */
-import { HOUR, SECOND, Simulation } from "../guardian/simulation/simulation";
+import { HOUR, SECOND, Simulation } from "../guardian/simulation/support/simulation";
 
 test("a quiet week with a deploy each day sends no page and no reminder, and misses no heartbeat", async () => {
   const sim = await new Simulation().start();

@@ -1,5 +1,5 @@
 /** Boots a lab node on the read-only cgroup v2 mount that Docker provides, also on a host with cgroup v1. */
-import { describeWithEngine, NodeContainer } from "../lab/node/node-container";
+import { describeWithEngine, NodeContainer } from "../lab/node/support/node-container";
 
 jest.setTimeout(600_000);
 

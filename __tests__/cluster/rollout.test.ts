@@ -3,7 +3,7 @@ import { NodeRollout } from "../../constructs/cluster/rollout";
 import { TerraformData } from "../../constructs/state/terraform-data";
 import { sshConnection } from "../../constructs/cluster/ssh";
 import type { ClusterNode } from "../../constructs/cluster/node";
-import { cluster, environment, existing, secretsOf, synthesize, WITNESS_KEY, type Cluster } from "./cluster";
+import { cluster, environment, existing, secretsOf, synthesize, WITNESS_KEY, type Cluster } from "./support/cluster";
 import { clusterNodes } from "../../constructs/cluster/node";
 
 interface Step {

@@ -3,7 +3,7 @@ import { ref, Token } from "cdktf";
 import { cloudInit, type FirstBoot } from "../../constructs/cluster/cloud-init";
 import { Witness } from "../../constructs/cluster/witness";
 import type { EnvironmentInput } from "../../environments/schema";
-import { environment, existing, one, synthesize } from "./cluster";
+import { environment, existing, one, synthesize } from "./support/cluster";
 
 const AUTH_KEY = Token.asString(ref("tailscale_tailnet_key.witness.key"));
 

@@ -8,9 +8,9 @@ import { production } from "../../environments/example";
 import { hasActionHandler } from "../../scripts/build/docs/reference-commands";
 import { createProgram } from "../../scripts/registry";
 import { fullSubcommandName } from "../../scripts/command/invocation";
-import { withRealMachines } from "../environments/somebody";
-import { environment } from "../jobs/worked-example";
-import type { Outcome } from "./offline-cli";
+import { withRealMachines } from "../environments/support/real-machines";
+import { environment } from "../jobs/support/example-environment";
+import type { Outcome } from "./support/offline-cli";
 
 function runOffline(input: typeof production, lines: readonly string[]): Record<string, Outcome> {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-example-"));
@@ -20,7 +20,7 @@ function runOffline(input: typeof production, lines: readonly string[]): Record<
   const credentials = ["VAULT_TOKEN", "NOMAD_TOKEN", "CONSUL_HTTP_TOKEN", "API_TOKEN", "ALERT_TOKEN"];
   const env = { ...Object.fromEntries(credentials.map((name) => [name, "token"])), NOMAD_CACERT: file, GVFX_ENV: file };
   try {
-    const args = ["--require", "tsx/cjs", join(__dirname, "offline-cli.ts"), JSON.stringify(lines), output];
+    const args = ["--require", "tsx/cjs", join(__dirname, "support/offline-cli.ts"), JSON.stringify(lines), output];
     execFileSync(process.execPath, args, { env, stdio: "pipe", timeout: 110_000 });
     return JSON.parse(readFileSync(output, "utf8")) as Record<string, Outcome>;
   } finally {

@@ -1,5 +1,5 @@
 /** Mistyped command lines, through the installed npm and the real CLI. */
-import { Checkout } from "./checkout";
+import { Checkout } from "./support/checkout";
 
 const checkout = new Checkout();
 checkout.variables.GVFX_ENV = "none";

@@ -3,8 +3,8 @@ import { execFileSync } from "node:child_process";
 import type { Command } from "commander";
 import { fullSubcommandName } from "../../scripts/command/invocation";
 import { createProgram } from "../../scripts/registry";
-import { environment } from "../jobs/worked-example";
-import { Checkout } from "./checkout";
+import { environment } from "../jobs/support/example-environment";
+import { Checkout } from "./support/checkout";
 
 const checkout = new Checkout();
 checkout.variables.GVFX_ENV = "none";

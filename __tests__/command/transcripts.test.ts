@@ -5,8 +5,8 @@ import type { Command } from "commander";
 import { hasActionHandler } from "../../scripts/build/docs/reference-commands";
 import { createProgram } from "../../scripts/registry";
 import { fullSubcommandName } from "../../scripts/command/invocation";
-import { environment } from "../jobs/worked-example";
-import { scenesOf, transcriptOf, TRANSCRIPTS } from "./transcript";
+import { environment } from "../jobs/support/example-environment";
+import { scenesOf, transcriptOf, TRANSCRIPTS } from "./support/transcript";
 
 /** Commands whose output depends on real machines. End-to-end tests cover them. */
 const OF_REAL_MACHINES: readonly string[] = [

@@ -2,9 +2,9 @@ import { ConsulProvider } from "@cdktf/provider-consul/lib/provider";
 import { Testing, TerraformStack } from "cdktf";
 import { ConsulAgentTokens } from "../../constructs/consul/consul-agent-tokens";
 import { LegacyLease } from "../../constructs/consul/legacy-lease";
-import { all, named, production, synthesize } from "../access/identities";
-import { labelled, readPolicy } from "../access/policy-reader";
-import { policiesOf, rights } from "./rule-holders";
+import { all, named, production, synthesize } from "../access/support/identities";
+import { labelled, readPolicy } from "../access/support/policy-reader";
+import { policiesOf, rights } from "./support/rule-holders";
 
 const { resource, data } = synthesize(production);
 const NODES = ["server-1", "server-2", "witness"];

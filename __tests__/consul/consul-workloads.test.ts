@@ -4,10 +4,10 @@ import { renderJob } from "../../constructs/nomad/render";
 import { PLATFORM_SERVICES, servicesOf } from "../../contracts/identity";
 import { kvPaths } from "../../contracts/kv";
 import { JOB_KEYS, JOBS } from "../../contracts/services";
-import { all, named, production, staging, synthesize, type Resources } from "../access/identities";
-import { labelled, readPolicy } from "../access/policy-reader";
-import { pinned } from "../jobs/worked-example";
-import { policiesOf, rights, writers } from "./rule-holders";
+import { all, named, production, staging, synthesize, type Resources } from "../access/support/identities";
+import { labelled, readPolicy } from "../access/support/policy-reader";
+import { pinned } from "../jobs/support/example-environment";
+import { policiesOf, rights, writers } from "./support/rule-holders";
 
 const CA = "-----BEGIN CERTIFICATE-----\nMA==\n-----END CERTIFICATE-----\n";
 const { resource } = synthesize(production, CA);

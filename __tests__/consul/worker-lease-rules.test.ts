@@ -6,8 +6,8 @@ import { consulPolicyText, jobRules, legacyLeaseRules } from "../../constructs/c
 import { servicesOf } from "../../contracts/identity";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
-import { production } from "../access/identities";
-import { rights } from "./rule-holders";
+import { production } from "../access/support/identities";
+import { rights } from "./support/rule-holders";
 
 const NODES = production.nodes.map((node) => node.name);
 const { workerOwner, workerLease } = kvPaths("gvfx");

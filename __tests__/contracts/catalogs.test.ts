@@ -1,4 +1,4 @@
-import fc from "../properties";
+import fc from "../support/properties";
 import { ENV_CONTRACT } from "../../contracts/env";
 import { IMAGE_ROLES, imageReference, parseImageLock, UNPINNED_DIGEST } from "../../contracts/images";
 import { catalogEnv, catalogErrors, DEFAULT_CATALOG } from "../../contracts/markets";
@@ -6,7 +6,7 @@ import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { renderJob } from "../../constructs/nomad/render";
 import { pathsThatMustExist, secretFor, secretPathsFor, SECRETS } from "../../contracts/secrets";
 import { APP_SERVICE_JOB, JOB_KEYS, JOBS } from "../../contracts/services";
-import { environment, pinned } from "../jobs/worked-example";
+import { environment, pinned } from "../jobs/support/example-environment";
 
 describe("markets", () => {
   test("the default catalog is valid, with three gold and six crypto pairs", () => {

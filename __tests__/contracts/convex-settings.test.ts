@@ -9,7 +9,7 @@ import { Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { convexMemoryCheck } from "../../scripts/health/doctor/checks/convex-memory";
 import type { DoctorContext } from "../../scripts/health/doctor/context";
-import { production } from "../access/identities";
+import { production } from "../access/support/identities";
 
 const MIB = 2 ** 20;
 const readText = (path: string) => readFileSync(join(__dirname, path), "utf8");

@@ -1,5 +1,5 @@
 import { ENV_RANGES } from "../../contracts/env-ranges";
-import fc from "../properties";
+import fc from "../support/properties";
 import {
   ENV_CONTRACT,
   entriesFor,

@@ -8,7 +8,7 @@ import { dirname, join, resolve } from "node:path";
 import { ENV_CATALOG } from "../../contracts/env-catalog";
 import { ingestedPairs, DEFAULT_CATALOG } from "../../contracts/markets";
 import { TRADING_SYMBOLS } from "../../lab/doubles/exchange/market";
-import { MARKETS } from "../jobs/guide-example";
+import { MARKETS } from "../jobs/support/guide-example";
 
 const CATALOG = "contracts/env-catalog.ts";
 const root = resolve(__dirname, "../..");

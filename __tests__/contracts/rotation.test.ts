@@ -1,4 +1,4 @@
-import fc from "../properties";
+import fc from "../support/properties";
 import { FIRST_GENERATIONS, nextOf, parseRotation, stepOf, type Generations } from "../../contracts/rotation";
 
 test("a rotation takes three deploys, and ends with only the next generation", () => {

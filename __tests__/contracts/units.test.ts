@@ -1,4 +1,4 @@
-import fc from "../properties";
+import fc from "../support/properties";
 import { Duration, port, Size } from "../../contracts/units";
 
 test("durations are parsed and formatted", () => {

@@ -1,6 +1,6 @@
 import { runConformanceChecks } from "../../scripts/data/convex/conformance/run";
-import { check, log } from "../e2e/sequence";
-import { PlatformBackend } from "./platform-backend";
+import { check, log } from "../e2e/support/sequence";
+import { PlatformBackend } from "./support/platform-backend";
 
 const convex = new PlatformBackend();
 beforeAll(() => convex.start());

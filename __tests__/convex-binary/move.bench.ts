@@ -12,12 +12,12 @@ import { APP_TABLES } from "../../scripts/data/dataset/app-tables";
 import { requireLegacyConvexUnchanged } from "../../scripts/migration/data-move/steps/safety-checks";
 import { run } from "../../scripts/systems/run";
 import { formatBytes } from "../../scripts/command/format";
-import { check, log, step } from "../e2e/sequence";
-import { environment } from "../jobs/worked-example";
-import { ConvexBackend, createClients } from "./backend";
-import { APP } from "./inputs";
-import { importDataset } from "./market-data";
-import { TimedMove } from "./timed-move";
+import { check, log, step } from "../e2e/support/sequence";
+import { environment } from "../jobs/support/example-environment";
+import { ConvexBackend, createClients } from "./support/backend";
+import { APP } from "./support/inputs";
+import { importDataset } from "./support/market-data";
+import { TimedMove } from "./support/timed-move";
 
 const { GVFX_BENCH_GB = "1", GVFX_BENCH_SOURCE } = process.env;
 /** Mostly candles, because the largest table determines the source's memory. */

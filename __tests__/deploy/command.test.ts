@@ -14,10 +14,10 @@ import { RunFailed } from "../../scripts/systems/run";
 import type { Terraform } from "../../scripts/systems/terraform/terraform";
 import { openProcedureClaims } from "../../scripts/procedure/open-claims";
 import { connect } from "../../scripts/systems/connect";
-import { parsed } from "../command/parsed";
-import { expectTranscript } from "../command/transcript";
-import { ConsulDouble, TOKEN } from "../worker/consul-double";
-import { environment } from "../jobs/worked-example";
+import { parsed } from "../command/support/parsed";
+import { expectTranscript } from "../command/support/transcript";
+import { ConsulDouble, TOKEN } from "../worker/support/consul-double";
+import { environment } from "../jobs/support/example-environment";
 
 const ORDER = ["foundation", "data-plane", "app", "cutover"];
 const STACKS = Object.fromEntries(ORDER.map((id, at) => [id, { dependencies: ORDER.slice(0, at), terraform: {} }]));

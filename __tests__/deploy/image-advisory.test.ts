@@ -3,8 +3,8 @@ import { BACKUP_POLICY, CONVEX_POLICY } from "../../constructs/jobs/objectstore"
 import { SILO, UNPINNED_IMAGES } from "../../contracts/images";
 import { describeImageAdvisory } from "../../scripts/deploy/image-advisory";
 import { formatPlatformStatus } from "../../scripts/health/status/command";
-import { readCommands } from "../data/backup/off-site-guide";
-import { status } from "../health/status/observed";
+import { readCommands } from "../data/backup/support/off-site-guide";
+import { status } from "../health/status/support/observed";
 
 const describePin = (source: string | null) =>
   describeImageAdvisory({ ...UNPINNED_IMAGES, minio: { digest: `sha256:${"1".repeat(64)}`, source } }, "gvfx");

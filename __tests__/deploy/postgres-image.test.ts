@@ -5,7 +5,7 @@ import { findPostgresImageChange, reviewPostgresImage } from "../../scripts/depl
 import { RegistryClient } from "../../scripts/systems/registry";
 import { SshFailure } from "../../scripts/systems/ssh";
 import { startDouble } from "../health/doctor/doubles/server";
-import { environment, pinned } from "../jobs/worked-example";
+import { environment, pinned } from "../jobs/support/example-environment";
 
 const CHANGE = { from: "postgres@old", to: "postgres@new" };
 

@@ -10,9 +10,9 @@ import { planConnectionAttempts, portsToTest } from "../../scripts/drill/access/
 import { findReachableTargets } from "../../scripts/drill/access/connections";
 import { run } from "../../scripts/systems/run";
 import type { NetworkProbeHost } from "../../scripts/systems/connection";
-import { expectTranscript } from "../command/transcript";
-import { parsed } from "../command/parsed";
-import { PRODUCTION } from "../tailnet/stack";
+import { expectTranscript } from "../command/support/transcript";
+import { parsed } from "../command/support/parsed";
+import { PRODUCTION } from "../tailnet/support/stack";
 
 const policy = tailnetPolicy(PRODUCTION);
 const machines = tailnetMachines(PRODUCTION);

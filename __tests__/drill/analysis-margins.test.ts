@@ -6,7 +6,7 @@ import {
   measureTakeoverTimes,
 } from "../../scripts/drill/analysis-margins";
 import type { DrillCaseRun, LeasePhase, WorkerRunningInterval } from "../../scripts/drill/result";
-import { exampleReport } from "./report-example";
+import { exampleReport } from "./support/report-example";
 
 const phase = (
   at: number,

@@ -1,4 +1,4 @@
-import fc from "../properties";
+import fc from "../support/properties";
 import {
   countMissingRuns,
   worstAndMedian,
@@ -6,7 +6,7 @@ import {
   computeDrillVerdict as verdict,
 } from "../../scripts/drill/analysis-summary";
 import type { DrillReport } from "../../scripts/drill/result";
-import { exampleReport } from "./report-example";
+import { exampleReport } from "./support/report-example";
 
 const report = exampleReport({ notRun: [] });
 const [run] = report.runs;

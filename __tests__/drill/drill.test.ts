@@ -11,10 +11,10 @@ import { createDrillProgressDisplay } from "../../scripts/drill/progress";
 import { hasRunPassed, type DrillReport } from "../../scripts/drill/result";
 import { ResultFolder } from "../../scripts/drill/result-folder";
 import { runSingletonDrill } from "../../scripts/drill/singleton";
-import { parsed } from "../command/parsed";
-import { problem } from "../command/problem";
-import { expectTranscript } from "../command/transcript";
-import { SceneDouble } from "./scene-double";
+import { parsed } from "../command/support/parsed";
+import { problem } from "../command/support/problem";
+import { expectTranscript } from "../command/support/transcript";
+import { SceneDouble } from "./support/scene-double";
 
 const env = loadEnvironment("lab");
 const cases = findCasesById(["node-killed", "redeploy"]);

@@ -3,7 +3,7 @@ import { Duration } from "../../contracts/units";
 import type { CaseExpectations } from "../../scripts/drill/case";
 import { evaluateExpectations, type RunMeasurements } from "../../scripts/drill/expectations";
 import type { WorkerUptimeMeasurements } from "../../scripts/drill/result";
-import { NO_DUPLICATES } from "./scene-double";
+import { NO_DUPLICATES } from "./support/scene-double";
 
 const quiet: WorkerUptimeMeasurements = {
   overlapMs: 0,

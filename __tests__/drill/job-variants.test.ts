@@ -15,7 +15,7 @@ import {
   withForcedJobVersion,
 } from "../../scripts/drill/job-variants";
 import type { RegisteredJob } from "../../scripts/systems/nomad/operator";
-import { environment, unpinned } from "../jobs/worked-example";
+import { environment, unpinned } from "../jobs/support/example-environment";
 
 const env = loadEnvironment("lab");
 const worker = JSON.parse(renderJobJson(workerJob(environment, unpinned))) as RegisteredJob;

@@ -2,7 +2,7 @@
 import http from "node:http";
 import type { AddressInfo } from "node:net";
 import { NomadOperatorClient } from "../../scripts/systems/nomad/operator";
-import { NODE } from "../systems/nomad-doubles";
+import { NODE } from "../systems/support/nomad-doubles";
 
 interface ReceivedRequest {
   readonly line: string;

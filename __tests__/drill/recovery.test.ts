@@ -20,11 +20,11 @@ import {
 } from "../../scripts/drill/recovery/matrix";
 import { findDeployingJobs } from "../../scripts/drill/recovery/lab";
 import type { LoadTestResult } from "../../scripts/lab/load/tally";
-import { parsed } from "../command/parsed";
-import { expectTranscript } from "../command/transcript";
-import { double } from "../guardian/doubles";
-import { useEmptyFolder } from "../keys/kit/fixture";
-import { everything, withoutVault } from "../jobs/worked-example";
+import { parsed } from "../command/support/parsed";
+import { expectTranscript } from "../command/support/transcript";
+import { double } from "../guardian/support/doubles";
+import { useEmptyFolder } from "../keys/kit/support/fixture";
+import { everything, withoutVault } from "../jobs/support/example-environment";
 
 const SECOND = 1_000;
 

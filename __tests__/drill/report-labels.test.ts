@@ -1,5 +1,5 @@
-import { nonEmpty } from "../non-empty";
-import fc from "../properties";
+import { nonEmpty } from "../support/non-empty";
+import fc from "../support/properties";
 import { estimateTextWidth } from "../../scripts/drill/report/text-width";
 import {
   LABEL_OFFSET_PX,

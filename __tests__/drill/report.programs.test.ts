@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { renderDrillReportPage } from "../../scripts/drill/report/page";
 import { CHROMIUM_EXECUTABLE, launchChromium } from "../../scripts/build/screenshot/chromium";
-import { exampleReport } from "./report-example";
+import { exampleReport } from "./support/report-example";
 
 const FOLDER = join("dist", "drill-example");
 const IN_PAGE = readFileSync(join(__dirname, "in-page.js"), "utf8");

@@ -10,8 +10,8 @@ import { renderDrillReportPage } from "../../scripts/drill/report/page";
 import { timelineHtml } from "../../scripts/drill/report/timeline";
 import { formatDurationMs } from "../../scripts/drill/report/format";
 import type { DrillCaseRun, DrillReport } from "../../scripts/drill/result";
-import { nonEmpty } from "../non-empty";
-import { exampleReport } from "./report-example";
+import { nonEmpty } from "../support/non-empty";
+import { exampleReport } from "./support/report-example";
 
 const report = exampleReport();
 const page = renderDrillReportPage(report);

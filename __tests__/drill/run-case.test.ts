@@ -5,7 +5,7 @@ import { DRILL_CASES, EXPECT_HANDOVER, EXPECT_NODE_LOSS_FAILOVER } from "../../s
 import { hasRunPassed } from "../../scripts/drill/result";
 import { runCase, WORKER_REPLACEMENT_TIMEOUT, RECOVERY_TIMEOUT } from "../../scripts/drill/run-case";
 import { CommandInterrupted } from "../../scripts/command/errors";
-import { SceneDouble } from "./scene-double";
+import { SceneDouble } from "./support/scene-double";
 
 const killed: DrillCase = {
   id: "killed",

@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { containerAddress } from "../../constructs/lab/names";
 import { run } from "../../scripts/systems/run";
-import { describeUnless } from "../systems/terraform/terraform";
-import { environment, GVFX_LAB, inMachine, lab, labMissing } from "./lab-fixture";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { environment, GVFX_LAB, inMachine, lab, labMissing } from "./support/lab-fixture";
 
 interface Connection {
   readonly from: string;

@@ -7,7 +7,7 @@ import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { imageLock } from "../../environments/files";
-import { describeUnless } from "../systems/terraform/terraform";
+import { describeUnless } from "../systems/terraform/support/terraform";
 import {
   requestApp,
   requestConsul,
@@ -20,10 +20,10 @@ import {
   namespace,
   nomadJson,
   setJobStopped,
-} from "./lab-fixture";
-import { requestApi } from "./order-attempts";
-import { expectAlert, readAlerts } from "./received-alerts";
-import { check, step } from "./sequence";
+} from "./support/lab-fixture";
+import { requestApi } from "./support/order-attempts";
+import { expectAlert, readAlerts } from "./support/received-alerts";
+import { check, step } from "./support/sequence";
 
 const { traffic, workerOwner } = kvPaths(namespace);
 const readJob = (id: string) => nomadJson<{ Version: number; Stable: boolean }>(`/v1/job/${id}?namespace=${namespace}`);

@@ -9,14 +9,14 @@ import { appNodesLostRunbook } from "../../scripts/build/runbooks/app-nodes-lost
 import { nodeLossRunbook } from "../../scripts/build/runbooks/node-loss";
 import { quorumLossRunbook } from "../../scripts/build/runbooks/quorum-loss";
 import { listSteps } from "../../scripts/build/runbooks/runbook";
-import { describeUnless } from "../systems/terraform/terraform";
-import { awaitStream, backup, type Fingerprint } from "./backups";
-import { readFile, storeFile } from "./convex-writer";
-import { environment, eventually, gvfxLab, gvfxLease, labMissing, nomadJson, runsSince } from "./lab-fixture";
-import { expectRestored, readFingerprint, REBUILT, removeS3, startLabWithS3, stopWorker } from "./off-site";
-import { commandsIn, GVFX, Operator } from "./runbook";
-import { prepareMachines } from "./runbook-replace";
-import { step } from "./sequence";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { awaitStream, backup, type Fingerprint } from "./support/backups";
+import { readFile, storeFile } from "./support/convex-writer";
+import { environment, eventually, gvfxLab, gvfxLease, labMissing, nomadJson, runsSince } from "./support/lab-fixture";
+import { expectRestored, readFingerprint, REBUILT, removeS3, startLabWithS3, stopWorker } from "./support/off-site";
+import { commandsIn, GVFX, Operator } from "./support/runbook";
+import { prepareMachines } from "./support/runbook-replace";
+import { step } from "./support/sequence";
 
 /** The lab's environment with `nomad.address` at the witness, as the runbook asks. */
 const WITNESS_LEFT = "lab-witness-left";

@@ -12,7 +12,7 @@ import { JOBS } from "../../contracts/services";
 import { AGENT_PATH } from "../../runtime/guardian/agent-runs";
 import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
 import { request } from "../../scripts/systems/http";
-import { describeUnless } from "../systems/terraform/terraform";
+import { describeUnless } from "../systems/terraform/support/terraform";
 import {
   awaitFreshFeeds,
   callApp,
@@ -31,8 +31,8 @@ import {
   startLongBackfill,
   startPaperAgent,
   WITHIN_S,
-} from "./app-work";
-import { awaitHealthy, gvfx, interruptCommands } from "./lab-cli";
+} from "./support/app-work";
+import { awaitHealthy, gvfx, interruptCommands } from "./support/lab-cli";
 import {
   allocations,
   requestApp,
@@ -43,9 +43,9 @@ import {
   labMissing,
   namespace,
   onLegacy,
-} from "./lab-fixture";
-import { readAlerts } from "./received-alerts";
-import { check, log, secondsSince, step } from "./sequence";
+} from "./support/lab-fixture";
+import { readAlerts } from "./support/received-alerts";
+import { check, log, secondsSince, step } from "./support/sequence";
 
 const MINUTE_MS = 60_000;
 const PAIR = "XAUTUSDT";

@@ -3,8 +3,8 @@ import { kvPaths } from "../../contracts/kv";
 import { request } from "../../scripts/systems/http";
 import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
 import type { CoverageReport } from "../../scripts/data/backfill/report";
-import { describeUnless } from "../systems/terraform/terraform";
-import { requestConsul, environment, eventually, gvfxData, dataTestsMissing, namespace } from "./lab-fixture";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { requestConsul, environment, eventually, gvfxData, dataTestsMissing, namespace } from "./support/lab-fixture";
 
 const PAIRS = [...environment.markets.gold, ...environment.markets.crypto];
 const FEEDS = 7;

@@ -3,12 +3,12 @@ import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../contracts/kv";
 import { nodeWithoutData } from "../../environments/schema";
 import type { RestoreReport } from "../../scripts/data/restore/actions/report";
-import { describeUnless } from "../systems/terraform/terraform";
-import { backupStatus } from "./backups";
-import { ConvexWriter, ROWS_PER_SECOND } from "./convex-writer";
-import { growData } from "./data-size";
-import { requestConsul, environment, gvfxData, inMachine, labMissing, namespace } from "./lab-fixture";
-import { log, step } from "./sequence";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { backupStatus } from "./support/backups";
+import { ConvexWriter, ROWS_PER_SECOND } from "./support/convex-writer";
+import { growData } from "./support/data-size";
+import { requestConsul, environment, gvfxData, inMachine, labMissing, namespace } from "./support/lab-fixture";
+import { log, step } from "./support/sequence";
 
 const SIZES_GB = (process.env.GVFX_BENCH_GB ?? "0.5,5").split(",").map(Number);
 /** One interval, so it holds one run of gvfx-backup. */

@@ -8,10 +8,10 @@ import { CONVEX_BUCKETS, JOBS, listAppWriters, serviceName } from "../../contrac
 import { Duration } from "../../contracts/units";
 import { request } from "../../scripts/systems/http";
 import type { RestoreReport } from "../../scripts/data/restore/actions/report";
-import { describeUnless } from "../systems/terraform/terraform";
-import { A_BACKUP, awaitStream, backup, baseBackup, streamStatus, type Fingerprint } from "./backups";
-import { callConvex, readFile } from "./convex-writer";
-import { HaltScenario } from "./halt-scenario";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { A_BACKUP, awaitStream, backup, baseBackup, streamStatus, type Fingerprint } from "./support/backups";
+import { callConvex, readFile } from "./support/convex-writer";
+import { HaltScenario } from "./support/halt-scenario";
 import {
   access,
   requestApp,
@@ -28,8 +28,8 @@ import {
   nomadJson,
   query,
   running,
-} from "./lab-fixture";
-import { readAlerts } from "./received-alerts";
+} from "./support/lab-fixture";
+import { readAlerts } from "./support/received-alerts";
 
 /** Target recovery point of gvfx-backup, and therefore of the off-site copy. */
 const RECOVERY_POINT_GOAL = Duration.minutes(15);

@@ -15,12 +15,20 @@ import { lab } from "../../environments/lab";
 import { movesFolder } from "../../scripts/migration/data-move/journal";
 import { connect } from "../../scripts/systems/connect";
 import { run } from "../../scripts/systems/run";
-import { DECLARATIONS, evaluate, GUIDE } from "../jobs/guide-example";
-import { AppRepository } from "../release/app-repository";
-import { describeUnless } from "../systems/terraform/terraform";
-import { connectToConvex, insertRow, readRows } from "./convex-writer";
-import { changeAccount } from "./exchange-account";
-import { awaitHealthy, expectHaltAndResume, gvfx, interruptCommands, readCutover, readKey, runCli } from "./lab-cli";
+import { DECLARATIONS, evaluate, GUIDE } from "../jobs/support/guide-example";
+import { AppRepository } from "../release/support/app-repository";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { connectToConvex, insertRow, readRows } from "./support/convex-writer";
+import { changeAccount } from "./support/exchange-account";
+import {
+  awaitHealthy,
+  expectHaltAndResume,
+  gvfx,
+  interruptCommands,
+  readCutover,
+  readKey,
+  runCli,
+} from "./support/lab-cli";
 import {
   allocations,
   requestApp,
@@ -34,12 +42,12 @@ import {
   nomadJson,
   onLegacy,
   running,
-} from "./lab-fixture";
-import { expectOvertaken, sleepThrough } from "./overtake";
-import { expectAlert } from "./received-alerts";
-import { commandsIn, GVFX, Operator, stepsIn } from "./runbook";
-import { restoreOperator } from "./runbook-data-node";
-import { check, log, step } from "./sequence";
+} from "./support/lab-fixture";
+import { expectOvertaken, sleepThrough } from "./support/suspended-command";
+import { expectAlert } from "./support/received-alerts";
+import { commandsIn, GVFX, Operator, stepsIn } from "./support/runbook";
+import { restoreOperator } from "./support/runbook-data-node";
+import { check, log, step } from "./support/sequence";
 
 const JOB = "gvfx-job-summary";
 const SECRET = "WEBHOOK_SIGNING_KEY";

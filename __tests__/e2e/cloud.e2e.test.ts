@@ -19,7 +19,7 @@ import { production } from "../../environments/example";
 import { CloudDouble } from "../../lab/doubles/cloud/cloud";
 import type { SimulatedTailnetDevice } from "../../lab/doubles/cloud/tailnet-api";
 import { VultrApiDouble } from "../../lab/doubles/cloud/vultr-api";
-import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/terraform";
+import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/support/terraform";
 
 /** Returns production without the protection that would stop a test from destroying its resources. */
 function tailnetEnvironment(): TailnetEnvironment {

@@ -5,13 +5,13 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { parsePositiveNumber } from "../../scripts/command/options";
 import type { RestoreReport } from "../../scripts/data/restore/actions/report";
-import { describeUnless } from "../systems/terraform/terraform";
-import { awaitStream } from "./backups";
-import { callConvex, convexOn, ConvexWriter, insertRow, readFile } from "./convex-writer";
-import { growData } from "./data-size";
-import { labMissing, environment, eventually, gvfxData, gvfxLab } from "./lab-fixture";
-import { loseDataNodeAndRecover } from "./runbook-data-node";
-import { log, step } from "./sequence";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { awaitStream } from "./support/backups";
+import { callConvex, convexOn, ConvexWriter, insertRow, readFile } from "./support/convex-writer";
+import { growData } from "./support/data-size";
+import { labMissing, environment, eventually, gvfxData, gvfxLab } from "./support/lab-fixture";
+import { loseDataNodeAndRecover } from "./support/runbook-data-node";
+import { log, step } from "./support/sequence";
 
 const GIGABYTES = parsePositiveNumber(process.env.GVFX_E2E_GB ?? "1");
 const RPO_SECONDS = 10;

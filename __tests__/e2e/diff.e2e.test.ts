@@ -7,8 +7,8 @@ import { run } from "../../scripts/systems/run";
 import { LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
 import { providerCredentials } from "../../scripts/systems/lab/variables";
 import { STACK_IDS } from "../../contracts/stacks";
-import { describeUnless } from "../systems/terraform/terraform";
-import { environment, GVFX_LAB, LAB, labMissing } from "./lab-fixture";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { environment, GVFX_LAB, LAB, labMissing } from "./support/lab-fixture";
 
 /** The environment after a node loss, which is a realistic change to the data plane. */
 const MOVED = "lab-without-server-1";

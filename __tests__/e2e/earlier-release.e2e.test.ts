@@ -6,13 +6,13 @@ import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFil
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { run } from "../../scripts/systems/run";
-import { describeUnless } from "../systems/terraform/terraform";
-import { insertRow, readRows } from "./convex-writer";
-import { queryPostgres } from "./exchange-account";
-import { environment, eventually, labMissing } from "./lab-fixture";
-import { awaitAlert, readAlerts, type ReceivedAlert } from "./received-alerts";
-import { check, log, step } from "./sequence";
-import { readVerifiedModels, storeModel, type StoredModel } from "./stored-models";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { insertRow, readRows } from "./support/convex-writer";
+import { queryPostgres } from "./support/exchange-account";
+import { environment, eventually, labMissing } from "./support/lab-fixture";
+import { awaitAlert, readAlerts, type ReceivedAlert } from "./support/received-alerts";
+import { check, log, step } from "./support/sequence";
+import { readVerifiedModels, storeModel, type StoredModel } from "./support/stored-models";
 
 const RELEASE = process.env.GVFX_E2E_RELEASE ?? "efbd61ea";
 const ENVIRONMENT_FILE = "environments/lab.ts";

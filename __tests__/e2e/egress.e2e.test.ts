@@ -8,7 +8,7 @@ import { OUTSIDE_NAME } from "../../environments/schema/lab";
 import type { Order } from "../../lab/doubles/exchange/orders";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
-import { describeUnless } from "../systems/terraform/terraform";
+import { describeUnless } from "../systems/terraform/support/terraform";
 import {
   requestNomad,
   environment,
@@ -20,9 +20,9 @@ import {
   labMissing,
   namespace,
   running,
-} from "./lab-fixture";
-import { expectAlert } from "./received-alerts";
-import { expectOneWorkerDuring } from "./worker-ticks";
+} from "./support/lab-fixture";
+import { expectAlert } from "./support/received-alerts";
+import { expectOneWorkerDuring } from "./support/worker-ticks";
 
 const WITH_EGRESS = "lab-with-egress";
 const [WITNESS, EXIT, OWN] = ["198.18.127.13", "198.18.127.14", /^198\.18\.127\.1[12]$/];

@@ -14,13 +14,28 @@ import { JOBS } from "../../contracts/services";
 import { AGENT_PATH } from "../../runtime/guardian/agent-runs";
 import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
 import { movesFolder } from "../../scripts/migration/data-move/journal";
-import { findFaultStatement } from "../market-data/fault-guide";
-import { describeUnless } from "../systems/terraform/terraform";
-import { awaitFreshFeeds, callApp, compareCandles, configureExchange, readRun, startPaperAgent } from "./app-work";
-import { gvfx, interruptCommands, readCutover, runCli } from "./lab-cli";
-import { requestApp, requestNomad, environment, eventually, labMissing, namespace, nomadJson } from "./lab-fixture";
-import { awaitAlert, readAlerts, type ReceivedAlert } from "./received-alerts";
-import { check, log, step } from "./sequence";
+import { findFaultStatement } from "../market-data/support/fault-guide";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import {
+  awaitFreshFeeds,
+  callApp,
+  compareCandles,
+  configureExchange,
+  readRun,
+  startPaperAgent,
+} from "./support/app-work";
+import { gvfx, interruptCommands, readCutover, runCli } from "./support/lab-cli";
+import {
+  requestApp,
+  requestNomad,
+  environment,
+  eventually,
+  labMissing,
+  namespace,
+  nomadJson,
+} from "./support/lab-fixture";
+import { awaitAlert, readAlerts, type ReceivedAlert } from "./support/received-alerts";
+import { check, log, step } from "./support/sequence";
 
 const MINUTE_MS = 60_000;
 const PAIR = "XAUTUSDT";

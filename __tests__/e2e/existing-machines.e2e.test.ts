@@ -21,9 +21,9 @@ import { EXISTING_CONSUL_KEY, EXISTING_JOB_HOST_PATH } from "../../scripts/lab/e
 import { readLabAccess } from "../../scripts/systems/lab/credentials";
 import type { CutoverSide } from "../../scripts/systems/sides";
 import { hostKeyFingerprint } from "../../scripts/systems/ssh";
-import { findStep, FIRST_DEPLOY_FILES, readChecklist } from "../build/docs/checklist-page";
-import { readReadmeCommands } from "../build/docs/readme-commands";
-import { describeUnless } from "../systems/terraform/terraform";
+import { findStep, FIRST_DEPLOY_FILES, readChecklist } from "../build/docs/support/checklist-page";
+import { readReadmeCommands } from "../build/docs/support/readme-commands";
+import { describeUnless } from "../systems/terraform/support/terraform";
 import {
   awaitHealthy,
   browseSections,
@@ -33,16 +33,16 @@ import {
   loseNodeDuringTraining,
   RECOVER_WITHIN_S,
   restoreDatabaseAndFiles,
-} from "./acceptance-scenarios";
-import { configureExchange } from "./app-work";
-import { follow, run } from "./checklist";
-import { addExchangeKey } from "./exchange-account";
-import { environment, eventually, gvfxLab, inMachine, lab, labMissing } from "./lab-fixture";
-import { APP_CHECKOUT, onLaptop, prepareLaptop, type } from "./laptop";
-import { removeS3, S3_KEYS, startS3 } from "./off-site";
-import { expectAlert } from "./received-alerts";
-import { check, log, secondsSince, step } from "./sequence";
-import { sideOf, WorkerWatch } from "./worker-watch";
+} from "./support/acceptance-scenarios";
+import { configureExchange } from "./support/app-work";
+import { follow, run } from "./support/checklist";
+import { addExchangeKey } from "./support/exchange-account";
+import { environment, eventually, gvfxLab, inMachine, lab, labMissing } from "./support/lab-fixture";
+import { APP_CHECKOUT, onLaptop, prepareLaptop, type } from "./support/laptop";
+import { removeS3, S3_KEYS, startS3 } from "./support/off-site";
+import { expectAlert } from "./support/received-alerts";
+import { check, log, secondsSince, step } from "./support/sequence";
+import { sideOf, WorkerWatch } from "./support/worker-watch";
 
 const NODES = ["server-1", "server-2", "witness"];
 /** In /run, because the switch removes the drop-ins in /etc. */

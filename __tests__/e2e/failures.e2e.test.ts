@@ -3,7 +3,7 @@ import { NOMAD_SERVER_SERVICE, nomadApiName } from "../../contracts/identity";
 import { JOBS } from "../../contracts/services";
 import { request } from "../../scripts/systems/http";
 import type { LeaseStatus } from "../../scripts/worker/assess";
-import { describeUnless } from "../systems/terraform/terraform";
+import { describeUnless } from "../systems/terraform/support/terraform";
 import {
   allocations,
   requestConsul,
@@ -16,8 +16,8 @@ import {
   labMissing,
   nomadJson,
   running,
-} from "./lab-fixture";
-import { expectOneWorkerDuring } from "./worker-ticks";
+} from "./support/lab-fixture";
+import { expectOneWorkerDuring } from "./support/worker-ticks";
 
 const SECOND_GATEWAY = "http://127.0.0.1:28787/health";
 

@@ -17,9 +17,9 @@ import { LabRegistry } from "../../scripts/lab/registry";
 import { synthesizeLab } from "../../scripts/lab/terraform";
 import { run } from "../../scripts/systems/run";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
-import { withRealMachines } from "../environments/somebody";
-import { describeUnless } from "../systems/terraform/terraform";
-import { eventually, gvfxLab, inMachine, labMissing } from "./lab-fixture";
+import { withRealMachines } from "../environments/support/real-machines";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { eventually, gvfxLab, inMachine, labMissing } from "./support/lab-fixture";
 
 /**
  * This machine is not on a lab's tailnet. On a container network it reaches the machines by address, as an operator

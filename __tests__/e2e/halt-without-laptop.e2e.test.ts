@@ -3,9 +3,9 @@ import { kvPaths } from "../../contracts/kv";
 import { quoted } from "../../contracts/shell";
 import { readStackOutputs } from "../../scripts/systems/lab/credentials";
 import { request } from "../../scripts/systems/http";
-import { describeUnless } from "../systems/terraform/terraform";
-import { flattenBooks } from "./exchange-account";
-import { HaltScenario } from "./halt-scenario";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { flattenBooks } from "./support/exchange-account";
+import { HaltScenario } from "./support/halt-scenario";
 import {
   access,
   requestConsul,
@@ -16,9 +16,9 @@ import {
   LAB,
   namespace,
   OPERATOR,
-} from "./lab-fixture";
-import { Operator } from "./runbook";
-import { step } from "./sequence";
+} from "./support/lab-fixture";
+import { Operator } from "./support/runbook";
+import { step } from "./support/sequence";
 
 describeUnless(dataTestsMissing(), "a halt without the laptop", () => {
   const scenario = new HaltScenario();

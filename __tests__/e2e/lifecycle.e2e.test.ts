@@ -12,10 +12,18 @@ import { findOverlaps } from "../../scripts/drill/analysis-intervals";
 import { movesFolder } from "../../scripts/migration/data-move/journal";
 import { run } from "../../scripts/systems/run";
 import type { CutoverSide } from "../../scripts/systems/sides";
-import { describeUnless } from "../systems/terraform/terraform";
-import { expectEqualBooks, flattenBooks } from "./exchange-account";
-import { HaltScenario } from "./halt-scenario";
-import { requestConsul, environment, eventually, GVFX_LAB, labMissing, namespace, setJobStopped } from "./lab-fixture";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { expectEqualBooks, flattenBooks } from "./support/exchange-account";
+import { HaltScenario } from "./support/halt-scenario";
+import {
+  requestConsul,
+  environment,
+  eventually,
+  GVFX_LAB,
+  labMissing,
+  namespace,
+  setJobStopped,
+} from "./support/lab-fixture";
 import {
   awaitHealthy,
   gvfx,
@@ -28,13 +36,19 @@ import {
   RECOVER_WITHIN_S,
   runCli,
   selectEnvironment,
-} from "./lab-cli";
-import { awaitAlert, readAlerts, type ReceivedAlert } from "./received-alerts";
-import { loseDataNodeAndRecover, replaceDataNode } from "./runbook-data-node";
-import { check, log, step } from "./sequence";
-import { enableLegacyTicks, sideOf, WorkerTicks } from "./worker-ticks";
+} from "./support/lab-cli";
+import { awaitAlert, readAlerts, type ReceivedAlert } from "./support/received-alerts";
+import { loseDataNodeAndRecover, replaceDataNode } from "./support/runbook-data-node";
+import { check, log, step } from "./support/sequence";
+import { enableLegacyTicks, sideOf, WorkerTicks } from "./support/worker-ticks";
 import { AGENT_PATH } from "../../runtime/guardian/agent-runs";
-import { callApp, expectPauseReported, killHolderAndExpectRelease, readRun, startLongBackfill } from "./app-work";
+import {
+  callApp,
+  expectPauseReported,
+  killHolderAndExpectRelease,
+  readRun,
+  startLongBackfill,
+} from "./support/app-work";
 
 const PAGE_WITHIN_S = 60;
 /** Longer than the limit, so that a late page is reported with its time. */

@@ -5,8 +5,8 @@ import { defineDashboard } from "../../constructs/metrics/dashboard";
 import { nodeWithoutData } from "../../environments/schema";
 import { run } from "../../scripts/systems/run";
 import { findPublishedPortAddress, listLabMachines } from "../../scripts/systems/lab/machines";
-import { describeUnless } from "../systems/terraform/terraform";
-import { requestApp, environment, eventually, GVFX_LAB, gvfxLab, lab, labMissing } from "./lab-fixture";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { requestApp, environment, eventually, GVFX_LAB, gvfxLab, lab, labMissing } from "./support/lab-fixture";
 
 const at = (machine: string, port: number): string =>
   `http://${findPublishedPortAddress(

@@ -6,9 +6,9 @@ import { nodeWithoutData } from "../../environments/schema";
 import type { PlatformStatus } from "../../scripts/health/status/status";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
-import { describeUnless } from "../systems/terraform/terraform";
-import { changeAccount } from "./exchange-account";
-import { awaitHealthy, gvfx, runCli } from "./lab-cli";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { changeAccount } from "./support/exchange-account";
+import { awaitHealthy, gvfx, runCli } from "./support/lab-cli";
 import {
   requestApp,
   requestConsul,
@@ -17,10 +17,10 @@ import {
   eventually,
   namespace,
   running,
-} from "./lab-fixture";
-import { awaitAlert, readAlerts, setDestinationStatus, type ReceivedAlert } from "./received-alerts";
-import { commandsIn, Operator, stepsIn } from "./runbook";
-import { check, log, step } from "./sequence";
+} from "./support/lab-fixture";
+import { awaitAlert, readAlerts, setDestinationStatus, type ReceivedAlert } from "./support/received-alerts";
+import { commandsIn, Operator, stepsIn } from "./support/runbook";
+import { check, log, step } from "./support/sequence";
 
 const PROMETHEUS = "http://127.0.0.1:29090";
 const BOOKS = "positions:books";

@@ -9,8 +9,8 @@ import { isLegacyConvexUrl } from "../../scripts/migration/data-move/steps/safet
 import { moveSettings } from "../../scripts/migration/data-move/settings";
 import { listMoveIds, movesFolder } from "../../scripts/migration/data-move/journal";
 import type { LeaseStatus } from "../../scripts/worker/assess";
-import { describeUnless } from "../systems/terraform/terraform";
-import { clearHalt, expectHaltAndResume } from "./lab-cli";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { clearHalt, expectHaltAndResume } from "./support/lab-cli";
 import {
   apiToken,
   requestConsul,
@@ -25,9 +25,9 @@ import {
   nomadJson,
   onLegacy,
   setJobStopped,
-} from "./lab-fixture";
-import { awaitAlert, type ReceivedAlert } from "./received-alerts";
-import { expectOneWorkerDuring } from "./worker-ticks";
+} from "./support/lab-fixture";
+import { awaitAlert, type ReceivedAlert } from "./support/received-alerts";
+import { expectOneWorkerDuring } from "./support/worker-ticks";
 
 const { traffic, workerOwner } = kvPaths(namespace);
 const MOVES = movesFolder("lab");

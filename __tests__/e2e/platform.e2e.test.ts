@@ -16,7 +16,7 @@ import type { HandoverResult } from "../../scripts/worker/handover";
 import { LAB_STACKS, LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { run } from "../../scripts/systems/run";
-import { describeUnless } from "../systems/terraform/terraform";
+import { describeUnless } from "../systems/terraform/support/terraform";
 import {
   onLegacy,
   access,
@@ -38,7 +38,7 @@ import {
   runsSince,
   UP_OUTPUT,
   type Allocation,
-} from "./lab-fixture";
+} from "./support/lab-fixture";
 
 const API_HEALTH = "http://gvfx-api.service.consul:8787/health";
 const LONG_RUNNING: readonly JobName[] = jobsOf(environment).filter(

@@ -14,9 +14,9 @@ import { LAB_EXCHANGE_KEY } from "../../lab/doubles/exchange/lab-key";
 import type { Order } from "../../lab/doubles/exchange/orders";
 import { formatSize, toExchangeSymbol, type PositionComparison } from "../../runtime/shared/position-comparison";
 import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
-import { describeUnless } from "../systems/terraform/terraform";
-import { awaitStream } from "./backups";
-import { awaitHealthy, gvfx, interruptCommands, runCli } from "./lab-cli";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { awaitStream } from "./support/backups";
+import { awaitHealthy, gvfx, interruptCommands, runCli } from "./support/lab-cli";
 import {
   requestApp,
   requestConsul,
@@ -27,13 +27,19 @@ import {
   namespace,
   running,
   setJobStopped,
-} from "./lab-fixture";
-import { liftRiskLimits, readOrders } from "./order-attempts";
-import { callApi, close, enter, readNewestTrade, readTrade, SIZE, startLiveRuns } from "./positions-agent";
-import { configureAccount, countWrites, findInOutputs, readAccount, sendToExchange } from "./positions-exchange";
-import { awaitAlert, readAlerts, type ReceivedAlert } from "./received-alerts";
-import { Reconciliation } from "./runbook-reconcile";
-import { check, log, step } from "./sequence";
+} from "./support/lab-fixture";
+import { liftRiskLimits, readOrders } from "./support/order-attempts";
+import { callApi, close, enter, readNewestTrade, readTrade, SIZE, startLiveRuns } from "./support/positions-agent";
+import {
+  configureAccount,
+  countWrites,
+  findInOutputs,
+  readAccount,
+  sendToExchange,
+} from "./support/positions-exchange";
+import { awaitAlert, readAlerts, type ReceivedAlert } from "./support/received-alerts";
+import { Reconciliation } from "./support/runbook-reconcile";
+import { check, log, step } from "./support/sequence";
 
 /** The documented limit from a fault to its page. */
 const WITHIN_S = 300;

@@ -8,8 +8,8 @@ import { nodeWithoutData } from "../../environments/schema";
 import { toLoopbackRepository } from "../../scripts/lab/registry";
 import { DockerClient } from "../../scripts/systems/docker";
 import { postgresVolumeFolder } from "../../scripts/systems/platform-postgres";
-import { describeUnless } from "../systems/terraform/terraform";
-import { A_BACKUP, awaitStream, backupStatus, streamStatus } from "./backups";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { A_BACKUP, awaitStream, backupStatus, streamStatus } from "./support/backups";
 import {
   requestApp,
   environment,
@@ -22,9 +22,9 @@ import {
   nomadJson,
   running,
   setJobStopped,
-} from "./lab-fixture";
-import { commandsIn, GVFX, type Operator } from "./runbook";
-import { restoreOperator } from "./runbook-data-node";
+} from "./support/lab-fixture";
+import { commandsIn, GVFX, type Operator } from "./support/runbook";
+import { restoreOperator } from "./support/runbook-data-node";
 
 jest.setTimeout(Duration.minutes(10).milliseconds);
 

@@ -6,11 +6,11 @@ import type { Browser, Page } from "playwright-core";
 import { kvPaths } from "../../contracts/kv";
 import { launchChromium } from "../../scripts/build/screenshot/chromium";
 import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
-import { double, type Double } from "../guardian/doubles";
-import { describeUnless } from "../systems/terraform/terraform";
-import { HaltScenario } from "./halt-scenario";
-import { requestConsul, eventually, labMissing, namespace } from "./lab-fixture";
-import { armAgent, requestApi, readOrders } from "./order-attempts";
+import { double, type Double } from "../guardian/support/doubles";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { HaltScenario } from "./support/halt-scenario";
+import { requestConsul, eventually, labMissing, namespace } from "./support/lab-fixture";
+import { armAgent, requestApi, readOrders } from "./support/order-attempts";
 
 const DASHBOARD = "http://gvfx-frontend.service.consul:3000";
 const API = "http://gvfx-api.service.consul:8787";

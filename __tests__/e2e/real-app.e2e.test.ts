@@ -14,8 +14,16 @@ import { connect } from "../../scripts/systems/connect";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
 import { CHROMIUM_EXECUTABLE, launchChromium } from "../../scripts/build/screenshot/chromium";
-import { describeUnless } from "../systems/terraform/terraform";
-import { requestConsul, environment, eventually, GVFX_LAB, labMissing, namespace, UP_OUTPUT } from "./lab-fixture";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import {
+  requestConsul,
+  environment,
+  eventually,
+  GVFX_LAB,
+  labMissing,
+  namespace,
+  UP_OUTPUT,
+} from "./support/lab-fixture";
 
 const FRONTEND = "http://127.0.0.1:13000";
 const RL_SERVICE = "http://127.0.0.1:19101";

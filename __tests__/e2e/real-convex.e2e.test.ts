@@ -9,9 +9,9 @@ import type { RestoreReport } from "../../scripts/data/restore/actions/report";
 import { convexAddress } from "../../scripts/systems/convex/access";
 import { connect } from "../../scripts/systems/connect";
 import type { CutoverSide } from "../../scripts/systems/sides";
-import { awaitStream, streamStatus } from "./backups";
-import { expectRestartLosesNoWrite } from "./convex-restart";
-import { callConvex, connectToConvex } from "./convex-writer";
+import { awaitStream, streamStatus } from "./support/backups";
+import { expectRestartLosesNoWrite } from "./support/convex-restart";
+import { callConvex, connectToConvex } from "./support/convex-writer";
 import {
   awaitHealthy,
   expectHaltAndResume,
@@ -24,10 +24,10 @@ import {
   readSwitches,
   RECOVER_WITHIN_S,
   runCli,
-} from "./lab-cli";
-import { environment, eventually, inTask, namespace, onLegacy } from "./lab-fixture";
-import { check, log, step } from "./sequence";
-import { findModelUrl, readVerifiedModels, storeModel } from "./stored-models";
+} from "./support/lab-cli";
+import { environment, eventually, inTask, namespace, onLegacy } from "./support/lab-fixture";
+import { check, log, step } from "./support/sequence";
+import { findModelUrl, readVerifiedModels, storeModel } from "./support/stored-models";
 
 const SIDES = ["legacy", "nomad"] as const;
 const MODEL_BYTES = 4 * 2 ** 20;

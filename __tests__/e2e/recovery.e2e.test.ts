@@ -7,8 +7,8 @@ import { runRecoveryMatrixCell, isSilentOutage } from "../../scripts/drill/recov
 import { openRecoveryLab } from "../../scripts/drill/recovery/lab";
 import { listQuickModeMatrixCells } from "../../scripts/drill/recovery/matrix";
 import { DockerClient } from "../../scripts/systems/docker";
-import { describeUnless } from "../systems/terraform/terraform";
-import { environment, eventually, gvfxLab, lab, labMissing } from "./lab-fixture";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { environment, eventually, gvfxLab, lab, labMissing } from "./support/lab-fixture";
 
 /** Timeout for one cell: the initial health check, the fault, and the wait for recovery. */
 const CELL_TAKES = Duration.minutes(13);

@@ -17,12 +17,21 @@ import { formatLoadTestResult } from "../../scripts/lab/load/tally";
 import { connect } from "../../scripts/systems/connect";
 import { createConvexAccess } from "../../scripts/systems/convex/access";
 import { request } from "../../scripts/systems/http";
-import { describeUnless } from "../systems/terraform/terraform";
-import { carriedRate, loadMissing } from "./carried-rate";
-import { interruptCommands, runCli } from "./lab-cli";
-import { apiToken, requestConsul, CONVEX, environment, eventually, inMachine, namespace, running } from "./lab-fixture";
-import { check, log, secondsSince, step } from "./sequence";
-import { sampleWorkerProcesses } from "./worker-processes";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { carriedRate, loadMissing } from "./support/sustainable-rate";
+import { interruptCommands, runCli } from "./support/lab-cli";
+import {
+  apiToken,
+  requestConsul,
+  CONVEX,
+  environment,
+  eventually,
+  inMachine,
+  namespace,
+  running,
+} from "./support/lab-fixture";
+import { check, log, secondsSince, step } from "./support/sequence";
+import { sampleWorkerProcesses } from "./support/worker-processes";
 
 const API = "http://127.0.0.1:18787";
 const TRAFFIC = `/v1/kv/${kvPaths(namespace).traffic}`;

@@ -15,8 +15,17 @@ import { lab as labInput } from "../../environments/lab";
 import { parseEnvironment } from "../../environments/parse";
 import { synthesize } from "../../synth";
 import { request } from "../../scripts/systems/http";
-import { carriedRate, describeUnderLoad } from "./carried-rate";
-import { apiToken, requestConsul, environment, eventually, lab, nomadJson, namespace, running } from "./lab-fixture";
+import { carriedRate, describeUnderLoad } from "./support/sustainable-rate";
+import {
+  apiToken,
+  requestConsul,
+  environment,
+  eventually,
+  lab,
+  nomadJson,
+  namespace,
+  running,
+} from "./support/lab-fixture";
 
 const GATEWAY = "http://127.0.0.1:18787";
 const EXCHANGE = "http://127.0.0.1:18080";

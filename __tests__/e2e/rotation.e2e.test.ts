@@ -13,8 +13,8 @@ import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { ROTATABLE_SECRETS } from "../../scripts/keys/secrets/rotate";
 import { synthesize } from "../../synth";
 import { LAB_EXCHANGE_KEY } from "../../lab/doubles/exchange/lab-key";
-import { describeUnderLoad } from "./carried-rate";
-import { addExchangeKey } from "./exchange-account";
+import { describeUnderLoad } from "./support/sustainable-rate";
+import { addExchangeKey } from "./support/exchange-account";
 import {
   access,
   apiToken,
@@ -28,8 +28,8 @@ import {
   inMachine,
   inTask,
   namespace,
-} from "./lab-fixture";
-import { underLoad, type Measured } from "./under-load";
+} from "./support/lab-fixture";
+import { underLoad, type Measured } from "./support/under-load";
 
 const NODES = [...environment.nodes.map(({ name }) => name), environment.witness.name];
 /** No rotation may fail, lose or repeat a request, or run two workers. */

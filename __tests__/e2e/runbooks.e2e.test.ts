@@ -7,8 +7,8 @@ import { quorumLossRunbook } from "../../scripts/build/runbooks/quorum-loss";
 import { sshCommandForServer } from "../../scripts/build/runbooks/shell";
 import { vaultSealedRunbook } from "../../scripts/build/runbooks/vault-sealed";
 import { request } from "../../scripts/systems/http";
-import { describeUnless } from "../systems/terraform/terraform";
-import { backup } from "./backups";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { backup } from "./support/backups";
 import {
   access,
   allocations,
@@ -21,8 +21,8 @@ import {
   LAB,
   nomadJson,
   running,
-} from "./lab-fixture";
-import { commandsIn, GVFX, Operator, stepsIn } from "./runbook";
+} from "./support/lab-fixture";
+import { commandsIn, GVFX, Operator, stepsIn } from "./support/runbook";
 import {
   claimKinds,
   loseDataNodeAndRecover,
@@ -30,8 +30,8 @@ import {
   replaceDataNode,
   restoreOperator,
   RESUME_PAGE,
-} from "./runbook-data-node";
-import { prepareMachines, replaceMachines } from "./runbook-replace";
+} from "./support/runbook-data-node";
+import { prepareMachines, replaceMachines } from "./support/runbook-replace";
 
 jest.setTimeout(Duration.minutes(15).milliseconds);
 

@@ -8,8 +8,8 @@ import { formatRunOutcome } from "../../scripts/drill/drill";
 import { openDrillLab, type OpenedDrillLab } from "../../scripts/drill/local-lab";
 import { hasRunPassed, type DrillCaseRun } from "../../scripts/drill/result";
 import { runCase } from "../../scripts/drill/run-case";
-import { describeUnless } from "../systems/terraform/terraform";
-import { environment, eventually, gvfxLab, lab, labMissing } from "./lab-fixture";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { environment, eventually, gvfxLab, lab, labMissing } from "./support/lab-fixture";
 
 const SMOKE = DRILL_CASES.filter(({ smoke }) => smoke);
 /** Timeout for one case: the sum of the bounds for arranging, observing, the fault, healing and recovery. */

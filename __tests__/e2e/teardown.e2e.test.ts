@@ -1,8 +1,8 @@
 /** Runs last on the shared lab: destroys the four stacks in reverse order, and checks that nothing is left. */
 import { existsSync } from "node:fs";
 import { run } from "../../scripts/systems/run";
-import { describeUnless } from "../systems/terraform/terraform";
-import { gvfxLab, lab, labMissing } from "./lab-fixture";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { gvfxLab, lab, labMissing } from "./support/lab-fixture";
 
 describeUnless(process.env.GVFX_E2E_KEEP ? "GVFX_E2E_KEEP is set" : labMissing(), "lab teardown", () => {
   test("every stack is destroyed in the reverse order, and no container, volume, network or state is left", async () => {

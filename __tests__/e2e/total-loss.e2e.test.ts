@@ -22,9 +22,9 @@ import { DockerClient } from "../../scripts/systems/docker";
 import { connectToLegacyHost } from "../../scripts/systems/legacy/connect";
 import { run } from "../../scripts/systems/run";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
-import { describeUnless } from "../systems/terraform/terraform";
-import { awaitStream, backup, rehearse, type Fingerprint } from "./backups";
-import { readFile, storeFile } from "./convex-writer";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { awaitStream, backup, rehearse, type Fingerprint } from "./support/backups";
+import { readFile, storeFile } from "./support/convex-writer";
 import {
   requestConsul,
   environment,
@@ -35,7 +35,7 @@ import {
   labMissing,
   namespace,
   runsSince,
-} from "./lab-fixture";
+} from "./support/lab-fixture";
 import {
   attachS3,
   detachS3,
@@ -45,10 +45,10 @@ import {
   removeS3,
   startLabWithS3,
   stopWorker,
-} from "./off-site";
-import { commandsIn, GVFX, Operator } from "./runbook";
-import { prepareMachines } from "./runbook-replace";
-import { log, secondsSince, step } from "./sequence";
+} from "./support/off-site";
+import { commandsIn, GVFX, Operator } from "./support/runbook";
+import { prepareMachines } from "./support/runbook-replace";
+import { log, secondsSince, step } from "./support/sequence";
 
 const CHECKOUT = process.cwd();
 const FOLDER = join(tmpdir(), "gvfx-total-loss");

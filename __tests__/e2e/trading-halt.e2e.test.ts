@@ -3,10 +3,10 @@ import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
 import { nodeWithoutData } from "../../environments/schema";
 import { request } from "../../scripts/systems/http";
-import { describeUnless } from "../systems/terraform/terraform";
-import { awaitStream } from "./backups";
-import { expectEqualBooks, flattenBooks } from "./exchange-account";
-import { HaltScenario } from "./halt-scenario";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { awaitStream } from "./support/backups";
+import { expectEqualBooks, flattenBooks } from "./support/exchange-account";
+import { HaltScenario } from "./support/halt-scenario";
 import {
   requestConsul,
   dataTestsMissing,
@@ -16,10 +16,10 @@ import {
   LAB,
   namespace,
   setJobStopped,
-} from "./lab-fixture";
-import { requestApi } from "./order-attempts";
-import { commandsIn, Operator, stepsIn } from "./runbook";
-import { step } from "./sequence";
+} from "./support/lab-fixture";
+import { requestApi } from "./support/order-attempts";
+import { commandsIn, Operator, stepsIn } from "./support/runbook";
+import { step } from "./support/sequence";
 
 const LEGACY_API = "http://127.0.0.1:18788";
 const PROMETHEUS = "http://127.0.0.1:29090";

@@ -9,9 +9,9 @@ import { Duration } from "../../contracts/units";
 import { imageLock } from "../../environments/files";
 import { nodeWithoutData } from "../../environments/schema";
 import { run } from "../../scripts/systems/run";
-import { describeUnless } from "../systems/terraform/terraform";
-import { awaitStream, backup, backupStatus, rehearse, streamStatus } from "./backups";
-import { expireCertificates, setRecordedExpiry } from "./expired-certificates";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { awaitStream, backup, backupStatus, rehearse, streamStatus } from "./support/backups";
+import { expireCertificates, setRecordedExpiry } from "./support/expired-certificates";
 import {
   allocations,
   requestApp,
@@ -24,10 +24,10 @@ import {
   namespace,
   nomadJson,
   running,
-} from "./lab-fixture";
-import { expectAlert, readAlerts } from "./received-alerts";
-import { commandsIn, GVFX, Operator, stepsIn } from "./runbook";
-import { check, log, secondsSince } from "./sequence";
+} from "./support/lab-fixture";
+import { expectAlert, readAlerts } from "./support/received-alerts";
+import { commandsIn, GVFX, Operator, stepsIn } from "./support/runbook";
+import { check, log, secondsSince } from "./support/sequence";
 
 const dataNode = environment.dataPlane.node;
 const { name: backupNode, volumesRoot } = nodeWithoutData(environment);

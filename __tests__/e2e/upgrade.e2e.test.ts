@@ -19,10 +19,10 @@ import { run } from "../../scripts/systems/run";
 import { LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { synthesize } from "../../synth";
-import { describeUnless } from "../systems/terraform/terraform";
-import { loadMissing } from "./carried-rate";
-import { requestConsul, environment, eventually, gvfxLease, inMachine, namespace } from "./lab-fixture";
-import { underLoad } from "./under-load";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { loadMissing } from "./support/sustainable-rate";
+import { requestConsul, environment, eventually, gvfxLease, inMachine, namespace } from "./support/lab-fixture";
+import { underLoad } from "./support/under-load";
 
 const PROGRAMS = ["nomad", "consul"] as const;
 type Program = (typeof PROGRAMS)[number];

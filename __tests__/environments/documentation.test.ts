@@ -5,8 +5,8 @@ import {
 } from "../../environments/placeholders";
 import { production } from "../../environments/example";
 import { lab } from "../../environments/lab";
-import { problem } from "../command/problem";
-import { withRealMachines } from "./somebody";
+import { problem } from "../command/support/problem";
+import { withRealMachines } from "./support/real-machines";
 
 const paths = (environment: object): string[] => findPlaceholders(environment).map(({ path }) => path);
 

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { FIRST_GENERATIONS } from "../../contracts/rotation";
 import { readCaFile, imageLock, rotationOf } from "../../environments/files";
 import images from "../../images.lock.json";
-import { problem } from "../command/problem";
-import { environment } from "../jobs/worked-example";
+import { problem } from "../command/support/problem";
+import { environment } from "../jobs/support/example-environment";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-files-"));
 afterAll(() => rmSync(folder, { recursive: true }));

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { lab } from "../../environments/lab";
 import { loadEnvironment, environmentSelector } from "../../environments/load";
 import type { EnvironmentInput } from "../../environments/schema";
-import { expectRefused } from "./refused";
+import { expectRefused } from "./support/refused";
 
 // The folder's name contains an environment's name, which must not count as owning the states inside it.
 const [root, folder] = [process.cwd(), realpathSync(mkdtempSync(join(tmpdir(), "gvfx-eu-")))];

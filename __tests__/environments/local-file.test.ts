@@ -11,10 +11,10 @@ import {
   environmentSelector,
   requireUnusedEnvironmentName,
 } from "../../environments/load";
-import { problem } from "../command/problem";
-import { isUneditedExample } from "./unedited-example";
+import { problem } from "../command/support/problem";
+import { isUneditedExample } from "./support/unedited-example";
 import formerFiles from "./releases/6530c7e.json";
-import { withRealMachines } from "./somebody";
+import { withRealMachines } from "./support/real-machines";
 
 const root = process.cwd();
 let folder: string;

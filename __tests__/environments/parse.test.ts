@@ -1,4 +1,4 @@
-import fc from "../properties";
+import fc from "../support/properties";
 import { loadEnvironment } from "../../environments/load";
 import { production, staging } from "../../environments/example";
 import { labWithoutTailnet } from "../../environments/lab";
@@ -6,10 +6,10 @@ import { ONLINE_LEARNING } from "../../environments/learning";
 import { EnvironmentError, parseEnvironment } from "../../environments/parse";
 import type { EnvironmentInput } from "../../environments/schema";
 import type { ValidationFinding } from "../../environments/schema/cross-checks";
-import { problem } from "../command/problem";
-import { environment, staging as second } from "../jobs/worked-example";
-import { edited } from "./edit";
-import { expectRefused } from "./refused";
+import { problem } from "../command/support/problem";
+import { environment, staging as second } from "../jobs/support/example-environment";
+import { edited } from "./support/edit";
+import { expectRefused } from "./support/refused";
 
 function findings(edits: Readonly<Record<string, unknown>>): readonly ValidationFinding[] {
   try {

@@ -3,8 +3,8 @@ import { loadEnvironment } from "../../environments/load";
 import { EnvironmentError, parseEnvironment } from "../../environments/parse";
 import { production } from "../../environments/example";
 import { LEASE_TIMING_INEQUALITIES, inequalityMarginMs } from "../../environments/singleton/inequalities";
-import { edited } from "./edit";
-import { environment, staging } from "../jobs/worked-example";
+import { edited } from "./support/edit";
+import { environment, staging } from "../jobs/support/example-environment";
 
 type Edits = Readonly<Record<string, string>>;
 

@@ -6,10 +6,10 @@ import { setTimeout as pause } from "node:timers/promises";
 import { postgresJob } from "../../constructs/jobs/postgres";
 import { TCP_SETTINGS } from "../../constructs/jobs/tcp-settings";
 import { DEAD_NODE_LIMIT_MS } from "../../contracts/keepalive";
-import { POSTGRES_PATH, postgresMissing } from "../data/backup/postgres-server";
-import { environment, pinned } from "../jobs/worked-example";
-import { createWait } from "../wait";
-import { CAN_LINK_NODES, LinkedNodes, LOCAL } from "./linked-nodes";
+import { POSTGRES_PATH, postgresMissing } from "../data/backup/support/postgres-server";
+import { environment, pinned } from "../jobs/support/example-environment";
+import { createWait } from "../support/wait";
+import { CAN_LINK_NODES, LinkedNodes, LOCAL } from "./support/linked-nodes";
 
 const missing = postgresMissing() ?? (CAN_LINK_NODES ? undefined : "namespaces cannot be created");
 const until = createWait({ ms: 60_000, everyMs: 200 });

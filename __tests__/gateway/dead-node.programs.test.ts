@@ -13,9 +13,9 @@ import { NODE_KEEPALIVE_PRELOAD } from "../../constructs/jobs/tcp-settings";
 import { BACKFILL_PATH } from "../../contracts/http";
 import { DEAD_NODE_LIMIT_MS } from "../../contracts/keepalive";
 import { WORK_FOLDER_VARIABLE } from "../../runtime/shared/work-report";
-import { environment } from "../jobs/worked-example";
-import { createWait } from "../wait";
-import { CAN_LINK_NODES, LinkedNodes, LOCAL, REMOTE, type Program } from "./linked-nodes";
+import { environment } from "../jobs/support/example-environment";
+import { createWait } from "../support/wait";
+import { CAN_LINK_NODES, LinkedNodes, LOCAL, REMOTE, type Program } from "./support/linked-nodes";
 
 const canRun = CAN_LINK_NODES && ["haproxy", "bun"].every((name) => spawnSync(name, ["-v"]).status === 0);
 const until = createWait({ ms: 60_000, everyMs: 100 });

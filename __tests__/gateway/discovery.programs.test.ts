@@ -1,6 +1,6 @@
-import { BackendDouble } from "./backend-double";
-import { DnsDouble } from "./dns-double";
-import { describeWithHaproxy, LiveGateway, text, until } from "./live-gateway";
+import { BackendDouble } from "./support/backend-double";
+import { DnsDouble } from "./support/dns-double";
+import { describeWithHaproxy, LiveGateway, text, until } from "./support/live-gateway";
 
 /** Sends requests continuously until stopped. Counts the responses, and those other than 200. */
 function traffic(url: string): { count: { sent: number; failed: number }; stop: () => Promise<void> } {

@@ -1,6 +1,6 @@
 /** Which routes the halt's rules admit, by their regular expressions. The program tests send requests to HAProxy. */
 import { haltRules, listKnownWrites } from "../../constructs/gateway/halt";
-import { environment } from "../jobs/worked-example";
+import { environment } from "../jobs/support/example-environment";
 
 function classify(route: string, service: "api" | "frontend", lab?: object): string {
   const rules = haltRules("map", listKnownWrites({ ...environment, lab } as typeof environment, service));

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { haproxyConfig } from "../../constructs/gateway/haproxy";
 import { LONG_ROUTES } from "../../contracts/http";
-import { environment } from "../jobs/worked-example";
+import { environment } from "../jobs/support/example-environment";
 
 const config = haproxyConfig(environment);
 const section = (name: string) => config.split("\n\n").find((text) => text.startsWith(name))!;

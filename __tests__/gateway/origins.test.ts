@@ -1,6 +1,6 @@
 import { allowedOrigins } from "../../constructs/gateway/origins";
 import { gatewaySchema } from "../../environments/schema/gateway";
-import { environment } from "../jobs/worked-example";
+import { environment } from "../jobs/support/example-environment";
 
 test("the dashboard may write under its Consul names, and under each name and address of an app node", () => {
   const nodeNames = (node: string, address: string) => [

@@ -5,10 +5,10 @@ import { API_WRITES } from "../../contracts/http-writes";
 import { HALTED_STATUS } from "../../contracts/trading";
 import { readGatewayTradingState } from "../../scripts/systems/app/gateway";
 import { request } from "../../scripts/systems/http";
-import { environment } from "../jobs/worked-example";
-import { BackendDouble } from "./backend-double";
-import { DnsDouble } from "./dns-double";
-import { describeWithHaproxy, LiveGateway, until } from "./live-gateway";
+import { environment } from "../jobs/support/example-environment";
+import { BackendDouble } from "./support/backend-double";
+import { DnsDouble } from "./support/dns-double";
+import { describeWithHaproxy, LiveGateway, until } from "./support/live-gateway";
 
 /** Sends the request as written; HTTP clients would normalize it. @returns the status */
 function send(base: string, line: string, headers: readonly string[] = [], body = ""): Promise<number> {

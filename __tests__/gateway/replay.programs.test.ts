@@ -1,7 +1,7 @@
 import { request } from "node:http";
-import { BackendDouble, WAYS_TO_BREAK, type WayToBreak } from "./backend-double";
-import { DnsDouble } from "./dns-double";
-import { describeWithHaproxy, LiveGateway, text, until } from "./live-gateway";
+import { BackendDouble, WAYS_TO_BREAK, type WayToBreak } from "./support/backend-double";
+import { DnsDouble } from "./support/dns-double";
+import { describeWithHaproxy, LiveGateway, text, until } from "./support/live-gateway";
 
 const CHANGING = ["POST", "PUT", "PATCH", "DELETE"] as const;
 // The real ordinary timeout is 50 s, which no test waits for.

@@ -3,9 +3,9 @@ import { setTimeout as pause } from "node:timers/promises";
 import { NO_RETRY_HEADER } from "../../contracts/http";
 import { readGatewayRequestCounts, readGatewayTradingState } from "../../scripts/systems/app/gateway";
 import { request } from "../../scripts/systems/http";
-import { BackendDouble } from "./backend-double";
-import { DnsDouble } from "./dns-double";
-import { describeWithHaproxy, LiveGateway, until } from "./live-gateway";
+import { BackendDouble } from "./support/backend-double";
+import { DnsDouble } from "./support/dns-double";
+import { describeWithHaproxy, LiveGateway, until } from "./support/live-gateway";
 
 describeWithHaproxy("the gateway's request counters", () => {
   let dns: DnsDouble;

@@ -4,9 +4,9 @@ import { SIDE_HEADER } from "../../constructs/gateway/haproxy";
 import { BACKFILL_PATH } from "../../contracts/http";
 import { switchesTemplate, SWITCH_SKEW } from "../../constructs/gateway/switches";
 import { formatHaltRecord, parseHaltRecord } from "../../runtime/guardian/halt-record";
-import { BackendDouble } from "./backend-double";
-import { DnsDouble } from "./dns-double";
-import { describeWithHaproxy, type GatewayOptions, LiveGateway, text, until } from "./live-gateway";
+import { BackendDouble } from "./support/backend-double";
+import { DnsDouble } from "./support/dns-double";
+import { describeWithHaproxy, type GatewayOptions, LiveGateway, text, until } from "./support/live-gateway";
 
 test("without a key, legacy serves and sections are closed", () => {
   expect(switchesTemplate("gvfx").split("\n").slice(0, 2)).toEqual([

@@ -1,7 +1,7 @@
 /** The agent's pauses, from a double of the app's responses to the operator's alerts. */
 import { reportAgentPauses } from "../../runtime/guardian/agent-pauses";
 import { readAgentRuns } from "../../runtime/guardian/agent-runs";
-import { PageRecorder } from "./page-recorder";
+import { PageRecorder } from "./support/page-recorder";
 
 let now: number;
 let app: Record<"runs" | "audit" | "status" | "alerts", Record<string, unknown>[]>;

@@ -10,7 +10,7 @@ import {
   type DestinationSettings,
 } from "../../runtime/shared/alert-formats";
 import { checkEndpoint } from "../../runtime/guardian/probes";
-import { double, type Double } from "./doubles";
+import { double, type Double } from "./support/doubles";
 
 const ALERT = {
   source: "gvfx-guardian",

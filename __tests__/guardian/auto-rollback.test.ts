@@ -2,9 +2,9 @@
 import { AutoRollback } from "../../runtime/guardian/auto-rollback";
 import { CutoverSwitches } from "../../runtime/guardian/cutover-switches";
 import type { HealthObserver } from "../../runtime/guardian/observer";
-import { ConsulKvDouble } from "../consul/kv-double";
-import { double, KEYS, type Double } from "./doubles";
-import { PageRecorder } from "./page-recorder";
+import { ConsulKvDouble } from "../consul/support/kv-double";
+import { double, KEYS, type Double } from "./support/doubles";
+import { PageRecorder } from "./support/page-recorder";
 
 const NOW = 1_000_000;
 const BOTH_MOVES = [`${KEYS.workerOwner}=nobody`, `${KEYS.traffic}=legacy`];

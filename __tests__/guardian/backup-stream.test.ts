@@ -1,9 +1,9 @@
 /** Tests the guardian's monitoring of the backup stream's report, against a double of Nomad's variables. */
 import { BackupStreamMonitor } from "../../runtime/guardian/backup-stream-monitor";
-import { double, NomadVariables, type Double } from "./doubles";
+import { double, NomadVariables, type Double } from "./support/doubles";
 import { BackupVariables } from "../../runtime/guardian/backup-variables";
 import { NomadClient } from "../../runtime/shared/nomad";
-import { PageRecorder } from "./page-recorder";
+import { PageRecorder } from "./support/page-recorder";
 
 const START = Date.parse("2026-01-01T12:00:00Z");
 const SETTINGS = { job: "gvfx-backup-stream", variable: "gvfx/backup/stream", maxLagMs: 120_000, namespace: "gvfx" };

@@ -1,10 +1,10 @@
 /** Tests the guardian's alerts for late, recovered and missing backups, and its backup metrics. */
 import { BackupMonitor } from "../../runtime/guardian/backup-monitor";
 import { formatMetrics } from "../../runtime/guardian/metrics";
-import { double, NomadVariables, type Double } from "./doubles";
+import { double, NomadVariables, type Double } from "./support/doubles";
 import { BackupVariables } from "../../runtime/guardian/backup-variables";
 import { NomadClient } from "../../runtime/shared/nomad";
-import { PageRecorder } from "./page-recorder";
+import { PageRecorder } from "./support/page-recorder";
 
 const START = Date.parse("2026-01-01T12:00:00Z");
 const MINUTE = 60_000;

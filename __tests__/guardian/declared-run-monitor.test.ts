@@ -1,6 +1,6 @@
 /** Alerts for declared jobs, with a double of Nomad. jobs/declared-runs.programs.test.ts uses the real one. */
 import { DeclaredRunMonitor } from "../../runtime/guardian/declared-run-monitor";
-import { PageRecorder } from "./page-recorder";
+import { PageRecorder } from "./support/page-recorder";
 
 const JOB = "gvfx-job-a";
 const START = 1_800_000_000;

@@ -1,6 +1,6 @@
 /** Tests the disk forecast on simulated histories of a 100 GiB disk with a reserve of 6 GiB. */
 import { addToPeaks, assessDiskTrends, isFullSoon, type DiskTrend } from "../../runtime/shared/disk-trend";
-import { DAY, GIB, simulateDisk, START } from "./disk-history";
+import { DAY, GIB, simulateDisk, START } from "./support/disk-history";
 
 const limits = { node: "a", reserveBytes: 6 * GIB, minFreeBytes: 2 * GIB };
 const assess = (data: string | undefined, days: number): DiskTrend =>

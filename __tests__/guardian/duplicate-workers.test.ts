@@ -1,8 +1,8 @@
 /** Tests that two concurrent workers make the guardian set the app's kill switch once and send an alert. */
 import { DuplicateWorkerGuard } from "../../runtime/guardian/duplicate-workers";
 import type { TriggerResult, TriggerVerdict } from "../../runtime/guardian/verdict";
-import { double, type Double } from "./doubles";
-import { PageRecorder } from "./page-recorder";
+import { double, type Double } from "./support/doubles";
+import { PageRecorder } from "./support/page-recorder";
 
 let api: Double;
 let killSwitch: { on: boolean; reason: string | undefined };

@@ -13,7 +13,7 @@ import { secretPathsFor, SECRETS } from "../../contracts/secrets";
 import { JOBS } from "../../contracts/services";
 import { Duration, port } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
-import { environment, pinned } from "../jobs/worked-example";
+import { environment, pinned } from "../jobs/support/example-environment";
 
 const job = renderJob(guardianJob(environment, pinned));
 const [task] = job.TaskGroups[0].Tasks;

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DeliveryQueue } from "../../runtime/guardian/delivery-queue";
 import { CutoverLedgerWriter } from "../../runtime/guardian/ledger";
-import { nonEmpty } from "../non-empty";
-import { double, NomadVariables, TOKENS, type Double } from "./doubles";
+import { nonEmpty } from "../support/non-empty";
+import { double, NomadVariables, TOKENS, type Double } from "./support/doubles";
 
 const FOLDER = "gvfx/cutover/guardian";
 let now = Date.parse("2026-01-01T12:00:00Z");

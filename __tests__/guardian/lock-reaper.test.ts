@@ -3,7 +3,7 @@ import { IngestLockReaper } from "../../runtime/guardian/lock-reaper";
 import { CLEARED_BY_SCRIPT, type IngestLock } from "../../runtime/shared/ingest-locks";
 import type { AllocationWithPorts } from "../../runtime/shared/nomad-types";
 import { identifyIngest, type WorkReport } from "../../runtime/shared/work-report";
-import { double, type Double } from "./doubles";
+import { double, type Double } from "./support/doubles";
 
 const RUN: IngestLock = { id: "run", source_type: "candles", status: "running", trigger: "schedule", started_at: "t1" };
 const INGEST = identifyIngest(RUN);

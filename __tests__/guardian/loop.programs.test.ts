@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bundleFile } from "../../constructs/jobs/runtime-bundle.cjs";
-import { Api, double, KEYS, NomadSystemJob, NomadVariables, TOKENS, type Double } from "./doubles";
-import { waitUntil } from "../wait";
-import { ConsulKvDouble } from "../consul/kv-double";
+import { Api, double, KEYS, NomadSystemJob, NomadVariables, TOKENS, type Double } from "./support/doubles";
+import { waitUntil } from "../support/wait";
+import { ConsulKvDouble } from "../consul/support/kv-double";
 
 const BUNDLE = bundleFile(join(__dirname, "..", ".."), "guardian");
 const RUNTIMES = [

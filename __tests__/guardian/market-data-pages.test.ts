@@ -2,7 +2,7 @@
 import type { MarketDataReport } from "../../contracts/market-data-report";
 import { reportMarketData } from "../../runtime/guardian/market-data-pages";
 import type { PageStore } from "../../runtime/guardian/paging/store";
-import { recordPageLines } from "./page-recorder";
+import { recordPageLines } from "./support/page-recorder";
 
 describe("market data", () => {
   const STARTED: MarketDataReport = { startedAt: 0, missing: [], isPaused: false };

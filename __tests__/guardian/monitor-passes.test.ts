@@ -6,8 +6,8 @@ import fc from "fast-check";
 import { runDataSourceMonitor, loadSourceStatuses } from "../../lab/doubles/backend/source-status";
 import { DataSourceMonitorTracker } from "../../runtime/guardian/monitor-passes";
 import { RollbackTriggerSampler } from "../../runtime/guardian/sampler";
-import { MemoryStore } from "../lab/backend/store-double";
-import { double } from "./doubles";
+import { MemoryStore } from "../lab/backend/support/store-double";
+import { double } from "./support/doubles";
 
 const WINDOW_MS = 600_000;
 const iso = (seconds: number): string => new Date(seconds * 1_000).toISOString();

@@ -3,7 +3,7 @@ import { GUARDIAN_LEDGER } from "../../contracts/variables";
 import { CutoverLedgerWriter } from "../../runtime/guardian/ledger";
 import { MonitoringGapMonitor } from "../../runtime/guardian/monitoring-gaps";
 import { readAlertHistory } from "../../scripts/health/history/alerts";
-import { double, NomadVariables } from "./doubles";
+import { double, NomadVariables } from "./support/doubles";
 
 const CHECK_INTERVAL_MS = 4_000;
 const START = Date.UTC(2026, 2, 1, 2);

@@ -7,10 +7,10 @@ import { HealthObserver } from "../../runtime/guardian/observer";
 import { OutageMonitor } from "../../runtime/guardian/outages";
 import { CutoverSwitches } from "../../runtime/guardian/cutover-switches";
 import { TradingHaltEnforcer } from "../../runtime/guardian/trading-halt";
-import { environment } from "../jobs/worked-example";
-import { double, KEYS, type Double } from "./doubles";
-import { ConsulKvDouble } from "../consul/kv-double";
-import { PageRecorder } from "./page-recorder";
+import { environment } from "../jobs/support/example-environment";
+import { double, KEYS, type Double } from "./support/doubles";
+import { ConsulKvDouble } from "../consul/support/kv-double";
+import { PageRecorder } from "./support/page-recorder";
 
 const SETTINGS = outageSettings(environment);
 const CLAIM = { kind: "cutover", by: "operator@laptop", run: "r" };

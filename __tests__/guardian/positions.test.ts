@@ -16,10 +16,10 @@ import { HealthObserver } from "../../runtime/guardian/observer";
 import { OutageMonitor } from "../../runtime/guardian/outages";
 import { PositionMonitor } from "../../runtime/guardian/position-monitor";
 import { RECONCILE_RUNBOOK, REJECTION_FIXES } from "../../runtime/shared/position-comparison";
-import { ConsulKvDouble } from "../consul/kv-double";
-import { environment } from "../jobs/worked-example";
-import { double, KEYS, TOKENS, type Answer, type Double } from "./doubles";
-import { PageRecorder } from "./page-recorder";
+import { ConsulKvDouble } from "../consul/support/kv-double";
+import { environment } from "../jobs/support/example-environment";
+import { double, KEYS, TOKENS, type Answer, type Double } from "./support/doubles";
+import { PageRecorder } from "./support/page-recorder";
 
 const NODES = ["server-1", "server-2"];
 const SETTINGS: PositionSettings = { job: "gvfx-api", exclude: [], dataMoveKey: KEYS.dataMove };

@@ -2,8 +2,8 @@
 import { ruleFile } from "../../constructs/metrics/rules";
 import { FEED_NAMES } from "../../contracts/markets";
 import { PrometheusAlertMonitor } from "../../runtime/guardian/prometheus-alerts";
-import { environment } from "../jobs/worked-example";
-import { PageRecorder } from "./page-recorder";
+import { environment } from "../jobs/support/example-environment";
+import { PageRecorder } from "./support/page-recorder";
 
 const START = Date.parse("2026-01-01T00:00:00Z");
 const NODE_DOWN_ALERT = {

@@ -31,13 +31,13 @@ import { createUnlistedAddressCheck } from "../../runtime/guardian/unlisted-addr
 import { EXIT_UNLISTED_ADDRESS } from "../../runtime/worker-lease/public-address";
 import { readStorageStatus } from "../../scripts/health/status/storage";
 import { NomadClient } from "../../scripts/systems/nomad/client";
-import { SECRETS, testSettings } from "../data/backup/bundled-program";
-import { ServicesDouble } from "../data/backup/services-double";
-import { NomadAgent, waitFor } from "../jobs/nomad-agent";
-import { environment, pinned, withoutVault } from "../jobs/worked-example";
-import { describeUnless } from "../systems/terraform/terraform";
+import { SECRETS, testSettings } from "../data/backup/support/bundled-program";
+import { ServicesDouble } from "../data/backup/support/services-double";
+import { NomadAgent, waitFor } from "../jobs/support/nomad-agent";
+import { environment, pinned, withoutVault } from "../jobs/support/example-environment";
+import { describeUnless } from "../systems/terraform/support/terraform";
 import { BackupVariables } from "../../runtime/guardian/backup-variables";
-import { PageRecorder, recordPageLines } from "./page-recorder";
+import { PageRecorder, recordPageLines } from "./support/page-recorder";
 
 jest.setTimeout(120_000);
 

@@ -1,6 +1,6 @@
 /** Tests that the number of rebalancing moves is limited, wherever Nomad places the replacement allocation. */
 import { ReplicaRebalancer } from "../../runtime/guardian/rebalancer";
-import { double, NomadServiceJob } from "./doubles";
+import { double, NomadServiceJob } from "./support/doubles";
 
 const HOUR = 3_600_000;
 

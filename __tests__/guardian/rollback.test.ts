@@ -4,9 +4,9 @@ import {
   isRollbackUnfinished,
   type CutoverSwitchChange,
 } from "../../runtime/guardian/cutover-switches";
-import { nonEmpty } from "../non-empty";
-import { double, KEYS, TOKENS, type Answer, type Double, type Request } from "./doubles";
-import { ConsulKvDouble } from "../consul/kv-double";
+import { nonEmpty } from "../support/non-empty";
+import { double, KEYS, TOKENS, type Answer, type Double, type Request } from "./support/doubles";
+import { ConsulKvDouble } from "../consul/support/kv-double";
 
 let consul: Double;
 let kv: ConsulKvDouble;

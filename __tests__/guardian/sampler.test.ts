@@ -1,6 +1,6 @@
 import type { IngestionRun } from "../../runtime/guardian/ingestion-runs";
 import { convertProbeToSample, RollbackTriggerSampler } from "../../runtime/guardian/sampler";
-import { Api, double, TOKENS, type Double } from "./doubles";
+import { Api, double, TOKENS, type Double } from "./support/doubles";
 
 const now = () => 1_000;
 const probeWithStatus = (status: number) => convertProbeToSample(Promise.resolve({ status, text: "" }), now);

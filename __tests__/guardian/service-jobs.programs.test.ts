@@ -3,9 +3,9 @@
  */
 import { FailedDeploymentReverter } from "../../runtime/guardian/failed-deployments";
 import { ReplicaRebalancer } from "../../runtime/guardian/rebalancer";
-import { nonEmpty } from "../non-empty";
-import { double, NomadServiceJob, type Double } from "./doubles";
-import { recordPageLines } from "./page-recorder";
+import { nonEmpty } from "../support/non-empty";
+import { double, NomadServiceJob, type Double } from "./support/doubles";
+import { recordPageLines } from "./support/page-recorder";
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;

@@ -4,12 +4,12 @@ import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { REHEARSAL_STATUS_VARIABLE } from "../../contracts/backup-rehearsal";
 import { DISK_USAGE_VARIABLE } from "../../contracts/disk-usage";
 import { StorageMonitor } from "../../runtime/guardian/storage-monitor";
-import { environment } from "../jobs/worked-example";
-import { DAY, GIB, HOUR, simulateDisk, START } from "./disk-history";
-import { double, NomadVariables, type Double } from "./doubles";
+import { environment } from "../jobs/support/example-environment";
+import { DAY, GIB, HOUR, simulateDisk, START } from "./support/disk-history";
+import { double, NomadVariables, type Double } from "./support/doubles";
 import { BackupVariables } from "../../runtime/guardian/backup-variables";
 import { NomadClient } from "../../runtime/shared/nomad";
-import { PageRecorder } from "./page-recorder";
+import { PageRecorder } from "./support/page-recorder";
 
 const at = (hours: number): string => new Date(START + hours * HOUR).toISOString();
 let hour: number;

@@ -3,7 +3,7 @@
  * second crash. Nomad's API is a double.
  */
 import { StuckAllocationReplacer } from "../../runtime/guardian/stuck-allocations";
-import { double, NomadServiceJob } from "./doubles";
+import { double, NomadServiceJob } from "./support/doubles";
 
 const AFTER_FIRST_CRASH = ["Received", "Task Setup", "Started", "Failed Restoring Task", "Reconnected", "Started"];
 const AFTER_SECOND_CRASH = [...AFTER_FIRST_CRASH, "Received"];

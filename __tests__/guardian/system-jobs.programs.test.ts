@@ -4,10 +4,10 @@ import { renderJob } from "../../constructs/nomad/render";
 import { JOB_KEYS, SYSTEM_JOBS } from "../../contracts/services";
 import { formatMetrics } from "../../runtime/guardian/metrics";
 import { SystemJobRescheduler } from "../../runtime/guardian/system-jobs";
-import { environment, pinned } from "../jobs/worked-example";
-import { nonEmpty } from "../non-empty";
-import { double, NomadSystemJob, type Double } from "./doubles";
-import { PageRecorder } from "./page-recorder";
+import { environment, pinned } from "../jobs/support/example-environment";
+import { nonEmpty } from "../support/non-empty";
+import { double, NomadSystemJob, type Double } from "./support/doubles";
+import { PageRecorder } from "./support/page-recorder";
 
 const SECOND = 1_000;
 const MINUTE = 60 * SECOND;

@@ -4,7 +4,7 @@ import { ROLLBACK_TRIGGER_NAMES, type GuardianConfig, type RollbackTriggerName }
 import type { SwitchTracker } from "../../runtime/guardian/switch-tracker";
 import { TriggerEvaluator } from "../../runtime/guardian/trigger-evaluator";
 import type { TriggerSample, TriggerVerdict } from "../../runtime/guardian/verdict";
-import { PageRecorder } from "./page-recorder";
+import { PageRecorder } from "./support/page-recorder";
 
 const RULE = { windowMs: 1_000, threshold: 0, minimumSamples: 1, missingData: "inconclusive" };
 const SAMPLES: Record<TriggerVerdict, TriggerSample[]> = {

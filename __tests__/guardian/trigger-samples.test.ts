@@ -3,7 +3,7 @@ import type { ProcedureClaimTracker } from "../../runtime/guardian/claims";
 import { ROLLBACK_TRIGGER_NAMES, type GuardianConfig, type GuardianCredentials } from "../../runtime/guardian/config";
 import type { SwitchTracker } from "../../runtime/guardian/switch-tracker";
 import { TriggerSampleCollector } from "../../runtime/guardian/trigger-samples";
-import { double, type Double } from "./doubles";
+import { double, type Double } from "./support/doubles";
 
 const WINDOW_MS = 60_000;
 const DEFAULTS = { status: 503, traffic: "nomad" as string | null, isConsulReachable: true, isInDowntime: false };

@@ -4,7 +4,7 @@ import {
   type TriggerSample,
   type RollbackTriggerRule,
 } from "../../runtime/guardian/verdict";
-import { environment } from "../jobs/worked-example";
+import { environment } from "../jobs/support/example-environment";
 
 const NOW = Date.parse("2026-01-01T12:00:00Z");
 const TRIGGER: RollbackTriggerRule = {

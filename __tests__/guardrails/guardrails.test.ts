@@ -19,8 +19,8 @@ import { VariableWorkloads } from "../../constructs/secrets/variable-workloads";
 import { MARKET_VARIABLE } from "../../contracts/variables";
 import type { JobKey } from "../../contracts/services";
 import { declareStacks, synthesizeGuarded } from "../../synth";
-import { environment, pinned } from "../jobs/worked-example";
-import { BATCH, planted } from "./defects";
+import { environment, pinned } from "../jobs/support/example-environment";
+import { BATCH, planted } from "./support/defects";
 
 function synth(build: (stack: TerraformStack) => void, { pairsOverridden = false, protect = true } = {}): string {
   const outdir = mkdtempSync(join(tmpdir(), "gvfx-guardrails-"));

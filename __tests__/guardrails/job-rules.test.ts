@@ -1,6 +1,6 @@
 import { JOB_RULES, jobViolations } from "../../constructs/guardrails/rules";
 import { JOB_KEYS } from "../../contracts/services";
-import { BATCH, DEFECTS, lease, planted, rendered, TASK, type Edits } from "./defects";
+import { BATCH, DEFECTS, lease, planted, rendered, TASK, type Edits } from "./support/defects";
 
 test.each(JOB_KEYS)("%s passes every rule", (key) => {
   expect(jobViolations(rendered(key))).toEqual([]);

@@ -3,7 +3,7 @@
 module.exports = {
   ...require("./programs.cjs"),
   testMatch: ["**/convex-binary/*.check.ts"],
-  globalSetup: "<rootDir>/__tests__/convex-binary/inputs.ts",
+  globalSetup: "<rootDir>/__tests__/convex-binary/support/inputs.ts",
   maxWorkers: 1,
   verbose: true,
 };

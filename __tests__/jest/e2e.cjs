@@ -10,10 +10,10 @@ module.exports = {
     "!**/{lifecycle,existing-machines,data-loss,app-nodes-lost,total-loss,real-convex,app-work,exchange,positions,changes,earlier-release}.e2e.test.ts",
   ],
   // All tests share one lab, which is created before the first test and destroyed after the last.
-  globalSetup: "<rootDir>/__tests__/e2e/lab-setup.ts",
-  globalTeardown: "<rootDir>/__tests__/e2e/lab-teardown.ts",
-  testSequencer: "<rootDir>/__tests__/e2e/by-name.cjs",
-  reporters: ["default", "<rootDir>/__tests__/e2e/logs-of-failures.cjs"],
+  globalSetup: "<rootDir>/__tests__/e2e/support/lab-setup.ts",
+  globalTeardown: "<rootDir>/__tests__/e2e/support/lab-teardown.ts",
+  testSequencer: "<rootDir>/__tests__/e2e/support/test-sequencer.cjs",
+  reporters: ["default", "<rootDir>/__tests__/e2e/support/failure-reporter.cjs"],
   // Deploying a stack waits for real infrastructure. A single step may take up to five minutes.
   testTimeout: 300_000,
   // The tests share one Docker engine and its memory.

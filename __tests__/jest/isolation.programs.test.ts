@@ -8,14 +8,14 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { production, staging } from "../../environments/example";
 import { lab } from "../../environments/lab";
-import { waitUntil } from "../wait";
+import { waitUntil } from "../support/wait";
 
 const ROOT = join(__dirname, "../..");
 const RUNNERS = {
   default: { setupFilesAfterEnv: [join(__dirname, "after-each.cjs")] },
   light: {
     runner: [require.resolve("jest-light-runner"), { runtime: "child_process" }],
-    setupFiles: [join(__dirname, "../in-node.mjs")],
+    setupFiles: [join(__dirname, "../support/in-node.mjs")],
     maxWorkers: 2,
   },
 };

@@ -3,6 +3,6 @@
 module.exports = {
   ...require("./e2e.cjs"),
   testMatch: ["**/lifecycle.e2e.test.ts"],
-  globalSetup: "<rootDir>/__tests__/e2e/lifecycle-setup.ts",
+  globalSetup: "<rootDir>/__tests__/e2e/support/lifecycle-setup.ts",
   verbose: true,
 };

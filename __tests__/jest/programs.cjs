@@ -22,7 +22,7 @@ module.exports = {
   },
   // age-encryption is published only as ES modules.
   transformIgnorePatterns: ["/node_modules/(?!age-encryption/)"],
-  moduleNameMapper: { "/stack-trace$": "<rootDir>/__tests__/no-stack-trace.cjs" },
+  moduleNameMapper: { "/stack-trace$": "<rootDir>/__tests__/support/no-stack-trace.cjs" },
   // Jest's default of five seconds is too short: a correct test can take that long on a slow, busy machine.
   testTimeout: 120_000,
   maxWorkers: 2,

@@ -2,7 +2,7 @@
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { renderJob } from "../../constructs/nomad/render";
 import { JOB_KEYS } from "../../contracts/services";
-import { pinned, withoutVault as adopted } from "./worked-example";
+import { pinned, withoutVault as adopted } from "./support/example-environment";
 
 const APP_NODES = adopted.nodes.map(({ name }) => name);
 

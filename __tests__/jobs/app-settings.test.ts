@@ -8,8 +8,8 @@ import { listBrowserArguments } from "../../scripts/deploy/images/build";
 import { SecretValueSource } from "../../scripts/keys/secrets/value-source";
 import { checkModelStorage } from "../../scripts/migration/cutover/adapters/models";
 import { compareSettings } from "../../scripts/systems/legacy/settings/compare";
-import { problem } from "../command/problem";
-import { environment } from "./worked-example";
+import { problem } from "../command/support/problem";
+import { environment } from "./support/example-environment";
 
 const tuned = (tuning: Partial<typeof environment.tuning>) => ({
   ...environment,

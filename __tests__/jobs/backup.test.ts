@@ -13,7 +13,7 @@ import { Duration } from "../../contracts/units";
 import { parseEnvironment } from "../../environments/parse";
 import { backupSchema } from "../../environments/schema/backup";
 import { production } from "../../environments/example";
-import { environment, pinned } from "./worked-example";
+import { environment, pinned } from "./support/example-environment";
 
 const job = renderJob(backupJob(environment, pinned));
 const [group] = job.TaskGroups;

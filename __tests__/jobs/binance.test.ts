@@ -2,7 +2,7 @@ import { BINANCE_BACKFILLS } from "../../contracts/binance";
 import { binanceBackfillJob, binanceJob } from "../../constructs/jobs/binance";
 import { appDatabaseUrl } from "../../constructs/jobs/postgres";
 import { renderJob } from "../../constructs/nomad/render";
-import { everything, pinned } from "./worked-example";
+import { everything, pinned } from "./support/example-environment";
 
 const live = renderJob(binanceJob(everything, pinned));
 const backfill = renderJob(binanceBackfillJob(everything, pinned));

@@ -15,12 +15,12 @@ import { parseEnvironment } from "../../environments/parse";
 import { DeclaredRunMonitor } from "../../runtime/guardian/declared-run-monitor";
 import type { DeclaredRunAllocation } from "../../runtime/guardian/declared-runs";
 import { NomadClient } from "../../runtime/shared/nomad";
-import { postgresMissing, PostgresServer } from "../data/backup/postgres-server";
-import { HAS_BUN } from "../data/convex/double-process";
-import { describeUnless } from "../systems/terraform/terraform";
-import { NomadAgent, waitFor } from "./nomad-agent";
-import { NomadNode } from "./nomad-node";
-import { PageRecorder } from "../guardian/page-recorder";
+import { postgresMissing, PostgresServer } from "../data/backup/support/postgres-server";
+import { HAS_BUN } from "../data/convex/support/double-process";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { NomadAgent, waitFor } from "./support/nomad-agent";
+import { NomadNode } from "./support/nomad-node";
+import { PageRecorder } from "../guardian/support/page-recorder";
 
 jest.setTimeout(180_000);
 

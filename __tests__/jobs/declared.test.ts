@@ -13,8 +13,8 @@ import { parseEnvironment } from "../../environments/parse";
 import { findLastRuns, type RunAllocation } from "../../runtime/guardian/failed-runs";
 import { PeriodicRunMonitor } from "../../runtime/guardian/run-monitor";
 import { synthesize } from "../../synth";
-import { DECLARATIONS, evaluate } from "./guide-example";
-import { PageRecorder } from "../guardian/page-recorder";
+import { DECLARATIONS, evaluate } from "./support/guide-example";
+import { PageRecorder } from "../guardian/support/page-recorder";
 
 const JOB = "gvfx-job-summary";
 const parse = (fields: object) => parseEnvironment("test", { ...production, ...fields });

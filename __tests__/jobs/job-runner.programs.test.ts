@@ -6,10 +6,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { programText } from "../../constructs/jobs/program";
 import { run } from "../../scripts/systems/run";
-import { postgresMissing, PostgresServer } from "../data/backup/postgres-server";
-import { HAS_BUN } from "../data/convex/double-process";
-import { describeUnless } from "../systems/terraform/terraform";
-import { waitUntil } from "../wait";
+import { postgresMissing, PostgresServer } from "../data/backup/support/postgres-server";
+import { HAS_BUN } from "../data/convex/support/double-process";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { waitUntil } from "../support/wait";
 
 /** A process in the background, which reports if nothing stops it. */
 const LINGER = "(sleep 20; echo survived) &";

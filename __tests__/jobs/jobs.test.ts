@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, writeFileSync, mkdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "../properties";
+import fc from "../support/properties";
 import { appEnvironment, serviceUrl } from "../../constructs/jobs/app-environment";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { secretEnvTemplate, variablesHash } from "../../constructs/jobs/templates";
@@ -13,7 +13,7 @@ import { entriesFor } from "../../contracts/env";
 import { CONVEX_BUCKETS, JOB_KEYS, JOBS, type JobKey } from "../../contracts/services";
 import { parseEnvironment } from "../../environments/parse";
 import { production } from "../../environments/example";
-import { environment, pinned } from "./worked-example";
+import { environment, pinned } from "./support/example-environment";
 
 const rendered = (key: JobKey): ApiJob => renderJob(JOB_BUILDERS[key](environment, pinned));
 const task = (key: JobKey, index = 0): ApiTask => rendered(key).TaskGroups[0].Tasks[index];

@@ -10,9 +10,9 @@ import { variableEnvTemplate } from "../../constructs/jobs/templates";
 import type { ApiJob } from "../../constructs/nomad/api";
 import { secretsFor, secretsOf, secretVariable } from "../../contracts/secrets";
 import { APP_SERVICES, declaredJobId } from "../../contracts/services";
-import fc from "../properties";
-import { describeUnless, TerraformFolder } from "../systems/terraform/terraform";
-import { NomadAgent, waitFor } from "./nomad-agent";
+import fc from "../support/properties";
+import { describeUnless, TerraformFolder } from "../systems/terraform/support/terraform";
+import { NomadAgent, waitFor } from "./support/nomad-agent";
 import {
   anyText,
   CARRIED,
@@ -21,7 +21,7 @@ import {
   nameTexts,
   REFUSED,
   synthesizeTexts,
-} from "./operator-text";
+} from "./support/operator-text";
 
 const absent = ["terraform", "nomad", "bun"].find(
   (program) => spawnSync(program, ["--version"], { stdio: "ignore" }).status !== 0,

@@ -10,9 +10,9 @@ import type { EnvironmentInput } from "../../environments/schema";
 import { formatAsShellCommand } from "../../environments/schema/shell-syntax";
 import { listEnvironmentWarnings } from "../../environments/warnings";
 import { withDefaults } from "../../environments/with-defaults";
-import { edited } from "../environments/edit";
-import fc from "../properties";
-import { synthesizeStacks, type TerraformJson } from "../stacks/synthesized";
+import { edited } from "../environments/support/edit";
+import fc from "../support/properties";
+import { synthesizeStacks, type TerraformJson } from "../stacks/support/synthesized";
 import {
   anyText,
   CARRIED,
@@ -21,7 +21,7 @@ import {
   nameTexts,
   REFUSED,
   synthesizeTexts,
-} from "./operator-text";
+} from "./support/operator-text";
 
 const FIELDS = [
   ...["api", "worker", "frontend", "rlService"].map((section) => `tuning.${section}.SHARED_0`),

@@ -1,6 +1,6 @@
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { JOBS, jobsOf } from "../../contracts/services";
-import { environment, everything, pinned, withoutVault } from "./worked-example";
+import { environment, everything, pinned, withoutVault } from "./support/example-environment";
 
 test.each([
   ["Vault", everything],

@@ -11,9 +11,9 @@ import { FIRST_BOOT_PERMIT } from "../../contracts/volumes";
 import { reviewPostgresImage } from "../../scripts/deploy/postgres-image";
 import { checkPostgresData } from "../../scripts/health/doctor/checks/node-postgres";
 import { postgresVersionFile } from "../../scripts/health/doctor/probe/plan";
-import { commandsIn, GVFX } from "../e2e/runbook";
-import { describeWithEngine, until } from "../lab/frontend/double-container";
-import { environment, pinned } from "./worked-example";
+import { commandsIn, GVFX } from "../e2e/support/runbook";
+import { describeWithEngine, until } from "../lab/frontend/support/double-container";
+import { environment, pinned } from "./support/example-environment";
 
 const IMAGE = "postgres:17-bookworm";
 /** Set it to a local image of another version to test a real upgrade. */

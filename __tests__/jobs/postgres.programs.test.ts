@@ -2,8 +2,8 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { APP_DATABASE, APP_ROLE } from "../../constructs/jobs/postgres";
-import { POSTGRES_PATH, postgresMissing, PostgresServer } from "../data/backup/postgres-server";
-import { describeUnless } from "../systems/terraform/terraform";
+import { POSTGRES_PATH, postgresMissing, PostgresServer } from "../data/backup/support/postgres-server";
+import { describeUnless } from "../systems/terraform/support/terraform";
 
 describeUnless(postgresMissing(), "two replicas that create the app's schema at once", () => {
   let server: PostgresServer;

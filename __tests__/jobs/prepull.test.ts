@@ -12,7 +12,7 @@ import { JOB_KEYS } from "../../contracts/services";
 import { parseEnvironment } from "../../environments/parse";
 import { production } from "../../environments/example";
 import { lab } from "../../environments/lab";
-import { environment, pinned, unpinned } from "./worked-example";
+import { environment, pinned, unpinned } from "./support/example-environment";
 
 const imagesOf = ({ TaskGroups }: ApiJob): string[] =>
   TaskGroups.flatMap((group) => group.Tasks.map((task) => task.Config.image));

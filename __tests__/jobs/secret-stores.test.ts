@@ -18,8 +18,8 @@ import { parseEnvironment } from "../../environments/parse";
 import type { Environment } from "../../environments/schema";
 import { describeTemplateChange } from "../../scripts/deploy/diff/template-changes";
 import { declareStacks, synthesizeGuarded } from "../../synth";
-import { colocated } from "../environments/colocated";
-import { everything, pinned, withoutVault } from "./worked-example";
+import { colocated } from "../environments/support/colocated";
+import { everything, pinned, withoutVault } from "./support/example-environment";
 
 const tasksOf = (env: Environment, key: JobKey) =>
   renderJob(JOB_BUILDERS[key](env, pinned)).TaskGroups.flatMap(({ Tasks }) => Tasks);

@@ -13,9 +13,9 @@ import { renderJob } from "../../constructs/nomad/render";
 import { VariableWorkloads } from "../../constructs/secrets/variable-workloads";
 import { jobsWithSecrets, SECRETS, secretPathsFor, secretVariable } from "../../contracts/secrets";
 import { JOB_KEYS, JOBS } from "../../contracts/services";
-import { describeUnless } from "../systems/terraform/terraform";
-import { NomadAgent, waitFor } from "./nomad-agent";
-import { pinned, withoutVault } from "./worked-example";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { NomadAgent, waitFor } from "./support/nomad-agent";
+import { pinned, withoutVault } from "./support/example-environment";
 
 const missing = spawnSync("nomad", ["version"], { stdio: "ignore" }).status === 0 ? undefined : "nomad is not on PATH";
 const { namespace } = withoutVault.nomad;

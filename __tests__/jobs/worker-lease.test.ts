@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "../properties";
+import fc from "../support/properties";
 import { workerJob } from "../../constructs/jobs/worker";
 import { leaseSettings } from "../../constructs/jobs/worker-lease";
 import { deployTimeout } from "../../constructs/nomad/job";
@@ -15,7 +15,7 @@ import { production } from "../../environments/example";
 import type { Environment, EnvironmentInput } from "../../environments/schema";
 import { validateLeaseTimings } from "../../environments/singleton/inequalities";
 import { findSettingsErrors } from "../../runtime/worker-lease/settings-checks";
-import { environment, pinned, staging } from "./worked-example";
+import { environment, pinned, staging } from "./support/example-environment";
 
 const [group] = renderJob(workerJob(environment, pinned)).TaskGroups;
 const [task] = group.Tasks;

@@ -1,7 +1,7 @@
 import { refuseCrashLoops } from "../../scripts/lab/crash-loops";
 import { run } from "../../scripts/systems/run";
-import { waitUntil } from "../wait";
-import { describeWithEngine } from "./frontend/double-container";
+import { waitUntil } from "../support/wait";
+import { describeWithEngine } from "./frontend/support/double-container";
 
 describeWithEngine("a container that crashes in a loop", ["registry:3"], () => {
   const name = `gvfx-crash-test-${process.pid}`;

@@ -1,4 +1,4 @@
-import { problem } from "../command/problem";
+import { problem } from "../command/support/problem";
 import { SECRETS } from "../../contracts/secrets";
 import { loadEnvironment } from "../../environments/load";
 import { readAppCheckoutSettings, selectLocalImagesToPush } from "../../scripts/lab/app-source";
@@ -11,7 +11,7 @@ import { runProcedure } from "../../scripts/procedure/runner";
 import type { ProcedureStepSequence } from "../../scripts/procedure/step";
 import { formatLabComponentsTable } from "../../scripts/lab/up";
 import { requireLab } from "../../scripts/systems/connect";
-import { environment as production } from "../jobs/worked-example";
+import { environment as production } from "../jobs/support/example-environment";
 
 const environment = loadEnvironment("lab");
 const lab = environment.lab!;

@@ -3,11 +3,11 @@
  * their process, and the RL service is a double that always trades.
  */
 import { markIdleRuns, readAgentRuns } from "../../runtime/guardian/agent-runs";
-import { describeUnless } from "../systems/terraform/terraform";
-import { CALL_API, scriptAgentStart, storeModel } from "./agent-setup";
-import { readWorkaround } from "./fault-guide";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { CALL_API, scriptAgentStart, storeModel } from "./support/agent-setup";
+import { readWorkaround } from "./support/fault-guide";
 import type { Outcome } from "./in-worker/plan";
-import { DAY, HOUR, MINUTE, MONTH_END, Simulation, simulationMissing } from "./simulation";
+import { DAY, HOUR, MINUTE, MONTH_END, Simulation, simulationMissing } from "./support/simulation";
 
 jest.setTimeout(20 * MINUTE);
 

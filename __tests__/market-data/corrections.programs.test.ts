@@ -6,13 +6,13 @@ import { FEED_NAMES } from "../../contracts/markets";
 import { CORRECTIONS_VARIABLE, type MarketDataReport } from "../../contracts/market-data-report";
 import { INTERVALS } from "../../lab/doubles/exchange/intervals";
 import { INGEST_LOCK_FEED } from "../../scripts/data/backfill/market-data";
-import { describeUnless } from "../systems/terraform/terraform";
-import type { Edit } from "./app-copy";
-import { listPolls, median } from "./figures";
-import { findSilentFeeds } from "./gates";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import type { Edit } from "./support/app-copy";
+import { listPolls, median } from "./support/figures";
+import { findSilentFeeds } from "./support/gates";
 import type { ExchangeSettings, Outcome } from "./in-worker/plan";
-import { HOUR, MINUTE, MONTH_END, Simulation, simulationMissing, type SimulationOptions } from "./simulation";
-import { compareCandles, compareFunding, formatDifference } from "./stored-rows";
+import { HOUR, MINUTE, MONTH_END, Simulation, simulationMissing, type SimulationOptions } from "./support/simulation";
+import { compareCandles, compareFunding, formatDifference } from "./support/stored-rows";
 
 jest.setTimeout(10 * MINUTE);
 

@@ -4,13 +4,13 @@
  */
 import type { MarketDataReport } from "../../contracts/market-data-report";
 import { REPAIR_VARIABLE } from "../../runtime/shared/work-report";
-import { describeUnless } from "../systems/terraform/terraform";
-import { findFaultStatement } from "./fault-guide";
-import { listPolls } from "./figures";
-import { findSilentFeeds } from "./gates";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { findFaultStatement } from "./support/fault-guide";
+import { listPolls } from "./support/figures";
+import { findSilentFeeds } from "./support/gates";
 import type { Outcome } from "./in-worker/plan";
-import { DAY, HOUR, MINUTE, MONTH_END, Simulation, simulationMissing } from "./simulation";
-import { compareCandles, formatDifference } from "./stored-rows";
+import { DAY, HOUR, MINUTE, MONTH_END, Simulation, simulationMissing } from "./support/simulation";
+import { compareCandles, formatDifference } from "./support/stored-rows";
 
 jest.setTimeout(10 * MINUTE);
 

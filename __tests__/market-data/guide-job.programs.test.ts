@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { inheritedSettings } from "../../constructs/jobs/app-environment";
 import { programText } from "../../constructs/jobs/program";
-import { DECLARATIONS, evaluate } from "../jobs/guide-example";
-import { describeUnless } from "../systems/terraform/terraform";
-import { AppCopy } from "./app-copy";
-import { ENVIRONMENT, MINUTE, MONTH_END, Simulation, simulationMissing } from "./simulation";
+import { DECLARATIONS, evaluate } from "../jobs/support/guide-example";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { AppCopy } from "./support/app-copy";
+import { ENVIRONMENT, MINUTE, MONTH_END, Simulation, simulationMissing } from "./support/simulation";
 
 jest.setTimeout(300_000);
 

@@ -24,12 +24,12 @@
  */
 import { candleCloseTime } from "../../contracts/candle-interval";
 import type { CandleSpan, MarketDataReport } from "../../contracts/market-data-report";
-import { describeUnless } from "../systems/terraform/terraform";
-import { readRaisedThresholds } from "./fault-guide";
-import { findPeak, listPolls, median } from "./figures";
-import { checkSmokeFreshness, findSilentFeeds, measureStoredCoverage, SILENT_FEEDS } from "./gates";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { readRaisedThresholds } from "./support/fault-guide";
+import { findPeak, listPolls, median } from "./support/figures";
+import { checkSmokeFreshness, findSilentFeeds, measureStoredCoverage, SILENT_FEEDS } from "./support/gates";
 import type { ExchangeSettings, Outcome, Plan } from "./in-worker/plan";
-import { DAY, HOUR, MINUTE, MONTH_END, Simulation, simulationMissing } from "./simulation";
+import { DAY, HOUR, MINUTE, MONTH_END, Simulation, simulationMissing } from "./support/simulation";
 import {
   compareCandles,
   compareFunding,
@@ -37,7 +37,7 @@ import {
   isWithin,
   type Comparison,
   type Difference,
-} from "./stored-rows";
+} from "./support/stored-rows";
 
 const HOURS = Number(process.env.GVFX_SOAK_HOURS ?? 48);
 const START = MONTH_END - 0.75 * HOURS * HOUR;

@@ -6,8 +6,8 @@ import { dashboardFiles } from "../../constructs/metrics/dashboard-files";
 import { defineDashboard } from "../../constructs/metrics/dashboard";
 import { captureDashboard } from "../../scripts/build/screenshot/capture";
 import { CHROMIUM_EXECUTABLE, launchChromium } from "../../scripts/build/screenshot/chromium";
-import { environment } from "../jobs/worked-example";
-import { describeUnless } from "../systems/terraform/terraform";
+import { environment } from "../jobs/support/example-environment";
+import { describeUnless } from "../systems/terraform/support/terraform";
 
 const definition = defineDashboard(environment);
 const { queries, nodes } = definition.state;

@@ -5,7 +5,7 @@ import { formatTimeAxisLabels, formatTime } from "../../runtime/dashboard/format
 import { buildStatusCards, type PrometheusInstantSample } from "../../runtime/dashboard/state";
 import { findTimelineEvents, computeQueryWindow, type PrometheusRangeSeries } from "../../runtime/dashboard/timeline";
 import { formatDuration } from "../../runtime/shared/format";
-import { environment } from "../jobs/worked-example";
+import { environment } from "../jobs/support/example-environment";
 
 const { state } = defineDashboard(environment);
 const sample = (value: number, metric: Record<string, string> = {}): PrometheusInstantSample => ({

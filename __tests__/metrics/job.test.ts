@@ -6,7 +6,7 @@ import { questions } from "../../constructs/metrics/queries";
 import { renderJob } from "../../constructs/nomad/render";
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
-import { environment, pinned } from "../jobs/worked-example";
+import { environment, pinned } from "../jobs/support/example-environment";
 
 test("Prometheus scrapes no service that waits for open connections to close when it stops", () => {
   const drained = Object.values(JOB_BUILDERS)

@@ -9,7 +9,7 @@ import { alertRules, ruleFile } from "../../constructs/metrics/rules";
 import { defineDashboard } from "../../constructs/metrics/dashboard";
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
-import { describeUnless } from "../systems/terraform/terraform";
+import { describeUnless } from "../systems/terraform/support/terraform";
 
 const environment = parseEnvironment("production", production);
 

@@ -12,9 +12,9 @@ import {
   type MigrationProgress,
 } from "../../scripts/migration/checklist/progress";
 import type { Milestone } from "../../scripts/migration/checklist/steps";
-import { CHECKLIST_PAGE, readChecklist } from "../build/docs/checklist-page";
-import { colocated } from "../environments/colocated";
-import { withRealMachines } from "../environments/somebody";
+import { CHECKLIST_PAGE, readChecklist } from "../build/docs/support/checklist-page";
+import { colocated } from "../environments/support/colocated";
+import { withRealMachines } from "../environments/support/real-machines";
 
 const env = parseEnvironment("production", withRealMachines(colocated));
 const progress = (milestones: Milestone[], passed: string[] = []) => ({ milestones: new Set(milestones), passed });

@@ -2,12 +2,12 @@
 import { performMove, undoMove } from "../../scripts/migration/data-move/procedure";
 import { createUnreleasableClaim } from "../../scripts/migration/downtime";
 import type { Claim } from "../../scripts/procedure/claims";
-import { claimsIn, MemoryKv } from "../procedure/memory-kv";
-import { ClientsDouble as CutoverDouble } from "./cutover/clients-double";
-import { MemoryLedger } from "./cutover/memory-ledger";
-import { perform } from "./cutover/procedure";
-import { MemoryJournal, options } from "./data-move/drive";
-import { ClientsDouble as MoveDouble } from "./data-move/clients-double";
+import { claimsIn, MemoryKv } from "../procedure/support/memory-kv";
+import { ClientsDouble as CutoverDouble } from "./cutover/support/clients-double";
+import { MemoryLedger } from "./cutover/support/memory-ledger";
+import { perform } from "./cutover/support/procedure";
+import { MemoryJournal, options } from "./data-move/support/run-move";
+import { ClientsDouble as MoveDouble } from "./data-move/support/clients-double";
 
 const claimIn = (value: string | undefined) => (JSON.parse(value ?? "[]") as Claim[]).at(0);
 const unreachable = () => Promise.reject(new Error("unreachable"));

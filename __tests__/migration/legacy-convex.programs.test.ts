@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { inspectLegacyConvexBackend } from "../../scripts/systems/legacy/convex-backend";
 import { readConvexDevAdminKey } from "../../scripts/systems/legacy/convex-dev-key";
-import { MACOS_TOOLS, runLegacyScript } from "./macos-tools";
+import { MACOS_TOOLS, runLegacyScript } from "./support/macos-tools";
 
 const MACOS_DOUBLES = resolve("lab/doubles/legacy/files/usr/local/lib/legacy/macos");
 const SECRET = "ab".repeat(32);

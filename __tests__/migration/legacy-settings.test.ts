@@ -20,10 +20,10 @@ import {
   type AppEnvVariables,
 } from "../../scripts/systems/legacy/settings/compare";
 import { formatDifferences } from "../../scripts/systems/legacy/settings/report";
-import { KEPT_LINE } from "./data-move/fake-state";
-import { ClientsDouble } from "./data-move/clients-double";
-import { Operator } from "./data-move/operator";
-import { runLegacyScript } from "./macos-tools";
+import { KEPT_LINE } from "./data-move/support/fake-state";
+import { ClientsDouble } from "./data-move/support/clients-double";
+import { Operator } from "./data-move/support/operator";
+import { runLegacyScript } from "./support/macos-tools";
 
 const BACKEND = ["tuning.api", "tuning.worker"];
 const OPENROUTER = "https://openrouter.ai/api/v1";

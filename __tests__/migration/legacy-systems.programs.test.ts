@@ -12,7 +12,7 @@ import { Duration, port } from "../../contracts/units";
 import { parseWorkerList, buildListWorkersScript } from "../../scripts/migration/cutover/adapters/worker-list";
 import { createLegacyHostClient } from "../../scripts/systems/legacy/host";
 import { runScript } from "../../scripts/systems/ssh";
-import { MACOS_TOOLS } from "./macos-tools";
+import { MACOS_TOOLS } from "./support/macos-tools";
 
 const DOUBLES = resolve("lab/doubles/legacy/files/usr/local/lib/legacy/macos");
 const TARGET = { name: "legacy", user: "trader", host: "127.0.0.1", port: port(22), hostKey: "ssh-ed25519 AAAA" };

@@ -2,9 +2,9 @@
  * The state that a finished, refused or failed migration command leaves, over the in-memory doubles. Transcripts hold
  * only its wording.
  */
-import { Operator as CutoverOperator } from "./cutover/operator";
-import { ClientsDouble } from "./data-move/clients-double";
-import { moved, Operator } from "./data-move/operator";
+import { Operator as CutoverOperator } from "./cutover/support/operator";
+import { ClientsDouble } from "./data-move/support/clients-double";
+import { moved, Operator } from "./data-move/support/operator";
 
 const UNDO = ["move", "undo", "--give-up-new-writes"];
 const copyState = ({ clients: { state } }: Operator) =>

@@ -2,7 +2,7 @@
 import { install } from "@sinonjs/fake-timers";
 import { Duration } from "../../contracts/units";
 import { UserError } from "../../scripts/command/errors";
-import { claimsIn, KEY, MemoryKv } from "./memory-kv";
+import { claimsIn, KEY, MemoryKv } from "./support/memory-kv";
 
 let kv: MemoryKv;
 beforeEach(() => (kv = new MemoryKv()));

@@ -9,10 +9,10 @@ import type { HeldClaim } from "../../scripts/procedure/claims";
 import { connect } from "../../scripts/systems/connect";
 import { handOverWorker } from "../../scripts/worker/handover";
 import { createWorkerLeaseClients, leaseCommandHints } from "../../scripts/worker/lease-access";
-import { environment } from "../jobs/worked-example";
-import { JobsDouble } from "../keys/secrets/jobs-double";
-import { KeyValueDouble } from "../keys/secrets/vault-double";
-import { Operator } from "../worker/operator";
+import { environment } from "../jobs/support/example-environment";
+import { JobsDouble } from "../keys/secrets/support/jobs-double";
+import { KeyValueDouble } from "../keys/secrets/support/vault-double";
+import { Operator } from "../worker/support/operator";
 
 let events: string[];
 beforeEach(() => (events = []));

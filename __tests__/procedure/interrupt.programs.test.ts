@@ -16,22 +16,22 @@ import { performMove, undoMove } from "../../scripts/migration/data-move/procedu
 import { replayJournal } from "../../scripts/migration/data-move/state";
 import { claimForDeploy, takeClaimOrConfirmSkip } from "../../scripts/procedure/open-claims";
 import * as ssh from "../../scripts/systems/ssh";
-import { parsed } from "../command/parsed";
-import { OperationsDouble, plan } from "../data/restore/operations-double";
-import { twoNodes } from "../data/restore/two-nodes";
-import { environment } from "../jobs/worked-example";
-import { DeployerDouble, FileDouble, NomadDouble } from "../keys/rotation/doubles";
-import { JobsDouble } from "../keys/secrets/jobs-double";
+import { parsed } from "../command/support/parsed";
+import { OperationsDouble, plan } from "../data/restore/support/operations-double";
+import { twoNodes } from "../data/restore/support/two-nodes";
+import { environment } from "../jobs/support/example-environment";
+import { DeployerDouble, FileDouble, NomadDouble } from "../keys/rotation/support/doubles";
+import { JobsDouble } from "../keys/secrets/support/jobs-double";
 import { VaultSecretStore } from "../../scripts/systems/vault-secret-store";
-import { KeyValueDouble } from "../keys/secrets/vault-double";
-import { ClientsDouble as CutoverDouble } from "../migration/cutover/clients-double";
-import { MemoryLedger } from "../migration/cutover/memory-ledger";
-import { perform } from "../migration/cutover/procedure";
-import { MemoryJournal, options } from "../migration/data-move/drive";
-import { ClientsDouble as MoveDouble, NEW_URL } from "../migration/data-move/clients-double";
-import fc from "../properties";
-import { FAULTS, ProcessDouble } from "./fault";
-import { claimsIn, MemoryKv } from "./memory-kv";
+import { KeyValueDouble } from "../keys/secrets/support/vault-double";
+import { ClientsDouble as CutoverDouble } from "../migration/cutover/support/clients-double";
+import { MemoryLedger } from "../migration/cutover/support/memory-ledger";
+import { perform } from "../migration/cutover/support/procedure";
+import { MemoryJournal, options } from "../migration/data-move/support/run-move";
+import { ClientsDouble as MoveDouble, NEW_URL } from "../migration/data-move/support/clients-double";
+import fc from "../support/properties";
+import { FAULTS, ProcessDouble } from "./support/fault";
+import { claimsIn, MemoryKv } from "./support/memory-kv";
 
 jest.mock("../../scripts/procedure/open-claims", () => ({
   ...jest.requireActual<object>("../../scripts/procedure/open-claims"),

@@ -8,10 +8,10 @@ import { UserError } from "../../scripts/command/errors";
 import { CLAIM_HEARTBEAT_TIMEOUT } from "../../scripts/procedure/held-claim";
 import { withClaim } from "../../scripts/procedure/open-claims";
 import type { CommandContext } from "../../scripts/systems/command-context";
-import { environment as env } from "../jobs/worked-example";
-import { freePorts } from "../jobs/nomad-agent";
-import { missingProgram } from "../keys/secrets/dev-servers";
-import { describeUnless } from "../systems/terraform/terraform";
+import { environment as env } from "../jobs/support/example-environment";
+import { freePorts } from "../jobs/support/nomad-agent";
+import { missingProgram } from "../keys/secrets/support/dev-servers";
+import { describeUnless } from "../systems/terraform/support/terraform";
 
 const BEYOND_EXPIRY_MS = CLAIM_HEARTBEAT_TIMEOUT.milliseconds + 8_000;
 

@@ -5,7 +5,7 @@ import { NotObserved, observe } from "../../scripts/procedure/observe";
 import { runProcedure } from "../../scripts/procedure/runner";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
-import { claimsIn, MemoryKv } from "./memory-kv";
+import { claimsIn, MemoryKv } from "./support/memory-kv";
 
 let kv: MemoryKv;
 let now: number;

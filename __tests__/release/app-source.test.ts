@@ -15,8 +15,8 @@ import { join } from "node:path";
 import { findUnsupportedInputs } from "../../images/unsupported.cjs";
 import { AppSource } from "../../scripts/release/app-source";
 import { createGitRunner } from "../../scripts/systems/app/repository";
-import { problem } from "../command/problem";
-import { AppRepository, GIT_VARIABLES } from "./app-repository";
+import { problem } from "../command/support/problem";
+import { AppRepository, GIT_VARIABLES } from "./support/app-repository";
 
 const TABLES = "backend/src/db/tables.ts";
 const tables = (columns: string, query = "select 1") =>

@@ -10,8 +10,8 @@ import {
   type ReleaseHistory,
 } from "../../scripts/systems/app/release-history";
 import type { AppJobImages } from "../../scripts/systems/nomad/app-images";
-import { problem } from "../command/problem";
-import { imagesOf } from "./platform-double";
+import { problem } from "../command/support/problem";
+import { imagesOf } from "./support/platform-double";
 
 const [OLD, NEW] = ["a".repeat(40), "b".repeat(40)];
 const allocation = (commit: string, healthy = true) => ({ digest: imagesOf(commit).backend.digest, healthy });

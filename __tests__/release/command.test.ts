@@ -3,12 +3,12 @@ import { rmSync } from "node:fs";
 import { hostname, userInfo } from "node:os";
 import type { Environment } from "../../environments/schema";
 import { releaseCommand, type ReleaseCommandDependencies } from "../../scripts/release/command";
-import { parsed } from "../command/parsed";
-import { expectTranscript, type Said } from "../command/transcript";
-import { reportAt } from "../health/acceptance/worker-report";
-import { environment } from "../jobs/worked-example";
-import { AppRepository, GIT_VARIABLES } from "./app-repository";
-import { imagesOf, NOW, PlatformDouble, type Defect } from "./platform-double";
+import { parsed } from "../command/support/parsed";
+import { expectTranscript, type Said } from "../command/support/transcript";
+import { reportAt } from "../health/acceptance/support/worker-report";
+import { environment } from "../jobs/support/example-environment";
+import { AppRepository, GIT_VARIABLES } from "./support/app-repository";
+import { imagesOf, NOW, PlatformDouble, type Defect } from "./support/platform-double";
 import { NotObserved } from "../../scripts/procedure/observe";
 
 let app: AppRepository;

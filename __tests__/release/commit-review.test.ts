@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { AppSource } from "../../scripts/release/app-source";
 import { createGitRunner } from "../../scripts/systems/app/repository";
-import { AppRepository, GIT_VARIABLES } from "./app-repository";
+import { AppRepository, GIT_VARIABLES } from "./support/app-repository";
 
 const ROUTES = "backend/src/api/routes";
 let app: AppRepository;

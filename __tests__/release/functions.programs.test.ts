@@ -7,9 +7,9 @@ import { reviewFunctions } from "../../scripts/release/functions";
 import { createGitRunner } from "../../scripts/systems/app/repository";
 import { createConvexCli } from "../../scripts/systems/convex/cli";
 import { ConvexInstance } from "../../scripts/systems/convex/instance";
-import { DoubleProcess, HAS_BUN } from "../data/convex/double-process";
-import { describeUnless } from "../systems/terraform/terraform";
-import { AppRepository, GIT_VARIABLES } from "./app-repository";
+import { DoubleProcess, HAS_BUN } from "../data/convex/support/double-process";
+import { describeUnless } from "../systems/terraform/support/terraform";
+import { AppRepository, GIT_VARIABLES } from "./support/app-repository";
 
 const schema = (index: string) => `import { defineSchema, defineTable } from "convex/server";
 import { v } from "convex/values";

@@ -8,12 +8,12 @@ import { ReleaseImages } from "../../scripts/release/images";
 import { parseTagCommit, type AppImages } from "../../scripts/systems/app/release-history";
 import { connect } from "../../scripts/systems/connect";
 import { DockerClient } from "../../scripts/systems/docker";
-import { problem } from "../command/problem";
-import { environment } from "../jobs/worked-example";
-import { describeWithEngine } from "../lab/frontend/double-container";
-import { waitUntil } from "../wait";
-import { AppRepository } from "./app-repository";
-import { imagesOf } from "./platform-double";
+import { problem } from "../command/support/problem";
+import { environment } from "../jobs/support/example-environment";
+import { describeWithEngine } from "../lab/frontend/support/double-container";
+import { waitUntil } from "../support/wait";
+import { AppRepository } from "./support/app-repository";
+import { imagesOf } from "./support/platform-double";
 
 let mockRoot: string;
 jest.mock("../../scripts/command/invocation", () => ({

@@ -5,7 +5,7 @@ import { listExchangeFaults, type ReportReading } from "../../scripts/data/backf
 import { excuseExchangeFaults } from "../../scripts/health/acceptance/exchange-faults";
 import { waitForSmokeChecks } from "../../scripts/release/checks";
 import { checkMarketDataReport, EXCHANGE_COMPARISON, findRegressions } from "../../scripts/release/market-data-checks";
-import { reportAt } from "../health/acceptance/worker-report";
+import { reportAt } from "../health/acceptance/support/worker-report";
 
 const STARTING = { startedAt: 1_000, missing: [], isPaused: false };
 const compared = (seconds: number, differing: string[] = []) => ({

@@ -3,11 +3,11 @@ import { deployerRules, nomadPolicyText, readerRules } from "../../constructs/ac
 import { releasePullJob } from "../../constructs/jobs/prepull";
 import { pullImages } from "../../scripts/release/pull";
 import { NomadApi } from "../../scripts/systems/nomad/api";
-import { problem } from "../command/problem";
-import { NomadAgent, waitFor } from "../jobs/nomad-agent";
-import { environment } from "../jobs/worked-example";
-import { missingProgram } from "../keys/secrets/dev-servers";
-import { describeUnless } from "../systems/terraform/terraform";
+import { problem } from "../command/support/problem";
+import { NomadAgent, waitFor } from "../jobs/support/nomad-agent";
+import { environment } from "../jobs/support/example-environment";
+import { missingProgram } from "../keys/secrets/support/dev-servers";
+import { describeUnless } from "../systems/terraform/support/terraform";
 
 describeUnless(missingProgram("nomad"), "the pull before a release", () => {
   const agent = new NomadAgent("gvfx");

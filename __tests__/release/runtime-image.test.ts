@@ -10,8 +10,8 @@ import { referenceLockFile, withDigestPlaceholders } from "../../scripts/build/h
 import { renderJobHcl } from "../../scripts/build/hcl/job";
 import { pinMissingImages } from "../../scripts/deploy/first-deploy/pin-images";
 import { updateImageLock } from "../../scripts/systems/image-lock";
-import { environment } from "../jobs/worked-example";
-import { imagesOf } from "./platform-double";
+import { environment } from "../jobs/support/example-environment";
+import { imagesOf } from "./support/platform-double";
 
 const [OLD, NEW] = [imagesOf("a".repeat(40), "a".repeat(40)), imagesOf("b".repeat(40))];
 const BUN = { digest: `sha256:${"1".repeat(64)}`, source: "1-debian" };

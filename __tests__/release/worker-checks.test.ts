@@ -5,7 +5,7 @@ import {
   findWorkerStart,
   listChecksHeldByLock,
 } from "../../scripts/release/worker-checks";
-import { environment } from "../jobs/worked-example";
+import { environment } from "../jobs/support/example-environment";
 
 const MINUTE = 60_000;
 const allocation = (JobVersion: number, ...types: string[]) =>

@@ -1,7 +1,7 @@
 import { jobsOf as listJobNames } from "../../contracts/services";
-import { environment, everything } from "../jobs/worked-example";
-import { constraintsOf, formatJob, jobsById, omitJobspecs } from "./snapshot";
-import { synthesizeStacks } from "./synthesized";
+import { environment, everything } from "../jobs/support/example-environment";
+import { constraintsOf, formatJob, jobsById, omitJobspecs } from "./support/snapshot";
+import { synthesizeStacks } from "./support/synthesized";
 
 const stack = synthesizeStacks(environment).app;
 const jobs = jobsById(stack);

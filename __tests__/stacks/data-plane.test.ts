@@ -1,6 +1,6 @@
-import { environment } from "../jobs/worked-example";
-import { constraintsOf, formatJob, jobsById, omitJobspecs } from "./snapshot";
-import { synthesizeStacks } from "./synthesized";
+import { environment } from "../jobs/support/example-environment";
+import { constraintsOf, formatJob, jobsById, omitJobspecs } from "./support/snapshot";
+import { synthesizeStacks } from "./support/synthesized";
 
 const stack = synthesizeStacks(environment)["data-plane"];
 const jobs = jobsById(stack);

@@ -1,10 +1,10 @@
 /** A snapshot changes exactly when what is deployed changes: twenty named edits, and the stacks that each changes. */
 import { parseEnvironment } from "../../environments/parse";
 import { STACK_IDS } from "../../synth";
-import { edited } from "../environments/edit";
+import { edited } from "../environments/support/edit";
 import { production } from "../../environments/example";
-import { environment, pinned } from "../jobs/worked-example";
-import { synthesizeStacks, type StackId } from "./synthesized";
+import { environment, pinned } from "../jobs/support/example-environment";
+import { synthesizeStacks, type StackId } from "./support/synthesized";
 
 const before = synthesizeStacks(environment, pinned);
 

@@ -7,8 +7,8 @@ import { lab as labInput } from "../../environments/lab";
 import { parseEnvironment } from "../../environments/parse";
 import { UNPINNED_IMAGES } from "../../contracts/images";
 import { declareStacks, synthesizeGuarded } from "../../synth";
-import { variantOfLab } from "../environments/variant";
-import type { TerraformJson } from "./synthesized";
+import { variantOfLab } from "../environments/support/variant";
+import type { TerraformJson } from "./support/synthesized";
 
 interface DockerContainer {
   readonly name: string;

@@ -7,7 +7,7 @@ import { parseEnvironment } from "../../environments/parse";
 import first from "../environments/releases/10bdb83.json";
 import second from "../environments/releases/6530c7e.json";
 import released from "./released-addresses.json";
-import { synthesizeStacks } from "./synthesized";
+import { synthesizeStacks } from "./support/synthesized";
 
 test.each([
   ["10bdb83", first[0], released["10bdb83"]],

@@ -6,8 +6,8 @@ import { dirname, join } from "node:path";
 import { App, TerraformOutput, TerraformStack } from "cdktf";
 import { configureBackend } from "../../constructs/state/backend";
 import { anchorStatePaths } from "../../constructs/state/relocated-output";
-import { environment } from "../jobs/worked-example";
-import { describeUnless, hasTerraform } from "../systems/terraform/terraform";
+import { environment } from "../jobs/support/example-environment";
+import { describeUnless, hasTerraform } from "../systems/terraform/support/terraform";
 
 const env = { ...environment, backend: { kind: "local", folder: "state" } } as const;
 const root = process.cwd();

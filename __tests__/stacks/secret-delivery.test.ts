@@ -2,8 +2,8 @@ import { App } from "cdktf";
 import { SECRETS, type Secret } from "../../contracts/secrets";
 import { JOBS } from "../../contracts/services";
 import { declareStacks } from "../../synth";
-import { environment } from "../jobs/worked-example";
-import { problem } from "../command/problem";
+import { environment } from "../jobs/support/example-environment";
+import { problem } from "../command/support/problem";
 
 test.each([
   [JOBS.worker, "app/worker", "NEW_TOKEN", true],

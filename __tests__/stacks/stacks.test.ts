@@ -12,8 +12,8 @@ import { JOBS } from "../../contracts/services";
 import { parseEnvironment } from "../../environments/parse";
 import { declareStacks, STACK_IDS, synthesizeGuarded } from "../../synth";
 import { production } from "../../environments/example";
-import { environment, everything, pinned } from "../jobs/worked-example";
-import { jobsOf, synthesizeStacks } from "./synthesized";
+import { environment, everything, pinned } from "../jobs/support/example-environment";
+import { jobsOf, synthesizeStacks } from "./support/synthesized";
 
 const stacks = synthesizeStacks(environment);
 

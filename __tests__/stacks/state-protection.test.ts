@@ -7,8 +7,8 @@ import { production } from "../../environments/example";
 import type { Environment } from "../../environments/schema";
 import { deployStacks, type DeployStacksOptions } from "../../scripts/deploy/stacks";
 import { synthesizeInPlace } from "../../synth";
-import { problem } from "../command/problem";
-import { environment } from "../jobs/worked-example";
+import { problem } from "../command/support/problem";
+import { environment } from "../jobs/support/example-environment";
 
 const env: Environment = {
   ...environment,

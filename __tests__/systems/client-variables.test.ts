@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { connect, terraformCredentialVariables } from "../../scripts/systems/connect";
 import { request } from "../../scripts/systems/http";
 import { buildConsulServerQueryScript } from "../../scripts/systems/node-agents";
-import { environment } from "../cluster/cluster";
-import { double } from "../guardian/doubles";
+import { environment } from "../cluster/support/cluster";
+import { double } from "../guardian/support/doubles";
 
 const env = environment();
 const plainConsul = environment((input) => void (input.consul.address = "http://100.64.0.21:8500"));

@@ -6,7 +6,7 @@ import { loadEnvironment } from "../../environments/load";
 import type { Environment } from "../../environments/schema";
 import { connect } from "../../scripts/systems/connect";
 import { MissingCredential } from "../../scripts/systems/credentials";
-import { environment as production } from "../jobs/worked-example";
+import { environment as production } from "../jobs/support/example-environment";
 
 test("an address is reached directly, and a lab's address through its published port", () => {
   expect(connect(production, {}).translateAddress("100.64.0.31:8200")).toBe("100.64.0.31:8200");

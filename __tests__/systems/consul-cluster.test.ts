@@ -1,6 +1,6 @@
 import { ConsulCluster } from "../../scripts/systems/consul/cluster";
 import { startDouble, type Double, type DoubleAnswer, type SeenRequest } from "../health/doctor/doubles/server";
-import { ConsulKvDouble } from "../consul/kv-double";
+import { ConsulKvDouble } from "../consul/support/kv-double";
 
 const KEY = "gvfx/traffic";
 let store: ConsulKvDouble;

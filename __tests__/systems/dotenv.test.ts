@@ -8,7 +8,7 @@ import { replaceEnvValues, restoreAssignments } from "../../scripts/migration/da
 import { dotenvVariables, parseDotenv } from "../../scripts/systems/dotenv";
 import { buildLegacyProcessSettings } from "../../scripts/systems/legacy/connect";
 import { createLegacyHostClient } from "../../scripts/systems/legacy/host";
-import { environment } from "../jobs/worked-example";
+import { environment } from "../jobs/support/example-environment";
 
 const checkout = mkdtempSync(join(tmpdir(), "gvfx-dotenv-"));
 const file = join(checkout, ".env");

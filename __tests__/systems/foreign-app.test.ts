@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { parseEnvironment } from "../../environments/parse";
 import { refuseExistingAppJobs } from "../../scripts/systems/existing-app-jobs";
-import { colocated } from "../environments/colocated";
+import { colocated } from "../environments/support/colocated";
 
 const env = parseEnvironment("colocated", colocated);
 

@@ -2,8 +2,8 @@
 import { JOBS } from "../../contracts/services";
 import { connect } from "../../scripts/systems/connect";
 import { readMarketDataReport, readPageReport } from "../../scripts/systems/guardian";
-import { double, type Double } from "../guardian/doubles";
-import { environment } from "../jobs/worked-example";
+import { double, type Double } from "../guardian/support/doubles";
+import { environment } from "../jobs/support/example-environment";
 
 const REPORT = { startedAt: 1, missing: [], isPaused: false };
 const ACTIVE = { "/state": { childPid: 7 }, "/.gvfx/work": { marketData: REPORT } };

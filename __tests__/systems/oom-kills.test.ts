@@ -12,11 +12,11 @@ import { NomadApi } from "../../scripts/systems/nomad/api";
 import { NomadClient } from "../../scripts/systems/nomad/client";
 import { findDeadAllocations } from "../../scripts/systems/nomad/dead-allocations";
 import { readNomadHistory } from "../../scripts/systems/nomad/history";
-import { parsed } from "../command/parsed";
-import { expectTranscript } from "../command/transcript";
-import { double, type Double } from "../guardian/doubles";
-import { environment, everything, pinned } from "../jobs/worked-example";
-import { ALLOCATION, NODE } from "./nomad-doubles";
+import { parsed } from "../command/support/parsed";
+import { expectTranscript } from "../command/support/transcript";
+import { double, type Double } from "../guardian/support/doubles";
+import { environment, everything, pinned } from "../jobs/support/example-environment";
+import { ALLOCATION, NODE } from "./support/nomad-doubles";
 
 const HOUR = 3_600_000;
 const terminated = (code: number, oom: boolean) => ({

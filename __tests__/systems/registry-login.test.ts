@@ -7,7 +7,7 @@ import { RegistryClient } from "../../scripts/systems/registry";
 import { openRegistry } from "../../scripts/systems/registry-access";
 import { makeCertificates } from "../health/doctor/doubles/certificates";
 import { startDouble, type Double, type DoubleAnswer, type Respond } from "../health/doctor/doubles/server";
-import { environment } from "../jobs/worked-example";
+import { environment } from "../jobs/support/example-environment";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-docker-"));
 const variables = { DOCKER_CONFIG: folder, PATH: `${folder}:${process.env.PATH}` };

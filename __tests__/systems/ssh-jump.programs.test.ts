@@ -2,8 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { production } from "../../environments/example";
-import { Checkout } from "../command/checkout";
-import { withRealMachines } from "../environments/somebody";
+import { Checkout } from "../command/support/checkout";
+import { withRealMachines } from "../environments/support/real-machines";
 
 const SSH_DOUBLE = `#!/bin/sh
 echo 'Host key for bastion has changed and you have requested strict checking.

@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { connect } from "../../scripts/systems/connect";
-import { environment } from "../jobs/worked-example";
-import { double, type Double } from "../guardian/doubles";
+import { environment } from "../jobs/support/example-environment";
+import { double, type Double } from "../guardian/support/doubles";
 import { VaultClient } from "../../scripts/systems/vault";
 
 let vault: Double;

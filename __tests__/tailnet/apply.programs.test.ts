@@ -1,8 +1,8 @@
 import { spawnSync } from "node:child_process";
 import { renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
-import { COLOCATED, PRODUCTION, productionWith, synthesize } from "./stack";
+import { COLOCATED, PRODUCTION, productionWith, synthesize } from "./support/stack";
 import { TailnetApiDouble, type SimulatedTailnetDevice } from "../../lab/doubles/cloud/tailnet-api";
-import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/terraform";
+import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/support/terraform";
 
 const LIVE = `{
   // What the family uses.

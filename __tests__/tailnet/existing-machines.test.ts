@@ -5,8 +5,8 @@ import { mayReach, policyErrors } from "../../constructs/tailnet/policy-errors";
 import { requiredScopes, requiredTags } from "../../constructs/tailnet/requirements";
 import type { EnvironmentInput } from "../../environments/schema";
 import { planConnectionAttempts, identifyLocalHost } from "../../scripts/drill/access/attempts";
-import { colocated } from "../environments/colocated";
-import { COLOCATED, PRODUCTION, productionWith, synthesize, tailnetEnvironment } from "./stack";
+import { colocated } from "../environments/support/colocated";
+import { COLOCATED, PRODUCTION, productionWith, synthesize, tailnetEnvironment } from "./support/stack";
 
 const POLICY = tailnetPolicy(COLOCATED);
 const MACHINES = tailnetMachines(COLOCATED);

@@ -1,7 +1,7 @@
 /** `mergeLocals`, called as a stack of an earlier release calls it. */
 import { MERGE, mergeLocals } from "../../constructs/tailnet/merge";
-import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/terraform";
-import { plannedOutputs } from "./stack";
+import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/support/terraform";
+import { plannedOutputs } from "./support/stack";
 
 describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "mergeLocals, evaluated by Terraform", () => {
   test("replaces the grants of its tags, keeps the others, and lists those that open a node", async () => {

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { candidatePolicy } from "../../constructs/tailnet/candidate";
 import { renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
-import { mergeModule, plannedOutputs, PRODUCTION, productionWith, STAGING } from "./stack";
-import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/terraform";
+import { mergeModule, plannedOutputs, PRODUCTION, productionWith, STAGING } from "./support/stack";
+import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/support/terraform";
 
 const OPERATORS_OWN = {
   acls: [{ action: "accept", src: ["group:family"], dst: ["tag:nas:443,445", "nas-box:22"] }],

@@ -2,8 +2,8 @@
 import { candidatePolicy } from "../../constructs/tailnet/candidate";
 import { renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
 import { interimGrants } from "../../constructs/tailnet/ports";
-import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/terraform";
-import { COLOCATED, mergeModule, plannedOutputs, PRODUCTION } from "./stack";
+import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/support/terraform";
+import { COLOCATED, mergeModule, plannedOutputs, PRODUCTION } from "./support/stack";
 
 const OPERATOR = "operator@example.com";
 /** A double of the provider's `tailscale_devices`, with the attributes that are read. */

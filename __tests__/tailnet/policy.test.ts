@@ -10,7 +10,7 @@ import {
 } from "../../constructs/tailnet/policy";
 import { parseEnvironment } from "../../environments/parse";
 import { production } from "../../environments/example";
-import { PRODUCTION, productionWith, STAGING, tailnetEnvironment } from "./stack";
+import { PRODUCTION, productionWith, STAGING, tailnetEnvironment } from "./support/stack";
 
 const POLICY = tailnetPolicy(PRODUCTION);
 const USERS = "group:gvfx-users";

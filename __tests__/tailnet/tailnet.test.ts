@@ -1,5 +1,5 @@
 import { production } from "../../environments/example";
-import { only, PRODUCTION, productionWith, STAGING, synthesize } from "./stack";
+import { only, PRODUCTION, productionWith, STAGING, synthesize } from "./support/stack";
 
 const { resource, data, locals } = synthesize(PRODUCTION);
 const OWNED = ["server", "app", "db", "witness", "legacy", "stranger"].map((role) => `tag:gvfx-${role}`);

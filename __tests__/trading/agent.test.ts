@@ -5,7 +5,7 @@ import { buildStatusCards } from "../../runtime/dashboard/state";
 import { markIdleRuns, type AgentPause } from "../../runtime/guardian/agent-runs";
 import { assessAgent, formatAgentSection } from "../../scripts/health/status/trading";
 import { reportPausedRunsAfterProcedures, type AgentStatus } from "../../scripts/trading/agent";
-import { environment } from "../jobs/worked-example";
+import { environment } from "../jobs/support/example-environment";
 
 const RUN = { id: "r1", pair: "XAUTUSDT", mode: "paper", status: "running" };
 const pausedBy = (by: AgentPause["by"]): AgentStatus => ({

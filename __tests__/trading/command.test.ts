@@ -7,11 +7,11 @@ import { Duration } from "../../contracts/units";
 import { CIRCUIT_BREAKER_REASON, formatHaltRecord } from "../../runtime/guardian/halt-record";
 import { createTradingHaltClients } from "../../scripts/trading/access";
 import { createTradingCommand } from "../../scripts/trading/command";
-import { parsed } from "../command/parsed";
-import { expectTranscript } from "../command/transcript";
-import { KEYS } from "../guardian/doubles";
-import { environment } from "../jobs/worked-example";
-import { AppDouble, PlatformDouble } from "./platform-double";
+import { parsed } from "../command/support/parsed";
+import { expectTranscript } from "../command/support/transcript";
+import { KEYS } from "../guardian/support/doubles";
+import { environment } from "../jobs/support/example-environment";
+import { AppDouble, PlatformDouble } from "./support/platform-double";
 
 const SINCE = "2026-11-26T03:00:00.000Z";
 const MARKED = { enabled: true, reason: `gvfx-halt ${SINCE}: bad fills` };

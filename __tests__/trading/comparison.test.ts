@@ -1,6 +1,6 @@
 import { UNSETTLED_AFTER_MS } from "../../contracts/positions";
 import { comparePositions, formatSize, toExchangeSymbol } from "../../runtime/shared/position-comparison";
-import { books, long, order, reading, short } from "./readings";
+import { books, long, order, reading, short } from "./support/readings";
 
 const judge = (...args: Parameters<typeof comparePositions>) =>
   comparePositions(...args).positions.map((it) => `${it.symbol} ${it.side} ${it.app} ${it.exchange} ${it.verdict}`);

@@ -6,8 +6,8 @@ import {
   type KillSwitchAction,
 } from "../../scripts/systems/app/kill-switch";
 import { run } from "../../scripts/systems/run";
-import { POSTGRES_PATH, postgresMissing, PostgresServer } from "../data/backup/postgres-server";
-import { describeUnless } from "../systems/terraform/terraform";
+import { POSTGRES_PATH, postgresMissing, PostgresServer } from "../data/backup/support/postgres-server";
+import { describeUnless } from "../systems/terraform/support/terraform";
 
 describeUnless(postgresMissing(), "the kill switch in Postgres", () => {
   const halt = { since: "2026-11-26T03:00:00.000Z", reason: "it's \\ $(bad) :x 金" };

@@ -1,9 +1,9 @@
 /** The real CLI and npm in a broken checkout. Consul, the gateways and the app are doubles. */
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
-import { Checkout } from "../command/checkout";
-import { withRealMachines } from "../environments/somebody";
-import { API_TOKEN, PlatformDouble } from "./platform-double";
+import { Checkout } from "../command/support/checkout";
+import { withRealMachines } from "../environments/support/real-machines";
+import { API_TOKEN, PlatformDouble } from "./support/platform-double";
 
 const FILE = "gvfx.live.ts";
 const example = withRealMachines(production);

@@ -3,9 +3,9 @@ import { CIRCUIT_BREAKER_REASON, formatHaltRecord, type HaltRecord } from "../..
 import { formatMetrics } from "../../runtime/guardian/metrics";
 import { CutoverSwitches } from "../../runtime/guardian/cutover-switches";
 import { TradingHaltEnforcer } from "../../runtime/guardian/trading-halt";
-import { KEYS } from "../guardian/doubles";
-import { API_TOKEN, PlatformDouble } from "./platform-double";
-import { PageRecorder } from "../guardian/page-recorder";
+import { KEYS } from "../guardian/support/doubles";
+import { API_TOKEN, PlatformDouble } from "./support/platform-double";
+import { PageRecorder } from "../guardian/support/page-recorder";
 
 const HALT = { since: "2026-11-26T03:00:00.000Z", reason: "bad fills" };
 const HALTED: HaltRecord = { state: "halted", ...HALT };

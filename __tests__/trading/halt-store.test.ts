@@ -3,10 +3,10 @@ import { formatHaltRecord, type HaltRecord } from "../../runtime/guardian/halt-r
 import { createTradingHaltClients } from "../../scripts/trading/access";
 import { createConsulHaltStore } from "../../scripts/trading/halt-store";
 import { runKillSwitchAction } from "../../scripts/trading/layers";
-import { KEYS } from "../guardian/doubles";
-import { environment } from "../jobs/worked-example";
-import { replace } from "../replace";
-import { AppDouble, PlatformDouble } from "./platform-double";
+import { KEYS } from "../guardian/support/doubles";
+import { environment } from "../jobs/support/example-environment";
+import { replace } from "../support/replace-export";
+import { AppDouble, PlatformDouble } from "./support/platform-double";
 
 const HALTED: HaltRecord = { state: "halted", since: "2026-11-26T03:00:00.000Z", reason: "bad fills" };
 let platform: PlatformDouble;

@@ -3,12 +3,12 @@ import { Command } from "commander";
 import type { Environment } from "../../environments/schema";
 import { createTradingHaltClients } from "../../scripts/trading/access";
 import { createTradingCommand } from "../../scripts/trading/command";
-import { parsed } from "../command/parsed";
-import { expectTranscript } from "../command/transcript";
-import { KEYS } from "../guardian/doubles";
-import { environment } from "../jobs/worked-example";
-import { PlatformDouble } from "./platform-double";
-import { books, long, order, READ_AT, reading, short } from "./readings";
+import { parsed } from "../command/support/parsed";
+import { expectTranscript } from "../command/support/transcript";
+import { KEYS } from "../guardian/support/doubles";
+import { environment } from "../jobs/support/example-environment";
+import { PlatformDouble } from "./support/platform-double";
+import { books, long, order, READ_AT, reading, short } from "./support/readings";
 
 const DIFFERING = reading(books([long(0.5, "XAUTUSDT"), short(2)], [order(short(2), 600_000)]), [
   short(2),

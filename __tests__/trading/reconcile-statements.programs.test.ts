@@ -1,8 +1,8 @@
 /** The repairs of docs/runbooks/reconcile.md, from its text, on real Postgres. The tables have the app's columns that they use. */
 import { readFileSync } from "node:fs";
 import { APP_BOOKS_SQL, type AppBooks } from "../../contracts/positions";
-import { postgresMissing, PostgresServer } from "../data/backup/postgres-server";
-import { describeUnless } from "../systems/terraform/terraform";
+import { postgresMissing, PostgresServer } from "../data/backup/support/postgres-server";
+import { describeUnless } from "../systems/terraform/support/terraform";
 
 const SCHEMA = `
 CREATE TABLE agent_configurations (mode text, updated_at timestamptz);

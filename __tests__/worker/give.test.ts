@@ -5,9 +5,9 @@ import { createWorkerLeaseClients, leaseCommandHints } from "../../scripts/worke
 import { LeaseConsulClient } from "../../scripts/worker/consul";
 import { handOverWorker, type HandoverOptions } from "../../scripts/worker/handover";
 import type { CutoverSide } from "../../scripts/systems/sides";
-import { ConsulDouble, OWNER, TOKEN } from "./consul-double";
-import { Operator } from "./operator";
-import { environment as production } from "../jobs/worked-example";
+import { ConsulDouble, OWNER, TOKEN } from "./support/consul-double";
+import { Operator } from "./support/operator";
+import { environment as production } from "../jobs/support/example-environment";
 
 const commands = leaseCommandHints(production);
 

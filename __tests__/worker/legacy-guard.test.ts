@@ -4,10 +4,10 @@ import { Duration } from "../../contracts/units";
 import { loadEnvironment } from "../../environments/load";
 import { createWorkerLeaseClients, leaseCommandHints } from "../../scripts/worker/lease-access";
 import type { CutoverSide } from "../../scripts/systems/sides";
-import { ConsulDouble, OWNER, TOKEN } from "./consul-double";
-import { loadGive } from "./give-source";
-import { Operator } from "./operator";
-import { environment as production } from "../jobs/worked-example";
+import { ConsulDouble, OWNER, TOKEN } from "./support/consul-double";
+import { loadGive } from "./support/give-source";
+import { Operator } from "./support/operator";
+import { environment as production } from "../jobs/support/example-environment";
 
 const commands = leaseCommandHints(production);
 const giveAsItIs = loadGive();

@@ -1,9 +1,9 @@
-import { parsed } from "../command/parsed";
-import { expectTranscript } from "../command/transcript";
+import { parsed } from "../command/support/parsed";
+import { expectTranscript } from "../command/support/transcript";
 import { Command } from "commander";
 import { createLeaseCommand } from "../../scripts/worker/command";
-import { ALLOCATION, ConsulDouble, OWNER, TOKEN } from "./consul-double";
-import { environment as production } from "../jobs/worked-example";
+import { ALLOCATION, ConsulDouble, OWNER, TOKEN } from "./support/consul-double";
+import { environment as production } from "../jobs/support/example-environment";
 
 /** Workers that run on the legacy host without the lease. */
 let unleased: string[] = [];

@@ -3,8 +3,8 @@ import { Duration } from "../../contracts/units";
 import { createWorkerLeaseClients } from "../../scripts/worker/lease-access";
 import type { LeaseStateApi } from "../../scripts/worker/sources";
 import { revokeWorkerOwnership, type RevokeOptions } from "../../scripts/worker/revoke-ownership";
-import { ConsulDouble, OWNER, TOKEN } from "./consul-double";
-import { environment as production } from "../jobs/worked-example";
+import { ConsulDouble, OWNER, TOKEN } from "./support/consul-double";
+import { environment as production } from "../jobs/support/example-environment";
 
 let consul: ConsulDouble;
 let sources: LeaseStateApi;

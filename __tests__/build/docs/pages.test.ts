@@ -7,10 +7,10 @@ import {
   listComponentAddresses,
 } from "../../../scripts/build/docs/foundation";
 import { renderHeadlineFigures } from "../../../scripts/build/docs/readme";
-import { parsed } from "../../command/parsed";
-import { expectTranscript } from "../../command/transcript";
-import { synthesizeStacks } from "../../stacks/synthesized";
-import { environment } from "../../jobs/worked-example";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript } from "../../command/support/transcript";
+import { synthesizeStacks } from "../../stacks/support/synthesized";
+import { environment } from "../../jobs/support/example-environment";
 import { createProgram, renderDocs } from "../../../scripts/registry";
 
 const root = join(__dirname, "..", "..", "..");

@@ -7,9 +7,9 @@ import { UNPINNED_IMAGES } from "../../../contracts/images";
 import { parseEnvironment } from "../../../environments/parse";
 import { reviewCommand } from "../../../scripts/deploy/review/command";
 import { declareStacks } from "../../../synth";
-import { parsed } from "../../command/parsed";
-import { colocated } from "../../environments/colocated";
-import { withRealMachines } from "../../environments/somebody";
+import { parsed } from "../../command/support/parsed";
+import { colocated } from "../../environments/support/colocated";
+import { withRealMachines } from "../../environments/support/real-machines";
 
 const readme = readFileSync("README.md", "utf8");
 const blocks = [...readme.matchAll(/```\w+\r?\n([^]*?)```/g)].map(([, block]) => block);

@@ -1,5 +1,5 @@
 /** The README's command blocks. They are checked on every commit, because the test that runs one is only scheduled. */
-import { readReadmeCommands } from "./readme-commands";
+import { readReadmeCommands } from "./support/readme-commands";
 
 const gvfx = (command: string) => `npm run gvfx -- ${command}`;
 

@@ -13,7 +13,7 @@ import {
   renderWorkerPage,
   renderWorkerPageTables,
 } from "../../../scripts/build/docs/worker";
-import { environment } from "../../jobs/worked-example";
+import { environment } from "../../jobs/support/example-environment";
 import { carryOverDrillMeasurements } from "../../../scripts/build/docs/drill";
 
 const root = join(__dirname, "..", "..", "..");

@@ -1,5 +1,5 @@
 /** The hand-written runbooks, read as the end-to-end tests read them: a changed order fails here, without a lab. */
-import { commandsIn, GVFX, Operator, stepsIn } from "../../e2e/runbook";
+import { commandsIn, GVFX, Operator, stepsIn } from "../../e2e/support/runbook";
 
 const operator = new Operator("lab");
 const section = (page: string, title: string): string => operator.section(`docs/runbooks/${page}.md`, title);

@@ -7,7 +7,7 @@ import { renderJob } from "../../../constructs/nomad/render";
 import { JOBS, jobsOf } from "../../../contracts/services";
 import { renderMigrationRunbooks } from "../../../scripts/migration/runbooks";
 import { createProgram } from "../../../scripts/registry";
-import { environment as production, pinned } from "../../jobs/worked-example";
+import { environment as production, pinned } from "../../jobs/support/example-environment";
 import { renderIncidentRunbooks, RUNBOOKS_FOLDER } from "../../../scripts/build/runbooks/pages";
 
 const pages = [...renderMigrationRunbooks(production), ...renderIncidentRunbooks(production)];

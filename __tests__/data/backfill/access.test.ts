@@ -10,8 +10,8 @@ import {
   ingestionRunTimeout,
 } from "../../../scripts/data/backfill/backfill-access";
 import { MissingCredential } from "../../../scripts/systems/credentials";
-import { problem } from "../../command/problem";
-import { environment as production } from "../../jobs/worked-example";
+import { problem } from "../../command/support/problem";
+import { environment as production } from "../../jobs/support/example-environment";
 
 const lab = loadEnvironment("lab");
 

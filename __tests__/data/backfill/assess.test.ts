@@ -2,7 +2,7 @@ import { loadEnvironment } from "../../../environments/load";
 import { parseEnvironment, EnvironmentError } from "../../../environments/parse";
 import { production } from "../../../environments/example";
 import { Duration } from "../../../contracts/units";
-import { edited } from "../../environments/edit";
+import { edited } from "../../environments/support/edit";
 import {
   assessCandleCoverage,
   assessFeedCoverage,

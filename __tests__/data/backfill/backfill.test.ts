@@ -12,10 +12,10 @@ import { createConvexMarketDataReader } from "../../../scripts/data/backfill/con
 import { openJournal, type PairBackfillResult } from "../../../scripts/data/backfill/journal";
 import { INGEST_LOCK_FEED, type MarketDataReader } from "../../../scripts/data/backfill/market-data";
 import { silentProgress } from "../../../scripts/command/progress";
-import { problem } from "../../command/problem";
-import { MemoryStore } from "../../lab/convex/memory-store";
-import { ScheduledWorkerDouble } from "./scheduled-worker";
-import { ROWS_AT_ONCE, startPlatform, TOKEN, type Platform } from "./platform";
+import { problem } from "../../command/support/problem";
+import { MemoryStore } from "../../lab/convex/support/memory-store";
+import { ScheduledWorkerDouble } from "./support/scheduled-worker";
+import { ROWS_AT_ONCE, startPlatform, TOKEN, type Platform } from "./support/platform";
 
 const settings = { ...loadEnvironment("lab").coverage, history: Duration.hours(2), intervals: ["1m"] };
 const SCOPE = { side: "nomad", pairs: ["BTC-USDT", "ETH-USDT"], intervals: settings.intervals, maxBatches: 1 };

@@ -1,5 +1,5 @@
-import { parsed } from "../../command/parsed";
-import { expectTranscript, WITHOUT_CONSUL } from "../../command/transcript";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript, WITHOUT_CONSUL } from "../../command/support/transcript";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,9 +15,9 @@ import { createConvexMarketDataReader } from "../../../scripts/data/backfill/con
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { silentProgress } from "../../../scripts/command/progress";
 import type { ReportReading } from "../../../scripts/data/backfill/worker-report";
-import { reportAt } from "../../health/acceptance/worker-report";
-import { nonEmpty } from "../../non-empty";
-import { startPlatform, TOKEN, type Platform } from "./platform";
+import { reportAt } from "../../health/acceptance/support/worker-report";
+import { nonEmpty } from "../../support/non-empty";
+import { startPlatform, TOKEN, type Platform } from "./support/platform";
 
 const MINUTE = 60_000;
 const lab = loadEnvironment("lab");

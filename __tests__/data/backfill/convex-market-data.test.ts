@@ -1,10 +1,10 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import fc from "../../properties";
+import fc from "../../support/properties";
 import { Duration } from "../../../contracts/units";
 import { createConvexQueryClient, QueryFailed, type ConvexQueryClient } from "../../../scripts/systems/convex/queries";
 import { createConvexMarketDataReader } from "../../../scripts/data/backfill/convex-market-data";
-import { problem } from "../../command/problem";
+import { problem } from "../../command/support/problem";
 
 const BEGIN = Date.parse("2026-01-01T00:00:00Z");
 const iso = (ms: number): string => new Date(ms).toISOString();

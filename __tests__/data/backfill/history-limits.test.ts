@@ -10,7 +10,7 @@ import { openJournal } from "../../../scripts/data/backfill/journal";
 import type { IngestionRun } from "../../../scripts/data/backfill/market-data";
 import { shiftOpenTime } from "../../../scripts/data/backfill/series";
 import type { IngestRequest } from "../../../scripts/systems/app/ingestion";
-import { environment } from "../../jobs/worked-example";
+import { environment } from "../../jobs/support/example-environment";
 
 /** Late on a 31st, when the open monthly candle is older than a mean month. */
 const START = Date.parse("2026-08-31T20:00:00Z");

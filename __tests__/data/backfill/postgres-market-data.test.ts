@@ -2,7 +2,7 @@
 import { createPostgresMarketDataReader } from "../../../scripts/data/backfill/postgres-market-data";
 import { measureFeedAges } from "../../../scripts/health/status/freshness-and-expiry";
 import { createCommandHints } from "../../../scripts/systems/connect";
-import { environment } from "../../jobs/worked-example";
+import { environment } from "../../jobs/support/example-environment";
 
 const runs = { lockRuns: async () => [] };
 

@@ -21,7 +21,7 @@ import type { PairBackfillResult } from "../../../scripts/data/backfill/journal"
 import { withPairAliasesResolved } from "../../../scripts/data/backfill/market-data";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import { silentProgress } from "../../../scripts/command/progress";
-import { describeWithBun, Process, until } from "../../lab/convex/processes";
+import { describeWithBun, Process, until } from "../../lab/convex/support/processes";
 
 jest.setTimeout(300_000);
 

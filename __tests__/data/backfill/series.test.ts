@@ -1,4 +1,4 @@
-import fc from "../../properties";
+import fc from "../../support/properties";
 import { intervalMs } from "../../../contracts/candle-interval";
 import { analyzeCandleSeries, MAX_LISTED_GAPS, analyzeTimeSeries } from "../../../scripts/data/backfill/series";
 

@@ -5,14 +5,14 @@
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import fc from "../../properties";
+import fc from "../../support/properties";
 import { BACKUP_PATHS, inventoryLineSchema, parseBackupManifest, RUN_FOLDER } from "../../../contracts/backup";
 import { findUnsafeKeyReason, selectVersionToBackUp } from "../../../runtime/backup/objects";
 import type { BackupSettings } from "../../../runtime/backup/run";
 import { parseVersionListing, type ListedObjectVersion } from "../../../runtime/backup/s3";
-import { writeDumpResult, runStep, SECRETS, testSettings } from "./bundled-program";
-import { RunFolder } from "./run-folder";
-import { ServicesDouble } from "./services-double";
+import { writeDumpResult, runStep, SECRETS, testSettings } from "./support/bundled-program";
+import { RunFolder } from "./support/run-folder";
+import { ServicesDouble } from "./support/services-double";
 
 // A snapshot that fails is retried for three seconds.
 jest.setTimeout(30_000);

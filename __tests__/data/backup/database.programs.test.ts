@@ -7,9 +7,9 @@ import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, writeFileSync }
 import { join } from "node:path";
 import { DATABASE_SCRIPT } from "../../../constructs/jobs/backup-scripts";
 import { BACKUP_ROLE } from "../../../constructs/jobs/postgres";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { POSTGRES_PATH, postgresMissing, PostgresServer } from "./postgres-server";
-import { RunFolder } from "./run-folder";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { POSTGRES_PATH, postgresMissing, PostgresServer } from "./support/postgres-server";
+import { RunFolder } from "./support/run-folder";
 
 describeUnless(postgresMissing(), "the Postgres base backup", () => {
   let server: PostgresServer;

@@ -9,13 +9,13 @@ import { backupStreamJob } from "../../../constructs/jobs/backup-stream";
 import { bundleFile } from "../../../constructs/jobs/runtime-bundle.cjs";
 import { DISK_USAGE_VARIABLE, type Disk, type DiskUsage } from "../../../contracts/disk-usage";
 import { DiskUsageRecorder, type DiskRecorderSettings } from "../../../runtime/backup/disk-recorder";
-import { DAY, GIB, simulateDisk, START } from "../../guardian/disk-history";
-import { double, type Double } from "../../guardian/doubles";
-import { waitFor } from "../../jobs/nomad-agent";
-import { environment, pinned } from "../../jobs/worked-example";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { BUN, HAS_BUN } from "../convex/double-process";
-import { isInstalled, MINIO_KEYS, MinioServer } from "./minio-server";
+import { DAY, GIB, simulateDisk, START } from "../../guardian/support/disk-history";
+import { double, type Double } from "../../guardian/support/doubles";
+import { waitFor } from "../../jobs/support/nomad-agent";
+import { environment, pinned } from "../../jobs/support/example-environment";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { BUN, HAS_BUN } from "../convex/support/double-process";
+import { isInstalled, MINIO_KEYS, MinioServer } from "./support/minio-server";
 
 test("the stream's job writes the disk usage, and the guardian and the reader token read it", () => {
   const granted = [backupStreamJobRules, guardianJobRules, readerRules].map(

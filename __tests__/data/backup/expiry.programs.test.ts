@@ -8,10 +8,10 @@ import { MAX_IMPORT_AGE } from "../../../contracts/convex-settings";
 import { UNPINNED_IMAGES } from "../../../contracts/images";
 import { BACKED_UP_BUCKETS, CONVEX_BUCKETS, EXPIRING_BUCKETS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
-import { production } from "../../access/identities";
-import { waitFor } from "../../jobs/nomad-agent";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { isInstalled, MinioServer } from "./minio-server";
+import { production } from "../../access/support/identities";
+import { waitFor } from "../../jobs/support/nomad-agent";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { isInstalled, MinioServer } from "./support/minio-server";
 
 const ALL_BUCKETS = Object.values(CONVEX_BUCKETS);
 const IMPORTS = CONVEX_BUCKETS.S3_STORAGE_SNAPSHOT_IMPORTS_BUCKET;

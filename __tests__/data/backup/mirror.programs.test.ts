@@ -16,10 +16,10 @@ import { CURRENT_STREAM_FILE, mirroredObjectSchema, STREAM_FILES } from "../../.
 import { CONVEX_BUCKETS } from "../../../contracts/services";
 import { MIN_EVENT_QUEUE_CAPACITY } from "../../../runtime/backup/mirror-events";
 import type { MirrorSettings } from "../../../runtime/backup/mirror-settings";
-import { waitFor } from "../../jobs/nomad-agent";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { BUN } from "../convex/double-process";
-import { isInstalled, MINIO_KEYS, MinioServer } from "./minio-server";
+import { waitFor } from "../../jobs/support/nomad-agent";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { BUN } from "../convex/support/double-process";
+import { isInstalled, MINIO_KEYS, MinioServer } from "./support/minio-server";
 
 const { S3_STORAGE_FILES_BUCKET: FILES, S3_STORAGE_MODULES_BUCKET: MODULES } = CONVEX_BUCKETS;
 const sha256 = (content: string | Buffer) => createHash("sha256").update(content).digest("hex");

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { OutageRetry } from "../../../runtime/backup/outage-retry";
-import { RunFolder } from "./run-folder";
+import { RunFolder } from "./support/run-folder";
 
 test.each([
   ["failed", { Complete: 0 }, 1],

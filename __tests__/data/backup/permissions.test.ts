@@ -14,8 +14,8 @@ import { UNPINNED_IMAGES } from "../../../contracts/images";
 import { secretPathsFor } from "../../../contracts/secrets";
 import { CONVEX_BUCKETS, JOB_KEYS, JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
-import { named, production, synthesize } from "../../access/identities";
-import { readPolicy } from "../../access/policy-reader";
+import { named, production, synthesize } from "../../access/support/identities";
+import { readPolicy } from "../../access/support/policy-reader";
 
 interface Statement {
   readonly Effect: string;

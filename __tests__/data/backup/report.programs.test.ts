@@ -4,9 +4,9 @@ import { join } from "node:path";
 import type { BackupStatus } from "../../../contracts/backup";
 import { runReportStep } from "../../../runtime/backup/report";
 import { BackupRunFolder, type BackupSettings } from "../../../runtime/backup/run";
-import { writeDumpResult, runStep, SECRETS, testSettings } from "./bundled-program";
-import { RunFolder } from "./run-folder";
-import { ServicesDouble } from "./services-double";
+import { writeDumpResult, runStep, SECRETS, testSettings } from "./support/bundled-program";
+import { RunFolder } from "./support/run-folder";
+import { ServicesDouble } from "./support/services-double";
 
 // Each report runs in a new process, which starts slowly on a busy machine.
 jest.setTimeout(20_000);

@@ -2,10 +2,10 @@
 import { randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { isInstalled, MINIO_KEYS, MinioServer } from "./minio-server";
-import { resticMissing, ResticTask } from "./restic-task";
-import { RunFolder } from "./run-folder";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { isInstalled, MINIO_KEYS, MinioServer } from "./support/minio-server";
+import { resticMissing, ResticTask } from "./support/restic-task";
+import { RunFolder } from "./support/run-folder";
 
 const MIB = 2 ** 20;
 const [MIB_PER_SECOND, RUN_SECONDS] = [5, 10];

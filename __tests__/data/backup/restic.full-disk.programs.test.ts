@@ -4,9 +4,9 @@ import { randomBytes } from "node:crypto";
 import { existsSync, mkdtempSync, rmdirSync, statfsSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { resticMissing, ResticTask } from "./restic-task";
-import { RunFolder } from "./run-folder";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { resticMissing, ResticTask } from "./support/restic-task";
+import { RunFolder } from "./support/run-folder";
 
 const MIB = 2 ** 20;
 const mount = (at: string): boolean => spawnSync("mount", ["-t", "tmpfs", "-o", "size=48m", "tmpfs", at]).status === 0;

@@ -7,11 +7,11 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { waitFor } from "../../jobs/nomad-agent";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { isInstalled, MINIO_KEYS, MinioServer } from "./minio-server";
-import { resticMissing, ResticTask } from "./restic-task";
-import { RunFolder } from "./run-folder";
+import { waitFor } from "../../jobs/support/nomad-agent";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { isInstalled, MINIO_KEYS, MinioServer } from "./support/minio-server";
+import { resticMissing, ResticTask } from "./support/restic-task";
+import { RunFolder } from "./support/run-folder";
 
 jest.setTimeout(300_000);
 

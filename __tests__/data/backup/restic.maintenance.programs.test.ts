@@ -4,10 +4,10 @@ import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { REHEARSAL_DUE_FILE } from "../../../contracts/backup-rehearsal";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { createCheapRepository } from "./cheap-repository";
-import { resticMissing, ResticTask } from "./restic-task";
-import { RunFolder } from "./run-folder";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { createCheapRepository } from "./support/cheap-repository";
+import { resticMissing, ResticTask } from "./support/restic-task";
+import { RunFolder } from "./support/run-folder";
 
 jest.setTimeout(300_000);
 

@@ -3,10 +3,10 @@ import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { ReceiverDouble } from "./receiver-double";
-import { resticMissing, ResticTask, segmentName } from "./restic-task";
-import { RunFolder } from "./run-folder";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { ReceiverDouble } from "./support/receiver-double";
+import { resticMissing, ResticTask, segmentName } from "./support/restic-task";
+import { RunFolder } from "./support/run-folder";
 
 jest.setTimeout(300_000);
 

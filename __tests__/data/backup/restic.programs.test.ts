@@ -7,10 +7,10 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { resticMissing, ResticTask } from "./restic-task";
-import { RunFolder } from "./run-folder";
-import { createWait } from "../../wait";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { resticMissing, ResticTask } from "./support/restic-task";
+import { RunFolder } from "./support/run-folder";
+import { createWait } from "../../support/wait";
 
 const until = createWait({ ms: 10_000, everyMs: 50 });
 

@@ -5,10 +5,10 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { IMPORT_UNTIL_FILE } from "../../../contracts/backup-stream";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { ReceiverDouble } from "./receiver-double";
-import { CP_LOSING_RACES, resticMissing, ResticTask, segmentName, type Snapshot } from "./restic-task";
-import { RunFolder } from "./run-folder";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { ReceiverDouble } from "./support/receiver-double";
+import { CP_LOSING_RACES, resticMissing, ResticTask, segmentName, type Snapshot } from "./support/restic-task";
+import { RunFolder } from "./support/run-folder";
 
 jest.setTimeout(300_000);
 

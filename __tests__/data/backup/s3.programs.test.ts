@@ -5,9 +5,9 @@ import { createServer, type AddressInfo } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { AwsClient } from "aws4fetch";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { ResticTask } from "./restic-task";
-import { RunFolder } from "./run-folder";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { ResticTask } from "./support/restic-task";
+import { RunFolder } from "./support/run-folder";
 
 const IMAGE = "pgsty/silo:RELEASE.2026-11-12T00-00-00Z";
 const CONTAINER = `gvfx-test-s3-${process.pid}`;

@@ -9,9 +9,9 @@ import { setTimeout as pause } from "node:timers/promises";
 import { BACKUP_ROLE, STREAM_SLOT_PREFIX, WAL_SLOT, walArguments } from "../../../constructs/jobs/postgres";
 import { streamIdentitySchema } from "../../../contracts/backup-stream";
 import { Size } from "../../../contracts/units";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { POSTGRES_PATH, postgresMissing, PostgresServer } from "./postgres-server";
-import { BACKUP_PASSWORD, WalReceiver } from "./wal-receiver";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { POSTGRES_PATH, postgresMissing, PostgresServer } from "./support/postgres-server";
+import { BACKUP_PASSWORD, WalReceiver } from "./support/wal-receiver";
 
 jest.setTimeout(90_000);
 const PASSWORDS = { CONVEX_DB_PASSWORD: "a", APP_DB_PASSWORD: "b", BACKUP_DB_PASSWORD: BACKUP_PASSWORD };

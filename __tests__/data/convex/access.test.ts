@@ -8,8 +8,8 @@ import { createConvexAccess, convexAddress } from "../../../scripts/systems/conv
 import { openAdminKeyStore } from "../../../scripts/systems/convex/admin-key-store";
 import { computeAdminKey, decryptAdminKey } from "../../../scripts/systems/convex/admin-key";
 import { MissingCredential } from "../../../scripts/systems/credentials";
-import { problem } from "../../command/problem";
-import { environment as production } from "../../jobs/worked-example";
+import { problem } from "../../command/support/problem";
+import { environment as production } from "../../jobs/support/example-environment";
 
 const lab = loadEnvironment("lab");
 const noMachine = () => {

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import fc from "../../properties";
+import fc from "../../support/properties";
 import { generateAdminKey as doublesKey, isAdminKey } from "../../../lab/doubles/convex/admin/admin-key";
 import {
   computeAdminKey,

@@ -1,7 +1,7 @@
 /** The disk space that an import needs, and the backup that follows it. */
 import { findCapacityProblems, planImportCapacity } from "../../../scripts/data/convex/capacity";
 import { backUpAfterImport } from "../../../scripts/data/convex/import-backup";
-import { StorageDouble } from "./storage-double";
+import { StorageDouble } from "./support/storage-double";
 
 const GB = 1e9;
 const candles = (gigabytes: number) => ({

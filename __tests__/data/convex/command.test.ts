@@ -1,5 +1,5 @@
-import { parsed } from "../../command/parsed";
-import { expectTranscript, WITHOUT_CONSUL, type Said } from "../../command/transcript";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript, WITHOUT_CONSUL, type Said } from "../../command/support/transcript";
 import { mkdtempSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,12 +11,12 @@ import { parseExportedDocument, type ConvexDocument } from "../../../scripts/sys
 import { openSnapshot } from "../../../scripts/data/snapshot/open";
 import { writeDataset } from "../../../scripts/data/dataset/write";
 import { silentProgress } from "../../../scripts/command/progress";
-import { unzip, withLines } from "../snapshot/zip-files";
+import { unzip, withLines } from "../snapshot/support/zip-files";
 import { readZipMemberContents } from "../../../scripts/data/snapshot/contents";
-import { ConvexFake, INSTANCE, KEY, SECRET } from "./convex-fake";
-import { StorageDouble } from "./storage-double";
-import { environment as production } from "../../jobs/worked-example";
-import { useConsulDouble } from "../../procedure/consul-variables";
+import { ConvexFake, INSTANCE, KEY, SECRET } from "./support/convex-fake";
+import { StorageDouble } from "./support/storage-double";
+import { environment as production } from "../../jobs/support/example-environment";
+import { useConsulDouble } from "../../procedure/support/consul-variables";
 
 const withConsul = useConsulDouble();
 

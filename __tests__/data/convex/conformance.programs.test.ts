@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { runConformanceChecks, type ConformanceResult } from "../../../scripts/data/convex/conformance/run";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
-import { problem } from "../../command/problem";
-import { DoubleProcess, HAS_BUN } from "./double-process";
+import { problem } from "../../command/support/problem";
+import { DoubleProcess, HAS_BUN } from "./support/double-process";
 
 jest.setTimeout(300_000);
 

@@ -8,7 +8,7 @@ import { Duration } from "../../../contracts/units";
 import { silentProgress } from "../../../scripts/command/progress";
 import { ExportFailureDetector, runWatchedExport } from "../../../scripts/data/convex/export-watch";
 import { type CliExportOptions, CliFailure } from "../../../scripts/systems/convex/cli";
-import { problem } from "../../command/problem";
+import { problem } from "../../command/support/problem";
 
 const repeat = (times: number, ...messages: (string | undefined)[]) =>
   Array.from({ length: times }, () => messages).flat();

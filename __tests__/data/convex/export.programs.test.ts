@@ -5,8 +5,8 @@ import { setTimeout as wait } from "node:timers/promises";
 import { exportSnapshot } from "../../../scripts/data/convex/export";
 import { createConvexCli } from "../../../scripts/systems/convex/cli";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
-import { waitUntil } from "../../wait";
-import { DoubleProcess, HAS_BUN } from "./double-process";
+import { waitUntil } from "../../support/wait";
+import { DoubleProcess, HAS_BUN } from "./support/double-process";
 
 jest.setTimeout(120_000);
 

@@ -2,12 +2,12 @@ import { createHash, randomBytes } from "node:crypto";
 import { appendFileSync, mkdtempSync, readdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "../../properties";
+import fc from "../../support/properties";
 import { Duration } from "../../../contracts/units";
 import { importSnapshot, type ImportOptions } from "../../../scripts/systems/convex/import";
 import { Unreachable } from "../../../scripts/systems/http";
-import { problem } from "../../command/problem";
-import { ConvexFake } from "./convex-fake";
+import { problem } from "../../command/support/problem";
+import { ConvexFake } from "./support/convex-fake";
 
 const PART = 1_000;
 let fake: ConvexFake;

@@ -1,4 +1,4 @@
-import { ConvexFake, KEY } from "./convex-fake";
+import { ConvexFake, KEY } from "./support/convex-fake";
 
 let fake: ConvexFake;
 beforeEach(async () => (fake = await new ConvexFake().start()));

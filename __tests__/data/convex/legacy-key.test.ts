@@ -2,7 +2,7 @@ import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildRunAsLoginUserScript } from "../../../scripts/systems/convex/access";
-import { MACOS_PATH, runLegacyScript } from "../../migration/macos-tools";
+import { MACOS_PATH, runLegacyScript } from "../../migration/support/macos-tools";
 
 let folder: string;
 beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "gvfx it's "))));

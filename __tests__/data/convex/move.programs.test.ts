@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parsed } from "../../command/parsed";
-import { expectTranscript } from "../../command/transcript";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript } from "../../command/support/transcript";
 import { Duration } from "../../../contracts/units";
 import { diffSnapshotWithInstanceExport, compareSnapshotWithInstance } from "../../../scripts/data/convex/comparison";
 import { convexCommands } from "../../../scripts/data/convex/command";
@@ -17,8 +17,8 @@ import { diffSnapshots } from "../../../scripts/data/snapshot/diff";
 import { openSnapshot } from "../../../scripts/data/snapshot/open";
 import { validateSnapshot } from "../../../scripts/data/snapshot/validate";
 import { silentProgress } from "../../../scripts/command/progress";
-import { environment } from "../../jobs/worked-example";
-import { DoubleProcess, HAS_BUN } from "./double-process";
+import { environment } from "../../jobs/support/example-environment";
+import { DoubleProcess, HAS_BUN } from "./support/double-process";
 
 jest.setTimeout(180_000);
 const withBun = HAS_BUN ? describe : describe.skip;

@@ -16,10 +16,10 @@ import { dirname, join } from "node:path";
 import { STREAMS_FOLDER } from "../../../contracts/backup-stream";
 import { connectToPlatformStorage, type PlatformStorage } from "../../../scripts/data/convex/platform-storage";
 import type { Connection } from "../../../scripts/systems/connection";
-import { environment as example } from "../../jobs/worked-example";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { isInstalled, MINIO_KEYS, MinioServer } from "../backup/minio-server";
-import { POSTGRES_PATH, postgresMissing, PostgresServer } from "../backup/postgres-server";
+import { environment as example } from "../../jobs/support/example-environment";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { isInstalled, MINIO_KEYS, MinioServer } from "../backup/support/minio-server";
+import { POSTGRES_PATH, postgresMissing, PostgresServer } from "../backup/support/postgres-server";
 
 jest.setTimeout(120_000);
 

@@ -1,5 +1,5 @@
 import { closeRunningIngestionRuns, isRunClosedByImport } from "../../../scripts/data/convex/runs";
-import { ConvexFake } from "./convex-fake";
+import { ConvexFake } from "./support/convex-fake";
 
 let fake: ConvexFake;
 beforeEach(async () => (fake = await new ConvexFake().start()));

@@ -4,7 +4,7 @@ import { estimateTradingHalt, refineDataSize } from "../../../scripts/migration/
 import { Duration } from "../../../contracts/units";
 import type { ConvexAdminAccess } from "../../../scripts/systems/convex/access";
 import type { LegacyConvexBackend } from "../../../scripts/systems/legacy/convex-backend";
-import { problems } from "../../migration/data-move/drive";
+import { problems } from "../../migration/data-move/support/run-move";
 
 const sqlite = (changes = {}): LegacyConvexBackend => ({
   store: "sqlite",

@@ -1,5 +1,5 @@
 import { isArrayBuffer } from "node:util/types";
-import fc from "../../properties";
+import fc from "../../support/properties";
 import { toCanonicalText } from "../../../lab/doubles/convex/values/snapshot-notation";
 import { convexToJson, jsonToConvex } from "convex/values";
 import { listDifferingFields, parseExportedDocument, isSameConvexValue } from "../../../scripts/systems/convex/values";

@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
-import fc from "../../properties";
+import fc from "../../support/properties";
 import { APP_TABLES } from "../../../scripts/data/dataset/app-tables";
 import { serializeFloat, serializeValue } from "../../../scripts/data/dataset/notation";
 import { writeDataset } from "../../../scripts/data/dataset/write";
 import { validateSnapshot } from "../../../scripts/data/snapshot/validate";
-import { smallDataset, temporary, unzip, linesIn } from "../snapshot/zip-files";
+import { smallDataset, temporary, unzip, linesIn } from "../snapshot/support/zip-files";
 
 test("the same seed and size give the same bytes, and another seed gives different bytes", async () => {
   const [one, again, other] = await Promise.all([smallDataset(1), smallDataset(1), smallDataset(2)]);

@@ -1,7 +1,7 @@
 import { forecastDisk, REFERENCE_RATES, TRIMMED_GROWTH_DAYS } from "../../../contracts/disk-forecast";
 import { Duration, Size } from "../../../contracts/units";
-import { environment } from "../../jobs/worked-example";
-import { GUIDE } from "./guide";
+import { environment } from "../../jobs/support/example-environment";
+import { GUIDE } from "./support/guide";
 
 const { backup } = environment.dataPlane;
 const GIB = 2 ** 30;

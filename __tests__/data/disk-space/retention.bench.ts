@@ -12,10 +12,10 @@ import { forecastDisk, REFERENCE_RATES, type DiskForecast } from "../../../contr
 import { Duration, Size } from "../../../contracts/units";
 import { SeededRandom } from "../../../scripts/data/dataset/random";
 import type { TableFingerprint } from "../../../scripts/data/restore/verify/fingerprint";
-import { environment } from "../../jobs/worked-example";
-import { BackupNode, type RunCost } from "./backup-node";
-import { AcceleratedDatabase, DAY_MS } from "./database";
-import { TRIM_COMMAND, TRIM_KEEPS_DAYS } from "./guide";
+import { environment } from "../../jobs/support/example-environment";
+import { BackupNode, type RunCost } from "./support/backup-node";
+import { AcceleratedDatabase, DAY_MS } from "./support/database";
+import { TRIM_COMMAND, TRIM_KEEPS_DAYS } from "./support/guide";
 
 const DAYS = Number(process.env.GVFX_BENCH_DAYS ?? 90);
 const SCALE = Number(process.env.GVFX_BENCH_SCALE ?? 500);

@@ -1,7 +1,7 @@
 import { backupRehearsalJob } from "../../../constructs/jobs/backup-rehearsal";
 import { notOnNode } from "../../../constructs/nomad/placement";
 import { renderJob } from "../../../constructs/nomad/render";
-import { environment, pinned } from "../../jobs/worked-example";
+import { environment, pinned } from "../../jobs/support/example-environment";
 
 const job = backupRehearsalJob(environment, pinned);
 

@@ -15,8 +15,8 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import type { RehearsalStatus } from "../../../contracts/backup-rehearsal";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { ServicesDouble } from "../backup/services-double";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { ServicesDouble } from "../backup/support/services-double";
 import {
   HAS_RESTIC,
   makeBackup,
@@ -24,9 +24,9 @@ import {
   storeSnapshot,
   type Backup,
   type RunningServer,
-} from "../restore/backup-fixture";
-import { KEY } from "../restore/stream-fixture";
-import { runRehearsalJob, type RehearsalOptions } from "./rehearsal-job";
+} from "../restore/support/backup-fixture";
+import { KEY } from "../restore/support/stream-fixture";
+import { runRehearsalJob, type RehearsalOptions } from "./support/rehearsal-job";
 
 let folder: string;
 let backup: Backup;

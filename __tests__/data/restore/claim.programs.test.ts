@@ -2,9 +2,9 @@
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { takeClaimOrConfirmSkip } from "../../../scripts/procedure/open-claims";
 import type { Claim } from "../../../scripts/procedure/claims";
-import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
-import { WITHOUT_GATEWAYS, WITHOUT_KILL_SWITCH } from "../../trading/observed";
-import { twoNodes, type TwoNodes } from "./two-nodes";
+import { claimsIn, MemoryKv } from "../../procedure/support/memory-kv";
+import { WITHOUT_GATEWAYS, WITHOUT_KILL_SWITCH } from "../../trading/support/observed";
+import { twoNodes, type TwoNodes } from "./support/two-nodes";
 
 jest.mock("../../../scripts/procedure/open-claims");
 

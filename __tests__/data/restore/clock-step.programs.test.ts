@@ -1,8 +1,8 @@
 /** Restores across a clock step. The step is simulated by rewriting the commit times in a real Postgres's WAL. */
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import type { StreamMark } from "../../../contracts/backup-stream";
-import { makeBackup } from "./backup-fixture";
-import { at, live, missing, put, restore, storeBase, upload, useNodes } from "./stream-fixture";
+import { makeBackup } from "./support/backup-fixture";
+import { at, live, missing, put, restore, storeBase, upload, useNodes } from "./support/stream-fixture";
 
 jest.setTimeout(300_000);
 const STEP_MS = 600_000;

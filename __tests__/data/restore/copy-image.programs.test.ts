@@ -3,9 +3,9 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { buildPullImageCommand, wrapRemoteShellScript } from "../../../scripts/data/restore/node/shell";
 import { isRegistryUp, RegistryClient } from "../../../scripts/systems/registry";
-import { waitFor } from "../../jobs/nomad-agent";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { readCommands } from "../backup/off-site-guide";
+import { waitFor } from "../../jobs/support/nomad-agent";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { readCommands } from "../backup/support/off-site-guide";
 
 const GUIDE = "docs/guides/restore.md";
 const REGISTRY_IMAGE = "registry:3";

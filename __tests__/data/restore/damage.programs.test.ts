@@ -4,8 +4,8 @@ import { join } from "node:path";
 import type { StreamMark } from "../../../contracts/backup-stream";
 import type { RestoreReport } from "../../../scripts/data/restore/actions/report";
 import { formatReport } from "../../../scripts/data/restore/actions/format-restore";
-import { makeBackup } from "./backup-fixture";
-import { at, live, missing, restore, storeBase, storeStream, upload, useNodes } from "./stream-fixture";
+import { makeBackup } from "./support/backup-fixture";
+import { at, live, missing, restore, storeBase, storeStream, upload, useNodes } from "./support/stream-fixture";
 
 jest.setTimeout(300_000);
 const suite = missing ? describe.skip : describe;

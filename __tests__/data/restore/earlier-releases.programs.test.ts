@@ -4,13 +4,13 @@ import { setTimeout as pause } from "node:timers/promises";
 import { walArguments } from "../../../constructs/jobs/postgres";
 import { SERVER_IDENTITY_SQL, TABLE_FINGERPRINTS_SQL } from "../../../contracts/fingerprint-sql";
 import { parseFingerprint, type TableFingerprint } from "../../../scripts/data/restore/verify/fingerprint";
-import { environment } from "../../jobs/worked-example";
-import { historySkipReason, RELEASES } from "../../releases";
-import { PostgresServer } from "../backup/postgres-server";
-import { ServicesDouble } from "../backup/services-double";
-import { runRehearsalJob } from "../rehearsal/rehearsal-job";
-import { BACKUP_PASSWORD, BackupJobs, CHECKOUT, extractRelease } from "./released-jobs";
-import { at, missing, restore, useNodes } from "./stream-fixture";
+import { environment } from "../../jobs/support/example-environment";
+import { historySkipReason, RELEASES } from "../../support/releases";
+import { PostgresServer } from "../backup/support/postgres-server";
+import { ServicesDouble } from "../backup/support/services-double";
+import { runRehearsalJob } from "../rehearsal/support/rehearsal-job";
+import { BACKUP_PASSWORD, BackupJobs, CHECKOUT, extractRelease } from "./support/released-jobs";
+import { at, missing, restore, useNodes } from "./support/stream-fixture";
 
 const MODEL = "a model";
 const SCHEMA = `

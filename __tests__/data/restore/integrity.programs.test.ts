@@ -1,8 +1,8 @@
 /** Runs the relation check against a real Postgres. damage.programs.test.ts plants the defects that it finds. */
 import { spawnSync } from "node:child_process";
 import { CHECK_PAGES_SCRIPT, CHECK_RELATIONS_SCRIPT } from "../../../constructs/jobs/postgres-integrity";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { POSTGRES_PATH, postgresMissing, PostgresServer } from "../backup/postgres-server";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { POSTGRES_PATH, postgresMissing, PostgresServer } from "../backup/support/postgres-server";
 
 describeUnless(postgresMissing(), "the integrity checks", () => {
   test("leave the installed extensions unchanged, and fail when they cannot run", async () => {

@@ -6,9 +6,9 @@ import { renderJob } from "../../../constructs/nomad/render";
 import { UNPINNED_IMAGES } from "../../../contracts/images";
 import { Duration } from "../../../contracts/units";
 import { NomadDataJobControl, pinnedNode } from "../../../scripts/data/restore/swap/jobs";
-import { problem } from "../../command/problem";
-import { environment } from "../../jobs/worked-example";
-import { ALLOCATION } from "../../systems/nomad-doubles";
+import { problem } from "../../command/support/problem";
+import { environment } from "../../jobs/support/example-environment";
+import { ALLOCATION } from "../../systems/support/nomad-doubles";
 
 const TOKEN = "the-token";
 const pinned = (RTarget: string) => ({

@@ -9,11 +9,11 @@ import { port } from "../../../contracts/units";
 import { silentProgress } from "../../../scripts/command/progress";
 import { restoreCommands } from "../../../scripts/data/restore/command";
 import type { RestoreClients } from "../../../scripts/data/restore/restore-access";
-import { parsed } from "../../command/parsed";
-import { HALTED } from "../../trading/observed";
-import { environment } from "../../jobs/worked-example";
-import { HAS_RESTIC } from "./backup-fixture";
-import { manifest } from "./facts";
+import { parsed } from "../../command/support/parsed";
+import { HALTED } from "../../trading/support/observed";
+import { environment } from "../../jobs/support/example-environment";
+import { HAS_RESTIC } from "./support/backup-fixture";
+import { manifest } from "./support/facts";
 
 const KEY = "the-key-of-the-backups";
 const FROM = "2024-11-26T03:00:00.000Z";

@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildArchiveLiveStreamScript } from "../../../scripts/data/restore/fetch/fetch";
-import { RunFolder } from "../backup/run-folder";
+import { RunFolder } from "../backup/support/run-folder";
 
 test.each(["cat", "tar"])(
   "the open segment is copied although the receiver renames it just before %s reads it",

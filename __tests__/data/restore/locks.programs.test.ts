@@ -8,8 +8,8 @@ import { pollUntil } from "../../../scripts/command/poll";
 import { buildDumpSnapshotScript, buildRestoreSnapshotScript } from "../../../scripts/data/restore/fetch/fetch";
 import type { ResticRepository } from "../../../scripts/data/restore/node/repository";
 import { SECRETS_FOLDER_PREFIX } from "../../../scripts/data/restore/node/shell";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { resticMissing } from "../backup/restic-task";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { resticMissing } from "../backup/support/restic-task";
 
 const KEY = "the-key-of-the-backups";
 const CONTENT = "the only copy\n";

@@ -16,8 +16,8 @@ import { buildDumpSnapshotScript, buildRestoreSnapshotScript } from "../../../sc
 import { buildListBackupsScript, buildPrintManifestsScript } from "../../../scripts/data/restore/select/points-listing";
 import type { ResticRepository } from "../../../scripts/data/restore/node/repository";
 import { DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "../../../scripts/data/restore/node/shell";
-import { POINT } from "./facts";
-import { twoNodes, type TwoNodes } from "./two-nodes";
+import { POINT } from "./support/facts";
+import { twoNodes, type TwoNodes } from "./support/two-nodes";
 
 const newId = (): string => randomBytes(6).toString("hex");
 const DEAD = "deaddeaddead";

@@ -1,11 +1,11 @@
-import fc from "../../properties";
+import fc from "../../support/properties";
 import {
   LEGACY_WRITERS_WARNING,
   planRestore,
   type RestorePlanningResult,
 } from "../../../scripts/data/restore/plan/plan";
 import type { RestoreFacts, RestoreRequest, RestoreStep } from "../../../scripts/data/restore/types";
-import { facts, FOLDER, node, request } from "./facts";
+import { facts, FOLDER, node, request } from "./support/facts";
 
 const kinds = (planned: RestorePlanningResult): RestoreStep["kind"][] =>
   "plan" in planned ? planned.plan.steps.map(({ kind }) => kind) : [];

@@ -5,8 +5,8 @@ import {
 } from "../../../scripts/data/restore/select/points";
 import { recoverableRanges, type BackupCatalog } from "../../../scripts/data/restore/select/ranges";
 import type { RestorePoint } from "../../../scripts/data/restore/types";
-import { problem } from "../../command/problem";
-import { base, id, listing, live, minute, snapshot, streamSnapshot } from "./listings";
+import { problem } from "../../command/support/problem";
+import { base, id, listing, live, minute, snapshot, streamSnapshot } from "./support/listings";
 
 /** A backup of an earlier release, a stream from 100 to 150, a gap, and a second stream from 200 to its mark at 275. */
 const CATALOG = listing(

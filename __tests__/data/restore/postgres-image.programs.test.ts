@@ -2,9 +2,9 @@
 import { chmodSync, readFileSync } from "node:fs";
 import type { BackupManifest } from "../../../contracts/backup";
 import { imageReference, UNPINNED_IMAGES } from "../../../contracts/images";
-import { environment } from "../../jobs/worked-example";
-import { makeBackup } from "./backup-fixture";
-import { at, missing, put, registeredJobs, restore, storeBase, useNodes } from "./stream-fixture";
+import { environment } from "../../jobs/support/example-environment";
+import { makeBackup } from "./support/backup-fixture";
+import { at, missing, put, registeredJobs, restore, storeBase, useNodes } from "./support/stream-fixture";
 
 jest.setTimeout(300_000);
 const PINNED = imageReference(environment.images.postgres, UNPINNED_IMAGES.postgres);

@@ -1,4 +1,4 @@
-import fc from "../../properties";
+import fc from "../../support/properties";
 import { silentProgress } from "../../../scripts/command/progress";
 import { runRestore, type RestoreResult } from "../../../scripts/data/restore/procedure";
 import type { RestoreOperations } from "../../../scripts/data/restore/operations";
@@ -7,9 +7,9 @@ import { isRecoveryPointTooOld, buildRestoreReport } from "../../../scripts/data
 import { formatReport } from "../../../scripts/data/restore/actions/format-restore";
 import type { RestoreMode } from "../../../scripts/data/restore/types";
 import { Duration } from "../../../contracts/units";
-import { manifest } from "./facts";
-import { FINGERPRINT, INVENTORY, OperationsDouble, plan } from "./operations-double";
-import { environment as production } from "../../jobs/worked-example";
+import { manifest } from "./support/facts";
+import { FINGERPRINT, INVENTORY, OperationsDouble, plan } from "./support/operations-double";
+import { environment as production } from "../../jobs/support/example-environment";
 
 /** Sets its own backup interval, so that the test does not depend on production's. */
 const env = {

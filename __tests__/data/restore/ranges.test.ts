@@ -1,7 +1,7 @@
 import { parseBackupListing } from "../../../scripts/data/restore/select/points-listing";
 import { formatRange, recoverableRanges, type BackupCatalog } from "../../../scripts/data/restore/select/ranges";
-import { problem } from "../../command/problem";
-import { base, id, listing, live, minute, snapshot, streamSnapshot } from "./listings";
+import { problem } from "../../command/support/problem";
+import { base, id, listing, live, minute, snapshot, streamSnapshot } from "./support/listings";
 
 test("lists only the platform's backups, newest first, whatever their time zone", () => {
   const { bases } = listing([

@@ -2,8 +2,8 @@
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { findRestoreRecord, parseRestoreRecord } from "../../../scripts/data/restore/verify/record";
 import type { RestorePointWithSource } from "../../../scripts/data/restore/types";
-import { manifest, POINT } from "./facts";
-import { twoNodes, type TwoNodes } from "./two-nodes";
+import { manifest, POINT } from "./support/facts";
+import { twoNodes, type TwoNodes } from "./support/two-nodes";
 
 let nodes: TwoNodes;
 beforeEach(async () => {

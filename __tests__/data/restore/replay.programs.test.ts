@@ -9,7 +9,7 @@ import type { BackupManifest } from "../../../contracts/backup";
 import type { StreamMark } from "../../../contracts/backup-stream";
 import { buildArchiveLiveStreamScript } from "../../../scripts/data/restore/fetch/fetch";
 import { parseReplayEnd, buildScanWalScript, type WalReplayEnd } from "../../../scripts/data/restore/verify/wal-replay";
-import { makeBackup, POSTGRES_BIN, type RunningServer } from "./backup-fixture";
+import { makeBackup, POSTGRES_BIN, type RunningServer } from "./support/backup-fixture";
 import {
   at,
   live,
@@ -22,7 +22,7 @@ import {
   STREAM,
   upload,
   useNodes,
-} from "./stream-fixture";
+} from "./support/stream-fixture";
 
 jest.setTimeout(300_000);
 

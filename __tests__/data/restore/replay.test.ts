@@ -6,7 +6,7 @@ import {
   type RestorePlan,
 } from "../../../scripts/data/restore/types";
 import { parseBackupStreamPosition, parseReplayEnd } from "../../../scripts/data/restore/verify/wal-replay";
-import { facts, FOLDER, manifest, node, POINT, request } from "./facts";
+import { facts, FOLDER, manifest, node, POINT, request } from "./support/facts";
 
 const TO = new Date("2026-11-26T04:00:00Z");
 const REPLAY: BackupStreamReplay = {

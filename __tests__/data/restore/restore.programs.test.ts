@@ -1,6 +1,6 @@
 /** A whole restore with a real Postgres and a real restic; the container engine, MinIO's client and ssh are doubles. */
-import { parsed } from "../../command/parsed";
-import { expectTranscript } from "../../command/transcript";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript } from "../../command/support/transcript";
 import { spawnSync } from "node:child_process";
 import { Command } from "commander";
 import {
@@ -23,9 +23,9 @@ import { silentProgress } from "../../../scripts/command/progress";
 import type { RestoreClients } from "../../../scripts/data/restore/restore-access";
 import { restoreCommands } from "../../../scripts/data/restore/command";
 import type { RestoreReport } from "../../../scripts/data/restore/actions/report";
-import { HAS_RESTIC, makeBackup, POSTGRES_BIN, type Backup } from "./backup-fixture";
-import { HALTED } from "../../trading/observed";
-import { environment } from "../../jobs/worked-example";
+import { HAS_RESTIC, makeBackup, POSTGRES_BIN, type Backup } from "./support/backup-fixture";
+import { HALTED } from "../../trading/support/observed";
+import { environment } from "../../jobs/support/example-environment";
 
 const missing = !POSTGRES_BIN ? " (skipped: no Postgres server here)" : !HAS_RESTIC ? " (skipped: no restic here)" : "";
 const KEY = "the-key-of-the-backups";

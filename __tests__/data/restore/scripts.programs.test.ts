@@ -25,7 +25,7 @@ import {
   buildUndoPrecheckScript,
   buildUndoSwapScript,
 } from "../../../scripts/data/restore/swap/swap";
-import { POINT } from "./facts";
+import { POINT } from "./support/facts";
 
 const RESTORED = { point: POINT, from: { kind: "local", node: "server-2" } } as const;
 

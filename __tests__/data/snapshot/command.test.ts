@@ -1,12 +1,12 @@
-import { parsed } from "../../command/parsed";
-import { expectTranscript } from "../../command/transcript";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript } from "../../command/support/transcript";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
 import { silentProgress } from "../../../scripts/command/progress";
 import { snapshotCommands } from "../../../scripts/data/snapshot/command";
 import type { SnapshotValidationReport } from "../../../scripts/data/snapshot/types";
-import { linesIn, smallDataset, temporary, unzip, withLines, zip } from "./zip-files";
+import { linesIn, smallDataset, temporary, unzip, withLines, zip } from "./support/zip-files";
 
 let sound: string;
 beforeAll(async () => {

@@ -1,8 +1,8 @@
-import fc from "../../properties";
+import fc from "../../support/properties";
 import { silentProgress } from "../../../scripts/command/progress";
 import { diffSnapshots, type DiffOptions } from "../../../scripts/data/snapshot/diff";
 import type { TableDiff } from "../../../scripts/data/snapshot/types";
-import { linesIn, smallDataset, unzip, withLines, zip, type Files } from "./zip-files";
+import { linesIn, smallDataset, unzip, withLines, zip, type Files } from "./support/zip-files";
 
 /** Each run writes and reads archives, which takes seconds on a busy machine. */
 const TIMEOUT_MS = 60_000;

@@ -1,4 +1,4 @@
-import fc from "../../properties";
+import fc from "../../support/properties";
 import { IdFingerprint, DocumentIdHashTable } from "../../../scripts/data/snapshot/id-table";
 import { SeededRandom, randomId } from "../../../scripts/data/dataset/random";
 

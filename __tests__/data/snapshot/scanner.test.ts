@@ -1,5 +1,5 @@
 /** Compares the scanner with JSON.parse: it accepts valid JSON, except where Convex's export notation is stricter. */
-import fc from "../../properties";
+import fc from "../../support/properties";
 import { serializeFloat, serializeValue, type DatasetValue } from "../../../scripts/data/dataset/notation";
 import { DocumentScanner } from "../../../scripts/data/snapshot/scanner";
 

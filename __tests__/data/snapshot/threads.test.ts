@@ -1,8 +1,8 @@
 import { MainThreadChecker, ThreadPoolChecker, type LineBlockChecker } from "../../../scripts/data/snapshot/checkers";
 import { MultisetDigest } from "../../../scripts/data/snapshot/digest";
 import { mergeFieldCounts } from "../../../scripts/data/snapshot/number-kinds";
-import { problem } from "../../command/problem";
-import { smallDataset, unzip } from "./zip-files";
+import { problem } from "../../command/support/problem";
+import { smallDataset, unzip } from "./support/zip-files";
 
 async function check(checkers: LineBlockChecker, blocks: readonly Buffer[]): Promise<unknown> {
   try {

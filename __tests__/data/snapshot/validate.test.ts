@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { validateSnapshot } from "../../../scripts/data/snapshot/validate";
-import { linesIn, smallDataset, unzip, withLines, zip, type Files } from "./zip-files";
+import { linesIn, smallDataset, unzip, withLines, zip, type Files } from "./support/zip-files";
 
 let sound: string;
 let files: Files;

@@ -4,8 +4,8 @@ import { renderJob } from "../../../constructs/nomad/render";
 import { JOB_KEYS, JOBS, jobsOf } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { describeJobChanges, type JsonObject } from "../../../scripts/deploy/diff/job-changes";
-import { environment, pinned } from "../../jobs/worked-example";
-import fc from "../../properties";
+import { environment, pinned } from "../../jobs/support/example-environment";
+import fc from "../../support/properties";
 
 /** The diff's word for a field, where it differs from Nomad's. */
 const LABELS: Record<string, string> = {

@@ -14,9 +14,9 @@ import {
   type StackPlanOutcome,
 } from "../../../scripts/deploy/diff/report";
 import { STACK_IDS } from "../../../synth";
-import { pinned } from "../../jobs/worked-example";
-import { synthesizeStacks, type StackId, type TerraformJson } from "../../stacks/synthesized";
-import { planDouble } from "./terraform-double";
+import { pinned } from "../../jobs/support/example-environment";
+import { synthesizeStacks, type StackId, type TerraformJson } from "../../stacks/support/synthesized";
+import { planDouble } from "./support/terraform-double";
 
 type Stacks = Record<StackId, TerraformJson>;
 

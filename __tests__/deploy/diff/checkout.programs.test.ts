@@ -1,7 +1,7 @@
 /** An operator's edits, through the real synth and `gvfx review diff`. */
 import { production } from "../../../environments/example";
-import { Checkout } from "../../command/checkout";
-import { pinned } from "../../jobs/worked-example";
+import { Checkout } from "../../command/support/checkout";
+import { pinned } from "../../jobs/support/example-environment";
 
 const checkout = new Checkout();
 checkout.variables.GVFX_ENV = "edited";

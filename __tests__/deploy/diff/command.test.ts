@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { diffCommand, type DiffCommandDependencies } from "../../../scripts/deploy/diff/command";
 import { savePlan } from "../../../scripts/systems/terraform/stack";
 import { RunFailed } from "../../../scripts/systems/run";
-import { parsed } from "../../command/parsed";
-import { expectTranscript } from "../../command/transcript";
-import { environment } from "../../jobs/worked-example";
-import { synthesizeStacks } from "../../stacks/synthesized";
-import { planDouble } from "./terraform-double";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript } from "../../command/support/transcript";
+import { environment } from "../../jobs/support/example-environment";
+import { synthesizeStacks } from "../../stacks/support/synthesized";
+import { planDouble } from "./support/terraform-double";
 
 const stacks = synthesizeStacks(environment);
 const made = {

@@ -5,7 +5,7 @@ import {
   type EnvironmentDiff,
   type StackPlanOutcome,
 } from "../../../scripts/deploy/diff/report";
-import fc from "../../properties";
+import fc from "../../support/properties";
 
 const MOST = 65_536;
 const length = (text: string): number => [...text].length;

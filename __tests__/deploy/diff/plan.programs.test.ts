@@ -3,8 +3,8 @@
  * change.
  */
 import { writeFileSync } from "node:fs";
-import { describeUnless, hasTerraform, TerraformFolder } from "../../systems/terraform/terraform";
-import { fixtureOf, planOf, PLANS } from "./terraform-plans";
+import { describeUnless, hasTerraform, TerraformFolder } from "../../systems/terraform/support/terraform";
+import { fixtureOf, planOf, PLANS } from "./support/terraform-plans";
 
 /** The plan fields that gvfx reads. Values that vary between runs are normalized. */
 const READ = ["format_version", "resource_changes", "output_changes", "checks", "complete", "applyable", "errored"];

@@ -7,8 +7,8 @@ import {
   type EnvironmentDiff,
 } from "../../../scripts/deploy/diff/report";
 import type { StackId } from "../../../scripts/systems/terraform/terraform";
-import { expectTranscript } from "../../command/transcript";
-import { planOf, PLANS } from "./terraform-plans";
+import { expectTranscript } from "../../command/support/transcript";
+import { planOf, PLANS } from "./support/terraform-plans";
 
 /** Plans, each with a name that serves as its stack id. */
 type Plans = readonly (readonly [string, unknown])[];

@@ -13,12 +13,12 @@ import { selectImageTagToPin } from "../../../scripts/deploy/first-deploy/pin-im
 import type { Connection } from "../../../scripts/systems/connection";
 import type { SecretStore, StoredSecret } from "../../../scripts/systems/secret-store";
 import type { Terraform } from "../../../scripts/systems/terraform/terraform";
-import { parsed } from "../../command/parsed";
-import { expectTranscript } from "../../command/transcript";
-import { colocated } from "../../environments/colocated";
-import { withRealMachines } from "../../environments/somebody";
-import { ConsulDouble, TOKEN } from "../../worker/consul-double";
-import { DataNodeDouble } from "./data-node";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript } from "../../command/support/transcript";
+import { colocated } from "../../environments/support/colocated";
+import { withRealMachines } from "../../environments/support/real-machines";
+import { ConsulDouble, TOKEN } from "../../worker/support/consul-double";
+import { DataNodeDouble } from "./support/data-node";
 
 const LOCK = "images.json";
 const DIGEST = `sha256:${"a".repeat(64)}`;

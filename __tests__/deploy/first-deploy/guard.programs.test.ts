@@ -5,8 +5,8 @@ import { postgresJob } from "../../../constructs/jobs/postgres";
 import type { JobSpec } from "../../../constructs/nomad/spec";
 import { SILO } from "../../../contracts/images";
 import { FIRST_BOOT_PERMIT } from "../../../contracts/volumes";
-import { environment, pinned } from "../../jobs/worked-example";
-import { describeUnless } from "../../systems/terraform/terraform";
+import { environment, pinned } from "../../jobs/support/example-environment";
+import { describeUnless } from "../../systems/terraform/support/terraform";
 
 interface Server {
   readonly image: string;

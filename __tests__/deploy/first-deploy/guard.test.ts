@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { OBJECTSTORE_VOLUME_GUARD, POSTGRES_VOLUME_GUARD } from "../../../constructs/jobs/first-boot";
 import { FIRST_BOOT_PERMIT, STATEFUL_JOBS } from "../../../contracts/volumes";
 import { permitVolumeInitialization } from "../../../scripts/deploy/first-deploy/volumes";
-import { environment } from "../../jobs/worked-example";
-import { DataNodeDouble } from "./data-node";
+import { environment } from "../../jobs/support/example-environment";
+import { DataNodeDouble } from "./support/data-node";
 
 let node: DataNodeDouble;
 beforeEach(async () => {

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { kvPaths } from "../../../contracts/kv";
 import { FIRST_BOOT_PERMIT, STATEFUL_JOBS } from "../../../contracts/volumes";
 import { permitVolumeInitialization } from "../../../scripts/deploy/first-deploy/volumes";
-import { environment } from "../../jobs/worked-example";
-import { DataNodeDouble } from "./data-node";
+import { environment } from "../../jobs/support/example-environment";
+import { DataNodeDouble } from "./support/data-node";
 
 let node: DataNodeDouble;
 beforeEach(() => {

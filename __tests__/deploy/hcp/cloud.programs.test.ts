@@ -14,8 +14,8 @@ import { HcpDouble } from "../../../lab/doubles/hcp/server";
 import { HcpClient } from "../../../scripts/systems/hcp";
 import { hcpCommand } from "../../../scripts/deploy/hcp/command";
 import { Terraform } from "../../../scripts/systems/terraform/terraform";
-import { environment } from "../../jobs/worked-example";
-import { describeUnless, hasTerraform } from "../../systems/terraform/terraform";
+import { environment } from "../../jobs/support/example-environment";
+import { describeUnless, hasTerraform } from "../../systems/terraform/support/terraform";
 
 /** A stack that needs no provider. */
 function synthesize(env: Environment, input: string): void {

@@ -6,9 +6,9 @@ import { hcpCommand } from "../../../scripts/deploy/hcp/command";
 import { WORKSPACE_SETTINGS, desiredWorkspaces } from "../../../scripts/deploy/hcp/desired-workspaces";
 import { formatRemainingSteps, type HcpSetupState } from "../../../scripts/deploy/hcp/remaining-steps";
 import { STACK_IDS } from "../../../contracts/stacks";
-import { parsed } from "../../command/parsed";
-import { expectTranscript, type Said } from "../../command/transcript";
-import { synthesizeStacks } from "../../stacks/synthesized";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript, type Said } from "../../command/support/transcript";
+import { synthesizeStacks } from "../../stacks/support/synthesized";
 import { HcpDouble } from "../../../lab/doubles/hcp/server";
 import type { Organization, Workspace } from "../../../lab/doubles/hcp/organization";
 

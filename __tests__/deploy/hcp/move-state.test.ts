@@ -7,10 +7,10 @@ import { HcpDouble } from "../../../lab/doubles/hcp/server";
 import { HcpClient } from "../../../scripts/systems/hcp";
 import { hcpCommand } from "../../../scripts/deploy/hcp/command";
 import { requireExistingState } from "../../../constructs/state/former-states";
-import { parsed } from "../../command/parsed";
-import { problem } from "../../command/problem";
-import { expectTranscript, type Said } from "../../command/transcript";
-import { environment } from "../../jobs/worked-example";
+import { parsed } from "../../command/support/parsed";
+import { problem } from "../../command/support/problem";
+import { expectTranscript, type Said } from "../../command/support/transcript";
+import { environment } from "../../jobs/support/example-environment";
 
 const STATES = join(".gvfx", "state", "production");
 const env: Environment = {

@@ -9,10 +9,10 @@ import { imagesCommand, type ImagesCommandDependencies } from "../../../scripts/
 import { parseImageLocation } from "../../../scripts/deploy/images/reference";
 import { deriveImageTagFromCommit } from "../../../scripts/deploy/images/revision";
 import { parseTagCommit } from "../../../scripts/systems/app/release-history";
-import { parsed } from "../../command/parsed";
-import { problem } from "../../command/problem";
-import { expectTranscript, type Said } from "../../command/transcript";
-import { environment } from "../../jobs/worked-example";
+import { parsed } from "../../command/support/parsed";
+import { problem } from "../../command/support/problem";
+import { expectTranscript, type Said } from "../../command/support/transcript";
+import { environment } from "../../jobs/support/example-environment";
 
 const COMMIT = "1a2b3c4d5e6f7a8b9c0d1a2b3c4d5e6f7a8b9c0d";
 const digestOf = (n: number) => `sha256:${String(n).repeat(64)}`;

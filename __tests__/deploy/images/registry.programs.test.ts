@@ -7,10 +7,10 @@ import { RegistryClient } from "../../../scripts/systems/registry";
 import { imagesCommand } from "../../../scripts/deploy/images/command";
 import { DockerClient } from "../../../scripts/systems/docker";
 import type { ImageLock } from "../../../contracts/images";
-import { problem } from "../../command/problem";
-import { environment } from "../../jobs/worked-example";
-import { describeWithEngine } from "../../lab/frontend/double-container";
-import { waitUntil } from "../../wait";
+import { problem } from "../../command/support/problem";
+import { environment } from "../../jobs/support/example-environment";
+import { describeWithEngine } from "../../lab/frontend/support/double-container";
+import { waitUntil } from "../../support/wait";
 
 const NAME = `gvfx-images-test-${process.pid}`;
 const BUILT = "tv-goldviewfx-backend";

@@ -10,8 +10,8 @@ import { initCommand, type InitCommandDependencies } from "../../../scripts/depl
 import { INIT_QUESTIONS } from "../../../scripts/deploy/init/questions";
 import { hostKeyFingerprint, SshFailure } from "../../../scripts/systems/ssh";
 import { synthesize } from "../../../synth";
-import { parsed } from "../../command/parsed";
-import { expectTranscript, type Said } from "../../command/transcript";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript, type Said } from "../../command/support/transcript";
 import {
   CHECKSUM,
   consulAnswers,
@@ -22,7 +22,7 @@ import {
   TOKEN,
   write,
   type Machine,
-} from "./machines";
+} from "./support/machines";
 
 const root = process.cwd();
 const FILE = "gvfx.production.ts";

@@ -7,12 +7,12 @@ import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
 import { previewCommand } from "../../../scripts/deploy/preview/command";
 import { STACK_IDS } from "../../../synth";
-import { parsed } from "../../command/parsed";
-import { expectTranscript } from "../../command/transcript";
-import { colocated } from "../../environments/colocated";
-import { LONG_NAMES } from "./platform";
-import { expectRefused } from "../../environments/refused";
-import { environment } from "../../jobs/worked-example";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript } from "../../command/support/transcript";
+import { colocated } from "../../environments/support/colocated";
+import { LONG_NAMES } from "./support/platform";
+import { expectRefused } from "../../environments/support/refused";
+import { environment } from "../../jobs/support/example-environment";
 
 const home = process.cwd();
 let folder: string;

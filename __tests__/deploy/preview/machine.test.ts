@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
-import { withRealMachines } from "../../environments/somebody";
-import { pinned } from "../../jobs/worked-example";
+import { withRealMachines } from "../../environments/support/real-machines";
+import { pinned } from "../../jobs/support/example-environment";
 import { checkPrerequisites, type ProgramResult } from "../../../scripts/deploy/preview/prerequisites";
 
 const home = process.cwd();

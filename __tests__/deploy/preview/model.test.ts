@@ -6,8 +6,8 @@ import { production } from "../../../environments/example";
 import { buildStackModels } from "../../../scripts/deploy/preview/model/stacks";
 import type { SynthesizedStack } from "../../../scripts/systems/terraform/manifest";
 import { STACK_IDS } from "../../../synth";
-import { nonEmpty } from "../../non-empty";
-import { LONG_NAMES, modelOf } from "./platform";
+import { nonEmpty } from "../../support/non-empty";
+import { LONG_NAMES, modelOf } from "./support/platform";
 
 // Some tests synthesize all four stacks again, beside other suites on few cores.
 

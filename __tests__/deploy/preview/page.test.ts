@@ -1,8 +1,8 @@
 import { production } from "../../../environments/example";
 import { html } from "../../../scripts/deploy/preview/page/html";
 import { renderPreviewPage } from "../../../scripts/deploy/preview/page";
-import { nonEmpty } from "../../non-empty";
-import { modelOf, TAILNET } from "./platform";
+import { nonEmpty } from "../../support/non-empty";
+import { modelOf, TAILNET } from "./support/platform";
 
 // Some tests synthesize all four stacks again, beside other suites on few cores.
 

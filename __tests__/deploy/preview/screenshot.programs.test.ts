@@ -4,9 +4,9 @@ import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { production } from "../../../environments/example";
 import { renderPreviewPage } from "../../../scripts/deploy/preview/page";
-import { colocated } from "../../environments/colocated";
+import { colocated } from "../../environments/support/colocated";
 import { CHROMIUM_EXECUTABLE, launchChromium } from "../../../scripts/build/screenshot/chromium";
-import { LONG_NAMES, modelOf } from "./platform";
+import { LONG_NAMES, modelOf } from "./support/platform";
 
 /** Folder in which the screenshots are saved, beside the page. */
 const FOLDER = join("dist", "preview");

@@ -1,6 +1,6 @@
 import { production } from "../../../environments/example";
 import { buildTopologyGraph, renderTopologySvg } from "../../../scripts/deploy/preview/topology";
-import { modelOf } from "./platform";
+import { modelOf } from "./support/platform";
 
 const model = modelOf(production);
 

@@ -9,10 +9,10 @@ import { STACK_IDS } from "../../../contracts/stacks";
 import type { EnvironmentDiff, StackPlanOutcome } from "../../../scripts/deploy/diff/report";
 import { mergeDiffs } from "../../../scripts/deploy/review/merge";
 import { reviewCommand } from "../../../scripts/deploy/review/command";
-import { parsed } from "../../command/parsed";
-import { expectTranscript, type Said } from "../../command/transcript";
-import { environment } from "../../jobs/worked-example";
-import { ALICE, APP, BOB, FakeGitHub, JOB } from "./fake-github";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript, type Said } from "../../command/support/transcript";
+import { environment } from "../../jobs/support/example-environment";
+import { ALICE, APP, BOB, FakeGitHub, JOB } from "./support/fake-github";
 
 const folder = mkdtempSync(join(tmpdir(), "review-"));
 let github: FakeGitHub;

@@ -12,12 +12,12 @@ import { countCodePoints, MAX_COMMENT_LENGTH } from "../../../scripts/deploy/dif
 import { reviewCommand } from "../../../scripts/deploy/review/command";
 import { describeConfigurationChanges } from "../../../scripts/deploy/review/configuration-changes";
 import type { TerraformJson } from "../../../scripts/systems/terraform/manifest";
-import { parsed } from "../../command/parsed";
-import { expectTranscript, type Said } from "../../command/transcript";
-import { withRealMachines } from "../../environments/somebody";
-import { environment as example } from "../../jobs/worked-example";
-import { synthesizeStacks } from "../../stacks/synthesized";
-import { FakeGitHub, JOB } from "./fake-github";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript, type Said } from "../../command/support/transcript";
+import { withRealMachines } from "../../environments/support/real-machines";
+import { environment as example } from "../../jobs/support/example-environment";
+import { synthesizeStacks } from "../../stacks/support/synthesized";
+import { FakeGitHub, JOB } from "./support/fake-github";
 
 const folder = mkdtempSync(join(tmpdir(), "review-diff-"));
 afterAll(() => rmSync(folder, { recursive: true }));

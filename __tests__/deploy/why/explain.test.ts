@@ -9,11 +9,11 @@ import { parseEnvironment } from "../../../environments/parse";
 import { findDeadAllocations } from "../../../scripts/systems/nomad/dead-allocations";
 import { findFailedDeployment, parseFailedJobs } from "../../../scripts/systems/nomad/failed-deployments";
 import { explainFailedDeploymentCommand } from "../../../scripts/deploy/why/command";
-import { parsed } from "../../command/parsed";
-import { expectTranscript } from "../../command/transcript";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript } from "../../command/support/transcript";
 import type { Environment } from "../../../environments/schema";
-import { environment } from "../../jobs/worked-example";
-import { ALLOCATION } from "../../systems/nomad-doubles";
+import { environment } from "../../jobs/support/example-environment";
+import { ALLOCATION } from "../../systems/support/nomad-doubles";
 
 const death = (ID: string, NodeID: string, CreateIndex: number, ClientStatus: string) => ({
   ...ALLOCATION,

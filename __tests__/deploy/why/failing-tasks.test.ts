@@ -1,6 +1,6 @@
 import { redactOutput } from "../../../scripts/deploy/why/crash-output";
 import { findFailingTasks } from "../../../scripts/systems/nomad/failing-tasks";
-import { ALLOCATION } from "../../systems/nomad-doubles";
+import { ALLOCATION } from "../../systems/support/nomad-doubles";
 
 /** Returns a double of an allocation. Each event is written as "<second> <type>[=<exit code>]". */
 function allocation(State: string, events: string, fields = {}) {

@@ -4,11 +4,11 @@ import { followDeployments } from "../../../scripts/deploy/deployment-progress";
 import { explainFailedDeploymentCommand } from "../../../scripts/deploy/why/command";
 import { connect } from "../../../scripts/systems/connect";
 import { NomadApi } from "../../../scripts/systems/nomad/api";
-import { parsed } from "../../command/parsed";
-import { NomadAgent, waitFor } from "../../jobs/nomad-agent";
-import { withoutVault } from "../../jobs/worked-example";
-import { missingProgram } from "../../keys/secrets/dev-servers";
-import { describeUnless } from "../../systems/terraform/terraform";
+import { parsed } from "../../command/support/parsed";
+import { NomadAgent, waitFor } from "../../jobs/support/nomad-agent";
+import { withoutVault } from "../../jobs/support/example-environment";
+import { missingProgram } from "../../keys/secrets/support/dev-servers";
+import { describeUnless } from "../../systems/terraform/support/terraform";
 
 const SECRET = "hunter2-of-the-exchange";
 const RULES = {

@@ -1,7 +1,7 @@
 /** Tests the alerts of the whole guardian, case by case. */
 import { INCIDENTS_VARIABLE } from "../../../contracts/variables";
 import { REPORTED_RUNS_VARIABLE } from "../../../contracts/declared-runs";
-import { HOUR, MINUTE, SECOND, Simulation, START } from "./simulation";
+import { HOUR, MINUTE, SECOND, Simulation, START } from "./support/simulation";
 import stateOf120 from "./state-of-1.2.0.json";
 
 let sim: Simulation;

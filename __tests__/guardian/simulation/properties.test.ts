@@ -1,7 +1,7 @@
 /** Random histories of faults, recoveries, planned downtimes, silences, failing destinations and restarts. */
-import fc from "../../properties";
-import type { Answer } from "../doubles";
-import { HOUR, MINUTE, SECOND, Simulation, type Received } from "./simulation";
+import fc from "../../support/properties";
+import type { Answer } from "../support/doubles";
+import { HOUR, MINUTE, SECOND, Simulation, type Received } from "./support/simulation";
 
 interface Expectation {
   readonly page: string;

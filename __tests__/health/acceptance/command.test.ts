@@ -10,7 +10,7 @@ import {
 } from "../../../scripts/health/acceptance/report";
 import { overallVerdict, type AcceptanceResult, type CheckResult } from "../../../scripts/health/acceptance/result";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../scripts/command/outcome";
-import { environment as env } from "../../jobs/worked-example";
+import { environment as env } from "../../jobs/support/example-environment";
 
 let parent: string;
 beforeEach(() => (parent = mkdtempSync(join(tmpdir(), "gvfx-acceptance-"))));

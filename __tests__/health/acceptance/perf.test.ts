@@ -1,4 +1,4 @@
-import { expectTranscript, type Said } from "../../command/transcript";
+import { expectTranscript, type Said } from "../../command/support/transcript";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ import {
 } from "../../../scripts/health/acceptance/perf";
 import { overallVerdict } from "../../../scripts/health/acceptance/result";
 import { percentile } from "../../../scripts/command/collections";
-import { saidBy } from "./said";
+import { saidBy } from "./support/outcome-matchers";
 
 const signal = new AbortController().signal;
 

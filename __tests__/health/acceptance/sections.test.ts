@@ -1,9 +1,9 @@
-import { expectTranscript } from "../../command/transcript";
+import { expectTranscript } from "../../command/support/transcript";
 import { acceptanceCommands } from "../../../scripts/health/acceptance/command";
 import { combineCheckResults, runAcceptanceChecks, type CheckResult } from "../../../scripts/health/acceptance/result";
 import { marketSectionChecks, type ExpectedMarketSectionState } from "../../../scripts/health/acceptance/sections";
-import { AppDouble, TOKEN } from "./app-double";
-import { saidBy } from "./said";
+import { AppDouble, TOKEN } from "./support/app-double";
+import { saidBy } from "./support/outcome-matchers";
 
 const signal = new AbortController().signal;
 const CATALOG = { gold: ["XAUTUSDT", "PAXGUSDT"], crypto: ["BTC-USDT", "ETH-USDT"] };

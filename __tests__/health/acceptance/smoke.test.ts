@@ -1,6 +1,6 @@
 import { Duration } from "../../../contracts/units";
 import { FEED_NAMES, type Feed } from "../../../contracts/markets";
-import { expectTranscript } from "../../command/transcript";
+import { expectTranscript } from "../../command/support/transcript";
 import { acceptanceCommands } from "../../../scripts/health/acceptance/command";
 import { describeTwoWorkers, selectPublicAddress } from "../../../scripts/health/acceptance/options";
 import type { LeaseStatus } from "../../../scripts/worker/assess";
@@ -12,8 +12,8 @@ import {
   type CheckResult,
 } from "../../../scripts/health/acceptance/result";
 import { smokeChecks, type SmokeOptions, LIVE_FEEDS } from "../../../scripts/health/acceptance/smoke";
-import { AppDouble, RowsDouble, TOKEN } from "./app-double";
-import { saidBy } from "./said";
+import { AppDouble, RowsDouble, TOKEN } from "./support/app-double";
+import { saidBy } from "./support/outcome-matchers";
 
 const signal = new AbortController().signal;
 const SILENCE = Duration.seconds(30);

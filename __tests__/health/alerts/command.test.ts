@@ -1,9 +1,9 @@
 /** `gvfx alerts test`. Nomad and SSH are doubles; the lifecycle test has the real ones. */
 import { Command } from "commander";
 import { alertsCommand } from "../../../scripts/health/alerts/command";
-import { parsed } from "../../command/parsed";
-import { expectTranscript } from "../../command/transcript";
-import { environment } from "../../jobs/worked-example";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript } from "../../command/support/transcript";
+import { environment } from "../../jobs/support/example-environment";
 
 const GUARDIAN = {
   id: "a",

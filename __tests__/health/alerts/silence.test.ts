@@ -3,10 +3,10 @@ import { Command } from "commander";
 import { Duration } from "../../../contracts/units";
 import { parseSilences } from "../../../runtime/guardian/paging/silences";
 import { alertsCommand } from "../../../scripts/health/alerts/command";
-import { parsed } from "../../command/parsed";
-import { expectTranscript } from "../../command/transcript";
-import { double, type Double } from "../../guardian/doubles";
-import { environment } from "../../jobs/worked-example";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript } from "../../command/support/transcript";
+import { double, type Double } from "../../guardian/support/doubles";
+import { environment } from "../../jobs/support/example-environment";
 
 const CONDITIONS = { "positions:books:XAUT-USDT:long:unrecorded": { severity: "critical", level: 0.01 } } as const;
 const PAGES = ["positions:books", "app:agent runs"].map((id) => ({

@@ -7,12 +7,12 @@ import { checkBucket, planBucketCheck } from "../../../scripts/health/doctor/che
 import type { S3Key } from "../../../scripts/health/doctor/checks/backup-bucket-probe";
 import type { Connection } from "../../../scripts/systems/connection";
 import { run } from "../../../scripts/systems/run";
-import { existing } from "../../cluster/cluster";
-import { isInstalled, MINIO_KEYS, MinioServer } from "../../data/backup/minio-server";
-import { followOffSiteGuide, runAsAdministrator } from "../../data/backup/off-site-guide";
-import { double, type Answer } from "../../guardian/doubles";
-import { missingProgram } from "../../keys/secrets/dev-servers";
-import { describeUnless } from "../../systems/terraform/terraform";
+import { existing } from "../../cluster/support/cluster";
+import { isInstalled, MINIO_KEYS, MinioServer } from "../../data/backup/support/minio-server";
+import { followOffSiteGuide, runAsAdministrator } from "../../data/backup/support/off-site-guide";
+import { double, type Answer } from "../../guardian/support/doubles";
+import { missingProgram } from "../../keys/secrets/support/dev-servers";
+import { describeUnless } from "../../systems/terraform/support/terraform";
 
 const WRITER = { accessKeyId: MINIO_KEYS.AWS_ACCESS_KEY_ID, secretAccessKey: MINIO_KEYS.AWS_SECRET_ACCESS_KEY };
 const READER = { accessKeyId: MINIO_KEYS.BACKUP_STORE_KEY_ID, secretAccessKey: MINIO_KEYS.BACKUP_STORE_SECRET };

@@ -2,7 +2,7 @@
 import { checkConsulServerHealth, checkConsulVersionSkew } from "../../../scripts/health/doctor/checks/consul";
 import type { ConsulServer } from "../../../scripts/systems/consul/client";
 import { parseEnvironment } from "../../../environments/parse";
-import { colocated } from "../../environments/colocated";
+import { colocated } from "../../environments/support/colocated";
 import { makeCertificates } from "./doubles/certificates";
 import { doubledEnvironment, productionEnvironment } from "./doubles/environment";
 import { runCheck } from "./doubles/run-check";

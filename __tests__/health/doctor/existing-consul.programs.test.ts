@@ -17,9 +17,9 @@ import {
 import { readConsulAgent } from "../../../scripts/health/doctor/existing-consul/agent";
 import { parseProbedNodeFacts } from "../../../scripts/health/doctor/probe/parse-facts";
 import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "../../../scripts/health/doctor/probe/script";
-import { colocated } from "../../environments/colocated";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { eventually } from "../../wait";
+import { colocated } from "../../environments/support/colocated";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { eventually } from "../../support/wait";
 
 const UNSHARE = ["--user", "--map-root-user", "--net"];
 const works = (program: string, ...args: string[]): boolean => spawnSync(program, args).status === 0;

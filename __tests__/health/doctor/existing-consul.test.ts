@@ -11,7 +11,7 @@ import type {
 } from "../../../scripts/health/doctor/existing-consul/agent";
 import { buildSettingsFixCommands } from "../../../scripts/health/doctor/existing-consul/fix";
 import { missingSettings, type ConsulAgentSettings } from "../../../scripts/health/doctor/existing-consul/settings";
-import { colocated } from "../../environments/colocated";
+import { colocated } from "../../environments/support/colocated";
 
 const env = parseEnvironment("production", colocated);
 const node = { name: "server-1", address: "100.64.0.11", role: "app" } as const;

@@ -7,7 +7,7 @@ import { checkRequiredPortsFree } from "../../../scripts/health/doctor/checks/no
 import type { ListeningSocket } from "../../../scripts/health/doctor/probe/facts";
 import { needsConsulFiles, buildProbePlan } from "../../../scripts/health/doctor/probe/plan";
 import { parseNomadSurveys } from "../../../scripts/deploy/adopt/plan";
-import { colocated } from "../../environments/colocated";
+import { colocated } from "../../environments/support/colocated";
 import { dataNode, env as separate, facts, otherNode } from "./doubles/facts";
 
 const env = parseEnvironment("production", colocated);

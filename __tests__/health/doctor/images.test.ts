@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { pinned } from "../../jobs/worked-example";
+import { pinned } from "../../jobs/support/example-environment";
 import { doubledEnvironment } from "./doubles/environment";
 import { runCheck } from "./doubles/run-check";
 import { startDouble, type Respond } from "./doubles/server";

@@ -3,7 +3,7 @@ import { memoryCheck, checkMemorySufficient } from "../../../scripts/health/doct
 import type { DoctorContext } from "../../../scripts/health/doctor/context";
 import { planMemory } from "../../../scripts/systems/app/memory-limits";
 import { formatJsonReport, formatTextReport } from "../../../scripts/health/doctor/report";
-import { expectTranscript } from "../../command/transcript";
+import { expectTranscript } from "../../command/support/transcript";
 import { doubledEnvironment } from "./doubles/environment";
 import { env, facts } from "./doubles/facts";
 

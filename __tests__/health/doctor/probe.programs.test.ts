@@ -23,7 +23,7 @@ import {
   buildProbeScript,
   SYNC_WRITE_SAMPLES,
 } from "../../../scripts/health/doctor/probe/script";
-import { nonEmpty } from "../../non-empty";
+import { nonEmpty } from "../../support/non-empty";
 import { doubledEnvironment, productionEnvironment } from "./doubles/environment";
 import { FakeNetwork, fakeNodeState, NODE_HOST_KEY, OTHER_HOST_KEY, type FakeNodeState } from "./doubles/node";
 import { startResolver } from "./doubles/resolver";

@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { localMachineChecks } from "../../../scripts/health/doctor/checks/local-machine";
 import type { DoctorContext } from "../../../scripts/health/doctor/context";
-import { environment } from "../../jobs/worked-example";
-import { describeUnless } from "../../systems/terraform/terraform";
+import { environment } from "../../jobs/support/example-environment";
+import { describeUnless } from "../../systems/terraform/support/terraform";
 
 describeUnless(spawnSync("which", ["ssh-agent"]).status ? "ssh-agent not found" : undefined, "the SSH agent", () => {
   test("fails without an agent and with an empty one, although a key file exists", async () => {

@@ -3,7 +3,7 @@ import { onTailnet, type TailnetEnvironment } from "../../../constructs/tailnet/
 import { parseEnvironment } from "../../../environments/parse";
 import { sshLockoutOutcome } from "../../../scripts/health/doctor/checks/tailnet-access";
 import { allChecks } from "../../../scripts/health/doctor/command";
-import { colocated } from "../../environments/colocated";
+import { colocated } from "../../environments/support/colocated";
 import { runCheck } from "./doubles/run-check";
 import { startDouble, type Double } from "./doubles/server";
 import { device, SECRETS, tailscale, tailscaleState, type TailscaleState } from "./doubles/services";

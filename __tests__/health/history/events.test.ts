@@ -1,7 +1,7 @@
 /** Reconstructing a night's events from the data that Nomad still has in the morning. */
 import { listEvents } from "../../../scripts/health/history/events";
 import { formatEventHistory } from "../../../scripts/health/history/format-events";
-import { environment } from "../../jobs/worked-example";
+import { environment } from "../../jobs/support/example-environment";
 import type { NomadHistory, PastAllocation } from "../../../scripts/systems/nomad/history";
 
 const NIGHT = Date.UTC(2026, 0, 10, 3);

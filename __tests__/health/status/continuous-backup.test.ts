@@ -6,7 +6,7 @@ import {
   type ContinuousBackupStatus,
 } from "../../../scripts/health/status/continuous-backup";
 import { createCommandHints } from "../../../scripts/systems/connect";
-import { environment } from "../../jobs/worked-example";
+import { environment } from "../../jobs/support/example-environment";
 
 const NOW = new Date("2026-12-22T03:00:00Z");
 const ago = (seconds: number): string => new Date(+NOW - seconds * 1_000).toISOString();

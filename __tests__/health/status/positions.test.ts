@@ -1,7 +1,7 @@
 import { comparePositions } from "../../../runtime/shared/position-comparison";
 import { formatPlatformStatus } from "../../../scripts/health/status/command";
-import { books, long, order, reading } from "../../trading/readings";
-import { status } from "./observed";
+import { books, long, order, reading } from "../../trading/support/readings";
+import { status } from "./support/observed";
 
 const REJECTED = reading(books(), [], { exchange: { error: "100419", rejected: "address" } });
 

@@ -9,8 +9,8 @@ import type { ObservedPlatform } from "../../../scripts/health/status/report";
 import { assembleStatus, type PlatformStatus } from "../../../scripts/health/status/status";
 import { readStorageStatus } from "../../../scripts/health/status/storage";
 import { createCommandHints } from "../../../scripts/systems/connect";
-import { DAY, HOUR, simulateDisk, START } from "../../guardian/disk-history";
-import { environment } from "../../jobs/worked-example";
+import { DAY, HOUR, simulateDisk, START } from "../../guardian/support/disk-history";
+import { environment } from "../../jobs/support/example-environment";
 
 const NOW = new Date(START + 10 * DAY);
 const ago = (hours: number): string => new Date(+NOW - hours * HOUR).toISOString();

@@ -12,12 +12,12 @@ import { connect } from "../../../scripts/systems/connect";
 import { ConsulCluster } from "../../../scripts/systems/consul/cluster";
 import { request, requireStatus200 } from "../../../scripts/systems/http";
 import { NomadVariablesClient } from "../../../scripts/systems/nomad/variables";
-import { expectTranscript } from "../../command/transcript";
-import { colocated } from "../../environments/colocated";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { gvfxSecrets, missingProgram, startConsul, startNomad, type DevServer } from "../secrets/dev-servers";
-import { nomadPolicies } from "../secrets/nomad-policies";
-import { FOUNDATION, gvfxKit, put, stateText, useEmptyFolder } from "./fixture";
+import { expectTranscript } from "../../command/support/transcript";
+import { colocated } from "../../environments/support/colocated";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { gvfxSecrets, missingProgram, startConsul, startNomad, type DevServer } from "../secrets/support/dev-servers";
+import { nomadPolicies } from "../secrets/support/nomad-policies";
+import { FOUNDATION, gvfxKit, put, stateText, useEmptyFolder } from "./support/fixture";
 
 const PASSPHRASE = "correct horse battery staple";
 const LEDGER_ENTRY = "gvfx/cutover/000001";

@@ -9,11 +9,11 @@ import { unpackKit, type RecoveryKit } from "../../../scripts/keys/kit/archive";
 import { writeKit } from "../../../scripts/keys/kit/create";
 import { restoreFiles } from "../../../scripts/keys/kit/restore-files";
 import { readSecrets, restoreSecrets } from "../../../scripts/keys/kit/secrets";
-import { problem } from "../../command/problem";
-import { expectTranscript } from "../../command/transcript";
-import { colocated } from "../../environments/colocated";
-import { KeyValueDouble } from "../secrets/vault-double";
-import { FOUNDATION, gvfxKit, NOW, put, stateText, useEmptyFolder } from "./fixture";
+import { problem } from "../../command/support/problem";
+import { expectTranscript } from "../../command/support/transcript";
+import { colocated } from "../../environments/support/colocated";
+import { KeyValueDouble } from "../secrets/support/vault-double";
+import { FOUNDATION, gvfxKit, NOW, put, stateText, useEmptyFolder } from "./support/fixture";
 
 const env = parseEnvironment("production", colocated);
 const noEnvironment = (): never => {

@@ -2,12 +2,12 @@
 import { FIRST_GENERATIONS } from "../../../contracts/rotation";
 import { describeDueRenewal } from "../../../scripts/keys/rotation/certificates";
 import { rotateCommand } from "../../../scripts/keys/rotation/command";
-import { parsed } from "../../command/parsed";
-import { expectTranscript, type Said } from "../../command/transcript";
-import { environment } from "../../jobs/worked-example";
-import { DeployerDouble, FileDouble, NomadDouble } from "./doubles";
-import { useConsulDouble } from "../../procedure/consul-variables";
-import { ConsulDouble } from "../../worker/consul-double";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript, type Said } from "../../command/support/transcript";
+import { environment } from "../../jobs/support/example-environment";
+import { DeployerDouble, FileDouble, NomadDouble } from "./support/doubles";
+import { useConsulDouble } from "../../procedure/support/consul-variables";
+import { ConsulDouble } from "../../worker/support/consul-double";
 
 const withConsul = useConsulDouble();
 

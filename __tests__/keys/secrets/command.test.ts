@@ -1,11 +1,11 @@
 /** `gvfx secrets` over a double of Vault's key-value engine. */
-import { parsed } from "../../command/parsed";
-import { expectTranscript, type Said } from "../../command/transcript";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript, type Said } from "../../command/support/transcript";
 import { SECRETS } from "../../../contracts/secrets";
 import { decryptAdminKey, parseInstanceSecret } from "../../../scripts/systems/convex/admin-key";
 import { secretsCommand, type SecretsDependencies } from "../../../scripts/keys/secrets/command";
-import { environment } from "../../jobs/worked-example";
-import { KeyValueDouble } from "./vault-double";
+import { environment } from "../../jobs/support/example-environment";
+import { KeyValueDouble } from "./support/vault-double";
 
 let vault: KeyValueDouble;
 beforeEach(() => {

@@ -7,8 +7,8 @@ import type { Browser, Cookie } from "playwright-core";
 import { CHROMIUM_EXECUTABLE, launchChromium } from "../../../scripts/build/screenshot/chromium";
 import { convertCookiesFile, findStoredCookiesProblem } from "../../../scripts/keys/secrets/cookies";
 import { SecretValueSource } from "../../../scripts/keys/secrets/value-source";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { EXPORTS, extensionExport, FUTURE, LOGIN } from "./cookie-exports";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { EXPORTS, extensionExport, FUTURE, LOGIN } from "./support/cookie-exports";
 
 jest.setTimeout(120_000);
 

@@ -4,10 +4,10 @@ import { SECRETS } from "../../../contracts/secrets";
 import { fillMissingSecrets, putSecrets } from "../../../scripts/keys/secrets/fill";
 import { VaultClient } from "../../../scripts/systems/vault";
 import { VaultSecretStore } from "../../../scripts/systems/vault-secret-store";
-import { problem } from "../../command/problem";
-import { environment } from "../../jobs/worked-example";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { missingProgram, startVault, type DevServer } from "./dev-servers";
+import { problem } from "../../command/support/problem";
+import { environment } from "../../jobs/support/example-environment";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { missingProgram, startVault, type DevServer } from "./support/dev-servers";
 
 describeUnless(missingProgram("vault"), "a deleted secret", () => {
   const env = { ...environment, vault: { ...environment.vault!, kvMount: "secret" } };

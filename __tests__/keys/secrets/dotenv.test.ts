@@ -1,14 +1,14 @@
 /** .env files as people save them: every secret in them is either imported or reported. */
-import { parsed } from "../../command/parsed";
-import { expectTranscript } from "../../command/transcript";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript } from "../../command/support/transcript";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readText } from "../../../contracts/text-file";
 import { secretsCommand } from "../../../scripts/keys/secrets/command";
 import { parseDotenv } from "../../../scripts/systems/dotenv";
-import { environment } from "../../jobs/worked-example";
-import { KeyValueDouble } from "./vault-double";
+import { environment } from "../../jobs/support/example-environment";
+import { KeyValueDouble } from "./support/vault-double";
 
 const folder = mkdtempSync(join(tmpdir(), "dotenv-"));
 const file = join(folder, ".env");

@@ -17,12 +17,12 @@ import { request, requireJson, requireStatus200, type RequestOptions } from "../
 import { NomadClient } from "../../../scripts/systems/nomad/client";
 import { buildReadSecretCommand } from "../../../scripts/systems/secret-store";
 import { readSecretValue } from "../../../scripts/systems/secrets";
-import { problem } from "../../command/problem";
-import { colocated } from "../../environments/colocated";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { DOTENV_FILES, gvfxSecrets, missingProgram, startNomad, type DevServer } from "./dev-servers";
-import { JobsDouble } from "./jobs-double";
-import { nomadPolicies } from "./nomad-policies";
+import { problem } from "../../command/support/problem";
+import { colocated } from "../../environments/support/colocated";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { DOTENV_FILES, gvfxSecrets, missingProgram, startNomad, type DevServer } from "./support/dev-servers";
+import { JobsDouble } from "./support/jobs-double";
+import { nomadPolicies } from "./support/nomad-policies";
 
 const secretId = (text: string): string => (JSON.parse(text) as { SecretID: string }).SecretID;
 

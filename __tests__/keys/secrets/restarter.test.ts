@@ -7,7 +7,7 @@ import type { AddressInfo } from "node:net";
 import { JOBS } from "../../../contracts/services";
 import { createJobRestarter } from "../../../scripts/keys/secrets/restarter";
 import type { Connection } from "../../../scripts/systems/connection";
-import { environment } from "../../jobs/worked-example";
+import { environment } from "../../jobs/support/example-environment";
 
 test.each([
   [JOBS.backupStream, ["/v1/allocation/a-1/stop", `/v1/job/${JOBS.backupStream}/evaluate`]],

@@ -1,15 +1,15 @@
 /** `gvfx secrets rotate` and `restart` over doubles of Vault and of the jobs. */
-import { parsed } from "../../command/parsed";
-import { expectTranscript, WITHOUT_CONSUL, type Said } from "../../command/transcript";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript, WITHOUT_CONSUL, type Said } from "../../command/support/transcript";
 import { SECRETS } from "../../../contracts/secrets";
 import { JOBS } from "../../../contracts/services";
 import { decryptAdminKey, parseInstanceSecret } from "../../../scripts/systems/convex/admin-key";
 import { secretsCommand, type SecretsDependencies } from "../../../scripts/keys/secrets/command";
 import { ROTATABLE_SECRETS } from "../../../scripts/keys/secrets/rotate";
-import { environment } from "../../jobs/worked-example";
-import { JobsDouble } from "./jobs-double";
-import { KeyValueDouble } from "./vault-double";
-import { useConsulDouble } from "../../procedure/consul-variables";
+import { environment } from "../../jobs/support/example-environment";
+import { JobsDouble } from "./support/jobs-double";
+import { KeyValueDouble } from "./support/vault-double";
+import { useConsulDouble } from "../../procedure/support/consul-variables";
 
 const withConsul = useConsulDouble();
 

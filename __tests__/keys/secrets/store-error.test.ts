@@ -1,7 +1,7 @@
 /** The reason in a secret store's failed response. */
 import { UnexpectedResponse } from "../../../scripts/systems/http";
 import { readStoreReason } from "../../../scripts/systems/store-error";
-import { KeyValueDouble } from "./vault-double";
+import { KeyValueDouble } from "./support/vault-double";
 
 test.each([
   [403, '{"errors":["1 error occurred:\\n\\t* permission denied\\n\\n"]}', "permission denied"],

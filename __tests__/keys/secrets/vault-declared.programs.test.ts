@@ -10,9 +10,9 @@ import type { Environment } from "../../../environments/schema";
 import { describeMissingSecrets } from "../../../scripts/deploy/secrets";
 import type { UndeclaredSecrets } from "../../../scripts/keys/secrets/undeclared";
 import { connect } from "../../../scripts/systems/connect";
-import { environment } from "../../jobs/worked-example";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { gvfxSecrets, missingProgram, startVault, type DevServer } from "./dev-servers";
+import { environment } from "../../jobs/support/example-environment";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { gvfxSecrets, missingProgram, startVault, type DevServer } from "./support/dev-servers";
 
 describeUnless(missingProgram("vault"), "declared secrets in Vault", () => {
   let server: DevServer;

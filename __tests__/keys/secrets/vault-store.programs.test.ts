@@ -9,11 +9,11 @@ import { connect } from "../../../scripts/systems/connect";
 import { RejectedToken } from "../../../scripts/systems/credentials";
 import { readSecretValue } from "../../../scripts/systems/secrets";
 import { refuseVaultConflicts } from "../../../scripts/systems/vault-ownership";
-import { all, synthesize } from "../../access/identities";
-import { problem } from "../../command/problem";
-import { environment } from "../../jobs/worked-example";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { DOTENV_FILES, gvfxSecrets, missingProgram, startVault, type DevServer } from "./dev-servers";
+import { all, synthesize } from "../../access/support/identities";
+import { problem } from "../../command/support/problem";
+import { environment } from "../../jobs/support/example-environment";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { DOTENV_FILES, gvfxSecrets, missingProgram, startVault, type DevServer } from "./support/dev-servers";
 
 describeUnless(missingProgram("vault"), "secrets in Vault", () => {
   let server: DevServer;

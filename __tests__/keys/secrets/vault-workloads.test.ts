@@ -4,10 +4,10 @@ import { secretPathsFor, SECRETS } from "../../../contracts/secrets";
 import { JOB_KEYS, JOBS } from "../../../contracts/services";
 import { JOB_BUILDERS } from "../../../constructs/jobs/catalog";
 import { renderJob } from "../../../constructs/nomad/render";
-import { pinned } from "../../jobs/worked-example";
-import { all, named, production, staging, synthesize, type Resources } from "../../access/identities";
-import { labelled, readPolicy } from "../../access/policy-reader";
-import { vaultBreaches } from "./vault-breaches";
+import { pinned } from "../../jobs/support/example-environment";
+import { all, named, production, staging, synthesize, type Resources } from "../../access/support/identities";
+import { labelled, readPolicy } from "../../access/support/policy-reader";
+import { vaultBreaches } from "./support/vault-breaches";
 
 const { resource } = synthesize(production, "-----BEGIN CERTIFICATE-----\nMA==\n-----END CERTIFICATE-----\n");
 const EXPECTED = { namespace: "gvfx", mount: "gvfx", operatorPolicy: "gvfx-secrets-operator" };

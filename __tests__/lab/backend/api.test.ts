@@ -1,7 +1,7 @@
 /** Tests the API double's responses to the requests that operations make. */
 import { FEED_NAMES } from "../../../contracts/markets";
 import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
-import { startApi } from "./api-double";
+import { startApi } from "./support/api-double";
 
 const market = { market: { candles: [{ close: 1 }], lastPrice: 2 } };
 const DECIDE = "/agents/gold-rl-agent/runs/run-1/decisions";

@@ -4,9 +4,9 @@ import { fetchCandleRows } from "../../../lab/doubles/backend/feeds";
 import { countMissingTrades } from "../../../lab/doubles/backend/ingestion-faults";
 import { readBackendSettings } from "../../../lab/doubles/backend/settings";
 import { ExchangeDouble } from "../../../lab/doubles/exchange/app";
-import { MINIMAL_ENV, startApi } from "./api-double";
-import { MemoryStore } from "./store-double";
-import { settings, Worker } from "./worker-double";
+import { MINIMAL_ENV, startApi } from "./support/api-double";
+import { MemoryStore } from "./support/store-double";
+import { settings, Worker } from "./support/worker-double";
 
 const PAIR = "BTC-USDT";
 const KLINES = `${PAIR}@kline_1m`;

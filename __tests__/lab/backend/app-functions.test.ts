@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { buildSync } from "esbuild";
 import { createAppFunctions } from "../../../lab/doubles/backend/app-functions";
 import { loadAppFunctions } from "../../../runtime/app-preload/app-functions";
-import { MemoryStore } from "./store-double";
-import { settings } from "./worker-double";
+import { MemoryStore } from "./support/store-double";
+import { settings } from "./support/worker-double";
 
 const SERIES = { pair: "BTC-USDT", interval: "1m" };
 const at = (minute: number): string => new Date(Date.UTC(2026, 0, 1, 0, minute)).toISOString();

@@ -8,9 +8,9 @@ import {
 } from "../../../lab/doubles/backend/ingestion-faults";
 import { FEEDS, type Feed } from "../../../contracts/markets";
 import { APP_BOOKS_SQL } from "../../../contracts/positions";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { buildLabImage, docker, Engine, imagesMissing, POSTGRES } from "./engine";
-import { eventually } from "../../wait";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { buildLabImage, docker, Engine, imagesMissing, POSTGRES } from "./support/engine";
+import { eventually } from "../../support/wait";
 
 const TOKEN = "a-token-of-this-test";
 const ENV = {

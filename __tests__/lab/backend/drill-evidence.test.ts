@@ -6,7 +6,7 @@ import { PeriodicOrderPlacer } from "../../../lab/doubles/backend/jobs/periodic-
 import { heartbeatLogFileName, heartbeatLogFolder, HeartbeatTickLog } from "../../../lab/doubles/backend/jobs/tick-log";
 import { readBackendSettings, findEnvViolations } from "../../../lab/doubles/backend/settings";
 import { parseHeartbeatTicks } from "../../../scripts/drill/analysis-ticks";
-import { MINIMAL_ENV } from "./api-double";
+import { MINIMAL_ENV } from "./support/api-double";
 
 describe("ticks", () => {
   const folder = mkdtempSync(join(tmpdir(), "ticks-"));

@@ -11,7 +11,7 @@ import {
   omitAliasPairs,
   exchangeSymbol,
 } from "../../../lab/doubles/backend/pairs";
-import { MINIMAL_ENV } from "./api-double";
+import { MINIMAL_ENV } from "./support/api-double";
 
 test("reports all errors at once, by key and without values", () => {
   const errors = findEnvViolations("worker", {

@@ -11,8 +11,8 @@ import { IngestionWriter } from "../../../lab/doubles/backend/jobs/ingestion";
 import { formatWorkerMetrics } from "../../../lab/doubles/backend/jobs/metrics";
 import { subscriptionTopics, MarketStreamParser } from "../../../lab/doubles/backend/jobs/stream";
 import { parseTopic } from "../../../lab/doubles/exchange/stream";
-import { MemoryStore } from "./store-double";
-import { RUN_TIMEOUT_MS, settings, Worker } from "./worker-double";
+import { MemoryStore } from "./support/store-double";
+import { RUN_TIMEOUT_MS, settings, Worker } from "./support/worker-double";
 
 const runsOf = (store: MemoryStore) => store.table("ingestion_runs") as unknown as IngestionRun[];
 const clockAt = () => ({ now: Date.parse("2026-01-01T00:00:00.000Z") });

@@ -1,9 +1,9 @@
 import { Command } from "commander";
 import { declareExitCodes } from "../../../scripts/command/exit-codes";
 import { registerBreakCommand, registerHealCommand } from "../../../scripts/lab/break/command";
-import { parsed } from "../../command/parsed";
-import { expectTranscript } from "../../command/transcript";
-import { breaker, engine, env, freshLab, activeFaults } from "./break-fixture";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript } from "../../command/support/transcript";
+import { breaker, engine, env, freshLab, activeFaults } from "./support/break-fixture";
 
 freshLab();
 

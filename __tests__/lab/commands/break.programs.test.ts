@@ -8,7 +8,7 @@ import { ActiveFaults } from "../../../scripts/lab/break/active-faults";
 import { DockerClient } from "../../../scripts/systems/docker";
 import type { LabMachineDefinition } from "../../../scripts/systems/lab/machines";
 import { request } from "../../../scripts/systems/http";
-import { createWait } from "../../wait";
+import { createWait } from "../../support/wait";
 
 /** The node image, which has iptables and tc. Here it runs only a Python file server. */
 const IMAGE = "gvfx-lab/node:lab";

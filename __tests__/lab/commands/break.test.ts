@@ -8,8 +8,8 @@ import {
   buildRemoveChainScript,
 } from "../../../scripts/lab/break/network";
 import { resolveFaultTargets } from "../../../scripts/lab/break/targets";
-import { breaker, engine, freshLab, activeFaults, machines, replaceEngine, restarted } from "./break-fixture";
-import { EngineDouble } from "./engine-double";
+import { breaker, engine, freshLab, activeFaults, machines, replaceEngine, restarted } from "./support/break-fixture";
+import { EngineDouble } from "./support/engine-double";
 
 const network = { name: "gvfx-lab", address: "100.127.0.11", prefixLength: 24, gateway: "100.127.0.1" };
 

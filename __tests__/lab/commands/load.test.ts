@@ -1,10 +1,10 @@
 import http from "node:http";
 import { Command, InvalidArgumentError } from "commander";
 import type { AddressInfo } from "node:net";
-import { nonEmpty } from "../../non-empty";
-import fc from "../../properties";
-import { parsed } from "../../command/parsed";
-import { expectTranscript } from "../../command/transcript";
+import { nonEmpty } from "../../support/non-empty";
+import fc from "../../support/properties";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript } from "../../command/support/transcript";
 import { loadEnvironment } from "../../../environments/load";
 import { registerLoadCommand } from "../../../scripts/lab/load/command";
 import { Duration } from "../../../contracts/units";

@@ -1,7 +1,7 @@
 import { Command } from "commander";
 import { declareExitCodes } from "../../../scripts/command/exit-codes";
-import { parsed } from "../../command/parsed";
-import { expectTranscript } from "../../command/transcript";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript } from "../../command/support/transcript";
 import { Duration } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
 import type { LoadTestResult } from "../../../scripts/lab/load/tally";

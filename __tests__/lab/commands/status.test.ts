@@ -1,7 +1,7 @@
 import { Command } from "commander";
 import { declareExitCodes } from "../../../scripts/command/exit-codes";
-import { parsed } from "../../command/parsed";
-import { expectTranscript } from "../../command/transcript";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript } from "../../command/support/transcript";
 import { loadEnvironment } from "../../../environments/load";
 import type { FaultRecord } from "../../../scripts/lab/break/active-faults";
 import { registerLabStatusCommand } from "../../../scripts/lab/status/command";

@@ -4,9 +4,9 @@ import { Duration } from "../../../contracts/units";
 import { createWorkerLeaseClients, leaseCommandHints } from "../../../scripts/worker/lease-access";
 import type { CutoverSide } from "../../../scripts/systems/sides";
 import { handOverWorkerOnce } from "../../../scripts/lab/worker-owner";
-import { problem } from "../../command/problem";
-import { ConsulDouble, OWNER, TOKEN } from "../../worker/consul-double";
-import { environment } from "../../jobs/worked-example";
+import { problem } from "../../command/support/problem";
+import { ConsulDouble, OWNER, TOKEN } from "../../worker/support/consul-double";
+import { environment } from "../../jobs/support/example-environment";
 
 const commands = leaseCommandHints(loadEnvironment("lab"));
 

@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { build, type Plugin } from "esbuild";
 import type { ConvexObject } from "../../../lab/doubles/convex/values/value";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { CALLS, played } from "./app-functions";
-import { MemoryStore } from "./memory-store";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { CALLS, played } from "./support/app-functions";
+import { MemoryStore } from "./support/memory-store";
 
 const ROOT = resolve(__dirname, "../../..");
 const checkout = process.env.GVFX_APP_SOURCE?.trim();
@@ -32,7 +32,7 @@ async function answersOfTheApp(functions: string): Promise<unknown[]> {
   const contents = `import { convexTest } from "convex-test";
 import { anyApi } from "convex/server";
 import schema from ${JSON.stringify(join(functions, "schema.ts"))};
-import { played } from ${JSON.stringify(join(__dirname, "app-functions.ts"))};
+import { played } from ${JSON.stringify(join(__dirname, "support/app-functions.ts"))};
 const modules = { "/convex/_generated/api.js": async () => ({}), ${modules
     .map((file) => `${JSON.stringify(`/convex/${file}`)}: () => import(${JSON.stringify(join(functions, file))})`)
     .join(", ")} };

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { splitLines, readCentralDirectory, readEntry } from "../../../lab/doubles/convex/transfer/zip-reader";
-import { Backend, describeWithContainers, docker, removeAll, startStores, until } from "./containers";
+import { Backend, describeWithContainers, docker, removeAll, startStores, until } from "./support/containers";
 
 // The image build, the two databases and the CLI have their own timeouts. Jest's must not expire first on a busy
 // machine.

@@ -1,5 +1,5 @@
 import type { ConvexObject } from "../../../lab/doubles/convex/values/value";
-import { MemoryStore } from "./memory-store";
+import { MemoryStore } from "./support/memory-store";
 
 let store: MemoryStore;
 const write = (args: ConvexObject) =>

@@ -6,7 +6,7 @@ import { parseSchemaSource, diffIndexes } from "../../../lab/doubles/convex/depl
 import { FunctionRunner } from "../../../lab/doubles/convex/http/calls";
 import { createDeployRoutes } from "../../../lab/doubles/convex/http/deploy";
 import type { DocumentStore } from "../../../lab/doubles/convex/store/store";
-import { MemoryFacts } from "./memory-facts";
+import { MemoryFacts } from "./support/memory-facts";
 
 const SCHEMA = `
 var o = (e, r) => e;

@@ -1,7 +1,7 @@
 import { FEED_RECORDS } from "../../../contracts/markets";
 import { FEED_TABLES } from "../../../lab/doubles/convex/functions/feeds";
 import type { ConvexObject } from "../../../lab/doubles/convex/values/value";
-import { MemoryStore } from "./memory-store";
+import { MemoryStore } from "./support/memory-store";
 
 const ticker = (second: number, price: number): ConvexObject => ({
   pair: "Gold-USDT",

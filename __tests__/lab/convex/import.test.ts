@@ -6,8 +6,8 @@ import { SnapshotImporter, type ImportMode } from "../../../lab/doubles/convex/t
 import { SnapshotZipReader } from "../../../lab/doubles/convex/transfer/snapshot";
 import { ZipWriter } from "../../../lab/doubles/convex/transfer/zip-writer";
 import type { StoredDocument } from "../../../lab/doubles/convex/values/document";
-import { idOf } from "./ids";
-import { MemoryFacts } from "./memory-facts";
+import { idOf } from "./support/ids";
+import { MemoryFacts } from "./support/memory-facts";
 
 /** Tables in memory, as an import sees them. */
 class Tables {

@@ -1,4 +1,4 @@
-import fc from "../../properties";
+import fc from "../../support/properties";
 import { scanCanonicalDocument } from "../../../lab/doubles/convex/values/canonical";
 import { parseImportedDocument } from "../../../lab/doubles/convex/values/document";
 import { parseSnapshotText, toCanonicalText } from "../../../lab/doubles/convex/values/snapshot-notation";

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { splitLines, readCentralDirectory, readEntry } from "../../../lab/doubles/convex/transfer/zip-reader";
 import { ZipWriter } from "../../../lab/doubles/convex/transfer/zip-writer";
-import { idOf } from "./ids";
-import { describeWithBun, Process, PROJECT } from "./processes";
+import { idOf } from "./support/ids";
+import { describeWithBun, Process, PROJECT } from "./support/processes";
 
 // Each test starts the backend and runs the CLI several times, at two seconds each on an idle machine.
 jest.setTimeout(180_000);

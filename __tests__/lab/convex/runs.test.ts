@@ -1,5 +1,5 @@
 import type { ConvexObject } from "../../../lab/doubles/convex/values/value";
-import { MemoryStore } from "./memory-store";
+import { MemoryStore } from "./support/memory-store";
 
 const ask = { source_type: "bingx", source_id: "Gold-USDT", feed: "ticker", trigger: "schedule" };
 const finish = { status: "succeeded", new_count: 1, updated_count: 2, error_count: 0 };

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { crc32 } from "./reference-crc";
+import { crc32 } from "./support/reference-crc";
 import { fileIdFromPath, storedFilePath, tableNameFromPath } from "../../../lab/doubles/convex/transfer/layout";
 import {
   splitLines,

@@ -1,6 +1,6 @@
 /** Tests the switches of the exchange double's market side. */
 import { DEFAULT_BEHAVIOR, type Behavior } from "../../../lab/doubles/exchange/behavior";
-import { DAY, HOUR, MarketClient, MINUTE, NOW, OPEN, type Query, type Row } from "./market-client";
+import { DAY, HOUR, MarketClient, MINUTE, NOW, OPEN, type Query, type Row } from "./support/market-client";
 
 const ago = (minutes: number): number => OPEN - minutes * MINUTE;
 

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { INTERVALS, openTimeAt, type Interval } from "../../../lab/doubles/exchange/intervals";
 import { candleAt, TRADING_SYMBOLS } from "../../../lab/doubles/exchange/market";
-import { describeWithBun, until } from "../convex/processes";
+import { describeWithBun, until } from "../convex/support/processes";
 
 const CCXT = "ccxt@4.5.92";
 const SERVER = join(__dirname, "../../../lab/doubles/exchange/server.ts");
@@ -62,7 +62,7 @@ describeWithBun("ccxt reads the exchange double", () => {
     port = /listening on (\d+)/.exec(log)![1];
 
     startedAt = Date.now();
-    const reader = [join(__dirname, "ccxt-reader.cjs"), folder, port, ...TIMEFRAMES];
+    const reader = [join(__dirname, "support/ccxt-reader.cjs"), folder, port, ...TIMEFRAMES];
     const { stdout } = await run(process.execPath, reader, { ...options, timeout: 90_000 });
     reading = JSON.parse(stdout) as Reading;
     endedAt = Date.now();

@@ -1,8 +1,8 @@
 /** Tests the exchange double's REST market data against the facts in its README. */
-import fc from "../../properties";
+import fc from "../../support/properties";
 import { INTERVALS } from "../../../lab/doubles/exchange/intervals";
 import { HISTORY_START_MS, priceAt, TRADING_SYMBOLS } from "../../../lab/doubles/exchange/market";
-import { DAY, DECIMAL, HOUR, MarketClient, MINUTE, NOW, OPEN, type Row } from "./market-client";
+import { DAY, DECIMAL, HOUR, MarketClient, MINUTE, NOW, OPEN, type Row } from "./support/market-client";
 
 const client = new MarketClient();
 const NUMBER: unknown = expect.any(Number);

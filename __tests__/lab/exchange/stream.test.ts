@@ -3,7 +3,7 @@ import { DEFAULT_BEHAVIOR } from "../../../lab/doubles/exchange/behavior";
 import { INTERVALS } from "../../../lab/doubles/exchange/intervals";
 import { TRADING_SYMBOLS } from "../../../lab/doubles/exchange/market";
 import { StreamSession } from "../../../lab/doubles/exchange/stream-session";
-import { DECIMAL, HOUR, MarketClient, MINUTE, NOW, OPEN, type StreamClient } from "./market-client";
+import { DECIMAL, HOUR, MarketClient, MINUTE, NOW, OPEN, type StreamClient } from "./support/market-client";
 
 /** The first whole second after `NOW`. */
 const NEXT = NOW + 211;

@@ -1,4 +1,4 @@
-import { describeWithEngine, DoubleContainers, until, type DoubleContainer } from "./double-container";
+import { describeWithEngine, DoubleContainers, until, type DoubleContainer } from "./support/double-container";
 
 // Images are built first.
 jest.setTimeout(300_000);

@@ -7,7 +7,12 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { describeWithEngine, DoubleContainers, until, type DoubleContainer } from "../frontend/double-container";
+import {
+  describeWithEngine,
+  DoubleContainers,
+  until,
+  type DoubleContainer,
+} from "../frontend/support/double-container";
 
 // The image is built first, including its packages.
 jest.setTimeout(600_000);

@@ -8,7 +8,7 @@ import { kvPaths } from "../../../contracts/kv";
 import { hostVolume, VOLUME_JOBS } from "../../../contracts/volumes";
 import { loadEnvironment } from "../../../environments/load";
 import { findOomKills } from "../../../runtime/guardian/oom-kills";
-import { describeWithEngine, INNER_IMAGE, NodeContainer } from "./node-container";
+import { describeWithEngine, INNER_IMAGE, NodeContainer } from "./support/node-container";
 
 // The image may have to be built, including its packages.
 jest.setTimeout(600_000);

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { chmodSync, copyFileSync } from "node:fs";
 import { join } from "node:path";
-import { zombieLeavingScript, detachingFamily, forkingFamily, signalIgnoringScript } from "./process-trees";
+import { zombieLeavingScript, detachingFamily, forkingFamily, signalIgnoringScript } from "./support/process-trees";
 import {
   AS_NOBODY,
   DEAD_WITHIN_MS,
@@ -13,7 +13,7 @@ import {
   IN_NEW_NAMESPACE,
   Wrapper,
   type WrapperOptions,
-} from "./programs";
+} from "./support/programs";
 
 const folder = new TemporaryFolder();
 const REAL_BUNDLE = folder.bundle();

@@ -1,8 +1,8 @@
 /** Tests how each containment starts, signals and kills a worker, on a double of the kernel. */
 import { createContainment, type WorkerProcessContainment } from "../../../runtime/worker-lease/containment";
-import { reload, replace } from "../../replace";
-import { recordingLog, type LogLine } from "../runtime/program";
-import { clock, FIRST_CHILD, kernel, OWN_NAMESPACE, useKernelDouble } from "./kernel-double";
+import { reload, replace } from "../../support/replace-export";
+import { recordingLog, type LogLine } from "../runtime/support/program";
+import { clock, FIRST_CHILD, kernel, OWN_NAMESPACE, useKernelDouble } from "./support/kernel-double";
 
 useKernelDouble();
 

@@ -3,7 +3,7 @@ import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { TemporaryFolder } from "./programs";
+import { TemporaryFolder } from "./support/programs";
 
 const folder = new TemporaryFolder();
 afterAll(() => folder.remove());

@@ -1,6 +1,6 @@
 /** Tests host containment as root and as another user, with namespaces that the host's util-linux creates. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { detachingFamily, forkingFamily, signalIgnoringScript } from "./process-trees";
+import { detachingFamily, forkingFamily, signalIgnoringScript } from "./support/process-trees";
 import {
   AS_NOBODY,
   DEAD_WITHIN_MS,
@@ -11,7 +11,7 @@ import {
   until,
   Wrapper,
   type WrapperOptions,
-} from "./programs";
+} from "./support/programs";
 
 const folder = new TemporaryFolder();
 const REAL_BUNDLE = folder.bundle();

@@ -9,7 +9,7 @@ import {
 } from "../../../runtime/worker-lease/containment-child";
 import { findUnshareCommand } from "../../../runtime/worker-lease/containment-namespace";
 import { isAlive, formatProcesses, parseProcStat } from "../../../runtime/worker-lease/containment-processes";
-import { replace } from "../../replace";
+import { replace } from "../../support/replace-export";
 
 let folder: string;
 beforeEach(() => {

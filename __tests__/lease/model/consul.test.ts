@@ -1,9 +1,9 @@
 /**
  * Checks that the modelled Consul matches the measured behaviour of Consul 1.21.4, on which the model's results depend.
  */
-import { Consul, type Request } from "./consul";
-import { loadProtocol } from "./protocol-source";
-import { Timeline } from "./timeline";
+import { Consul, type Request } from "./support/consul";
+import { loadProtocol } from "./support/protocol-source";
+import { Timeline } from "./support/timeline";
 
 const TTL_MS = 10_000;
 const LOCK_DELAY_MS = 12_000;

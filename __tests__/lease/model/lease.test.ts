@@ -3,11 +3,11 @@
  * schedules, and GVFX_MODEL_SEED the seed.
  */
 import fc from "fast-check";
-import type { Replacement } from "../planted-defects";
-import { assertProperty, PROPERTIES, type PropertyName } from "./properties";
-import { loadProtocol } from "./protocol-source";
-import type { Schedule } from "./schedule";
-import { Simulation, type Defects } from "./simulation";
+import type { Replacement } from "../support/planted-defects";
+import { assertProperty, PROPERTIES, type PropertyName } from "./support/properties";
+import { loadProtocol } from "./support/protocol-source";
+import type { Schedule } from "./support/schedule";
+import { Simulation, type Defects } from "./support/simulation";
 
 const RUNS = Number(process.env.GVFX_MODEL_RUNS ?? 350);
 const SEED = Number(process.env.GVFX_MODEL_SEED ?? 7);

@@ -1,6 +1,6 @@
 import fs, { readFileSync } from "node:fs";
 import { suspendAwareClock, estimatedBootClock } from "../../../runtime/worker-lease/clock";
-import { replace } from "../../replace";
+import { replace } from "../../support/replace-export";
 
 /**
  * Returns a suspend-aware clock on fake sources that the test advances. The fake boot clock has a resolution of 10 ms.

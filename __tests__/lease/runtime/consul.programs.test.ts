@@ -1,10 +1,10 @@
 /** Runs the bundled program against a real Consul with ACLs, to confirm the behaviour that the test double assumes. */
 import { setTimeout as pause } from "node:timers/promises";
-import { describeOnLinux, describeEachRuntime } from "../containment/programs";
-import { OWNER_KEY } from "./consul-double";
-import { TIMING } from "./program";
-import { CONSUL_SKIP_REASON, LEASE_RULES, RealConsul } from "./real-consul";
-import { FAST_TIMING, Testbed, until, type Wrapper } from "./wrapper";
+import { describeOnLinux, describeEachRuntime } from "../containment/support/programs";
+import { OWNER_KEY } from "./support/consul-double";
+import { TIMING } from "./support/program";
+import { CONSUL_SKIP_REASON, LEASE_RULES, RealConsul } from "./support/real-consul";
+import { FAST_TIMING, Testbed, until, type Wrapper } from "./support/wrapper";
 
 (CONSUL_SKIP_REASON ? describe.skip : describe)(`against a real Consul${CONSUL_SKIP_REASON}`, () => {
   const consul = new RealConsul();

@@ -10,8 +10,8 @@ import {
 import { ConsulEndpoints } from "../../../runtime/worker-lease/consul-endpoints";
 import { ConsulTokenFile } from "../../../runtime/worker-lease/token";
 import { FailureLog } from "../../../runtime/worker-lease/failure-log";
-import { ConsulDouble, type Endpoint, type Fault, LEASE_KEY, OWNER_KEY } from "./consul-double";
-import { recordingLog, settingsWith, TIMING } from "./program";
+import { ConsulDouble, type Endpoint, type Fault, LEASE_KEY, OWNER_KEY } from "./support/consul-double";
+import { recordingLog, settingsWith, TIMING } from "./support/program";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-consul-"));
 const tokenFile = join(folder, "token");

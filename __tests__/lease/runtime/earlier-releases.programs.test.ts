@@ -8,11 +8,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
 import type { LeaseSettings, LeaseTimingSettings } from "../../../runtime/worker-lease/settings";
-import { historySkipReason, RELEASES } from "../../releases";
-import { describeEachRuntime, describeOnLinux } from "../containment/programs";
-import { OWNER_KEY } from "./consul-double";
-import { CONSUL_SKIP_REASON, LEASE_RULES, RealConsul } from "./real-consul";
-import { Testbed, until, type Wrapper } from "./wrapper";
+import { historySkipReason, RELEASES } from "../../support/releases";
+import { describeEachRuntime, describeOnLinux } from "../containment/support/programs";
+import { OWNER_KEY } from "./support/consul-double";
+import { CONSUL_SKIP_REASON, LEASE_RULES, RealConsul } from "./support/real-consul";
+import { Testbed, until, type Wrapper } from "./support/wrapper";
 
 const ROOT = join(__dirname, "../../..");
 

@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { install } from "@sinonjs/fake-timers";
 import { ConsulEndpoints } from "../../../runtime/worker-lease/consul-endpoints";
-import { replace } from "../../replace";
-import { ConsulDouble, type Endpoint, type Fault, LEASE_KEY, OWNER_KEY } from "./consul-double";
-import { recordingLog } from "./program";
+import { replace } from "../../support/replace-export";
+import { ConsulDouble, type Endpoint, type Fault, LEASE_KEY, OWNER_KEY } from "./support/consul-double";
+import { recordingLog } from "./support/program";
 
 const READ = {
   token: "token-of-the-test",

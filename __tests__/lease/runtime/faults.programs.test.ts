@@ -6,8 +6,8 @@ import { spawnSync } from "node:child_process";
 import { closeSync, constants, openSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { describeOnLinux, describeEachRuntime } from "../containment/programs";
-import { ConsulDouble, type Endpoint, LEASE_KEY } from "./consul-double";
+import { describeOnLinux, describeEachRuntime } from "../containment/support/programs";
+import { ConsulDouble, type Endpoint, LEASE_KEY } from "./support/consul-double";
 import {
   plantDefect,
   FAST_TIMING,
@@ -17,7 +17,7 @@ import {
   until,
   type Wrapper,
   type WrapperOptions,
-} from "./wrapper";
+} from "./support/wrapper";
 
 /**
  * Time allowed from a deadline to the worker's last tick: one loop interval, the kill, and delays on a busy machine.

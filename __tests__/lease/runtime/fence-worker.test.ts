@@ -5,7 +5,7 @@ import { register } from "node:module";
 import threads from "node:worker_threads";
 import { install, type Clock } from "@sinonjs/fake-timers";
 import { armKillTimerFence, watchDeadlines } from "../../../runtime/worker-lease/fence-worker";
-import { replace } from "../../replace";
+import { replace } from "../../support/replace-export";
 
 const CHANNEL = 9_999;
 const PROGRAM = "/local/worker-lease.mjs";

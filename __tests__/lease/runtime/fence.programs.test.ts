@@ -5,8 +5,8 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { BUN, describeEachRuntime, describeOnLinux } from "../containment/programs";
-import { ConsulDouble, type Endpoint } from "./consul-double";
+import { BUN, describeEachRuntime, describeOnLinux } from "../containment/support/programs";
+import { ConsulDouble, type Endpoint } from "./support/consul-double";
 import {
   plantDefect,
   FAST_TIMING,
@@ -17,7 +17,7 @@ import {
   until,
   type Wrapper,
   type WrapperOptions,
-} from "./wrapper";
+} from "./support/wrapper";
 
 /** Time allowed from a deadline to the worker's last tick: the fence's rounding, and delays on a busy machine. */
 const SLACK_MS = 100;

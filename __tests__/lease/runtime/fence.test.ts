@@ -4,8 +4,8 @@
  */
 import { PassThrough } from "node:stream";
 import { KillTimerFence } from "../../../runtime/worker-lease/fence";
-import { recordingLog } from "./program";
-import { flushPromises, createLoopFixture } from "./loop-fixture";
+import { recordingLog } from "./support/program";
+import { flushPromises, createLoopFixture } from "./support/loop-fixture";
 
 afterEach(() => jest.useRealTimers());
 

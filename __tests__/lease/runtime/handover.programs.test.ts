@@ -3,9 +3,9 @@
  * workers.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { describeOnLinux, describeEachRuntime } from "../containment/programs";
-import { ConsulDouble, type Endpoint, LEASE_KEY, OWNER_KEY } from "./consul-double";
-import { FAST_TIMING, signalAll, readUptimeMs, SPEED, Testbed, until, type Wrapper } from "./wrapper";
+import { describeOnLinux, describeEachRuntime } from "../containment/support/programs";
+import { ConsulDouble, type Endpoint, LEASE_KEY, OWNER_KEY } from "./support/consul-double";
+import { FAST_TIMING, signalAll, readUptimeMs, SPEED, Testbed, until, type Wrapper } from "./support/wrapper";
 
 /** Time from the last renewal until a takeover is possible: session expiry at twice the TTL, plus the lock-delay. */
 const TAKE_OVER_MS = (2 * FAST_TIMING.ttlMs + FAST_TIMING.lockDelayMs) / SPEED;

@@ -1,5 +1,5 @@
 /** Tests how the loop exits: on a stop signal, when its worker exits, or after an error. */
-import { flushPromises, createLoopFixture } from "./loop-fixture";
+import { flushPromises, createLoopFixture } from "./support/loop-fixture";
 
 afterEach(() => jest.useRealTimers());
 

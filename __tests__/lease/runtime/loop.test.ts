@@ -1,6 +1,6 @@
 /** Tests the loop in standby, while it holds the lease, and when it is suspended past its deadline. */
-import { settingsWith, TIMING } from "./program";
-import { createLoopFixture, flushPromises } from "./loop-fixture";
+import { settingsWith, TIMING } from "./support/program";
+import { createLoopFixture, flushPromises } from "./support/loop-fixture";
 
 afterEach(() => jest.useRealTimers());
 

@@ -5,11 +5,11 @@ import http from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { LeaseSettings } from "../../../runtime/worker-lease/settings";
-import { double } from "../../guardian/doubles";
-import { reload, replace } from "../../replace";
-import { clock, FIRST_CHILD, kernel, useKernelDouble } from "../containment/kernel-double";
-import { ConsulDouble } from "./consul-double";
-import { settingsWith } from "./program";
+import { double } from "../../guardian/support/doubles";
+import { reload, replace } from "../../support/replace-export";
+import { clock, FIRST_CHILD, kernel, useKernelDouble } from "../containment/support/kernel-double";
+import { ConsulDouble } from "./support/consul-double";
+import { settingsWith } from "./support/program";
 
 useKernelDouble();
 

@@ -9,8 +9,8 @@ import { setTimeout as pause } from "node:timers/promises";
 import { createJsonLog } from "../../../runtime/worker-lease/log";
 import { NonBlockingWriter } from "../../../runtime/worker-lease/non-blocking-writer";
 import { FailureLog } from "../../../runtime/worker-lease/failure-log";
-import { bundleModules } from "../planted-defects";
-import { recordingLog } from "./program";
+import { bundleModules } from "../support/planted-defects";
+import { recordingLog } from "./support/program";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-output-"));
 afterAll(() => rmSync(folder, { recursive: true }));

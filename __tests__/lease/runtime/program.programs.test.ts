@@ -3,9 +3,9 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { spawnSync } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
-import { describeOnLinux, INIT, IN_NEW_NAMESPACE, describeEachRuntime } from "../containment/programs";
-import { ConsulDouble, type Endpoint } from "./consul-double";
-import { BUNDLE, plantDefect, SPEED, Testbed, until, type WrapperOptions } from "./wrapper";
+import { describeOnLinux, INIT, IN_NEW_NAMESPACE, describeEachRuntime } from "../containment/support/programs";
+import { ConsulDouble, type Endpoint } from "./support/consul-double";
+import { BUNDLE, plantDefect, SPEED, Testbed, until, type WrapperOptions } from "./support/wrapper";
 
 let consul: ConsulDouble;
 let agent: Endpoint;

@@ -8,7 +8,7 @@ import {
   type ProtocolState,
 } from "../../../runtime/worker-lease/protocol";
 import type { ProtocolEventWithoutTimestamp as Event } from "../../../runtime/worker-lease/consul";
-import { settingsWith } from "./program";
+import { settingsWith } from "./support/program";
 
 const SETTINGS = settingsWith();
 const NOW = 100_000;

@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { install } from "@sinonjs/fake-timers";
 import type { ProtocolEventWithoutTimestamp } from "../../../runtime/worker-lease/consul";
 import { PublicAddressMonitor, withPublicAddressCheck } from "../../../runtime/worker-lease/public-address";
-import { recordingLog } from "./program";
+import { recordingLog } from "./support/program";
 
 const FREE = { type: "observed", owner: "nomad", ownerIndex: 1, holder: null } as const;
 const RENEWED = { type: "renewed", session: "one", sentAt: 0, owner: "nomad" } as const;

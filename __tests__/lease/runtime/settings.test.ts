@@ -8,7 +8,7 @@ import {
   type LeaseSettings,
   type LeaseTimingSettings,
 } from "../../../runtime/worker-lease/settings";
-import { settingsWith, TIMING } from "./program";
+import { settingsWith, TIMING } from "./support/program";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-settings-"));
 const file = join(folder, "settings.json");

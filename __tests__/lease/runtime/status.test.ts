@@ -5,7 +5,7 @@ import type { LeaseLoop } from "../../../runtime/worker-lease/loop";
 import type { LeaseSettings } from "../../../runtime/worker-lease/settings";
 import { startStatusServer } from "../../../runtime/worker-lease/status-server";
 import { FailureLog } from "../../../runtime/worker-lease/failure-log";
-import { recordingLog, settingsWith } from "./program";
+import { recordingLog, settingsWith } from "./support/program";
 
 const open: Server[] = [];
 afterEach(() =>

@@ -3,9 +3,9 @@ import { createServer as http, type Server as HttpServer } from "node:http";
 import { createServer, type AddressInfo, type Server } from "node:net";
 import type { LeaseRequest, ProtocolEventWithoutTimestamp } from "../../../runtime/worker-lease/consul";
 import { withDataStoreChecks } from "../../../runtime/worker-lease/data-stores";
-import { replace } from "../../replace";
-import { createWait } from "../../wait";
-import { recordingLog, type LogLine } from "./program";
+import { replace } from "../../support/replace-export";
+import { createWait } from "../../support/wait";
+import { recordingLog, type LogLine } from "./support/program";
 
 const until = createWait({ ms: 10_000, everyMs: 5 });
 const FREE = { type: "observed", owner: "nomad", ownerIndex: 1, holder: null } as const;

@@ -1,7 +1,7 @@
 /** The lease tests take their evidence from a file that the workers are still writing. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Testbed } from "./wrapper";
+import { Testbed } from "./support/wrapper";
 
 describe("the testbed's ticks", () => {
   let testbed: Testbed;

@@ -1,7 +1,7 @@
 /** The log writer's buffer, with a double of the reader that accepts a given number of bytes at a time. */
 import fs from "node:fs";
 import { NonBlockingWriter } from "../../../runtime/worker-lease/non-blocking-writer";
-import { replace } from "../../replace";
+import { replace } from "../../support/replace-export";
 
 const DESCRIPTOR = 9_999;
 const KIB = "x".repeat(1_023);

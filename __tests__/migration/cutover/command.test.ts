@@ -2,10 +2,10 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { claimsIn } from "../../procedure/memory-kv";
-import type { ClientsDouble } from "./clients-double";
-import type { MemoryLedger } from "./memory-ledger";
-import { Operator } from "./operator";
+import { claimsIn } from "../../procedure/support/memory-kv";
+import type { ClientsDouble } from "./support/clients-double";
+import type { MemoryLedger } from "./support/memory-ledger";
+import { Operator } from "./support/operator";
 
 let folder: string;
 let operator: Operator;

@@ -6,10 +6,10 @@ import type { MarketDataReader } from "../../../scripts/data/backfill/market-dat
 import { measureCoverage } from "../../../scripts/data/backfill/measure";
 import { waitForPolledFeeds } from "../../../scripts/migration/cutover/adapters/acceptance";
 import { judgeFeedsBeforeHandover, judgeHistoryCoverage } from "../../../scripts/migration/cutover/adapters/coverage";
-import { environment } from "../../jobs/worked-example";
-import { ClientsDouble } from "./clients-double";
-import { MemoryLedger } from "./memory-ledger";
-import { perform, SETTINGS } from "./procedure";
+import { environment } from "../../jobs/support/example-environment";
+import { ClientsDouble } from "./support/clients-double";
+import { MemoryLedger } from "./support/memory-ledger";
+import { perform, SETTINGS } from "./support/procedure";
 
 const [MINUTE, HOUR] = [60_000, 3_600_000];
 const NOW = Date.parse("2026-03-01T12:00:00Z");

@@ -11,8 +11,8 @@ import { JournalFile } from "../../../scripts/migration/data-move/journal";
 import { listStoredMoves } from "../../../scripts/migration/data-move/stored-moves";
 import { performMove } from "../../../scripts/migration/data-move/procedure";
 import type { SnapshotValidationReport } from "../../../scripts/data/snapshot/types";
-import { options } from "../data-move/drive";
-import { ClientsDouble } from "../data-move/clients-double";
+import { options } from "../data-move/support/run-move";
+import { ClientsDouble } from "../data-move/support/clients-double";
 
 let folder: string;
 beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "gvfx-moves-"))));

@@ -1,9 +1,9 @@
 /** Tests the ledger's hash chain, which reveals removed, changed and inserted entries. */
-import fc from "../../properties";
+import fc from "../../support/properties";
 import { parseEntryChain, hashJson } from "../../../scripts/migration/cutover/ledger-entry";
-import { problem } from "../../command/problem";
-import { run, Clients } from "./core";
-import { MemoryLedger } from "./memory-ledger";
+import { problem } from "../../command/support/problem";
+import { run, Clients } from "./support/small-cutover";
+import { MemoryLedger } from "./support/memory-ledger";
 
 async function texts(): Promise<string[]> {
   const ledger = new MemoryLedger();

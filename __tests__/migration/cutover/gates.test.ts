@@ -1,8 +1,8 @@
 /** Gates stop the cutover, and after any kill the same command reaches the same end state. */
 import { runCutover } from "../../../scripts/migration/cutover/procedure";
 import { planCutover } from "../../../scripts/migration/cutover/planner";
-import { FORWARD, inputs, planOf, ROLL_BACK, run, STEPS, Clients } from "./core";
-import { MemoryLedger } from "./memory-ledger";
+import { FORWARD, inputs, planOf, ROLL_BACK, run, STEPS, Clients } from "./support/small-cutover";
+import { MemoryLedger } from "./support/memory-ledger";
 
 let ledger: MemoryLedger;
 let clients: Clients;

@@ -3,7 +3,7 @@ import { GUARDIAN_LEDGER } from "../../../contracts/variables";
 import { NomadVariablesClient } from "../../../scripts/systems/nomad/variables";
 import { readGuardianLedgerEntries } from "../../../scripts/migration/cutover/adapters/guardian-entries";
 import { CutoverLedgerWriter } from "../../../runtime/guardian/ledger";
-import { NomadDouble } from "./nomad-double";
+import { NomadDouble } from "./support/nomad-double";
 
 const nomad = new NomadDouble();
 let address: string;

@@ -2,7 +2,7 @@
  * Tests how gates read the guardian's entries: healthy since when, which triggers fail, and silence, which does not
  * count as healthy.
  */
-import fc from "../../properties";
+import fc from "../../support/properties";
 import { Duration } from "../../../contracts/units";
 import {
   parseGuardianEntry,

@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describeUnless } from "../../systems/terraform/terraform";
-import { ledgerTests } from "./ledger-suite";
-import { waitUntil } from "../../wait";
+import { describeUnless } from "../../systems/terraform/support/terraform";
+import { ledgerTests } from "./support/ledger-suite";
+import { waitUntil } from "../../support/wait";
 
 const missing = spawnSync("nomad", ["version"], { stdio: "ignore" }).status === 0 ? undefined : "nomad is not on PATH";
 

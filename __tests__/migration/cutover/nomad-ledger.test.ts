@@ -7,8 +7,8 @@ import { CUTOVER_VARIABLES } from "../../../contracts/variables";
 import { NomadVariablesClient } from "../../../scripts/systems/nomad/variables";
 import { EMPTY_LEDGER_HEAD } from "../../../scripts/migration/cutover/ledger-entry";
 import { NomadVariableLedger } from "../../../scripts/migration/cutover/nomad-ledger";
-import { ledgerTests } from "./ledger-suite";
-import { NomadDouble } from "./nomad-double";
+import { ledgerTests } from "./support/ledger-suite";
+import { NomadDouble } from "./support/nomad-double";
 
 const nomad = new NomadDouble();
 let address: string;

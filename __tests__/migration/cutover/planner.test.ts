@@ -1,8 +1,8 @@
 /** Tests the planner on every transition between no plan, a cutover and a rollback, finished or not. */
 import type { LedgerEntry } from "../../../scripts/migration/cutover/ledger-entry";
 import { planCutover, type PlanResult } from "../../../scripts/migration/cutover/planner";
-import { inputs, planOf, run, Clients } from "./core";
-import { MemoryLedger } from "./memory-ledger";
+import { inputs, planOf, run, Clients } from "./support/small-cutover";
+import { MemoryLedger } from "./support/memory-ledger";
 
 const ALL = ["preflight", "smoke", "give-worker", "one-writer", "switch-traffic"];
 const BACK = ["take-worker", "traffic-back", "legacy-serves"];

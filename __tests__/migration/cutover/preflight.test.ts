@@ -3,7 +3,7 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { runPreflightChecks, type PreflightOptions } from "../../../scripts/migration/cutover/adapters/preflight";
 import type { LegacyWorkerStatus } from "../../../scripts/migration/cutover/clients";
-import { NODE } from "../../systems/nomad-doubles";
+import { NODE } from "../../systems/support/nomad-doubles";
 
 const READY = ["server-1", "server-2"].map((Name) => ({ ...NODE, Name }));
 const WORKER = { side: "legacy", where: "legacy, process 12", exchangeSockets: 1 } as const;

@@ -3,10 +3,10 @@
  * each.
  */
 import type { CheckOutcome } from "../../../scripts/command/outcome";
-import { ClientsDouble } from "./clients-double";
-import { MemoryLedger } from "./memory-ledger";
-import { Operator } from "./operator";
-import { all, FORWARD, order, perform, SETTINGS } from "./procedure";
+import { ClientsDouble } from "./support/clients-double";
+import { MemoryLedger } from "./support/memory-ledger";
+import { Operator } from "./support/operator";
+import { all, FORWARD, order, perform, SETTINGS } from "./support/procedure";
 
 let ledger: MemoryLedger;
 let clients: ClientsDouble;

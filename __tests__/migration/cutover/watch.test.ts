@@ -7,10 +7,10 @@ import { smokeChecks, type SmokeOptions } from "../../../scripts/health/acceptan
 import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian";
 import { WORKER_DOWNTIME_BUDGET, computeHealthWatchProgress } from "../../../scripts/migration/cutover/watch-progress";
 import { FRESH_DATA_CHECK_IDS } from "../../../scripts/migration/cutover/adapters/acceptance";
-import { reportAt } from "../../health/acceptance/worker-report";
-import { ClientsDouble } from "./clients-double";
-import { Operator } from "./operator";
-import { perform } from "./procedure";
+import { reportAt } from "../../health/acceptance/support/worker-report";
+import { ClientsDouble } from "./support/clients-double";
+import { Operator } from "./support/operator";
+import { perform } from "./support/procedure";
 
 const UNCOMPARED = { startedAt: 0, missing: [], isPaused: false };
 

@@ -4,8 +4,8 @@ import { createWorkerLease } from "../../../scripts/migration/cutover/adapters/w
 import { createWorkerLeaseClients, leaseCommandHints } from "../../../scripts/worker/lease-access";
 import type { WorkerLease } from "../../../scripts/migration/cutover/clients";
 import { CommandInterrupted } from "../../../scripts/command/errors";
-import { ConsulDouble, OWNER, TOKEN } from "../../worker/consul-double";
-import { environment as production } from "../../jobs/worked-example";
+import { ConsulDouble, OWNER, TOKEN } from "../../worker/support/consul-double";
+import { environment as production } from "../../jobs/support/example-environment";
 
 const signal = new AbortController().signal;
 

@@ -5,7 +5,7 @@ import { createServer, type AddressInfo, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseWorkerList, buildListWorkersScript } from "../../../scripts/migration/cutover/adapters/worker-list";
-import { MACOS_PATH } from "../macos-tools";
+import { MACOS_PATH } from "../support/macos-tools";
 
 describe("on this machine", () => {
   let folder: string;

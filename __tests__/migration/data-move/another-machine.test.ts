@@ -4,9 +4,9 @@
  */
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
-import { MemoryJournal, options } from "./drive";
-import { ClientsDouble } from "./clients-double";
-import { moved, Operator } from "./operator";
+import { MemoryJournal, options } from "./support/run-move";
+import { ClientsDouble } from "./support/clients-double";
+import { moved, Operator } from "./support/operator";
 
 /** Laptop A's move, which stopped at open orders: nothing is stopped yet. */
 async function stoppedOnA(): Promise<{ readonly clients: ClientsDouble; readonly a: MemoryJournal }> {

@@ -5,7 +5,7 @@ import { kvPaths } from "../../../contracts/kv";
 import { createTradingHaltAnnouncer } from "../../../scripts/migration/data-move/adapters/announce";
 import { createLegacyApiClient, TradingStoreUnavailable } from "../../../scripts/systems/app/trading";
 import { createMoveConsulKeys } from "../../../scripts/migration/data-move/adapters/keys";
-import { problem } from "../../command/problem";
+import { problem } from "../../command/support/problem";
 
 interface Heard {
   readonly request: string;

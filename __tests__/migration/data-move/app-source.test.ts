@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { resolveConvexFunctionsSourceCode } from "../../../scripts/migration/data-move/adapters/app-source";
-import { problem } from "../../command/problem";
+import { problem } from "../../command/support/problem";
 
 let folder: string;
 let checkout: string;

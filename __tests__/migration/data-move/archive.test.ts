@@ -8,8 +8,8 @@ import { parseEnvironment } from "../../../environments/parse";
 import { reduceSnapshot } from "../../../scripts/data/snapshot/reduce";
 import { validateSnapshot } from "../../../scripts/data/snapshot/validate";
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
-import { MemoryJournal, options, problems, revive } from "./drive";
-import { ClientsDouble, SETTINGS } from "./clients-double";
+import { MemoryJournal, options, problems, revive } from "./support/run-move";
+import { ClientsDouble, SETTINGS } from "./support/clients-double";
 
 const SWITCH = STORE_SWITCHES.marketData;
 const settings = { ...SETTINGS, archiveMarketData: true, switchesOn: [SWITCH] };

@@ -5,9 +5,9 @@ import { Command } from "commander";
 import { moveCommands } from "../../../scripts/migration/data-move/command";
 import { listMoveIds } from "../../../scripts/migration/data-move/journal";
 import type { MoveStatus } from "../../../scripts/migration/data-move/status";
-import { parsed } from "../../command/parsed";
-import type { ClientsDouble } from "./clients-double";
-import { environment, Operator } from "./operator";
+import { parsed } from "../../command/support/parsed";
+import type { ClientsDouble } from "./support/clients-double";
+import { environment, Operator } from "./support/operator";
 
 let operator: Operator;
 let clients: ClientsDouble;

@@ -1,8 +1,8 @@
 /** The two verifying exports overlap only if legacy's change log covers the time until the switch. */
 import { performMove } from "../../../scripts/migration/data-move/procedure";
-import { MemoryJournal, options } from "./drive";
-import { KEPT_LINE } from "./fake-state";
-import { ClientsDouble } from "./clients-double";
+import { MemoryJournal, options } from "./support/run-move";
+import { KEPT_LINE } from "./support/fake-state";
+import { ClientsDouble } from "./support/clients-double";
 
 /** Runs a move, and calls `atStep` when a step begins. */
 function move(clients: ClientsDouble, atStep: (step: string) => void = () => undefined): Promise<void> {

@@ -1,4 +1,4 @@
-import fc from "../../properties";
+import fc from "../../support/properties";
 import { hasAssignment, restoreAssignments, replaceEnvValues } from "../../../scripts/migration/data-move/env-file";
 
 test("only the value changes: comments, order, line ends and other keys stay, byte by byte", () => {

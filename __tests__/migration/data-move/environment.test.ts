@@ -6,7 +6,7 @@ import { lab } from "../../../environments/lab";
 import { production } from "../../../environments/example";
 import type { EnvironmentInput } from "../../../environments/schema";
 import { moveSettings } from "../../../scripts/migration/data-move/settings";
-import { edited } from "../../environments/edit";
+import { edited } from "../../environments/support/edit";
 
 function findings(edits: Readonly<Record<string, unknown>>, input: EnvironmentInput = production): string[] {
   try {

@@ -15,9 +15,9 @@ import { performMove } from "../../../scripts/migration/data-move/procedure";
 import type { MoveStatus } from "../../../scripts/migration/data-move/status";
 import type { ProcedureClaim } from "../../../scripts/procedure/claim-store";
 import type { StoredFile } from "../../../scripts/systems/convex/instance";
-import { MemoryJournal, options } from "./drive";
-import { ClientsDouble, SETTINGS } from "./clients-double";
-import { Operator } from "./operator";
+import { MemoryJournal, options } from "./support/run-move";
+import { ClientsDouble, SETTINGS } from "./support/clients-double";
+import { Operator } from "./support/operator";
 
 const GB = 1e9;
 const QUIET = Duration.seconds(75);

@@ -1,8 +1,8 @@
 /** Tests the guards of a move that includes the database of TIMESCALE_URL, each with the defect that it must catch. */
 import { TRADING_STORE_VARIABLE, TIMESCALE_STORE_FLAGS } from "../../../scripts/systems/legacy/variables";
-import { problems } from "./drive";
-import { ClientsDouble, NEW_URL } from "./clients-double";
-import { moved, Operator, stops } from "./operator";
+import { problems } from "./support/run-move";
+import { ClientsDouble, NEW_URL } from "./support/clients-double";
+import { moved, Operator, stops } from "./support/operator";
 
 const TARGET = "postgres://app:pw@100.64.0.11:5432/gvfx";
 const GIVE_UP = ["move undo", "--give-up-new-writes"] as const;

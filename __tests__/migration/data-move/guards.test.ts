@@ -3,9 +3,9 @@
  */
 import { Duration, Size } from "../../../contracts/units";
 import { performMove } from "../../../scripts/migration/data-move/procedure";
-import { MemoryJournal, options, problems, type Plant } from "./drive";
-import { ClientsDouble, NEW_URL, SETTINGS } from "./clients-double";
-import { Operator, stops } from "./operator";
+import { MemoryJournal, options, problems, type Plant } from "./support/run-move";
+import { ClientsDouble, NEW_URL, SETTINGS } from "./support/clients-double";
+import { Operator, stops } from "./support/operator";
 
 test("without a defect there are no blockers", async () => {
   expect(await problems(() => undefined)).toEqual([]);

@@ -1,7 +1,7 @@
 /** A data move and the operator's own trading halt. The machines are in memory. */
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
-import { MemoryJournal, options } from "./drive";
-import { ClientsDouble } from "./clients-double";
+import { MemoryJournal, options } from "./support/run-move";
+import { ClientsDouble } from "./support/clients-double";
 
 const HALT = { since: "2026-02-01T11:00:00.000Z", reason: "bad fills" };
 const MARKED = { enabled: true, reason: `gvfx-halt ${HALT.since}: bad fills` };

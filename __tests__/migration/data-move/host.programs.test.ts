@@ -20,7 +20,7 @@ import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
 import { createRemoteConvexImportLister } from "../../../scripts/migration/data-move/adapters/host-convex";
 import { createLegacyHostClient, type LegacyProcessSettings } from "../../../scripts/systems/legacy/host";
-import { runLegacyScript as run } from "../macos-tools";
+import { runLegacyScript as run } from "../support/macos-tools";
 
 // Starting a shell can take a second on a busy machine.
 

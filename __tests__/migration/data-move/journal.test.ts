@@ -1,7 +1,7 @@
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "../../properties";
+import fc from "../../support/properties";
 import {
   JournalFile,
   acquireDataMoveFileLock,

@@ -3,9 +3,9 @@ import { UNSETTLED_AFTER_MS } from "../../../contracts/positions";
 import { Duration } from "../../../contracts/units";
 import { performMove } from "../../../scripts/migration/data-move/procedure";
 import type { LegacyOrder } from "../../../scripts/migration/data-move/clients";
-import { MemoryJournal, options, problems } from "./drive";
-import { ClientsDouble, SETTINGS } from "./clients-double";
-import { Operator } from "./operator";
+import { MemoryJournal, options, problems } from "./support/run-move";
+import { ClientsDouble, SETTINGS } from "./support/clients-double";
+import { Operator } from "./support/operator";
 
 const NAMES_TRADE_AND_RUNBOOK = /trade-9[^]*docs\/runbooks\/reconcile\.md/;
 

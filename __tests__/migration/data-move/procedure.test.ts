@@ -1,12 +1,12 @@
-import fc from "../../properties";
+import fc from "../../support/properties";
 import { formatKillSwitchReason } from "../../../runtime/guardian/halt-record";
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal, hasLegacyRestartBegun } from "../../../scripts/migration/data-move/state";
 import { MOVE_STEPS } from "../../../scripts/migration/data-move/plan";
-import { MemoryJournal, moveThroughDeath, options, revive, undoThroughDeath } from "./drive";
-import { KEPT_LINE } from "./fake-state";
-import { ClientsDouble, Killed, NEW_URL } from "./clients-double";
-import { Operator } from "./operator";
+import { MemoryJournal, moveThroughDeath, options, revive, undoThroughDeath } from "./support/run-move";
+import { KEPT_LINE } from "./support/fake-state";
+import { ClientsDouble, Killed, NEW_URL } from "./support/clients-double";
+import { Operator } from "./support/operator";
 
 async function moved(): Promise<{ clients: ClientsDouble; journal: MemoryJournal }> {
   const clients = new ClientsDouble();

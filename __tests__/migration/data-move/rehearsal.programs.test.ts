@@ -30,11 +30,11 @@ import { createRemoteConvexImportLister } from "../../../scripts/migration/data-
 import { createLegacyHostClient } from "../../../scripts/systems/legacy/host";
 import { silentProgress } from "../../../scripts/command/progress";
 import { diffSnapshots } from "../../../scripts/data/snapshot/diff";
-import { StorageDouble } from "../../data/convex/storage-double";
-import { environment as example } from "../../jobs/worked-example";
-import { describeWithBun, Process, until } from "../../lab/convex/processes";
-import { claimsIn, MemoryKv } from "../../procedure/memory-kv";
-import { MACOS_PATH, runLegacyScript } from "../macos-tools";
+import { StorageDouble } from "../../data/convex/support/storage-double";
+import { environment as example } from "../../jobs/support/example-environment";
+import { describeWithBun, Process, until } from "../../lab/convex/support/processes";
+import { claimsIn, MemoryKv } from "../../procedure/support/memory-kv";
+import { MACOS_PATH, runLegacyScript } from "../support/macos-tools";
 
 jest.setTimeout(300_000);
 

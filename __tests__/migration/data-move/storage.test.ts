@@ -2,10 +2,18 @@
 import { MOVE_STEPS } from "../../../scripts/migration/data-move/plan";
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
-import { MemoryJournal, moveThroughDeath, options, problems, revive, undoThroughDeath, type Plant } from "./drive";
-import { KEPT_LINE } from "./fake-state";
-import { ClientsDouble, NEW_URL, OLD_URL } from "./clients-double";
-import { Operator } from "./operator";
+import {
+  MemoryJournal,
+  moveThroughDeath,
+  options,
+  problems,
+  revive,
+  undoThroughDeath,
+  type Plant,
+} from "./support/run-move";
+import { KEPT_LINE } from "./support/fake-state";
+import { ClientsDouble, NEW_URL, OLD_URL } from "./support/clients-double";
+import { Operator } from "./support/operator";
 
 const ERASE = "storage.eraseConvex";
 const REHEARSED = { rows: { trades: ["t1"] }, variables: { MODEL_KEY: "s3cret-of-convex" }, functions: "v2" };

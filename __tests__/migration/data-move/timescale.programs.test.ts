@@ -8,7 +8,7 @@ import { port } from "../../../contracts/units";
 import { createTimescaleMover } from "../../../scripts/migration/data-move/adapters/timescale";
 import { createLegacyTradeStore } from "../../../scripts/migration/data-move/adapters/trade-store";
 import { libpqVariables } from "../../../scripts/systems/legacy/psql";
-import { MACOS_PATH, runLegacyScript } from "../macos-tools";
+import { MACOS_PATH, runLegacyScript } from "../support/macos-tools";
 
 const versions = existsSync("/usr/lib/postgresql") ? readdirSync("/usr/lib/postgresql") : [];
 /** A Postgres on the PATH comes first: it may have TimescaleDB. */

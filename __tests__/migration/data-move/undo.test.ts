@@ -1,9 +1,9 @@
 /** Tests each guard of the undo with the defect that it must catch. */
 import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
 import { replayJournal } from "../../../scripts/migration/data-move/state";
-import { MemoryJournal, options } from "./drive";
-import { ClientsDouble, NEW_URL } from "./clients-double";
-import { moved, Operator } from "./operator";
+import { MemoryJournal, options } from "./support/run-move";
+import { ClientsDouble, NEW_URL } from "./support/clients-double";
+import { moved, Operator } from "./support/operator";
 
 const GIVE_UP = ["move undo", "--give-up-new-writes"] as const;
 

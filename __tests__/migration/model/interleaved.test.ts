@@ -4,10 +4,10 @@
  *
  * GVFX_ORDERS: how many orders are tried (default 200; CI tries 1000).
  */
-import fc from "../../properties";
+import fc from "../../support/properties";
 import type { StoredMove } from "../../../scripts/migration/data-move/stored-moves";
-import { Machines } from "./machines";
-import { Processes, type Fate } from "./processes";
+import { Machines } from "./support/machines";
+import { Processes, type Fate } from "./support/processes";
 
 const COMMANDS = ["data move", "data move undo", "cutover run", "roll-back", "roll-back --data", "give nomad"] as const;
 type Command = (typeof COMMANDS)[number];

@@ -5,11 +5,11 @@ import { spawn, spawnSync, type ChildProcess } from "node:child_process";
 import { createServer, type AddressInfo } from "node:net";
 import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
-import { edited } from "../../environments/edit";
-import { pinned } from "../../jobs/worked-example";
-import { synthesizeStacks } from "../../stacks/synthesized";
-import { describeUnless, hasTerraform, TerraformFolder } from "./terraform";
-import { waitUntil } from "../../wait";
+import { edited } from "../../environments/support/edit";
+import { pinned } from "../../jobs/support/example-environment";
+import { synthesizeStacks } from "../../stacks/support/synthesized";
+import { describeUnless, hasTerraform, TerraformFolder } from "./support/terraform";
+import { waitUntil } from "../../support/wait";
 
 const has = (program: string) => spawnSync(program, ["version"], { stdio: "ignore" }).status === 0;
 const folder = new TerraformFolder();

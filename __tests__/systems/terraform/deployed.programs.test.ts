@@ -6,7 +6,7 @@ import { production } from "../../../environments/example";
 import { outputFolder } from "../../../environments/output";
 import { parseEnvironment } from "../../../environments/parse";
 import { Terraform } from "../../../scripts/systems/terraform/terraform";
-import { describeUnless, hasTerraform } from "./terraform";
+import { describeUnless, hasTerraform } from "./support/terraform";
 
 describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a stack", () => {
   const home = process.cwd();

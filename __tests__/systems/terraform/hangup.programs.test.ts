@@ -2,7 +2,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { describeUnless, hasTerraform, TerraformFolder } from "./terraform";
+import { describeUnless, hasTerraform, TerraformFolder } from "./support/terraform";
 
 /** Node has no pty API. Like a shell, this passes the hangup on to the job's process group. Prints the exit status. */
 const TERMINAL = `
@@ -44,7 +44,13 @@ describeUnless(
           },
         },
       });
-      const cli = [process.execPath, "--require", require.resolve("tsx/cjs"), join(__dirname, "apply-cli.ts"), mode];
+      const cli = [
+        process.execPath,
+        "--require",
+        require.resolve("tsx/cjs"),
+        join(__dirname, "support/apply-cli.ts"),
+        mode,
+      ];
       return Number(
         execFileSync("python3", ["-c", TERMINAL, ...cli], { cwd: at(), encoding: "utf8", timeout: 110_000 }),
       );

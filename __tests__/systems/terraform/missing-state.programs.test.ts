@@ -5,9 +5,9 @@ import type { Environment } from "../../../environments/schema";
 import { CommandInterrupted } from "../../../scripts/command/errors";
 import { run } from "../../../scripts/systems/run";
 import { Terraform } from "../../../scripts/systems/terraform/terraform";
-import { problem } from "../../command/problem";
-import { environment } from "../../jobs/worked-example";
-import { describeUnless, hasTerraform, TerraformFolder } from "./terraform";
+import { problem } from "../../command/support/problem";
+import { environment } from "../../jobs/support/example-environment";
+import { describeUnless, hasTerraform, TerraformFolder } from "./support/terraform";
 
 describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a stack with a local state", () => {
   const env: Environment = {

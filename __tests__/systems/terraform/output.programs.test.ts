@@ -3,8 +3,8 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { deployStack } from "../../../scripts/deploy/deploy";
 import { Terraform } from "../../../scripts/systems/terraform/terraform";
-import { environment } from "../../jobs/worked-example";
-import { describeUnless, hasTerraform, TerraformFolder } from "./terraform";
+import { environment } from "../../jobs/support/example-environment";
+import { describeUnless, hasTerraform, TerraformFolder } from "./support/terraform";
 
 const LOGS = ".gvfx/production/logs";
 const provision = (command: string): object => ({ provisioner: [{ "local-exec": { command } }] });

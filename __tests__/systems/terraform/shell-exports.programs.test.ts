@@ -7,10 +7,10 @@ import { readText } from "../../../contracts/text-file";
 import { readCaFromVariables } from "../../../scripts/systems/client-variables";
 import { connect } from "../../../scripts/systems/connect";
 import { formatOperatorShellExports, unsetDefaultNomadToken } from "../../../scripts/systems/operator/shell-exports";
-import { withRealMachines } from "../../environments/somebody";
-import { environment } from "../../jobs/worked-example";
-import { missingProgram } from "../../keys/secrets/dev-servers";
-import { describeUnless } from "./terraform";
+import { withRealMachines } from "../../environments/support/real-machines";
+import { environment } from "../../jobs/support/example-environment";
+import { missingProgram } from "../../keys/secrets/support/dev-servers";
+import { describeUnless } from "./support/terraform";
 
 describeUnless(missingProgram("terraform"), "the prepared shell", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx o'clock-"));

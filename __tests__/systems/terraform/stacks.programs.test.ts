@@ -12,8 +12,8 @@ import { NomadJob } from "../../../constructs/nomad/job";
 import { renderJobJson } from "../../../constructs/nomad/render";
 import { JOB_KEYS } from "../../../contracts/services";
 import { STACK_IDS, synthesize } from "../../../synth";
-import { environment, pinned, unpinned } from "../../jobs/worked-example";
-import { describeUnless, hasTerraform, TerraformFolder } from "./terraform";
+import { environment, pinned, unpinned } from "../../jobs/support/example-environment";
+import { describeUnless, hasTerraform, TerraformFolder } from "./support/terraform";
 
 const outdir = mkdtempSync(join(tmpdir(), "gvfx-stacks-"));
 afterAll(() => rmSync(outdir, { recursive: true }));

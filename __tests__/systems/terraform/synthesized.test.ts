@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { synthesizeCached } from "../../../scripts/systems/terraform/synth-cache";
 import { STACK_IDS } from "../../../contracts/stacks";
-import { environment } from "../../jobs/worked-example";
+import { environment } from "../../jobs/support/example-environment";
 
 const home = process.cwd();
 let folder: string;

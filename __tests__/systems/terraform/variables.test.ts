@@ -1,6 +1,6 @@
 /** Tests the environment variables with which Terraform authenticates. */
 import { terraformCredentialVariables } from "../../../scripts/systems/connect";
-import { environment } from "../../jobs/worked-example";
+import { environment } from "../../jobs/support/example-environment";
 
 test("TFE_TOKEN is used for the environment's state host, unless that host has its own token", () => {
   const backend = {

@@ -19,7 +19,7 @@ export function renderGuardrailsPage(): string {
     "## Jobs",
     "",
     "An Aspect applies these to every `nomad_job` (constructs/guardrails/rules.ts). " +
-      "The test cases are in `__tests__/guardrails/defects.ts`.",
+      "The test cases are in `__tests__/guardrails/support/defects.ts`.",
     "",
     ...TABLE_HEADER,
     ...JOB_RULES.map(formatRuleRow),

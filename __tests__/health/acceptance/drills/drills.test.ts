@@ -1,13 +1,13 @@
 /** The acceptance drills on a double of two nodes: passing runs, planted defects, and clean-up. */
-import { expectTranscript, WITHOUT_CONSUL } from "../../../command/transcript";
+import { expectTranscript, WITHOUT_CONSUL } from "../../../command/support/transcript";
 import { loadEnvironment } from "../../../../environments/load";
 import { acceptanceDrillCommands } from "../../../../scripts/drill/acceptance/command";
 import { runDataPlaneDrill } from "../../../../scripts/drill/acceptance/data-plane";
 import { runFailoverDrill, type DrillOutcome } from "../../../../scripts/drill/acceptance/failover";
 import { runInferenceDrill } from "../../../../scripts/drill/acceptance/inference";
 import { JOBS } from "../../../../contracts/services";
-import { saidBy } from "../said";
-import { ClusterDouble } from "./cluster-double";
+import { saidBy } from "../support/outcome-matchers";
+import { ClusterDouble } from "./support/cluster-double";
 
 // A lab that is up on this machine is left alone.
 const notUp = { ...loadEnvironment("lab"), backend: { kind: "local" as const, folder: "/nowhere" } };

@@ -6,7 +6,7 @@ import { createApiLoadTarget } from "../../../../scripts/drill/acceptance/api-lo
 import { runDataPlaneDrill } from "../../../../scripts/drill/acceptance/data-plane";
 import { runFailoverDrill, type DrillOutcome } from "../../../../scripts/drill/acceptance/failover";
 import { longestIngestionGap } from "../../../../scripts/drill/acceptance/ingestion-gap";
-import { ClusterDouble } from "./cluster-double";
+import { ClusterDouble } from "./support/cluster-double";
 
 let cluster: ClusterDouble;
 beforeEach(() => (cluster = new ClusterDouble()));

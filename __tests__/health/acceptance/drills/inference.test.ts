@@ -2,9 +2,9 @@
 import { acceptanceDrillCommands } from "../../../../scripts/drill/acceptance/command";
 import { runInferenceDrill, type InferenceDrillOptions } from "../../../../scripts/drill/acceptance/inference";
 import { Unreachable } from "../../../../scripts/systems/http";
-import { environment } from "../../../jobs/worked-example";
-import { saidBy } from "../said";
-import { ClusterDouble } from "./cluster-double";
+import { environment } from "../../../jobs/support/example-environment";
+import { saidBy } from "../support/outcome-matchers";
+import { ClusterDouble } from "./support/cluster-double";
 
 const [CUT, POWER_ON] = ["Cut the power of server-2 now, without a shutdown.", "Power server-2 on again."];
 let cluster: ClusterDouble;

@@ -1,0 +1,17 @@
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { writeDataset } from "../../../scripts/data/dataset/write";
+import { validateSnapshot } from "../../../scripts/data/snapshot/validate";
+import { importSnapshot } from "../../../scripts/systems/convex/import";
+import type { ConvexInstance } from "../../../scripts/systems/convex/instance";
+
+/** Replaces an instance's data with a generated data set. @param folder for working files */
+export async function importDataset(
+  instance: ConvexInstance,
+  folder: string,
+  options: Omit<Parameters<typeof writeDataset>[1], "seed">,
+) {
+  const { path } = await writeDataset(join(folder, "set.zip"), { seed: 1, ...options });
+  await importSnapshot(instance, await validateSnapshot(path, { filesRequired: false }), { recordFolder: folder });
+  rmSync(path);
+}

@@ -1,0 +1,140 @@
+import { production, staging } from "../../../environments/example";
+import type { PlatformModel } from "../../../scripts/deploy/preview/model";
+import { renderPrerequisitesText, renderPreviewText } from "../../../scripts/deploy/preview/format-preview";
+import { formatParagraph, formatWrappedTable, wrapWords } from "../../../scripts/deploy/preview/text/table";
+import { modelOf } from "./support/platform";
+
+// Some tests synthesize all four stacks again, beside other suites on few cores.
+
+const model = modelOf(production);
+const text = renderPreviewText(model);
+const ESCAPE = String.fromCharCode(27);
+
+test("opens with a five-line summary", () => {
+  const [heading, ...lines] = text.split("\n\n")[0].split("\n");
+  expect(heading).toMatch(/ production$/);
+  expect(lines.map((line) => line.trim().split(" ")[0])).toEqual(["stacks", "jobs", "rules", "secrets", "images"]);
+  expect(lines[2].match(/\d+/g)).toEqual([`${model.rules.length}`, `${model.jobs.length}`]);
+});
+
+test("names every stack, job, grant, secret and image", () => {
+  if (!model.access.enabled) throw new Error("production has a tailnet");
+  for (const { id } of [...model.stacks, ...model.jobs]) expect(text).toContain(id);
+  for (const { path, fields } of model.secrets)
+    for (const word of [path, ...fields.map(({ field }) => field)]) expect(text).toContain(word);
+  for (const { repository } of model.images) expect(text).toContain(repository);
+  for (const { from, to } of model.access.grants)
+    expect(text).toMatch(new RegExp(`^  ${from.join(" ")} +→ ${to.join(" ")} `, "m"));
+});
+
+test.each([88, 100, 120])("fits %i columns, except for a version or hash that is wider than its column", (width) => {
+  expect(
+    renderPreviewText(model, { width })
+      .split("\n")
+      .filter((line) => line.length > width && !/\S{28}$/.test(line)),
+  ).toEqual([]);
+});
+
+test("does not depend on the machine or the date", () => {
+  expect(text).not.toContain(process.cwd());
+  expect(text).not.toMatch(/\b20\d\d-\d\d-\d\d\b(?!T)/);
+  expect(renderPreviewText(modelOf(production))).toBe(text);
+});
+
+test("uses emphasis only on a terminal, with the same text", () => {
+  expect(text).not.toContain(ESCAPE);
+  const coloured = renderPreviewText(model, { colour: true });
+  expect(coloured).toContain(ESCAPE);
+  expect(coloured.replaceAll(new RegExp(`${ESCAPE}\\[\\d+m`, "g"), "")).toBe(text);
+});
+
+test("staging's preview uses its own name and secret paths, and not production's tag", () => {
+  const other = renderPreviewText(modelOf(staging));
+  expect(other.split("\n")[0]).toMatch(/ staging$/);
+  expect(other).toContain("gvfx-staging/app/trading");
+  expect(other).not.toContain("tag:gvfx-app");
+});
+
+describe("images", () => {
+  const images = (change: Partial<PlatformModel>) =>
+    /^ {2}images .*$/m.exec(renderPreviewText({ ...model, ...change }))?.[0].trim();
+
+  test("are all pinned", () => {
+    const pinned = model.images.map((image) => ({ ...image, digest: `sha256:${"a".repeat(64)}` }));
+    expect(images({ images: pinned })).toMatchSnapshot();
+  });
+
+  test("are left to the first deploy only if each has a tag to resolve", () => {
+    expect(images({})).toMatch(/yet: push the app's 3, and the first deploy pins the rest$/);
+    expect(images({ images: model.images.filter(({ tag }) => tag === null) })).toMatch(/yet: push the app's 3$/);
+    expect(images({ images: model.images.map((image) => ({ ...image, tag: "v1" })) })).toMatch(
+      /yet: the first deploy pins them$/,
+    );
+  });
+
+  test("are deployed without a digest where the environment says so", () => {
+    expect(images({ requireImageDigests: false })).toMatchSnapshot();
+  });
+});
+
+test("settings that differ between jobs are shown per job", () => {
+  const [first, ...others] = model.jobs;
+  const mixed = renderPreviewText(
+    {
+      ...model,
+      jobs: [{ ...first, checkedEvery: "7s", updateLimit: "healthy for 1m" }, ...others],
+    },
+    { width: 160 },
+  );
+  expect(mixed).toMatch(/gvfx-gateway .* 7s .*; healthy for 1m\n/);
+  const { checkedEvery, updateLimit } = others.find(({ id }) => id === "gvfx-worker")!;
+  expect(mixed).toMatch(new RegExp(`gvfx-worker .* ${checkedEvery} .*; ${updateLimit}\\n`));
+  const alike = others.filter((job) => job.updateLimit === updateLimit);
+  expect(mixed.split(updateLimit!)).toHaveLength(alike.length + 1);
+});
+
+test("the machine's part says what is there, what is missing and what to do next", () => {
+  const report = {
+    toFillIn: [
+      { path: "nodes[0].tailnetName", value: "a" },
+      { path: "nodes[1].tailnetName", value: "b" },
+    ],
+    checks: [
+      { name: "Terraform", present: true, detail: "1.11.4" },
+      {
+        name: "VAULT_TOKEN",
+        present: false,
+        detail: "foundation writes Vault's roles",
+      },
+    ],
+    next: { command: "npx cdktf diff foundation", why: "shows it" },
+  };
+  expect(renderPrerequisitesText(report)).toMatchSnapshot();
+});
+
+describe("tables", () => {
+  test("wrap the widest column at words and keep the others", () => {
+    expect(
+      formatWrappedTable(
+        [
+          ["a", "one two three"],
+          ["bb", "four"],
+        ],
+        { width: 13 },
+      ),
+    ).toEqual(["  a   one two", "      three", "  bb  four"]);
+  });
+
+  test("never cut a word", () => {
+    expect(formatWrappedTable([["unbreakable", "x"]], { width: 5 })).toEqual(["  unbreakable  x"]);
+    expect(wrapWords("unbreakable x", 4)).toEqual(["unbreakable", "x"]);
+  });
+
+  test("do not break at a non-breaking space", () => {
+    expect(formatParagraph("1\u00a0a 22\u00a0bb", { width: 8 })).toEqual(["  1 a", "  22 bb"]);
+  });
+
+  test("print nothing when they have no rows", () => {
+    expect(formatWrappedTable([], { width: 80 })).toEqual([]);
+  });
+});

@@ -1,0 +1,138 @@
+/** Which runs of a drill stay valid when it resumes with other settings. */
+import { carryOverValidRuns, mayLoseNomadLeader, withoutRunsOfCases } from "../../scripts/drill/resume";
+import { DRILL_CASES, findCasesById } from "../../scripts/drill/cases";
+import { summarizeDrillReport } from "../../scripts/drill/report/json";
+import { renderDrillSummary } from "../../scripts/drill/report/markdown";
+import { renderDrillReportPage } from "../../scripts/drill/report/page";
+import type { DrillReport } from "../../scripts/drill/result";
+import { exampleReport } from "./support/report-example";
+
+const example = exampleReport();
+const run = (caseId: string, repetition: number) => ({ ...example.runs[0], caseId, repetition });
+const begun: DrillReport = {
+  ...example,
+  commit: "aaaa",
+  settings: {
+    ...example.settings,
+    cases: ["node-killed", "node-killed-leader", "redeploy"],
+    repetitions: 2,
+    values: { "lease.ttl": "10s", "nomad.failoverHeartbeatTtl": "33s" },
+  },
+  runs: [run("node-killed", 1), run("node-killed-leader", 1), run("redeploy", 1), run("node-killed", 2)],
+  notRun: [],
+};
+const under = (values: Record<string, string>, commit = "bbbb") => ({
+  commit,
+  values: { ...begun.settings.values, ...values },
+});
+const order = ({ runs }: DrillReport) => runs.map(({ caseId, repetition }) => `${caseId} ${repetition}`);
+
+test("the same commit and values leave the drill's record unchanged", () => {
+  expect(carryOverValidRuns(begun, under({}, "aaaa"))).toBe(begun);
+});
+
+test("a new commit alone invalidates no run, and is reported", () => {
+  const report = carryOverValidRuns(begun, under({}));
+  expect(order(report)).toEqual(order(begun));
+  expect([report.commit, report.earlier]).toEqual([
+    "bbbb",
+    [
+      {
+        commit: "aaaa",
+        values: {},
+        runs: [
+          { caseId: "node-killed", repetitions: [1, 2] },
+          { caseId: "node-killed-leader", repetitions: [1] },
+          { caseId: "redeploy", repetitions: [1] },
+        ],
+      },
+    ],
+  ]);
+});
+
+test("runs that depend on a changed value are removed for repetition; the others record their original values", () => {
+  const report = carryOverValidRuns(begun, under({ "nomad.failoverHeartbeatTtl": "31s" }));
+  expect(order(report)).toEqual(["node-killed 1", "redeploy 1", "node-killed 2"]);
+  expect(report.settings.values["nomad.failoverHeartbeatTtl"]).toBe("31s");
+  expect(report.earlier).toEqual([
+    {
+      commit: "aaaa",
+      values: { "nomad.failoverHeartbeatTtl": "33s" },
+      runs: [
+        { caseId: "node-killed", repetitions: [1, 2] },
+        { caseId: "redeploy", repetitions: [1] },
+      ],
+    },
+  ]);
+  const notice =
+    /^3 .*`aaaa`.*`nomad\.failoverHeartbeatTtl` .*33s.*: `node-killed` \(1, 2\), `redeploy` \(1\)\.$/m.exec(
+      renderDrillSummary(summarizeDrillReport(report)),
+    );
+  expect(renderDrillReportPage(report)).toContain(notice![0].replaceAll("`", ""));
+});
+
+test("after two resumes each run keeps its original commit and values, unless it is repeated", () => {
+  const once = carryOverValidRuns(begun, under({}));
+  const twice = carryOverValidRuns(
+    { ...once, runs: [...once.runs, run("redeploy", 2)] },
+    under({ "nomad.failoverHeartbeatTtl": "31s" }, "cccc"),
+  );
+  expect(twice.earlier).toEqual([
+    {
+      commit: "aaaa",
+      values: { "nomad.failoverHeartbeatTtl": "33s" },
+      runs: [
+        { caseId: "node-killed", repetitions: [1, 2] },
+        { caseId: "redeploy", repetitions: [1] },
+      ],
+    },
+    {
+      commit: "bbbb",
+      values: { "nomad.failoverHeartbeatTtl": "33s" },
+      runs: [{ caseId: "redeploy", repetitions: [2] }],
+    },
+  ]);
+});
+
+test("a value that affects every case prevents resuming, and each is listed with its old and new setting", () => {
+  expect(() =>
+    carryOverValidRuns(
+      begun,
+      under({ "lease.ttl": "12s", "nomad.heartbeatGrace": "6s", "nomad.failoverHeartbeatTtl": "31s" }),
+    ),
+  ).toThrow(/: lease\.ttl 10s, .*12s; nomad\.heartbeatGrace .*6s\. .*: npm run gvfx -- drill singleton$/);
+});
+
+test("identifies the cases that may lose Nomad's leader", () => {
+  expect(DRILL_CASES.filter(mayLoseNomadLeader).map(({ id }) => id)).toEqual([
+    "node-killed-leader",
+    "leader-silent",
+    "cut-short",
+    "partition-30-leader",
+    "partition-90-leader",
+    "partition-300-leader",
+    "agent-killed",
+  ]);
+  expect(
+    findCasesById(["node-killed", "partition-300", "nomad-cut", "container-paused", "consul-down"]).some(
+      mayLoseNomadLeader,
+    ),
+  ).toBe(false);
+});
+
+test("a case's runs are repeated on request, whatever their earlier result", () => {
+  expect(withoutRunsOfCases(begun, [])).toBe(begun);
+  const once = carryOverValidRuns(begun, under({}));
+  const without = withoutRunsOfCases(once, findCasesById(["node-killed"]));
+  expect(order(without)).toEqual(["node-killed-leader 1", "redeploy 1"]);
+  expect(without.earlier).toEqual([
+    {
+      commit: "aaaa",
+      values: {},
+      runs: [
+        { caseId: "node-killed-leader", repetitions: [1] },
+        { caseId: "redeploy", repetitions: [1] },
+      ],
+    },
+  ]);
+});

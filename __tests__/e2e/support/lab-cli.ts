@@ -1,0 +1,70 @@
+/** Runs gvfx commands for the tests that follow an operator's procedure, and reads the state of the migration. */
+import { readFileSync } from "node:fs";
+import { kvPaths } from "../../../contracts/kv";
+import type { CutoverStatus } from "../../../scripts/migration/cutover/format";
+import { run, type RunOptions } from "../../../scripts/systems/run";
+import { requestConsul, eventually, GVFX_LAB, LAB, namespace, onLegacy } from "./lab-fixture";
+import { log } from "./sequence";
+
+export const RECOVER_WITHIN_S = 180;
+const KEYS = kvPaths(namespace);
+
+let selected = LAB;
+const ended = new AbortController();
+
+/** Sets GVFX_ENV for later commands, as when the operator edits the environment after a node loss. */
+export const selectEnvironment = (selector: string): void => void (selected = selector);
+/** Interrupts the commands that a timed-out test left running. */
+export const interruptCommands = (): void => ended.abort();
+
+export const runCli = (command: string, options: RunOptions = {}) =>
+  run(process.execPath, ["scripts/gvfx.mjs", ...command.split(" ")], {
+    env: { ...GVFX_LAB, GVFX_ENV: selected },
+    signal: ended.signal,
+    ...options,
+  });
+
+/** Runs a command and logs its output. @throws RunFailed unless it exits with 0, or with a status in `accept` */
+export async function gvfx(command: string, options: RunOptions = {}): Promise<string> {
+  log(`$ gvfx ${command}`);
+  const lines: string[] = [];
+  await runCli(command, {
+    ...options,
+    onLine: (line) => {
+      log(`  ${line}`);
+      lines.push(line);
+      options.onLine?.(line);
+    },
+  });
+  return lines.join("\n");
+}
+
+export const readCutover = async () =>
+  JSON.parse((await runCli("cutover status --json", { accept: [0, 1] })).output) as CutoverStatus;
+export const readKey = async (key: string) => (await requestConsul(`/v1/kv/${key}?raw`)).text;
+export const readSwitches = () => Promise.all([KEYS.workerOwner, KEYS.traffic, KEYS.sections].map(readKey));
+export const awaitHealthy = () => eventually(RECOVER_WITHIN_S, async () => void (await runCli("lab status")));
+
+/** Asserts that a rewind of the trades has left a halt, and ends it. */
+export async function expectHaltAndResume(): Promise<void> {
+  const readTrading = async () => JSON.parse((await runCli("trading status --json")).output);
+  await eventually(60, async () => expect((await readTrading()).verdict).toBe("halted"));
+  await gvfx("trading resume");
+  expect((await readTrading()).verdict).toBe("open");
+}
+
+/** Ends any halt that a cleanup's undo has left, whichever state a failed test left the lab in. */
+export const clearHalt = () => runCli("trading resume", { accept: [0, 1, 3, 4] });
+
+export async function listLegacyProcesses(): Promise<string[]> {
+  const names = ["api", "frontend", "worker"];
+  const { output } = await onLegacy(...names.map((name) => `scripts/one-process.sh status ${name}`));
+  return names.filter((name) => output.includes(`${name} running`));
+}
+
+/** The gvfx commands in the runbook's code blocks, each once. */
+export function readRollbackCommands(): string[] {
+  const page = readFileSync("docs/runbooks/roll-back.md", "utf8");
+  const commands = [...page.matchAll(/^npm run gvfx -- ([^#\n]+)/gm)].map(([, command]) => command.trim());
+  return [...new Set(commands)];
+}

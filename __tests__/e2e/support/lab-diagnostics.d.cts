@@ -1,0 +1,2 @@
+/** Prints the lab's state, and the logs of everything unhealthy in it. */
+export function printDiagnostics(title: string): void;

@@ -1,2 +1,0 @@
-/** Prints the lab's state, and the logs of everything unhealthy in it. */
-export function printTroubles(title: string): void;

@@ -1,0 +1,285 @@
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Command } from "commander";
+import { declareExitCodes } from "../../../scripts/command/exit-codes";
+import { parsed } from "../../command/support/parsed";
+import { expectTranscript } from "../../command/support/transcript";
+import { loadEnvironment } from "../../../environments/load";
+import type { LabEndpointsAndCredentials } from "../../../scripts/systems/lab/credentials";
+import { DockerClient, DockerError } from "../../../scripts/systems/docker";
+import { dockerExecArguments, registerExecCommand } from "../../../scripts/lab/exec";
+import { registerLogsCommand, printLabLogs } from "../../../scripts/lab/logs";
+import { registerOpenCommand } from "../../../scripts/lab/open";
+import { listLabMachines } from "../../../scripts/systems/lab/machines";
+import { formatPublishedEndpoints, formatLabShellExports } from "../../../scripts/systems/lab/endpoints";
+import type { NomadAllocation, NomadClient } from "../../../scripts/systems/nomad/client";
+
+const env = loadEnvironment("lab");
+const lab = env.lab!;
+const machines = listLabMachines(env, lab);
+let folder: string;
+beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), "gvfx-look-"))));
+afterEach(() => rmSync(folder, { recursive: true, force: true }));
+
+/** Returns an engine whose CLI is replaced by a shell script. */
+function engineOf(script: string): DockerClient {
+  const program = join(folder, "docker");
+  writeFileSync(program, `#!/bin/sh\n${script}\n`);
+  chmodSync(program, 0o755);
+  return new DockerClient([program]);
+}
+
+const allocation = (id: string, node: string, more: Partial<NomadAllocation> = {}): NomadAllocation => ({
+  id,
+  jobId: "gvfx-api",
+  group: "api",
+  version: 0,
+  node,
+  desired: "run",
+  status: "running",
+  createdAt: 1,
+  tasks: [{ name: "api", state: "running", failed: false, restarts: 0, lastEvent: "Started" }],
+  ...more,
+});
+
+/** Runs a lab command and compares its output with the transcript. */
+async function transcript(
+  [name, ...args]: readonly [string, ...string[]],
+  register: (lab: Command, environment: () => typeof env, said: { write: (text: string) => void }) => void,
+  scene?: string,
+): Promise<void> {
+  const [written, errorOutput]: [string[], string[]] = [[], []];
+  const command = declareExitCodes(new Command("lab"), { onError: 1 });
+  register(command, () => env, { write: (text) => void written.push(text) });
+  try {
+    await parsed(command, [name, ...args], (text) => void errorOutput.push(text));
+    const said = { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status: process.exitCode };
+    expectTranscript(`lab ${name}`, args, said, [], scene);
+  } finally {
+    process.exitCode = undefined;
+  }
+}
+
+describe("the engine", () => {
+  const reason = (engine: DockerClient) =>
+    engine.text(["ps"]).then(
+      () => "none",
+      (error: DockerError) => [error.reason, error.message],
+    );
+
+  test.each([
+    [
+      "Cannot connect to the Docker daemon at unix:///var/run/docker.sock. Is the docker daemon running?",
+      "not-running",
+      /docker context ls.*DOCKER_HOST/,
+    ],
+    [
+      "permission denied while trying to connect to the Docker daemon socket at unix:///var/run/docker.sock",
+      "permission",
+      /usermod -aG docker/,
+    ],
+    ["Error: No such container: x", "no-container", /No such container/],
+    ["something else", "failed", /^docker ps .*: something else$/],
+  ])("that prints %s is reported with a fix", async (complaint, expected, message) => {
+    const [why, text] = await reason(engineOf(`echo "${complaint}" >&2; exit 1`));
+    expect(why).toBe(expected);
+    expect(text).toMatch(message);
+  });
+
+  test("whose program is missing says what to install", async () => {
+    expect(await reason(new DockerClient(["no-such-program-at-all"]))).toEqual([
+      "no-program",
+      expect.stringContaining(" no-such-program-at-all "),
+    ]);
+  });
+
+  test("of a node is distinguished from the operator's", async () => {
+    const [why, text] = await reason(
+      engineOf('echo "Cannot connect to the Docker daemon" >&2; exit 1').inside("gvfx-lab-server-1"),
+    );
+    expect([why, text]).toEqual([
+      "not-running",
+      expect.stringMatching(/docker exec gvfx-lab-server-1 journalctl -u docker/),
+    ]);
+  });
+
+  test("can be interrupted", async () => {
+    const stop = new AbortController();
+    const call = engineOf("exec sleep 10").text(["ps"], { signal: stop.signal });
+    stop.abort();
+    await expect(call).rejects.toMatchObject({ reason: "interrupted" });
+  });
+
+  test("emits complete lines, however the output is chunked", async () => {
+    const lines: string[] = [];
+    expect(
+      await engineOf("printf 'one\\ntw'; sleep 0.1; printf 'o\\nlast'; exit 3").follow([], (line) => lines.push(line)),
+    ).toBe(3);
+    expect(lines).toEqual(["one", "two", "last"]);
+  });
+});
+
+describe("logs", () => {
+  const write = async (name: string, options: object, engine: DockerClient, nomad?: Partial<NomadClient>) => {
+    const lines: string[] = [];
+    const sources = { engine, nomad: () => nomad as NomadClient | undefined };
+    await printLabLogs(env, name, { follow: false, tail: 7, ...options }, (line) => void lines.push(line), sources);
+    return lines;
+  };
+  const echo = () => engineOf('echo "$@"');
+
+  test("come from the journal for a node, and from the container for any other machine", async () => {
+    expect(await write("consul-2", {}, echo())).toEqual(["logs --tail 7 gvfx-lab-consul-2"]);
+    expect(await write("server-1", { unit: "nomad" }, echo())).toEqual([
+      "exec gvfx-lab-server-1 journalctl --no-pager -n 7 -u nomad",
+    ]);
+    expect(await write("server-1", { unit: "nomad", follow: true }, echo())).toEqual([
+      "exec gvfx-lab-server-1 journalctl --no-pager -n 7 -u nomad -f",
+    ]);
+  });
+
+  test("of a job come from each of its containers, prefixed with their source", async () => {
+    const client = {
+      allocations: async () => [allocation("aaaaaaaa", "server-1"), allocation("bbbbbbbb", "server-2")],
+    };
+    expect((await write("api", {}, echo(), client)).sort()).toEqual([
+      "server-1/api | exec gvfx-lab-server-1 docker logs --tail 7 api-aaaaaaaa",
+      "server-2/api | exec gvfx-lab-server-2 docker logs --tail 7 api-bbbbbbbb",
+    ]);
+  });
+
+  test("of a job begin with its newest failed allocation, which has no container any more", async () => {
+    const failed = (id: string, createdAt: number) =>
+      allocation(id, "server-1", {
+        status: "failed",
+        createdAt,
+        tasks: [
+          {
+            name: "api",
+            state: "dead",
+            failed: true,
+            restarts: 2,
+            lastEvent: "Not Restarting: Exceeded allowed attempts",
+          },
+        ],
+      });
+    const requested: string[] = [];
+    const client = {
+      allocations: async () => [failed("cccccccc-old", 1), failed("dddddddd-new", 2)],
+      taskLog: async (id: string, _task: string, stream: string) => (
+        requested.push(`${id} ${stream}`),
+        stream === "stderr" ? "first\nTypeError: x\n" : undefined
+      ),
+    };
+    const sources = { engine: echo(), nomad: () => client as Partial<NomadClient> as NomadClient };
+    await transcript(["logs", "gvfx-api", "--tail", "1"], (command, environment, said) =>
+      registerLogsCommand(command, environment, { ...said, sources }),
+    );
+    expect(requested).toEqual(["dddddddd-new stdout", "dddddddd-new stderr"]);
+  });
+
+  const none = { allocations: async () => [] } as Partial<NomadClient> as NomadClient;
+  test.each<[string, string[], NomadClient | undefined]>([
+    ["no such name", ["nobody"], undefined],
+    ["Nomad is not deployed", ["gvfx-api"], undefined],
+    ["a job without an allocation", ["gvfx-api"], none],
+    ["a log that cannot be read", ["server-2"], undefined],
+    ["a machine without units", ["consul-1", "--unit", "nomad"], undefined],
+  ])("say what is missing: %s", (scene, args, nomad) =>
+    transcript(
+      ["logs", ...args],
+      (command, environment, said) =>
+        registerLogsCommand(command, environment, {
+          ...said,
+          sources: { engine: engineOf("exit 1"), nomad: () => nomad },
+        }),
+      scene,
+    ),
+  );
+});
+
+describe("exec", () => {
+  const allocations = [allocation("aaaaaaaa", "server-1"), allocation("bbbbbbbb", "server-2")];
+  const args = (name: string, choice: object = {}) =>
+    dockerExecArguments(name, ["ls", "-l"], { terminal: false, ...choice }, machines, allocations).join(" ");
+
+  test("goes into a machine, or through its node into a job's container", () => {
+    expect(args("device")).toBe("exec -i gvfx-lab-device ls -l");
+    expect(args("device", { terminal: true })).toBe("exec -it gvfx-lab-device ls -l");
+    expect(args("gvfx-api")).toBe("exec -i gvfx-lab-server-1 docker exec -i api-aaaaaaaa ls -l");
+    expect(args("api", { node: "server-2", terminal: true })).toBe(
+      "exec -it gvfx-lab-server-2 docker exec -it api-bbbbbbbb ls -l",
+    );
+  });
+
+  test.each([
+    ["", "gvfx-api", "--task", "other"],
+    ["a job that does not run", "gvfx-worker"],
+    ["no such name", "nobody"],
+  ])("lists the valid targets for an unknown one: %s", (scene, ...named) =>
+    transcript(
+      ["exec", ...named, "--", "ls"],
+      (command, environment, said) =>
+        registerExecCommand(command, environment, { ...said, allocations: async () => allocations }),
+      scene,
+    ),
+  );
+
+  test("passes the exit status through", async () => {
+    expect(await engineOf("exit 7").runInteractive(["exec"])).toBe(7);
+  });
+});
+
+describe("open", () => {
+  const access = {
+    consul: { address: "https://127.0.0.1:18501", token: "consul-secret", caPem: "ca" },
+    vault: { address: "https://127.0.0.1:18200", token: "it's-a-secret", caPem: "ca" },
+    nomad: { address: "https://127.0.0.1:14646", token: "nomad-secret", caPem: "nomad-ca" },
+    sshPrivateKey: "",
+    hostKeys: {},
+  } satisfies LabEndpointsAndCredentials;
+  const ca = { lab: "/lab.pem", nomad: "/nomad.pem" };
+
+  const opens = (of: LabEndpointsAndCredentials, args: readonly string[], scene?: string): Promise<void> => {
+    const sources = { access: () => of, writeCaFile: (name: string) => `/${name}.pem`, writeSsh: () => ["-i", "id"] };
+    return transcript(
+      ["open", ...args],
+      (command, environment, said) => registerOpenCommand(command, environment, { ...said, sources }),
+      scene,
+    );
+  };
+
+  test("shows tokens only on request", async () => {
+    await opens(access, []);
+    const hidden = formatPublishedEndpoints(env, lab, access, ca, { tokens: false, ssh: ["-i", "id"] });
+    expect(hidden).not.toMatch(/-secret/);
+    expect(hidden).toMatch(/API +http:\/\/127\.0\.0\.1:18787 {2}http:\/\/127\.0\.0\.1:28787/);
+    expect(hidden).toMatch(/Nomad +https:\/\/127\.0\.0\.1:14646\/ui /);
+    expect(formatPublishedEndpoints(env, lab, access, ca, { tokens: true, ssh: ["-i", "id"] })).toMatch(
+      /nomad-secret[^]*consul-secret[^]*it's-a-secret/,
+    );
+  });
+
+  test("before foundation is deployed there is no Nomad to log in to", async () => {
+    await opens({ ...access, nomad: undefined }, ["--tokens"], "before foundation is deployed");
+    expect(
+      formatLabShellExports(env, { ...access, nomad: undefined }, { ...ca, nomad: undefined }, () => "key"),
+    ).not.toContain("NOMAD");
+  });
+
+  test("exports what the programs read, quoted for a shell", () => {
+    const exports = formatLabShellExports(env, access, ca, () => "key");
+    expect(exports.split("\n")).toEqual(
+      expect.arrayContaining([
+        "export NOMAD_ADDR='https://127.0.0.1:14646'",
+        "export NOMAD_NAMESPACE='gvfx'",
+        "export NOMAD_CACERT=''",
+        "export NOMAD_CAPATH='/nomad.pem'",
+        "export CONSUL_HTTP_ADDR='https://127.0.0.1:18501'",
+        "export VAULT_TOKEN='it'\\''s-a-secret'",
+        "export BAO_CACERT='/lab.pem'",
+      ]),
+    );
+  });
+});

@@ -1,0 +1,122 @@
+/** A data move and a cutover hand over the worker themselves, so no other command may until they have ended. */
+import { connect } from "../../scripts/systems/connect";
+import {
+  EMPTY_LEDGER_HEAD,
+  type CutoverDirection,
+  type LedgerEntryBody,
+  type LedgerHead,
+} from "../../scripts/migration/cutover/ledger-entry";
+import { openCutoverLedger } from "../../scripts/migration/cutover/connect";
+import { handOverWorkerOnce } from "../../scripts/lab/worker-owner";
+import { createWorkerLeaseClients, leaseCommandHints } from "../../scripts/worker/lease-access";
+import { openProcedureClaims } from "../../scripts/procedure/open-claims";
+import { OWNER } from "./support/consul-double";
+import { Operator } from "./support/operator";
+
+const MOVE = "20260101T120000Z";
+const LOCK = "gvfx/evidence/data-move.lock";
+const TO_NOMAD = ["nomad", "--legacy-worker-stopped", "--timeout", "1ms"] as const;
+
+let operator: Operator;
+beforeEach(async () => (operator = await new Operator().start()));
+afterEach(() => operator.stop());
+
+const connection = () => connect(operator.env, operator.variables, () => "authority");
+
+/** Appends ledger entries, as the executor writes them. */
+async function record(...bodies: LedgerEntryBody[]): Promise<void> {
+  const ledger = openCutoverLedger(connection());
+  let head: LedgerHead = (await ledger.entries()).at(-1) ?? EMPTY_LEDGER_HEAD;
+  for (const body of bodies) head = await ledger.append(head, body);
+}
+const plan = (direction: CutoverDirection): LedgerEntryBody => ({
+  kind: "plan",
+  plan: {
+    hash: "a",
+    parent: "none",
+    environment: "production",
+    direction,
+    data: false,
+    madeAt: "2026-01-01T00:00:00.000Z",
+    settings: "b",
+    steps: ["preflight"],
+  },
+});
+
+test("a running legacy worker keeps Nomad from being given the worker, even if the operator stated that it is stopped", async () => {
+  operator.unleased = ["process 12 (bun run src/jobs/worker.ts)"];
+  expect(await operator.reads("a legacy worker runs", ...TO_NOMAD)).toBe(1);
+  expect(operator.owner).toBe("legacy");
+});
+
+describe("a data move", () => {
+  test("blocks giving the worker to Nomad from any machine, even after the move's process has ended", async () => {
+    operator.consul.set(LOCK, `${MOVE} on laptop`);
+    expect(await operator.reads("a data move has not ended", ...TO_NOMAD)).toBe(1);
+    expect(operator.owner).toBe("legacy");
+  });
+
+  test("that has ended blocks nothing", async () => {
+    const held = await openProcedureClaims(connection()).take("data-move", MOVE);
+    await operator.gives(...TO_NOMAD);
+    expect(operator.owner).toBe("legacy");
+    await held.release();
+    await operator.gives(...TO_NOMAD);
+    expect([operator.owner, operator.consul.keys.has(LOCK)]).toEqual(["nomad", false]);
+  });
+
+  test("allows giving the worker to legacy, which its undo requires", async () => {
+    operator.consul.set(OWNER, "nomad");
+    operator.consul.set(LOCK, `${MOVE} on laptop`);
+    await operator.gives("legacy", "--timeout", "1ms");
+    expect(operator.owner).toBe("legacy");
+  });
+});
+
+describe("a cutover", () => {
+  test.each([
+    ["legacy", "a cutover has not ended: to legacy", "nomad"],
+    ["nomad", "a cutover has not ended: to Nomad", "legacy"],
+  ])("keeps %s from being given the worker by hand, by any operator", async (to, scene, owner) => {
+    operator.consul.set(OWNER, owner);
+    await record(plan("forward"), { kind: "began", step: "stop-legacy-worker" });
+    expect(await operator.reads(scene, to, "--legacy-worker-stopped")).toBe(1);
+    expect(operator.owner).toBe(owner);
+  });
+
+  test("also blocks it during a rollback, until that has finished", async () => {
+    await record(plan("forward"), { kind: "finished" }, plan("roll-back"), { kind: "began", step: "take-worker" });
+    await operator.reads("a roll-back has not ended", ...TO_NOMAD);
+    await record({ kind: "finished" });
+    await operator.gives(...TO_NOMAD);
+    expect(operator.owner).toBe("nomad");
+  });
+
+  test("that has only run its checks blocks nothing", async () => {
+    await record(plan("forward"), { kind: "began", step: "preflight" });
+    await operator.gives(...TO_NOMAD);
+    expect(operator.owner).toBe("nomad");
+  });
+
+  test("that cannot be read does not block giving the worker, and a warning says so", async () => {
+    await record(plan("forward"));
+    delete operator.variables.NOMAD_TOKEN;
+    await operator.reads("a cutover would not be seen", ...TO_NOMAD);
+    expect(operator.owner).toBe("nomad");
+  });
+});
+
+test("a lab that is brought up again leaves the worker with a data move", async () => {
+  operator.consul.set(LOCK, `${MOVE} on laptop`);
+  const { sources } = createWorkerLeaseClients(connection());
+  const up = (choice?: "nomad") =>
+    handOverWorkerOnce(sources, {
+      choice,
+      commands: leaseCommandHints(operator.env),
+      stopLegacy: async () => undefined,
+      claim: () => openProcedureClaims(connection()).take("give-nomad"),
+    });
+  expect(await up()).toMatch(/legacy.*laptop/);
+  await expect(up("nomad")).rejects.toThrow("laptop");
+  expect(operator.owner).toBe("legacy");
+});
