@@ -3,7 +3,7 @@
  * A variable is optional, has no default and is not a secret unless its record says so. `EnvEntry` documents the
  * fields.
  */
-import type { EnvEntry } from "./env";
+import type { EnvEntry } from "./env-entry";
 
 type Variable = Pick<EnvEntry, "key" | "kind" | "services"> & Partial<EnvEntry>;
 

@@ -5,25 +5,15 @@
 import { ENV_CATALOG } from "./env-catalog";
 import { ENV_RANGES } from "./env-ranges";
 import { APP_SERVICES, type AppService } from "./services";
+import type { EnvEntry, EnvKind } from "./env-entry";
 
-/** Value type of an environment variable in the app's contract. */
-export type EnvKind = "string" | "url" | "int" | "number" | "boolean" | "csv" | "enum";
+/** @deprecated Import from env-entry.ts. */
+export type { EnvKind, EnvEntry } from "./env-entry";
+
 type CatalogEntry = (typeof ENV_CATALOG)[number];
 
 /** Name of an environment variable in the app's contract. */
 export type EnvKey = CatalogEntry["key"];
-
-export interface EnvEntry {
-  readonly key: string;
-  readonly kind: EnvKind;
-  readonly services: readonly AppService[];
-  /** Whether the app refuses to start without the variable. */
-  readonly required: boolean;
-  /** Value that the app uses when the variable is unset, or null if there is no default. */
-  readonly default: string | null;
-  /** Whether the value must come from the secret store. */
-  readonly secret: boolean;
-}
 
 export const ENV_CONTRACT: readonly EnvEntry[] = ENV_CATALOG;
 

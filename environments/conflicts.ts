@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, realpathSync, writeFi
 import { basename, dirname, join, relative, resolve } from "node:path";
 import { DEFAULT_ENVIRONMENT, outputFolder } from "./output";
 import type { Environment } from "./schema";
-import type { ValidationFinding } from "./schema/cross-checks";
+import type { ValidationFinding } from "./schema/finding";
 
 /** The names and paths that one environment must not share with any other. */
 export interface EnvironmentIdentity {

@@ -2,7 +2,8 @@
 import * as z from "zod";
 import { findSimilarName } from "../contracts/similar-name";
 import { environmentSchema, type Environment, type EnvironmentFile } from "./schema";
-import { runCrossChecks, type ValidationFinding } from "./schema/cross-checks";
+import { runCrossChecks } from "./schema/cross-checks";
+import type { ValidationFinding } from "./schema/finding";
 import { formatFieldPath, valueAtFieldPath, type FieldPath } from "./schema/paths";
 import { withDefaults } from "./with-defaults";
 

@@ -1,13 +1,7 @@
 import { ENV_RANGES } from "../../contracts/env-ranges";
 import fc from "../support/properties";
-import {
-  ENV_CONTRACT,
-  entriesFor,
-  validateEnv,
-  WORKER_ONLY_KEYS,
-  type EnvKind,
-  type EnvSpec,
-} from "../../contracts/env";
+import { ENV_CONTRACT, entriesFor, validateEnv, WORKER_ONLY_KEYS, type EnvSpec } from "../../contracts/env";
+import type { EnvKind } from "../../contracts/env-entry";
 import { APP_SERVICES } from "../../contracts/services";
 
 const value = (text: string) => ({ from: "value", value: text }) as const;

@@ -3,7 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
 import { nodeWithoutData } from "../../environments/schema";
-import type { PlatformStatus } from "../../scripts/health/status/status";
+import type { PlatformStatus } from "../../scripts/health/status/platform-status";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/support/terraform";

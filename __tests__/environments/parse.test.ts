@@ -5,7 +5,7 @@ import { labWithoutTailnet } from "../../environments/lab";
 import { ONLINE_LEARNING } from "../../environments/learning";
 import { EnvironmentError, parseEnvironment } from "../../environments/parse";
 import type { EnvironmentInput } from "../../environments/schema";
-import type { ValidationFinding } from "../../environments/schema/cross-checks";
+import type { ValidationFinding } from "../../environments/schema/finding";
 import { problem } from "../command/support/problem";
 import { environment, staging as second } from "../jobs/support/example-environment";
 import { edited } from "./support/edit";

@@ -1,13 +1,6 @@
 import { mayReach, policyErrors } from "../../constructs/tailnet/policy-errors";
-import {
-  appNodeTags,
-  hasTailnet,
-  renderedPolicy,
-  tailnetPolicy,
-  type AccessGrant,
-  type AccessTest,
-  type TailnetPolicy,
-} from "../../constructs/tailnet/policy";
+import { appNodeTags, hasTailnet, renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
+import type { AccessGrant, AccessTest, TailnetPolicy } from "../../constructs/tailnet/policy-types";
 import { parseEnvironment } from "../../environments/parse";
 import { production } from "../../environments/example";
 import { PRODUCTION, productionWith, STAGING, tailnetEnvironment } from "./support/stack";

@@ -4,7 +4,8 @@ import { formatKillSwitchReason, type HaltRecord } from "../../runtime/guardian/
 import { TradingAgentConfigMissing, type KillSwitchAction } from "../../scripts/systems/app/kill-switch";
 import { Unreachable } from "../../scripts/systems/http";
 import type { TradingHaltClients } from "../../scripts/trading/access";
-import { firstErrorLine, readGatewayHaltState, runKillSwitchAction } from "../../scripts/trading/layers";
+import { readGatewayHaltState, runKillSwitchAction } from "../../scripts/trading/layers";
+import { firstErrorLine } from "../../scripts/trading/first-error-line";
 import {
   haltTrading,
   readTradingState,

@@ -9,7 +9,13 @@ import { Duration } from "../../contracts/units";
 import type { Lab } from "../../environments/schema";
 import { isolatedResolver, isolationScript } from "./isolation";
 import { containerAddress, containerName, HEALTH_CHECK_LABEL } from "./names";
-import type { LabTailnet } from "./tailnet";
+import type { Membership } from "./membership";
+
+/** The members of LabTailnet with which a machine joins it. */
+interface LabTailnetAccess {
+  readonly membership: Membership;
+  readonly memberImage: string;
+}
 
 /** The only host address on which the lab publishes ports. */
 const LOOPBACK = "127.0.0.1";
@@ -40,7 +46,7 @@ export interface LabNetworkProps {
   /** Name of the container network, as a Terraform expression that creates a dependency on it. */
   readonly network: string;
   /** The tailnet that the machines join. @default none: the container network substitutes for it */
-  readonly tailnet?: LabTailnet;
+  readonly tailnet?: LabTailnetAccess;
 }
 
 export interface MachineFile {
@@ -143,7 +149,7 @@ export class LabMachine extends Construct {
   }
 
   /** Creates a sidecar container that joins the tailnet. The machine shares its network namespace. */
-  private createTailnetSidecar(props: LabMachineProps, { memberImage, membership }: LabTailnet): Container {
+  private createTailnetSidecar(props: LabMachineProps, { memberImage, membership }: LabTailnetAccess): Container {
     const { name } = props;
     const key = `${membership.keys.containerPath}/${name}`;
     const env = {

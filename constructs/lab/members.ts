@@ -1,6 +1,7 @@
 /** The devices on the lab's tailnet, with the user or tags that own each before the foundation stack is deployed. */
 import type { Lab } from "../../environments/schema";
-import { tailnetTags, witnessTags, type TailnetEnvironment } from "../tailnet/policy";
+import { tailnetTags, witnessTags } from "../tailnet/policy";
+import type { TailnetEnvironment } from "../tailnet/policy-types";
 
 /** Tag of the machines that simulate external services: the registry, the exchange and the alert receiver. */
 export const OUTSIDE = "tag:outside";

@@ -6,12 +6,17 @@
 import { Volume } from "@cdktf/provider-docker/lib/volume";
 import { Construct } from "constructs";
 import { CLUSTER_PORTS } from "../../contracts/services";
-import { tailnetTags, type TailnetEnvironment } from "../tailnet/policy";
+import { tailnetTags } from "../tailnet/policy";
+import type { TailnetEnvironment } from "../tailnet/policy-types";
 import type { LabCa } from "./ca";
 import { LabMachine, SINGLE_THREADED_GO, type LabNetworkProps } from "./machine";
 import { EXIT, labMembers, OUTSIDE } from "./members";
 import { containerAddress, containerName, CONTROL_ADDRESS } from "./names";
 import type { SystemMachine } from "./nodes";
+import type { Membership } from "./membership";
+
+/** @deprecated Import from membership.ts. */
+export type { Membership } from "./membership";
 
 const CONTROL_SERVER_NAME = "control";
 const CA_PATH = "/etc/tailnet/ca.pem";
@@ -29,16 +34,6 @@ export const UNRELATED_PORT = 8096;
 export interface LabTailnetProps extends Omit<LabNetworkProps, "tailnet"> {
   readonly environment: TailnetEnvironment;
   readonly authority: LabCa;
-}
-
-/**
- * The environment variables, files and volume that a machine needs to join the lab's tailnet. The volume has one auth
- * key file per machine name.
- */
-export interface Membership {
-  readonly env: Readonly<Record<string, string>>;
-  readonly files: readonly { readonly path: string; readonly content: string }[];
-  readonly keys: { readonly volumeName: string; readonly containerPath: string; readonly readOnly: boolean };
 }
 
 export class LabTailnet extends Construct {

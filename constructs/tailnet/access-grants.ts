@@ -4,7 +4,7 @@
  */
 import { CLUSTER_PORTS as P, NOMAD_DYNAMIC_PORTS } from "../../contracts/services";
 import type { AppNode } from "../../environments/schema";
-import type { AccessGrant, TailnetEnvironment, TailnetTags } from "./policy";
+import type { AccessGrant, TailnetEnvironment, TailnetTags } from "./policy-types";
 import {
   consulAgents,
   consulApiHosts,

@@ -9,7 +9,7 @@
  */
 import { CLUSTER_PORTS as P, NOMAD_DYNAMIC_PORTS as DYNAMIC } from "../../contracts/services";
 import { legacyPorts, metricsPort, serverSshPorts, sshPort } from "./access-grants";
-import type { AccessTest, TailnetEnvironment, TailnetTags } from "./policy";
+import type { AccessTest, TailnetEnvironment, TailnetTags } from "./policy-types";
 import {
   consulAgents,
   consulApiHosts,

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { mergeSubject } from "./merge";
-import type { TailnetEnvironment } from "./policy";
+import type { TailnetEnvironment } from "./policy-types";
 import { overlaps, portRanges } from "./ports";
 import { unique } from "./selectors";
 

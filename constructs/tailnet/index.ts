@@ -20,14 +20,8 @@ import type { AppNode } from "../../environments/schema";
 import { expression, local, LOCAL } from "./expressions";
 import { mergeSubject, policyLocals } from "./merge";
 import { lapsingRulesWarning, operatorRuleLocals, policyPreconditions, tagsOf } from "./operator-rules";
-import {
-  appNodeTags,
-  deviceName,
-  tailnetPolicy,
-  witnessTags,
-  type TailnetEnvironment,
-  type TailnetPolicy,
-} from "./policy";
+import { appNodeTags, deviceName, tailnetPolicy, witnessTags } from "./policy";
+import type { TailnetEnvironment, TailnetPolicy } from "./policy-types";
 import { policyErrors } from "./policy-errors";
 import { createsWitnessKey } from "./requirements";
 import { lastingKeyDescription } from "./witness-name";

@@ -1,5 +1,5 @@
 /** Determines which connections the platform's tailnet grants allow, without calling Tailscale. */
-import type { TailnetPolicy } from "./policy";
+import type { TailnetPolicy } from "./policy-types";
 
 /** Matches an entry of a grant's `ip`, such as "tcp:4647" or "udp:8301-8302". */
 export const CONNECTION = /^(tcp|udp):(\d{1,5})(?:-(\d{1,5}))?$/;

@@ -1,6 +1,6 @@
 /** The input of `mergeLocals`, for stacks that merge a policy of their own without the `Tailnet` construct. */
 import { expression, hostOf, listSection, local, LOCAL, ours } from "./expressions";
-import type { MergeSubject } from "./merge";
+import type { MergeSubject } from "./merge-subject";
 import type { RenderedPolicy } from "./policy";
 import { holds, nodesOfSets, type Reach } from "./reach";
 

@@ -14,7 +14,8 @@ import {
   portRanges,
   type Locals,
 } from "./expressions";
-import { tailnetPolicy, tailnetTags, type TailnetEnvironment } from "./policy";
+import { tailnetPolicy, tailnetTags } from "./policy";
+import type { TailnetEnvironment } from "./policy-types";
 import { guardedNodes, interimGrants } from "./ports";
 import { holds, nodesOfSets, type Reach } from "./reach";
 

@@ -1,5 +1,6 @@
 /** The tailnet's machines, with the identities by which the policy matches them. */
-import { appNodeTags, legacyHasOwnHost, legacyIsTagged, witnessTags, type TailnetEnvironment } from "./policy";
+import { appNodeTags, legacyHasOwnHost, legacyIsTagged, witnessTags } from "./policy";
+import type { TailnetEnvironment } from "./policy-types";
 import { adoptedClients, legacyHost, unique } from "./selectors";
 
 /** A device on the tailnet, as a source or destination of policy rules. */

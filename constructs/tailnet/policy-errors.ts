@@ -3,7 +3,8 @@
  * also evaluates them per device, because access to any one of a device's tags is access to the device.
  */
 import { admits, CONNECTION, hostOf, mayReach, namesOfDevices, portOf, TARGET } from "./may-reach";
-import { needsMarker, type AccessGrant, type AccessTest, type TailnetPolicy } from "./policy";
+import { needsMarker } from "./policy";
+import type { AccessGrant, AccessTest, TailnetPolicy } from "./policy-types";
 
 export { mayReach };
 

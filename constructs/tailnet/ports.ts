@@ -5,7 +5,8 @@
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { legacyPorts } from "./access-grants";
 import { tailnetMachines } from "./parties";
-import { tailnetTags, witnessTags, type AccessGrant, type TailnetEnvironment, type TailnetPolicy } from "./policy";
+import { tailnetTags, witnessTags } from "./policy";
+import type { AccessGrant, TailnetEnvironment, TailnetPolicy } from "./policy-types";
 import { isAddress, nodeAddresses, unique } from "./selectors";
 
 export interface PortRange {

@@ -1,5 +1,6 @@
 /** The device tags and OAuth scopes that a deploy requires. */
-import { appNodeTags, legacyIsTagged, tailnetTags, witnessTags, type TailnetEnvironment } from "./policy";
+import { appNodeTags, legacyIsTagged, tailnetTags, witnessTags } from "./policy";
+import type { TailnetEnvironment } from "./policy-types";
 
 /** The tailnet tags that one device must have, and who applies them. */
 export interface DeviceTagging {

@@ -6,7 +6,7 @@
 import { isIPv4 } from "node:net";
 import { CLUSTER_PORTS as P } from "../../contracts/services";
 import { hasExistingConsul } from "../../environments/schema";
-import type { TailnetEnvironment } from "./policy";
+import type { TailnetEnvironment } from "./policy-types";
 import { legacyIsTagged, tailnetTags } from "./tags";
 
 export const unique = <T>(values: readonly T[]): T[] => [...new Set(values)];

@@ -1,6 +1,6 @@
 /** The names of an environment's tailnet tags, and whether the legacy host has one. */
 import type { Environment } from "../../environments/schema";
-import type { TailnetEnvironment, TailnetTags } from "./policy";
+import type { TailnetEnvironment, TailnetTags } from "./policy-types";
 
 /** Returns the tags by role: those set in `tailnet.tags`, and `tag:<prefix>-<role>` for the rest. */
 export function tailnetTags(environment: TailnetEnvironment): TailnetTags {

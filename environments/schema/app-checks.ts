@@ -6,13 +6,13 @@ import {
   findUnsupportedReason,
   REFUSED_IN_PRODUCTION,
   WORKER_ONLY_KEYS,
-  type EnvEntry,
 } from "../../contracts/env";
+import type { EnvEntry } from "../../contracts/env-entry";
 import { SECRET_NAME, SECRETS, secretsOf } from "../../contracts/secrets";
 import { TRADINGVIEW_COOKIES } from "../../contracts/tradingview";
 import type { Environment } from "../schema";
 import type { DeclaredJob } from "./app";
-import type { ValidationFinding } from "./cross-checks";
+import type { ValidationFinding } from "./finding";
 import { describeUnavailableSecret } from "./job-secret-checks";
 import { findConditional, formatAsShellCommand } from "./shell-syntax";
 import { checkSchedule } from "./schedule-checks";

@@ -3,7 +3,7 @@ import { STREAM_REPORT_SECONDS } from "../../contracts/backup-stream";
 import { cronEvery } from "../../contracts/schedule";
 import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../schema";
-import type { ValidationFinding } from "./cross-checks";
+import type { ValidationFinding } from "./finding";
 
 /** Minimum backup interval. With a shorter one, a backup would still be running when the next one starts. */
 const SHORTEST_INTERVAL = Duration.minutes(5);

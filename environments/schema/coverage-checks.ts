@@ -1,6 +1,6 @@
 /** Validates the durations in `coverage` against each other. */
 import type { Environment } from "../schema";
-import type { ValidationFinding } from "./cross-checks";
+import type { ValidationFinding } from "./finding";
 
 /**
  * Reports each feed whose checked window is not longer than its allowed gap, because an empty table would then pass.

@@ -19,12 +19,7 @@ import { isTailnetAddress } from "./fields";
 import { validateNomadAdoption, validateExistingConsulAgents } from "./layout-checks";
 import { validateTexts, validateTuningSize } from "./text-checks";
 import { validateOnlineLearningPair, validateDatabaseSwitches, validateTuning } from "./tuning-checks";
-
-export interface ValidationFinding {
-  readonly path: string;
-  readonly message: string;
-  readonly example?: unknown;
-}
+import type { ValidationFinding } from "./finding";
 
 interface CrossCheck {
   readonly needs: readonly (keyof Environment)[];

@@ -2,7 +2,7 @@
 import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../schema";
-import type { ValidationFinding } from "./cross-checks";
+import type { ValidationFinding } from "./finding";
 
 /**
  * Time beyond its grace period that stopping a leased worker takes: the kill and two Consul requests. A 20 s grace

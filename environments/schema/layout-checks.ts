@@ -1,6 +1,6 @@
 /** Validates the settings for existing Consul agents and for an adopted Nomad cluster. */
 import type { Environment } from "../schema";
-import type { ValidationFinding } from "./cross-checks";
+import type { ValidationFinding } from "./finding";
 
 type Machines = Pick<Environment, "nodes" | "witness">;
 

@@ -1,7 +1,7 @@
 /** Refuses text that would not reach its reader as written. contracts/escaping.ts escapes the rest. */
 import { quoteEnvFileValue } from "../../contracts/escaping";
 import type { Environment } from "../schema";
-import type { ValidationFinding } from "./cross-checks";
+import type { ValidationFinding } from "./finding";
 import { formatFieldPath, isNonArrayObject, type FieldPath } from "./paths";
 
 /** Returns why a text is refused, or undefined if it is not. */

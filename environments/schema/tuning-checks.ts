@@ -4,15 +4,15 @@ import {
   contractOf,
   entriesFor,
   ENV_CONTRACT,
-  type EnvEntry,
   FORBIDDEN_KEYS,
   valueError,
   WORKER_ONLY_KEYS,
 } from "../../contracts/env";
+import type { EnvEntry } from "../../contracts/env-entry";
 import { ingestedPairs, hasPair } from "../../contracts/markets";
 import type { AppService } from "../../contracts/services";
 import type { Environment } from "../schema";
-import type { ValidationFinding } from "./cross-checks";
+import type { ValidationFinding } from "./finding";
 
 /** Environment variables that the platform sets itself, by service. `tuning` may not override them. */
 const PLATFORM_KEYS: Readonly<Record<AppService, readonly string[]>> = {

@@ -3,7 +3,7 @@
  * environment that violates one or leaves less than its margin. docs/design/worker.md lists them.
  */
 import { Duration } from "../../contracts/units";
-import type { ValidationFinding } from "../schema/cross-checks";
+import type { ValidationFinding } from "../schema/finding";
 import { AVAILABILITY_INEQUALITIES } from "./availability";
 import type { TimingInequality, LeaseAndNomadTimings } from "./inequality";
 import { SAFETY_INEQUALITIES } from "./safety";

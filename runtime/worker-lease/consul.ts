@@ -2,7 +2,7 @@
 import { NoUsableResponseError, type ConsulEndpoints } from "./consul-endpoints";
 import { tryParseJson, type HttpResponse } from "../shared/http";
 import type { ProtocolEffect, ProtocolEvent } from "./protocol";
-import type { LeaseSettings } from "./settings";
+import type { LeaseSettings } from "./settings-types";
 import type { ConsulTokenFile } from "./token";
 import type { FailureLog } from "./failure-log";
 

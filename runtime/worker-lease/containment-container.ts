@@ -4,7 +4,7 @@
  * kernel kills the entire namespace.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { WorkerProcessContainment } from "./containment";
+import type { WorkerProcessContainment } from "./containment-types";
 import { spawnDetached, resolveCommandProgramPath, type SpawnedProcess } from "./containment-child";
 import {
   isAlive,

@@ -10,7 +10,7 @@ import { execFile, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import type { WorkerProcessContainment } from "./containment";
+import type { WorkerProcessContainment } from "./containment-types";
 import { findSystemTool, spawnDetached, resolveCommandProgramPath, type SpawnedProcess } from "./containment-child";
 import type { LeaseLogger } from "./log";
 import { describeError } from "../shared/errors";

@@ -12,7 +12,7 @@
  * parent-death signal.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { WorkerProcessContainment } from "./containment";
+import type { WorkerProcessContainment } from "./containment-types";
 import { spawnDetached, resolveCommandProgramPath, type SpawnedProcess } from "./containment-child";
 import { findUnshareCommand } from "./containment-namespace";
 import {

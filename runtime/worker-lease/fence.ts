@@ -9,7 +9,7 @@
  */
 import { readFileSync } from "node:fs";
 import type { Duplex } from "node:stream";
-import type { StartedWorker } from "./containment";
+import type { StartedWorker } from "./containment-types";
 import type { LeaseLogger } from "./log";
 
 /** The worker's file descriptor for receiving deadlines: the first after stdin, stdout and stderr. */

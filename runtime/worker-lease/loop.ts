@@ -1,6 +1,6 @@
 /** Drives the protocol's state machine: passes it timestamped events, and performs the effects that it returns. */
 import type { LeaseClient, ProtocolEventWithoutTimestamp } from "./consul";
-import type { WorkerProcessContainment, StartedWorker } from "./containment";
+import type { WorkerProcessContainment, StartedWorker } from "./containment-types";
 import type { KillTimerFence } from "./fence";
 import {
   initialProtocolState,

@@ -1,7 +1,7 @@
 /** Validates the lease program's settings: each value, and the inequalities between the durations. */
 
 import { isIP } from "node:net";
-import type { LeaseTimingSettings, LeaseSettings } from "./settings";
+import type { LeaseTimingSettings, LeaseSettings } from "./settings-types";
 
 interface SettingCheck {
   expected: string;

@@ -3,7 +3,7 @@ import { createServer, type Server } from "node:http";
 import type { LeaseLoop } from "./loop";
 import { msUntilKillDeadline } from "./protocol";
 import { collectMetrics, type MetricsSnapshot } from "./metrics";
-import type { LeaseSettings } from "./settings";
+import type { LeaseSettings } from "./settings-types";
 import type { FailureLog } from "./failure-log";
 import { VERSION } from "../shared/version";
 import { readWorkReport, WORK_FOLDER_VARIABLE, WORK_REPORT_PATH } from "../shared/work-report";

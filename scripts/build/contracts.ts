@@ -5,7 +5,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as z from "zod";
-import { ENV_CONTRACT, type EnvEntry } from "../../contracts/env";
+import { ENV_CONTRACT } from "../../contracts/env";
+import type { EnvEntry } from "../../contracts/env-entry";
 import { APP_SERVICE_JOB, type AppService } from "../../contracts/services";
 import { readText } from "../../contracts/text-file";
 import { SOURCE_ROOT } from "../../environments/source-root";

@@ -3,13 +3,13 @@
  * part of the state instead of thrown.
  */
 import { Duration } from "../../contracts/units";
-import { errorMessage } from "../command/format";
 import { runHedgedAttempts } from "../command/hedge";
 import { TradingAgentConfigMissing, type KillSwitchAction } from "../systems/app/kill-switch";
 import { Unreachable } from "../systems/http";
 import type { KillSwitchDatabase, GatewayHaltClient } from "./access";
 import type { HaltStore } from "./halt-store";
 import type { GatewayHaltState, KillSwitchState } from "./state";
+import { firstErrorLine } from "./first-error-line";
 
 /**
  * How long to wait for one way of reaching the kill switch (an API or SQL client) before also trying the next. With
@@ -18,14 +18,6 @@ import type { GatewayHaltState, KillSwitchState } from "./state";
 const HEDGE_AFTER = Duration.ms(500);
 /** Timeout of a kill switch action. Longer than SSH takes to give up on a node that is down. */
 const KILL_SWITCH_TIMEOUT = Duration.seconds(20);
-
-/** Rethrows an error of unfinished code, so that the launcher falls back instead of reporting a layer as down. */
-export function firstErrorLine(error: unknown): string {
-  const isDefect =
-    error instanceof ReferenceError || (error instanceof TypeError && error.message.endsWith("is not a function"));
-  if (isDefect) throw error;
-  return errorMessage(error).split("\n")[0];
-}
 
 export async function readGatewayHaltState(store: HaltStore, gateway: GatewayHaltClient): Promise<GatewayHaltState> {
   const { node, tailnetAddress } = gateway;

@@ -9,7 +9,8 @@ import { UserError } from "../command/errors";
 import { pollUntil } from "../command/poll";
 import type { GatewayHaltClient, TradingHaltClients } from "./access";
 import type { StoredHalt } from "./halt-store";
-import { runKillSwitchAction, firstErrorLine, readGatewayHaltState } from "./layers";
+import { runKillSwitchAction, readGatewayHaltState } from "./layers";
+import { firstErrorLine } from "./first-error-line";
 import type { GatewayHaltState, KillSwitchState, TradingHaltState } from "./state";
 
 export interface HaltTimeouts {

@@ -13,7 +13,7 @@ import { formatDuration, formatTable } from "../command/format";
 import { readPositions, readPositionsWithLegacyBooks } from "../systems/app/positions";
 import type { Connection } from "../systems/connection";
 import { createConsulHaltStore } from "./halt-store";
-import { firstErrorLine } from "./layers";
+import { firstErrorLine } from "./first-error-line";
 
 /** `skipped` says why there is nothing to compare, and `error` why neither side could be read. */
 export type PositionsStatus = PositionComparison | { readonly skipped: string } | { readonly error: string };

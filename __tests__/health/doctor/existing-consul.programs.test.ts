@@ -16,7 +16,7 @@ import {
 } from "../../../scripts/health/doctor/checks/node-consul";
 import { readConsulAgent } from "../../../scripts/health/doctor/existing-consul/agent";
 import { parseProbedNodeFacts } from "../../../scripts/health/doctor/probe/parse-facts";
-import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "../../../scripts/health/doctor/probe/script";
+import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "../../../scripts/health/doctor/probe/markers";
 import { colocated } from "../../environments/support/colocated";
 import { describeUnless } from "../../systems/terraform/support/terraform";
 import { eventually } from "../../support/wait";

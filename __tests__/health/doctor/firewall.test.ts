@@ -8,7 +8,7 @@ import type { Environment } from "../../../environments/schema";
 import type { CheckOutcome } from "../../../scripts/command/outcome";
 import { checkFirewallAllowsPlatformPorts } from "../../../scripts/health/doctor/checks/node-firewall";
 import { parseProbedNodeFacts } from "../../../scripts/health/doctor/probe/parse-facts";
-import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "../../../scripts/health/doctor/probe/script";
+import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "../../../scripts/health/doctor/probe/markers";
 import { dataNode, env, witnessNode } from "./doubles/facts";
 
 const ruleset = (name: string): string => readFileSync(join(__dirname, "rulesets", `${name}.txt`), "utf8").trim();

@@ -7,7 +7,8 @@ import type { CheckOutcome } from "../../../scripts/command/outcome";
 import { registryCredentialsOutcome } from "../../../scripts/health/doctor/checks/node-registry";
 import { parseProbedNodeFacts } from "../../../scripts/health/doctor/probe/parse-facts";
 import { buildProbePlan } from "../../../scripts/health/doctor/probe/plan";
-import { PROBE_BEGIN_MARKER, PROBE_END_MARKER, buildProbeScript } from "../../../scripts/health/doctor/probe/script";
+import { buildProbeScript } from "../../../scripts/health/doctor/probe/script";
+import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "../../../scripts/health/doctor/probe/markers";
 import { dataNode, env, facts } from "./doubles/facts";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-docker-config-"));

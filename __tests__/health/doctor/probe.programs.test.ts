@@ -17,12 +17,8 @@ import {
   type ProbedNode,
 } from "../../../scripts/health/doctor/probe/plan";
 import { estimateNodeClockOffset, probeNode } from "../../../scripts/health/doctor/probe/probe";
-import {
-  PROBE_BEGIN_MARKER,
-  PROBE_END_MARKER,
-  buildProbeScript,
-  SYNC_WRITE_SAMPLES,
-} from "../../../scripts/health/doctor/probe/script";
+import { buildProbeScript, SYNC_WRITE_SAMPLES } from "../../../scripts/health/doctor/probe/script";
+import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "../../../scripts/health/doctor/probe/markers";
 import { nonEmpty } from "../../support/non-empty";
 import { doubledEnvironment, productionEnvironment } from "./doubles/environment";
 import { FakeNetwork, fakeNodeState, NODE_HOST_KEY, OTHER_HOST_KEY, type FakeNodeState } from "./doubles/node";

@@ -1,5 +1,6 @@
 /** The tailnet of three existing machines and a laptop before the first deploy, against a double of Tailscale's API. */
-import { onTailnet, type TailnetEnvironment } from "../../../constructs/tailnet/policy";
+import { onTailnet } from "../../../constructs/tailnet/policy";
+import type { TailnetEnvironment } from "../../../constructs/tailnet/policy-types";
 import { parseEnvironment } from "../../../environments/parse";
 import { sshLockoutOutcome } from "../../../scripts/health/doctor/checks/tailnet-access";
 import { allChecks } from "../../../scripts/health/doctor/command";

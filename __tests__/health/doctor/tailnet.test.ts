@@ -1,6 +1,7 @@
 /** Checks of the tailnet, against a double of Tailscale's API. */
 import { tailnetChecks } from "../../../scripts/health/doctor/checks/tailnet";
-import { appNodeTags, hasTailnet, type TailnetEnvironment } from "../../../constructs/tailnet/policy";
+import { appNodeTags, hasTailnet } from "../../../constructs/tailnet/policy";
+import type { TailnetEnvironment } from "../../../constructs/tailnet/policy-types";
 import { allChecks } from "../../../scripts/health/doctor/command";
 import type { TailscaleCredentials } from "../../../scripts/systems/tailscale";
 import { candidatePolicy } from "../../../constructs/tailnet/candidate";

@@ -1,5 +1,6 @@
 /** Tests how each containment starts, signals and kills a worker, on a double of the kernel. */
-import { createContainment, type WorkerProcessContainment } from "../../../runtime/worker-lease/containment";
+import { createContainment } from "../../../runtime/worker-lease/containment";
+import type { WorkerProcessContainment } from "../../../runtime/worker-lease/containment-types";
 import { reload, replace } from "../../support/replace-export";
 import { recordingLog, type LogLine } from "../runtime/support/program";
 import { clock, FIRST_CHILD, kernel, OWN_NAMESPACE, useKernelDouble } from "./support/kernel-double";

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
-import type { LeaseSettings, LeaseTimingSettings } from "../../../runtime/worker-lease/settings";
+import type { LeaseSettings, LeaseTimingSettings } from "../../../runtime/worker-lease/settings-types";
 import { historySkipReason, RELEASES } from "../../support/releases";
 import { describeEachRuntime, describeOnLinux } from "../containment/support/programs";
 import { OWNER_KEY } from "./support/consul-double";

@@ -4,7 +4,7 @@ import fs from "node:fs";
 import http from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { LeaseSettings } from "../../../runtime/worker-lease/settings";
+import type { LeaseSettings } from "../../../runtime/worker-lease/settings-types";
 import { double } from "../../guardian/support/doubles";
 import { reload, replace } from "../../support/replace-export";
 import { clock, FIRST_CHILD, kernel, useKernelDouble } from "../containment/support/kernel-double";

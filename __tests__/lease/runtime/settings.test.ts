@@ -1,13 +1,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import {
-  buildWorkerEnvironment,
-  readSettings,
-  SettingsError,
-  type LeaseSettings,
-  type LeaseTimingSettings,
-} from "../../../runtime/worker-lease/settings";
+import { buildWorkerEnvironment, readSettings, SettingsError } from "../../../runtime/worker-lease/settings";
+import type { LeaseSettings, LeaseTimingSettings } from "../../../runtime/worker-lease/settings-types";
 import { settingsWith, TIMING } from "./support/program";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-settings-"));

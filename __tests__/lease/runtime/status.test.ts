@@ -2,7 +2,7 @@
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { LeaseLoop } from "../../../runtime/worker-lease/loop";
-import type { LeaseSettings } from "../../../runtime/worker-lease/settings";
+import type { LeaseSettings } from "../../../runtime/worker-lease/settings-types";
 import { startStatusServer } from "../../../runtime/worker-lease/status-server";
 import { FailureLog } from "../../../runtime/worker-lease/failure-log";
 import { recordingLog, settingsWith } from "./support/program";

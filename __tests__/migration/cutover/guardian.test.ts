@@ -8,8 +8,8 @@ import {
   parseGuardianEntry,
   computeGuardianStatus,
   judgeRollbackTriggers,
-  type GuardianEntry,
 } from "../../../scripts/migration/cutover/guardian";
+import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian-entry";
 
 const TRIGGERS = ["duplicateIngestionRuns", "apiErrorRatio"];
 const SILENT = Duration.minutes(15);

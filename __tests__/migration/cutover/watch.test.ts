@@ -4,7 +4,7 @@
 import { LONGEST_GAP } from "../../../contracts/singleton";
 import { Duration } from "../../../contracts/units";
 import { smokeChecks, type SmokeOptions } from "../../../scripts/health/acceptance/smoke";
-import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian";
+import type { GuardianEntry } from "../../../scripts/migration/cutover/guardian-entry";
 import { WORKER_DOWNTIME_BUDGET, computeHealthWatchProgress } from "../../../scripts/migration/cutover/watch-progress";
 import { FRESH_DATA_CHECK_IDS } from "../../../scripts/migration/cutover/adapters/acceptance";
 import { reportAt } from "../../health/acceptance/support/worker-report";

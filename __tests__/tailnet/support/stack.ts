@@ -2,7 +2,8 @@
 import { Testing, TerraformStack } from "cdktf";
 import { TailscaleProvider } from "../../../bindings/tailscale/provider";
 import { Tailnet } from "../../../constructs/tailnet";
-import { hasTailnet, type TailnetEnvironment } from "../../../constructs/tailnet/policy";
+import { hasTailnet } from "../../../constructs/tailnet/policy";
+import type { TailnetEnvironment } from "../../../constructs/tailnet/policy-types";
 import { TerraformData } from "../../../constructs/state/terraform-data";
 import { WitnessDevice } from "../../../constructs/tailnet/witness-device";
 import { parseEnvironment } from "../../../environments/parse";

@@ -3,27 +3,10 @@
  * steps.
  */
 import type { BackupManifest, InventoryLine } from "../../../contracts/backup";
-import type { Damage, DamageKind } from "./verify/damage";
+import type { Damage } from "./verify/damage";
 import type { DatabaseFingerprint } from "./verify/fingerprint";
 import type { RestoreStep } from "./types";
 import type { UnmarkedWal, WalReplayEnd } from "./verify/wal-replay";
-
-/** Thrown when a verification step finds that the backup is damaged or incomplete. */
-export class VerificationFailed extends Error {
-  /**
-   * @param problems every mismatch found. The error message quotes the first
-   * @param kind set if `--accept-damage` can accept the problems
-   */
-  constructor(
-    readonly problems: readonly string[],
-    readonly kind?: DamageKind,
-  ) {
-    super(
-      `${problems.length} ${problems.length === 1 ? "item does" : "items do"} not match the backup; the first: ${problems[0]}`,
-    );
-    this.name = "VerificationFailed";
-  }
-}
 
 /** Result of verifying a base backup's restored files. */
 export interface RestoredFilesVerificationResult {

@@ -10,13 +10,13 @@ import type { ProcedureStepSequence } from "../../procedure/step";
 import { describeRestoreFailure, STEPS_BEFORE_VOLUME_SWAP, listStepsBeforeTrading } from "./actions/advice";
 import { formatAcceptOption, type Damage, type DamageKind } from "./verify/damage";
 import { findRestoredServerProblems } from "./verify/fingerprint";
-import {
-  VerificationFailed,
-  type DatabaseVerificationResult,
-  type RestoredFilesVerificationResult,
-  type RestoreOperations,
-  type BackupStreamVerificationResult,
+import type {
+  DatabaseVerificationResult,
+  RestoredFilesVerificationResult,
+  RestoreOperations,
+  BackupStreamVerificationResult,
 } from "./operations";
+import { VerificationFailed } from "./verification-failed";
 import { inPlaceRestoreCommandLine, type RestorePlan, type RestoreStep } from "./types";
 
 /**

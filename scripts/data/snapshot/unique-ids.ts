@@ -7,7 +7,7 @@ import { readZipMemberContents } from "./contents";
 import { IdFingerprint, DocumentIdHashTable } from "./id-table";
 import { forEachLine } from "./lines";
 import { DocumentScanner } from "./scanner";
-import { readMemberOrReportCorruption, type ValidationContext } from "./validate-documents";
+import { readMemberOrReportCorruption, type ValidationContext } from "./validation-context";
 
 /** Limit on the suspected duplicates that are confirmed individually. With more, the snapshot is corrupt anyway. */
 const MAX_SUSPECTED_DUPLICATES = 10_000;

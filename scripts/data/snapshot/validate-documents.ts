@@ -1,27 +1,13 @@
 /** Validates a documents.jsonl: each line's syntax, `_id`, `_creationTime` and number types. */
-import type { OpenedZipArchive, ArchiveMember } from "./archive";
+import type { ArchiveMember } from "./archive";
 import type { LineBlockChecker } from "./checkers";
 import { readZipMemberContents } from "./contents";
 import { MultisetDigest } from "./digest";
 import type { LineBlockResult } from "./line-checker";
-import { splitIntoLineBlocks, LineTooLong } from "./lines";
+import { splitIntoLineBlocks } from "./lines";
 import { isRewrittenByJsonTool, mergeFieldCounts } from "./number-kinds";
-import type { ProblemCollector } from "./problems";
-import { SnapshotError } from "./types";
 import type { DuplicateIdDetector } from "./unique-ids";
-
-/** State and options shared by all steps of a snapshot's validation. */
-export interface ValidationContext {
-  readonly archive: OpenedZipArchive;
-  readonly problems: ProblemCollector;
-  readonly signal: AbortSignal | undefined;
-  readonly acceptMixedNumbers: boolean;
-  /** Reports progress, in uncompressed bytes read. */
-  readonly advance: (bytes: number) => void;
-}
-
-const MODIFIED_SNAPSHOT_ADVICE =
-  "Export again; a snapshot that was changed by hand or by a JSON tool must not be imported";
+import { readMemberOrReportCorruption, type ValidationContext, MODIFIED_SNAPSHOT_ADVICE } from "./validation-context";
 
 /**
  * Validates a table's documents, and returns their count and digest. Returns undefined if the member could not be read
@@ -90,25 +76,4 @@ export async function validateDocuments(
     });
   }
   return read ? { documents, digest: digest.hex() } : undefined;
-}
-
-/**
- * Runs `read` on a zip member. Corruption is recorded as a problem instead of thrown, so that validation continues with
- * the next member.
- */
-export async function readMemberOrReportCorruption<T>(
-  { problems, signal }: ValidationContext,
-  member: ArchiveMember,
-  read: () => Promise<T>,
-): Promise<T | undefined> {
-  try {
-    return await read();
-  } catch (error) {
-    if (signal?.aborted) throw error;
-    if (error instanceof SnapshotError) problems.add(member.name, error.problem);
-    else if (error instanceof LineTooLong)
-      problems.add(member.name, { place: member.name, what: error.message, fix: MODIFIED_SNAPSHOT_ADVICE });
-    else throw error;
-    return undefined;
-  }
 }

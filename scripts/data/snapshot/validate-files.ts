@@ -10,7 +10,8 @@ import { DocumentScanner } from "./scanner";
 import { parseStoredFileRow, type StoredFileRow } from "./storage-row";
 import type { StoredFilesSummary } from "./types";
 import type { DuplicateIdDetector } from "./unique-ids";
-import { readMemberOrReportCorruption, validateDocuments, type ValidationContext } from "./validate-documents";
+import { validateDocuments } from "./validate-documents";
+import { readMemberOrReportCorruption, type ValidationContext } from "./validation-context";
 
 /** Number of files read concurrently. Decompression runs in Node's thread pool, which has four threads. */
 const MAX_CONCURRENT_FILES = 3;

@@ -3,7 +3,7 @@ import type { ArchiveMember } from "./archive";
 import { readZipMemberContents } from "./contents";
 import { forEachLine } from "./lines";
 import { TABLE_LIST_PATH, type SnapshotZipMembers } from "./members";
-import { readMemberOrReportCorruption, type ValidationContext } from "./validate-documents";
+import { readMemberOrReportCorruption, type ValidationContext } from "./validation-context";
 
 export async function checkTableList(reading: ValidationContext, { list, tables }: SnapshotZipMembers): Promise<void> {
   const { problems } = reading;

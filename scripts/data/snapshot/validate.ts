@@ -10,7 +10,8 @@ import { ProblemCollector } from "./problems";
 import { SnapshotError, type SnapshotProgressOptions, type SnapshotValidationReport } from "./types";
 import { DuplicateIdDetector } from "./unique-ids";
 import { validateStoredFiles } from "./validate-files";
-import { validateDocuments, type ValidationContext } from "./validate-documents";
+import { validateDocuments } from "./validate-documents";
+import type { ValidationContext } from "./validation-context";
 import { checkMemberIntegrity, checkSchema, checkTableList } from "./validate-tables";
 
 export interface ValidateOptions extends SnapshotProgressOptions {

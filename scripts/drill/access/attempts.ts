@@ -2,7 +2,7 @@
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { Party } from "../../../constructs/tailnet/parties";
 import { mayReach } from "../../../constructs/tailnet/may-reach";
-import type { TailnetPolicy } from "../../../constructs/tailnet/policy";
+import type { TailnetPolicy } from "../../../constructs/tailnet/policy-types";
 
 export interface ConnectionAttempt {
   readonly to: Party;

@@ -20,7 +20,8 @@ import { formatMarketDataSection } from "./market-data";
 import { formatPagesSection } from "./pages";
 import { formatPositionsSection } from "./positions";
 import { formatReleaseSection } from "./release";
-import { collectPlatformStatus, type PlatformStatus } from "./status";
+import { collectPlatformStatus } from "./status";
+import type { PlatformStatus } from "./platform-status";
 import { formatStorageSection } from "./storage";
 import {
   formatWorkerCountAlarm,

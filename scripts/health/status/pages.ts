@@ -7,7 +7,7 @@ import { gvfxInvocation } from "../../command/invocation";
 import type { CommandHints } from "../../systems/connection";
 import { findPositionFaults } from "../../trading/positions";
 import { findExpiryProblems, findStalenessProblems, type QueryResult, type StatusProblem } from "./report";
-import type { PlatformStatus } from "./status";
+import type { PlatformStatus } from "./platform-status";
 
 /** @param status the status without pages */
 export function assessOpenPages(

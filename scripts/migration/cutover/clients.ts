@@ -7,7 +7,7 @@ import type { ReportReading } from "../../data/backfill/worker-report";
 import type { HandoverResult } from "../../worker/handover";
 import type { CutoverSide } from "../../systems/sides";
 import type { PlannedDowntimeAnnouncer } from "../downtime";
-import type { GuardianEntry } from "./guardian";
+import type { GuardianEntry } from "./guardian-entry";
 import type { StepOutcome } from "./step";
 
 const LEGACY_PROCESSES = ["worker", "api", "frontend"] as const;

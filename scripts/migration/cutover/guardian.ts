@@ -1,21 +1,8 @@
 /** Derives the guardian's status from its ledger entries, for the cutover's gates. Performs no I/O. */
-import { z } from "zod";
 import { fail, inconclusive, type CheckOutcome } from "../../command/outcome";
 import type { Duration } from "../../../contracts/units";
 import type { GuardianStatus } from "./clients";
-
-/**
- * A guardian entry, as written by runtime/guardian/ledger.ts. A summary also has one "<verdict>: <reason>" item per
- * trigger, except for triggers that an older guardian does not know.
- */
-const guardianEntrySchema = z.looseObject({
-  kind: z.string(),
-  at: z.iso.datetime(),
-  verdict: z.string().optional(),
-  trigger: z.string().optional(),
-  reason: z.string().optional(),
-});
-export type GuardianEntry = z.infer<typeof guardianEntrySchema>;
+import { type GuardianEntry, guardianEntrySchema } from "./guardian-entry";
 
 /** Parses the items of a Nomad variable. Returns undefined if they are not a guardian entry. */
 export function parseGuardianEntry(items: unknown): GuardianEntry | undefined {

@@ -1,6 +1,7 @@
 /** Computes from the guardian's entries how much healthy time the cutover's watch has accumulated. Performs no I/O. */
 import { Duration } from "../../../contracts/units";
-import { extractTriggerVerdicts, type GuardianEntry } from "./guardian";
+import { extractTriggerVerdicts } from "./guardian";
+import type { GuardianEntry } from "./guardian-entry";
 
 /**
  * Worker downtime that the watch tolerates. A failover takes up to 45 s (LONGEST_GAP); the rest covers the new worker's

@@ -2,7 +2,8 @@
 import { Duration } from "../../../../contracts/units";
 import { createCommandHints } from "../../../../scripts/systems/connect";
 import type { DataFreshness, ExpiringItem, ObservedPlatform } from "../../../../scripts/health/status/report";
-import { assembleStatus, type PlatformStatus } from "../../../../scripts/health/status/status";
+import { assembleStatus } from "../../../../scripts/health/status/status";
+import type { PlatformStatus } from "../../../../scripts/health/status/platform-status";
 import { leaseCommandHints } from "../../../../scripts/worker/lease-access";
 import { assessLease } from "../../../../scripts/worker/assess";
 import type { LeaseObservation } from "../../../../scripts/worker/read-lease";

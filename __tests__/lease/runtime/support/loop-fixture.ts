@@ -1,6 +1,6 @@
 /** Runs the real loop and protocol with a fake containment, Consul client and clock that the test controls. */
 import type { LeaseRequest, ProtocolEventWithoutTimestamp } from "../../../../runtime/worker-lease/consul";
-import type { StartedWorker } from "../../../../runtime/worker-lease/containment";
+import type { StartedWorker } from "../../../../runtime/worker-lease/containment-types";
 import { LeaseLoop } from "../../../../runtime/worker-lease/loop";
 import { recordingLog, settingsWith } from "./program";
 

@@ -1,6 +1,6 @@
 /** Fixtures for tests that run the lease program's modules in this process. */
 import type { LeaseLogger } from "../../../../runtime/worker-lease/log";
-import type { LeaseSettings, LeaseTimingSettings } from "../../../../runtime/worker-lease/settings";
+import type { LeaseSettings, LeaseTimingSettings } from "../../../../runtime/worker-lease/settings-types";
 
 export interface LogLine {
   readonly level: string;

@@ -4,7 +4,7 @@ import { chmodSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bundleFile } from "../../../../constructs/jobs/runtime-bundle.cjs";
-import type { LeaseSettings, LeaseTimingSettings } from "../../../../runtime/worker-lease/settings";
+import type { LeaseSettings, LeaseTimingSettings } from "../../../../runtime/worker-lease/settings-types";
 import { replaceOnce } from "../../support/planted-defects";
 import type { Endpoint } from "./consul-double";
 import { settingsWith } from "./program";

@@ -6,7 +6,7 @@ import type { CheckOutcome } from "../../../../scripts/command/outcome";
 import type { ReportReading } from "../../../../scripts/data/backfill/worker-report";
 import type { HandoverResult } from "../../../../scripts/worker/handover";
 import type { LeaseStatus } from "../../../../scripts/worker/assess";
-import type { GuardianEntry } from "../../../../scripts/migration/cutover/guardian";
+import type { GuardianEntry } from "../../../../scripts/migration/cutover/guardian-entry";
 import type {
   CutoverClients,
   LegacyProcess,

@@ -8,7 +8,8 @@ import { loadShellScript } from "../../../../constructs/shell-script";
 import { quoted } from "../../../../contracts/shell";
 import { buildPostgresContainerLookupScript } from "../../../systems/platform-postgres";
 import { parseFingerprint } from "./fingerprint";
-import { VerificationFailed, type DatabaseVerificationResult } from "../operations";
+import type { DatabaseVerificationResult } from "../operations";
+import { VerificationFailed } from "../verification-failed";
 import { DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "../node/shell";
 import {
   CONVEX_FINGERPRINT_SQL,

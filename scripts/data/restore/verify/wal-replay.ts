@@ -13,7 +13,7 @@ import {
 } from "../../../../contracts/backup-stream";
 import { quoted } from "../../../../contracts/shell";
 import { END_OF_TIME, parseClockStep, parseLsn } from "../select/clock-step";
-import { VerificationFailed } from "../operations";
+import { VerificationFailed } from "../verification-failed";
 import { DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "../node/shell";
 import type { BackupStreamReplay } from "../types";
 

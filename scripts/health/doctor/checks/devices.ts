@@ -1,5 +1,6 @@
 /** Lists the tailnet devices that the platform depends on, and checks each one's address, key expiry and tags. */
-import { deviceName, legacyHasOwnHost, type TailnetEnvironment } from "../../../../constructs/tailnet/policy";
+import { deviceName, legacyHasOwnHost } from "../../../../constructs/tailnet/policy";
+import type { TailnetEnvironment } from "../../../../constructs/tailnet/policy-types";
 import { requiredTags } from "../../../../constructs/tailnet/requirements";
 import type { TailnetDevice } from "../../../systems/tailscale";
 import { fail, pass, type CheckOutcome } from "../../../command/outcome";

@@ -4,7 +4,7 @@
  */
 import { z } from "zod";
 import { candidatePolicy, type LivePolicy } from "../../../../constructs/tailnet/candidate";
-import type { TailnetEnvironment } from "../../../../constructs/tailnet/policy";
+import type { TailnetEnvironment } from "../../../../constructs/tailnet/policy-types";
 import { requiredScopes, requiredTags, type DeviceTagging } from "../../../../constructs/tailnet/requirements";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import type { TailnetDevice, TailscaleClient } from "../../../systems/tailscale";

@@ -1,6 +1,7 @@
 /** Checks the tailnet's devices, policy and split DNS through the control server's API. */
 import { allowsAllImplicitly, candidatePolicy } from "../../../../constructs/tailnet/candidate";
-import { hasTailnet, type TailnetEnvironment } from "../../../../constructs/tailnet/policy";
+import { hasTailnet } from "../../../../constructs/tailnet/policy";
+import type { TailnetEnvironment } from "../../../../constructs/tailnet/policy-types";
 import { requiredScopes } from "../../../../constructs/tailnet/requirements";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";

@@ -7,7 +7,8 @@ import { parseJson } from "../../../command/json";
 import type { ListeningSocket } from "../probe/facts";
 import { ParsedProbeOutput } from "../probe/lines";
 import type { ProbedNode } from "../probe/plan";
-import { PROBE_BEGIN_MARKER, encodeDnsQuery, PROBE_END_MARKER } from "../probe/script";
+import { encodeDnsQuery } from "../probe/script";
+import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "../probe/markers";
 
 const addressListSchema = z.array(z.string());
 

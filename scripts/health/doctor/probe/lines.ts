@@ -1,5 +1,5 @@
 /** Parses the `name=value` lines that a probe script printed on a node. */
-import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "./script";
+import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "./markers";
 
 /** Thrown when a probe script's output is incomplete. */
 export class IncompleteProbeOutput extends Error {

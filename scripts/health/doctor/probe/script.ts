@@ -11,6 +11,7 @@ import { PROGRAMS } from "../../../../constructs/cluster/paths";
 import { PROBE_SCRIPT_BODY } from "./body";
 import { DOCKER_CONFIG_PROBE } from "./docker-config";
 import type { TcpEndpoint, ProbePlan } from "./plan";
+import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "./markers";
 
 /** Number of round trips for reading the node's clock. The shortest one is used, as in NTP. */
 const CLOCK_SAMPLE_COUNT = 5;
@@ -22,11 +23,6 @@ const SYNC_LIMIT_SECONDS = 8;
 const COMMAND_TIMEOUT_SECONDS = 8;
 /** Timeout for a network request whose packets may be dropped. */
 const NETWORK_TIMEOUT_SECONDS = 4;
-
-/** Marks the start of the script's output. */
-export const PROBE_BEGIN_MARKER = "@gvfx-probe";
-/** Marks the end of the script's output. */
-export const PROBE_END_MARKER = "@gvfx-probe-end";
 /**
  * The line that the script prints to start a clock round trip. It then reads a line and responds with its current time.
  */

@@ -1,7 +1,8 @@
 /** Reads the guardian's ledger entries from Nomad variables. */
 import { GUARDIAN_LEDGER } from "../../../../contracts/variables";
 import type { NomadVariablesClient } from "../../../systems/nomad/variables";
-import { parseGuardianEntry, type GuardianEntry } from "../guardian";
+import { parseGuardianEntry } from "../guardian";
+import type { GuardianEntry } from "../guardian-entry";
 
 /** Formats a time as the prefix that runtime/guardian/ledger.ts gives to entry names, such as 20260101T120000000Z. */
 const entryNamePrefix = (time: Date): string => time.toISOString().replace(/[-:.]/g, "");

@@ -3,11 +3,11 @@ import { inPostgres, STORE_SWITCHES } from "../../../../contracts/app-store";
 import {
   contractOf,
   ENV_CONTRACT,
-  type EnvEntry,
   findUnsupportedReason,
   REFUSED_IN_PRODUCTION,
   valueError,
 } from "../../../../contracts/env";
+import type { EnvEntry } from "../../../../contracts/env-entry";
 import { ENV_RANGES } from "../../../../contracts/env-ranges";
 import { catalogErrors, ingestedPairs, spelled } from "../../../../contracts/markets";
 import { SECRETS } from "../../../../contracts/secrets";

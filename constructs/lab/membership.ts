@@ -1,0 +1,11 @@
+/** How a lab machine joins the tailnet. */
+
+/**
+ * The environment variables, files and volume that a machine needs to join the lab's tailnet. The volume has one auth
+ * key file per machine name.
+ */
+export interface Membership {
+  readonly env: Readonly<Record<string, string>>;
+  readonly files: readonly { readonly path: string; readonly content: string }[];
+  readonly keys: { readonly volumeName: string; readonly containerPath: string; readonly readOnly: boolean };
+}

@@ -1,0 +1,36 @@
+/** The platform's side of a merge of tailnet policies. */
+import type { RenderedPolicy } from "./policy";
+import type { PortRange } from "./ports";
+
+/**
+ * The platform's tailnet policy entries, and the tags and ports by which the merge distinguishes them from the
+ * operator's entries.
+ */
+export interface MergeSubject extends RenderedPolicy {
+  readonly tags: readonly string[];
+  readonly sharedTags: readonly string[];
+  readonly marker: string;
+  /**
+   * The users' group, if the environment lists no members for it. Grants refer to it, so it is defined as empty if the
+   * policy lacks it.
+   */
+  readonly unlistedGroups: readonly string[];
+  /**
+   * The Tailscale OAuth client's tag, if any. To apply a tag of `tailnet.tags` to a device, the client's tag must be
+   * among that tag's owners.
+   */
+  readonly clientTags: readonly string[];
+  /** Tags whose devices may be exit nodes. */
+  readonly exitNodes: readonly string[];
+  /**
+   * Consul's and Vault's tags. The platform does not own them, but they appear as destinations in its tailnet policy
+   * tests.
+   */
+  readonly peers: readonly string[];
+  readonly ports: readonly PortRange[];
+  /**
+   * Source and destination tags of the grant from the legacy host to Postgres. The grant's only port is configurable,
+   * so the merge recognizes it by these tags after the port has changed.
+   */
+  readonly postgresPath: readonly string[];
+}

@@ -1,0 +1,19 @@
+/** The error of a restore that fails a check. */
+import type { DamageKind } from "./verify/damage";
+
+/** Thrown when a verification step finds that the backup is damaged or incomplete. */
+export class VerificationFailed extends Error {
+  /**
+   * @param problems every mismatch found. The error message quotes the first
+   * @param kind set if `--accept-damage` can accept the problems
+   */
+  constructor(
+    readonly problems: readonly string[],
+    readonly kind?: DamageKind,
+  ) {
+    super(
+      `${problems.length} ${problems.length === 1 ? "item does" : "items do"} not match the backup; the first: ${problems[0]}`,
+    );
+    this.name = "VerificationFailed";
+  }
+}
