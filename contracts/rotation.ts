@@ -95,13 +95,13 @@ export function parseCaFile(saved: string, file: string): string {
     throw new ProblemError(
       "private-key",
       { file },
-      `${file} contains a private key and is committed: remove it from git and its history, and rotate the CA (gvfx rotate authority)`,
+      `${file} contains a private key and is committed: remove it from git and its history, and rotate the CA (gvfx rotate ca)`,
     );
   if (!PEM_CERTIFICATES_PATTERN.test(text))
     throw new ProblemError(
       "no-certificates",
       { file },
-      `${file} must contain only PEM certificates, or no provider can verify Nomad; regenerate it: gvfx authority`,
+      `${file} must contain only PEM certificates, or no provider can verify Nomad; regenerate it: gvfx ca`,
     );
   return text;
 }

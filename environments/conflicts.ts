@@ -27,7 +27,7 @@ const UNIQUE_FIELDS: Readonly<Record<string, readonly [why: string, instead: (na
     "rotating one environment's keys would partly rotate the other's",
     (name) => `environments/${name}.rotation.json`,
   ],
-  "nomad.authorityFile": [
+  "nomad.caFile": [
     "one of them would trust the other's Nomad CA instead of its own",
     (name) => `environments/${name}.ca.pem`,
   ],
@@ -48,7 +48,7 @@ export function environmentIdentity(label: string, { name, backend, nomad }: Env
       name,
       ...state,
       "nomad.rotationFile": canonicalPath(nomad.rotationFile),
-      "nomad.authorityFile": canonicalPath(nomad.authorityFile),
+      "nomad.caFile": canonicalPath(nomad.caFile),
     },
   };
 }
@@ -104,7 +104,9 @@ export function readPreviouslyUsedEnvironments(): EnvironmentIdentity[] {
   const notes = existsSync(".gvfx") ? readdirSync(".gvfx").map(usageRecordPath).filter(existsSync) : [];
   return notes.flatMap((note) => {
     try {
-      const used = JSON.parse(readFileSync(note, "utf8")) as EnvironmentIdentity;
+      const used = JSON.parse(
+        readFileSync(note, "utf8").replace('"nomad.authorityFile"', '"nomad.caFile"'),
+      ) as EnvironmentIdentity;
       return existsSync(used.label) ? [used] : [];
     } catch {
       // A truncated record must not block every command. The next use of its environment rewrites it.

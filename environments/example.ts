@@ -63,8 +63,8 @@ export const production = withDefaults({
   },
   // Use a rotation file and a CA file that never exist, so that the files an operator commits for production cannot
   // affect the example.
-  nomad: { rotationFile: "environments/example.rotation.json", authorityFile: "environments/example.ca.pem" },
-  lease: { fallback: { authority: { pem: CONSUL_CA_PEM } } },
+  nomad: { rotationFile: "environments/example.rotation.json", caFile: "environments/example.ca.pem" },
+  lease: { fallback: { ca: { pem: CONSUL_CA_PEM } } },
   consul: { address: "https://100.64.0.21:8501", servers: ["100.64.0.21", "100.64.0.22", "100.64.0.23"] },
   vault: { address: "https://100.64.0.21:8200", servers: ["100.64.0.21"], caFile: "/etc/nomad.d/vault-ca.pem" },
   images: { registry: { host: "registry.example.com" } },

@@ -44,6 +44,6 @@ export function rotationOf({ nomad: { rotationFile } }: Environment): Rotation {
  * Reads Nomad's CA certificate as PEM, or returns undefined if its file does not exist.
  * @throws Error if the file contains anything but certificates
  */
-export function readCaFile({ nomad: { authorityFile } }: Environment): string | undefined {
-  return existsSync(authorityFile) ? parseCaFile(readText(authorityFile), authorityFile) : undefined;
+export function readCaFile({ nomad: { caFile } }: Environment): string | undefined {
+  return existsSync(caFile) ? parseCaFile(readText(caFile), caFile) : undefined;
 }

@@ -79,7 +79,7 @@ export function resolveEnvironmentPaths(folder: string, environment: Environment
   return {
     ...environment,
     backend: backend.kind === "local" ? { ...backend, folder: here(backend.folder) } : backend,
-    nomad: { ...nomad, rotationFile: here(nomad.rotationFile), authorityFile: here(nomad.authorityFile) },
+    nomad: { ...nomad, rotationFile: here(nomad.rotationFile), caFile: here(nomad.caFile) },
     images: { ...images, lockFile: images.lockFile && here(images.lockFile) },
   };
 }

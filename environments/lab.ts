@@ -61,10 +61,10 @@ export const labWithoutTailnet: EnvironmentInput = {
     ...production.nomad,
     address: "https://127.0.0.1:14646",
     rotationFile: ".gvfx/lab/rotation.json",
-    authorityFile: ".gvfx/lab/nomad-ca.pem",
+    caFile: ".gvfx/lab/nomad-ca.pem",
   },
   // The lab writes this CA file as soon as it has generated its CA.
-  lease: { ...production.lease, fallback: { enabled: true, authority: { file: ".gvfx/lab/ca/lab.pem" } } },
+  lease: { ...production.lease, fallback: { enabled: true, ca: { file: ".gvfx/lab/ca/lab.pem" } } },
   consul: {
     ...production.consul,
     address: "https://127.0.0.1:18501",
@@ -173,7 +173,7 @@ export const labWithoutTailnet: EnvironmentInput = {
       deadManUrl: `http://${EXCHANGE}:8081/heartbeat?of=backup`,
       clusterSnapshots: {
         consul: { permitted: true },
-        vault: { permitted: true, authority: { file: ".gvfx/lab/ca/lab.pem" } },
+        vault: { permitted: true, ca: { file: ".gvfx/lab/ca/lab.pem" } },
       },
     },
   },
@@ -332,7 +332,7 @@ export const labWithEgress: EnvironmentInput = {
     exitNodes: ["witness", lab.lab!.tailnet!.exit],
     // Public addresses of the two exit nodes, and of the legacy host, which trades until the cutover.
     addresses: ["198.18.127.13", "198.18.127.14", "198.18.127.61"],
-    askedAt: [`http://${EXCHANGE_PUBLIC_ADDRESS}:8080/ip`],
+    addressServices: [`http://${EXCHANGE_PUBLIC_ADDRESS}:8080/ip`],
   },
   tailnet: { ...(lab.tailnet as Extract<EnvironmentInput["tailnet"], { enabled: true }>), exitNodeTag: "tag:exit" },
   // Legacy reaches the same exchange by its tailnet address, so its exchange URLs may differ from the platform's.
@@ -362,7 +362,7 @@ export const labLegacyOnServer1: EnvironmentInput = {
   nomad: {
     ...labWithoutTailnet.nomad,
     rotationFile: ".gvfx/lab-legacy-on-server-1/rotation.json",
-    authorityFile: ".gvfx/lab-legacy-on-server-1/nomad-ca.pem",
+    caFile: ".gvfx/lab-legacy-on-server-1/nomad-ca.pem",
   },
   legacy: {
     ...labWithoutTailnet.legacy,

@@ -1,6 +1,7 @@
 /** Validates the content of an environment file into a typed environment, and reports all errors at once. */
 import * as z from "zod";
 import { findSimilarName } from "../contracts/similar-name";
+import { addFormerNames, withCurrentNames } from "./renamed-fields";
 import { environmentSchema, type Environment, type EnvironmentFile } from "./schema";
 import { runCrossChecks } from "./schema/cross-checks";
 import type { ValidationFinding } from "./schema/finding";
@@ -39,13 +40,14 @@ export function parseEnvironment(name: string, file: unknown): Environment {
   const issues = result.error?.issues ?? [];
   // A default can be invalid only if the field that it derives from is invalid, so report only that field.
   const own = issues.filter(
-    ({ path }) => valueAtFieldPath(file, path) !== undefined || valueAtFieldPath(input, path) === undefined,
+    ({ path }) =>
+      valueAtFieldPath(withCurrentNames(file), path) !== undefined || valueAtFieldPath(input, path) === undefined,
   );
   const structural = (own.length > 0 ? own : issues).flatMap((issue) => issueToFindings(issue, input));
   const invalidSections = new Set<string>();
   const sections = result.success ? result.data : parseValidSections(input, invalidSections);
   const findings = [...structural, ...runCrossChecks(sections, invalidSections)];
-  if (result.success && findings.length === 0) return result.data;
+  if (result.success && findings.length === 0) return addFormerNames(result.data);
   throw new EnvironmentError(name, findings);
 }
 

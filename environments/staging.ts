@@ -7,6 +7,6 @@ export const staging: EnvironmentInput = {
   nomad: {
     ...example.nomad,
     rotationFile: "environments/staging.rotation.json",
-    authorityFile: "environments/staging.ca.pem",
+    caFile: "environments/staging.ca.pem",
   },
 };

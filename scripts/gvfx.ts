@@ -1,20 +1,30 @@
 /** Entry point of the gvfx CLI. Environment variables are read only here and in each command's entry point. */
+import type { Command } from "commander";
 import { loadEnvironment } from "../environments/load";
 import type { EnvironmentParser } from "../environments/parse";
 import type { Environment } from "../environments/schema";
 import { runToCompletion } from "./command/exit";
 import { tolerateClosedOutput } from "./command/interrupt";
 import { refuseMistypedCommandLine } from "./command/mistyped";
-import { createProgram } from "./registry";
+import { addMigrationHooks } from "./migration/hooks";
+import { createCoreProgram } from "./program";
 import { unsetDefaultNomadToken } from "./systems/operator/shell-exports";
 import { reportPausedRunsAfterProcedures } from "./trading/agent";
+
+/** Returns whether the arguments name a command of `group`. `data` alone does not: the migration adds to its help. */
+function hasCommand(group: Command, [name, ...rest]: readonly string[]): boolean {
+  const command = group.commands.find((it) => it.name() === name);
+  return command !== undefined && (name !== "data" || hasCommand(command, rest));
+}
 
 async function main(): Promise<void> {
   let loaded: Environment | undefined;
   const load = (parse?: EnvironmentParser): Environment => (loaded = loadEnvironment(process.env.GVFX_ENV, parse));
-  const program = createProgram(load);
-  reportPausedRunsAfterProcedures(program, () => loaded ?? load());
   const args = process.argv.slice(2);
+  const core = createCoreProgram(load);
+  const program = hasCommand(core, args) ? core : (await import("./registry")).createProgram(load);
+  addMigrationHooks(program, () => loaded ?? load());
+  reportPausedRunsAfterProcedures(program, () => loaded ?? load());
   refuseMistypedCommandLine(program, args, process.env);
   await program.parseAsync(args, { from: "user" });
 }

@@ -51,9 +51,9 @@ test("the linter rejects each planted violation, and nothing else", () => {
   );
 }, 120_000);
 
-test("without migration/ and its lines in the registry, the source type-checks", () => {
+test("without migration/ and its lines in the registry and the entry point, the source type-checks", () => {
   rmSync(join(copy, "scripts/migration"), { recursive: true });
-  const registry = join(copy, "scripts/registry.ts");
-  writeFileSync(registry, readFileSync(registry, "utf8").replace(/^.*\bmigration\b.*\n/gm, ""));
+  for (const file of ["registry.ts", "gvfx.ts"].map((name) => join(copy, "scripts", name)))
+    writeFileSync(file, readFileSync(file, "utf8").replace(/^(?!\/\*).*migration.*\n/gim, ""));
   expect(run("tsc", "--noEmit")).toMatchObject({ stdout: "", status: 0 });
 }, 120_000);

@@ -37,7 +37,7 @@ test.each(["staging", "lab-legacy-on-server-1"])("includes the selected environm
   );
 });
 
-test.each([{ mend: "see: gvfx doctor" }, [{ mend: "(gvfx why)" }], ["see: gvfx doctor"], {}, []])(
+test.each([{ fix: "see: gvfx doctor" }, [{ fix: "(gvfx why)" }], ["see: gvfx doctor"], {}, []])(
   "leaves JSON unchanged: %j",
   (value) => {
     for (const indent of [0, 2])

@@ -15,7 +15,7 @@ const OTHER = "100.64.0.99";
 const egress: EgressInput = {
   exitNodes: ["witness", OTHER],
   addresses: ["198.51.100.7", "198.51.100.8"],
-  askedAt: ["https://address.example"],
+  addressServices: ["https://address.example"],
 };
 const withEgress = (more: Partial<EgressInput> = {}): Environment =>
   existing((input) => {
@@ -60,7 +60,7 @@ describe("exit node failover", () => {
    * selected exit node in $selected, and $round.
    * @returns each change of the exit node, and the log
    */
-  function run({ curl = KNOWN, ping = "true", dns = "true", askedAt = egress.askedAt }) {
+  function run({ curl = KNOWN, ping = "true", dns = "true", addressServices = egress.addressServices }) {
     const doubles = `selected=
       tailscale() {
         for target; do :; done
@@ -73,7 +73,7 @@ describe("exit node failover", () => {
       sleep() { [ "$round" -lt 60 ] || exit 0; }
       ip() { return 1; }
     `;
-    const input = doubles + files(withEgress({ askedAt }), "server1")[EGRESS_PROGRAM];
+    const input = doubles + files(withEgress({ addressServices }), "server1")[EGRESS_PROGRAM];
     const { stdout, stderr, status } = spawnSync("/bin/sh", { input, encoding: "utf8", timeout: 20_000 });
     expect([status, stderr]).toEqual([0, ""]);
     const lines = stdout.trim().split("\n");
@@ -94,7 +94,7 @@ describe("exit node failover", () => {
     ["the address service is down", { curl: "return 28" }],
     [
       "one of three services is wrong",
-      { askedAt: THREE, curl: `case $* in *//a.*) ${UNKNOWN} ;; *) ${KNOWN} ;; esac` },
+      { addressServices: THREE, curl: `case $* in *//a.*) ${UNKNOWN} ;; *) ${KNOWN} ;; esac` },
     ],
     ["pings are lost, but requests pass", { ping: "[ $round != 3 ]" }],
   ])("keeps the first exit node when %s", (_, stateFolder) => expect(run(stateFolder).changes).toEqual([WITNESS]));

@@ -74,7 +74,7 @@ test("errors exit with 2, except in commands that were released with 1", () => {
   };
   walk(createProgram(() => environment));
   expect([...new Set(ofOne)].sort()).toEqual(
-    ["authority deploy diff docs doctor drill hcp images lab preview render review rotate why"][0].split(" "),
+    "authority ca deploy diff docs doctor drill hcp images lab preview render review rotate why".split(" "),
   );
 });
 

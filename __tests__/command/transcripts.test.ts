@@ -20,7 +20,7 @@ const names: string[] = [];
 const walk = (command: Command): void => {
   if (command.parent && (command.commands.length === 0 || hasActionHandler(command)))
     names.push(fullSubcommandName(command));
-  command.commands.forEach(walk);
+  command.createHelp().visibleCommands(command).forEach(walk);
 };
 walk(createProgram(() => environment));
 

@@ -98,7 +98,7 @@ test("the job's settings follow its hard limit, and its beacon is off", () => {
 
 test("doctor warns about a limit below the minimum, and names the field to raise", async () => {
   const check = (env: Environment) => convexMemoryCheck(env).run({} as DoctorContext);
-  const warning = (field: string) => ({ verdict: "pass", warning: true, mend: expect.stringContaining(`${field} to`) });
+  const warning = (field: string) => ({ verdict: "pass", warning: true, fix: expect.stringContaining(`${field} to`) });
   expect(await check(withMemory("1535MiB"))).toMatchObject(warning("resources.convex.memory"));
   expect(await check(withMemory("384MiB", "1GiB"))).toMatchObject(warning("resources.convex.memoryMax"));
   expect(await check(withMemory("384MiB", "1536MiB"))).toEqual({ verdict: "pass", detail: "1536MiB" });

@@ -48,8 +48,8 @@ class LabDouble implements RecoveryLab {
   readonly saidAt: number[] = [];
   say = (): void => void this.saidAt.push(this.time);
   checkHealth = async (): Promise<LabHealth> => {
-    const away = this.broken || this.time - this.backAt < this.comesBackAfterMs;
-    return away ? { problems: ["gvfx-worker: 0 of 1 healthy"], away: ["gvfx-worker"] } : { problems: [], away: [] };
+    const down = this.broken || this.time - this.backAt < this.comesBackAfterMs;
+    return down ? { problems: ["gvfx-worker: 0 of 1 healthy"], down: ["gvfx-worker"] } : { problems: [], down: [] };
   };
   begin = async ({ id }: { readonly id: string }) => {
     this.done.push(`begin ${id}`);
@@ -105,7 +105,7 @@ test("a lab without Vault and without separate Consul servers leaves out those t
 
 test("measures the time from the fault's end until health is stable, and names what was down last", async () => {
   const result = await runRecoveryMatrixCell(vault, new LabDouble(30 * SECOND));
-  expect(result).toMatchObject({ fault: "vault", wellAfterSeconds: 30, away: { "gvfx-worker": 29 }, problems: [] });
+  expect(result).toMatchObject({ fault: "vault", healthyAfterSeconds: 30, down: { "gvfx-worker": 29 }, problems: [] });
   expect(hasRecoveredInTime(result)).toBe(true);
 });
 
@@ -120,7 +120,7 @@ test("a deploy starts before a fault that would make Nomad reject it, and after 
 test("a late recovery, no recovery and two workers all count as not recovered", async () => {
   expect(hasRecoveredInTime(await runRecoveryMatrixCell(vault, new LabDouble(121 * SECOND)))).toBe(false);
   const never = await runRecoveryMatrixCell(vault, new LabDouble(3_600 * SECOND));
-  expect([never.wellAfterSeconds, never.problems]).toEqual([null, ["gvfx-worker: 0 of 1 healthy"]]);
+  expect([never.healthyAfterSeconds, never.problems]).toEqual([null, ["gvfx-worker: 0 of 1 healthy"]]);
   const two = new LabDouble(0);
   two.twoMs = 1;
   expect(hasRecoveredInTime(await runRecoveryMatrixCell(vault, two))).toBe(false);

@@ -84,7 +84,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
     await new HaltScenario().gvfx("trading resume", [0, 1, 3, 4]);
     await gvfxData(["restore", "--discard-old", "--confirm", "lab"], [0, 1, 2]);
     await requestConsul(`/v1/kv/${workerOwner}`, { method: "PUT", body: "nomad" });
-    await eventually(120, async () => expect((await gvfxLease<{ well: boolean }>("status")).well).toBe(true));
+    await eventually(120, async () => expect((await gvfxLease<{ healthy: boolean }>("status")).healthy).toBe(true));
     await eventually(120, async () => void (await gvfxLab("status")));
   }, 300_000);
 

@@ -27,7 +27,7 @@ function tailnetEnvironment(): TailnetEnvironment {
   const environment = parseEnvironment("production", {
     ...production,
     protect: false,
-    egress: { exitNodes: ["witness"], addresses: ["192.0.2.10"], askedAt: ["https://address.example"] },
+    egress: { exitNodes: ["witness"], addresses: ["192.0.2.10"], addressServices: ["https://address.example"] },
   });
   if (!hasTailnet(environment)) throw new Error("production has no tailnet");
   return environment;

@@ -169,7 +169,7 @@ describeUnless(dataTestsMissing() ?? loadMissing(), "cutover and rollback", () =
     await setKey(sections, before.sections);
     await stopLegacyWorker();
     await setKey(workerOwner, "nomad");
-    await eventually(90, async () => expect((await gvfxLease<{ well: boolean }>("status")).well).toBe(true));
+    await eventually(90, async () => expect((await gvfxLease<{ healthy: boolean }>("status")).healthy).toBe(true));
     if (undone && undone.status !== 0) throw new Error(`the data move was not undone:\n${undone.said}`);
   }, 480_000);
 

@@ -111,7 +111,7 @@ describeUnless(dataTestsMissing(), "the data move", () => {
     await requestConsul(`/v1/kv/${traffic}`, { method: "PUT", body: trafficBefore });
     await stopLegacyWorker();
     await requestConsul(`/v1/kv/${workerOwner}`, { method: "PUT", body: "nomad" });
-    await eventually(90, async () => expect((await gvfxLease<{ well: boolean }>("status")).well).toBe(true));
+    await eventually(90, async () => expect((await gvfxLease<{ healthy: boolean }>("status")).healthy).toBe(true));
     rmSync(folder, { recursive: true, force: true });
     if (undone && undone.status !== 0) throw new Error(`the data move was not undone:\n${undone.said}`);
   }, 480_000);

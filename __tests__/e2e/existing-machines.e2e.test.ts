@@ -88,7 +88,7 @@ function initFlags(): string {
   ].join(" ");
 }
 
-async function readDoctorsFindings(): Promise<{ id: string; verdict: string; mend?: string }[]> {
+async function readDoctorsFindings(): Promise<{ id: string; verdict: string; fix?: string }[]> {
   const { checks } = JSON.parse((await onLaptop(`${GVFX} doctor --json`, { accept: [0, 1, 3] })).output);
   return checks.filter(({ verdict }: { verdict: string }) => verdict !== "pass");
 }
@@ -96,9 +96,9 @@ async function readDoctorsFindings(): Promise<{ id: string; verdict: string; men
 /** Runs on each node the script that doctor prints for it. @returns the number of nodes */
 async function applyDoctorsFixes(suffix: string): Promise<number> {
   const failed = (await readDoctorsFindings()).filter(({ id, verdict }) => id.endsWith(suffix) && verdict === "fail");
-  for (const { id, mend } of failed) {
-    const script = mend!.slice(mend!.indexOf("\n") + 1);
-    log(`${id}: ${mend}`);
+  for (const { id, fix } of failed) {
+    const script = fix!.slice(fix!.indexOf("\n") + 1);
+    log(`${id}: ${fix}`);
     await shell(
       NODES.find((node) => id.startsWith(node)) ?? NODES[0],
       `export CONSUL_HTTP_TOKEN=${readLabAccess(environment).consul.token}\n${script}`,

@@ -23,14 +23,14 @@ const SECOND_GATEWAY = "http://127.0.0.1:28787/health";
 
 const says = (what: string, since: number) =>
   process.stderr.write(`${what}: ${((Date.now() - since) / 1_000).toFixed(1)} s\n`);
-const well = () => eventually(180, async () => void (await gvfxLab("status")));
+const healthy = () => eventually(180, async () => void (await gvfxLab("status")));
 
 const testWithTailnet = lab.tailnet ? test : test.skip;
 
 describeUnless(labMissing(), "failures", () => {
   afterEach(async () => {
     await gvfxLab("heal");
-    await well();
+    await healthy();
   }, 240_000);
 
   test("a node is killed: the other node serves its requests, the worker moves, and everything is healthy once it returns", async () => {
@@ -60,7 +60,7 @@ describeUnless(labMissing(), "failures", () => {
         expect((await running(JOBS.api)).filter((a) => a.NodeName === "server-1").length).toBeGreaterThanOrEqual(1),
       );
       await gvfxLab("heal");
-      await well();
+      await healthy();
     });
     says("all well after a killed node came back", began);
     expect(
@@ -80,7 +80,7 @@ describeUnless(labMissing(), "failures", () => {
     const before = await ids();
     await expectOneWorkerDuring(async () => {
       await gvfxLab("break", "pause", "server-1", "--for", "10s");
-      await well();
+      await healthy();
     });
     expect(await ids()).toEqual(before);
   }, 300_000);
@@ -94,7 +94,7 @@ describeUnless(labMissing(), "failures", () => {
         ).not.toBe("ready"),
       );
       await gvfxLab("heal");
-      await well();
+      await healthy();
     });
     expect(await running(JOBS.worker)).toHaveLength(1);
     expect(await running(JOBS.api)).toHaveLength(2);
@@ -120,7 +120,7 @@ describeUnless(labMissing(), "failures", () => {
       } finally {
         await signalFollowers("CONT");
       }
-      await well();
+      await healthy();
     });
   }, 300_000);
 
@@ -139,7 +139,7 @@ describeUnless(labMissing(), "failures", () => {
       expect((await request(SECOND_GATEWAY)).status).toBe(200);
     });
     says("a restarted node serves", began);
-    await well();
+    await healthy();
   }, 300_000);
 
   testWithTailnet(
@@ -156,7 +156,7 @@ describeUnless(labMissing(), "failures", () => {
       // The control server is also the lab's relay, and peers need a relay to find a restarted member.
       const began = Date.now();
       await gvfxLab("heal");
-      await well();
+      await healthy();
       says("all well after the control server is back", began);
     },
     300_000,

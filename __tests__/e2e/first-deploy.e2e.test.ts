@@ -55,9 +55,9 @@ function operatorsEnvironment(): EnvironmentInput {
     nomad: {
       ...input.nomad,
       rotationFile: "environments/production.rotation.json",
-      authorityFile: "environments/production.ca.pem",
+      caFile: "environments/production.ca.pem",
     },
-    lease: { ...input.lease, fallback: { enabled: true, authority: { pem: consul.caPem } } },
+    lease: { ...input.lease, fallback: { enabled: true, ca: { pem: consul.caPem } } },
     dataPlane: {
       ...input.dataPlane,
       initializeEmptyVolumes: false,
@@ -228,11 +228,11 @@ describeUnless(process.env.GVFX_E2E_KEEP ? "GVFX_E2E_KEEP is set" : labMissing()
       status: 1,
       output: "here\n",
     });
-    const { problems, unasked } = JSON.parse((await gvfx("status", "--json")).output) as {
+    const { problems, unchecked } = JSON.parse((await gvfx("status", "--json")).output) as {
       problems: { what: string }[];
-      unasked: string[];
+      unchecked: string[];
     };
-    expect(unasked).toEqual([]);
+    expect(unchecked).toEqual([]);
     expect(problems.filter(({ what }) => !what.startsWith("newest backup"))).toEqual([]);
   }, 60_000);
 });

@@ -1,7 +1,7 @@
 /** The runbook's halts without gvfx, from its own text, on other devices of the lab's tailnet. */
 import { kvPaths } from "../../contracts/kv";
 import { quoted } from "../../contracts/shell";
-import { readStackOutputs } from "../../scripts/systems/lab/credentials";
+import { readStackOutputs } from "../../scripts/systems/terraform/state-outputs";
 import { request } from "../../scripts/systems/http";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { flattenBooks } from "./support/exchange-account";

@@ -151,7 +151,7 @@ describeUnless(dataTestsMissing(), "two procedures at once", () => {
     await clearHalt();
     await onLegacy("scripts/stop-worker.sh");
     await setKey(workerOwner, "nomad");
-    await eventually(90, async () => expect((await lease()).well).toBe(true));
+    await eventually(90, async () => expect((await lease()).healthy).toBe(true));
   }, 300_000);
 
   test(

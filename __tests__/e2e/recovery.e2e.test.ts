@@ -37,7 +37,7 @@ describeUnless(labMissing(), "automatic recovery", () => {
       say(JSON.stringify(result));
       expect(result).toMatchObject({ problems: [], twoWorkersMs: 0 });
       expect(isSilentOutage(result)).toBe(false);
-      expect(result.wellAfterSeconds).toBeLessThanOrEqual(120);
+      expect(result.healthyAfterSeconds).toBeLessThanOrEqual(120);
     },
     CELL_TAKES.milliseconds,
   );

@@ -6,7 +6,7 @@ import { NOMAD_ROLES } from "../../contracts/identity";
 import { JOBS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import { request, Unreachable } from "../../scripts/systems/http";
-import { readStackOutputs } from "../../scripts/systems/lab/credentials";
+import { readStackOutputs } from "../../scripts/systems/terraform/state-outputs";
 import { run } from "../../scripts/systems/run";
 import { LAB_STACKS, LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
@@ -121,7 +121,7 @@ describeUnderLoad("rotation, under load", () => {
     expect((await requestConsul(`/v1/kv/${kvPaths(namespace).traffic}`, { method: "PUT", body: "nomad" })).status).toBe(
       200,
     );
-    await eventually(90, async () => expect((await gvfxLease<{ well: boolean }>("status")).well).toBe(true));
+    await eventually(90, async () => expect((await gvfxLease<{ healthy: boolean }>("status")).healthy).toBe(true));
     // Earlier tests may have deployed only some stacks. A rotation refuses to deploy such pending changes.
     await synthesizeLab();
     for (const stack of LAB_STACKS) await terraform.apply(stack);
@@ -150,13 +150,11 @@ describeUnderLoad("rotation, under load", () => {
     for (const [index, text] of after.entries()) expect(text).not.toBe(before[index]);
   }, 480_000);
 
-  test("gvfx rotate authority gossip-key certificates: the old CA is refused, and the old key removed", async () => {
+  test("gvfx rotate ca gossip-key certificates: the old CA is refused, and the old key removed", async () => {
     const [oldCa, oldKeys] = [access().nomad.caPem, await onEachNode(keyringOf)];
     const before = rotation();
     quiet(
-      await underLoad("authority, gossip key, certificates", () =>
-        gvfx("rotate", "authority", "gossip-key", "certificates"),
-      ),
+      await underLoad("authority, gossip key, certificates", () => gvfx("rotate", "ca", "gossip-key", "certificates")),
     );
     expect(rotation()).toMatchObject({
       authority: { used: before.authority.used + 1 },
@@ -256,7 +254,7 @@ describeUnderLoad("rotation, under load", () => {
       gvfx("secrets", "rotate", ...DATA_PLANE),
     );
     expect(measured).toMatchObject({ overlaps: 0, repeated: 0, smallestQuorum: 3 });
-    await eventually(90, async () => expect((await gvfxLease<{ well: boolean }>("status")).well).toBe(true));
+    await eventually(90, async () => expect((await gvfxLease<{ healthy: boolean }>("status")).healthy).toBe(true));
     // The repository opens with the key in Vault, and contains the backup that the rotation made.
     expect((await gvfxData(["backups"])).said).toMatch(/\d{4}-\d\d-\d\d/);
   }, 600_000);

@@ -129,7 +129,7 @@ describeUnless(
       ).toBe(200);
       await deploy(FROM);
       expect(await running()).toEqual(NODES.map(() => `${FROM.nomad} ${FROM.consul}`));
-      await eventually(90, async () => expect((await gvfxLease<{ well: boolean }>("status")).well).toBe(true));
+      await eventually(90, async () => expect((await gvfxLease<{ healthy: boolean }>("status")).healthy).toBe(true));
     }, 480_000);
     afterAll(async () => {
       rmSync(folder, { recursive: true, force: true });

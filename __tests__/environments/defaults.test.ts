@@ -2,6 +2,7 @@ import { production as example } from "../../environments/example";
 import { ONLINE_LEARNING } from "../../environments/learning";
 import { EnvironmentError, parseEnvironment } from "../../environments/parse";
 import { environmentSchema, type EnvironmentFile } from "../../environments/schema";
+import { withCurrentNames } from "../../environments/renamed-fields";
 import { withDefaults } from "../../environments/with-defaults";
 import first from "./releases/10bdb83.json";
 import second from "./releases/6530c7e.json";
@@ -47,7 +48,10 @@ test.each([
     rehearseS3Every: "7d",
     rehearsalCpuMhz: 500,
   };
-  const expected = { ...file, dataPlane: { ...file.dataPlane, backup: { ...added, ...file.dataPlane.backup } } };
+  const expected = withCurrentNames({
+    ...file,
+    dataPlane: { ...file.dataPlane, backup: { ...added, ...file.dataPlane.backup } },
+  });
   expect(withDefaults(file as EnvironmentFile)).toStrictEqual(expected);
   expect(parseEnvironment(name, file)).toEqual(environmentSchema.parse(expected));
 });
@@ -62,7 +66,7 @@ test("names, paths and addresses derive from what the file says", () => {
       address: "https://100.80.0.1:4646",
       namespace: "gvfx-eu",
       rotationFile: "environments/eu.rotation.json",
-      authorityFile: "environments/eu.ca.pem",
+      caFile: "environments/eu.ca.pem",
     },
     consul: { address: "http://100.80.0.2:8500" },
     images: { backend: "registry.gold.test/tv-goldviewfx-backend" },

@@ -21,7 +21,7 @@ test("finds every placeholder for an operator's own value, and no generic value"
       "vultr.sshAuthorizedKeys[0]",
       "tailnet.operators[0]",
       "nomad.address",
-      "lease.fallback.authority.pem",
+      "lease.fallback.ca.pem",
       "consul.servers[2]",
       "vault.servers[0]",
       "images.registry.host",

@@ -16,7 +16,7 @@ const file = (name: string) => join(folder, name);
 const env = {
   ...environment,
   images: { ...environment.images, lockFile: file("images") },
-  nomad: { ...environment.nomad, rotationFile: file("rotation"), authorityFile: file("authority") },
+  nomad: { ...environment.nomad, rotationFile: file("rotation"), caFile: file("authority") },
 };
 const saved = (how: (text: string) => string | Buffer) => {
   writeFileSync(file("images"), how(`${JSON.stringify(images, null, 2)}\n`));

@@ -24,7 +24,7 @@ const eu: EnvironmentInput = {
   ...lab,
   name: "eu",
   backend: { kind: "local", folder: "state" },
-  nomad: { ...lab.nomad, rotationFile: "eu.rotation.json", authorityFile: "eu.ca.pem" },
+  nomad: { ...lab.nomad, rotationFile: "eu.rotation.json", caFile: "eu.ca.pem" },
 };
 const written = (name: string, content: string | Buffer | EnvironmentInput): string => {
   const file = join(folder, name);
@@ -60,7 +60,7 @@ test.each<[string, string, string | Buffer]>([
   expect(loadEnvironment(file)).toMatchObject({
     name: "eu",
     backend: { folder: "../state" },
-    nomad: { rotationFile: "../eu.rotation.json", authorityFile: "../eu.ca.pem" },
+    nomad: { rotationFile: "../eu.rotation.json", caFile: "../eu.ca.pem" },
   });
   expect(environmentSelector("eu")).toBe(file);
 });
@@ -96,15 +96,15 @@ test("a copy of production is not production", async () => {
 test.each<[string, Partial<EnvironmentInput>]>([
   ["another's name", { name: "eu" }],
   ["another's state folder, written otherwise", { backend: { kind: "local", folder: "./here/../state/" } }],
-  ["another's rotation file", { nomad: { ...eu.nomad, authorityFile: "us.ca.pem" } }],
-  ["another's authority file", { nomad: { ...eu.nomad, rotationFile: "us.rotation.json" } }],
+  ["another's rotation file", { nomad: { ...eu.nomad, caFile: "us.ca.pem" } }],
+  ["another's CA file", { nomad: { ...eu.nomad, rotationFile: "us.rotation.json" } }],
 ])("an environment that reuses %s is refused", async (scene, taken) => {
   const first = written("eu.json", eu);
   const us = {
     ...eu,
     name: "us",
     backend: { kind: "local", folder: "us" },
-    nomad: { ...eu.nomad, rotationFile: "us.rotation.json", authorityFile: "us.ca.pem" },
+    nomad: { ...eu.nomad, rotationFile: "us.rotation.json", caFile: "us.ca.pem" },
   } as const;
   const second = written("us.json", { ...us, ...taken });
   loadEnvironment(first);
@@ -130,7 +130,7 @@ test("all projects of an HCP Terraform organization share its workspace names", 
   const own = (name: string) => ({
     ...eu,
     name,
-    nomad: { ...eu.nomad, rotationFile: `${name}.json`, authorityFile: `${name}.pem` },
+    nomad: { ...eu.nomad, rotationFile: `${name}.json`, caFile: `${name}.pem` },
   });
   loadEnvironment(written("eu.json", { ...own("eu"), backend: at({}) }));
   await refused("another's workspaces", written("us.json", { ...own("us"), backend: at({ project: "another" }) }));

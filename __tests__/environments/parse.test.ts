@@ -44,7 +44,7 @@ test("staging shares the tailnet, but no name on it", () => {
   expect(new Set(addresses).size).toBe(addresses.length);
 });
 
-const EGRESS = { addresses: ["198.51.100.7"], askedAt: ["https://api.ipify.org"] };
+const EGRESS = { addresses: ["198.51.100.7"], addressServices: ["https://api.ipify.org"] };
 
 test("exit nodes require a tailnet", () => {
   const egress = { ...EGRESS, exitNodes: ["witness"] };
@@ -100,7 +100,7 @@ const PLANTED: readonly (readonly [string, Record<string, unknown>])[] = [
   ["a lag that one late report exceeds", { "dataPlane.backup.maxLag": "10s" }],
   ["memoryMax below memory", { "resources.api.memoryMax": "512MiB" }],
   ["renewal longer than validity", { "nomad.certificateRenewal": "400d" }],
-  ["certificates that outlive their authority", { "nomad.caValidity": "365d" }],
+  ["certificates that outlive their CA", { "nomad.caValidity": "365d" }],
   ["a pair in both sections", { "markets.gold": ["XAUTUSDT", "btcusdt"] }],
   ["no pair to learn of", { "markets.gold": ["PAXGUSDT"], "tuning.api": { RL_ONLINE_LEARNING_PAIR: "btc-usdt" } }],
   ["a pair twice", { "markets.crypto": ["BTC-USDT", "BTCUSDT"] }],

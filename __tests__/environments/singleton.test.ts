@@ -113,12 +113,12 @@ test("a violation in one section is found although another section has its own e
 
 test("the fallback to https servers needs their CA, which only a lab may read from a file", () => {
   const planted = (fallback: unknown, more: Edits = {}) => messages({ "lease.fallback": fallback as string, ...more });
-  expect(planted({ enabled: true })).toEqual([expect.stringMatching(/^lease\.fallback\.authority: /)]);
+  expect(planted({ enabled: true })).toEqual([expect.stringMatching(/^lease\.fallback\.ca: /)]);
   expect(planted({ enabled: true }, { "consul.address": "http://100.64.0.21:8500" })).toEqual([]);
-  expect(planted({ enabled: true, authority: { file: "ca.pem" } })).toEqual([
-    expect.stringMatching(/^lease\.fallback\.authority\.file: /),
+  expect(planted({ enabled: true, ca: { file: "ca.pem" } })).toEqual([
+    expect.stringMatching(/^lease\.fallback\.ca\.file: /),
   ]);
-  expect(planted({ enabled: true, authority: { pem: "/etc/consul.d/ca.pem" } })).toEqual([
+  expect(planted({ enabled: true, ca: { pem: "/etc/consul.d/ca.pem" } })).toEqual([
     expect.stringMatching(/^lease\.fallback/),
   ]);
   expect(planted({ enabled: false })).toEqual([expect.stringMatching(/^lease\.fallback\.reason: /)]);

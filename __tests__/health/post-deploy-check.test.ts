@@ -42,7 +42,7 @@ test.each<[string, LeaseObservation["unleased"]]>([
 });
 
 test.each(["nomad", "consul", "lease"])("%s that could not be checked is not healthy", (part) => {
-  const seen = { ...beforeCutover([]), [part]: { error: "no token", unasked: true } };
+  const seen = { ...beforeCutover([]), [part]: { error: "no token", unchecked: true } };
   expect(problemsOf(seen)).toEqual(["not checked: no token"]);
 });
 

@@ -163,7 +163,7 @@ describe("settings from the environment", () => {
         pinned,
       ),
     ).TaskGroups[0].Tasks;
-  const authority = "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n";
+  const ca = "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n";
 
   test("without S3, nothing is copied", () => {
     const restic = other({ s3: undefined }).find(({ Name }) => Name === "restic")!;
@@ -183,7 +183,7 @@ describe("settings from the environment", () => {
   test("only the task that takes Vault's snapshot gets a Vault token, and only if the environment permits it", () => {
     expect(group.Tasks.filter(({ Vault }) => Vault?.Env).map(({ Name }) => Name)).toEqual([]);
     const tasks = other({
-      clusterSnapshots: { consul: { permitted: true }, vault: { permitted: true, authority: { pem: authority } } },
+      clusterSnapshots: { consul: { permitted: true }, vault: { permitted: true, ca: { pem: ca } } },
     });
     expect(tasks.filter(({ Vault }) => Vault?.Env).map(({ Name }) => Name)).toEqual(["collect"]);
     const collect = tasks.find(({ Name }) => Name === "collect")!;
@@ -191,7 +191,7 @@ describe("settings from the environment", () => {
       consul: { permitted: true },
       vault: { permitted: true, address: "https://100.64.0.21:8200", caFile: "/local/vault-ca.pem" },
     });
-    expect(collect.Templates!.find(({ DestPath }) => DestPath === "local/vault-ca.pem")?.EmbeddedTmpl).toBe(authority);
+    expect(collect.Templates!.find(({ DestPath }) => DestPath === "local/vault-ca.pem")?.EmbeddedTmpl).toBe(ca);
     expect(JSON.stringify(collect.Templates)).toContain("CONSUL_SNAPSHOT_TOKEN");
     expect(JSON.stringify(task("collect").Templates)).not.toContain("CONSUL_SNAPSHOT_TOKEN={{");
   });
@@ -216,8 +216,8 @@ describe("settings from the environment", () => {
     ],
     [
       "a lab's file elsewhere",
-      { clusterSnapshots: { consul: { permitted: true }, vault: { permitted: true, authority: { file: "x.pem" } } } },
-      /authority\.file: is allowed only in a lab/,
+      { clusterSnapshots: { consul: { permitted: true }, vault: { permitted: true, ca: { file: "x.pem" } } } },
+      /ca\.file: is allowed only in a lab/,
     ],
     [
       "a refusal without a reason",

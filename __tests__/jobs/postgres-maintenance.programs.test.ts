@@ -104,7 +104,7 @@ describeWithEngine("Postgres maintenance", [IMAGE], () => {
     expect(await doctor()).toMatchObject({ verdict: "inconclusive" });
     inVolume("gosu postgres pg_checksums --disable pgdata");
     await start();
-    expect(await doctor()).toMatchObject({ verdict: "pass", warning: true, mend: expect.stringContaining(page) });
+    expect(await doctor()).toMatchObject({ verdict: "pass", warning: true, fix: expect.stringContaining(page) });
 
     sh(`${command(page, "enable-checksums")} && docker rm --force ${SERVER}`);
     await start();

@@ -168,17 +168,17 @@ describe("Consul's servers", () => {
 
   test("are verified with the environment's CA", () => {
     expect(new X509Certificate(file("local/consul-ca.pem")!).ca).toBe(true);
-    expect(delivered({ enabled: true, authority: { pem } })).toContainEqual({
+    expect(delivered({ enabled: true, ca: { pem } })).toContainEqual({
       data: pem,
       destination: "local/consul-ca.pem",
     });
   });
 
   test("of a lab are used only once its CA exists", () => {
-    const before = withFallback(lab, { enabled: true, authority: { file: join(folder, "none.pem") } });
+    const before = withFallback(lab, { enabled: true, ca: { file: join(folder, "none.pem") } });
     expect(leaseSettings(before)).toMatchObject({ servers: [] });
     expect(leaseSettings(before)).not.toHaveProperty("caFile");
-    expect(delivered({ enabled: true, authority: { file: made } }, lab)).toContainEqual({
+    expect(delivered({ enabled: true, ca: { file: made } }, lab)).toContainEqual({
       data: pem,
       destination: "local/consul-ca.pem",
     });
@@ -186,7 +186,7 @@ describe("Consul's servers", () => {
 
   test("of the lab are reached on their internal port, not the one published for the operator", () => {
     expect(loadEnvironment("lab").consul.address).toBe("https://127.0.0.1:18501");
-    expect(leaseSettings(withFallback(lab, { enabled: true, authority: { file: made } })).servers).toEqual([
+    expect(leaseSettings(withFallback(lab, { enabled: true, ca: { file: made } })).servers).toEqual([
       "https://100.127.0.21:8501",
       "https://100.127.0.22:8501",
       "https://100.127.0.23:8501",

@@ -106,7 +106,7 @@ describeUnless(promtoolMissing, "alerts", () => {
   });
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  test.each(Object.entries(CASES))("%s", (alertname, { fault, healthy: well, labels, summary: says, annotations }) => {
+  test.each(Object.entries(CASES))("%s", (alertname, { fault, healthy, labels, summary: says, annotations }) => {
     const { severity, help } = alertRules(environment).find(({ alert }) => alert === alertname)!;
     const expectedAlert = {
       exp_labels: { severity, ...labels },
@@ -117,7 +117,7 @@ describeUnless(promtoolMissing, "alerts", () => {
       input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })),
       alert_rule_test: [{ eval_time: "20m", alertname, exp_alerts }],
     });
-    expectPromtoolPasses([run(fault, [expectedAlert]), run(well, [])]);
+    expectPromtoolPasses([run(fault, [expectedAlert]), run(healthy, [])]);
   });
 
   test("read-only images raise no alert and are not on the graph, unlike writable disks that are full", () => {

@@ -4,13 +4,14 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { Command } from "commander";
 import { parseEnvironment } from "../../environments/parse";
-import { formatNextStep, printNextStepAfterCommands, recordResult } from "../../scripts/migration/checklist/next-step";
+import { formatNextStep, printNextStep, recordResult } from "../../scripts/migration/checklist/next-step";
 import {
   listCutoverWarnings,
   readLocalProgress,
   readProgress,
   type MigrationProgress,
 } from "../../scripts/migration/checklist/progress";
+import { loadMigratingEnvironment } from "../../scripts/migration/hooks";
 import type { Milestone } from "../../scripts/migration/checklist/steps";
 import { CHECKLIST_PAGE, readChecklist } from "../build/docs/support/checklist-page";
 import { colocated } from "../environments/support/colocated";
@@ -88,7 +89,9 @@ describe("after a command", () => {
     program.command("logs").action(jest.fn());
     program.command("alerts").command("test").action(jest.fn());
     let written = "";
-    printNextStepAfterCommands(program, () => environment, { read, write: (text) => void (written += text) });
+    const write = (text: string) => void (written += text);
+    if (loadMigratingEnvironment(() => environment))
+      program.hook("postAction", (_, command) => printNextStep(command, environment, { read, write }));
     await program.parseAsync(line.split(" "), { from: "user" });
     return written;
   }
@@ -106,8 +109,8 @@ describe("after a command", () => {
   test("while Consul is unreachable, the next step is known only before the first deploy", async () => {
     const read = () => readProgress({ env, consul: () => ({ addresses: ["http://127.0.0.1:0"], token: "" }) } as never);
     expect(stepNumber(await run("status", env, read))).toBe(2);
-    mkdirSync(dirname(env.nomad.authorityFile), { recursive: true });
-    writeFileSync(env.nomad.authorityFile, "");
+    mkdirSync(dirname(env.nomad.caFile), { recursive: true });
+    writeFileSync(env.nomad.caFile, "");
     expect(await run("status", env, read)).toMatch(/next step .* is unknown: /);
   });
 });

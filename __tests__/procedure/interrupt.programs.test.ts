@@ -264,7 +264,7 @@ test.each<readonly [string, number, () => Scenario]>([
   ["restore plan", 40, restorePlan],
   ["restore --in-place", 8, () => restoreCommand(IN_PLACE)],
   ["restore --undo", 8, () => restoreCommand(UNDO)],
-  ["rotate keys", 60, () => rotation("authority", "gossip-key", "certificates", "deployer")],
+  ["rotate keys", 60, () => rotation("ca", "gossip-key", "certificates", "deployer")],
   ["rotate management-token", 60, () => rotation("management-token")],
   ["secrets rotate", 60, secrets],
 ])("%s: after a fault at any call, resume or undo ends it and frees the locks", async (_, numRuns, create) => {

@@ -18,9 +18,9 @@ const PEM = "-----BEGIN CERTIFICATE-----\nMIIBljCCATygAwIBAgIQLMJRWGNO+KNTQXop=\
 const folder = mkdtempSync(join(tmpdir(), "authority-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 const withFile = (name: string, text?: string): Environment => {
-  const authorityFile = join(folder, name);
-  if (text !== undefined) writeFileSync(authorityFile, text);
-  return { ...environment, nomad: { ...environment.nomad, authorityFile } };
+  const caFile = join(folder, name);
+  if (text !== undefined) writeFileSync(caFile, text);
+  return { ...environment, nomad: { ...environment.nomad, caFile } };
 };
 const OTHERS = ["data-plane", "app", "cutover"] as const;
 
@@ -75,7 +75,7 @@ test("the CA file is written from foundation's output and kept up to date, but i
     [],
     write,
   );
-  expectTranscript("authority", [], { written: written.join("\n"), status: process.exitCode }, [[folder, "‹folder›"]]);
+  expectTranscript("ca", [], { written: written.join("\n"), status: process.exitCode }, [[folder, "‹folder›"]]);
   expect([await writeCaFile(env, deployer), readCaFile(env)]).toEqual([false, PEM]);
   expect(await syncCaFile(env, { outputs: async () => ({ "nomad-ca": PEM + PEM }) })).toBe(true);
   expect(readCaFile(env)).toBe(PEM + PEM);

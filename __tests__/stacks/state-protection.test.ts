@@ -13,7 +13,7 @@ import { environment } from "../jobs/support/example-environment";
 const env: Environment = {
   ...environment,
   backend: { kind: "local", folder: "states" },
-  nomad: { ...environment.nomad, authorityFile: "ca.pem" },
+  nomad: { ...environment.nomad, caFile: "ca.pem" },
 };
 const DEPLOYED = JSON.stringify({ resources: [{ type: "tls_private_key" }] });
 const modeOf = (path: string): number => statSync(path).mode & 0o777;
@@ -24,7 +24,7 @@ beforeEach(() => {
   process.chdir((folder = mkdtempSync(join(tmpdir(), "gvfx-state-"))));
   mkdirSync("states");
   chmodSync("states", 0o755);
-  writeFileSync("ca.pem", (production.lease.fallback as { authority: { pem: string } }).authority.pem);
+  writeFileSync("ca.pem", (production.lease.fallback as { ca: { pem: string } }).ca.pem);
 });
 afterEach(() => {
   process.chdir(home);
@@ -52,7 +52,7 @@ test.each<Environment["backend"]>([
 ])("deploy refuses an empty $kind state before it plans", async (backend) => {
   const doubles = { terraform: { deployed: async () => [] }, synthesize: async () => ({}), signal: { aborted: false } };
   const deploy = deployStacks({ ...env, backend }, ["foundation"], doubles as unknown as DeployStacksOptions);
-  await expect(deploy).rejects.toThrow(problem("state-missing", { authorityFile: "ca.pem" }));
+  await expect(deploy).rejects.toThrow(problem("state-missing", { caFile: "ca.pem" }));
 });
 
 test("synth blocks plans until the state is restored, and makes states private", () => {

@@ -25,7 +25,7 @@ describe("an operator's tokens", () => {
   const folder = mkdtempSync(join(tmpdir(), "state-"));
   const env: Environment = {
     ...production,
-    nomad: { ...production.nomad, authorityFile: join(folder, "none.pem") },
+    nomad: { ...production.nomad, caFile: join(folder, "none.pem") },
     backend: { kind: "local", folder },
   };
   const deploy = (stack: string, names: readonly string[]): void => {

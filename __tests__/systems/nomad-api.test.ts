@@ -35,7 +35,7 @@ const NOBODY = "http://127.0.0.1:1";
 
 test("uses the first server that responds, in the environment's namespace", async () => {
   const server = await nomad(HEALTHY);
-  expect(await api([NOBODY, server.address]).read("/v1/jobs?prefix=a", "jobs")).toEqual({ well: true });
+  expect(await api([NOBODY, server.address]).read("/v1/jobs?prefix=a", "jobs")).toEqual({ healthy: true });
   expect(server.requested).toEqual(["GET /v1/jobs?prefix=a&namespace=gvfx"]);
 });
 

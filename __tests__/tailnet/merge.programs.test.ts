@@ -139,7 +139,11 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "merge, ev
     );
     folder.write("production/main.tf.json", mergeModule(PRODUCTION));
     folder.write("older/main.tf.json", mergeModule(older));
-    const egress = { exitNodes: ["witness" as const], addresses: ["198.51.100.7"], askedAt: ["https://api.ipify.org"] };
+    const egress = {
+      exitNodes: ["witness" as const],
+      addresses: ["198.51.100.7"],
+      addressServices: ["https://api.ipify.org"],
+    };
     folder.write("leaving/main.tf.json", mergeModule(productionWith({}, { egress })));
     folder.write("staging/main.tf.json", mergeModule(STAGING));
     const call = (source: string, json: string, hujson = json): Json => ({ source: `./${source}`, json, hujson });

@@ -74,7 +74,7 @@ test("prints the status as JSON", async () => {
     environment: "production",
     owner: "nomad",
     verdict: "held",
-    well: true,
+    healthy: true,
     holder: { session: SESSION, side: "nomad", worker: { node: "server-1", phase: "active" } },
     next: [],
   });
@@ -207,7 +207,7 @@ describe("unhealthy, with a fix:", () => {
     ]),
   ])("%s", async (scene, verdict, arrange) => {
     arrange();
-    expect(JSON.parse((await lease(["status", "--json"])).said)).toMatchObject({ verdict, well: false });
+    expect(JSON.parse((await lease(["status", "--json"])).said)).toMatchObject({ verdict, healthy: false });
     expect(await reads(scene)).toBe(1);
   });
 });

@@ -80,7 +80,7 @@ tailscale set --advertise-exit-node
 /** Returns the egress script of an app node, which sets up routing and fails over between exit nodes. */
 function egressClientScript(
   exits: readonly string[],
-  { addresses, askedAt }: Egress,
+  { addresses, addressServices }: Egress,
   node: ClusterNode,
   consulDomain: string,
 ): string {
@@ -90,8 +90,8 @@ function egressClientScript(
     CONSUL_SUFFIX: quoted(encodeDnsSuffix(consulDomain)),
     EXITS: quoted(exits.join(" ")),
     KNOWN_ADDRESSES: quoted(addresses.join(" ")),
-    URLS: quoted(askedAt.join(" ")),
-    HOSTS: quoted(askedAt.map((url) => new URL(url).hostname).join(" ")),
+    URLS: quoted(addressServices.join(" ")),
+    HOSTS: quoted(addressServices.map((url) => new URL(url).hostname).join(" ")),
     FUNCTIONS: EGRESS_ROUTING + EGRESS_FAILOVER,
   });
 }

@@ -220,9 +220,9 @@ function normalizePermission(setting: ClusterSnapshotPermission): ClusterSnapsho
  */
 function vaultCaPem(env: Environment): string | undefined {
   const { vault } = env.dataPlane.backup.clusterSnapshots;
-  if (!vault?.permitted || !vault.authority) return undefined;
-  if ("pem" in vault.authority) return vault.authority.pem;
-  return existsSync(vault.authority.file) ? readText(vault.authority.file) : undefined;
+  if (!vault?.permitted || !vault.ca) return undefined;
+  if ("pem" in vault.ca) return vault.ca.pem;
+  return existsSync(vault.ca.file) ? readText(vault.ca.file) : undefined;
 }
 
 function resticTask(env: Environment, lock: ImageLock): TaskSpec {

@@ -47,7 +47,7 @@ export function leaseSettings(env: Environment) {
     containment: "container",
     // The worker runs on Bun, which can set up the fence: a kernel timer that kills the worker when its lease expires.
     fence: "kernel-timer",
-    ...(env.egress ? { egress: { addresses: env.egress.addresses, askedAt: env.egress.askedAt } } : {}),
+    ...(env.egress ? { egress: { addresses: env.egress.addresses, askedAt: env.egress.addressServices } } : {}),
     timing: {
       ttlMs: lease.ttl.milliseconds,
       lockDelayMs: lease.lockDelay.milliseconds,
@@ -94,7 +94,7 @@ function fallbackServerUrls(env: Environment): string[] {
 
 /** Returns the PEM of the Consul servers' CA, or undefined if none is configured or a lab has not generated it yet. */
 function consulCaPem({ lease: { fallback } }: Environment): string | undefined {
-  if (!fallback.enabled || !fallback.authority) return undefined;
-  if ("pem" in fallback.authority) return fallback.authority.pem;
-  return existsSync(fallback.authority.file) ? readText(fallback.authority.file) : undefined;
+  if (!fallback.enabled || !fallback.ca) return undefined;
+  if ("pem" in fallback.ca) return fallback.ca.pem;
+  return existsSync(fallback.ca.file) ? readText(fallback.ca.file) : undefined;
 }

@@ -11,13 +11,13 @@ import type { Environment } from "../../environments/schema";
  * Returns the error for a deployed environment whose foundation state is missing.
  * @param state expected location of foundation's state
  */
-export function missingStateError({ name, nomad: { authorityFile } }: Environment, state: string): ProblemError {
+export function missingStateError({ name, nomad: { caFile } }: Environment, state: string): ProblemError {
   return new ProblemError(
     "state-missing",
-    { state, authorityFile },
-    `The state of foundation (${state}) is missing or empty, but ${authorityFile} shows that "${name}" was deployed.\n` +
+    { state, caFile },
+    `The state of foundation (${state}) is missing or empty, but ${caFile} shows that "${name}" was deployed.\n` +
       `A deploy would replace the cluster's CA, keys and tokens.\n` +
-      `Fix: restore the state from the recovery kit (gvfx kit restore FILE) or from the machine that deployed it. Only if the cluster no longer exists, delete ${authorityFile}.`,
+      `Fix: restore the state from the recovery kit (gvfx kit restore FILE) or from the machine that deployed it. Only if the cluster no longer exists, delete ${caFile}.`,
   );
 }
 
@@ -27,7 +27,7 @@ export function missingStateError({ name, nomad: { authorityFile } }: Environmen
  */
 export function findMissingState(env: Environment, stack: string): ProblemError | undefined {
   const { backend, nomad } = env;
-  if (backend.kind !== "local" || stack === "lab" || !existsSync(nomad.authorityFile)) return undefined;
+  if (backend.kind !== "local" || stack === "lab" || !existsSync(nomad.caFile)) return undefined;
   const files = ["foundation", stack].map((id) => join(backend.folder, `${id}.tfstate`));
   return files.every(isStateEmpty) ? missingStateError(env, files[0]) : undefined;
 }

@@ -53,15 +53,15 @@ export function validateBackupSettings({
       message: "enables Vault snapshots, but the environment has no vault section; remove it",
     });
   if (clusterSnapshots.vault?.permitted && vault) {
-    const { authority } = clusterSnapshots.vault;
-    const path = `${BACKUP_FIELD_PATH}.clusterSnapshots.vault.authority`;
-    if (authority && "file" in authority && !lab)
+    const { ca } = clusterSnapshots.vault;
+    const path = `${BACKUP_FIELD_PATH}.clusterSnapshots.vault.ca`;
+    if (ca && "file" in ca && !lab)
       findings.push({
         path: `${path}.file`,
         message:
           "is allowed only in a lab: elsewhere synth reads no files, to stay reproducible; set pem to the certificate's text",
       });
-    if (authority && !vault.address.startsWith("https:"))
+    if (ca && !vault.address.startsWith("https:"))
       findings.push({ path, message: `is given, but vault.address ${vault.address} is not https; remove it` });
   }
   return findings;

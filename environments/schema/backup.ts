@@ -92,7 +92,7 @@ export const backupSchema = z.strictObject({
           /** Adds a Vault snapshot to each backup. */
           permitted: z.literal(true),
           /** CA certificate of Vault (`file` only in a lab). Omit it for a public CA. */
-          authority: caCertificateSchema.optional(),
+          ca: caCertificateSchema.optional(),
         }),
         disabledSnapshotSchema("Vault's storage is Consul's"),
       ])

@@ -154,10 +154,10 @@ export const nomadSchema = z.strictObject({
   /** Records the key generations in use. `gvfx rotate` writes it; commit it. */
   rotationFile: nonEmpty("environments/production.rotation.json"),
   /**
-   * Nomad's public CA certificate. `gvfx authority` writes it; commit it. With it, the other stacks plan
+   * Nomad's public CA certificate. `gvfx ca` writes it; commit it. With it, the other stacks plan
    * without reading foundation's state and its secrets.
    */
-  authorityFile: nonEmpty("environments/production.ca.pem"),
+  caFile: nonEmpty("environments/production.ca.pem"),
   /**
    * Highest p99 fsync latency that `gvfx doctor` and the cutover accept. Slower disks risk leader elections
    * under load.

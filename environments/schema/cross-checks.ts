@@ -406,9 +406,9 @@ const CHECKS: readonly CrossCheck[] = [
   {
     needs: ["lease", "consul", "lab"],
     check: ({ lease: { fallback }, consul, lab }) => {
-      const path = "lease.fallback.authority";
+      const path = "lease.fallback.ca";
       if (!fallback.enabled) return [];
-      if (fallback.authority && "file" in fallback.authority && !lab)
+      if (fallback.ca && "file" in fallback.ca && !lab)
         return [
           {
             path: `${path}.file`,
@@ -416,7 +416,7 @@ const CHECKS: readonly CrossCheck[] = [
               "is allowed only in a lab: elsewhere synth reads no files, to stay reproducible; set pem to the certificate's text",
           },
         ];
-      if (fallback.authority || !consul.address.startsWith("https:")) return [];
+      if (fallback.ca || !consul.address.startsWith("https:")) return [];
       return [
         {
           path,

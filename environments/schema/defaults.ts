@@ -94,7 +94,7 @@ export function defaultsFor(file: unknown) {
       certificateValidity: "365d",
       certificateRenewal: "60d",
       rotationFile: `environments/${name}.rotation.json`,
-      authorityFile: `environments/${name}.ca.pem`,
+      caFile: `environments/${name}.ca.pem`,
     },
     lease: {
       ttl: "10s",

@@ -17,5 +17,5 @@ export const egressSchema = z.strictObject({
    * URLs that return the caller's public IP, queried six times a minute. The check fails only if most answers are not
    * in `egress.addresses`.
    */
-  askedAt: z.array(url("https://api.ipify.org")).min(1),
+  addressServices: z.array(url("https://api.ipify.org")).min(1),
 });

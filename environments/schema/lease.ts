@@ -31,7 +31,7 @@ export const leaseSchema = z.strictObject({
        * CA certificate of the Consul servers, embedded in the job (`file` only in a lab). Omit it only if
        * `consul.address` is HTTP.
        */
-      authority: caCertificateSchema.optional(),
+      ca: caCertificateSchema.optional(),
     }),
     z.strictObject({
       enabled: z.literal(false),

@@ -98,11 +98,11 @@ const RULES_BY_PATH: readonly (readonly [path: RegExp, readonly TextRule[]])[] =
   // JSON in the templates of the guardian and the backup.
   [/^alerts\.|^dataPlane\.backup\.(deadManUrl|.*\.reason)$/, JOB_FILE],
   // Only the CLI reads these.
-  [/^legacy\.(commands|checkout|pidFiles)\b|^dataMove\.|\.(reason|file|rotationFile|authorityFile|lockFile)$/, PROCESS],
+  [/^legacy\.(commands|checkout|pidFiles)\b|^dataMove\.|\.(reason|file|rotationFile|caFile|lockFile)$/, PROCESS],
   // These may end with a newline.
   [/\.pem$|^vultr\.sshAuthorizedKeys\b/, UNESCAPED],
   [/\.configDir$/, UNIT_WORD],
-  [/\.ssh\.(user|host)$|\.tailnetName$|^egress\.askedAt\b/, WORD],
+  [/\.ssh\.(user|host)$|\.tailnetName$|^egress\.addressServices\b/, WORD],
 ];
 
 function listTexts(value: unknown, path: FieldPath): (readonly [path: string, text: string])[] {

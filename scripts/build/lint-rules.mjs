@@ -20,6 +20,7 @@ const LAYERS = [
   "deploy",
   "health",
   "release",
+  "program",
   "lab",
   "drill",
   "build",
@@ -28,6 +29,12 @@ const LAYERS = [
   "gvfx",
   "synth",
 ];
+
+/** The lab's code outside scripts/lab. The layers already keep the core from importing that folder. */
+const LAB_CODE = /^(lab|constructs\/lab|stacks\/lab|scripts\/systems\/lab)(\/|\.ts$|$)/;
+const OUTSIDE_CORE = /^(__tests__|scripts\/(lab|drill|build|migration))\//;
+/** The only modules of the core that choose between a lab and real machines. */
+const LAB_SWITCHES = ["stacks/platform.ts", "constructs/cluster/machines.ts", "scripts/systems/connect.ts"];
 
 const API_PATH = /^(https?:\/\/[^/]*)?\/(v[12]|api)\//;
 
@@ -44,10 +51,19 @@ function findViolation(from, to) {
   if (!from || !to || from === to) return undefined;
   const unknown = [from, to].find((layer) => !LAYERS.includes(layer));
   if (unknown) return `scripts/${unknown} is in no layer. Fix: add it to LAYERS in scripts/build/lint-rules.mjs`;
-  const allowed = to === "migration" ? from === "registry" : LAYERS.indexOf(to) < LAYERS.indexOf(from);
+  const allowed = to === "migration" ? ["registry", "gvfx"].includes(from) : LAYERS.indexOf(to) < LAYERS.indexOf(from);
   return allowed
     ? undefined
     : `${from} may not import ${to}: imports go one way. Fix: move the shared code down, or pass it in from the registry`;
+}
+
+/** @param {string} importer @param {string} imported absolute paths @returns {string | undefined} */
+function findLabImport(importer, imported) {
+  const [from, to] = [importer, imported].map((path) => relative(resolve(SCRIPTS, ".."), path).replaceAll(sep, "/"));
+  const mayImport = LAB_CODE.test(from) || OUTSIDE_CORE.test(from) || LAB_SWITCHES.includes(from);
+  return LAB_CODE.test(to) && !mayImport
+    ? `the core may not import the lab. Fix: move the shared code out of it, or go through ${LAB_SWITCHES.join(" or ")}`
+    : undefined;
 }
 
 /** @param {RuleContext} context @returns {object} the visitor */
@@ -55,10 +71,9 @@ function checkImports(context) {
   /** @param {{ source?: { value?: unknown } | null }} node */
   const check = ({ source }) => {
     if (typeof source?.value !== "string" || !source.value.startsWith(".")) return;
-    const message = findViolation(
-      findLayer(context.filename),
-      findLayer(resolve(dirname(context.filename), source.value)),
-    );
+    const imported = resolve(dirname(context.filename), source.value);
+    const message =
+      findViolation(findLayer(context.filename), findLayer(imported)) ?? findLabImport(context.filename, imported);
     if (message) context.report({ node: source, message });
   };
   return {

@@ -8,10 +8,10 @@ export type CheckOutcome =
   | {
       readonly verdict: "fail" | "inconclusive";
       readonly detail: string;
-      /** The command or action that fixes the problem. */ readonly mend: string;
+      /** The command or action that fixes the problem. */ readonly fix: string;
     };
 
 export const pass = (detail: string): CheckOutcome => ({ verdict: "pass", detail });
-export const fail = (detail: string, mend: string): CheckOutcome => ({ verdict: "fail", detail, mend });
+export const fail = (detail: string, fix: string): CheckOutcome => ({ verdict: "fail", detail, fix });
 /** Returns the outcome of a check that could not run or could not decide. It never counts as a pass. */
-export const inconclusive = (detail: string, mend: string): CheckOutcome => ({ verdict: "inconclusive", detail, mend });
+export const inconclusive = (detail: string, fix: string): CheckOutcome => ({ verdict: "inconclusive", detail, fix });

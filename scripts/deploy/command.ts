@@ -156,7 +156,7 @@ async function reviewFoundation(connection: Connection, signal: AbortSignal): Pr
   return reviewAdoption(connection, signal).catch((error: unknown) => {
     // Tolerate an SSH failure once foundation is fully deployed (only then does Nomad's CA file exist), so that a CI
     // pipeline without SSH access can deploy.
-    if (error instanceof SshFailure && existsSync(connection.env.nomad.authorityFile))
+    if (error instanceof SshFailure && existsSync(connection.env.nomad.caFile))
       return `the nodes were not checked for an adoption: ${error.message}`;
     throw error;
   });

@@ -103,7 +103,7 @@ async function prepareStackDeploy(
   const made = await synthesize(env);
   const deployed = await terraform.deployed(stack).catch(() => undefined);
   const isEmptyFoundation = stack === "foundation" && deployed?.length === 0;
-  if (env.backend.kind === "hcp" && isEmptyFoundation && existsSync(env.nomad.authorityFile))
+  if (env.backend.kind === "hcp" && isEmptyFoundation && existsSync(env.nomad.caFile))
     throw missingStateError(env, `workspace ${env.backend.workspacePrefix}-${stack}`);
   return { made, first: deployed !== undefined && isFirstDeploy(stack, deployed) };
 }

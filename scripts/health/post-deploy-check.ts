@@ -18,12 +18,12 @@ const POLL_INTERVAL = Duration.seconds(3);
 /** Returns the platform's problems after a deploy. Anything that could not be checked counts as one. */
 export function findDeployProblems(seen: ObservedPlatform, hints: CommandHints): StatusProblem[] {
   const unchecked = [seen.nomad, seen.consul, seen.lease].flatMap((part) =>
-    "error" in part && part.unasked ? [{ what: `not checked: ${part.error}`, help: hints.status }] : [],
+    "error" in part && part.unchecked ? [{ what: `not checked: ${part.error}`, help: hints.status }] : [],
   );
   // While legacy owns the worker, skip the worker check unless two workers run: legacy's worker does not depend on this
   // deploy.
   const isLegacys = "value" in seen.lease && seen.lease.value.owner === "legacy" && seen.lease.value.verdict !== "two";
-  const lease = isLegacys ? ({ error: "legacy owns the worker", unasked: true } as const) : seen.lease;
+  const lease = isLegacys ? ({ error: "legacy owns the worker", unchecked: true } as const) : seen.lease;
   return [...platformProblems({ ...seen, lease }, assessJobs(seen), hints), ...unchecked];
 }
 

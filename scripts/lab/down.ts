@@ -99,7 +99,7 @@ async function removeLabResources(env: Environment, lab: Lab): Promise<string> {
   ]);
   if (networks.length > 0) await engine.text(["network", "rm", ...networks]);
   if (env.backend.kind === "local") rmSync(env.backend.folder, { recursive: true, force: true });
-  for (const file of [env.images.lockFile, env.nomad.rotationFile, env.nomad.authorityFile])
+  for (const file of [env.images.lockFile, env.nomad.rotationFile, env.nomad.caFile])
     if (file) rmSync(file, { force: true });
   // Data move journals refer to the removed machines, so delete them. Exports and records of past runs are kept.
   for (const left of [

@@ -3,7 +3,7 @@ import { createServer } from "node:net";
 import { containerName } from "../../constructs/lab/names";
 import type { Environment, Lab } from "../../environments/schema";
 import { DockerClient } from "../systems/docker";
-import { readStackOutputs } from "../systems/lab/credentials";
+import { readStackOutputs } from "../systems/terraform/state-outputs";
 import { run } from "../systems/run";
 import { terraformBinary } from "../systems/terraform/binary";
 import { requireSupportedEngine } from "./docker-engine";

@@ -31,7 +31,7 @@ export function checkMarketDataReport(reading: ReportReading, taskStarted: numbe
     : judgeExchangeComparison(reading, now);
   const isAwaited =
     outcome.verdict === "inconclusive" &&
-    outcome.mend !== PAUSED_HINT &&
+    outcome.fix !== PAUSED_HINT &&
     now - taskStarted < FIRST_COMPARISON_TIMEOUT.milliseconds;
   return [
     ...(isPredecessors ? [] : (report?.missing ?? [])).map((name) => ({
@@ -49,7 +49,7 @@ export function checkMarketDataReport(reading: ReportReading, taskStarted: numbe
 
 const findComparisonHint = (checks: readonly CheckResult[]): string | undefined => {
   const outcome = checks.find(({ id }) => id === EXCHANGE_COMPARISON)?.outcome;
-  return outcome?.verdict === "inconclusive" ? outcome.mend : undefined;
+  return outcome?.verdict === "inconclusive" ? outcome.fix : undefined;
 };
 
 /** Returns whether the worker is new, and may still finish its first comparison. */
@@ -58,7 +58,7 @@ export const isComparisonAwaited = (checks: readonly CheckResult[]): boolean =>
 
 /** Returns whether the exchange keeps a check from passing. */
 export const isHeldByExchange = ({ outcome }: CheckResult): boolean =>
-  outcome.verdict === "inconclusive" && outcome.mend === EXCHANGE_HINT;
+  outcome.verdict === "inconclusive" && outcome.fix === EXCHANGE_HINT;
 
 /** Returns whether a check shows a fault that the worker reports only once it is lasting. */
 export const isReportedFault = ({ id, outcome }: CheckResult): boolean =>

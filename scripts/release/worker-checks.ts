@@ -22,7 +22,7 @@ const LOCK_HINT = "wait until the lock is released";
 
 /** Returns the ids of the checks that cannot pass while the app's ingest lock holds the polled feeds back. */
 export function listChecksHeldByLock(checks: readonly { readonly outcome: CheckOutcome }[]): string[] {
-  const isHeld = checks.some(({ outcome }) => outcome.verdict === "inconclusive" && outcome.mend === LOCK_HINT);
+  const isHeld = checks.some(({ outcome }) => outcome.verdict === "inconclusive" && outcome.fix === LOCK_HINT);
   return isHeld ? [WORKER_WRITES, "fresh"] : [];
 }
 

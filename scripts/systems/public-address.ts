@@ -1,4 +1,4 @@
-/** Determines a machine's public IP address from the responses of the lookup services in `egress.askedAt`. */
+/** Determines a machine's public IP address from the responses of the lookup services in `egress.addressServices`. */
 import { isIPv4 } from "node:net";
 
 /** Returns the IPv4 address that most responses contain. Ignores other responses, such as a maintenance page. */

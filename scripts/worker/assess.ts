@@ -57,7 +57,7 @@ export interface LeaseStatus {
   readonly holder: LeaseHolder | undefined;
   readonly verdict: LeaseVerdict;
   /** Whether exactly one worker runs, on the side that the owner key names. */
-  readonly well: boolean;
+  readonly healthy: boolean;
   readonly mayRun: string;
   readonly runs: string;
   /** Suggested next steps. Empty if the lease is healthy. */
@@ -72,8 +72,8 @@ export function assessLease(seen: LeaseObservation, commands: LeaseCommandHints)
   const judged =
     judgeUnleasedWorkers(seen, holder, commands) ??
     (holder ? judgeHeldLease(seen, holder, commands) : judgeFreeLease(seen, commands));
-  const well = judged.verdict === "held" || judged.verdict === "unleased";
-  return { owner: seen.owner?.value, holder, ...judged, well, mayRun: describeAllowedWorker(seen), seen };
+  const healthy = judged.verdict === "held" || judged.verdict === "unleased";
+  return { owner: seen.owner?.value, holder, ...judged, healthy, mayRun: describeAllowedWorker(seen), seen };
 }
 
 /**

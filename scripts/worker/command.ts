@@ -55,7 +55,7 @@ export function createLeaseCommand(environment: () => Environment, io: LeaseDepe
             .filter(Boolean)
             .join("\n"),
         );
-        return status.well ? EXIT_CODE.ok : EXIT_CODE.failed;
+        return status.healthy ? EXIT_CODE.ok : EXIT_CODE.failed;
       }),
     );
 

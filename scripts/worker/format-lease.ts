@@ -13,7 +13,7 @@ export function formatLeaseAlarm({ verdict, owner, seen: { unleased } }: LeaseSt
   return verdict === "nobody" && !mayRunUnseen ? "NO WORKER RUNS:" : undefined;
 }
 
-export function formatLeaseStatus({ mayRun, runs, next, seen, well }: LeaseStatus): string {
+export function formatLeaseStatus({ mayRun, runs, next, seen, healthy }: LeaseStatus): string {
   const rows: readonly (readonly [string, string])[] = [
     ["may run", mayRun],
     ["runs", runs],
@@ -35,7 +35,7 @@ export function formatLeaseStatus({ mayRun, runs, next, seen, well }: LeaseStatu
   return [
     ...formatTable(rows),
     "",
-    ...(well
+    ...(healthy
       ? [
           !seen.owner
             ? "Exactly one worker runs: legacy's, without the lease. The cutover stack, which creates the owner key, is not deployed."

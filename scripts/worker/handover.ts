@@ -129,7 +129,7 @@ export async function handOverWorker(
   const found = assessLease(before, commands);
   const side = parseLegacyOrNomad(owner.value);
   say(`found: may run: ${found.mayRun}; runs: ${found.runs}`);
-  if (side === to && found.well) return { outcome: "already", status: found };
+  if (side === to && found.healthy) return { outcome: "already", status: found };
   if (options.signal?.aborted) return { outcome: "interrupted", changed: false, from: owner.value };
   // Require confirmation that legacy's worker is stopped only when the owner changes to Nomad. If Nomad is already the
   // owner, the handover that made it so has passed this check.
@@ -250,7 +250,7 @@ async function waitForHolder(
       // back before the lease holder noticed, that holder still has the lease, and no new acquisition will follow.
       if (keys.lease.session !== undefined) {
         status = assessLease(await readLease(sources), commands);
-        if (status.well)
+        if (status.healthy)
           return { outcome: "given", changed, from, tookMs: heldAfterMs ?? now() - began, releasedAfterMs, status };
       }
       lastError = undefined;

@@ -40,5 +40,5 @@ export async function explainLeaseQueryError(
     { name: "Consul", address, caVariable, caGiven, checkCommand: consulCurlHint(address) },
     () => Promise.reject(error as Error),
   ).catch(() => undefined);
-  return outcome && outcome.verdict !== "pass" ? formatFailure(outcome.detail, outcome.mend) : (error as Error).message;
+  return outcome && outcome.verdict !== "pass" ? formatFailure(outcome.detail, outcome.fix) : (error as Error).message;
 }

@@ -13,7 +13,7 @@ const SOON = Duration.ms(1);
 /** Returns a Nomad double that fails with each of `failures` in turn, and then responds normally. */
 function nomad(...failures: readonly string[]) {
   const counted = { requested: 0 };
-  const unasked = async (): Promise<never> => {
+  const unchecked = async (): Promise<never> => {
     throw new Error("a look neither starts nor stops anything");
   };
   const jobs: DataJobControl = {
@@ -22,9 +22,9 @@ function nomad(...failures: readonly string[]) {
       if (failure !== undefined) throw new Error(failure);
       return SEEN;
     },
-    stop: unasked,
-    start: unasked,
-    stopBackups: unasked,
+    stop: unchecked,
+    start: unchecked,
+    stopBackups: unchecked,
   };
   return { counted, jobs: () => jobs };
 }

@@ -139,7 +139,7 @@ const storedValues = () =>
 test("one command deploys everything, prints no secret, and changes nothing the second time", async () => {
   const said = await deploy();
   expect([said.status, said.errorOutput, events]).toEqual([0, "", WHOLE]);
-  expect(readFileSync(env.nomad.authorityFile, "utf8")).toBe(CA);
+  expect(readFileSync(env.nomad.caFile, "utf8")).toBe(CA);
   expect(storedValues()).toMatchObject({ ALERT_URL, API_TOKEN: "legacys", BACKUP_KEY: expect.any(String) });
   for (const value of Object.values(storedValues()).filter(({ length }) => length > 6))
     expect(said.written).not.toContain(value);

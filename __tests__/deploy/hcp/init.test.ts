@@ -132,15 +132,15 @@ test.each<[Partial<HcpSetupState>, string[]]>([
   [{ hasLocalStates: true }, ["hcp move-state"]],
   [{ missingKeys: ["VAULT_TOKEN"] }, ["hcp init"]],
   [{ missingKeys: ["NOMAD_TOKEN"] }, ["deploy foundation", "hcp init"]],
-  [{ missingCaFile: "ca.pem" }, ["deploy foundation", "authority", "hcp init"]],
+  [{ missingCaFile: "ca.pem" }, ["deploy foundation", "ca", "hcp init"]],
   [
     { hasLocalStates: true, missingKeys: ["VAULT_TOKEN", "NOMAD_TOKEN"], missingCaFile: "ca.pem" },
-    ["hcp move-state", "hcp init", "deploy foundation", "authority", "hcp init"],
+    ["hcp move-state", "hcp init", "deploy foundation", "ca", "hcp init"],
   ],
 ])("with %j, the remaining steps before the deploy are %j", (state, commands) => {
   const done = { hasLocalStates: false, missingKeys: [], missingCaFile: undefined };
   const steps = formatRemainingSteps({ environment: "production", agentPool: "pool", ...done, ...state });
-  expect(steps.match(/(?<=gvfx (-- )?)(hcp [\w-]+|deploy( foundation)?|authority|diff)/g)).toEqual([
+  expect(steps.match(/(?<=gvfx (-- )?)(hcp [\w-]+|deploy( foundation)?|ca|diff)/g)).toEqual([
     ...commands,
     "diff",
     "deploy",

@@ -226,7 +226,7 @@ test("blank machines use Consul servers elsewhere, over TLS, and adopt nothing",
       architecture: "aarch64",
       answers: consulAnswers(`https://${server}:8501`, "c", server, [server], tls),
     });
-  const { pem } = (example.lease.fallback as { authority: { pem: string } }).authority;
+  const { pem } = (example.lease.fallback as { ca: { pem: string } }).ca;
   const own = pem.replace("MIIB", "MIIC");
   const env = await initialized([...ALL, "--consul-servers", "consul", "--releases", "https://mirror.gold.test/hc/"], {
     variables: { CONSUL_HTTP_TOKEN: TOKEN, CONSUL_CACERT: "ca.pem" },
@@ -235,7 +235,7 @@ test("blank machines use Consul servers elsewhere, over TLS, and adopt nothing",
   expect(env).toMatchObject({
     nodes: [{ name: "one" }, { name: "two" }],
     consul: { address: `https://${server}:8501`, servers: [server], autoEncrypt: true },
-    lease: { fallback: { authority: { pem: own } } },
+    lease: { fallback: { ca: { pem: own } } },
     versions: { nomad: { url: "https://mirror.gold.test/hc/nomad/2.0.5/nomad_2.0.5_linux_arm64.zip" } },
   });
   expect(env.nomad.adopt).toBeUndefined();

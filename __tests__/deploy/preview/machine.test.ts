@@ -194,8 +194,8 @@ test("a slow Terraform is reported as installed, with its version not checked", 
 test.each([
   [[".gvfx/state/production/foundation.tfstate"], "deploy"],
   [[".gvfx/state/production/foundation.tfstate", ".gvfx/state/production/cutover.tfstate"], "status"],
-  [[environment.nomad.authorityFile], "status"],
-  [[environment.nomad.authorityFile, ".gvfx/production/first-deploy.unfinished"], "deploy"],
+  [[environment.nomad.caFile], "status"],
+  [[environment.nomad.caFile, ".gvfx/production/first-deploy.unfinished"], "deploy"],
 ])("with %j, the next command is %s", async (files, command) => {
   for (const file of files) {
     mkdirSync(dirname(file), { recursive: true });

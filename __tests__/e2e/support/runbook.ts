@@ -14,7 +14,8 @@ import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { listParagraphs, listSteps, type Runbook, type RunbookStep } from "../../../scripts/build/runbooks/runbook";
 import { sshCommandForServer } from "../../../scripts/build/runbooks/shell";
-import { readLabAccess, readStackOutputs } from "../../../scripts/systems/lab/credentials";
+import { readLabAccess } from "../../../scripts/systems/lab/credentials";
+import { readStackOutputs } from "../../../scripts/systems/terraform/state-outputs";
 import { writeSshLoginFiles } from "../../../scripts/systems/lab/ssh-login";
 import { run } from "../../../scripts/systems/run";
 

@@ -80,7 +80,7 @@ describe("compared with a baseline", () => {
   test("is inconclusive without a baseline, and fails if requests failed", () => {
     expect(compareWithBaseline(requested, measured, undefined, 1.5, "record one").checks[0].outcome).toMatchObject({
       verdict: "inconclusive",
-      mend: "record one",
+      fix: "record one",
     });
     expect(
       compareWithBaseline(requested, [{ ...measured[0], failed: 7 }], baseline(100), 1.5, "record one").checks[0]

@@ -63,7 +63,7 @@ test("detects a page of an image that was built with other pairs", async () => {
   expect(combineCheckResults(checks, "gvfx sections")).toMatchObject({
     verdict: "fail",
     detail: expect.stringMatching(/^1 of 6 .*XAUTUSDT/),
-    mend: expect.stringMatching(/gvfx sections$/),
+    fix: expect.stringMatching(/gvfx sections$/),
   });
 });
 

@@ -60,7 +60,7 @@ describeUnless(
       expect(await check(`s3:${minio.url}/${bucket}/production`, key)).toEqual({
         verdict: "pass",
         detail: expect.stringContaining(cause ?? "cannot delete its versions"),
-        ...(cause && { warning: true, mend: expect.stringContaining("#protect-the-off-site-backup") }),
+        ...(cause && { warning: true, fix: expect.stringContaining("#protect-the-off-site-backup") }),
       });
       expect(await list()).toBe(before);
     });

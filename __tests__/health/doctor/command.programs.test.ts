@@ -154,7 +154,7 @@ interface JsonCheck {
   needs: string[];
   verdict: CheckVerdict;
   detail: string;
-  mend?: string;
+  fix?: string;
 }
 interface JsonReport {
   environment: string;
@@ -196,7 +196,7 @@ test("lists the worked example's values, and contacts none of its addresses", as
       id: "environment.nodes[0].tailnetName",
       target: "environments/production.ts",
       detail: expect.stringContaining("server-1.example-tailnet.ts.net"),
-      mend: expect.stringContaining("environments/production.ts"),
+      fix: expect.stringContaining("environments/production.ts"),
     },
   ]);
   expect(doubles.map(({ requests }) => requests.length)).toEqual(before);
@@ -291,7 +291,7 @@ test("status 3 without credentials: checks that need them are inconclusive and n
       .filter((check) => check.needs.some((need) => /TOKEN|KEY|PASSWORD/.test(need)))
       .map((check) => check.id),
   );
-  for (const check of unseen) expect(check.mend).toMatch(/export [A-Z_]+=/);
+  for (const check of unseen) expect(check.fix).toMatch(/export [A-Z_]+=/);
 });
 
 test("OpenTofu and a docker login are sufficient", async () => {
@@ -315,7 +315,7 @@ describe("nodes that cannot be logged in to", () => {
     const [ssh, ...rest] = report.checks.filter((check) => check.target === "server-1");
     expect(ssh).toMatchObject({ id: "server-1.ssh", verdict: "fail" });
     expect(ssh.detail).toMatch(/server-1 .*SHA256:9Mc\+\/f4oH.* SHA256:AKaVJcgr/);
-    expect(ssh.mend).toContain("cat /etc/ssh/ssh_host_ecdsa_key.pub");
+    expect(ssh.fix).toContain("cat /etc/ssh/ssh_host_ecdsa_key.pub");
     expect(rest.length).toBeGreaterThan(10);
     expect(new Set(rest.map((check) => check.verdict))).toEqual(new Set(["inconclusive"]));
     expect(

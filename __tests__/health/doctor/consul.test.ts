@@ -192,9 +192,9 @@ const DEFECTS: readonly (readonly [string, (s: ConsulState) => void, string, str
   ],
 ];
 
-test.each(DEFECTS)("%s (%#)", async (_defect, plant, id, verdict, mend) => {
+test.each(DEFECTS)("%s (%#)", async (_defect, plant, id, verdict, fix) => {
   plant(state);
-  expect(await check(id)).toMatchObject({ verdict, mend: expect.stringMatching(mend) });
+  expect(await check(id)).toMatchObject({ verdict, fix: expect.stringMatching(fix) });
 });
 
 test.each([
@@ -217,7 +217,7 @@ test("without a token, checks that need one send no request and do not pass", as
   for (const id of ["token", "servers", "versions"]) {
     expect(await runCheck(doubledEnvironment({ consul: double.url }), `consul.${id}`)).toMatchObject({
       verdict: "inconclusive",
-      mend: expect.stringContaining("export CONSUL_HTTP_TOKEN="),
+      fix: expect.stringContaining("export CONSUL_HTTP_TOKEN="),
     });
   }
   expect(double.requests).toEqual([]);
@@ -275,25 +275,25 @@ describe("TLS", () => {
   test("a CA unknown to this machine is inconclusive; one that differs from the configured CA fails", async () => {
     expect(await requested(secure.url)).toMatchObject({
       verdict: "inconclusive",
-      mend: expect.stringContaining("export CONSUL_CACERT="),
+      fix: expect.stringContaining("export CONSUL_CACERT="),
     });
     expect(await requested(secure.url, makeCertificates().ca)).toMatchObject({
       verdict: "fail",
-      mend: expect.stringContaining("CONSUL_CACERT"),
+      fix: expect.stringContaining("CONSUL_CACERT"),
     });
   });
 
   test("a certificate for another name fails", async () => {
     expect(await requested(secure.url.replace("127.0.0.1", "localhost"), certificates.ca)).toMatchObject({
       verdict: "fail",
-      mend: expect.stringMatching(/ localhost\b(?!:)/),
+      fix: expect.stringMatching(/ localhost\b(?!:)/),
     });
   });
 
   test("https to a plain HTTP server fails", async () => {
     expect(await requested(double.url.replace("http:", "https:"), certificates.ca)).toMatchObject({
       verdict: "fail",
-      mend: expect.stringContaining(double.url.replace("http:", "https:")),
+      fix: expect.stringContaining(double.url.replace("http:", "https:")),
     });
   });
 });
@@ -308,7 +308,7 @@ test("with no server, the first check fails and the others are skipped", async (
   });
   expect(await runCheck(env, "consul.acls")).toMatchObject({
     verdict: "inconclusive",
-    mend: expect.stringContaining("consul.answers"),
+    fix: expect.stringContaining("consul.answers"),
   });
 });
 
@@ -316,7 +316,7 @@ test("another service at the address is inconclusive", async () => {
   const other = await startDouble(() => ({ body: "<html>It works!</html>" }));
   expect(await runCheck(doubledEnvironment({ consul: other.url }), "consul.answers")).toMatchObject({
     verdict: "inconclusive",
-    mend: expect.stringContaining(other.url),
+    fix: expect.stringContaining(other.url),
   });
   await other.close();
 });

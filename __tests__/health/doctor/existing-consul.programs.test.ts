@@ -94,7 +94,7 @@ describeUnless(missing, "an existing Consul server", () => {
 
   async function apply(outcome: CheckOutcome): Promise<void> {
     if (outcome.verdict !== "fail") throw new Error(`nothing to apply: ${outcome.detail}`);
-    const commands = outcome.mend.split("\n").slice(1).join("\n");
+    const commands = outcome.fix.split("\n").slice(1).join("\n");
     await shell(`set -e\nsudo() { "$@"; }\n${commands}\n`, token ? { CONSUL_HTTP_TOKEN: token } : {});
   }
 
@@ -140,7 +140,7 @@ describeUnless(missing, "an existing Consul server", () => {
     await restart();
     expect((await doctor()).settings).toMatchObject({
       verdict: "inconclusive",
-      mend: expect.stringContaining("consul acl bootstrap"),
+      fix: expect.stringContaining("consul acl bootstrap"),
     });
 
     token = JSON.parse(await waitFor("consul acl bootstrap -format json")).SecretID;

@@ -117,7 +117,7 @@ test.each<[Partial<AgentConfig>, RegExp]>([
   [{ Version: "1.16.6" }, /Upgrade/],
   [{ DevMode: true }, /without -dev/],
 ])("%j is not fixed by added settings", (config, fix) => {
-  expect(consulSettingsOutcome(env, node, agent(config))).toMatchObject({ mend: expect.stringMatching(fix) });
+  expect(consulSettingsOutcome(env, node, agent(config))).toMatchObject({ fix: expect.stringMatching(fix) });
 });
 
 test("only the missing token is created", () => {

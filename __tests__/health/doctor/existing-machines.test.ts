@@ -41,7 +41,7 @@ test("a witness that Vultr creates needs the gossip key from one of the nodes", 
 test("the fix for a foreign Nomad names nomad.adopt", () => {
   expect(checkNoForeignAgents(facts({ foreign: ["a running nomad agent (pid 7)"] }))).toMatchObject({
     verdict: "fail",
-    mend: expect.stringContaining("nomad.adopt"),
+    fix: expect.stringContaining("nomad.adopt"),
   });
 });
 
@@ -56,6 +56,6 @@ test("an adoption is described, and fails with what blocks it", () => {
   ).toMatchObject({
     verdict: "fail",
     detail: expect.stringContaining("witness: no leader"),
-    mend: "Start it",
+    fix: "Start it",
   });
 });

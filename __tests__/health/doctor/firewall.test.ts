@@ -18,7 +18,7 @@ const recorded = (name: string): string[] =>
 
 const withExitNode: Environment = {
   ...env,
-  egress: { exitNodes: ["witness"], addresses: ["198.51.100.7"], askedAt: ["https://address.example"] },
+  egress: { exitNodes: ["witness"], addresses: ["198.51.100.7"], addressServices: ["https://address.example"] },
 };
 
 function check(lines: readonly string[], node = dataNode, environment: Environment = env): CheckOutcome {
@@ -37,7 +37,7 @@ test.each([
   expect(check(recorded(name))).toMatchObject({
     verdict: "fail",
     detail: expect.stringMatching(new RegExp(`^${name} .*8301/udp`)),
-    mend: expect.stringContaining(command),
+    fix: expect.stringContaining(command),
   });
   expect(check(recorded(`${name}-fixed`))).toMatchObject({ verdict: "pass" });
 });
@@ -89,7 +89,7 @@ test("rules that could not be read are never a pass", () => {
 });
 
 describe("with an exit node", () => {
-  const commands = (outcome: CheckOutcome): string[] => ("mend" in outcome ? outcome.mend.split("\n").slice(1) : []);
+  const commands = (outcome: CheckOutcome): string[] => ("fix" in outcome ? outcome.fix.split("\n").slice(1) : []);
 
   test("ufw must open the egress bridge, before it exists", () => {
     expect(commands(check(recorded("ufw"), dataNode, withExitNode))).toEqual([

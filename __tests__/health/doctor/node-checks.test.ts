@@ -29,7 +29,7 @@ import { percentile } from "../../../scripts/command/collections";
 import { disk, dataNode, env, facts, goodFacts, otherNode, withFile } from "./doubles/facts";
 
 const verdict = (outcome: CheckOutcome | undefined): string | undefined => outcome?.verdict;
-const mend = (outcome: CheckOutcome | undefined): string => (outcome && outcome.verdict !== "pass" ? outcome.mend : "");
+const fix = (outcome: CheckOutcome | undefined): string => (outcome && outcome.verdict !== "pass" ? outcome.fix : "");
 
 describe("clock", () => {
   test.each([
@@ -214,7 +214,7 @@ describe("the host key that Terraform compares", () => {
     if (expected === "fail")
       expect(outcome).toMatchObject({
         detail: expect.stringMatching(/^ed25519 .*\/etc\/ssh\/ssh_host_/),
-        mend: expect.stringMatching(/ssh 100\.64\.0\.11 cat \/etc\/ssh\/ssh_host_/),
+        fix: expect.stringMatching(/ssh 100\.64\.0\.11 cat \/etc\/ssh\/ssh_host_/),
       });
   });
 });
@@ -369,7 +369,7 @@ describe("platform and programs", () => {
   test("Docker from a snap is refused by name", () => {
     const docker = { state: "answers", version: "28.4.0", insecureRegistries: [], isSnap: true } as const;
     const outcome = checkDockerDaemon(env, facts({ docker }), false);
-    expect([verdict(outcome), mend(outcome)]).toEqual(["fail", expect.stringContaining("snap remove docker")]);
+    expect([verdict(outcome), fix(outcome)]).toEqual(["fail", expect.stringContaining("snap remove docker")]);
   });
 
   test("a missing or unresponsive Docker daemon fails, and denied access is inconclusive", () => {
@@ -390,6 +390,6 @@ describe("platform and programs", () => {
 
   test("the login must be able to become root, or the deploy would stop", () => {
     expect(verdict(checkLoginHasRootAccess(dataNode, goodFacts))).toBe("pass");
-    expect(mend(checkLoginHasRootAccess(dataNode, facts({ root: false })))).toContain("deploy ALL=(ALL) NOPASSWD: ALL");
+    expect(fix(checkLoginHasRootAccess(dataNode, facts({ root: false })))).toContain("deploy ALL=(ALL) NOPASSWD: ALL");
   });
 });

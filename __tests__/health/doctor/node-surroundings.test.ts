@@ -20,7 +20,7 @@ import { NONEXISTENT_DNS_NAME } from "../../../scripts/health/doctor/probe/plan"
 import { dataNode, dnsHeader, env, facts, goodFacts, otherNode, witnessNode } from "./doubles/facts";
 
 const verdict = (outcome: CheckOutcome | undefined): string | undefined => outcome?.verdict;
-const mend = (outcome: CheckOutcome | undefined): string => (outcome && outcome.verdict !== "pass" ? outcome.mend : "");
+const fix = (outcome: CheckOutcome | undefined): string => (outcome && outcome.verdict !== "pass" ? outcome.fix : "");
 
 test.each([
   [[], "pass"],
@@ -79,7 +79,7 @@ describe("ports", () => {
       ).toMatchObject({
         verdict: "fail",
         detail: expect.stringMatching(`${use.protocol} ${use.port} .*${use.by}.* python3 `),
-        mend: expect.stringContaining(`ss -lntup 'sport = :${use.port}'`),
+        fix: expect.stringContaining(`ss -lntup 'sport = :${use.port}'`),
       });
     },
   );
@@ -143,7 +143,7 @@ describe("legacy on a node", () => {
     expect(legacyPortConflictOutcome(here(), dataNode)).toMatchObject({
       verdict: "fail",
       detail: expect.stringMatching(/3000 .*frontend.* 8787 /),
-      mend: expect.stringContaining("legacy.ports"),
+      fix: expect.stringContaining("legacy.ports"),
     });
     expect(verdict(legacyPortConflictOutcome(here(moved), dataNode))).toBe("pass");
   });
@@ -192,7 +192,7 @@ describe("network", () => {
     expect(verdict(checkTailscaleKeyExpiry({ ...dataNode, tailnetName: undefined }, ending))).toBe("fail");
     expect(checkTailscaleKeyExpiry(dataNode, { ...ending, marked: true })).toMatchObject({
       verdict: "fail",
-      mend: expect.stringContaining("Disable key expiry"),
+      fix: expect.stringContaining("Disable key expiry"),
     });
     expect(
       verdict(
@@ -244,13 +244,13 @@ describe("network", () => {
   });
 
   test("the public address must be on the API key's allowlist", () => {
-    const egress = { addresses: ["198.51.100.7"], askedAt: ["https://api.ipify.org"] };
+    const egress = { addresses: ["198.51.100.7"], addressServices: ["https://api.ipify.org"] };
     const seen = (publicAddress: string | undefined, exitNodes?: ["witness"]): CheckOutcome =>
       checkPublicAddressAllowlisted({ ...egress, exitNodes }, dataNode, facts({ publicAddress }));
     expect(verdict(seen("198.51.100.7"))).toBe("pass");
-    expect(mend(seen("203.0.113.9"))).toMatch(/at the exchange/);
-    expect(mend(seen(undefined))).toMatch(/curl https:/);
-    expect(mend(seen(undefined, ["witness"]))).toMatch(/gvfx-egress/);
+    expect(fix(seen("203.0.113.9"))).toMatch(/at the exchange/);
+    expect(fix(seen(undefined))).toMatch(/curl https:/);
+    expect(fix(seen(undefined, ["witness"]))).toMatch(/gvfx-egress/);
   });
 
   test("resolvers that could not be queried are inconclusive", () => {
@@ -270,5 +270,5 @@ test.each<[SshFailureReason, string, RegExp]>([
 ])("ssh that fails with %s is %s, with a fix", (reason, expected, way) => {
   const outcome = sshFailureOutcome(dataNode, new SshFailure(reason, "what ssh said"));
   expect(verdict(outcome)).toBe(expected);
-  expect(mend(outcome)).toMatch(way);
+  expect(fix(outcome)).toMatch(way);
 });

@@ -55,13 +55,13 @@ test.each(["bearer", "basic"] as const)("a wrong password fails (%s)", async (sc
   state.scheme = scheme;
   expect(
     await check("pull", { ...CREDENTIALS, registry: { username: REGISTRY_USER, password: "wrong" } }),
-  ).toMatchObject({ verdict: "fail", mend: expect.stringContaining("docker login") });
+  ).toMatchObject({ verdict: "fail", fix: expect.stringContaining("docker login") });
 });
 
 test("without credentials no request is sent, and the check does not pass", async () => {
   expect(await check("pull", { registryCa: certificates.ca })).toMatchObject({
     verdict: "inconclusive",
-    mend: expect.stringContaining("REGISTRY_USERNAME="),
+    fix: expect.stringContaining("REGISTRY_USERNAME="),
   });
   expect(secure.requests).toEqual([]);
 });
@@ -71,7 +71,7 @@ test("a repository without images is inconclusive", async () => {
   expect(await check("pull")).toMatchObject({
     verdict: "inconclusive",
     detail: expect.stringContaining("tv-goldviewfx-frontend, tv-goldviewfx-rl-service"),
-    mend: expect.stringContaining("images/README.md"),
+    fix: expect.stringContaining("images/README.md"),
   });
 });
 
@@ -104,17 +104,17 @@ test("a registry configured as open fails if it requires credentials", async () 
     await runCheck(open(doubledEnvironment({ registry: host(secure) })), "registry.pull", {
       registryCa: certificates.ca,
     }),
-  ).toMatchObject({ verdict: "fail", mend: expect.stringContaining("images.registry.credentials") });
+  ).toMatchObject({ verdict: "fail", fix: expect.stringContaining("images.registry.credentials") });
 });
 
 test("a CA unknown to this machine is inconclusive", async () => {
   expect(await check("answers", {})).toMatchObject({
     verdict: "inconclusive",
-    mend: expect.stringContaining("export REGISTRY_CACERT="),
+    fix: expect.stringContaining("export REGISTRY_CACERT="),
   });
   expect(await check("pull", { registry: CREDENTIALS.registry })).toMatchObject({
     verdict: "inconclusive",
-    mend: expect.stringContaining("registry.answers"),
+    fix: expect.stringContaining("registry.answers"),
   });
 });
 
@@ -134,7 +134,7 @@ test("an app image that was never built fails, without a request for `latest`", 
   const env = doubledEnvironment({ registry: host(secure) });
   expect(await runCheck(env, "images.backend", CREDENTIALS)).toMatchObject({
     verdict: "fail",
-    mend: expect.stringContaining("images build"),
+    fix: expect.stringContaining("images build"),
   });
   expect(secure.requests).toEqual([]);
 });

@@ -85,7 +85,7 @@ test("an OAuth client needs its tag in the environment file", async () => {
 
 test("a witness that foundation does not tag needs its tags, and the scope for an auth key", async () => {
   const unnamed = { ...env, witness: { ...env.witness, tailnetName: undefined } };
-  expect(await check("witness.tag", unnamed)).toMatchObject({ mend: expect.stringContaining("witness.tailnetName") });
+  expect(await check("witness.tag", unnamed)).toMatchObject({ fix: expect.stringContaining("witness.tailnetName") });
   expect(await check("scopes", unnamed)).toMatchObject({
     verdict: "fail",
     detail: expect.stringContaining("auth_keys"),

@@ -234,9 +234,9 @@ const DEFECTS: readonly (readonly [string, (s: TailscaleState) => void, string, 
   ],
 ];
 
-test.each(DEFECTS)("%s (%#)", async (_defect, plant, id, verdict, mend) => {
+test.each(DEFECTS)("%s (%#)", async (_defect, plant, id, verdict, fix) => {
   plant(state);
-  expect(await check(id)).toMatchObject({ verdict, mend: expect.stringMatching(mend) });
+  expect(await check(id)).toMatchObject({ verdict, fix: expect.stringMatching(fix) });
 });
 
 test.each<[string, (s: TailscaleState) => void, string]>([
@@ -268,7 +268,7 @@ test.each<[string, (s: TailscaleState) => void, string]>([
 
 test("unknown credentials are inconclusive, and are not echoed", async () => {
   const outcome = await check("server-1.device", { clientId: "client", clientSecret: "tskey-client-wrong" });
-  expect(outcome).toMatchObject({ verdict: "inconclusive", mend: expect.stringContaining("TAILSCALE_API_KEY=") });
+  expect(outcome).toMatchObject({ verdict: "inconclusive", fix: expect.stringContaining("TAILSCALE_API_KEY=") });
   expect(JSON.stringify(outcome)).not.toContain("tskey-client-wrong");
 });
 

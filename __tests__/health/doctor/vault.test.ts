@@ -170,9 +170,9 @@ const DEFECTS: readonly (readonly [string, (s: VaultState) => void, string, stri
   ],
 ];
 
-test.each(DEFECTS)("%s (%#)", async (_defect, plant, id, verdict, mend) => {
+test.each(DEFECTS)("%s (%#)", async (_defect, plant, id, verdict, fix) => {
   plant(state);
-  expect(await check(id)).toMatchObject({ verdict, mend: expect.stringMatching(mend) });
+  expect(await check(id)).toMatchObject({ verdict, fix: expect.stringMatching(fix) });
 });
 
 test.each<[string, (s: VaultState) => void, string]>([
@@ -284,6 +284,6 @@ test("with no server, each one's first check fails and the others are skipped", 
   expect(await runCheck(env, "vault.127.0.0.1.unsealed")).toMatchObject({ verdict: "fail" });
   expect(await runCheck(env, "vault.127.0.0.1.clock")).toMatchObject({
     verdict: "inconclusive",
-    mend: expect.stringContaining("vault.127.0.0.1.unsealed"),
+    fix: expect.stringContaining("vault.127.0.0.1.unsealed"),
   });
 });

@@ -58,16 +58,16 @@ test.each<[string, (s: VultrState) => void, string, RegExp]>([
     "key",
     /Access Control/,
   ],
-])("%s fails", async (_defect, plant, id, mend) => {
+])("%s fails", async (_defect, plant, id, fix) => {
   plant(state);
-  expect(await check(id)).toMatchObject({ verdict: "fail", mend: expect.stringMatching(mend) });
+  expect(await check(id)).toMatchObject({ verdict: "fail", fix: expect.stringMatching(fix) });
 });
 
 test("an unknown region fails, and the fix lists the valid ones", async () => {
   const elsewhere = { ...env, vultr: { ...env.vultr, region: "xyz" } } as typeof env;
   expect(await check("plan", undefined, elsewhere)).toMatchObject({
     verdict: "fail",
-    mend: expect.stringContaining("(ams, fra)"),
+    fix: expect.stringContaining("(ams, fra)"),
   });
 });
 
@@ -81,14 +81,14 @@ test("the key is sent only where one is needed", async () => {
 test("without a key, its check is inconclusive", async () => {
   expect(await runCheck(env, "vultr.key", {})).toMatchObject({
     verdict: "inconclusive",
-    mend: expect.stringContaining("export VULTR_API_KEY="),
+    fix: expect.stringContaining("export VULTR_API_KEY="),
   });
 });
 
 test("no check fails because this machine lacks internet access", async () => {
   expect(
     await runCheck(env, "vultr.plan", {}, { apis: { vultr: "http://127.0.0.1:1", tailscale: "http://127.0.0.1:1" } }),
-  ).toMatchObject({ verdict: "inconclusive", mend: expect.stringContaining("curl https://api.vultr.com/") });
+  ).toMatchObject({ verdict: "inconclusive", fix: expect.stringContaining("curl https://api.vultr.com/") });
 });
 
 test("an environment without Vultr has none of its checks", () => {
@@ -100,6 +100,6 @@ test("an environment without Vultr has none of its checks", () => {
 test("the operating system's name must match exactly", () => {
   expect(checkOperatingSystemOffered("Debian 12 x64", ["Debian 12 x64 (bookworm)"])).toMatchObject({
     verdict: "fail",
-    mend: expect.stringContaining("Debian 12 x64 (bookworm)"),
+    fix: expect.stringContaining("Debian 12 x64 (bookworm)"),
   });
 });

@@ -15,13 +15,13 @@ test.each([
   ["unread books", reading(books(), [], { app: { error: "timeout" } }), 0, 1],
 ])("status with %s", (_, seen, problems, unchecked) => {
   const result = status({}, { positions: comparePositions(seen) });
-  expect([result.problems.length, result.unasked.length]).toEqual([problems, unchecked]);
+  expect([result.problems.length, result.unchecked.length]).toEqual([problems, unchecked]);
   expect(formatPlatformStatus(result).includes("Healthy.")).toBe(problems + unchecked === 0);
 });
 
 test("no answer from the API is inconclusive, and a check that is off is not", () => {
-  expect(status({}, { positions: { error: "timeout" } }).unasked).toHaveLength(1);
-  expect(status({}, { positions: { skipped: "positions.compare is false" } }).unasked).toEqual([]);
+  expect(status({}, { positions: { error: "timeout" } }).unchecked).toHaveLength(1);
+  expect(status({}, { positions: { skipped: "positions.compare is false" } }).unchecked).toEqual([]);
 });
 
 test("an open page is listed once, and also if this reading does not show its cause", () => {

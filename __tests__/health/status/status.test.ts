@@ -23,7 +23,7 @@ import { environment } from "../../jobs/support/example-environment";
 import { backup, before, certificate, help, leaseWith, NOW, platform, recovery, status } from "./support/observed";
 
 test("a healthy platform has no problems, even for a token that cannot see Consul's servers", () => {
-  expect(status()).toMatchObject({ problems: [], unasked: [] });
+  expect(status()).toMatchObject({ problems: [], unchecked: [] });
 });
 
 const page = (id: string, summary: string) => ({ id, severity: "critical", summary, conditions: {} });
@@ -73,7 +73,7 @@ test.each<[string, Partial<MarketDataReport>, string, number, number]>([
 ])("market data with %s", (_, change, verdict, problems, unchecked) => {
   const found = status({}, withReport(change));
   expect(found.marketData).toMatchObject({ value: { verdict } });
-  expect([found.problems.length, found.unasked.length]).toEqual([problems, unchecked]);
+  expect([found.problems.length, found.unchecked.length]).toEqual([problems, unchecked]);
 });
 
 test("a halt leads the output with its time and reason, and is a problem only while a layer is missing", () => {
@@ -167,7 +167,7 @@ describe("on three existing machines", () => {
       marketData: { value: undefined },
     };
     const result = assembleStatus("production", withoutVault, createCommandHints(env), NOW, moments);
-    expect([sources.vault, result.problems, result.unasked]).toEqual([undefined, [], []]);
+    expect([sources.vault, result.problems, result.unchecked]).toEqual([undefined, [], []]);
     expect(formatPlatformStatus(result) + JSON.stringify(result)).not.toMatch(/vault/i);
   });
 
@@ -232,10 +232,10 @@ test("the backup stream is a system job for one of the two app nodes", () => {
 });
 
 test("a missing credential is neither a platform problem nor proof of health", () => {
-  const error = { error: "NOMAD_TOKEN is not set", unasked: true } as const;
+  const error = { error: "NOMAD_TOKEN is not set", unchecked: true } as const;
   expect(status({ nomad: error }, { backup: error })).toMatchObject({
     problems: [],
-    unasked: ["NOMAD_TOKEN is not set"],
+    unchecked: ["NOMAD_TOKEN is not set"],
   });
 });
 
@@ -248,8 +248,8 @@ test("without credentials it still queries what needs none, and names the variab
     "https://100.64.0.22:8501",
     "https://100.64.0.23:8501",
   ]);
-  const unasked = await tryQuery(async () => connection.nomad());
-  expect(unasked).toMatchObject({ unasked: true });
+  const unchecked = await tryQuery(async () => connection.nomad());
+  expect(unchecked).toMatchObject({ unchecked: true });
 });
 
 test("an unresponsive system is included in the result", async () => {
@@ -305,7 +305,7 @@ describe("the command", () => {
   test("exits with 1 and the fix, or with 3 when something was not checked", async () => {
     const sealed = status({ vault: { value: { initialized: true, sealed: true } } });
     expectTranscript("status", [], await run(sealed), [], "sealed");
-    const part = status({ lease: { error: "CONSUL_HTTP_TOKEN is not set", unasked: true } });
+    const part = status({ lease: { error: "CONSUL_HTTP_TOKEN is not set", unchecked: true } });
     expectTranscript("status", [], await run(part), [], "something was not asked");
   });
 
@@ -362,7 +362,7 @@ describe("the command", () => {
     [
       "the backup stream's report was not read",
       3,
-      status({}, { continuousBackup: { error: "no token", unasked: true } }),
+      status({}, { continuousBackup: { error: "no token", unchecked: true } }),
     ],
     [
       "the continuous backup lags",
@@ -468,7 +468,7 @@ describe("the command", () => {
     );
     await parsed(command, ["--since", "6h", "--json"], (text) => void lines.push(text));
     expect(JSON.parse(lines.at(-1)!)).toMatchObject({
-      happenings: [{ at, who: "gvfx-api", what: "deployed" }, alert],
+      events: [{ at, who: "gvfx-api", what: "deployed" }, alert],
     });
   });
 

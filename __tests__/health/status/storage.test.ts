@@ -42,7 +42,7 @@ async function collect({ results = {}, runs = {}, disks = {}, node = "ready", s3
     },
     consul: { value: { leader: "server-1", servers: undefined, failingAllocations: new Set() } },
     gateways: [],
-    lease: { error: "the lease", unasked: true },
+    lease: { error: "the lease", unchecked: true },
     expected: { namespace: "gvfx", nomadServers: 1, nodes: [], otherClients: true, consulServers: 1, jobs: [id] },
   };
   const none = { value: [] };
@@ -101,6 +101,6 @@ test("a filling disk and a failed rehearsal are problems for status, but not for
 });
 
 test("a disk without a current measurement is listed as not checked", async () => {
-  const { problems, unasked } = await collect({ disks: { backup: simulateDisk("server-2", 9, () => 10) } });
-  expect([problems, unasked]).toEqual([[], ["the lease", expect.stringContaining("backup volume on server-2")]]);
+  const { problems, unchecked } = await collect({ disks: { backup: simulateDisk("server-2", 9, () => 10) } });
+  expect([problems, unchecked]).toEqual([[], ["the lease", expect.stringContaining("backup volume on server-2")]]);
 });

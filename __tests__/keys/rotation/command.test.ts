@@ -65,7 +65,7 @@ const stepsOf = (key: "authority" | "gossipKey") =>
 
 describe("CA and gossip key", () => {
   test("takes three deploys (accept, use, remove the old), which rotate both keys together", async () => {
-    await scene("", "authority", "gossip-key", ...CONFIRMED);
+    await scene("", "ca", "gossip-key", ...CONFIRMED);
     for (const key of ["authority", "gossipKey"] as const)
       expect(stepsOf(key)).toEqual([
         ["1+2", 1],
@@ -87,8 +87,8 @@ describe("CA and gossip key", () => {
     ["broken off in the last deploy", 2],
   ])("%s, the same command reaches the same result, and repeats no step", async (title, failAt) => {
     deployer.failAt = failAt;
-    expect(await rotate("authority", ...CONFIRMED)).toMatchObject(DEPLOY_FAILED);
-    await scene(title, "authority", ...CONFIRMED);
+    expect(await rotate("ca", ...CONFIRMED)).toMatchObject(DEPLOY_FAILED);
+    await scene(title, "ca", ...CONFIRMED);
     if (failAt === 2) await deployer.apply("foundation");
     expect(file.rotation.authority).toEqual(second);
     expect(stepsOf("authority")).toEqual([
@@ -99,28 +99,29 @@ describe("CA and gossip key", () => {
   });
 
   test("a second rotation begins where the first ended", async () => {
-    await rotate("authority", ...CONFIRMED);
+    await rotate("ca", ...CONFIRMED);
+    // The released name.
     await rotate("authority", ...CONFIRMED);
     expect(file.rotation.authority).toEqual(third);
   });
 
   test("other changes to foundation are not deployed with it", async () => {
     deployer.pending = true;
-    await scene("other changes of foundation", "authority", ...CONFIRMED);
+    await scene("other changes of foundation", "ca", ...CONFIRMED);
     expect([deployer.applies, file.rotation]).toEqual([[], FIRST_GENERATIONS]);
   });
 
   test("another rotation in progress must be finished first", async () => {
     deployer.failAt = 1;
-    expect(await rotate("authority", ...CONFIRMED)).toMatchObject(DEPLOY_FAILED);
+    expect(await rotate("ca", ...CONFIRMED)).toMatchObject(DEPLOY_FAILED);
     await scene("another rotation that is under way", "gossip-key", ...CONFIRMED);
     await scene("which are in use");
   });
 
   test("--write-only records a step in the file, and deploys nothing", async () => {
-    await scene("a step in the file", "authority", "--write-only");
-    await rotate("authority", "--write-only");
-    await rotate("authority", "--write-only");
+    await scene("a step in the file", "ca", "--write-only");
+    await rotate("ca", "--write-only");
+    await rotate("ca", "--write-only");
     expect([deployer.applies, file.rotation.authority]).toEqual([[], second]);
     await scene("no step in the file", "certificates", "--write-only");
   });
@@ -167,17 +168,17 @@ test("an interrupt stops it between two steps, and the same command resumes", as
     await apply(...args);
     process.emit("SIGINT");
   };
-  await scene("interrupted", "authority", ...CONFIRMED);
+  await scene("interrupted", "ca", ...CONFIRMED);
   expect(stepsOf("authority")).toEqual([["1+2", 1]]);
   deployer.apply = apply;
-  await rotate("authority", ...CONFIRMED);
+  await rotate("ca", ...CONFIRMED);
   expect(file.rotation.authority).toEqual(second);
 });
 
 test("with pull requests, a stale CA file blocks the step that would use the next CA", async () => {
-  await rotate("authority", "--write-only");
+  await rotate("ca", "--write-only");
   isCaStale = true;
-  await scene("a stale CA file", "authority", "--write-only");
+  await scene("a stale CA file", "ca", "--write-only");
   expect(file.rotation.authority).toEqual({ accepted: [1, 2], used: 1 });
 });
 
@@ -276,5 +277,5 @@ test("outside a lab, the environment's name must be confirmed", async () => {
 });
 
 test("an unknown key is reported with the valid ones", async () => {
-  await expect(rotate("vault")).rejects.toThrow("certificates, authority, gossip-key, management-token, deployer");
+  await expect(rotate("vault")).rejects.toThrow("certificates, ca, gossip-key, management-token, deployer");
 });

@@ -76,7 +76,7 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
     env = {
       ...declared,
       nodes: declared.nodes.map((node) => ({ ...node, tailnetAddress: "127.0.0.1" })),
-      nomad: { ...declared.nomad, address: server.address, authorityFile: join(server.folder, "none.pem") },
+      nomad: { ...declared.nomad, address: server.address, caFile: join(server.folder, "none.pem") },
       backend: { kind: "local", folder: server.folder },
     };
   });

@@ -37,7 +37,7 @@ class LabDouble implements OutageTestOperations {
   readonly events: string[] = [];
   readonly lines: string[] = [];
   /** Returns whether Nomad and Consul report the lab as healthy at the given time. */
-  well: (seconds: number) => boolean = () => !this.away;
+  healthy: (seconds: number) => boolean = () => !this.away;
   restartsAt = Infinity;
   retryUntil: number | undefined;
   private away = false;
@@ -47,7 +47,7 @@ class LabDouble implements OutageTestOperations {
   readonly wait = async (time: Duration) => void (this.seconds += time.seconds);
   readonly status = async () =>
     ({
-      problems: this.well(this.seconds) ? [] : [{ what: "gvfx-api: 1 of 2 healthy", help: "" }],
+      problems: this.healthy(this.seconds) ? [] : [{ what: "gvfx-api: 1 of 2 healthy", help: "" }],
     }) as unknown as LabStatus;
   readonly tasks = async () => [
     { name: "gvfx-api on server-1: api", id: "a" },
@@ -99,7 +99,7 @@ test("a task that restarts only after the heal counts too", async () => {
 
 test("the lab must stay healthy: a relapse restarts the clock", async () => {
   const lab = new LabDouble();
-  lab.well = (seconds) => seconds === 0 || (seconds >= 603 && seconds < 608) || seconds >= 620;
+  lab.healthy = (seconds) => seconds === 0 || (seconds >= 603 && seconds < 608) || seconds >= 620;
   expect((await runOutageTest("nomad-servers", Duration.minutes(10), lab)).secondsUntilHealthy).toBe(20);
 });
 
@@ -113,7 +113,7 @@ test("templates that wait for another attempt are not rendered yet", async () =>
 
 test("a lab that is not healthy within three minutes fails, and its problems are listed", async () => {
   const lab = new LabDouble();
-  lab.well = (seconds) => seconds === 0;
+  lab.healthy = (seconds) => seconds === 0;
   const result = await runOutageTest("consul", Duration.minutes(1), lab);
   expect(result).toMatchObject({ secondsUntilHealthy: undefined, problems: ["gvfx-api: 1 of 2 healthy"] });
   expect(hasOutageTestPassed(result)).toBe(false);
@@ -122,7 +122,7 @@ test("a lab that is not healthy within three minutes fails, and its problems are
 
 test("a lab that is unhealthy beforehand is left alone", async () => {
   const lab = new LabDouble();
-  lab.well = () => false;
+  lab.healthy = () => false;
   await expect(runOutageTest("consul", Duration.minutes(1), lab)).rejects.toThrow(
     /: gvfx-api: 1 of 2 healthy\.\nFix: .* lab status$/,
   );

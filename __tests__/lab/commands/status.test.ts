@@ -69,7 +69,7 @@ const worker = (phase: string, session: string | null) => ({
 });
 const FREE = { session: undefined, who: undefined, index: 22 };
 
-const well: LabObservation = {
+const healthy: LabObservation = {
   machines: ["server-1", "consul-1", "openbao"].map((name) => ({
     name,
     address: "100.127.0.2",
@@ -100,8 +100,8 @@ const well: LabObservation = {
   lease: lease(),
   expected: { namespace: "gvfx", nomadServers: 2, nodes: ["server-1"], consulServers: 1, jobs: [] },
 };
-const problems = (change: Partial<LabObservation>) => deriveLabStatus({ ...well, ...change }).problems;
-const nomadValue = "value" in well.nomad ? well.nomad.value : undefined;
+const problems = (change: Partial<LabObservation>) => deriveLabStatus({ ...healthy, ...change }).problems;
+const nomadValue = "value" in healthy.nomad ? healthy.nomad.value : undefined;
 const nomad = (change: Partial<NonNullable<typeof nomadValue>>): Partial<LabObservation> => ({
   nomad: { value: { ...nomadValue!, ...change } },
 });
@@ -119,7 +119,7 @@ test("a healthy lab has no problems", () => {
 
 test("machines that an engine restart left stopped are one problem, which one command fixes", () => {
   const machines = ["consul-1", "openbao", "registry"].map(
-    (name) => ({ ...well.machines[0], name, state: "stopped" }) as const,
+    (name) => ({ ...healthy.machines[0], name, state: "stopped" }) as const,
   );
   expect(problems({ machines })).toEqual([
     { what: "consul-1, openbao, registry are not running", help: "npm run lab" },
@@ -291,16 +291,16 @@ describe("the command", () => {
   };
 
   test("exits 0 when the lab is healthy, and 1 otherwise", async () => {
-    await run(well);
+    await run(healthy);
     expect(process.exitCode).toBe(0);
-    const written = await run({ ...well, broken: [broken] });
+    const written = await run({ ...healthy, broken: [broken] });
     expect(process.exitCode).toBe(1);
     expectTranscript("lab status", [], { written, status: process.exitCode });
   });
 
-  const [server1, consul1, openbao] = well.machines;
+  const [server1, consul1, openbao] = healthy.machines;
   test.each<[string, Partial<LabObservation>]>([
-    ["nothing is there", { machines: well.machines.map((machine) => ({ ...machine, state: "missing" })) }],
+    ["nothing is there", { machines: healthy.machines.map((machine) => ({ ...machine, state: "missing" })) }],
     [
       "something is amiss everywhere",
       {
@@ -345,12 +345,12 @@ describe("the command", () => {
     ],
     ["the worker is legacy's", { lease: lease(legacy) }],
   ])("%s", async (scene, change) => {
-    const written = await run({ ...well, ...change });
+    const written = await run({ ...healthy, ...change });
     expectTranscript("lab status", [], { written, status: process.exitCode }, [], scene);
   });
 
   test("prints JSON that programs can read", async () => {
-    expect(JSON.parse(await run(well, "--json"))).toMatchObject({
+    expect(JSON.parse(await run(healthy, "--json"))).toMatchObject({
       problems: [],
       jobs: [{ id: "gvfx-api", healthy: 1 }],
     });

@@ -45,10 +45,10 @@ test("all blockers are reported at once, and nothing is started", async () => {
 });
 
 test("a failed gate stops the run with a fix and the next options; an inconclusive gate has its own exit status", async () => {
-  clients.planted.smoke = { verdict: "fail", detail: "a stale feed", mend: "see the worker" };
+  clients.planted.smoke = { verdict: "fail", detail: "a stale feed", fix: "see the worker" };
   await operator.reads("a gate that fails", "run");
   await operator.reads("", "status");
-  clients.planted.smoke = { verdict: "inconclusive", detail: "no worker runs", mend: "start it" };
+  clients.planted.smoke = { verdict: "inconclusive", detail: "no worker runs", fix: "start it" };
   expect((await operator.reads("a gate that is inconclusive", "run")).status).toBe(3);
   expect(clients.changes).toEqual([]);
   expect(await cutover("run", "--accept", "smoke=no model is trained yet")).toMatchObject({ status: 0 });
@@ -56,7 +56,7 @@ test("a failed gate stops the run with a fix and the next options; an inconclusi
 });
 
 test("a gate that may not be accepted cannot be overridden with a reason", async () => {
-  clients.planted.doctor = { verdict: "inconclusive", detail: "a node does not answer", mend: "log in" };
+  clients.planted.doctor = { verdict: "inconclusive", detail: "a node does not answer", fix: "log in" };
   expect((await cutover("run")).out).not.toContain("--accept");
   const accept = ["--accept", "preflight=it will be fine", "--accept", "smok=typo"];
   expect((await operator.reads("gates that nobody may go past", "run", ...accept)).status).toBe(2);
@@ -64,7 +64,7 @@ test("a gate that may not be accepted cannot be overridden with a reason", async
 });
 
 test("a trigger stops the run before a step, and the rollback is suggested first", async () => {
-  clients.planted.triggers = { verdict: "fail", detail: "apiErrorRatio: 0.2", mend: "" };
+  clients.planted.triggers = { verdict: "fail", detail: "apiErrorRatio: 0.2", fix: "" };
   expect((await operator.reads("a roll-back is due", "run")).status).toBe(1);
 });
 
@@ -169,7 +169,7 @@ describe("a saved plan", () => {
   test("is refused once the ledger has advanced, listing the newer entries", async () => {
     // Creates a second plan from the same ledger, one second later.
     clients.now += 1_000;
-    clients.planted.smoke = { verdict: "fail", detail: "a stale feed", mend: "see the worker" };
+    clients.planted.smoke = { verdict: "fail", detail: "a stale feed", fix: "see the worker" };
     await cutover("run");
     const before = ledger.texts.length;
     expect(JSON.parse(readFileSync(file, "utf8")).parent).toBe("none");

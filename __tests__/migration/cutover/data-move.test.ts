@@ -52,7 +52,7 @@ test("fails when this machine has no move to undo, and says how to find the move
     await undoDataMove({ folder, storedMoves: [], evidence: noEvidence, openMove: never, commands }),
   ).toMatchObject({
     verdict: "fail",
-    mend: expect.stringContaining(commands.status),
+    fix: expect.stringContaining(commands.status),
   });
 });
 

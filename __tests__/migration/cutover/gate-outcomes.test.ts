@@ -30,6 +30,6 @@ test("an empty list of checks does not pass, and more than a few are counted ins
   const many = Array.from({ length: 9 }, (_, index) => result(`check ${index}`, fail("bad", "fix it")));
   expect(combineCheckResults(many, "gvfx doctor")).toMatchObject({
     detail: expect.stringMatching(/^9 of 9 .*check 5: bad; .*\b3\b/),
-    mend: expect.stringMatching(/^fix it.*gvfx doctor$/),
+    fix: expect.stringMatching(/^fix it.*gvfx doctor$/),
   });
 });

@@ -81,13 +81,13 @@ describe("a gate that does not pass stops the cutover", () => {
   test.each(FORWARD.flatMap(({ id }) => (["fail", "inconclusive"] as const).map((verdict) => [id, verdict] as const)))(
     "%s: %s",
     async (id, verdict) => {
-      clients.outcomes.set(id, { verdict, detail: "not so", mend: "fix it" });
+      clients.outcomes.set(id, { verdict, detail: "not so", fix: "fix it" });
       expect(await run(ledger, clients)).toEqual({
         outcome: "stopped",
         step: id,
         verdict,
         detail: "not so",
-        mend: "fix it",
+        fix: "fix it",
         acceptable: verdict === "inconclusive" && id === "smoke",
       });
       const index = FORWARD.findIndex((step) => step.id === id);
@@ -99,7 +99,7 @@ describe("a gate that does not pass stops the cutover", () => {
   );
 
   test("an inconclusive gate can be accepted with a reason where that is allowed, and the reason is recorded", async () => {
-    clients.outcomes.set("smoke", { verdict: "inconclusive", detail: "no data", mend: "wait" });
+    clients.outcomes.set("smoke", { verdict: "inconclusive", detail: "no data", fix: "wait" });
     expect(await run(ledger, clients, { accept: { smoke: "the exchange is closed" } })).toEqual({
       outcome: "finished",
     });
@@ -107,14 +107,14 @@ describe("a gate that does not pass stops the cutover", () => {
   });
 
   test("neither a failed gate nor one that others rely on can be accepted", async () => {
-    clients.outcomes.set("smoke", { verdict: "fail", detail: "500", mend: "mend" });
+    clients.outcomes.set("smoke", { verdict: "fail", detail: "500", fix: "mend" });
     expect(await run(ledger, clients, { accept: { smoke: "never mind" } })).toMatchObject({
       outcome: "stopped",
       step: "smoke",
       acceptable: false,
     });
     clients.outcomes.clear();
-    clients.outcomes.set("one-writer", { verdict: "inconclusive", detail: "not seen", mend: "look" });
+    clients.outcomes.set("one-writer", { verdict: "inconclusive", detail: "not seen", fix: "look" });
     expect(await run(ledger, clients, { accept: { "one-writer": "never mind" } })).toMatchObject({
       outcome: "stopped",
       step: "one-writer",
@@ -159,7 +159,7 @@ describe("roll-back triggers", () => {
           triggers: () =>
             Promise.resolve(
               polls++ === index
-                ? { verdict: "fail", detail: "5 duplicates", mend: "roll back" }
+                ? { verdict: "fail", detail: "5 duplicates", fix: "roll back" }
                 : { verdict: "pass", detail: "" },
             ),
         }),
@@ -174,7 +174,7 @@ describe("roll-back triggers", () => {
     expect(
       await run(ledger, clients, {
         direction: "roll-back",
-        triggers: () => Promise.resolve({ verdict: "fail", detail: "5 duplicates", mend: "roll back" }),
+        triggers: () => Promise.resolve({ verdict: "fail", detail: "5 duplicates", fix: "roll back" }),
       }),
     ).toEqual({ outcome: "finished" });
     expect([clients.owner, clients.traffic]).toEqual(["legacy", "legacy"]);

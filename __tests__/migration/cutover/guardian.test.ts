@@ -32,7 +32,7 @@ const read = (entries: readonly GuardianEntry[], now: number) =>
   computeGuardianStatus(entries, { now: new Date(minute(now)), silentAfter: SILENT, triggers: TRIGGERS });
 
 test("no entries means no verdict, and unbounded silence", () => {
-  expect(read([], 0)).toEqual({ verdict: undefined, wellSince: undefined, silentFor: Infinity, failing: [] });
+  expect(read([], 0)).toEqual({ verdict: undefined, healthySince: undefined, silentFor: Infinity, failing: [] });
   expect(judgeRollbackTriggers(read([], 0), SILENT, "roll back")).toMatchObject({
     verdict: "inconclusive",
     detail: expect.not.stringContaining("Infinity"),
@@ -41,7 +41,7 @@ test("no entries means no verdict, and unbounded silence", () => {
 
 test("healthy since the first entry, while summaries keep arriving", () => {
   const seen = read([start(0), summary(5), summary(15), summary(25)], 30);
-  expect(seen).toEqual({ verdict: "pass", wellSince: minute(0), silentFor: 300, failing: [] });
+  expect(seen).toEqual({ verdict: "pass", healthySince: minute(0), silentFor: 300, failing: [] });
   expect(judgeRollbackTriggers(seen, SILENT, "roll back")).toMatchObject({ verdict: "pass" });
 });
 
@@ -49,25 +49,25 @@ test("a failed trigger is reported, and healthy time counts from its recovery", 
   const failing = [start(0), summary(5), verdict(7, "apiErrorRatio", "fail"), summary(15, { apiErrorRatio: "fail" })];
   expect(read(failing, 16)).toMatchObject({
     verdict: "fail",
-    wellSince: undefined,
+    healthySince: undefined,
     failing: ["apiErrorRatio: reason 15"],
   });
   expect(judgeRollbackTriggers(read(failing, 16), SILENT, "roll back")).toEqual({
     verdict: "fail",
     detail: "apiErrorRatio: reason 15",
-    mend: "roll back",
+    fix: "roll back",
   });
   expect(read([...failing, verdict(18, "apiErrorRatio", "pass"), summary(25)], 26)).toMatchObject({
     verdict: "pass",
-    wellSince: minute(18),
+    healthySince: minute(18),
     failing: [],
   });
 });
 
 test("a past silence restarts the healthy time, and a current silence is not healthy", () => {
-  expect(read([summary(0), summary(10), summary(26), summary(36)], 40).wellSince).toBe(minute(26));
+  expect(read([summary(0), summary(10), summary(26), summary(36)], 40).healthySince).toBe(minute(26));
   const silent = read([summary(0), summary(10)], 26);
-  expect(silent).toMatchObject({ wellSince: undefined, silentFor: 960 });
+  expect(silent).toMatchObject({ healthySince: undefined, silentFor: 960 });
   expect(judgeRollbackTriggers(silent, SILENT, "roll back")).toMatchObject({
     verdict: "inconclusive",
     detail: expect.stringContaining("960 s"),
@@ -76,7 +76,7 @@ test("a past silence restarts the healthy time, and a current silence is not hea
 
 test("a restarted guardian is inconclusive, and healthy time counts from the restart, not from before an earlier failure", () => {
   const seen = read([summary(0), verdict(2, "apiErrorRatio", "fail"), start(4)], 5);
-  expect(seen).toMatchObject({ verdict: "inconclusive", wellSince: minute(4), failing: [] });
+  expect(seen).toMatchObject({ verdict: "inconclusive", healthySince: minute(4), failing: [] });
   expect(judgeRollbackTriggers(seen, SILENT, "roll back")).toMatchObject({ verdict: "inconclusive" });
 });
 
@@ -97,7 +97,7 @@ test("wellSince is never before a failure's end, for entries in any order and fa
         const seen = read(entries, 61);
         expect(read([...entries].reverse(), 61)).toEqual(seen);
         const failures = entries.filter(({ verdict: value }) => value === "fail").map(({ at }) => at);
-        for (const at of failures) if (seen.wellSince !== undefined) expect(seen.wellSince > at).toBe(true);
+        for (const at of failures) if (seen.healthySince !== undefined) expect(seen.healthySince > at).toBe(true);
       },
     ),
   );

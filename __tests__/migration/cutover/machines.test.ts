@@ -2,7 +2,7 @@ import { loadEnvironment } from "../../../environments/load";
 import { exchangeHosts } from "../../../scripts/migration/cutover/adapters/exchange";
 import { findWorkers } from "../../../scripts/migration/cutover/adapters/machines";
 
-const well = (name: string, lines: readonly string[]) => ({ name, run: () => Promise.resolve(lines) });
+const healthy = (name: string, lines: readonly string[]) => ({ name, run: () => Promise.resolve(lines) });
 
 test("every machine is inspected, and an unreachable one is reported with the others' results", async () => {
   const scripts: string[] = [];
@@ -16,7 +16,7 @@ test("every machine is inspected, and an unreachable one is reported with the ot
         },
       },
       { name: "server-2", run: () => Promise.reject(new Error("nobody there")) },
-      well("legacy", ["process 1 0"]),
+      healthy("legacy", ["process 1 0"]),
     ],
     exchange: ["open-api.bingx.com"],
   });
@@ -28,7 +28,7 @@ test("every machine is inspected, and an unreachable one is reported with the ot
 });
 
 test("an empty process list is not evidence that no worker runs", async () => {
-  expect((await findWorkers({ machines: [well("legacy", [])], exchange: [] })).hidden).toEqual([
+  expect((await findWorkers({ machines: [healthy("legacy", [])], exchange: [] })).hidden).toEqual([
     expect.stringMatching(/^legacy \(.*no processes/),
   ]);
 });

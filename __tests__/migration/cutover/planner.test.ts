@@ -17,7 +17,7 @@ beforeEach(() => {
   ledger = new MemoryLedger();
   clients = new Clients();
 });
-const stopAt = (id: string) => clients.outcomes.set(id, { verdict: "fail", detail: "", mend: "" });
+const stopAt = (id: string) => clients.outcomes.set(id, { verdict: "fail", detail: "", fix: "" });
 
 test("an empty ledger plans the whole cutover, and has nothing to roll back", async () => {
   expect(steps(planCutover(inputs(await entries())))).toEqual(ALL);

@@ -15,7 +15,7 @@ beforeEach(() => {
   clients = new ClientsDouble();
 });
 
-const FAIL: CheckOutcome = { verdict: "fail", detail: "planted", mend: "fix it" };
+const FAIL: CheckOutcome = { verdict: "fail", detail: "planted", fix: "fix it" };
 const LEGACY_SERVES = { owner: "legacy", traffic: "legacy", sections: "closed" };
 const NOMAD_SERVES = { owner: "nomad", traffic: "nomad", sections: "open" };
 /**
@@ -207,7 +207,7 @@ describe("each gate stops the cutover before any harm is done", () => {
     clients.triggers = () =>
       Promise.resolve(
         FORWARD[++index] === step
-          ? { verdict: "fail", detail: "3 duplicate runs in 5 min", mend: "go back" }
+          ? { verdict: "fail", detail: "3 duplicate runs in 5 min", fix: "go back" }
           : { verdict: "pass", detail: "" },
       );
     expect(await perform(ledger, clients)).toMatchObject({

@@ -98,13 +98,13 @@ describe("Consul", () => {
       "GET /v1/kv/gvfx/worker-owner?consistent": 500,
       "GET /v1/kv/gvfx/traffic?consistent": 500,
     });
-    const well = await serve({
+    const healthy = await serve({
       "GET /v1/kv/gvfx/worker-owner?consistent": value("legacy\n"),
       "GET /v1/kv/gvfx/evidence/data-move?consistent": value("pass"),
     });
-    expect(await keys(lost.address, well.address).owners()).toEqual({ worker: "legacy", traffic: undefined });
-    expect(await keys(well.address).evidence()).toEqual({ verdict: "pass", record: undefined });
-    expect(well.heard[0].headers["x-consul-token"]).toBe("tok");
+    expect(await keys(lost.address, healthy.address).owners()).toEqual({ worker: "legacy", traffic: undefined });
+    expect(await keys(healthy.address).evidence()).toEqual({ verdict: "pass", record: undefined });
+    expect(healthy.heard[0].headers["x-consul-token"]).toBe("tok");
   });
 
   test("the halt is read; a cluster of an earlier release has none; an outage is an error", async () => {

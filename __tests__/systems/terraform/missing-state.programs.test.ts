@@ -13,7 +13,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a stack w
   const env: Environment = {
     ...environment,
     backend: { kind: "local", folder: "states" },
-    nomad: { ...environment.nomad, authorityFile: "ca.pem" },
+    nomad: { ...environment.nomad, caFile: "ca.pem" },
   };
   const terraform = new Terraform(env);
   const [home, stack, state] = [process.cwd(), terraform.folder("foundation"), "states/foundation.tfstate"];

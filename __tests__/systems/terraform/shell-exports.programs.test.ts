@@ -14,15 +14,15 @@ import { describeUnless } from "./support/terraform";
 
 describeUnless(missingProgram("terraform"), "the prepared shell", () => {
   const folder = mkdtempSync(join(tmpdir(), "gvfx o'clock-"));
-  const authorityFile = join(folder, "ca.pem");
+  const caFile = join(folder, "ca.pem");
   const env = {
     ...environment,
-    nomad: { ...environment.nomad, authorityFile },
+    nomad: { ...environment.nomad, caFile },
     backend: { kind: "local", folder } as const,
   };
   const output = (value: string) => ({ value, type: "string", sensitive: true });
   const outputs = { "reader-token": output("of-reader"), "operator-token": output("of-operator") };
-  writeFileSync(authorityFile, withRealMachines("-----BEGIN"));
+  writeFileSync(caFile, withRealMachines("-----BEGIN"));
   writeFileSync(join(folder, "foundation.tfstate"), JSON.stringify({ version: 4, serial: 1, lineage: "a", outputs }));
   afterAll(() => rmSync(folder, { recursive: true }));
 
@@ -36,7 +36,7 @@ describeUnless(missingProgram("terraform"), "the prepared shell", () => {
   test("has the reader token and the CA, and no NOMAD_CACERT for the provider to reject", () => {
     const shell = prepare({ NOMAD_CACERT: "earlier.pem" });
     expect(shell).toMatchObject({ NOMAD_TOKEN: "of-reader", NOMAD_CACERT: "" });
-    expect(readCaFromVariables("NOMAD", shell, readText)).toBe(readText(authorityFile));
+    expect(readCaFromVariables("NOMAD", shell, readText)).toBe(readText(caFile));
   });
 
   test("gvfx still selects each command's token, unless the operator exported one before or afterwards", () => {

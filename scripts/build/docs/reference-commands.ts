@@ -31,7 +31,14 @@ ${commands.map(formatCommandRow).join("\n")}
 
 function listRunnableCommands(command: Command): Command[] {
   const own = command.parent && (command.commands.length === 0 || hasActionHandler(command)) ? [command] : [];
-  return [...own, ...command.commands.flatMap(listRunnableCommands)];
+  return [
+    ...own,
+    ...command
+      .createHelp()
+      .visibleCommands(command)
+      .filter((sub) => sub.parent)
+      .flatMap(listRunnableCommands),
+  ];
 }
 
 /** Returns whether a command has an action handler, which lets a command group run without a subcommand. */

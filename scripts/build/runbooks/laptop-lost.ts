@@ -36,7 +36,7 @@ export function laptopLostRunbook(env: Environment, gvfx: string): Runbook {
         actions: [
           "Remove its device from the tailnet and its SSH key from every machine. Revoke its tokens at Consul, Vault, Tailscale, Vultr and the registry.",
           "Rotate the keys in the states: " +
-            `${inlineCode(`${gvfx} rotate authority gossip-key consul-agents deployer operator reader guardian cutover-operator management-token --confirm ${env.name}`)}.`,
+            `${inlineCode(`${gvfx} rotate ca gossip-key consul-agents deployer operator reader guardian cutover-operator management-token --confirm ${env.name}`)}.`,
           "Until legacy is retired, rotate `legacy-lease` too. The states' tokens could read every secret. " +
             "[Rotate them](../guides/secrets.md#rotate-a-secret), the exchange's keys first.",
           newRecoveryKitInstruction(gvfx),

@@ -98,7 +98,7 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
   write(
     [
       `"${env.name}" is deployed. Legacy keeps trading until the cutover.`,
-      `Commit ${imageLockPath(env)} and ${env.nomad.authorityFile}.`,
+      `Commit ${imageLockPath(env)} and ${env.nomad.caFile}.`,
       `Create a recovery kit, or losing this machine or the secret store loses the keys: ${kitCreateCommandLine(env)}`,
       ...(env.dataPlane.initializeEmptyVolumes ? [`Now ${DISABLE_VOLUME_INIT_INSTRUCTION}.`] : []),
       ...(differences.length > 0
@@ -177,7 +177,7 @@ function createSteps(env: Environment, options: FirstDeployOptions): RunnablePro
           write(
             `The other workspaces need foundation's tokens: ${gvfxInvocation(env.name)} hcp init --agent-pool NAME`,
           );
-        return `${env.nomad.authorityFile}: ${changed ? "written" : "no change"}`;
+        return `${env.nomad.caFile}: ${changed ? "written" : "no change"}`;
       },
     },
     {

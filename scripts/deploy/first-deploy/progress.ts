@@ -15,5 +15,5 @@ export function readFirstDeployProgress(env: Environment): "not begun" | "unfini
   const hasState = (stack: string): boolean =>
     backend.kind === "local" && existsSync(join(backend.folder, `${stack}.tfstate`));
   if (hasState("foundation")) return hasState("cutover") ? "done" : "unfinished";
-  return existsSync(env.nomad.authorityFile) ? "done" : "not begun";
+  return existsSync(env.nomad.caFile) ? "done" : "not begun";
 }

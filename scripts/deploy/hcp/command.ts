@@ -93,7 +93,7 @@ export function hcpCommand(environment: () => Environment, io: HcpCommandDepende
               agentPool,
               hasLocalStates: findUnmigratedLocalStates(env).length > 0,
               missingKeys: missing.map(({ variable }) => variable.key),
-              missingCaFile: existsSync(env.nomad.authorityFile) ? undefined : env.nomad.authorityFile,
+              missingCaFile: existsSync(env.nomad.caFile) ? undefined : env.nomad.caFile,
             }),
           );
         return plan && changes > 0 ? 2 : missing.length > 0 ? EXIT_CODE.failed : EXIT_CODE.ok;

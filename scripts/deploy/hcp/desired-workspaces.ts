@@ -64,7 +64,7 @@ export interface DesiredWorkspace {
 export function desiredWorkspaces(
   env: Environment,
   { workspacePrefix }: Pick<HcpBackend, "workspacePrefix">,
-  hasCaFile = existsSync(env.nomad.authorityFile),
+  hasCaFile = existsSync(env.nomad.caFile),
 ): DesiredWorkspace[] {
   const nameOf = (stack: StackId): string => `${workspacePrefix}-${stack}`;
   return STACK_IDS.map((stack) => ({

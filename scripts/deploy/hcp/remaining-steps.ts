@@ -30,7 +30,7 @@ export function formatRemainingSteps({
       `Export the missing credentials listed above, except Nomad's tokens, and rerun: ${init}`,
     (lacksNomadToken || missingCaFile !== undefined) &&
       `If foundation is not deployed yet, deploy it: ${gvfx} deploy foundation`,
-    missingCaFile !== undefined && `Write ${missingCaFile}, and commit it: ${gvfx} authority`,
+    missingCaFile !== undefined && `Write ${missingCaFile}, and commit it: ${gvfx} ca`,
     lacksNomadToken
       ? `Export the missing Nomad tokens, which are outputs of foundation, and rerun: ${init}`
       : missingCaFile !== undefined && `Stop sharing foundation's state, which holds its keys: ${init}`,

@@ -146,7 +146,7 @@ export async function discoverEnvironment(context: DiscoveryContext): Promise<Di
     consul: consul.section,
     lease:
       consul.section.address && context.consulCa
-        ? { fallback: { authority: { pem: `${context.consulCa.replaceAll("\r", "").trim()}\n` } } }
+        ? { fallback: { ca: { pem: `${context.consulCa.replaceAll("\r", "").trim()}\n` } } }
         : undefined,
     nomad,
     images: imagesSection(context, registry, nodes),

@@ -12,7 +12,7 @@ export interface LabHealth {
   /** Human-readable descriptions of what is unhealthy. */
   readonly problems: readonly string[];
   /** Jobs with fewer healthy allocations than desired. */
-  readonly away: readonly string[];
+  readonly down: readonly string[];
 }
 
 /** The lab operations that the recovery drill uses. */
@@ -43,9 +43,9 @@ export interface RecoveryResult extends AlertDeliveryMeasurements {
   readonly moment: string;
   readonly lastsSeconds: number;
   /** Time from the fault's end until the lab was healthy; null if that took longer than `RECOVERY_TIMEOUT`. */
-  readonly wellAfterSeconds: number | null;
+  readonly healthyAfterSeconds: number | null;
   /** Seconds for which each job lacked healthy allocations after the fault's end, by job id. */
-  readonly away: Readonly<Record<string, number>>;
+  readonly down: Readonly<Record<string, number>>;
   readonly twoWorkersMs: number;
   readonly noWorkerMs: number;
   readonly notServingMs: number;
@@ -152,8 +152,8 @@ export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: Rec
     fault: fault.id,
     moment: moment.id,
     lastsSeconds: lasts.seconds + Math.round(extendedMs / 1_000),
-    wellAfterSeconds: after.healthyAt === undefined ? null : Math.round((after.healthyAt - backAt) / 1_000),
-    away: after.away,
+    healthyAfterSeconds: after.healthyAt === undefined ? null : Math.round((after.healthyAt - backAt) / 1_000),
+    down: after.down,
     twoWorkersMs: twoMs,
     noWorkerMs: noneMs,
     requests,
@@ -189,26 +189,26 @@ async function waitUntilHealthy(
   from: number,
 ): Promise<{
   readonly healthyAt: number | undefined;
-  readonly away: Readonly<Record<string, number>>;
+  readonly down: Readonly<Record<string, number>>;
   readonly problems: readonly string[];
 }> {
   const report = createProgressReporter({ now }, say);
-  const away: Record<string, number> = {};
+  const down: Record<string, number> = {};
   let since: number | undefined;
   let problems: readonly string[] = [];
   while (now() - from <= RECOVERY_TIMEOUT.milliseconds) {
     const seen = await checkHealth();
     const at = now();
-    for (const job of seen.away) away[job] = Math.round((at - from) / 1_000);
+    for (const job of seen.down) down[job] = Math.round((at - from) / 1_000);
     problems = seen.problems;
     since = problems.length === 0 ? (since ?? at) : undefined;
-    if (since !== undefined && at - since >= MIN_HEALTHY_TIME.milliseconds) return { healthyAt: since, away, problems };
+    if (since !== undefined && at - since >= MIN_HEALTHY_TIME.milliseconds) return { healthyAt: since, down, problems };
     report(
       `waiting for a healthy lab, ${Math.round((at - from) / 1_000)} s: ${problems.join("; ") || "it must stay so"}`,
     );
     await wait(POLL_INTERVAL);
   }
-  return { healthyAt: undefined, away, problems };
+  return { healthyAt: undefined, down, problems };
 }
 
 /**
@@ -220,6 +220,6 @@ export function isSilentOutage({ noWorkerMs, notServingMs, page, heartbeatWithhe
   return Math.max(noWorkerMs, notServingMs) >= OUTAGE_ALERT_TIME_LIMIT.milliseconds && !paged && !heartbeatWithheld;
 }
 
-export function hasRecoveredInTime({ wellAfterSeconds, twoWorkersMs }: RecoveryResult): boolean {
-  return wellAfterSeconds !== null && wellAfterSeconds <= RECOVERY_TIME_LIMIT.seconds && twoWorkersMs === 0;
+export function hasRecoveredInTime({ healthyAfterSeconds, twoWorkersMs }: RecoveryResult): boolean {
+  return healthyAfterSeconds !== null && healthyAfterSeconds <= RECOVERY_TIME_LIMIT.seconds && twoWorkersMs === 0;
 }

@@ -10,6 +10,7 @@ import type { CommandActionFactory } from "../../systems/command-context";
 import { parseList, createSubsetParser, parsePositiveInteger } from "../../command/options";
 import { EXIT_CODE } from "../../command/exit-codes";
 import { requireLab } from "../../systems/connect";
+import { formatJson } from "../../command/json";
 import { CommandInterrupted } from "../../command/errors";
 import {
   OUTAGE_ALERT_TIME_LIMIT,
@@ -121,7 +122,7 @@ ${EXIT_CODE.interrupted} interrupted.`,
             saveResults(results, seed, startedAt);
             say(formatCellOutcome(results.at(-1)!));
             // Skip the remaining faults if the lab did not recover, because the damage would distort their results.
-            if (results.at(-1)!.wellAfterSeconds === null) break;
+            if (results.at(-1)!.healthyAfterSeconds === null) break;
           }
         } catch (error) {
           if (!(error instanceof CommandInterrupted)) throw error;
@@ -151,19 +152,19 @@ function selectCells({ seed, faults, moments, lasts }: RecoveryFlags): RecoveryM
  */
 function saveResults(results: readonly RecoveryResult[], seed: number | undefined, startedAt: Date): void {
   mkdirSync(RESULTS_FOLDER, { recursive: true });
-  const text = `${JSON.stringify({ version: 1, seed, results }, null, 2)}\n`;
+  const text = `${formatJson({ version: 1, seed, results })}\n`;
   writeFileSync(join(RESULTS_FOLDER, "newest.json"), text);
   if (seed !== undefined)
     writeFileSync(join(RESULTS_FOLDER, `seed-${seed}-${startedAt.toISOString().replaceAll(":", "")}.json`), text);
 }
 
 function formatCellOutcome(result: RecoveryResult): string {
-  const { wellAfterSeconds, twoWorkersMs, problems } = result;
+  const { healthyAfterSeconds, twoWorkersMs, problems } = result;
   const workers = twoWorkersMs > 0 ? `; TWO WORKERS for ${twoWorkersMs} ms` : "";
   const recovery =
-    wellAfterSeconds === null
+    healthyAfterSeconds === null
       ? `needs intervention: ${problems.join("; ")}`
-      : `healthy ${wellAfterSeconds} s after the fault ended`;
+      : `healthy ${healthyAfterSeconds} s after the fault ended`;
   return `${recovery}${workers}; time to page: ${formatPage(result)}`;
 }
 
@@ -182,12 +183,12 @@ function formatRecoveryResultsTable(results: readonly RecoveryResult[]): string 
       "not serving | time to page | causes | resolutions | longest heartbeat gap |",
     "|---|---|---|---|---|---|---|---|---|---|---|---|---|",
     ...results.map((it) => {
-      const last = Object.entries(it.away).sort(([, a], [, b]) => b - a)[0];
+      const last = Object.entries(it.down).sort(([, a], [, b]) => b - a)[0];
       const cells = [
         it.fault,
         `${it.lastsSeconds} s`,
         it.moment,
-        it.wellAfterSeconds === null ? "needs intervention" : `${it.wellAfterSeconds} s`,
+        it.healthyAfterSeconds === null ? "needs intervention" : `${it.healthyAfterSeconds} s`,
         last ? `${last[0]}, ${last[1]} s` : "none was down",
         `${it.twoWorkersMs} ms`,
         `${(it.noWorkerMs / 1_000).toFixed(1)} s`,

@@ -86,7 +86,7 @@ export async function openRecoveryLab(
         const { jobs, problems } = await collectStatus(env, lab, { engine });
         return {
           problems: [...problems.map(({ what }) => what), ...(await findDeployingJobs(operator, jobs))],
-          away: jobs.filter(({ healthy, desired }) => healthy < desired).map(({ id }) => id),
+          down: jobs.filter(({ healthy, desired }) => healthy < desired).map(({ id }) => id),
         };
       },
       begin: async (moment) => {

@@ -1,4 +1,5 @@
 /** Renders an acceptance command's results as a text table, JSON, and a self-contained HTML page. */
+import { formatJson } from "../../command/json";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { CheckVerdict } from "../../command/outcome";
@@ -18,7 +19,7 @@ export function formatAcceptanceResult({ name, environment, checks, figures }: A
     `gvfx ${name}: environment ${environment}`,
     ...checks.flatMap(({ title, outcome }) => [
       `  ${formatVerdict(outcome.verdict)}  ${title.padEnd(width)}  ${outcome.detail}`,
-      ...(outcome.verdict === "pass" ? [] : [`      Fix: ${outcome.mend}`]),
+      ...(outcome.verdict === "pass" ? [] : [`      Fix: ${outcome.fix}`]),
     ]),
     ...figures.map(
       (figure) =>
@@ -51,7 +52,7 @@ export function writeAcceptanceReport(
 ): string {
   const folder = join(parent, result.createdAt.replace(/\..*$/, "").replaceAll(":", "-"));
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  writeFileSync(join(folder, "result.json"), `${JSON.stringify(result, null, 2)}\n`);
+  writeFileSync(join(folder, "result.json"), `${formatJson(result)}\n`);
   const page = join(folder, "report.html");
   writeFileSync(page, renderAcceptanceReportPage(result));
   return page;
@@ -89,7 +90,7 @@ export function renderAcceptanceReportPage(result: AcceptanceResult): string {
             title,
             outcome.verdict,
             outcome.detail,
-            outcome.verdict === "pass" ? "" : outcome.mend,
+            outcome.verdict === "pass" ? "" : outcome.fix,
           ]),
         ),
       },

@@ -88,11 +88,11 @@ export function combineCheckResults(checks: readonly CheckResult[], again: strin
   if (verdict === "pass") return pass(`${checks.length} checks passed`);
   const bad = checks.filter(({ outcome }) => outcome.verdict === verdict);
   const detail = formatTruncatedList(bad.map(({ title, outcome }) => `${title}: ${outcome.detail}`));
-  const fixes = [...new Set(bad.flatMap(({ outcome }) => (outcome.verdict === "pass" ? [] : [outcome.mend])))];
+  const fixes = [...new Set(bad.flatMap(({ outcome }) => (outcome.verdict === "pass" ? [] : [outcome.fix])))];
   return {
     verdict,
     detail: `${bad.length} of ${checks.length} checks ${verdict === "fail" ? "failed" : "were inconclusive"}: ${detail}`,
-    mend: `${formatTruncatedList(fixes)}; all of them: ${again}`,
+    fix: `${formatTruncatedList(fixes)}; all of them: ${again}`,
   };
 }
 

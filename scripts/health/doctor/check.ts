@@ -16,11 +16,11 @@ export interface DoctorCheck {
 /** A passing check outcome with a warning. It changes neither the overall verdict nor the exit status. */
 type WarningOutcome = Extract<CheckOutcome, { verdict: "pass" }> & {
   readonly warning: true;
-  readonly mend: string;
+  readonly fix: string;
 };
 
-export function passWithWarning(detail: string, mend: string): WarningOutcome {
-  return { verdict: "pass", warning: true, detail, mend };
+export function passWithWarning(detail: string, fix: string): WarningOutcome {
+  return { verdict: "pass", warning: true, detail, fix };
 }
 
 export function isWarning(outcome: CheckOutcome): outcome is WarningOutcome {

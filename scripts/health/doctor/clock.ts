@@ -13,20 +13,20 @@ export function checkClockOffset(
   offset: ClockOffset | undefined,
   limit: Duration,
   consequence: string,
-  mend: string,
+  fix: string,
 ): CheckOutcome {
-  if (!offset) return inconclusive("the clock could not be read", mend);
+  if (!offset) return inconclusive("the clock could not be read", fix);
   const distance = Math.abs(offset.milliseconds);
   const seen =
     distance <= offset.uncertainty
       ? `matches this machine within ${formatDuration(Math.ceil(offset.uncertainty), "precise")}`
       : `${formatDuration(distance, "precise")} ${offset.milliseconds < 0 ? "behind" : "ahead of"} this machine (±${formatDuration(Math.ceil(offset.uncertainty), "precise")})`;
   if (distance - offset.uncertainty > limit.milliseconds)
-    return fail(`${seen}, more than ${limit}: ${consequence}`, mend);
+    return fail(`${seen}, more than ${limit}: ${consequence}`, fix);
   if (distance + offset.uncertainty > limit.milliseconds)
     return inconclusive(
       `${seen}: too coarse to tell whether it is within ${limit}`,
-      `Run gvfx doctor again over a faster connection; ${mend}`,
+      `Run gvfx doctor again over a faster connection; ${fix}`,
     );
   return pass(seen);
 }

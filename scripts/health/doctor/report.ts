@@ -1,4 +1,5 @@
 /** Formats doctor's results as text and as JSON. */
+import { formatJson } from "../../command/json";
 import { overallVerdict } from "../acceptance/result";
 import { groupBy } from "../../command/collections";
 import { pluralize } from "../../command/format";
@@ -38,14 +39,14 @@ export function formatTextReport(
 
 function targetLines(results: readonly DoctorCheckResult[], width: number): string[] {
   const fixOf = (result: DoctorCheckResult | undefined): string | undefined =>
-    result && (result.outcome.verdict !== "pass" || isWarning(result.outcome)) ? result.outcome.mend : undefined;
+    result && (result.outcome.verdict !== "pass" || isWarning(result.outcome)) ? result.outcome.fix : undefined;
   return results.flatMap((result, i) => {
     const { check, outcome } = result;
-    const mend = fixOf(result);
+    const fix = fixOf(result);
     const detail = outcome.detail.replaceAll("\n", "\n      ");
     const mark = isWarning(outcome) ? "! warning".padEnd(formatVerdict("pass").length) : formatVerdict(outcome.verdict);
     const line = `  ${mark}  ${check.title.padEnd(width)}  ${detail}`;
-    return mend !== undefined && mend !== fixOf(results[i + 1]) ? [line, formatFix(mend)] : [line];
+    return fix !== undefined && fix !== fixOf(results[i + 1]) ? [line, formatFix(fix)] : [line];
   });
 }
 
@@ -83,7 +84,7 @@ export function formatJsonReport(
     needs,
     ...outcome,
   }));
-  return `${JSON.stringify({ environment, verdict: overallVerdict(results), counts: countVerdicts(results), checks, notChecked }, undefined, 2)}\n`;
+  return `${formatJson({ environment, verdict: overallVerdict(results), counts: countVerdicts(results), checks, notChecked })}\n`;
 }
 
 /** Removes secrets from a result. The clients never include one, but a server might echo it in an error message. */
@@ -93,8 +94,8 @@ export function redactSecrets({ check, outcome }: DoctorCheckResult, secrets: re
   return {
     check,
     outcome:
-      "mend" in outcome
-        ? { ...outcome, detail: clean(outcome.detail), mend: clean(outcome.mend) }
+      "fix" in outcome
+        ? { ...outcome, detail: clean(outcome.detail), fix: clean(outcome.fix) }
         : { ...outcome, detail: clean(outcome.detail) },
   };
 }

@@ -18,8 +18,8 @@ export function formatEventHistory(
 ): string {
   const moment = (at: number): string => new Date(at).toISOString().slice(5, 19).replace("T", " ");
   const head = `${name}, since ${moment(since.getTime())} UTC`;
-  const unasked = missing.map((why) => `Not checked: ${why}`);
-  if (all.length === 0) return [`${head}: no node or job was down, and nothing was deployed.`, ...unasked].join("\n");
+  const unchecked = missing.map((why) => `Not checked: ${why}`);
+  if (all.length === 0) return [`${head}: no node or job was down, and nothing was deployed.`, ...unchecked].join("\n");
   const more = all.length - MAX_EVENT_LINES;
   return [
     head,
@@ -34,7 +34,7 @@ export function formatEventHistory(
           `Nomad takes up to ${nomad.minHeartbeatTtl.times(2).plus(nomad.heartbeatGrace)} to detect a lost node, so the node and its jobs may have been down that much longer.`,
         ]
       : []),
-    ...unasked,
+    ...unchecked,
   ].join("\n");
 }
 

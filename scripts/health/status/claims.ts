@@ -23,7 +23,7 @@ export async function readClaims(connection: Connection): Promise<ObservedProced
 
 export function findClaimProblems(claims: ObservedProcedureClaims["claims"], help: CommandHints): StatusProblem[] {
   if ("error" in claims)
-    return claims.unasked ? [] : [{ what: `the claims cannot be read: ${claims.error}`, help: help.consul() }];
+    return claims.unchecked ? [] : [{ what: `the claims cannot be read: ${claims.error}`, help: help.consul() }];
   return claims.value
     .filter(({ state }) => state === "half-done")
     .map((claim) => ({

@@ -49,10 +49,10 @@ export interface StatusDependencies extends CommandIo {
 }
 
 export function statusCommand(environment: () => Environment, io: StatusDependencies = {}): Command {
-  const { terminal = process.stdout.isTTY, readStatus: readStatus = collectPlatformStatus } = io;
+  const { terminal = process.stdout.isTTY, readStatus = collectPlatformStatus } = io;
   const { readHistory: past = (connection: Connection) => readNomadHistory(new NomadApi(connection.nomad("reader"))) } =
     io;
-  const { readAlerts: readAlerts = readAlertHistory } = io;
+  const { readAlerts = readAlertHistory } = io;
   return new Command("status")
     .description(
       "check the platform's health (quorum, running commit, jobs, worker, agent, positions, trading halt, claims, open pages, feeds, market data, backups, disks, recovery kit, certificates) and print a fix for each problem",
@@ -95,7 +95,7 @@ Exit status: 0 when healthy (or with --since), 1 when unhealthy or a page is ope
             );
             write(
               json
-                ? formatJson({ since, now, happenings: found, missing: others.missing })
+                ? formatJson({ since, now, events: found, missing: others.missing })
                 : formatEventHistory(env, found, since, now, others.missing),
             );
             return EXIT_CODE.ok;
@@ -109,7 +109,7 @@ Exit status: 0 when healthy (or with --since), 1 when unhealthy or a page is ope
             if (watch && !signal.aborted) continue;
             return status.problems.length > 0
               ? EXIT_CODE.failed
-              : status.unasked.length > 0
+              : status.unchecked.length > 0
                 ? EXIT_CODE.inconclusive
                 : EXIT_CODE.ok;
           }
@@ -119,7 +119,7 @@ Exit status: 0 when healthy (or with --since), 1 when unhealthy or a page is ope
 }
 
 export function formatPlatformStatus(status: PlatformStatus): string {
-  const { environment, at, jobs, ages, ends, problems, unasked, vaultName } = status;
+  const { environment, at, jobs, ages, ends, problems, unchecked, vaultName } = status;
   const allocations = "value" in status.nomad ? status.nomad.value.jobs.flatMap((job) => job.allocations) : [];
   const kills = formatRecentOomKills(allocations, at);
   return [
@@ -140,11 +140,11 @@ export function formatPlatformStatus(status: PlatformStatus): string {
     ...formatFreshnessAndExpiry(ages, ends, at),
     ...formatPagesSection(status),
     ...(status.imageAdvisory ? ["", status.imageAdvisory] : []),
-    ...(unasked.length === 0
+    ...(unchecked.length === 0
       ? []
-      : ["", "Not checked", ...unasked.map((why) => `  ${why.replaceAll("\n", "\n    ")}`)]),
+      : ["", "Not checked", ...unchecked.map((why) => `  ${why.replaceAll("\n", "\n    ")}`)]),
     "",
-    ...(problems.length === 0 && unasked.length > 0
+    ...(problems.length === 0 && unchecked.length > 0
       ? ["Inconclusive: no problem was found, but not everything could be checked."]
       : formatHealthVerdict(problems)),
   ].join("\n");

@@ -68,8 +68,13 @@ export function formatClusterSection(
   ];
 }
 
-export const formatQueryError = ({ error, unasked }: { readonly error: string; readonly unasked?: true }): string =>
-  unasked ? "not checked" : error;
+export const formatQueryError = ({
+  error,
+  unchecked,
+}: {
+  readonly error: string;
+  readonly unchecked?: true;
+}): string => (unchecked ? "not checked" : error);
 
 export function formatJobsSection(jobs: readonly JobStatus[]): string[] {
   if (jobs.length === 0) return [];

@@ -71,7 +71,7 @@ export async function readCertificateExpiries(
 ): Promise<ExpiringItem[]> {
   const gvfx = gvfxInvocation(env.name);
   const { fallback } = env.lease;
-  const consul = fallback.enabled && fallback.authority && "pem" in fallback.authority ? fallback.authority.pem : "";
+  const consul = fallback.enabled && fallback.ca && "pem" in fallback.ca ? fallback.ca.pem : "";
   // Unreadable certificates are omitted here, and the caller reports them.
   const certificates = await Promise.allSettled(servers.map(({ url }) => readCertificateExpiry(url)));
   return [
@@ -80,7 +80,7 @@ export async function readCertificateExpiries(
         ? [certificateExpiry(nomadCertificateLabel(servers[n].node), end.value, renewalCommand(env))]
         : [],
     ),
-    ...caBundleExpiry("Nomad's CA certificate", ca ?? "", `${gvfx} rotate authority`),
+    ...caBundleExpiry("Nomad's CA certificate", ca ?? "", `${gvfx} rotate ca`),
     ...caBundleExpiry("Consul's CA certificate", consul, "docs/guides/secrets.md#rotate-the-ca-and-tokens"),
   ];
 }

@@ -49,7 +49,7 @@ export async function tryQuery<T>(query: () => Promise<T>): Promise<QueryResult<
   try {
     return { value: await query() };
   } catch (error) {
-    if (error instanceof MissingCredential) return { error: error.message, unasked: true };
+    if (error instanceof MissingCredential) return { error: error.message, unchecked: true };
     return { error: error instanceof z.ZodError ? "unexpected response" : (error as Error).message };
   }
 }

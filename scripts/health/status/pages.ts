@@ -60,7 +60,7 @@ export function formatPagesSection({ pages, silences = [], environment }: Platfo
 function listFoundConditions(status: PlatformStatus): string[] {
   const { nomad, consul, vault, lease, jobs, ages, ends, storage, continuousBackup, agent, at, problems } = status;
   const hasProblem = (start: string): boolean => problems.some(({ what }) => what.startsWith(start));
-  const hasFailed = (query: QueryResult<unknown>): boolean => "error" in query && !query.unasked;
+  const hasFailed = (query: QueryResult<unknown>): boolean => "error" in query && !query.unchecked;
   const conditions = {
     "outage:consul": hasFailed(consul) || ("value" in consul && !consul.value.leader),
     "outage:nomad": hasFailed(nomad) || ("value" in nomad && !nomad.value.servers.some(({ leader }) => leader)),

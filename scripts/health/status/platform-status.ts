@@ -43,7 +43,7 @@ export interface PlatformStatus extends ObservedPlatform {
   readonly undeliveredAlerts?: PageReport["undelivered"];
   readonly problems: readonly StatusProblem[];
   /** What could not be checked, and why. */
-  readonly unasked: readonly string[];
+  readonly unchecked: readonly string[];
   /** Vault's display name. Absent in an environment without Vault. */
   readonly vaultName?: string;
 }

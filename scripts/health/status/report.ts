@@ -13,7 +13,7 @@ export type QueryResult<T> =
   | {
       readonly error: string;
       /** Set if the query was skipped because a credential is missing. */
-      readonly unasked?: true;
+      readonly unchecked?: true;
     };
 
 export interface ObservedJob {
@@ -253,10 +253,10 @@ function allocationStatus(allocation: NomadAllocation, failing: ReadonlySet<stri
 /** Reports a failed query as a problem, unless it was skipped for a missing credential. */
 function failedQueryProblems(
   name: string,
-  seen: { readonly error: string; readonly unasked?: true },
+  seen: { readonly error: string; readonly unchecked?: true },
   help: string,
 ): StatusProblem[] {
-  return seen.unasked ? [] : [{ what: `${name}: ${seen.error}`, help }];
+  return seen.unchecked ? [] : [{ what: `${name}: ${seen.error}`, help }];
 }
 
 function consulProblems({ consul, expected }: ObservedPlatform, help: CommandHints): StatusProblem[] {
@@ -338,9 +338,9 @@ function leaseProblems({ consul, lease }: ObservedPlatform, help: CommandHints):
   // A Consul outage is already reported as a problem of its own.
   if ("error" in consul || !consul.value.leader) return [];
   if ("error" in lease) return failedQueryProblems("the worker's lease", lease, help.lease);
-  const { owner, well, verdict, mayRun, runs, next } = lease.value;
+  const { owner, healthy, verdict, mayRun, runs, next } = lease.value;
   if (owner === undefined) return [{ what: `the worker may be run by ${mayRun}`, help: help.deploy }];
-  if (well || (verdict === "nobody" && !formatLeaseAlarm(lease.value))) return [];
+  if (healthy || (verdict === "nobody" && !formatLeaseAlarm(lease.value))) return [];
   return [
     {
       what: `${JOBS.worker}: may be run by ${mayRun}; runs: ${runs}`,

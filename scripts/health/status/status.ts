@@ -165,7 +165,7 @@ export function assembleStatus(
   const known = <T>(of: QueryResult<readonly T[]>): readonly T[] => ("value" in of ? of.value : []);
   const ages = [...known(backup), ...known(feeds)];
   const failed = (what: string, of: QueryResult<unknown>, command: string): StatusProblem[] =>
-    "error" in of && !of.unasked ? [{ what: `${what}: ${of.error}`, help: command }] : [];
+    "error" in of && !of.unchecked ? [{ what: `${what}: ${of.error}`, help: command }] : [];
   // If Nomad is unreachable, report that once instead of for every query that depends on it.
   const nomadAnswers = "value" in platform.nomad;
   const parts: readonly QueryResult<unknown>[] = [
@@ -183,8 +183,8 @@ export function assembleStatus(
   const unreadCertificates = platform.expected.nodes
     .map(nomadCertificateLabel)
     .filter((name) => "value" in ends && !ends.value.some(({ what }) => what === name));
-  const unasked = [
-    ...parts.flatMap((part) => ("error" in part && part.unasked ? [part.error] : [])),
+  const unchecked = [
+    ...parts.flatMap((part) => ("error" in part && part.unchecked ? [part.error] : [])),
     ...listUnverifiedWorkerReasons(platform),
     ...assessAgent(agent).unchecked,
     ...(positions ? listUnreadPositions(positions) : []),
@@ -235,13 +235,13 @@ export function assembleStatus(
       ...findFutureTimeProblems(known(backup), at),
       ...findExpiryProblems(known(ends), at),
     ],
-    unasked: [...new Set(unasked)],
+    unchecked: [...new Set(unchecked)],
     ...(platform.vault && { vaultName: help.vaultName }),
   };
   const paged = assessOpenPages(pages, status, help);
   return {
     ...status,
     problems: [...status.problems, ...paged.problems],
-    unasked: [...status.unasked, ...(nomadAnswers ? paged.unchecked : [])],
+    unchecked: [...status.unchecked, ...(nomadAnswers ? paged.unchecked : [])],
   };
 }

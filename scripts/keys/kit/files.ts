@@ -43,7 +43,7 @@ export function listKitPaths(env: Environment): string[] {
   const { name, nomad } = env;
   const moves = join(".gvfx", name, "data", "move");
   const journals = (existsSync(moves) ? readdirSync(moves) : []).map((id) => join(moves, id, "journal.jsonl"));
-  const settings = [environmentFilePath(name), nomad.authorityFile, nomad.rotationFile, imageLockPath(env)];
+  const settings = [environmentFilePath(name), nomad.caFile, nomad.rotationFile, imageLockPath(env)];
   return [
     ...listStateFiles(env),
     ...[...settings, join(".gvfx", name, "perf-baseline.json"), ...journals].map(toKitPath),

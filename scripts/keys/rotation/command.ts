@@ -27,6 +27,8 @@ import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 const SHARED_KEYS_BY_NAME = Object.fromEntries(SHARED_KEYS.map((key) => [sharedKeyCliName(key), key])) as Readonly<
   Record<string, SharedKey>
 >;
+/** The released name of `ca`, as a command and as an argument of `rotate`. */
+export const FORMER_CA_NAME = "authority";
 const ROTATION_TARGETS = [
   "certificates",
   ...Object.keys(SHARED_KEYS_BY_NAME),
@@ -68,15 +70,19 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
     deployer: TerraformDeployOperations,
     log: (line: string) => void,
   ): Promise<void> => {
-    if (await follow(env, deployer)) log(`${env.nomad.authorityFile}: updated`);
+    if (await follow(env, deployer)) log(`${env.nomad.caFile}: updated`);
   };
+
+  const targets = new Argument("[what...]", "what to rotate").choices(ROTATION_TARGETS);
+  const parseTarget = targets.parseArg!;
+  targets.argParser((name, earlier) => parseTarget(name === FORMER_CA_NAME ? "ca" : name, earlier));
 
   return declareExitCodes(new Command("rotate"), { onError: EXIT_CODE.failed })
     .description("rotate cluster keys, certificates or tokens; without an argument, show their generations")
-    .addArgument(new Argument("[what...]", "what to rotate").choices(ROTATION_TARGETS))
+    .addArgument(targets)
     .option(
       "--write-only",
-      "authority and gossip-key: write the next of the three steps to the rotation file, for a pull request to deploy",
+      "ca and gossip-key: write the next of the three steps to the rotation file, for a pull request to deploy",
       false,
     )
     .option("--confirm <environment>", "environment name; required outside a lab, because agents are restarted")
@@ -149,13 +155,13 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
             (await stale(env, deployer))
           )
             throw new Error(
-              `${env.nomad.authorityFile} differs from foundation's CA, so nothing was written. ` +
+              `${env.nomad.caFile} differs from foundation's CA, so nothing was written. ` +
                 `Once the next CA is in use, data-plane, app and cutover would no longer trust Nomad.\n` +
-                `Fix: regenerate the file, and commit it with this step: npm run gvfx -- authority`,
+                `Fix: regenerate the file, and commit it with this step: npm run gvfx -- ca`,
             );
-          const files = `${rotations.path}${keys.includes("authority") ? `, and ${env.nomad.authorityFile} where it is in use` : ""}`;
+          const files = `${rotations.path}${keys.includes("authority") ? `, and ${env.nomad.caFile} where it is in use` : ""}`;
           const advice = writeOnly
-            ? `commit ${files}; deploy foundation; ${deployer.gvfx} authority, where its file is in use; and repeat this command`
+            ? `commit ${files}; deploy foundation; ${deployer.gvfx} ca, where its file is in use; and repeat this command`
             : `done; commit ${files}. Replace any other copy of the CA certificate (NOMAD_CACERT) with the output of: ${deployer.commandIn("foundation")} output -raw nomad-ca`;
           return [
             () => planSharedKeyRotation(keys, { ...options, writeOnly, deployed: () => deployed(env, deployer, say) }),
@@ -172,16 +178,16 @@ async function isLeaseHeldByLegacy(connection: Connection): Promise<boolean> {
 }
 
 /**
- * `gvfx authority`: writes Nomad's CA certificate to a file, so that other stacks can be planned without foundation's
+ * `gvfx ca`: writes Nomad's CA certificate to a file, so that other stacks can be planned without foundation's
  * state.
  */
 export function caCertificateCommand(environment: () => Environment, io: RotationDependencies = {}): Command {
   const { deployer = (env) => new Terraform(env) } = io;
-  return declareExitCodes(new Command("authority"), { onError: EXIT_CODE.failed })
+  return declareExitCodes(new Command("ca"), { onError: EXIT_CODE.failed })
     .description("write Nomad's CA certificate to a file, so later stacks need no access to foundation's state")
     .addHelpText(
       "after",
-      "\nRun it after foundation's first deploy: it reads Terraform outputs. `gvfx rotate authority` keeps the file up to date.",
+      "\nRun it after foundation's first deploy: it reads Terraform outputs. `gvfx rotate ca` keeps the file up to date.",
     )
     .action(
       createCommandActionFactory(
@@ -189,7 +195,7 @@ export function caCertificateCommand(environment: () => Environment, io: Rotatio
         io,
       )(async ({ env, write }) => {
         const changed = await writeCaFile(env, deployer(env));
-        write(`${env.nomad.authorityFile}: ${changed ? "written; commit it" : "up to date"}`);
+        write(`${env.nomad.caFile}: ${changed ? "written; commit it" : "up to date"}`);
       }),
     );
 }
@@ -216,8 +222,8 @@ function formatRotationStatus(file: KeyGenerationsFile): string {
 
 const ROTATE_HELP = `
 certificates      every node's key and certificate, also after they have expired
-authority         Nomad's CA, in three deploys during which both the old and the new CA are trusted
-gossip-key        Nomad's gossip key, likewise; "authority gossip-key" rotates both in the same three deploys
+ca                Nomad's CA, in three deploys during which both the old and the new CA are trusted
+gossip-key        Nomad's gossip key, likewise; "ca gossip-key" rotates both in the same three deploys
 management-token  Nomad's ACL bootstrap token
 consul-agents     the Consul tokens of every node's agents
 deployer, operator, reader, guardian, cutover-operator, legacy-lease: their ACL tokens; the old ones stop working

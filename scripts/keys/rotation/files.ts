@@ -20,7 +20,7 @@ export function openKeyGenerationsFile({ nomad: { rotationFile: path } }: Enviro
  * Writes foundation's `nomad-ca` output to the CA file that the other stacks read. Returns whether the file changed.
  */
 export async function writeCaFile(
-  { name, nomad: { authorityFile } }: Environment,
+  { name, nomad: { caFile } }: Environment,
   deployer: Pick<TerraformDeployOperations, "outputs">,
 ): Promise<boolean> {
   const pem = (await deployer.outputs("foundation"))["nomad-ca"];
@@ -28,18 +28,18 @@ export async function writeCaFile(
     throw new Error(
       `foundation has no output nomad-ca, so nothing was written. Deploy it first: ${gvfxInvocation(name)} deploy foundation`,
     );
-  if (existsSync(authorityFile) && pemOf(readText(authorityFile)) === pemOf(pem)) return false;
-  replaceFile(authorityFile, pem);
+  if (existsSync(caFile) && pemOf(readText(caFile)) === pemOf(pem)) return false;
+  replaceFile(caFile, pem);
   return true;
 }
 
 /** Returns whether the CA file exists and differs from the deployed CA certificate. */
 export async function isCaFileStale(
-  { nomad: { authorityFile } }: Environment,
+  { nomad: { caFile } }: Environment,
   deployer: Pick<TerraformDeployOperations, "outputs">,
 ): Promise<boolean> {
-  if (!existsSync(authorityFile)) return false;
-  return pemOf(readText(authorityFile)) !== pemOf((await deployer.outputs("foundation"))["nomad-ca"] ?? "");
+  if (!existsSync(caFile)) return false;
+  return pemOf(readText(caFile)) !== pemOf((await deployer.outputs("foundation"))["nomad-ca"] ?? "");
 }
 
 /**
@@ -50,5 +50,5 @@ export async function syncCaFile(
   env: Environment,
   deployer: Pick<TerraformDeployOperations, "outputs">,
 ): Promise<boolean> {
-  return existsSync(env.nomad.authorityFile) && (await writeCaFile(env, deployer));
+  return existsSync(env.nomad.caFile) && (await writeCaFile(env, deployer));
 }

@@ -116,5 +116,5 @@ export async function requireNoUndeployedChanges(
 
 /** Returns a shared key's name on the command line. */
 export function sharedKeyCliName(key: SharedKey): string {
-  return key === "gossipKey" ? "gossip-key" : key;
+  return key === "gossipKey" ? "gossip-key" : "ca";
 }

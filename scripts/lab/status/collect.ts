@@ -6,7 +6,7 @@ import { createPlatformStatusClients } from "../../health/status/sources";
 import { observePlatform } from "../../health/status/observation";
 import type { ObservedPlatform } from "../../health/status/report";
 import { DockerClient, type ContainerState } from "../../systems/docker";
-import { readStackOutputs } from "../../systems/lab/credentials";
+import { readStackOutputs } from "../../systems/terraform/state-outputs";
 import { ActiveFaults } from "../break/active-faults";
 import { listLabMachines, type LabMachineDefinition } from "../../systems/lab/machines";
 import { deriveLabStatus, type LabStatus, type MachineStatus } from "./report";

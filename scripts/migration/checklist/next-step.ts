@@ -4,8 +4,7 @@ import type { Environment } from "../../../environments/schema";
 import { errorMessage } from "../../command/format";
 import { fullSubcommandName } from "../../command/invocation";
 import { writeStdout } from "../../command/output";
-import { connect, isDisposableEnvironment } from "../../systems/connect";
-import { requireNoClusterPlaceholders } from "../../../environments/placeholders";
+import { connect } from "../../systems/connect";
 import { formatCommand, listRemaining, readProgress, savePassed, type MigrationProgress } from "./progress";
 import { CHECKLIST, nameCommand } from "./steps";
 
@@ -52,37 +51,24 @@ export function formatNextStep(env: Environment, progress: MigrationProgress): s
   ].join("\n");
 }
 
-export function printNextStepAfterCommands(
-  program: Command,
-  environment: () => Environment,
+/** Records the result of a command that has just ended, and prints the next step. */
+export async function printNextStep(
+  command: Command,
+  env: Environment,
   { read = (env: Environment) => readProgress(connect(env)), write = writeStdout } = {},
-): void {
-  program.hook("postAction", async (_, command) => {
-    const result = {
-      name: fullSubcommandName(command),
-      options: command.opts(),
-      exitCode: Number(process.exitCode ?? 0),
-    };
-    if (!FOLLOWED.has(result.name) || result.options.watch || result.options.since || result.exitCode === 130) return;
-    const env = loadMigratingEnvironment(environment);
-    if (!env) return;
-    const text = await read(env)
-      .then((before) => {
-        const progress = recordResult(before, result);
-        if (`${progress.passed}` !== `${before.passed}`) savePassed(env, progress.passed);
-        return formatNextStep(env, progress);
-      })
-      .catch((error: unknown) => `The next step of docs/migrate.md is unknown: ${errorMessage(error).split("\n")[0]}`);
-    if (text && !result.options.json) write(`\n${text}`);
-  });
-}
-
-/** Returns undefined for a lab, an example, an invalid file, and after the migration. */
-function loadMigratingEnvironment(load: () => Environment): Environment | undefined {
-  try {
-    const env = requireNoClusterPlaceholders(load(), "");
-    return env.legacy.retired || isDisposableEnvironment(env) ? undefined : env;
-  } catch {
-    return undefined;
-  }
+): Promise<void> {
+  const result = {
+    name: fullSubcommandName(command),
+    options: command.opts(),
+    exitCode: Number(process.exitCode ?? 0),
+  };
+  if (!FOLLOWED.has(result.name) || result.options.watch || result.options.since || result.exitCode === 130) return;
+  const text = await read(env)
+    .then((before) => {
+      const progress = recordResult(before, result);
+      if (`${progress.passed}` !== `${before.passed}`) savePassed(env, progress.passed);
+      return formatNextStep(env, progress);
+    })
+    .catch((error: unknown) => `The next step of docs/migrate.md is unknown: ${errorMessage(error).split("\n")[0]}`);
+  if (text && !result.options.json) write(`\n${text}`);
 }

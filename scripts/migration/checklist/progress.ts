@@ -60,7 +60,7 @@ export async function readProgress(connection: Connection): Promise<MigrationPro
     .readAll(keys.workerOwner, keys.traffic, keys.dataMove, `${keys.evidence}/watch`)
     .catch((error: unknown) => {
       // Until the first deploy has written the CA file, Consul need not be reachable yet.
-      if (existsSync(env.nomad.authorityFile)) throw error;
+      if (existsSync(env.nomad.caFile)) throw error;
       return [];
     });
   const [owner, traffic, move, watch] = entries.map(({ Value }) => Value);

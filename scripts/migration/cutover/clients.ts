@@ -105,7 +105,7 @@ export interface GuardianStatus {
    * ISO 8601 time since which no trigger has failed and the guardian has written entries regularly. Undefined while a
    * trigger fails or the guardian is silent.
    */
-  readonly wellSince: string | undefined;
+  readonly healthySince: string | undefined;
   /**
    * Seconds since the guardian's newest entry, or Infinity if there is none. While the guardian is silent, the platform
    * is unmonitored.

@@ -190,7 +190,10 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
                 egress: {
                   addresses: env.egress.addresses,
                   legacy: () =>
-                    lookUpPublicAddress(env.egress!.askedAt, scriptRunnerFor(connection.machine(LEGACY_MACHINE_NAME))),
+                    lookUpPublicAddress(
+                      env.egress!.addressServices,
+                      scriptRunnerFor(connection.machine(LEGACY_MACHINE_NAME)),
+                    ),
                 },
               }
             : {}),

@@ -42,7 +42,7 @@ export function formatCutoverResult(
     case "stopped":
       return [
         `Stopped at ${execution.step}: ${execution.verdict}: ${execution.detail}`,
-        ...(execution.mend === undefined ? [] : [`  Fix: ${execution.mend}`]),
+        ...(execution.fix === undefined ? [] : [`  Fix: ${execution.fix}`]),
         `  then: ${rerunCommand}`,
         ...(execution.acceptable
           ? [`  or override the verdict: ${rerunCommand} --accept ${execution.step}="why"`]
@@ -105,7 +105,7 @@ export interface CutoverStatus {
         readonly step: string;
         readonly why: string;
         readonly detail: string;
-        readonly mend: string | undefined;
+        readonly fix: string | undefined;
         readonly at: string;
       }
     | undefined;
@@ -151,7 +151,7 @@ export function cutoverStatus(
       : state === "back"
         ? [`to cut over again: ${commands.run}`]
         : [
-            ...(stop?.mend ? [`Fix: ${stop.mend}`] : []),
+            ...(stop?.fix ? [`Fix: ${stop.fix}`] : []),
             `resume: ${rerunCommand}`,
             ...(plan.direction === "forward" ? [`or roll back: ${commands.rollBack}`] : []),
           ];

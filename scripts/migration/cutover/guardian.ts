@@ -24,28 +24,28 @@ export function computeGuardianStatus(
 ): GuardianStatus {
   const sorted = [...entries].sort((a, b) => Date.parse(a.at) - Date.parse(b.at));
   const latestVerdicts = new Map<string, { readonly verdict: string; readonly reason: string }>();
-  let wellSince: number | undefined;
+  let healthySince: number | undefined;
   let newest: number | undefined;
   for (const entry of sorted) {
     const at = Date.parse(entry.at);
-    if (newest === undefined || at - newest > silentAfter.milliseconds) wellSince = at;
+    if (newest === undefined || at - newest > silentAfter.milliseconds) healthySince = at;
     newest = at;
     if (entry.kind === "start") latestVerdicts.clear();
     for (const [trigger, judged] of extractTriggerVerdicts(entry, triggers)) latestVerdicts.set(trigger, judged);
-    if ([...latestVerdicts.values()].some(({ verdict }) => verdict === "fail")) wellSince = undefined;
-    else wellSince ??= at;
+    if ([...latestVerdicts.values()].some(({ verdict }) => verdict === "fail")) healthySince = undefined;
+    else healthySince ??= at;
   }
   const silentFor = newest === undefined ? Infinity : (now.getTime() - newest) / 1_000;
   const failing = [...latestVerdicts]
     .filter(([, { verdict }]) => verdict === "fail")
     .map(([trigger, { reason }]) => `${trigger}: ${reason}`);
-  const isHealthy = wellSince !== undefined && silentFor <= silentAfter.seconds;
+  const isHealthy = healthySince !== undefined && silentFor <= silentAfter.seconds;
   return {
     verdict:
       newest === undefined
         ? undefined
         : combineVerdicts(triggers.map((trigger) => latestVerdicts.get(trigger)?.verdict ?? "inconclusive")),
-    wellSince: isHealthy ? new Date(wellSince!).toISOString() : undefined,
+    healthySince: isHealthy ? new Date(healthySince!).toISOString() : undefined,
     silentFor,
     failing,
   };

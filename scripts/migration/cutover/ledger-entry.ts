@@ -45,6 +45,7 @@ const entryBodySchema = z.discriminatedUnion("kind", [
     step: z.string(),
     verdict: verdictSchema,
     detail: z.string(),
+    /** The fix. The key is part of the stored, hashed entry. */
     mend: z.string().optional(),
     facts: factsSchema,
   }),

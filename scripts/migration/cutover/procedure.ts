@@ -48,7 +48,7 @@ export type CutoverRunResult =
       readonly step: string;
       readonly verdict: "fail" | "inconclusive";
       readonly detail: string;
-      readonly mend: string | undefined;
+      readonly fix: string | undefined;
       /** Whether the operator may override this verdict with `--accept`. */ readonly acceptable: boolean;
     }
   /** A rollback trigger detected a problem, so `step` was not started. `changed`: a rollback has something to revert. */
@@ -106,7 +106,7 @@ function defineCutoverProcedure<Clients>(options: CutoverRunOptions<Clients>): P
       recordStart: (step) => record({ kind: "began", step }),
       recordResult(step, outcome) {
         const { verdict, detail, facts = {} } = outcome;
-        const fix = outcome.verdict === "pass" ? {} : { mend: outcome.mend };
+        const fix = outcome.verdict === "pass" ? {} : { mend: outcome.fix };
         return record({ kind: "ended", step, verdict, detail, ...fix, facts });
       },
     },
@@ -152,11 +152,11 @@ function defineCutoverProcedure<Clients>(options: CutoverRunOptions<Clients>): P
   async function checkGate(step: string, outcome: StepOutcome): Promise<void> {
     say(`${outcome.verdict}: ${outcome.detail}`);
     if (outcome.verdict === "pass") return;
-    const { verdict, detail, mend } = outcome;
+    const { verdict, detail, fix } = outcome;
     const reason = accept.get(step);
     const acceptable = verdict === "inconclusive" && findStep(steps, step).acceptable === true;
     if (!acceptable || reason === undefined)
-      throw new CutoverStopped({ outcome: "stopped", step, verdict, detail, mend, acceptable });
+      throw new CutoverStopped({ outcome: "stopped", step, verdict, detail, fix, acceptable });
     await record({ kind: "accepted", step, reason });
     say(`accepted: ${reason}`);
   }
@@ -177,7 +177,7 @@ async function evaluateStep<Clients>(
     outcome = {
       verdict: "inconclusive",
       detail: `the step could not be evaluated: ${error instanceof Error ? error.message : String(error)}`,
-      mend: "resolve that error, and run the same command again: every step is idempotent",
+      fix: "resolve that error, and run the same command again: every step is idempotent",
     };
   }
   if (context.signal.aborted && outcome.verdict !== "pass") throw new CommandInterrupted();

@@ -5,7 +5,7 @@ interface StopReason {
   readonly step: string;
   readonly why: "fail" | "inconclusive" | "triggered";
   readonly detail: string;
-  readonly mend: string | undefined;
+  readonly fix: string | undefined;
   readonly at: string;
 }
 
@@ -75,10 +75,10 @@ export function replayLedger(entries: readonly LedgerEntry[]): LedgerState {
         if (body.verdict === "pass") {
           passed.add(body.step);
           passedInPlan.add(body.step);
-        } else stop = { step: body.step, why: body.verdict, detail: body.detail, mend: body.mend, at };
+        } else stop = { step: body.step, why: body.verdict, detail: body.detail, fix: body.mend, at };
         break;
       case "triggered":
-        stop = { step: body.step, why: "triggered", detail: body.detail, mend: undefined, at };
+        stop = { step: body.step, why: "triggered", detail: body.detail, fix: undefined, at };
         break;
       case "accepted":
         passed.add(body.step);

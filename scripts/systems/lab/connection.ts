@@ -11,13 +11,8 @@ import { NomadSecretStore } from "../nomad/secret-store";
 import { VaultClient } from "../vault";
 import { VaultSecretStore } from "../vault-secret-store";
 import { nomadAddresses } from "./clients";
-import {
-  readHeadscaleApiKey,
-  matchLabOperatorToken,
-  readLabAccess,
-  readStackOutputs,
-  addLabSshHostKeys,
-} from "./credentials";
+import { readHeadscaleApiKey, matchLabOperatorToken, readLabAccess, addLabSshHostKeys } from "./credentials";
+import { readStackOutputs } from "../terraform/state-outputs";
 import { listLabMachines, findPublishedPortAddress } from "./machines";
 import { listLabProbeHosts } from "./probe-hosts";
 import { writeLabIdentityFile } from "./ssh-login";

@@ -1,11 +1,8 @@
 /** Reads the lab's addresses from the environment, and its credentials from the Terraform states. */
 import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
 import { containerName } from "../../../constructs/lab/names";
-import { decoded } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
-import { parseJson } from "../../command/json";
+import { readStackOutputs, type Outputs } from "../terraform/state-outputs";
 
 /** An API with its token and the CA of its certificate. */
 export interface LabApiEndpoint {
@@ -24,39 +21,6 @@ export interface LabEndpointsAndCredentials {
   readonly sshPrivateKey: string;
   /** Public host keys by machine. */
   readonly hostKeys: Readonly<Record<string, string>>;
-}
-
-type Outputs = Readonly<Record<string, { readonly value: unknown } | undefined>>;
-
-/** The last content of each state file. One command reads its tokens dozens of times, and a state is large. */
-const parsedStates = new Map<string, { readonly content: Buffer; readonly outputs: Outputs | undefined }>();
-
-/** Outputs of a deployed stack; undefined when it was never deployed, or was destroyed. */
-export function readStackOutputs(env: Environment, stack: string): Outputs | undefined {
-  if (env.backend.kind !== "local")
-    throw new Error(
-      `the state of "${env.name}" is in HCP Terraform; the lab keeps its own in files (backend.kind = "local")`,
-    );
-  const file = join(env.backend.folder, `${stack}.tfstate`);
-  if (!existsSync(file)) return undefined;
-  const content = readFileSync(file);
-  const cached = parsedStates.get(file);
-  if (cached?.content.equals(content)) return cached.outputs;
-  const outputs = parseOutputs(file, decoded(content));
-  parsedStates.set(file, { content, outputs });
-  return outputs;
-}
-
-function parseOutputs(file: string, text: string): Outputs | undefined {
-  // Treat an empty file as an empty state: Terraform creates one when it first locks the state.
-  const state = parseJson(text.trim() || "{}");
-  if (typeof state !== "object" || state === null)
-    throw new Error(
-      `${file} is not a Terraform state, so its outputs cannot be read.\n` +
-        `Fix: wait for a running deploy to finish, or restore the file from ${file}.backup`,
-    );
-  const { outputs = {} } = state as { outputs?: Outputs };
-  return Object.keys(outputs).length > 0 ? outputs : undefined;
 }
 
 function requireStringOutput(outputs: Outputs, name: string): string {

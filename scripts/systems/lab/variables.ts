@@ -4,7 +4,8 @@ import { resolve } from "node:path";
 import type { Environment } from "../../../environments/schema";
 import { readDockerContextVariables } from "../docker-context";
 import { replaceFile } from "../replace-file";
-import { readHeadscaleApiKey, readLabAccess, readStackOutputs } from "./credentials";
+import { readHeadscaleApiKey, readLabAccess } from "./credentials";
+import { readStackOutputs } from "../terraform/state-outputs";
 
 /** Provider cache shared by all five stacks, used unless a mirror is configured. */
 const PLUGIN_CACHE = ".gvfx/terraform-plugins";

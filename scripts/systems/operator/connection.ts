@@ -133,7 +133,7 @@ function readNomadCa(env: Environment, variables: ProcessEnvVariables, readFile:
   if (ca) return ca;
   throw new MissingCredential(
     `Nomad's CA certificate was not found: ` +
-      `write ${env.nomad.authorityFile} with ${gvfxInvocation(env.name)} authority, ` +
+      `write ${env.nomad.caFile} with ${gvfxInvocation(env.name)} ca, ` +
       `or set NOMAD_CACERT to a file that contains it (${output(env, "foundation", "nomad-ca")})`,
   );
 }

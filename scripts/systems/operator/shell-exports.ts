@@ -16,7 +16,7 @@ export function formatOperatorShellExports(env: Environment, variables: ProcessE
   const exports = Object.entries({
     NOMAD_ADDR: nomad.address,
     NOMAD_NAMESPACE: nomad.namespace,
-    ...(existsSync(nomad.authorityFile) && nomadCaVariables(resolve(nomad.authorityFile))),
+    ...(existsSync(nomad.caFile) && nomadCaVariables(resolve(nomad.caFile))),
     CONSUL_HTTP_ADDR: consul.address,
     VAULT_ADDR: vault && (vault.operatorAddress ?? vault.address),
     VAULT_NAMESPACE: vault?.namespace,

@@ -4,7 +4,7 @@ import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import { formatFailedDeployment, findFailedDeployment, parseFailedJobs } from "../nomad/failed-deployments";
 import { createCommandHints, terraformCredentialVariables } from "../connect";
-import { readStackOutputs } from "../lab/credentials";
+import { readStackOutputs } from "./state-outputs";
 import { NomadApi } from "../nomad/api";
 import { RunFailed } from "../run";
 
@@ -22,7 +22,7 @@ export function connectAsDeployer(env: Environment, stack: string): NomadApi | u
 function findNomadCa(env: Environment): string | undefined {
   const output = env.backend.kind === "local" ? readStackOutputs(env, "foundation")?.["nomad-ca"]?.value : undefined;
   if (typeof output === "string") return output;
-  const file = [env.nomad.authorityFile, process.env.NOMAD_CACERT].find((path) => path && existsSync(path));
+  const file = [env.nomad.caFile, process.env.NOMAD_CACERT].find((path) => path && existsSync(path));
   return file && readText(file);
 }
 

@@ -69,7 +69,7 @@ export async function synthesizeCached(
 /** Returns the files that a synth reads besides the sources and the environment. */
 function synthInputFiles({ nomad, images }: Environment): string[] {
   // The sources' hash covers the committed lock file only as it was when the process started.
-  return [nomad.rotationFile, nomad.authorityFile, images.lockFile ?? join(SOURCE_ROOT, "images.lock.json")];
+  return [nomad.rotationFile, nomad.caFile, images.lockFile ?? join(SOURCE_ROOT, "images.lock.json")];
 }
 
 const readFileContents = (files: readonly string[]): string[] =>

@@ -167,7 +167,7 @@ export class ClientsDouble implements CutoverClients {
       `smoke ${side}`,
       this.planted.smoke ??
         (side === "legacy" && !(this.running.has("api") && this.running.has("frontend"))
-          ? { verdict: "fail" as const, detail: "legacy does not answer", mend: "start it" }
+          ? { verdict: "fail" as const, detail: "legacy does not answer", fix: "start it" }
           : HEALTHY),
     );
   feeds = () => this.respond("feeds", this.planted.feeds ?? HEALTHY);
@@ -175,7 +175,7 @@ export class ClientsDouble implements CutoverClients {
     await this.before("coverage");
     const { coverage, missingRows = coverage ? 1 : 0 } = this.planted;
     return {
-      outcome: coverage ?? (missingRows > 0 ? { verdict: "fail", detail: "gaps", mend: "wait" } : HEALTHY),
+      outcome: coverage ?? (missingRows > 0 ? { verdict: "fail", detail: "gaps", fix: "wait" } : HEALTHY),
       missingRows,
     };
   }
@@ -184,7 +184,7 @@ export class ClientsDouble implements CutoverClients {
     this.respond(
       "sections",
       this.planted.sections ??
-        (this.sections_ === expected ? HEALTHY : { verdict: "fail" as const, detail: "closed", mend: "open" }),
+        (this.sections_ === expected ? HEALTHY : { verdict: "fail" as const, detail: "closed", fix: "open" }),
     );
   async workers(): Promise<WorkerInventory> {
     await this.before("writers");

@@ -51,7 +51,7 @@ export function ledgerTests(endpoint: () => NomadEndpoint, wait: (ms: number) =>
       step: "preflight",
       verdict: "pass",
       detail: 'quotes " and ü',
-      facts: { nodes: 2, well: true },
+      facts: { nodes: 2, healthy: true },
     });
     for (let n = 0; n < 12; n++)
       await writer.append(ledgerHead(await writer.entries()), { kind: "began", step: `s${n}` });

@@ -38,7 +38,7 @@ export function consulChecks(env: Environment): DoctorCheck[] {
       // On failure, suggest fixing the nodes' Consul agents first, because by default an agent listens on loopback
       // only.
       return outcome.verdict === "fail" && onNodes
-        ? { ...outcome, mend: `Apply the settings of the nodes' Consul agents first. Otherwise: ${outcome.mend}` }
+        ? { ...outcome, fix: `Apply the settings of the nodes' Consul agents first. Otherwise: ${outcome.fix}` }
         : outcome;
     },
   });

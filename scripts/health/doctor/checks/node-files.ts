@@ -34,18 +34,18 @@ export function gossipKeyOutcome(
   { files, gossipKeyBytes }: NodeFacts,
 ): CheckOutcome {
   const path = consul.gossipKeyFile;
-  const mend =
+  const fix =
     `Copy it from a Consul server or a node that has it: ` +
     `ssh OTHER sudo cat ${path} | ssh THIS 'sudo sh -c "umask 077; cat >${path}"' ` +
     `(one line, base64; the servers have it in their configuration as "encrypt")`;
-  const wrong = findSecretFileProblem(path, files.get(path), mend);
+  const wrong = findSecretFileProblem(path, files.get(path), fix);
   if (wrong) return wrong;
   if (gossipKeyBytes === undefined) return inconclusive(`${path} could not be read`, GRANT_SUDO_FIX);
   return GOSSIP_KEY_BYTES.includes(gossipKeyBytes)
     ? pass(`${path}, a key of ${gossipKeyBytes * 8} bits`)
     : fail(
         `${path} holds no gossip key: it decodes to ${gossipKeyBytes} bytes instead of ${GOSSIP_KEY_BYTES.join(", ")}`,
-        mend,
+        fix,
       );
 }
 
@@ -54,25 +54,25 @@ export function gossipKeyOutcome(
  * @param whose names the servers whose certificates the CA signed, for messages
  */
 export function caFileOutcome(path: string, whose: string, { files, certificates }: NodeFacts): CheckOutcome {
-  const mend = `Copy the CA certificate (PEM) that signed the ${whose} certificates to ${path}, mode 0644`;
+  const fix = `Copy the CA certificate (PEM) that signed the ${whose} certificates to ${path}, mode 0644`;
   const facts = files.get(path);
   if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO_FIX);
-  if (facts.state === "absent") return fail(`${path} does not exist`, mend);
-  return checkCertificateExpiry(path, certificates.get(path) ?? [], mend);
+  if (facts.state === "absent") return fail(`${path} does not exist`, fix);
+  return checkCertificateExpiry(path, certificates.get(path) ?? [], fix);
 }
 
 export function checkCertificateExpiry(
   path: string,
   certificates: readonly Pick<X509Certificate, "validTo">[],
-  mend: string,
+  fix: string,
   now: Date = new Date(),
 ): CheckOutcome {
-  if (certificates.length === 0) return fail(`${path} holds no certificate`, mend);
+  if (certificates.length === 0) return fail(`${path} holds no certificate`, fix);
   // The file may contain a previous CA as well as the current one, so the latest expiry counts.
   const lasts = Math.max(...certificates.map((certificate) => Date.parse(certificate.validTo)));
   const until = new Date(lasts).toISOString().slice(0, 10);
   return lasts - now.getTime() < MIN_CA_LIFETIME.milliseconds
-    ? fail(`${path} expires on ${until}`, `Renew the CA, then: ${mend}`)
+    ? fail(`${path} expires on ${until}`, `Renew the CA, then: ${fix}`)
     : pass(`${path}, until ${until}`);
 }
 
@@ -90,11 +90,11 @@ export function agentCertificateOutcome(
   if (!facts || facts.state === "hidden") return inconclusive(`${path} could not be inspected`, GRANT_SUDO_FIX);
   if (facts.state === "absent") return pass("none yet: foundation creates it");
   const [certificate] = certificates.get(path) ?? [];
-  const mend = `Deploy foundation, which renews it, one node at a time: ${gvfxInvocation(name)} deploy foundation`;
-  if (!certificate) return fail(`${path} holds no certificate, so the agent would not start again`, mend);
+  const fix = `Deploy foundation, which renews it, one node at a time: ${gvfxInvocation(name)} deploy foundation`;
+  if (!certificate) return fail(`${path} holds no certificate, so the agent would not start again`, fix);
   const ends = Date.parse(certificate.validTo);
   const until = new Date(ends).toISOString().slice(0, 10);
   return ends - now.getTime() < nomad.certificateRenewal.milliseconds
-    ? fail(`expires on ${until}: without a deploy before then, the servers will reject each other`, mend)
+    ? fail(`expires on ${until}: without a deploy before then, the servers will reject each other`, fix)
     : pass(`until ${until}`);
 }

@@ -83,7 +83,7 @@ export function connectivityOutcome(env: Environment, node: ProbedNode, { reach 
 
 /** Checks that the public address of the node's API and worker is on the allowlist of the exchange's API key. */
 export function checkPublicAddressAllowlisted(
-  { addresses, askedAt, exitNodes }: NonNullable<Environment["egress"]>,
+  { addresses, addressServices, exitNodes }: NonNullable<Environment["egress"]>,
   node: ProbedNode,
   { publicAddress }: Pick<NodeFacts, "publicAddress">,
 ): CheckOutcome {
@@ -93,7 +93,7 @@ export function checkPublicAddressAllowlisted(
           "no exit node responds: foundation configures one",
           `If foundation has been deployed: on ${node.name}, journalctl -u gvfx-egress -n 20`,
         )
-      : inconclusive("no address service responded", `On ${node.name}: curl ${askedAt[0]}`);
+      : inconclusive("no address service responded", `On ${node.name}: curl ${addressServices[0]}`);
   return addresses.includes(publicAddress)
     ? pass(publicAddress)
     : fail(

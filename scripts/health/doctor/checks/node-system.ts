@@ -173,8 +173,8 @@ function cidrContainsRegistry(range: string, registry: string): boolean {
 }
 
 export function nodeClockOutcome(node: ProbedNode, { clock, synchronized }: NodeFacts): CheckOutcome {
-  const mend = `On ${node.name}: timedatectl set-ntp true (or chronyc makestep); first check that this machine's clock is right`;
-  const outcome = checkClockOffset(clock, MAX_NODE_CLOCK_SKEW, "the exchange refuses orders with a wrong time", mend);
+  const fix = `On ${node.name}: timedatectl set-ntp true (or chronyc makestep); first check that this machine's clock is right`;
+  const outcome = checkClockOffset(clock, MAX_NODE_CLOCK_SKEW, "the exchange refuses orders with a wrong time", fix);
   if (outcome.verdict !== "pass" || synchronized !== false) return outcome;
   return fail(
     `${outcome.detail}, but no time service synchronizes it: it will drift`,

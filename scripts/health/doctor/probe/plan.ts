@@ -47,7 +47,7 @@ export interface ProbePlan {
    * The services that report the node's public address, and the interface to reach them through. Omitted if any address
    * is allowed.
    */
-  readonly publicAddress?: { readonly askedAt: readonly string[]; readonly by?: string };
+  readonly publicAddress?: { readonly addressServices: readonly string[]; readonly by?: string };
   /** The name that is queried at each recursor. */
   readonly resolvedName: string;
 }
@@ -206,7 +206,12 @@ export function buildProbePlan(env: Environment, node: ProbedNode): ProbePlan {
     recursors: env.consul.recursors.map((host) => ({ host, port: CLUSTER_PORTS.dns })),
     // If egress uses a Tailscale exit node, query the public address through the tailscale0 interface.
     ...(isApp && env.egress
-      ? { publicAddress: { askedAt: env.egress.askedAt, ...(env.egress.exitNodes ? { by: "tailscale0" } : {}) } }
+      ? {
+          publicAddress: {
+            addressServices: env.egress.addressServices,
+            ...(env.egress.exitNodes ? { by: "tailscale0" } : {}),
+          },
+        }
       : {}),
     resolvedName: resolvedName(env),
   };

@@ -64,7 +64,7 @@ export function buildProbeScript(plan: ProbePlan): string {
     shellListFunction("tools", plan.tools),
     shellListFunction("endpoints", plan.endpoints.map(formatEndpoint)),
     shellListFunction("recursors", plan.recursors.map(formatEndpoint)),
-    shellListFunction("address_urls", plan.publicAddress?.askedAt ?? []),
+    shellListFunction("address_urls", plan.publicAddress?.addressServices ?? []),
     FOREIGN_AGENTS,
     DOCKER_CONFIG_PROBE,
     PROBE_SCRIPT_BODY,

@@ -23,12 +23,12 @@ export function exchangeHosts(tuning: Readonly<Record<string, string | undefined
 
 /**
  * Returns a machine's public IPv4 address, or undefined if no service reports one.
- * @param askedAt URLs of services that return the caller's address
+ * @param addressServices URLs of services that return the caller's address
  */
 export async function lookUpPublicAddress(
-  askedAt: readonly string[],
+  addressServices: readonly string[],
   run: WorkerMachine["run"],
 ): Promise<string | undefined> {
-  const script = `for url in ${askedAt.map(quoted).join(" ")}; do curl -4 --silent --fail --max-time 5 "$url"; echo; done`;
+  const script = `for url in ${addressServices.map(quoted).join(" ")}; do curl -4 --silent --fail --max-time 5 "$url"; echo; done`;
   return mostReportedAddress(await run(script));
 }

@@ -64,11 +64,11 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
     const entries = await clients.guardianEntries(new Date(Date.parse(since) - silentAfter.milliseconds));
     const now = clients.clock.now().getTime();
     const guardian = computeGuardianStatus(entries, { now: new Date(now), silentAfter, triggers });
-    const { wellSince } = guardian;
-    if (wellSince === undefined) return unhealthyGuardianOutcome(guardian, settings);
+    const { healthySince } = guardian;
+    if (healthySince === undefined) return unhealthyGuardianOutcome(guardian, settings);
     // Count healthy time only since a rollback trigger last detected a problem, or since the last gap in the guardian's
     // entries.
-    const from = Math.max(Date.parse(since), Date.parse(wellSince));
+    const from = Math.max(Date.parse(since), Date.parse(healthySince));
     const progress = computeHealthWatchProgress(entries, { from, to: now }, triggers);
     pendingSince = progress.pending.length > 0 ? (pendingSince ?? now) : undefined;
     const stop = findStopOutcome(progress, { began, now, pendingSince }, settings);
@@ -87,7 +87,7 @@ export async function watchPlatformHealth(context: Context, settings: CutoverSet
       if (trading.verdict === "pass")
         return {
           ...pass(`ingestion and every trigger passed for ${settings.watch}; ${trading.detail}; ${compared.detail}`),
-          facts: { since, wellSince },
+          facts: { since, wellSince: healthySince },
         };
       // A worker failover may have begun since the guardian's last check, so retry until the tolerated downtime
       // (`WORKER_DOWNTIME_BUDGET`) has elapsed.

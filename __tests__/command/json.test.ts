@@ -1,0 +1,15 @@
+import { formatJson } from "../../scripts/command/json";
+
+test.each([
+  [{ detail: "a", fix: "b" }, { mend: "b" }],
+  [{ error: "a", unchecked: true }, { unasked: true }],
+  [{ silentFor: 1, healthySince: "a" }, { wellSince: "a" }],
+  [
+    { twoWorkersMs: 0, healthyAfterSeconds: null, down: {} },
+    { wellAfterSeconds: null, away: {} },
+  ],
+  [{ restarted: [], secondsUntilHealthy: 3 }, { secondsUntilWell: 3 }],
+  [{ what: "a", fix: "b" }, {}],
+])("the JSON of %j also has the released keys %j", (result, released) => {
+  expect(JSON.parse(formatJson({ results: [result] }))).toEqual({ results: [{ ...result, ...released }] });
+});

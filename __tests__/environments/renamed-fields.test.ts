@@ -1,0 +1,27 @@
+import { production } from "../../environments/example";
+import { parseEnvironment } from "../../environments/parse";
+import type { EnvironmentFile } from "../../environments/schema";
+
+const parse = (fields: Partial<EnvironmentFile>) => parseEnvironment("test", { ...production, ...fields });
+
+test("a field's former name sets the current one, and can still be read", () => {
+  const ca = { pem: (production.lease.fallback as { ca: { pem: string } }).ca.pem };
+  const [addresses, urls] = [["198.51.100.7"], ["https://address.invalid"]];
+  const env = parse({
+    nomad: { authorityFile: "a.pem" },
+    egress: { addresses, askedAt: urls },
+    lease: { fallback: { enabled: true, authority: ca } },
+  });
+  expect(env).toMatchObject({
+    nomad: { caFile: "a.pem" },
+    egress: { addressServices: urls },
+    lease: { fallback: { ca } },
+  });
+  expect(env).toHaveProperty("nomad.authorityFile", "a.pem");
+});
+
+test("if a spread brings one name and the file sets the other, the file's value counts", () => {
+  const former = { ...production.nomad, authorityFile: "former.pem" };
+  expect(parse({ nomad: former }).nomad.caFile).toBe("former.pem");
+  expect(parse({ nomad: { authorityFile: "former.pem", caFile: "current.pem" } }).nomad.caFile).toBe("current.pem");
+});

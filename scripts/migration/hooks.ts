@@ -1,0 +1,32 @@
+/** The migration's part in the core's commands. It loads the rest of migration/ only until legacy is retired. */
+import type { Command } from "commander";
+import { requireNoClusterPlaceholders } from "../../environments/placeholders";
+import type { Environment } from "../../environments/schema";
+import { setLedgerClaimReader } from "../procedure/open-claims";
+import { isDisposableEnvironment } from "../systems/connect";
+
+export function registerLedgerClaimReader(): void {
+  setLedgerClaimReader(async (connection, say) =>
+    connection.env.legacy.retired
+      ? undefined
+      : (await import("./cutover/half-done")).inferCutoverClaimFromLedger(connection, say),
+  );
+}
+
+export function addMigrationHooks(program: Command, environment: () => Environment): void {
+  registerLedgerClaimReader();
+  program.hook("postAction", async (_, command) => {
+    const env = loadMigratingEnvironment(environment);
+    if (env) await (await import("./checklist/next-step")).printNextStep(command, env);
+  });
+}
+
+/** Returns undefined for a lab, an example, an invalid file, and after the migration. */
+export function loadMigratingEnvironment(load: () => Environment): Environment | undefined {
+  try {
+    const env = requireNoClusterPlaceholders(load(), "");
+    return env.legacy.retired || isDisposableEnvironment(env) ? undefined : env;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,80 @@
+/** The commands that operate the platform. registry.ts adds those of the lab, the drills and the migration. */
+import { Command } from "commander";
+import type { EnvironmentParser } from "../environments/parse";
+import type { Environment } from "../environments/schema";
+import { version } from "../package.json";
+import { acceptanceCommands } from "./health/acceptance/command";
+import { alertsCommand } from "./health/alerts/command";
+import { dataCommand } from "./data/command";
+import { deployCommand } from "./deploy/command";
+import { initCommand } from "./deploy/init/command";
+import { explainFailedDeploymentCommand } from "./deploy/why/command";
+import { diffCommand } from "./deploy/diff/command";
+import { waitUntilHealthy } from "./health/post-deploy-check";
+import { doctorCommand } from "./health/doctor/command";
+import { hcpCommand } from "./deploy/hcp/command";
+import { imagesCommand } from "./deploy/images/command";
+import { addExampleEnvironmentGuard } from "./systems/example-guard";
+import { createLeaseCommand } from "./worker/command";
+import { previewCommand } from "./deploy/preview/command";
+import { openCommand } from "./health/open";
+import { logsAndExecCommands } from "./health/logs-and-exec/command";
+import { statusCommand } from "./health/status/command";
+import { releaseCommand } from "./release/command";
+import { reviewCommand } from "./deploy/review/command";
+import { caCertificateCommand, FORMER_CA_NAME, rotateCommand } from "./keys/rotation/command";
+import { kitCommand } from "./keys/kit/command";
+import { secretsCommand } from "./keys/secrets/command";
+import { createTradingCommand } from "./trading/command";
+import { parseForTrading } from "./trading/emergency/environment";
+
+export type EnvironmentLoader = (parse?: EnvironmentParser) => Environment;
+
+/** Commands outside the core, by their place in the help. */
+export interface OptionalCommands {
+  readonly data?: readonly Command[];
+  readonly migration?: readonly Command[];
+  readonly development?: readonly Command[];
+}
+
+export function createCoreProgram(environment: EnvironmentLoader, optional: OptionalCommands = {}): Command {
+  const { data = [], migration = [], development = [] } = optional;
+  const program = new Command("gvfx")
+    .description(
+      "Operates the tv-goldviewfx platform. GVFX_ENV selects the environment, by name or file path (default: production).",
+    )
+    .configureHelp({ subcommandTerm: (command) => command.name() })
+    .version(version);
+  const groups: Readonly<Record<string, readonly Command[]>> = {
+    "Get started:": [
+      initCommand(),
+      previewCommand(environment),
+      doctorCommand(),
+      deployCommand(environment, { checkHealth: waitUntilHealthy }),
+    ],
+    "Release the app:": [releaseCommand(environment)],
+    "Stop and resume orders:": [createTradingCommand(() => environment(parseForTrading))],
+    "Check and troubleshoot:": [
+      statusCommand(environment),
+      explainFailedDeploymentCommand(environment),
+      ...logsAndExecCommands(environment),
+      openCommand(environment),
+      alertsCommand(environment),
+      ...acceptanceCommands(environment),
+    ],
+    "Change the platform:": [diffCommand(environment), imagesCommand(environment), hcpCommand(environment)],
+    "Manage secrets and keys:": [
+      secretsCommand(environment),
+      rotateCommand(environment),
+      caCertificateCommand(environment),
+      kitCommand(environment),
+    ],
+    "Move data and the worker:": [dataCommand(environment, data), ...migration, createLeaseCommand(environment)],
+    "Rehearse and develop:": [...development, reviewCommand(environment)],
+  };
+  for (const [heading, commands] of Object.entries(groups))
+    for (const command of commands) program.addCommand(command.helpGroup(heading));
+  program.addCommand(caCertificateCommand(environment).name(FORMER_CA_NAME), { hidden: true });
+  program.commandsGroup("Help:").helpCommand(true);
+  return addExampleEnvironmentGuard(program);
+}
