@@ -210,8 +210,8 @@ describe("holders", () => {
   });
 });
 
-describe("the reader writes nothing", () => {
-  test("with the unmodified policy", () => {
+describe("the reader's policy", () => {
+  test("grants only list, read and plan capabilities, and no write permission", () => {
     expect(capabilities("gvfx-reader")).toEqual(["list-jobs", "read-job", "plan-job"]);
     expect(writes(rules("gvfx-reader"))).toEqual([]);
   });
@@ -229,7 +229,7 @@ describe("the reader writes nothing", () => {
       "write gvfx/market",
     ],
     ["a node", 'node {\n  policy = "write"\n}\n', 'policy "write"'],
-  ])("detects permission to write %s", (_, policy, finding) => {
+  ])("the policy check detects a write permission granted through %s", (_, policy, finding) => {
     expect(writes(readPolicy(policy))).toEqual([finding]);
   });
 });

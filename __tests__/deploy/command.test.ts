@@ -193,7 +193,7 @@ test("a destructive change requires typing the stack's name, not y", async () =>
   expect((await deploy(["app"], { plans, answer: "app" })).did).toEqual(["apply app.tfplan"]);
 });
 
-test("without a terminal it refuses before planning; --yes does not prompt", async () => {
+test("without a terminal, deploy is refused before planning; with --yes it runs without prompting", async () => {
   expect(await deploys("nobody can be asked", ["app"], { plans: { app: NAMESPACE } })).toEqual([]);
   expect((await deploy(["app", "--yes"], { plans: { app: NAMESPACE } })).did).toHaveLength(1);
 });
@@ -210,7 +210,7 @@ describe("a stack's prerequisites", () => {
     ["what comes before has changes that the stack may need", { plans: { foundation: IDENTITY, app: NAMESPACE } }, 0],
     ["what comes before gets its new version later", { plans: { "data-plane": ROLLOUT, app: NAMESPACE } }, 1],
     ["what comes before cannot be seen", { plans: { foundation: unseen, app: NAMESPACE } }, 1],
-  ])("%s", async (scene, fixture, applied) => {
+  ])("decide whether the deploy proceeds when %s", async (scene, fixture, applied) => {
     expect(await deploys(scene, ["app", "--yes"], fixture)).toEqual(["apply app.tfplan"].slice(0, applied));
   });
 
@@ -296,14 +296,17 @@ describe("--plan", () => {
     [[], "", 1],
     [[], "y", 0],
     [["--yes"], undefined, 0],
-  ])("unreadable claims, flags %j, answer %j: exit status %d", async (flags, answer, status) => {
-    const args = ["app", "--plan", await kept("text of now"), ...flags];
-    expect(await deploy(args, { plans: { app: NAMESPACE }, variables: {}, answer })).toMatchObject({
-      status,
-      did: status === 0 ? ["apply reviewed.tfplan"] : [],
-      errorOutput: expect.stringContaining("claims cannot be read"),
-    });
-  });
+  ])(
+    "with unreadable claims, flags %j and answer %j, the deploy reports the claims and exits with %d",
+    async (flags, answer, status) => {
+      const args = ["app", "--plan", await kept("text of now"), ...flags];
+      expect(await deploy(args, { plans: { app: NAMESPACE }, variables: {}, answer })).toMatchObject({
+        status,
+        did: status === 0 ? ["apply reviewed.tfplan"] : [],
+        errorOutput: expect.stringContaining("claims cannot be read"),
+      });
+    },
+  );
 
   test("refuses a plan of another configuration, and a file that is not a plan", async () => {
     const file = await kept("text of before");

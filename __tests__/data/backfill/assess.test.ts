@@ -92,14 +92,17 @@ const DEFECTS: readonly (readonly [
     { newest: "2026-03-10T12:05:30.000Z" },
   ],
 ];
-test.each(DEFECTS)("%s", (_, plant, verdict, interval, found) => {
-  const readings = whole();
-  plant(readings);
-  const cell = assessCandleCoverage("BTC-USDT", readings, settings, NOW);
-  expect(cell.verdict).toBe(verdict);
-  expect(cell.reasons).toEqual([expect.stringMatching(`^${interval}: `)]);
-  expect(cell.series.find((one) => one.interval === interval)).toEqual(found && expect.objectContaining(found));
-});
+test.each(DEFECTS)(
+  "candle coverage does not pass, and names the affected interval, given %s",
+  (_, plant, verdict, interval, found) => {
+    const readings = whole();
+    plant(readings);
+    const cell = assessCandleCoverage("BTC-USDT", readings, settings, NOW);
+    expect(cell.verdict).toBe(verdict);
+    expect(cell.reasons).toEqual([expect.stringMatching(`^${interval}: `)]);
+    expect(cell.series.find((one) => one.interval === interval)).toEqual(found && expect.objectContaining(found));
+  },
+);
 
 test("a failure together with an inconclusive result is a failure, and both are reported", () => {
   const cell = assessCandleCoverage(
@@ -136,7 +139,7 @@ test("an interval as long as the window is checked over two candles", () => {
   ).toBe("fail");
 });
 
-test("a feed without history is judged by its longest silence", () => {
+test("a feed without history fails coverage when it is empty or its longest gap between rows exceeds the limit", () => {
   expect(assessFeedCoverage("BTC-USDT", "ticker", every(5_000, "ticker"), settings, NOW)).toMatchObject({
     verdict: "pass",
     table: "bingx_tickers",
@@ -168,7 +171,7 @@ test("a feed without history is judged by its longest silence", () => {
   });
 });
 
-test("funding is judged over the history, in steps of eight hours", () => {
+test("funding coverage expects a row every eight hours of the history window", () => {
   const settlements = every(8 * 3_600_000, "funding");
   expect(settlements).toHaveLength(3);
   expect(assessFeedCoverage("BTC-USDT", "funding", settlements, settings, NOW).verdict).toBe("pass");

@@ -164,7 +164,7 @@ describe("coverage", () => {
     ["backfill", "a hole of the exchange", withHole, 0],
     ["coverage", "a gap beside a hole", (gone: number) => withHole(gone - MINUTE), 1],
     ["coverage", "a gap, and no report", () => new Error("no answer"), 1],
-  ])("%s with %s", async (command, scene, report, status) => {
+  ])("%s exits with the expected status and output, given %s", async (command, scene, report, status) => {
     const gone = Math.floor(now / MINUTE) * MINUTE - 77 * MINUTE;
     await fill("BTC-USDT", (feed, time) => feed !== "candles" || time !== gone);
     // With an older candle, the stored ones span the window, so the backfill leaves the gap.

@@ -56,7 +56,7 @@ describe("the feeds' ages in status", () => {
     return (await measureFeedAges(env, market, createCommandHints(env))).map(({ since }) => since?.getTime());
   };
 
-  test("take one query, because each needs an SSH connection", async () => {
+  test("are read in one query, because each query needs an SSH connection", async () => {
     let queries = 0;
     expect(await measure(async () => (queries++, ["1|2||4|5|6"]))).toEqual([1, 2, undefined, 4, 5, 6]);
     expect(queries).toBe(1);

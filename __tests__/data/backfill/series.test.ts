@@ -106,7 +106,7 @@ describe("candles", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("a hole of the exchange excuses exactly its own candles, also at the window's start", () => {
+  test("candles in a gap of the exchange's own data do not count as missing, also at the window's start; adjacent ones do", () => {
     const span = (from: number, to: number) => ({ from: BEGIN + from * MINUTE, to: BEGIN + to * MINUTE });
     expect(
       analyzeCandleSeries("1m", opens(121, [0, 1, 50, 51, 52]), window, MINUTE, [span(-9, 2), span(50, 52)]),
@@ -139,7 +139,7 @@ describe("candles", () => {
 });
 
 describe("feeds without a fixed interval", () => {
-  test("the longest silence is the longest distance, both ends of the window included", () => {
+  test("the longest silence is the largest gap between consecutive rows, or between a row and an end of the window", () => {
     fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 0, max: 3_600_000 }), { maxLength: 50 }),

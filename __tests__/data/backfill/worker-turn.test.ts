@@ -24,20 +24,20 @@ function simulate({ callSeconds = 8, from = 30, yields = true, workerStopsAt = I
   return { longestGap, calls: runs.length - polls.length };
 }
 
-test.each([15, 50, 70, 115])("the worker misses no poll during a backfill that starts %i s after one", (from) => {
+test.each([15, 50, 70, 115])("the worker misses no poll during a backfill that starts %i s after a poll", (from) => {
   const { longestGap, calls } = simulate({ from });
   expect(longestGap).toBe(120);
   expect(calls).toBeGreaterThan(60);
 });
 
-test("planted defect: back-to-back calls stop the polls", () => {
+test("negative control: back-to-back backfill calls block the worker's polls", () => {
   expect(simulate({ yields: false }).longestGap).toBe(1_800);
 });
 
-test("slow calls alternate with the polls", () => {
+test("slow backfill calls alternate with the worker's polls", () => {
   expect(simulate({ callSeconds: 200, from: 10 })).toEqual({ longestGap: 300, calls: 6 });
 });
 
-test("a worker that has stopped is waited for once", () => {
+test("the backfill waits only once for a worker that has stopped polling", () => {
   expect(simulate({ workerStopsAt: 60 }).calls).toBeGreaterThan(190);
 });

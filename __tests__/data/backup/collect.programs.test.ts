@@ -124,7 +124,7 @@ test("copies current objects and those deleted since the dump began, across list
   expect(folder.readStep("warnings")).toBe("");
 });
 
-test("between base backups it takes the cluster snapshots and lists no bucket", async () => {
+test("between base backups, a run takes the cluster snapshots and lists no bucket", async () => {
   writePlan("stream");
   expect((await collect()).status).toBe(0);
   expect([existsSync(join(localPath(BACKUP_PATHS.cluster), "nomad.snap")), folder.readStep("cluster")]).toEqual([
@@ -249,7 +249,7 @@ describe("cluster snapshots", () => {
       expect(existsSync(join(localPath(BACKUP_PATHS.cluster), `${name}.snap`))).toBe(snapshot.taken);
   });
 
-  test("without Vault, none is requested, and there is no warning", async () => {
+  test("without Vault, no Vault snapshot is requested, and there is no warning", async () => {
     expect((await collect({ clusterSnapshots: { consul: { permitted: true } } }, { VAULT_TOKEN: "" })).status).toBe(0);
     expect(manifest().cluster).toMatchObject({
       nomad: { taken: true },
@@ -264,7 +264,7 @@ describe("cluster snapshots", () => {
     ["a standby's redirect is followed", "/standby", true],
     ["a trailing slash in Vault's address is ignored", "/", true],
     ["a redirect loop ends with a warning", "/standby/standby/standby", false],
-  ])("%s", async (_what, suffix, taken) => {
+  ])("when requesting Vault's snapshot, %s", async (_what, suffix, taken) => {
     const vault = { permitted: true, address: `${services.url}${suffix}` };
     expect((await collect({ clusterSnapshots: { consul: { permitted: true }, vault } })).status).toBe(0);
     expect([manifest().cluster.vault.taken, folder.readStep("warnings") === ""]).toEqual([taken, taken]);

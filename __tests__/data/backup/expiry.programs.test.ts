@@ -29,7 +29,7 @@ describeUnless(missing, "exports and import uploads", () => {
     expect((await minio.root.fetch(`${minio.url}/${path}`, { method: "PUT", body: "zip", headers })).status).toBe(200);
   }
 
-  test("on an existing installation, old ones expire; those of a resumable import and all other objects stay", async () => {
+  test("on an existing installation, old exports and uploads expire; a resumable import's uploads and all other objects stay", async () => {
     const earlierRules = JSON.stringify(lifecycle(Duration.days(30)));
     for (const bucket of EXPIRING_BUCKETS)
       await minio.runScript(`echo '${earlierRules}' | mc ilm rule import gvfx/${bucket}`);

@@ -53,7 +53,7 @@ describe("a batch", () => {
   test.each([
     [MIN_EVENT_QUEUE_CAPACITY - 1, true],
     [MIN_EVENT_QUEUE_CAPACITY, false],
-  ])("with %i events in flight at once, complete is %s", (count, complete) => {
+  ])("with %i events in flight at once, has its complete flag set to %s", (count, complete) => {
     publish(
       count,
       (n) => n,
@@ -89,7 +89,7 @@ describe("a batch", () => {
   });
 });
 
-describe("objects may be missing", () => {
+describe("the time since which mirrored objects may be missing", () => {
   let path: string;
   let folder: MirrorFolder;
   beforeEach(() => {
@@ -101,12 +101,12 @@ describe("objects may be missing", () => {
   });
   afterEach(() => rmSync(path, { recursive: true }));
 
-  test.each([undefined, "", "damaged"])("since the stream began, if objects-until is %j", (text) => {
+  test.each([undefined, "", "damaged"])("is the stream's start if the objects-until file contains %j", (text) => {
     if (text !== undefined) writeFileSync(join(path, STREAM_FILES.objectsUntil), text);
     expect((EPOCH - folder.missingSince(EPOCH)) / 3_600_000).toBeCloseTo(1, 1);
   });
 
-  test("since objects-until, or for as long as the mirror was stalled if a clock was set back", async () => {
+  test("is the time in objects-until, or is derived from the stall's duration if the clock was set back", async () => {
     await folder.markCompleteUntil(EPOCH);
     expect(folder.missingSince(EPOCH + 600_000)).toBe(EPOCH);
     expect(folder.missingSince(EPOCH - 300_000, 300_000)).toBe(EPOCH - 600_000);

@@ -92,7 +92,7 @@ describeUnless(installed ? undefined : "needs Postgres, restic, minio and mc", "
     return result.output;
   }
 
-  test("without versioning, the nodes' key erases it", async () => {
+  test("can be erased with the nodes' S3 key if the bucket is unversioned", async () => {
     const key = await followOffSiteGuide(minio, "plain", (guide) => guide.replace("--with-lock", ""));
     await asNode(key, "mc cp junk node/plain/production/config");
     expect(await listVersions("plain")).toContain("production/config");
@@ -138,7 +138,7 @@ describeUnless(installed ? undefined : "needs Postgres, restic, minio and mc", "
     ]);
   });
 
-  test("is copied and pruned with that key, and restores exactly after the key overwrote and deleted it", async () => {
+  test("is copied and pruned with the nodes' S3 key, and restores exactly after that key overwrote and deleted it", async () => {
     const task = new ResticTask(folder);
     const runJob = (bucket: string, key: S3Key): void => {
       const { status } = task.start({

@@ -252,7 +252,7 @@ describe("a changed repository", () => {
     expect(hasFailed()).toBe(false);
   });
 
-  test("succeeds once an operator accepts it, and becomes the expected repository", async () => {
+  test("is no longer a failure once an operator accepts it, and becomes the expected repository", async () => {
     await again();
     await again({}, () => folder.write("steps/accepted", ""));
     await again();
@@ -261,7 +261,7 @@ describe("a changed repository", () => {
   });
 
   test.each([true, false])(
-    "is tracked per node, so a run on the data node and the move back do not fail (status of this release: %s)",
+    "is tracked per node, so a run on the data node and the move back do not fail (status in the current format: %s)",
     async (current) => {
       if (!current) for (const item of ["repositories", "node"]) delete services.variable!.Items[item];
       await again({}, () => folder.write("steps/node", "server-1"));
@@ -276,7 +276,7 @@ describe("a changed repository", () => {
     },
   );
 
-  test("is expected after the data has moved to another node", async () => {
+  test("is not a failure after the data has moved to another node", async () => {
     await again({ dataNode: "server-2", backupNode: "server-1" }, () => folder.write("steps/node", "server-1"));
     expect([status()?.repository, hasFailed()]).toEqual(["b2".repeat(32), false]);
   });
@@ -294,7 +294,7 @@ describe("a changed repository", () => {
   });
 });
 
-describe("a failed run whose report meets a fault", () => {
+describe("a failed run, when Nomad or the alert destination also fails", () => {
   const reportWithoutPauses = () =>
     runReportStep(
       new BackupRunFolder(folder.data),

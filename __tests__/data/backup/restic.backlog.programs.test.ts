@@ -13,9 +13,9 @@ const SIZE = 5 * MIB_PER_SECOND * RUN_SECONDS * MIB;
 
 describeUnless(
   resticMissing() ?? (isInstalled("minio") && isInstalled("mc") ? undefined : "MinIO not found"),
-  "a backlog",
+  "an off-site copy backlog",
   () => {
-    test("of five runs completes, sends at most 1.3 times its size, and restores", async () => {
+    test("that needs at least five runs is completed, uploads at most 1.3 times its size, and can be restored", async () => {
       const [folder, minio] = [new RunFolder(), new MinioServer(100)];
       try {
         const task = new ResticTask(folder).withRepositories();

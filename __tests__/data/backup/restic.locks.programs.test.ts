@@ -53,7 +53,7 @@ describeUnless(missing, "a backup run", () => {
     expect(listLocks(repository)).toHaveLength(1);
   }
 
-  test("names an outage of S3 that outlasts its upload, and the next run copies", async () => {
+  test("reports an S3 outage that outlasts its upload, and the next run completes the off-site copy", async () => {
     const minio = new MinioServer(100);
     try {
       await minio.create();

@@ -111,7 +111,7 @@ describeUnless(resticMissing(), "maintenance", () => {
     ]);
   });
 
-  test("damage that the local repository cannot repair stays reported, until a new path replaces it", () => {
+  test("off-site damage that the local repository cannot repair stays reported until a new S3 path is configured", () => {
     task.writeBaseBackup(randomBytes(2 ** 18));
     run();
     flipBit(dataPacks(task.remote)[0]);

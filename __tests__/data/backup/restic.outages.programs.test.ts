@@ -76,7 +76,7 @@ describeUnless(resticMissing(), "a backup run", () => {
     const storedWal = () => [task.local, task.remote].map((repository) => task.streamed(repository, OPEN_SEGMENT));
 
     test.each(["ended", "stalled"])(
-      "frees a disk that is full of WAL, and loses none: the stream has %s",
+      "frees a disk that is full of WAL without losing any WAL, when the stream has %s",
       async (state) => {
         await stopMarkAt(inSeconds(-600));
         receiver.write(`wal/${segmentName(3)}`, "w".repeat(280 * MIB));
@@ -142,7 +142,7 @@ describeUnless(resticMissing(), "a backup run", () => {
       expect([task.start().status, task.bases(task.local)]).toEqual([0, ["run-1", "run-2"]]);
     });
 
-    test("stores, copies, expires and checks while every base backup fails", () => {
+    test("still stores and copies WAL, applies retention and checks the repository while every base backup fails", () => {
       writeFileSync(join(task.volume, "base-due"), "");
       rmSync(join(task.volume, "checked"));
       task.startWithoutDatabase(task.s3);

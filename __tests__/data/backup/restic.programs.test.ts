@@ -136,7 +136,7 @@ describeUnless(resticMissing(), "the repository", () => {
   });
 
   test.each(["postgres", "objects", "objects.jsonl", "cluster", "manifest.json"])(
-    "nothing is stored without %s, which restic would skip",
+    "a run that lacks %s fails and stores nothing, because restic would skip the missing path",
     (part) => {
       rmSync(join(folder.data, part), { recursive: true });
       expect(store()).toMatchObject({
@@ -336,7 +336,7 @@ describeUnless(resticMissing(), "the repository", () => {
     expect(restic(remoteRepository(), "check", "--read-data").status).toBe(0);
   });
 
-  test("after a total loss the new repository splits files like S3, and S3 keeps the old backups", () => {
+  test("after a total loss, the new local repository uses the S3 repository's chunker parameters, and S3 keeps the old backups", () => {
     removeRepositories();
     expect(store(s3()).status).toBe(0);
     nextRun();

@@ -84,7 +84,7 @@ describeUnless(resticMissing(), "a backup run with a WAL stream", () => {
     expect(store("b", "7", intercept("*--ignore-ctime*", "exit 1"))).toBe("7");
   });
 
-  test("takes a base, then stores only what changed, then a new base without a gap; S3 catches up", () => {
+  test("takes a base backup, then stores only what changed, then takes a new base backup without a gap; S3 catches up", () => {
     receiver = new ReceiverDouble(task.volume);
     receiver.addMirroredObject("1-old", 600);
     receiver.addMirroredObject("2-recent");
@@ -122,7 +122,7 @@ describeUnless(resticMissing(), "a backup run with a WAL stream", () => {
     }
   });
 
-  test("killed after a new base is stored, it has trimmed nothing, and its restart completes the work", () => {
+  test("has trimmed no WAL if it is killed after storing a new base backup, and completes the work on restart", () => {
     receiver = new ReceiverDouble(task.volume);
     run();
     task.nextRun();
@@ -139,7 +139,7 @@ describeUnless(resticMissing(), "a backup run with a WAL stream", () => {
   test.each([
     [{ timeline: 2 }, "another Postgres cluster or timeline"],
     [{ startLsn: "1/0" }, "it began after the base backup"],
-  ])("a stream with %j is not linked", (identity, reason) => {
+  ])("does not link a stream with %j to the base backup, and warns", (identity, reason) => {
     receiver = new ReceiverDouble(task.volume, identity);
     expect(task.start().status).toBe(0);
     expect(folder.readStep("stream-warning")).toContain(reason);
@@ -147,7 +147,7 @@ describeUnless(resticMissing(), "a backup run with a WAL stream", () => {
     expect([existsSync(join(receiver.folder, "base")), files("wal").length]).toEqual([false, 4]);
   });
 
-  test("the last seconds of a lost data node reach S3 before a base is attempted, and only then is the folder removed", async () => {
+  test("copies a lost data node's last WAL to S3 before attempting a base backup, and only then removes the stream's folder", async () => {
     receiver = new ReceiverDouble(task.volume);
     run();
     await receiver.stop();

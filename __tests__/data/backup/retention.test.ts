@@ -141,7 +141,7 @@ const withTags = (snapshot: ListedSnapshot, ...tags: string[]): ListedSnapshot =
   tags: [...snapshot.tags, ...tags],
 });
 
-test("keeps the verified base with its stream; one that was verified from S3 only there", () => {
+test("keeps the verified base backup with its stream; a base backup verified from S3 is kept only in S3", () => {
   const policy = { keepWal: DAY, verifiedLocal: "d1", verifiedS3: "d0" };
   expect(keptSnapshots(dailyBackups(4), policy)).toEqual(["d3", "d3+", "d1", "d1+"]);
   expect(keptSnapshots(dailyBackups(4), { ...policy, offSite: 1 })).toEqual(["d3", "d3+", "d1", "d1+", "d0", "d0+"]);
@@ -154,7 +154,7 @@ test("keeps the newest existing base that a tag names as verified, and a snapsho
   expect(keptSnapshots(all, { keepLast: 1, verifiedLocal: "gone" })).toEqual(["f", "d", "b"]);
 });
 
-test("the stream snapshot with the highest order wins, whatever its times", () => {
+test("keeps the stream snapshot with the highest order tag, regardless of timestamps", () => {
   const streams = [
     withTags(streamSnapshot("b", 900, "ahead"), "order:9"),
     withTags(streamSnapshot("b", 400, "newest"), "order:10"),
@@ -162,7 +162,7 @@ test("the stream snapshot with the highest order wins, whatever its times", () =
   expect(keptSnapshots([baseSnapshot("b", 0), ...streams])).toEqual(["b", "newest"]);
 });
 
-test("backups dated in the future displace none", () => {
+test("backups dated in the future do not cause other backups to expire", () => {
   const all = [...dailyBackups(1), ...dailyBackups(1, 300), baseSnapshot("now", 2 * DAY)];
   expect(keptSnapshots(all, { keepWal: DAY, now: START + 2 * DAY })).toEqual(["d300", "d300+", "now", "d0", "d0+"]);
 });

@@ -139,7 +139,7 @@ describe("the lag", () => {
   test.each([
     ["its window ends", 900, () => {}],
     ["the receiver fails", 500, () => write("problem", "the disk is full")],
-  ])("of an import is reported only once %s", async (_, until, change) => {
+  ])("caused by an import is not reported until %s", async (_, until, change) => {
     writeMark();
     write(IMPORT_UNTIL_FILE, String(Date.parse(iso()) / 1_000 + 600));
     await tickUntil(300, 20, tick);

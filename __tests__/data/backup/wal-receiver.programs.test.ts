@@ -65,7 +65,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     return { reason: receiver.read(stream, "ended"), pages: receiver.read("broken") !== broken };
   }
 
-  test("begins a private stream, whose mark advances while the server is idle", async () => {
+  test("starts a stream in an owner-only folder, and advances its mark while the server is idle", async () => {
     const first = await receiver.waitForNextMark();
     expect((await receiver.waitForNextMark()).time > first.time).toBe(true);
     expect(streamIdentitySchema.parse(JSON.parse(receiver.read(receiver.current, "stream.json")!))).toMatchObject({
@@ -78,7 +78,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     expect(receiver.read("broken")).toBeUndefined();
   });
 
-  test("a mark covers what was committed before it, across segments, and never passes the mirror", async () => {
+  test("a mark covers all earlier commits, across segments, and never advances beyond the object mirror", async () => {
     nextSegment();
     write("before-the-mark");
     const committed = server.sql("SELECT pg_current_wal_flush_lsn()");
@@ -179,7 +179,7 @@ describeUnless(postgresMissing(), "the WAL receiver", () => {
     expect(ended).toEqual({ reason: expect.stringContaining("no longer exist"), pages: true });
   });
 
-  test("a replaced volume leaves no slot that retains WAL, and the roles task drops its label", async () => {
+  test("after the backup volume is replaced, no old slot retains WAL, and the roles task drops the old stream's slot", async () => {
     await receiver.stop();
     rmSync(receiver.streams, { recursive: true });
     // Wait so that the new stream gets a different id: ids are timestamps with a resolution of one second.

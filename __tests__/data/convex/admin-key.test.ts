@@ -12,7 +12,7 @@ const secret = createHash("sha256").update("a secret").digest();
 const bytes = (length: number) =>
   fc.uint8Array({ minLength: length, maxLength: length }).map((content) => Buffer.from(content));
 
-test("a key matches the double's independent implementation for the same secret, time and nonce", () => {
+test("an admin key matches the test double's independent implementation for the same secret, time and nonce", () => {
   fc.assert(
     fc.property(
       fc.stringMatching(/^[a-z0-9][a-z0-9-]{0,20}$/),

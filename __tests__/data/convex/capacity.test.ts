@@ -55,7 +55,7 @@ test.each([
   // On the real Convex.
   [0.1, 0.78 * GB],
   [1, 7.2 * GB],
-])("the WAL of %d GB is predicted at or up to 30 %% above the measured one", async (scale, measured) => {
+])("the predicted WAL size for an import of %d GB is 0 to 30 %% above the measured size", async (scale, measured) => {
   const size = {
     convexBytes: scale * GB,
     fileBytes: scale * 0.2 * GB,
@@ -78,14 +78,14 @@ describe("after an import", () => {
     ["broken", { stream: "s2" }],
     ["broken", { stream: undefined }],
     ["unknown", { recoveryPoint: "2026-02-01T12:59:00Z" }],
-  ])("the WAL chain is %s with %j", async (walChain, change) => {
+  ])("the WAL chain is reported as %s when the backup state has %j", async (walChain, change) => {
     const storage = new StorageDouble();
     storage.backup = { ...storage.backup, ...change };
     expect(await backUp(storage)).toEqual({ walChain, baseBackup: storage.backup.now });
   });
 
   test.each(["fails", "hangs", "forbidden"] as const)(
-    "an older base backup is not reported if the run %s",
+    "an older base backup is not reported as the import's backup (backup run: %s)",
     async (run) => {
       expect(await backUp(Object.assign(new StorageDouble(), { run }))).toMatchObject({ baseBackup: null });
     },

@@ -153,7 +153,7 @@ test("an import that would fill a disk is refused, even with --yes", async () =>
   nothingSent();
 });
 
-test("unreadable disks refuse an import; with --yes it runs, and claims no backup", async () => {
+test("an import is refused if disk usage cannot be read; with --yes it runs, and reports no base backup", async () => {
   await writeDataset(file, { seed: 1, bytes: 20_000 });
   nodes.failure = "no route to host";
   await refused("unreadable disks");
@@ -162,7 +162,7 @@ test("unreadable disks refuse an import; with --yes it runs, and claims no backu
   expect(JSON.parse(written)).toMatchObject({ imported: true, backup: { walChain: "unknown", baseBackup: null } });
 });
 
-test("runs are closed on request, and the output says how many", async () => {
+test("close-runs closes the running ingestion runs, and prints how many", async () => {
   fake.tables.set("ingestion_runs", [{ _id: "k", id: "u", status: "running", finished_at: null }]);
   const args = ["close-runs", "--on", "nomad"];
   expectSaid(args, await data(args));

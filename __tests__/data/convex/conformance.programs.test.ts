@@ -24,13 +24,13 @@ jest.setTimeout(300_000);
     return all;
   };
 
-  test("meets the platform's requirements of a Convex", async () => {
+  test("passes every conformance check", async () => {
     const all = await run();
     expect(all.filter(({ differs }) => differs !== undefined)).toEqual([]);
     expect(all).toHaveLength(26);
   });
 
-  test("a Convex that has data is left alone", async () => {
+  test("the conformance check refuses a Convex that has data, and leaves it unchanged", async () => {
     const before = await new ConvexInstance(double.access("nomad")).counts();
     await expect(run()).rejects.toThrow(problem("has-data"));
     expect(await new ConvexInstance(double.access("nomad")).counts()).toEqual(before);

@@ -127,10 +127,13 @@ describe("after the CLI's status query has timed out", () => {
     });
   });
 
-  test.each([{ state: "canceled" }, { ...completed, _id: "other" }])("nothing is downloaded for %j", async (latest) => {
-    onPoll = () => (polls > 5 ? latest : undefined);
-    await expect(resume("b.zip")).rejects.toThrow("CLI failed");
-  });
+  test.each([{ state: "canceled" }, { ...completed, _id: "other" }])(
+    "nothing is downloaded if the latest export is %j",
+    async (latest) => {
+      onPoll = () => (polls > 5 ? latest : undefined);
+      await expect(resume("b.zip")).rejects.toThrow("CLI failed");
+    },
+  );
 
   test("a failing export is still canceled", async () => {
     await expect(resume("c.zip")).rejects.toThrow(problem("export-failing"));

@@ -67,7 +67,7 @@ test("an upload that failed at the third part resumes there", async () => {
   expect(fake.imports[0].content.equals(content)).toBe(true);
 });
 
-test("a record whose last line was cut off loses that line only", async () => {
+test("an upload resumes from a progress file whose last line is truncated, and ignores only that line", async () => {
   fake.cutBefore = nth("POST /api/import/upload_part", 4);
   await expect(run()).rejects.toThrow();
   fake.cutBefore = () => false;

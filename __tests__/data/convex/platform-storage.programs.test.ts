@@ -107,7 +107,7 @@ describeUnless(missing, "the platform's storage", () => {
     write("gvfx-backup/file", "x");
   });
 
-  test("reads the stream and the newest base backup, and requests another", async () => {
+  test("reads the WAL stream's state and the newest base backup, and requests a new base backup", async () => {
     expect(await storage.backupState()).toEqual({ now: expect.any(String) });
     const [older, newer] = ["2026-01-01T00:00:00Z", "2026-01-02T00:00:00Z"];
     write("gvfx-backup/manifests/a.json", `${JSON.stringify({ startedAt: newer }, null, 2)}\n`);
@@ -155,7 +155,7 @@ describeUnless(missing, "the platform's storage", () => {
     expect(convexTables()).toBe("1");
   });
 
-  test("erasing returns the space, stops only that Convex, keeps the app's database, and can be repeated", async () => {
+  test("erasing Convex frees its disk space, stops only the platform's Convex, keeps the app's database, and is repeatable", async () => {
     const before = (await storage.usage()).convexDatabaseBytes;
     for (let run = 0; run < 2; run++) {
       startContainer("convex", example.nomad.namespace, "gvfx-convex", "convex");

@@ -34,7 +34,7 @@ test.each<[LegacyConvexBackend, string[]]>([
   [sqlite(), ["runs"]],
   [{ store: "unknown" }, ["runs"]],
   [{ store: "server" }, ["candles", "runs"]],
-])("sizing the data of %j reads only %j", async (backend, tables) => {
+])("estimating the data size on the backend %j reads only the tables %j", async (backend, tables) => {
   const instance = convex(backend, { candles: 3_000_000, runs: 10_000 });
   const size = await estimateDataSize(instance, await instance.counts());
   expect(instance.read).toEqual(tables);
@@ -42,13 +42,16 @@ test.each<[LegacyConvexBackend, string[]]>([
   expect(size.convexBytes).toBeGreaterThan(3e7);
 });
 
-test.each([0, 999, 1_000, 1_001, 12_345])("a table of %i rows is reloaded from each later page on", async (rows) => {
-  let reloaded = 0;
-  for (let left = rows - 1_000; left > 0; left -= 1_000) reloaded += left;
-  expect((await planSqliteExport(convex(sqlite(), { a: rows, b: rows })))!.reloadedRows).toBe(2 * reloaded);
-});
+test.each([0, 999, 1_000, 1_001, 12_345])(
+  "for a table of %i rows, the export plan counts the remaining rows as reloaded on every page after the first",
+  async (rows) => {
+    let reloaded = 0;
+    for (let left = rows - 1_000; left > 0; left -= 1_000) reloaded += left;
+    expect((await planSqliteExport(convex(sqlite(), { a: rows, b: rows })))!.reloadedRows).toBe(2 * reloaded);
+  },
+);
 
-test("a quadratic export is refused, and the page size that it names is accepted", async () => {
+test("an export that would take quadratic time is refused, and is accepted with the page size that the error suggests", async () => {
   const rows = { runs: 5, candles: 1_000_000 };
   const error = await requireSafeToRead(convex(sqlite(), rows), { acceptLowMemory: true }).catch((it) => it);
   const exportPageSize = Number(/Fix: restart it with EXPORT_WORKER_PAGE_SIZE=(\d+)/.exec(error.message)![1]);
@@ -62,10 +65,10 @@ test.each([1e9, undefined])("with %s bytes available, an export needs --accept-l
   expect(instance.read).toEqual([]);
 });
 
-describe("1 GB on a 16 GB Mac", () => {
+describe("exporting 1 GB on a 16 GB Mac", () => {
   const check = (backend: object) => requireSafeToRead(convex(sqlite(backend), { candles: 2_100_000 }), {});
 
-  test("needs only the restart if 14 GB are not wired", async () => {
+  test("needs only a restart with a larger page size if 14 GB of memory are available", async () => {
     await expect(check({ mac: "process", availableBytes: 14e9 })).rejects.toThrow(/SIZE=4200000 [^;]* GiB in total\. /);
     await expect(check({ mac: "process", availableBytes: 14e9, exportPageSize: 4_200_000 })).resolves.toBeUndefined();
   });
@@ -73,18 +76,18 @@ describe("1 GB on a 16 GB Mac", () => {
   test.each([
     ["process", /restart.*; also .*startup disk/],
     ["container", /restart.*; also give Docker's virtual machine/],
-  ])("with 5 GB for the %s, the fix names both steps", async (mac, fix) => {
+  ])("with 5 GB available to the %s, the fix is both a restart and more memory", async (mac, fix) => {
     await expect(check({ mac, availableBytes: 5e9 })).rejects.toThrow(fix);
   });
 
   describe("in Docker's virtual machine of 8 GB", () => {
     const started = { mac: "container", exportPageSize: 4_200_000, heldBytes: 5.3e9, availableBytes: 2e9 };
 
-    test("the fix is one arena, and no more memory", async () => {
+    test("the suggested fix is MALLOC_ARENA_MAX=1, not more memory", async () => {
       await expect(check(started)).rejects.toThrow(/MALLOC_ARENA_MAX=1 [^;]*$/);
     });
 
-    test("with one arena, the backend's own memory counts as available", async () => {
+    test("with MALLOC_ARENA_MAX=1, the backend's own memory counts as available", async () => {
       await expect(check({ ...started, singleArena: true })).resolves.toBeUndefined();
       await expect(check({ ...started, singleArena: true, availableBytes: 0 })).rejects.toThrow(/Fix: give Docker/);
     });
@@ -94,12 +97,15 @@ describe("1 GB on a 16 GB Mac", () => {
 test.each([
   [{}, 15.9e9],
   [{ singleArena: true }, 5.9e9],
-])("three exports of 1 GB with %j are given the measured memory, and at most 30 %% more", async (backend, measured) => {
-  const instance = convex(sqlite({ exportPageSize: 1e7, ...backend }), { candles: 2_099_177 });
-  const { neededBytes } = (await planSqliteExport(instance, 3))!;
-  expect(neededBytes).toBeGreaterThan(measured);
-  expect(neededBytes).toBeLessThan(1.3 * measured);
-});
+])(
+  "the memory estimate for three 1 GB exports with %j is 0 to 30 %% above the measured use",
+  async (backend, measured) => {
+    const instance = convex(sqlite({ exportPageSize: 1e7, ...backend }), { candles: 2_099_177 });
+    const { neededBytes } = (await planSqliteExport(instance, 3))!;
+    expect(neededBytes).toBeGreaterThan(measured);
+    expect(neededBytes).toBeLessThan(1.3 * measured);
+  },
+);
 
 test("a backend on a database server is not limited, and one that cannot be inspected gets a warning", async () => {
   const say = jest.fn();
@@ -109,7 +115,7 @@ test("a backend on a database server is not limited, and one that cannot be insp
   expect(say).toHaveBeenCalledWith(expect.stringMatching(/^Warning: .*no route/));
 });
 
-test("the move's preflight reports both risks", async () => {
+test("the move's preflight reports both low memory and a too small export page size", async () => {
   const plan = await planSqliteExport(convex(sqlite({ availableBytes: 1e9 }), { candles: 3_000_000 }));
   expect(await problems((fixture) => void (fixture.sqlite = plan))).toEqual([
     expect.stringContaining("--accept-low-memory"),

@@ -198,17 +198,20 @@ test.each([
   ["unknown", 2_100_000, 0],
   ["sqlite", 200_000, 1],
   ["server", 2_100_000, 1],
-])("on the store %s, a table of %i rows is counted, and %i compared", async (store, rows, compared) => {
-  const candles = [{ _id: "c1", _creationTime: 1.5 }];
-  const { snapshot, report } = memorySnapshot({ candles }, []);
-  fake.tables.set("candles", candles);
-  const instance = fake.instance();
-  Object.assign(instance.access, { inspectBackend: async () => ({ store }) });
-  jest.spyOn(instance, "counts").mockResolvedValue(new Map([["candles", rows]]));
-  const result = await compareSnapshotWithInstance(report, snapshot, instance);
-  expect(result).toMatchObject({ tables: [{ compared }], problems: [{ what: expect.stringContaining(`${rows}`) }] });
-  expect(formatComparison(result, "legacy").includes("candles was only counted")).toBe(compared === 0);
-});
+])(
+  "on the store %s, a table of %i rows has its count checked and %i sample rows compared",
+  async (store, rows, compared) => {
+    const candles = [{ _id: "c1", _creationTime: 1.5 }];
+    const { snapshot, report } = memorySnapshot({ candles }, []);
+    fake.tables.set("candles", candles);
+    const instance = fake.instance();
+    Object.assign(instance.access, { inspectBackend: async () => ({ store }) });
+    jest.spyOn(instance, "counts").mockResolvedValue(new Map([["candles", rows]]));
+    const result = await compareSnapshotWithInstance(report, snapshot, instance);
+    expect(result).toMatchObject({ tables: [{ compared }], problems: [{ what: expect.stringContaining(`${rows}`) }] });
+    expect(formatComparison(result, "legacy").includes("candles was only counted")).toBe(compared === 0);
+  },
+);
 
 test.each([
   ["legacy", 200_000, "today"],

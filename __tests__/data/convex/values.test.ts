@@ -54,7 +54,7 @@ test.each<[string, Value, Value]>([
   ["a list and an object", [], {}],
   ["lists in another order", [1n, 2n], [2n, 1n]],
   ["an int64 beyond 2^53 and its neighbour", 9007199254740993n, 9007199254740992n],
-])("%s are not the same", (_what, left, right) => {
+])("values compare as different: %s", (_what, left, right) => {
   expect(isSameConvexValue(left, right)).toBe(false);
 });
 

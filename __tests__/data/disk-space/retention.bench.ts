@@ -116,7 +116,7 @@ test.each(["total", "repository", "runCopy"] as const)("%s peaks within 20 % of 
   expect(Math.abs(peak / expected - 1)).toBeLessThanOrEqual(0.2);
 });
 
-test.each(["total", "repository"] as const)("%s levels off", (figure) => {
+test.each(["total", "repository"] as const)("the weekly peak of the %s disk usage levels off", (figure) => {
   const [earlier, last] = [LEVEL_DAY, DAYS].map((day) => week(day, figure)[6]);
   say(`${figure}: weekly peak ${mib(earlier)} on day ${LEVEL_DAY}, ${mib(last)} on day ${DAYS}`);
   expect(last / earlier).toBeLessThanOrEqual(1.1);
@@ -126,7 +126,7 @@ test.each(["total", "repository"] as const)("%s levels off", (figure) => {
 describe.each([
   ["cpuSeconds", 1.25],
   ["wallSeconds", 1.5],
-] as const)("%s", (figure, margin) => {
+] as const)("the weekly median %s", (figure, margin) => {
   test.each(["base", "stream"] as const)("of a %s run does not grow", (kind) => {
     const [early, last] = [EARLY_DAY, DAYS].map((day) => week(day, figure, kind)[3]);
     say(

@@ -182,7 +182,7 @@ describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not 
     expect(status()).toMatchObject({ localRecoveryPoint: startedAt });
   });
 
-  test("is due for a new base backup, with age, after a clock step and on request, and needs disk space", async () => {
+  test("is due after a new base backup, after a day, after a clock step and on request, and fails without enough disk space", async () => {
     store();
     const now = Math.floor(Date.now() / 1000);
     const isDueAfter = async (record: string) => {

@@ -45,19 +45,22 @@ test("each base backup is rehearsed once", async () => {
   expect(await countForcedRuns(1)).toBe(2);
 });
 
-test.each(["stream/1/base", "rehearsal-due"])("runs that ignore %s are not forced forever", async (cause) => {
-  write(cause, "a");
-  expect(await countForcedRuns()).toBe(2);
-});
+test.each(["stream/1/base", "rehearsal-due"])(
+  "the trigger stops forcing rehearsals after two runs that ignore %s",
+  async (cause) => {
+    write(cause, "a");
+    expect(await countForcedRuns()).toBe(2);
+  },
+);
 
-test("a request gets a run for each repository, although the first run removes it", async () => {
+test("a rehearsal request forces one run per repository, although the first run removes the request file", async () => {
   write("rehearsal-due");
   await trigger.startIfDue();
   rmSync(join(volume, "rehearsal-due"));
   expect(await countForcedRuns()).toBe(2);
 });
 
-test.each([JOBS.backup, JOBS.backupRehearsal])("it waits for a run of %s", async (job) => {
+test.each([JOBS.backup, JOBS.backupRehearsal])("no rehearsal is forced while %s is running", async (job) => {
   write("stream/1/base", "a");
   jobs.push({ ID: `${job}/periodic-1`, ParentID: job, Status: "running", Stop: false });
   expect(await countForcedRuns()).toBe(0);

@@ -65,7 +65,7 @@ function postdateCommits(path: string): number {
     ["also if the receiver did not notice the step", "unnoticed", "unnoticed", 640, 5],
     ["rows with future times are restored although no commit follows them", "after", "back", 140, 4],
     ["an earlier time is unaffected", "after", "before", 100, 3],
-  ])("%s", async (_, mark, to, rows, references) => {
+  ])("restoring after the clock stepped back: %s", async (_, mark, to, rows, references) => {
     put(live("mark.json"), JSON.stringify(marks[mark]));
     const { report } = await restore(...(to ? ["--to", marks[to].time] : ["--to", "server-2"]));
     expect(report).toMatchObject({ verdict: "proven", references });

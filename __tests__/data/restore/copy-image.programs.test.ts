@@ -34,7 +34,7 @@ describeUnless(hasImage(REGISTRY_IMAGE) ? undefined : `needs Docker and ${REGIST
   const resolve = async (host: string) => `${host}/${name}@${await new RegistryClient(host).digest(name, "1")}`;
   const readLayers = (image: string) => run(`docker image inspect --format '{{.RootFS.Layers}}' ${image}`);
 
-  test("is found by digest after the advice is followed, and not after a plain save and load", async () => {
+  test("is found by digest after it is copied to another registry as the guide says, but not after docker save and load", async () => {
     const [lost, other] = [await startRegistry(), await startRegistry()];
     const tagged = `${lost}/${name}:1`;
     run(`tar -c package.json | docker import --change 'LABEL test=${name}' - ${tagged}; docker push ${tagged}`);

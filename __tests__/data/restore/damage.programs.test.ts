@@ -47,7 +47,7 @@ suite(`MinIO is down while Postgres takes 500 rows, and the last upload is not m
   });
   afterEach(() => readdirSync(at("server-1")).forEach((name) => rmSync(at("server-1", name), { recursive: true })));
 
-  test("a plain restore ends at the mark, and names the option for the rest", async () => {
+  test("a plain restore ends at the mark, and names the --accept-damage option that restores the newer commits", async () => {
     const { report } = await restore();
     expect(report).toMatchObject({ verdict: "proven", checked: ["tables", "indexes", "page checksums"] });
     expect(orders(report)).toBe(140);
@@ -61,7 +61,7 @@ suite(`MinIO is down while Postgres takes 500 rows, and the last upload is not m
     expect(await restore("--accept-damage", "all")).toMatchObject({ code: 2, errors: matching(/"all"/) });
   });
 
-  test("a stream snapshot yields all 640 rows", async () => {
+  test("restoring a stream snapshot with --accept-damage recovers all 640 rows", async () => {
     const report = await restoreDamaged(BOTH, "--snapshot", snapshot);
     expect([orders(report), report.replay!.source, report.damage!.affected]).toEqual([640, snapshot, AFFECTED]);
   });
@@ -112,7 +112,7 @@ suite.each<[string, boolean, string, (file: Buffer) => unknown, RegExp[]]>([
   ],
 ])(`%s before the backup${missing}`, (_, checksums, relation, change, findings) => {
   useNodes();
-  test("the restore is refused, and the option that it names gets the data back", async () => {
+  test("the restore is refused, and succeeds with the suggested --accept-damage corrupt-pages", async () => {
     const backup = makeBackup(at(), undefined, {
       checksums,
       beforeBackup(sql, pgdata) {

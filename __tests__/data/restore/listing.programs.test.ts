@@ -145,7 +145,7 @@ jest.setTimeout(120_000);
     });
   });
 
-  test("of two repositories, the one with the newest recovery point is read, unless the backup node's cannot be", async () => {
+  test("of two repositories, the one with the newest recovery point is read; an unreadable one on the backup node is an error", async () => {
     cpSync(at("repository"), at("server-1/gvfx-backup/restic"), { recursive: true });
     const { out } = await gvfx(["restore", "--plan", "--json"], { dataNode: "server-2" });
     expect(JSON.parse(out).plan.request).toMatchObject({

@@ -72,7 +72,7 @@ describeUnless(resticMissing(), "a restore's access to the repository", () => {
     expect(readFileSync(at("reads"), "utf8")).not.toContain("--no-lock");
   });
 
-  test("a restore on another node waits for the lock, and the archive holds nothing else", () => {
+  test("a restore on another node waits for the lock, and the streamed archive contains only the snapshot", () => {
     const result = runScript(buildDumpSnapshotScript(repository(), latest), lockBriefly());
     expect(result).toMatchObject({ status: 0, stderr: "" });
     expect(unpack(result.stdout)).toBe(CONTENT);

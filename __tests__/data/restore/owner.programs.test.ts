@@ -139,7 +139,7 @@ describe("scripts", () => {
   test.each([
     ["of many that begin at once", undefined],
     ["of many that take over at once", DEAD],
-  ])("%s, one gets the mutex and the others learn who holds it", async (_name, dead) => {
+  ])("concurrent runs: %s, one gets the mutex and the others learn who holds it", async (_name, dead) => {
     if (dead !== undefined) turnOf(dead);
     const runs = Array.from({ length: 12 }, () => run(dead));
     const answers = await Promise.all(

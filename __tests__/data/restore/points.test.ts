@@ -31,7 +31,7 @@ function describePoint({ id: [digit], replay }: RestorePoint): string {
   return `${digit}+${replay.source.kind === "live" ? "live" : replay.source.id[0]}@${(+replay.to - +minute(0)) / 60_000}`;
 }
 
-test("the default is the live mark", () => {
+test("the default recovery point is the live stream's mark", () => {
   expect(choose({})).toEqual({
     id: id("c"),
     time: minute(261),
@@ -63,7 +63,7 @@ test.each<[RestorePointSelector, string]>([
   [{ snapshot: "cccc" }, "c"],
   [{ snapshot: "2222" }, "a+2@150"],
   [{ snapshot: "bbbb", to: minute(261) }, "b+3@261"],
-])("%j is %s", (selector, expected) => {
+])("the selector %j chooses the recovery point %s", (selector, expected) => {
   expect(describePoint(choose(selector))).toBe(expected);
 });
 
@@ -111,7 +111,7 @@ test.each<RestorePointSelector>([
   { to: new Date(+minute(275) + 1) },
   { to: minute(110), snapshot: "bbbb" },
   { to: minute(110), snapshot: "eeee" },
-])("%j is refused with the ranges, never rounded", (selector) => {
+])("the unrecoverable time in %j is refused with the recoverable ranges, never rounded", (selector) => {
   expect(() => choose(selector)).toThrow(
     problem("time-not-recoverable", { to: selector.to, ranges: recoverableRanges(CATALOG) }),
   );

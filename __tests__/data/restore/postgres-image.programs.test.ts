@@ -36,12 +36,12 @@ function defineImage(image: string, major: number, collation: string): void {
   });
   afterEach(() => void registeredJobs.splice(0));
 
-  test("is the pinned one after a minor upgrade", async () => {
+  test("is the pinned image after a minor upgrade", async () => {
     defineImage(PINNED, major, "glibc 2.36");
     expect(await restore("--in-place", "--plan")).toMatchObject({ code: 0, report: { warnings: [] } });
   });
 
-  test("is the backup's if the pinned one sorts differently", async () => {
+  test("is the image that the backup recorded if the pinned image has a different collation version", async () => {
     defineImage(PINNED, major, "glibc 2.41");
     expect(await restore()).toMatchObject({ code: 0, report: { warnings: [expect.stringContaining(RECORDED)] } });
     const onData = readFileSync(at("engine/calls"), "utf8").match(/.*"PGDATA=.*/g);
@@ -61,7 +61,7 @@ function defineImage(image: string, major: number, collation: string): void {
     });
   });
 
-  test("must have an older backup's major version", async () => {
+  test("is refused if its major version differs from that of a backup that recorded no image", async () => {
     defineImage(PINNED, major + 1, "glibc 2.36");
     expect(await restore("--snapshot", older)).toMatchObject({
       code: 1,

@@ -63,7 +63,7 @@ test("in place: the data is verified, then swapped between stop and start, and t
   expect(formatReport(report, ["x.json"])).toMatch(/01234567.*10 min before.*bingx_trades +7 +bb.*x\.json$/s);
 });
 
-test("a rehearsal is late when the backup is older than its interval allows", async () => {
+test("a rehearsal reports the recovery point as too old when it is older than the backup interval allows", async () => {
   const execution = await run(new OperationsDouble(), "rehearse");
   const at = (time: string) => buildRestoreReport(env, plan("rehearse"), execution, new Date(time), new Date(time));
   expect(isRecoveryPointTooOld(at("2026-11-26T03:16:30Z"))).toBe(false);

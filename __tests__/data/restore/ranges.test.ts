@@ -70,7 +70,7 @@ test.each<[string, BackupCatalog, [string, number, number][]]>([
     ),
     [["s1", 0, 10]],
   ],
-])("ranges: %s", (_, catalog, expected) => {
+])("computes the recoverable ranges: %s", (_, catalog, expected) => {
   expect(recoverableRanges(catalog)).toEqual(
     expected.map(([stream, from, until]) => ({ stream, from: minute(from), until: minute(until) })),
   );

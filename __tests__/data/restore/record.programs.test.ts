@@ -56,7 +56,7 @@ test.each([
   ["the newest without a repository", []],
   ["one of a moment without a repository", ["--at", "2026-11-26T03:30Z"]],
   ["fewer digits than a command prints, without a repository", ["--snapshot", "0123456"]],
-])("%s cannot be resolved, and the refusal names the option that needs no repository", async (scene, which) => {
+])("selecting %s is refused, and the error names the option that needs no repository", async (scene, which) => {
   await nodes.restores(scene, ["--in-place", ...which, "--confirm", "production"]);
   expect(nodes.calls).toEqual([]);
   expect(existsSync(nodes.at("gvfx-postgres/old"))).toBe(true);

@@ -135,7 +135,7 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
     expect(report.tables.map(({ name }) => name)).not.toContain("tv_goldviewfx.public.orders");
   });
 
-  test("a missing or corrupt segment is a failure, never an earlier point", () => {
+  test("a missing or corrupt WAL segment fails the replay, instead of silently restoring an earlier point", () => {
     const newest = new Date(mark.time);
     const corrupt = (path: string): void => writeFileSync(path, readFileSync(path).fill(0xff, 100, 110));
     expect(() => scan(newest, ([complete]) => rmSync(complete))).toThrow(/missing or corrupt.*could not find file/);
@@ -143,7 +143,7 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
     expect(scan(beforeDrop, ([, partial]) => corrupt(partial))).toEqual(scan(beforeDrop));
   });
 
-  test("a mark inside a record is reached, and a time before the first commit is the base backup's end", () => {
+  test("a mark inside a WAL record can be reached, and a time before the first commit resolves to the base backup's end", () => {
     const newest = new Date(mark.time);
     const cut = ([, partial]: string[]): void =>
       writeFileSync(partial, readFileSync(partial).subarray(0, parseInt(insideRecord.slice(-6), 16)));

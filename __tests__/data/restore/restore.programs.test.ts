@@ -210,7 +210,7 @@ const root = (node: string): string => join(folder, node);
     ).toEqual(["rehearse.json", "rehearse.txt"]);
   });
 
-  test("restores beside on the other node, then in place, undoes that, and discards the retained volumes", async () => {
+  test("restores side by side on the other node, then in place, undoes that, and discards the retained volumes", async () => {
     mkdirSync(join(root("server-2"), "gvfx-backup"), { recursive: true });
     const id = store();
     for (const volume of ["gvfx-postgres", "gvfx-objectstore"]) {
@@ -336,7 +336,7 @@ const root = (node: string): string => join(folder, node);
       await restores("another one half in place", ["--in-place", "--confirm", "production"]);
     });
 
-    test("an undo whose script fails before a rename starts again what it stopped, and one that may have renamed does not", async () => {
+    test("a failed undo restarts the jobs that it stopped only if no volume can have been renamed", async () => {
       rmSync(at("gvfx-restore-01234567"), { recursive: true });
       mkdirSync(at("gvfx-objectstore.before-restore-T1"));
       // The last job does not stop.

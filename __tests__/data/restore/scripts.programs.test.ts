@@ -66,7 +66,7 @@ test("all cleanups run, and the first failure's exit status is kept", () => {
   expect(names()).toEqual([]);
 });
 
-test("files of any name are hashed; a name that programs write differently is refused", () => {
+test("files with spaces or Unicode in their names are hashed; a name with a backslash is refused", () => {
   put("a/one file", "one");
   put("a/ two  spaces", "two");
   put("a/ünï", "");
@@ -152,7 +152,7 @@ describe("in place", () => {
     expect(existsSync(join(root, "gvfx-postgres/old")) && existsSync(join(root, "gvfx-objectstore/old"))).toBe(true);
   });
 
-  test("an undo takes one restore's volumes, never the newest of each", () => {
+  test("an undo is refused if it would mix retained volumes from different restores", () => {
     sh(buildSwapVolumesScript(root, folder(), "T1"));
     // A second restore, of which one volume was discarded by hand.
     sh("mv gvfx-postgres gvfx-postgres.before-restore-T2; mkdir gvfx-postgres");

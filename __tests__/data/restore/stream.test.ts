@@ -47,7 +47,7 @@ describe("tar exits at the archive's end marker, while the sender is still runni
     expect(readFileSync(join(folder, "into", "row"), "utf8")).toBe("restored");
   });
 
-  test("the sender's last check still fails it", async () => {
+  test("the transfer still fails if the sender's final check fails", async () => {
     await expect(transfer("echo 'the stream was replaced' >&2; exit 1")).rejects.toThrow("the stream was replaced");
   });
 });

@@ -95,7 +95,7 @@ test(
   TIMEOUT_MS,
 );
 
-test("one byte of a document is a change: an int64 differs from a float", async () => {
+test("a document counts as changed when an int64 becomes a float of the same value", async () => {
   const path = await withLines(files, ticks, (lines) =>
     lines.with(7, lines[7].replace(/"count":(\d+)/, '"count":$1.0')),
   );
@@ -104,7 +104,7 @@ test("one byte of a document is a change: an int64 differs from a float", async 
   ]);
 });
 
-test("a stored file is changed by its bytes, its row or its content type, not by the order of its row's fields", async () => {
+test("a stored file counts as changed when its bytes or content type differ, but not when its row's fields are reordered", async () => {
   const storage = "_storage/documents.jsonl";
   const row = (change: (fields: Record<string, unknown>) => unknown) =>
     withLines(files, storage, (lines) =>

@@ -28,7 +28,7 @@ async function check(checkers: LineBlockChecker, blocks: readonly Buffer[]): Pro
   }
 }
 
-test("several threads find the same as one, block by block, and reset after the totals are read", async () => {
+test("a thread pool gives the same results per block as the main thread, and resets after the totals are read", async () => {
   const files = await unzip(await smallDataset(2));
   const blocks = ["set_kinds", "set_nested", "set_ticks"].map((table) => files.get(`${table}/documents.jsonl`)!);
   blocks.push(Buffer.from('{"_id":"x"}\nno\n'));

@@ -54,7 +54,7 @@ test("a snapshot without files is valid when files are not required", async () =
   expect(report).toMatchObject({ problems: [], files: undefined });
 });
 
-test("all problems are reported at once, and the tenth of a kind represents the rest", async () => {
+test("all problems are reported at once; after ten of a kind, the rest are only counted", async () => {
   const damaged = new Map(files);
   damaged.set(
     ticks,

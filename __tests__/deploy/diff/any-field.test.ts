@@ -77,7 +77,7 @@ function expectTruth({ job, path, holder }: Field, n: number): void {
   expect(`${text.replaceAll("`", "")} `).toContain(` ${show(before)} to ${show(after)} `);
 }
 
-test("every field of every job, with a random new value", () => {
+test("the diff correctly describes a random change to each field of each job", () => {
   expect(fields.length).toBeGreaterThan(1_000);
   for (const [index, n] of fc.sample(fc.integer({ min: 1, max: 9_999 }), fields.length).entries())
     expectTruth(fields[index], n);

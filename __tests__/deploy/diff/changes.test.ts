@@ -180,7 +180,8 @@ describe.each(Object.entries(CHANGES))("%s", (name, change) => {
     expect(comment).toMatchSnapshot();
   });
 
-  test("as an exit status", () => expect(diffExitCode(diff)).toBe(name === "nothing" ? 0 : 2));
+  test("exits with 2 if anything changed, and otherwise with 0", () =>
+    expect(diffExitCode(diff)).toBe(name === "nothing" ? 0 : 2));
 
   test("flags exactly the destructive changes red at the top", () => {
     const dangers = listDestructiveChanges(diff);

@@ -119,7 +119,7 @@ test("a stack that cannot be planned: exit status 1 with Terraform's error, and 
   });
 });
 
-test("a plan that Terraform refuses, since it would destroy the worker's job, is red", async () => {
+test("a plan that Terraform refuses because it would destroy the worker's job is flagged as destructive", async () => {
   const said =
     "╷\n│ Error: Instance cannot be destroyed\n│ \n" +
     "│ Resource nomad_job.gvfx-worker has lifecycle.prevent_destroy set, but the\n" +
@@ -194,7 +194,7 @@ describe("no secret is shown", () => {
         output_changes: { "deployer-token": { actions: ["update"], before: "old", after: SECRET } },
       },
     ],
-  ])("%s", async (_what, plan) => {
+  ])("the JSON output and the comment hide %s", async (_what, plan) => {
     const comment = join(folder, "comment.md");
     const { written, status } = await gvfxDiff(["app", "--json", "--comment", comment], { app: plan });
     expect(status).toBe(2);
@@ -258,7 +258,7 @@ describe("--from reads plans that another program made", () => {
     ["UTF-16 with its mark", "\ufeff", "utf16le"],
     ["UTF-16 without", "", "utf16le"],
     ["UTF-8 with a mark", "\ufeff", "utf8"],
-  ] as const)("in %s", async (_what, mark, encoding) => {
+  ] as const)("reads a plan file encoded in %s", async (_what, mark, encoding) => {
     writeFileSync(
       join(folder, "app.json"),
       mark + JSON.stringify(change("nomad_namespace", "x", ["update"], { description: "é" }, { description: "→" })),

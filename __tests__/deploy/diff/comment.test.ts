@@ -57,7 +57,7 @@ test("a code fence is longer than any fence in its content", () => {
   expect(outsideFences(text).join("\n")).not.toMatch(/everyone|heading/);
 });
 
-test("red items and failures come first, with part of each; the rest follows as far as it fits", () => {
+test("an overlong comment starts with excerpts of the destructive changes and failures; the rest follows as far as it fits", () => {
   const many = (what: string): string[] => Array.from({ length: 5_000 }, (_, n) => `${what} ${n}`);
   const text = comment(
     planned(

@@ -34,13 +34,16 @@ async function expectDiffTranscript(scene: string, plans: Plans): Promise<void> 
   expectTranscript("diff", [], { written: formatDiffText(diff), status: diffExitCode(diff) }, [], scene);
 }
 
-test.each(Object.entries(PLANS))("%s, as Terraform plans it", async (name, { status }) => {
-  const diff = await renderDiff(planOf(name));
-  expect(diff.status).toBe(status);
-  expect(diff.text).not.toMatch(/hunter|the-id-may-be-its-value/);
-});
+test.each(Object.entries(PLANS))(
+  "the diff of a recorded Terraform plan has the expected exit status and shows no secret: %s",
+  async (name, { status }) => {
+    const diff = await renderDiff(planOf(name));
+    expect(diff.status).toBe(status);
+    expect(diff.text).not.toMatch(/hunter|the-id-may-be-its-value/);
+  },
+);
 
-test("describes each plan", () =>
+test("the diffs of the recorded Terraform plans match the transcript", () =>
   expectDiffTranscript(
     "what Terraform plans",
     Object.keys(PLANS).map((name) => [name, planOf(name)]),
@@ -102,8 +105,11 @@ const CHANGES: Plans = [
   ],
 ];
 
-test.each(CHANGES)("%s", async (_what, plan) => expect((await renderDiff(plan)).status).toBe(2));
-test("describes each of these changes", () => expectDiffTranscript("what providers plan", CHANGES));
+test.each(CHANGES)("a provider's plan counts as a change, with exit status 2: %s", async (_what, plan) =>
+  expect((await renderDiff(plan)).status).toBe(2),
+);
+test("the diffs of the providers' plans match the transcript", () =>
+  expectDiffTranscript("what providers plan", CHANGES));
 
 const NO_PLANS: Plans = [
   ["a state", { format_version: "1.0", values: {} }],
@@ -118,7 +124,8 @@ const NO_PLANS: Plans = [
 test.each(NO_PLANS)("%s is refused, not treated as a plan without changes", async (_what, plan) =>
   expect((await renderDiff(plan)).status).toBe(1),
 );
-test("says what input to give instead", () => expectDiffTranscript("what is no plan", NO_PLANS));
+test("the error for input that is not a plan says what input to give instead", () =>
+  expectDiffTranscript("what is no plan", NO_PLANS));
 
 describe("in a job, no secret is shown", () => {
   interface Spec {
@@ -167,7 +174,7 @@ describe("in a job, no secret is shown", () => {
     ["one of its registry", update({}, { Config: { auth: [{ username: "u", password: "hunter2" }] } })],
   ];
 
-  test.each(JOBS)("%s", async (_what, plan) => {
+  test.each(JOBS)("the diff reports a change and hides the secret: %s", async (_what, plan) => {
     const diff = await renderDiff(plan);
     expect(diff.text).not.toContain("hunter");
     expect(diff.status).toBe(2);

@@ -39,20 +39,23 @@ test.each([
   ["18", "postgres:17", /17 cannot open the data of Postgres 18/],
   ["17-bookworm", "17-alpine3.22", /sort text differently/],
   ["17-bookworm", "latest", /names no major version/],
-])("the danger of a live plan from Postgres %s to %s", (from, to, danger) => {
-  const job = (digest: string) => ({
-    jobspec: JSON.stringify({
-      ID: "gvfx-postgres",
-      TaskGroups: [{ Tasks: [{ Config: { image: `postgres@sha256:${digest}` } }] }],
-    }),
-  });
-  const change = { actions: ["update"], before: job("a"), after: job("b") };
-  const plan = readPlan("data-plane", {
-    format_version: "1.2",
-    resource_changes: [{ address: "nomad_job.gvfx-postgres", mode: "managed", type: "nomad_job", change }],
-    output_changes: {
-      "image-versions": { ...change, before: from && { "sha256:a": from }, after: { "sha256:b": to } },
-    },
-  });
-  expect(describePlan(plan, new Map()).changes[0].danger).toEqual(danger && expect.stringMatching(danger));
-});
+])(
+  "a live plan from Postgres %s to %s is flagged as dangerous only if the images may be incompatible",
+  (from, to, danger) => {
+    const job = (digest: string) => ({
+      jobspec: JSON.stringify({
+        ID: "gvfx-postgres",
+        TaskGroups: [{ Tasks: [{ Config: { image: `postgres@sha256:${digest}` } }] }],
+      }),
+    });
+    const change = { actions: ["update"], before: job("a"), after: job("b") };
+    const plan = readPlan("data-plane", {
+      format_version: "1.2",
+      resource_changes: [{ address: "nomad_job.gvfx-postgres", mode: "managed", type: "nomad_job", change }],
+      output_changes: {
+        "image-versions": { ...change, before: from && { "sha256:a": from }, after: { "sha256:b": to } },
+      },
+    });
+    expect(describePlan(plan, new Map()).changes[0].danger).toEqual(danger && expect.stringMatching(danger));
+  },
+);

@@ -151,7 +151,7 @@ test("one command deploys everything, prints no secret, and changes nothing the 
   expect([(await deploy()).status, events]).toEqual([0, WHOLE]);
 });
 
-test("the file's other settings are listed before anything is deployed, without secrets", async () => {
+test("the .env file's other settings are listed before anything is deployed, without secrets", async () => {
   const settings = [
     "OPENAI_API_KEY=sk-or-v1-hunter2",
     "OPENAI_BASE_URL=https://openrouter.ai/api/v1",
@@ -167,7 +167,7 @@ test("the file's other settings are listed before anything is deployed, without 
   expectTranscript("deploy", ["--yes", "--dotenv", ".env"], said, steps, "settings that differ");
 });
 
-test.each(WHOLE)("after a failure in %s, the same command does the rest", async (event) => {
+test.each(WHOLE)("after a failure in %s, running the command again completes the deploy", async (event) => {
   failAt = event;
   expect((await deploy()).status).toBe(1);
   const before = storedValues();
@@ -177,7 +177,7 @@ test.each(WHOLE)("after a failure in %s, the same command does the rest", async 
   expect(tainted).toEqual(event === "data-plane" ? ["nomad_job.gvfx-backup"] : []);
 });
 
-test("an image that the registry lacks stops it before any change", async () => {
+test("an image that the registry lacks stops the deploy before any change", async () => {
   const { status, errorOutput } = await deploy(undefined, {
     openRegistry: () => ({
       digest: async (repository) => (repository.endsWith("haproxy") ? undefined : DIGEST),
@@ -206,7 +206,7 @@ test("an existing pin stays", async () => {
 test.each([
   ["a missing secret", "ALERT_TOKEN=t", "ALERT_URL"],
   ["a misspelled token, which would be generated anew", `ALERT_URL=${ALERT_URL}\napi_token=legacys`, "API_TOKEN"],
-])("%s stops it before any machine changes", async (_, content, field) => {
+])("%s stops the deploy before any machine changes", async (_, content, field) => {
   writeFileSync(".env", `${content}\n`);
   const { status, errorOutput } = await deploy();
   expect([status, events]).toEqual([1, []]);
@@ -241,7 +241,7 @@ test("a disk that is lost before the deploy has ended is not initialized again",
   expect([(await deploy()).status, node.permits(), events.at(-1)]).toEqual([1, [], "data-plane"]);
 });
 
-test("it resumes although an earlier attempt registered Convex before Postgres ever started", async () => {
+test("the deploy resumes although an earlier attempt registered Convex before Postgres ever started", async () => {
   failAt = "data-plane";
   await deploy();
   node.jobs = [...STATEFUL_JOBS, "gvfx-convex"];

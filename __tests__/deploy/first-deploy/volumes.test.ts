@@ -69,7 +69,7 @@ test.each<[string, () => unknown]>([
   });
 });
 
-test("nothing is permitted when the evidence or a volume cannot be read", async () => {
+test("no first-boot permit is written when Nomad's jobs or a volume cannot be read", async () => {
   node.knownJobs = () => Promise.reject(new Error("no leader"));
   await expect(permit()).rejects.toThrow("no leader");
   rmSync(join(node.root, "gvfx-objectstore"), { recursive: true });

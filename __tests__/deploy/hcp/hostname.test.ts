@@ -21,7 +21,7 @@ test.each([
   "tfe",
   "localhost:8443",
   "xn--bcher-kva.example",
-])("%s is a host", (hostname) => expect(problemOf(hostname)).toBeUndefined());
+])("%s is accepted as a hostname", (hostname) => expect(problemOf(hostname)).toBeUndefined());
 
 test.each([
   ["https://app.terraform.io", "app.terraform.io"],

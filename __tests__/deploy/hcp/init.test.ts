@@ -65,7 +65,7 @@ const inits = async (scene: string, ...run: Parameters<typeof init>): Promise<vo
 
 const names = (ids: readonly string[]) => ids.map((id) => organization.workspaceName(id));
 
-test("project and four workspaces: runs on the agents, confirmed by an operator, each with its own credentials", async () => {
+test("creates a project and four workspaces that run on the agents, need manual confirmation and have their own credentials", async () => {
   expect((await init()).status).toBe(0);
   expect([...organization.projects.keys()]).toEqual(["tv-goldviewfx"]);
   expect(organization.workspaces.map(({ attributes }) => attributes.name)).toEqual(
@@ -99,7 +99,7 @@ test("project and four workspaces: runs on the agents, confirmed by an operator,
   });
 });
 
-test("states are shared in the direction of the dependencies; applies lead up to app, and never to cutover", async () => {
+test("foundation's state is shared with the other stacks; run triggers chain foundation, data-plane and app, but not cutover", async () => {
   await init();
   expect(names(workspace("foundation").readers)).toEqual([
     "gvfx-production-data-plane",

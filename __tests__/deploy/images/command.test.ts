@@ -166,7 +166,7 @@ test.each([
   expect(fixture.remote.get(`${BACKEND}:${next}`)).toBe(digestOf(2));
 });
 
-test("a dirty checkout pushes its newest build, although the tag's time has passed", async () => {
+test("a dirty checkout pushes its newest build, although that build's tag has an earlier timestamp", async () => {
   const tag = (second: number) => `${COMMIT}-dirty-2026030405060${second}`;
   for (const n of [2, 1]) fixture.local.set(`${BACKEND}:${tag(n)}`, { digest: digestOf(n), pushedTo: new Set() });
   await images(["push", "--source", "/app", "--allow-dirty", "--only", "backend"], { tagOf: () => tag(9) });
@@ -293,14 +293,14 @@ describe("mirror", () => {
   });
 });
 
-describe("the tag is the commit", () => {
+describe("the image tag derived from a checkout", () => {
   const runCommand =
     (head: string | undefined, status = "") =>
     (_folder: string, [command]: readonly string[]) =>
       command === "rev-parse" ? head : status;
   const now = new Date("2026-03-04T05:06:07Z");
 
-  test("for a clean checkout", () =>
+  test("is the commit hash for a clean checkout", () =>
     expect(deriveImageTagFromCommit("/app", { allowDirty: false, now, runCommand: runCommand(COMMIT) })).toBe(COMMIT));
   test("a checkout with changes is refused, and the first change is named", () =>
     expect(() =>
@@ -324,4 +324,6 @@ test.each([
   ["ghcr.io/get-convex/convex-backend", "ghcr.io", "get-convex/convex-backend"],
   ["100.64.0.41:5000/backend", "100.64.0.41:5000", "backend"],
   ["localhost/a/b", "localhost", "a/b"],
-])("%s is in %s", (image, host, repository) => expect(parseImageLocation(image)).toEqual({ host, repository }));
+])("the image %s resolves to the registry %s", (image, host, repository) =>
+  expect(parseImageLocation(image)).toEqual({ host, repository }),
+);

@@ -112,7 +112,7 @@ describe("Dockerfiles of the platform", () => {
     ).toEqual(names);
   });
 
-  it.each(names)("%s follows the rules", (name) => {
+  it.each(names)("%s passes the Dockerfile lint rules", (name) => {
     expect(faults(read(name))).toEqual([]);
   });
 
@@ -149,7 +149,7 @@ describe("Dockerfiles of the platform", () => {
     ],
     ["a build that reads the commit", "ARG BROWSER=none", "ARG REVISION", "every commit repeats it"],
     ["no revision", "org.opencontainers.image.revision=${REVISION}", "x=y", "no label revision"],
-  ])("the rules detect %s", (_what, from, to, fault) => {
+  ])("the Dockerfile lint rules detect a planted defect: %s", (_what, from, to, fault) => {
     const planted = read("backend").replace(from, to);
     expect(planted).not.toBe(read("backend"));
     expect(faults(planted).join("\n")).toContain(fault);
@@ -167,7 +167,7 @@ describe("Dockerfiles of the platform", () => {
     }
   });
 
-  it("the frontend is built without a developer's own settings, and not without the catalog", () => {
+  it("the frontend build removes a developer's .env files, and requires the catalog's build arguments", () => {
     const build = instructions(read("frontend")).find((i) => i.name === "RUN" && i.rest.includes("next build"));
     expect(build?.rest).toMatch(/rm -f \.env\*.*next build/);
     for (const key of Object.keys(catalogBuildArguments(DEFAULT_CATALOG)))

@@ -29,7 +29,7 @@ test.each([
   [{ buildArgs: { REVISION: "abc", UV_SYNC_ARGS: "--extra ml" } }, []],
   [{ edit: (text: string) => text.replace("EXPOSE 8787", "EXPOSE 80") }, ["backend"]],
   [{ edit: (text: string) => `\uFEFF# A comment\n${text}`.replaceAll("\n", "\r\n") }, []],
-])("%j rebuilds %j", async (change, expected) => {
+])("the change %j alters the input hash of the images %j", async (change, expected) => {
   const changed = await Promise.all(ALL.map(async (name) => (await hash(name, change)) !== (await hash(name, {}))));
   expect(ALL.filter((_, at) => changed[at])).toEqual(expected);
 });

@@ -88,7 +88,7 @@ describeUnless(missing(), "the backend's image", () => {
   const layers = (tag: string): string[] =>
     JSON.parse(docker("image", "inspect", "--format", "{{json .RootFS.Layers}}", tag).stdout) as string[];
 
-  test("has the same layers", () => {
+  test("has the same layers when built from two checkouts with different file times and modes", () => {
     const first = checkout();
     const second = join(root, "two");
     cpSync(first, second, { recursive: true });

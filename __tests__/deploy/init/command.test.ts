@@ -241,7 +241,7 @@ test("blank machines use Consul servers elsewhere, over TLS, and adopt nothing",
   expect(env.nomad.adopt).toBeUndefined();
 });
 
-test("a client agent is recorded, a newer Nomad is kept, and Consul without ACLs is left to doctor", async () => {
+test("a Consul client agent is recorded, a newer Nomad is kept, and Consul without ACLs does not fail init", async () => {
   const open = { ACLsEnabled: false };
   for (const [i, machine] of machines.slice(0, 3).entries())
     machine.answers = {

@@ -40,16 +40,21 @@ test.each([
     /0\.2 .*\n.*pi\.other\.ts\.net .*shared/,
   ],
   ["a shared device with an own one's host name", [peer("pi.other", 1), reinstalled], /0\.2 .*\n.*0\.1 .*shared/],
-])("%s is ambiguous, and the address decides", async (_name, peers, candidates) => {
-  await expect(find("pi", ...peers)).rejects.toThrow(new RegExp(`More than one[^]*${candidates.source}`));
-  expect(await find("100.80.0.2", ...peers)).toBe("100.80.0.2");
-});
+])(
+  "a device name is refused as ambiguous given %s, and an IP address selects the device",
+  async (_name, peers, candidates) => {
+    await expect(find("pi", ...peers)).rejects.toThrow(new RegExp(`More than one[^]*${candidates.source}`));
+    expect(await find("100.80.0.2", ...peers)).toBe("100.80.0.2");
+  },
+);
 
 test.each([
   ["has expired", peer("pi.own", 1, { Expired: true })],
   ["shared from another tailnet", peer("pi.other", 1)],
   ["No device", peer("pi.other", 1, { ShareeNode: true })],
-])("the only match is refused: %s", (message, only) => expect(find("pi", only)).rejects.toThrow(message));
+])("the only matching device is refused if it is unusable, with the message: %s", (message, only) =>
+  expect(find("pi", only)).rejects.toThrow(message),
+);
 
 test("an online device's own name wins over another's host name", async () => {
   expect(await find("PI", peer("pi.own", 1), reinstalled)).toBe("100.80.0.1");

@@ -35,7 +35,7 @@ describe("--set", () => {
     });
   });
 
-  test("keeps the defaults beside the field", () => {
+  test("keeps the default values of sibling fields", () => {
     const { tuning, resources, legacy } = withDefaults(
       set(
         "tuning.api.OPS_READ_TIMEOUT_MS=9",
@@ -58,15 +58,18 @@ describe("--set", () => {
 test.each([
   ["the example", example],
   ["a lab, with the default commands", withDefaults({ ...labWithEgress, legacy: { host: labWithEgress.legacy.host } })],
-])("the source of %s is as Prettier formats it, and has its values", async (_name, file) => {
-  const source = renderEnvironmentFileCode(file, "./environments/schema");
-  expect(await format(source, { parser: "typescript", printWidth: 120 })).toBe(source);
-  const literal = source.slice(
-    source.indexOf("export default") + "export default".length,
-    source.lastIndexOf("satisfies"),
-  );
-  expect(new Function(`return ${literal}`)()).toEqual(file);
-});
+])(
+  "the generated environment file for %s is Prettier-formatted, and evaluates to the same values",
+  async (_name, file) => {
+    const source = renderEnvironmentFileCode(file, "./environments/schema");
+    expect(await format(source, { parser: "typescript", printWidth: 120 })).toBe(source);
+    const literal = source.slice(
+      source.indexOf("export default") + "export default".length,
+      source.lastIndexOf("satisfies"),
+    );
+    expect(new Function(`return ${literal}`)()).toEqual(file);
+  },
+);
 
 test("without a terminal, all missing answers are named at once", () => {
   const interview = new InitQuestionnaire({ witness: "three" }, undefined);

@@ -50,7 +50,7 @@ test.each([
   ["the example", production],
   ["long names", LONG_NAMES],
   ["existing machines without Vault", colocated],
-])("%s: one screen, which ends with the next command", async (_, input) => {
+])("the preview for %s fits on one screen, and ends with the next command", async (_, input) => {
   expect(await preview(() => parseEnvironment("production", input))).toBe("");
   const lines = written.trimEnd().split("\n");
   // npm prints four lines before them.
@@ -59,7 +59,7 @@ test.each([
   expect(lines.at(-2)).toBe("Next: npm run gvfx -- init");
 });
 
-test("--all prints the details; without Vault, neither they nor the page name it", async () => {
+test("--all prints the details; in an environment without Vault, neither the details nor the page mention Vault", async () => {
   await preview(() => parseEnvironment("production", colocated), ["--all"]);
   const page = readFileSync(join("dist", "preview", "index.html"), "utf8");
   for (const shown of [written, page]) {

@@ -105,7 +105,7 @@ test.each([
   expect(!(await missing(ALL, { ...COMPLETE, terraform: terraform(version) })).includes("Terraform")).toBe(enough);
 });
 
-test("an OAuth client needs both halves", async () => {
+test("a Tailscale OAuth client needs both its id and its secret", async () => {
   const others = { ...ALL, TAILSCALE_API_KEY: "" };
   expect(await missing({ ...others, TAILSCALE_OAUTH_CLIENT_ID: "id" })).toContain(
     "TAILSCALE_OAUTH_CLIENT_ID and TAILSCALE_OAUTH_CLIENT_SECRET, or TAILSCALE_API_KEY",

@@ -184,7 +184,7 @@ describe("flows", () => {
   });
 });
 
-test("access is the tailnet's policy, grant by grant", () => {
+test("the access model lists exactly the grants of the tailnet's policy", () => {
   const environment = parseEnvironment("production", production);
   if (!hasTailnet(environment) || !model.access.enabled) throw new Error("production has a tailnet");
   const policy = tailnetPolicy(environment);

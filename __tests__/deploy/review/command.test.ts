@@ -160,13 +160,13 @@ describe("comment", () => {
     const written = () => github.comments.map(({ body, user }) => [user.login, body.includes("count 2 to 3")]);
     const write7 = () => comment("app", write("one.json", diff(planned("app"))));
 
-    test.each([JOB, APP, ALICE])("$login, repeatedly", async (user) => {
+    test.each([JOB, APP, ALICE])("repeated runs as $login leave one comment", async (user) => {
       github.tokenOf = user;
       for (let n = 0; n < 3; n++) await write7();
       expect(written()).toEqual([[user.login, true]]);
     });
 
-    test("a user's token, after a job or an app wrote the comment", async () => {
+    test("a run with a user's token updates the comment that a job wrote", async () => {
       github.tokenOf = ALICE;
       github.add(`${MARKER}\nold`, JOB);
       await write7();
@@ -208,7 +208,7 @@ describe("comment", () => {
     expect(github.comments[0].body).not.toMatch(/old|\|/);
   });
 
-  test("without any plan no guardrail is counted", async () => {
+  test("omits the guardrail summary when no stack was planned", async () => {
     await comment("foundation");
     expect(github.comments[0].body).toContain(WAITS);
     expect(github.comments[0].body).not.toContain("guardrails");

@@ -88,7 +88,7 @@ describe("the real stacks", () => {
     expect(changes.flatMap(({ words }) => words).filter((line) => !/^(task \S+, )?image /.test(line))).toEqual([]);
   });
 
-  test("equal revisions have no changes, and the example is named as such", async () => {
+  test("equal revisions have no changes, and the diff says that the environment is the example", async () => {
     const { expectScene, markdown } = await diff(base, base, example);
     expectScene("the example, unchanged");
     expect(markdown).toMatch(/not a live plan[^]*is the example[^]*No stack changes/);
@@ -146,13 +146,13 @@ describe("dangerous changes", () => {
     ["a key gets a dependency", key({}), key({ depends_on: ["a.b"] }), "update", false],
     ["an ignored argument changes", key({}), key({ length: 1, lifecycle: { ignore_changes: "all" } }), "update", false],
     ["an unprotected resource is removed", resource("nomad_acl_role", {}), {}, "destroy", false],
-  ])("%s", (_, before, after, action, isDangerous) => {
+  ])("classifies the action and its danger when %s", (_, before, after, action, isDangerous) => {
     expect(compare(before, after).map((change) => [change.action, change.danger !== undefined])).toEqual([
       [action, isDangerous],
     ]);
   });
 
-  test("a trigger that uses a changed local through another one replaces its resource", () => {
+  test("a resource is replaced when its triggers_replace depends on a changed local through another local", () => {
     const stack = (inner: string) => ({
       ...resource("terraform_data", { triggers_replace: "${local.outer}" }),
       locals: { outer: "${local.inner}", inner },

@@ -137,7 +137,7 @@ describe("deploy credentials are available only to workflows of the default bran
     { environment: "production" },
     { "runs-on": ["self-hosted"] },
     { uses: GUARDED },
-  ])("a pull request's job with %j is found", (planted) => {
+  ])("a pull request's job with %j is detected as privileged", (planted) => {
     expect(listPrivileged({ "diff.yml": { ...diff, jobs: { ...diff.jobs, planted } } })).toEqual(["diff.yml"]);
   });
 
@@ -198,7 +198,7 @@ test("a pull request's live plan forces Terraform's local backend", () => {
   });
 });
 
-test("a called job is given the secrets of its environment: the callers name each, and no other", () => {
+test("the reusable deploy workflow declares exactly the secrets that it uses, and each caller passes exactly those", () => {
   const named = secretsIn(deployStack.jobs);
   expect(Object.keys(deployStack.on.workflow_call!.secrets!).sort()).toEqual(named);
   for (const job of Object.values(deploy.jobs))

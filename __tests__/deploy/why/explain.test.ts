@@ -241,7 +241,7 @@ test("gvfx why of a lab uses the lab's states, not the shell's variables, and re
 });
 
 describe("a system job that failed", () => {
-  test("is dead on a healthy node where its newest allocation failed", async () => {
+  test("is reported as dead on each healthy node where its newest allocation failed", async () => {
     const dead = await findDeadAllocations(nomad(), "gvfx-gateway");
     // In an adopted cluster, only the app nodes count.
     expect(await findDeadAllocations(nomad(), "gvfx-gateway", [dead[0].node])).toEqual([dead[0]]);
@@ -265,7 +265,7 @@ describe("a system job that failed", () => {
     await expect(findDeadAllocations(nomad("other"), "gvfx-gateway")).rejects.toMatchObject({ status: 403 });
   });
 
-  test("makes gvfx why exit with 1, which otherwise succeeds", async () => {
+  test("makes gvfx why exit with 1, while a healthy job exits with 0", async () => {
     await why("a dead system job", ["gvfx-gateway"], here());
     await why("healthy", ["gvfx-quiet"], here());
   });

@@ -120,7 +120,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
     expect((await kv.read("gvfx/worker-owner"))?.value).toBe("legacy");
   });
 
-  test("restores the switches below a changed namespace", async () => {
+  test("restores the worker-owner and traffic keys under the new prefix after the namespace has changed", async () => {
     const keys = { "former/worker-owner": "nomad", "former/traffic": "nomad" };
     await wipe();
     expect((await restoreCutoverRecords(as("management"), { keys, ledger: {} })).failures).toEqual([]);
@@ -182,7 +182,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
   });
 
   describeUnless(withoutAge, "without this project", () =>
-    test("age and unzip open it", async () => {
+    test("the age and unzip programs can open the kit", async () => {
       await create();
       execFileSync("age", ["--decrypt", "--identity", "../key.txt", "--output", "kit.zip", "../kit.age"]);
       const unzip = (entry: string): string => execFileSync("unzip", ["-p", "kit.zip", entry], { encoding: "utf8" });

@@ -46,7 +46,7 @@ beforeEach(async () => {
 });
 
 describe("files", () => {
-  test("a fresh clone gets them without an environment, privately, and a repeat changes nothing", async () => {
+  test("are restored into a fresh clone without an environment, with mode 0600, and a second restore changes nothing", async () => {
     put(FOUNDATION, "");
     expectTranscript("kit restore", OPEN, await restore());
     for (const [path, content] of KIT.files)
@@ -67,10 +67,13 @@ describe("files", () => {
     expect(readFileSync(`${FOUNDATION}.before-kit-20261222T030000Z`, "utf8")).toBe(stateText(9));
   });
 
-  test.each([stateText(3), stateText(7, "b"), "{ half a sta"])("another state is refused too: %s", async (state) => {
-    put(FOUNDATION, state);
-    expect([(await restore()).status, readFileSync(FOUNDATION, "utf8")]).toEqual([1, state]);
-  });
+  test.each([stateText(3), stateText(7, "b"), "{ half a sta"])(
+    "an existing state that is older, unrelated or corrupt is not overwritten: %s",
+    async (state) => {
+      put(FOUNDATION, state);
+      expect([(await restore()).status, readFileSync(FOUNDATION, "utf8")]).toEqual([1, state]);
+    },
+  );
 
   test("a checkout with CRLF is no conflict", async () => {
     put("gvfx.production.ts", "\uFEFFexport default {\r\n};\r\n");
@@ -125,7 +128,7 @@ describe("bad input", () => {
     expect(readdirSync(".")).toEqual([]);
   });
 
-  test("a damaged identity is not quoted", async () => {
+  test("the error for a damaged age identity does not print the identity", async () => {
     put("../key.txt", identity.slice(0, -1));
     const { status, errorOutput } = await restore();
     expect([status, errorOutput.toUpperCase().includes(identity.slice(20, 40))]).toEqual([2, false]);
@@ -230,7 +233,7 @@ describe("secrets", () => {
     expect([status, errorOutput]).toEqual([1, expect.stringContaining('belongs to "production"')]);
   });
 
-  test("keys prints only what a restore needs, and not to a terminal", async () => {
+  test("kit keys prints only the keys that a restore needs, and refuses to print them to a terminal", async () => {
     expectTranscript("kit keys", OPEN, await gvfxKit(noEnvironment, ["keys", ...OPEN]));
     const onTerminal = await gvfxKit(noEnvironment, ["keys", ...OPEN], { terminal: true });
     expectTranscript("kit keys", OPEN, onTerminal, [], "not to a terminal");

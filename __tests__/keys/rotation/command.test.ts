@@ -85,7 +85,7 @@ describe("CA and gossip key", () => {
     ["broken off in the second deploy", 1],
     // The rotation file does not record this failure, so the message tells the operator to deploy.
     ["broken off in the last deploy", 2],
-  ])("%s, the same command reaches the same result, and repeats no step", async (title, failAt) => {
+  ])("after a rotation was %s, the same command completes it and repeats no step", async (title, failAt) => {
     deployer.failAt = failAt;
     expect(await rotate("ca", ...CONFIRMED)).toMatchObject(DEPLOY_FAILED);
     await scene(title, "ca", ...CONFIRMED);
@@ -142,13 +142,16 @@ describe("the management token", () => {
   test.each([
     ["its first deploy broken off", 0],
     ["its second deploy broken off", 1],
-  ])("%s, the same command resumes, and Nomad's ACL bootstrap is not left open", async (title, failAt) => {
-    deployer.failAt = failAt;
-    expect(await rotate("management-token", ...CONFIRMED)).toMatchObject(DEPLOY_FAILED);
-    expect(nomad.opened).toBe(false);
-    await scene(title, "management-token", ...CONFIRMED);
-    expect([[...nomad.tokens], file.rotation.managementToken]).toEqual([["secret-2"], 2]);
-  });
+  ])(
+    "after a rotation with %s, the same command resumes, and Nomad's ACL bootstrap is not left open",
+    async (title, failAt) => {
+      deployer.failAt = failAt;
+      expect(await rotate("management-token", ...CONFIRMED)).toMatchObject(DEPLOY_FAILED);
+      expect(nomad.opened).toBe(false);
+      await scene(title, "management-token", ...CONFIRMED);
+      expect([[...nomad.tokens], file.rotation.managementToken]).toEqual([["secret-2"], 2]);
+    },
+  );
 
   test("the old token stays when Nomad refuses the new one", async () => {
     nomad.refuses = true;
@@ -162,7 +165,7 @@ describe("the management token", () => {
   });
 });
 
-test("an interrupt stops it between two steps, and the same command resumes", async () => {
+test("an interrupt stops a rotation between two steps, and the same command resumes it", async () => {
   const apply = deployer.apply.bind(deployer);
   deployer.apply = async (...args) => {
     await apply(...args);
@@ -212,7 +215,7 @@ describe("certificates and tokens", () => {
     ["a due renewal and a new policy", 0, [certificate(), replaced("nomad_acl_policy.a", {})]],
     ["certificates from another CA", 0, [certificate({ ca_cert_pem: "next" }), delivery("old")]],
     ["a bundle alone", 0, [delivery("old")]],
-  ])("certificates: with %s pending, there are %i applies", async (_, applies, changes) => {
+  ])("certificates: with %s pending, the rotation runs %i applies", async (_, applies, changes) => {
     deployer.planned = changes;
     await rotate("certificates", ...CONFIRMED);
     expect(deployer.applies).toHaveLength(applies);
@@ -225,7 +228,7 @@ describe("certificates and tokens", () => {
     expect(deployer.applies).toMatchObject([{ options: { targets: ["terraform_data.nodes_turn-server-1_1"] } }]);
   });
 
-  test("a release warns from the day on which renewal is due", () => {
+  test("a release warns about the certificates from the day on which their renewal is due", () => {
     const due = environment.nomad.certificateRenewal.milliseconds;
     expect(describeDueRenewal(environment, new Date(due + 1), 0)).toBeUndefined();
     expect(describeDueRenewal(environment, new Date(due), 0)).toContain("rotate certificates --confirm production");
@@ -236,7 +239,7 @@ describe("certificates and tokens", () => {
     ["consul-agents", "foundation", ["consul_acl_token.one"]],
     ["cutover-operator", "cutover", ["nomad_acl_token.operator", "consul_acl_token.operator"]],
     ["legacy-lease", "cutover", ["consul_acl_token.legacy"]],
-  ] as const)("%s", async (name, stack, replace) => {
+  ] as const)("rotating %s replaces only its ACL tokens, in the stack that owns them", async (name, stack, replace) => {
     await scene(name, name, ...CONFIRMED);
     expect(deployer.applies).toMatchObject([{ stack, options: { replace } }]);
   });
@@ -257,7 +260,7 @@ describe("certificates and tokens", () => {
     }
   });
 
-  test("the token of the lease that legacy holds is left alone", async () => {
+  test("legacy's lease token is not rotated while legacy holds the lease", async () => {
     legacyHolds = true;
     await scene("the lease that legacy holds", "legacy-lease", ...CONFIRMED);
     expect(deployer.applies).toEqual([]);

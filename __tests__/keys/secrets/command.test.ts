@@ -276,7 +276,7 @@ test("a path that the token may not read is reported, and never overwritten", as
   expect(vault.writes).toEqual([]);
 });
 
-test("--json has no value either, and names each secret", async () => {
+test("check --json lists each secret with its state, and prints no value", async () => {
   await gvfxSecrets(["init"]);
   const { written } = await gvfxSecrets(["check", "--json"]);
   const { secrets } = JSON.parse(written) as { secrets: { field: string; state: string }[] };

@@ -39,7 +39,7 @@ describeUnless(
       }
     }
 
-    test.each(Object.keys(EXPORTS))("%s yields its cookies", async (tool) => {
+    test.each(Object.keys(EXPORTS))("the cookies exported by %s are converted and loaded", async (tool) => {
       const file = join(folder, "cookies");
       writeFileSync(file, EXPORTS[tool]);
       const cookies = await load(await new SecretValueSource({}, {}).value("TRADINGVIEW_COOKIES", { file }));
@@ -62,7 +62,7 @@ describeUnless(
       [{ secure: true, partitionKey: { topLevelSite: site, hasCrossSiteAncestor: false } }, { partitionKey: site }],
       [{ hostOnly: false }, { domain: ".www.tradingview.com" }],
       [{ value: '{"a": "b=c, é"}' }, { value: '{"a": "b=c, é"}' }],
-    ])("%j becomes %j", async (fields, expected) => {
+    ])("an exported cookie with %j is loaded with %j", async (fields, expected) => {
       const cookies = await load(convertCookiesFile(extensionExport(fields)));
       expect(cookies.filter(({ name }) => name !== "sessionid")).toMatchObject([expected]);
     });

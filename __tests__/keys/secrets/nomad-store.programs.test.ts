@@ -122,7 +122,7 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
     expect(await get(`var/${saved}`, tokens["gvfx-operator"])).toMatchObject({ Items: { APP_DB_PASSWORD: old } });
   });
 
-  test("a write over a newer version is refused, unless it is a repetition", async () => {
+  test("a write over a newer version is refused, unless it writes the value that is already stored", async () => {
     const store = as("operator").secrets("write");
     const before = await store.read("ops/alert");
     await store.write("ops/alert", { ALERT_TOKEN: "first" }, before);
@@ -165,7 +165,7 @@ describeUnless(missingProgram("nomad"), "secrets in Nomad Variables", () => {
     expect(await check("gvfx-operator")).toMatchObject({ undeclared: [], unlisted: [] });
   });
 
-  test("an unknown token is named as such", async () => {
+  test("an unknown Nomad token is reported as rejected", async () => {
     const store = connect(env, { NOMAD_TOKEN: "00000000-0000-4000-8000-000000000000" }).secrets("read");
     await expect(store.read("ops/alert")).rejects.toThrow(RejectedToken);
   });

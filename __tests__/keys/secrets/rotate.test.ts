@@ -168,7 +168,7 @@ test("the backup key: the previous one is kept, and a backup with the new one ru
   expect(vault.paths.get("ops/backup")!.fields.BACKUP_KEY_BEFORE.split("\n")).toHaveLength(5);
 });
 
-test("a replica that stays unhealthy stops the rest, which is listed with the command that resumes", async () => {
+test("a replica that stays unhealthy stops the remaining restarts, which are listed with the command that resumes them", async () => {
   jobs.broken = JOBS.api;
   expect([await scene("a copy that does not become well", ["rotate", "API_TOKEN"]), order()]).toEqual([
     2,

@@ -9,9 +9,12 @@ test.each([
   [400, '{"errors":["invalid value top\\"secret"]}', "invalid value ***"],
   [500, 'invalid value "top\\"secret"', 'invalid value "***"'],
   [409, '{"Items":{"KEY":"another secret"}}', ""],
-])("status %d with %j", (status, text, reason) => {
-  expect(readStoreReason({ status, text, headers: {}, clockOffset: undefined }, ['top"secret'])).toBe(reason);
-});
+])(
+  "the reason for a response with status %d and body %j is extracted without exposing a secret",
+  (status, text, reason) => {
+    expect(readStoreReason({ status, text, headers: {}, clockOffset: undefined }, ['top"secret'])).toBe(reason);
+  },
+);
 
 test("Vault's status 400 for another reason is not reported as a conflict", async () => {
   const vault = new KeyValueDouble();

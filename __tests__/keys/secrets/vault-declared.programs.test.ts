@@ -93,7 +93,7 @@ describeUnless(missingProgram("vault"), "declared secrets in Vault", () => {
     expect(await check()).toMatchObject({ undeclared: [], unlisted: [] });
   });
 
-  test("a token that may not list is told so", async () => {
+  test("check reports that the token lacks permission to list secrets", async () => {
     const token = createToken("no-list", { path: { "gvfx/data/*": { capabilities: ["read"] } } });
     expect((await check(token)).unlisted).toEqual([
       { path: "*", reason: expect.stringContaining("permission denied") },

@@ -63,7 +63,7 @@ describeUnless(missingProgram("vault"), "secrets in Vault", () => {
     expect(await value(env, "ALERT_TOKEN")).toBe("by-login");
   });
 
-  test("an expired token is named once, and stops only the deploy of foundation", async () => {
+  test("an expired token is reported once, and blocks only the deploy of foundation", async () => {
     const VAULT_TOKEN = vault(["token", "create", "-ttl=1s", "-field=token"]);
     await pause(1_500);
     const { status, output } = await secrets(using("gvfx"), ["check"], { VAULT_TOKEN });
@@ -76,7 +76,7 @@ describeUnless(missingProgram("vault"), "secrets in Vault", () => {
   test.each([
     ["team/kv/bingx#key", "from-version-2"],
     ["old/bingx#key", "from-version-1"],
-  ])("put --from %s, into a mount with a slash", async (from, expected) => {
+  ])("put --from %s copies the secret into a mount whose path contains a slash", async (from, expected) => {
     const args = ["put", "BINGX_API_KEY", "--overwrite", "--from-vault", server.address, "--from", from];
     const source = { SOURCE_VAULT_TOKEN: "root", SOURCE_VAULT_CACERT: server.variables.VAULT_CACERT };
     expect((await secrets(using("team/kv"), args, source)).status).toBe(0);
@@ -109,8 +109,13 @@ describeUnless(missingProgram("vault"), "secrets in Vault", () => {
     ["a path above a mount", "team", {}, true],
     ["a path below a mount", "secret/gvfx", { existingKvMount: true }, true],
     ["an existing login", "gvfx", { authPath: "theirs" }, true],
-  ])("before foundation: %s", async (_, kvMount, more, refused) => {
-    const outcome = await refuseVaultConflicts(connect(using(kvMount, more), server.variables)).catch((error) => error);
-    expect(outcome).toEqual(refused ? problem("vault-conflict", { problems: [expect.any(String)] }) : undefined);
-  });
+  ])(
+    "the check before foundation's deploy refuses only conflicting Vault paths: %s",
+    async (_, kvMount, more, refused) => {
+      const outcome = await refuseVaultConflicts(connect(using(kvMount, more), server.variables)).catch(
+        (error) => error,
+      );
+      expect(outcome).toEqual(refused ? problem("vault-conflict", { problems: [expect.any(String)] }) : undefined);
+    },
+  );
 });

@@ -12,7 +12,7 @@ import { vaultBreaches } from "./support/vault-breaches";
 const { resource } = synthesize(production, "-----BEGIN CERTIFICATE-----\nMA==\n-----END CERTIFICATE-----\n");
 const EXPECTED = { namespace: "gvfx", mount: "gvfx", operatorPolicy: "gvfx-secrets-operator" };
 
-test("one KV version 2 mount, which is not destroyed", () => {
+test("declares one KV version 2 mount, with prevent_destroy in a protected environment", () => {
   expect(all(resource, "vault_mount")).toHaveLength(1);
   expect(named(resource, "vault_mount", "gvfx", "path")).toMatchObject({
     type: "kv",
@@ -40,7 +40,7 @@ test("the login fetches keys through the DNS name of the healthy servers, trusts
   );
 });
 
-test("a role for each job that reads secrets, and for no other", () => {
+test("declares a Vault role for each job that reads secrets, and for no other job", () => {
   const roles = all(resource, "vault_jwt_auth_backend_role").map(
     (role) => (role.bound_claims as { nomad_job_id: string }).nomad_job_id,
   );
@@ -76,8 +76,8 @@ test.each(JOB_KEYS)("the tasks of %s name the role of their own job, and read wh
   expect(secretPathsFor(JOBS[key]).map((path) => `gvfx/data/${path}`)).toEqual(expect.arrayContaining(read));
 });
 
-describe("nothing beyond the catalog", () => {
-  test("holds for the unmodified production and staging", () => {
+describe("the check that Vault grants nothing beyond the secret catalog", () => {
+  test("passes for the unmodified production and staging environments", () => {
     expect(vaultBreaches(resource, EXPECTED)).toEqual([]);
     expect(
       vaultBreaches(synthesize(staging).resource, {
