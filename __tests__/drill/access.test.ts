@@ -38,7 +38,7 @@ test("a machine has the grants of all its tags, and only the data node exposes t
   expect(granted(first.known, first.address)).not.toContain("server-2:5432");
 });
 
-test("skips connections between foreign machines, and also probes ports that no grant covers", () => {
+test("plans no connection between two machines outside the platform, and also probes ports that no grant covers", () => {
   const consul = machines.find(({ name }) => name === "consul-1")!;
   expect(new Set(planConnectionAttempts(policy, consul, machines).map(({ to }) => to.name))).toEqual(
     new Set(["server-1", "server-2", "legacy"]),
@@ -93,12 +93,12 @@ describe("the command", () => {
   test.each([
     ["no machine to connect from", []],
     ["a machine whose every connection times out", [vantage("guest", "tag:printer", [])]],
-  ])("%s proves nothing", async (_title, hosts) => {
+  ])("the result is inconclusive with %s", async (_title, hosts) => {
     const said = await call("lab", hosts);
     expect([said.status, said.written]).toEqual([1, expect.stringMatching(/Inconclusive.*\nFix: /)]);
   });
 
-  test("an open port is found although its first attempt timed out, as a granted one did", async () => {
+  test("reports an open port without a grant, even if all connections of the first round timed out", async () => {
     const busy = vantage("device", "group:gvfx-users", [...app, ...legacy, "100.127.0.11:5432"]);
     let rounds = 0;
     const run = async (script: string, signal: AbortSignal): Promise<readonly string[]> =>
@@ -107,7 +107,7 @@ describe("the command", () => {
     expect([said.status, said.written]).toEqual([1, expect.stringMatching(/5432 +open, but not granted/)]);
   });
 
-  test("retries on its own a port that should be open but did not respond", async () => {
+  test("retries a granted port separately if it did not respond", async () => {
     const busy = vantage("device", "group:gvfx-users", [...app, ...legacy]);
     const requested: number[] = [];
     const run = async (script: string, signal: AbortSignal): Promise<readonly string[]> => {

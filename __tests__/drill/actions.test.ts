@@ -152,7 +152,7 @@ beforeEach(() => (at = new Setting()));
 afterEach(() => rmSync(at.folder, { recursive: true, force: true }));
 
 describe("operator actions", () => {
-  test("a drain applies to the node, and ends with the case", async () => {
+  test("a drain targets the worker's node, and healing it makes the node eligible again", async () => {
     const { heal } = await at.acts.perform("drain", at.mark);
     expect(at.done).toEqual(["drain server-1"]);
     await heal!();
@@ -267,12 +267,12 @@ describe("operator actions", () => {
     },
   );
 
-  test("another error is not mistaken for a refusal", async () => {
+  test("a connection error while scaling is thrown, not counted as Nomad refusing the count", async () => {
     Object.assign(at.operator, { scale: async () => Promise.reject(new Error("nobody answers")) });
     await expect(at.acts.perform("scale-to-2", at.mark)).rejects.toThrow("nobody answers");
   });
 
-  test("nor is Nomad's refusal for another reason", async () => {
+  test("a Nomad error such as a missing leader is thrown, not counted as Nomad refusing the count", async () => {
     const scale = async () => Promise.reject(new UnexpectedResponse(500, "scaling", "No cluster leader"));
     Object.assign(at.operator, { scale });
     await expect(at.acts.perform("scale-to-2", at.mark)).rejects.toThrow("No cluster leader");
@@ -382,13 +382,16 @@ describe("faults", () => {
     ["kill-nomad-agent", "exec gvfx-lab-server-1 systemctl kill --kill-whom main -s SIGKILL nomad"],
     ["kill-engine", "exec gvfx-lab-server-1 systemctl kill --kill-whom main -s SIGKILL docker"],
     ["restart-consul-leader", "restart gvfx-lab-consul-2"],
-  ] as const)("%s", async (fault, call) => {
-    for (const unit of ["nomad", "docker"]) at.answerMainPids(unit, "71", "72");
-    await at.faults.injectMomentary(fault, at.mark);
-    expect(at.engine.calls).toContain(call);
-    expect(at.marks[0]).toMatch(/^fault: /);
-    expect(at.activeFaults.read()).toEqual([]);
-  });
+  ] as const)(
+    "the momentary fault %s runs its engine command, and leaves no entry in the ledger",
+    async (fault, call) => {
+      for (const unit of ["nomad", "docker"]) at.answerMainPids(unit, "71", "72");
+      await at.faults.injectMomentary(fault, at.mark);
+      expect(at.engine.calls).toContain(call);
+      expect(at.marks[0]).toMatch(/^fault: /);
+      expect(at.activeFaults.read()).toEqual([]);
+    },
+  );
 
   test("a paused container of the plain job is resumed before its removal, because it cannot be stopped while paused", async () => {
     const inner = at.engine.inside(server1.container);

@@ -65,7 +65,7 @@ describe("time from the last renewal to the worker's death", () => {
     expect(measureShutdownTimes(run({ ...given, stretches: [ran("a", 0, 22_000)] }))).toEqual([12_000]);
   });
 
-  test("ends one tick after the last if the death was not logged", () => {
+  test("ends one tick interval after the worker's last tick if its death was not logged", () => {
     expect(measureShutdownTimes(run({ ...given, phases: given.phases.slice(0, 2) }))).toEqual([9_200]);
   });
 
@@ -99,7 +99,7 @@ describe("time from the last renewal to the worker's death", () => {
     ).toEqual([]);
   });
 
-  test("relies on a reason text that the protocol's source contains", () => {
+  test("the protocol's source still contains the reason text that this measurement relies on", () => {
     expect(readFileSync("runtime/worker-lease/protocol.ts", "utf8")).toContain(
       "`no renewal for ${Math.round(sinceRenewalMs)} ms`",
     );

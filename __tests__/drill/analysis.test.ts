@@ -97,7 +97,7 @@ describe("ticks", () => {
     expect(parseHeartbeatTicks("3 1200 1700000000200 host-7-a").ticks).toEqual([]);
   });
 
-  test("one stretch per instance, for lines in any order, regardless of the wall clock", () => {
+  test("are grouped into one interval per instance, in any line order and regardless of the wall clock", () => {
     const ticks = [...ticking("b", 500, 900), ...ticking("a", 0, 400).reverse()].map((tick, index) => ({
       ...tick,
       wall: index % 2 ? 0 : 9e12,
@@ -129,7 +129,7 @@ describe("ticks", () => {
     ]);
   });
 
-  test("every tick is in exactly one stretch of its instance, and no stretch has a pause", () => {
+  test("every tick is in exactly one interval of its instance, and no interval contains a pause", () => {
     fc.assert(
       fc.property(fc.array(fc.record({ instance: fc.constantFrom("a", "b"), at: fc.nat(20_000) })), (times) => {
         const ticks = times.map((time, seq) => ({ ...time, seq, wall: 0 }));
@@ -182,7 +182,7 @@ describe("overlaps and gaps", () => {
     );
   });
 
-  test("adjacent stretches have no overlap and no gap", () => {
+  test("adjacent intervals have no overlap and no gap", () => {
     const times = [held("a", 0, 500), held("b", 500, 1_000)];
     expect(findOverlaps(times)).toEqual([]);
     expect(findGaps(times, { from: 0, to: 1_000 })).toEqual([]);
@@ -209,7 +209,7 @@ describe("measures of a run", () => {
     expect(measureWorkerUptime("lease", run(frozen, { to: 50_000 }))).toMatchObject({ overlapAtMostMs: 0 });
   });
 
-  test("a take-over after a kill: no overlap, the gap, one start", () => {
+  test("a takeover after a kill is measured as one gap and one start, without an overlap", () => {
     const measured = measureWorkerUptime(
       "lease",
       run([ran("a", -3_000, 2_000), ran("b", 6_500, 12_000)], {
@@ -241,7 +241,7 @@ describe("measures of a run", () => {
     expect(findWorkerOverlaps("lease", run(stretches))).toEqual([{ from: 3_000, to: 4_000, instances: ["a", "b"] }]);
   });
 
-  test("a single tick of a second worker during the first one's stretch counts", () => {
+  test("a single tick of a second worker while the first one runs counts as an overlap", () => {
     const stretches = [
       ...groupTicksIntoIntervals("lease", "server-1", ticking("a", 0, 10_000)),
       ...groupTicksIntoIntervals("lease", "server-2", ticking("b", 5_050, 5_050)),
@@ -257,7 +257,7 @@ describe("measures of a run", () => {
     });
   });
 
-  test("a frozen worker does not run: another one may, and its pause is a gap", () => {
+  test("a frozen worker counts as not running: its pause is a gap, and another worker does not overlap it meanwhile", () => {
     const frozen = groupTicksIntoIntervals("lease", "server-1", [
       ...ticking("a", 0, 3_000),
       ...ticking("a", 8_000, 10_000),

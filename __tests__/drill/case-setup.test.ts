@@ -79,7 +79,7 @@ class StageDouble implements CaseSetupContext {
   };
 }
 
-test("the plain worker is placed beside the other one, once", async () => {
+test("the plain worker is placed on the leased worker's node, and a second setup does not place it again", async () => {
   const stage = new StageDouble();
   await setUpCase({}, stage);
   await setUpCase({}, stage);

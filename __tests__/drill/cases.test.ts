@@ -4,7 +4,7 @@ import { DRILL_CASES, findCasesById } from "../../scripts/drill/cases";
 
 const of = (id: string) => DRILL_CASES.find((it) => it.id === id)!;
 
-test("ids are unique, and mention the leader when the case loses it", () => {
+test("case ids are unique, and contain 'leader' when the case loses the leader's node", () => {
   expect(new Set(DRILL_CASES.map(({ id }) => id)).size).toBe(DRILL_CASES.length);
   expect(
     DRILL_CASES.filter(
@@ -59,7 +59,7 @@ test("the harmless partition is shorter than Nomad's heartbeat grace and the lea
   expect("fault" in step && "for" in step && typeof step.for !== "string" && step.for.seconds).toBe(4);
 });
 
-test("faults that do not disturb the worker are confirmed at the exchange, or by the case's own check (acts.test)", () => {
+test("only cut-short, which does not disturb the worker, is confirmed by a gap in orders at the exchange", () => {
   expect(
     DRILL_CASES.filter(({ expect: { silentFor } }) => silentFor).map(({ id, expect: { silentFor } }) => [
       id,
@@ -88,7 +88,7 @@ test("a case's fixed waits total at most a minute, unless it is marked long", ()
   ]);
 });
 
-test("the end-to-end tests use a subset", () =>
+test("five cases are marked as the smoke subset for the end-to-end tests", () =>
   expect(DRILL_CASES.filter(({ smoke }) => smoke).map(({ id }) => id)).toEqual([
     "node-killed",
     "cut-short",

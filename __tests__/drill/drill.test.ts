@@ -59,7 +59,7 @@ test("runs one repetition of all cases before the next, saves each run immediate
   expect(lines.filter((line) => line.includes("] passed "))).toHaveLength(4);
 });
 
-test("interrupted in its second run, it lists the remaining runs, and resumes there", async () => {
+test("a drill that is interrupted in its second run lists the remaining runs, and resumes with them", async () => {
   const lab = scene();
   lab.interruptedAt = lab.time + 20_000;
   const broken = await drill(lab).done;

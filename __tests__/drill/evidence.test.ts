@@ -24,7 +24,7 @@ describe("ticks", () => {
     expect(workerPolicyOfTickFile(path("", "host/7/ab12"))).toBeUndefined();
   });
 
-  test("lists both policies' stretches by node and in order, and the running workers", () => {
+  test("lists both policies' tick intervals by node and in order, and the running workers", () => {
     const record = new HeartbeatTickStore();
     record.append("server-1", path("gvfx-worker", "a/1/x"), lines("a/1/x", 1_000, 5_000));
     record.append("server-2", path("gvfx-worker", "b/1/x"), lines("b/1/x", 35_000, 36_000));

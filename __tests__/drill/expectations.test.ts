@@ -39,7 +39,8 @@ const lease = (change: Partial<WorkerUptimeMeasurements>): RunMeasurements => ({
   measures: { ...good.measures, lease: { ...quiet, ...change } },
 });
 
-test("all hold for a good run, regardless of the plain policy", () => expect(failed(all, good)).toEqual([]));
+test("a good run meets all expectations, regardless of the plain policy's results", () =>
+  expect(failed(all, good)).toEqual([]));
 
 test.each<[string, RunMeasurements]>([
   // A possible overlap fails too: a worker may have run without writing its tick.
@@ -58,7 +59,9 @@ test.each<[string, RunMeasurements]>([
   ["refused", { ...good, refused: undefined }],
   ["well-again", { ...good, recoveredMs: null }],
   ["well-again", lease({ downForMs: null })],
-])("%s", (id, judged) => expect(failed(all, judged)).toEqual([id]));
+])("a run that violates the expectation %s fails only that expectation", (id, judged) =>
+  expect(failed(all, judged)).toEqual([id]),
+);
 
 test("a fault that affects no worker fails, unless the case expects no disturbance", () => {
   const harmless: CaseExpectations = { gap: Duration.seconds(45), bound: "node-lost" };

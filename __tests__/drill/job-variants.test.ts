@@ -54,8 +54,8 @@ describe("the plain job", () => {
   });
 });
 
-describe("changes of the worker", () => {
-  test("are all reverted, and nothing else is", () => {
+describe("the drill's changes to the worker job", () => {
+  test("are all detected and reverted, and the rest of the job stays unchanged", () => {
     for (const change of [
       (job: RegisteredJob) => withForcedJobVersion(job, "1"),
       withFakeWallClock,
@@ -87,5 +87,6 @@ describe("changes of the worker", () => {
   test("the monotonic clock is never moved", () =>
     expect(withFakeWallClock(worker).TaskGroups[0].Tasks[0].Env).toMatchObject({ DONT_FAKE_MONOTONIC: "1" }));
 
-  test("set the count", () => expect(withWorkerCount(worker, 2).TaskGroups.map(({ Count }) => Count)).toEqual([2]));
+  test("withWorkerCount sets the task group's count", () =>
+    expect(withWorkerCount(worker, 2).TaskGroups.map(({ Count }) => Count)).toEqual([2]));
 });

@@ -9,7 +9,7 @@ interface ReceivedRequest {
   readonly body: unknown;
 }
 
-describe("Nomad as an operator", () => {
+describe("the drill's Nomad operator client", () => {
   const requested: ReceivedRequest[] = [];
   let answers: Record<string, { status?: number; body?: unknown }[]> = {};
   let server: http.Server;
@@ -42,7 +42,7 @@ describe("Nomad as an operator", () => {
   });
   afterAll(() => new Promise((done) => server.close(done)));
 
-  test("registers a job as it was read, but not stopped", async () => {
+  test("registers a job as it was read, but with its Stop flag cleared", async () => {
     answers["GET /v1/job/gvfx-worker?namespace=gvfx"] = [
       { body: { ID: "gvfx-worker", Name: "gvfx-worker", Stop: true, Priority: 90, TaskGroups: [] } },
     ];
@@ -134,7 +134,7 @@ describe("Nomad as an operator", () => {
     expect(requested.at(-1)?.line).toBe("PUT /v1/operator/raft/transfer-leadership?id=r-1&namespace=gvfx");
   });
 
-  test("the newest deployment's status; none for a job that never had one", async () => {
+  test("returns the status of a job's newest deployment, or undefined if it never had one", async () => {
     answers["GET /v1/job/a/deployment?namespace=gvfx"] = [{ body: { Status: "running", JobVersion: 3 } }];
     expect(await operator.deployment("a")).toBe("running");
     expect(await operator.deployment("b")).toBeUndefined();

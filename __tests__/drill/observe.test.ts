@@ -90,7 +90,7 @@ test("counts an overlap during the first run's setup, but none from before the d
 });
 
 test.each(["abandoned", "not to be gathered"])(
-  "evidence from before a run that is %s is judged with the next one",
+  "an overlap from before a run whose evidence is %s counts for the next run",
   async (how) => {
     const sources = new Sources();
     sources.between.end(sources.now);
@@ -110,7 +110,7 @@ test.each(["abandoned", "not to be gathered"])(
   },
 );
 
-test("malformed lines that hide when a worker ran end the run", async () => {
+test("malformed tick lines abort the run, because they hide when a worker ran", async () => {
   const sources = new Sources();
   sources.record.append("server-1", "/alloc/a/alloc/data/ticks.gvfx-worker.a.log", "one\ntwo\n");
   await expect(sources.run()).rejects.toThrow(/2 in server-1:.*ticks\.gvfx-worker\.a\.log/);

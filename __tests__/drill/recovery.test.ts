@@ -92,7 +92,7 @@ class LabDouble implements RecoveryLab {
 const [vault] = listQuickModeMatrixCells();
 const quorum = listQuickModeMatrixCells().find(({ fault }) => fault.stopsNomad)!;
 
-test("the quick selection has twelve cells, including the one that left no worker", () => {
+test("quick mode has twelve matrix cells, the first being a 90 s Vault outage during a worker deploy", () => {
   expect(listQuickModeMatrixCells()).toHaveLength(12);
   expect([vault.fault.id, vault.moment.id, vault.lasts.seconds]).toEqual(["vault", "deploy-worker", 90]);
 });
@@ -136,7 +136,7 @@ test.each<[string, Partial<LabDouble>]>([
   );
 });
 
-test("a deployment that cannot be read has not finished", async () => {
+test("a deployment whose status cannot be read counts as still in progress", async () => {
   const deployment = async (id: string) => (id === "a" ? "successful" : Promise.reject(new Error("no leader")));
   expect(await findDeployingJobs({ deployment }, [{ id: "a" }, { id: "b" }])).toEqual([
     expect.stringMatching(/^b: .*no leader/),
@@ -238,7 +238,7 @@ describe("paging", () => {
     });
   });
 
-  test("serving is stopped only while every gateway fails", async () => {
+  test("API downtime counts only the time during which every gateway fails", async () => {
     let time = 0;
     const stop = new AbortController();
     const down = await double(() => ({ status: 503 }));

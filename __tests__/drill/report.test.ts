@@ -132,7 +132,9 @@ describe("the verdict text", () => {
     ["failed", { runs: [failing, ...held.slice(1)], notRun: [] }, /^Failed\D* 1 run of 26$/],
     ["broken off and left out", {}, /^Held\D*; 1 run\D*, 1 case\D*$/],
     ["nothing", { runs: [] }, /^(?!Held|Failed)\D+$/],
-  ])("%s", (_name, more, words) => expect(verdictTitle(exampleReport(more))).toMatch(words));
+  ])("summarizes the runs of the scenario '%s'", (_name, more, words) =>
+    expect(verdictTitle(exampleReport(more))).toMatch(words),
+  );
 });
 
 test("an overlap is marked as bad for the plain policy, and for the lease when unexpected", () => {
@@ -229,7 +231,7 @@ describe("times", () => {
     [99_949, "99.9 s"],
     [99_950, "100.0 s"],
     [312_400, "312.4 s"],
-  ])("%d is %s", (ms, text) => expect(formatDurationMs(ms)).toBe(text.replace(" ", "\u00a0")));
+  ])("formats %d ms as %s", (ms, text) => expect(formatDurationMs(ms)).toBe(text.replace(" ", "\u00a0")));
 });
 
 describe("JSON output", () => {
@@ -270,8 +272,8 @@ describe("JSON output", () => {
   });
 });
 
-describe("in docs/", () => {
-  test("one row per case, with both policies and the cases that were not run", () => {
+describe("the drill summary in docs/", () => {
+  test("has one row per case with both policies, and lists the cases that were not run", () => {
     const text = renderDrillSummary(summarizeDrillReport(report));
     expect(text).toContain("| `partition-90s` | 0 ms | **86.5 s** | 24.5 s | 0 ms | 0 / 360 | 3 / 3 |");
     for (const { title, why } of report.notRun) expect(text).toContain(`- ${title}: ${why}`);
@@ -279,7 +281,7 @@ describe("in docs/", () => {
     expect(text).toMatch(/\(100 ms\)[^\n]*double/);
   });
 
-  test("is inserted between the markers of docs/reference/drill.md, which keeps its figures without a record", () => {
+  test("is inserted between the markers of docs/reference/drill.md, which keeps its figures if there is no drill record", () => {
     const page = readFileSync("docs/reference/drill.md", "utf8");
     const made = renderDrillPage(page, summarizeDrillReport(report));
     expect(made).toContain("**86.5 s**");

@@ -94,7 +94,7 @@ test("the wait for a lab that stays unhealthy times out, and fails the case", as
 });
 
 test.each(["arrange", "observe", "perform", "end"] as const)(
-  "an error of the drill itself in %s: nothing stays broken, and the run proves nothing",
+  "an error of the drill itself in the step %s heals all faults, and the run does not pass",
   async (where) => {
     const scene = new SceneDouble();
     scene.failsIn = where;
@@ -203,7 +203,7 @@ test("a worker that writes no ingestion runs fails the case", async () => {
   expect((await run(killed, scene)).expectations.filter(({ held }) => !held)).toMatchObject([{ id: "ingesting" }]);
 });
 
-test("a change that Nomad accepts for the plain job lasts its full time; a fault's successor is awaited after the heal", async () => {
+test("a scale-up of the plain job is held for its full time; after a fault, the next worker is awaited once it is healed", async () => {
   const scene = Object.assign(new SceneDouble(), { replacedAfterMs: null });
   const began = scene.time;
   let undone = 0;

@@ -30,9 +30,12 @@ const engine = ({ info = {}, Host = SOCKET, TLSMaterial = {}, version = "Server:
   ]),
 });
 
-test.each([{}, { Host: "tcp://127.0.0.1:2375" }, { platform: "linux/arm64/v8" }])("%j is supported", async (given) => {
-  await expect(requireSupportedEngine(engine(given))).resolves.toBeUndefined();
-});
+test.each([{}, { Host: "tcp://127.0.0.1:2375" }, { platform: "linux/arm64/v8" }])(
+  "an engine with the settings %j is supported",
+  async (given) => {
+    await expect(requireSupportedEngine(engine(given))).resolves.toBeUndefined();
+  },
+);
 
 test.each([
   ["remote", "ssh://me@builder", { Host: "ssh://me@builder" }],

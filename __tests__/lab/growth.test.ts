@@ -20,7 +20,7 @@ const convexUsing = (megabytes: number, startedAt = "first") => ({
   tasks: { convex: { memoryBytes: megabytes * MB, startedAt, isDouble: true } },
 });
 
-test("sizes are scaled to an hour, may shrink, and start at 0 for what did not exist", () => {
+test("growth is scaled to an hour, may be negative, and counts from 0 for a bucket or table that is new", () => {
   const summary = summarizeGrowth([
     sampleAt(0, { databaseBytes: { app: 100 * MB, convex: 50 * MB }, walBytes: 1_000 * MB }),
     sampleAt(30, {

@@ -141,7 +141,7 @@ describe("the real app", () => {
     });
   });
 
-  test("an image that it does not have is refused", () => {
+  test("an unknown image name in GVFX_APP_IMAGES is refused", () => {
     expect(() => readAppCheckoutSettings({ GVFX_APP_SOURCE: "/src/app", GVFX_APP_IMAGES: "backend,workers" })).toThrow(
       /GVFX_APP_IMAGES .* workers, .* backend, frontend, rl-service$/,
     );
@@ -172,7 +172,7 @@ describe("the real app", () => {
   });
 });
 
-test("any other environment is not a lab", () => {
+test("requireLab refuses an environment that is not a lab, such as production", () => {
   expect(() => requireLab(production)).toThrow(/"production"/);
 });
 

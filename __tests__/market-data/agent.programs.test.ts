@@ -57,7 +57,7 @@ describeUnless(simulationMissing(), "the unmodified app's agent", () => {
     expect([listWarnings(outcome), readState()]).toEqual([[warning], ["paused"]]);
   });
 
-  test("idles without the job, which status reads from the app's audit log", async () => {
+  test("idles without the job, and status detects that from the app's audit log", async () => {
     const paths = ["/agents/gold-rl-agent/runs", "/ops/audit?limit=500"];
     const code = `${CALL_API} for (const path of ${JSON.stringify(paths)}) console.log(JSON.stringify(await call("GET", path)));`;
     const at = START + 2.5 * HOUR;

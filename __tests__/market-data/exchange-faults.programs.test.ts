@@ -47,24 +47,27 @@ describeUnless(simulationMissing(), "the real worker", () => {
       exchange: [[0, { streamDown: true }]],
     });
 
-  test.each([109415, 109425, 123456])("keeps the other pairs right while one is refused with %d", async (code) => {
-    await simulate();
-    await simulation.run({ from: START - 20 * MINUTE, until: START, preload: false });
-    const until = START + 90 * MINUTE;
-    const exchange = [[START, { refusedSymbols: { [PAUSED]: code } }]] as const;
-    const outcome = await simulation.run({ from: START, until, preload: true, exchange });
+  test.each([109415, 109425, 123456])(
+    "keeps the other pairs' data correct while the exchange refuses one pair with the code %d",
+    async (code) => {
+      await simulate();
+      await simulation.run({ from: START - 20 * MINUTE, until: START, preload: false });
+      const until = START + 90 * MINUTE;
+      const exchange = [[START, { refusedSymbols: { [PAUSED]: code } }]] as const;
+      const outcome = await simulation.run({ from: START, until, preload: true, exchange });
 
-    expect(outcome.requests.filter((it) => it.code === BAN_FOR_ERRORS)).toHaveLength(0);
-    expect(listDifferences(until, HEALTHY)).toEqual([]);
-    expect(findSilentFeeds(simulation, until).filter(({ pair }) => pair !== PAUSED)).toEqual([]);
-    // An unknown code may concern only one endpoint or interval, so each of those is retried.
-    expect(outcome.requests.filter(({ symbol }) => symbol === PAUSED).length).toBeLessThan(code === 123456 ? 40 : 6);
-    const report = lastReport(outcome);
-    expect([...new Set(report.exchangeFaults!.map(({ symbol }) => symbol))]).toEqual([PAUSED]);
-    expect(report.comparison).toMatchObject({ differing: [], validUntil: expect.any(Number) });
-    expect(report.repair!.percent).toBeLessThan(100);
-    expect(outcome.reports.some(({ problems }) => problems.candles)).toBe(code === 123456);
-  });
+      expect(outcome.requests.filter((it) => it.code === BAN_FOR_ERRORS)).toHaveLength(0);
+      expect(listDifferences(until, HEALTHY)).toEqual([]);
+      expect(findSilentFeeds(simulation, until).filter(({ pair }) => pair !== PAUSED)).toEqual([]);
+      // An unknown code may concern only one endpoint or interval, so each of those is retried.
+      expect(outcome.requests.filter(({ symbol }) => symbol === PAUSED).length).toBeLessThan(code === 123456 ? 40 : 6);
+      const report = lastReport(outcome);
+      expect([...new Set(report.exchangeFaults!.map(({ symbol }) => symbol))]).toEqual([PAUSED]);
+      expect(report.comparison).toMatchObject({ differing: [], validUntil: expect.any(Number) });
+      expect(report.repair!.percent).toBeLessThan(100);
+      expect(outcome.reports.some(({ problems }) => problems.candles)).toBe(code === 123456);
+    },
+  );
 
   test("sends one request to each endpoint during a ban, and its polls still end", async () => {
     await simulate();
@@ -113,7 +116,7 @@ describeUnless(simulationMissing(), "the real worker", () => {
     expect([lastReport(next).repair!.percent, simulation.query(newestWrite)]).toEqual([100, before]);
   });
 
-  test("changes no stored row with the repair off, and still compares", async () => {
+  test("with the repair off, changes no stored row, but still reports differences from the exchange", async () => {
     await simulate({ [REPAIR_VARIABLE]: "off", DATA_GAP_HEAL_ENABLED: "false" });
     await simulation.run({ from: START - 70 * MINUTE, until: START, preload: false });
     const rows = `SELECT * FROM bingx_candles WHERE close_time < to_timestamp(${START / 1_000}) ORDER BY 1, 2, 3`;

@@ -161,7 +161,7 @@ describeUnless(simulationMissing(), `${HOURS} simulated hours of the real worker
   }, 80 * MINUTE);
   afterAll(() => simulation?.destroy());
 
-  test("legacy left shifted candles, long ones included, truncated ones and single missing ones", () => {
+  test("the legacy worker left shifted candles (1m, 1h, 4h), truncated candles and single missing candles to repair", () => {
     const found = new Set(leftByLegacy.differences.map(({ interval, kind }) => `${interval} ${kind}`));
     expect([...found]).toEqual(
       expect.arrayContaining(["1m shifted", "1h shifted", "4h shifted", "1m wrong", "1m missing"]),
@@ -214,7 +214,7 @@ describeUnless(simulationMissing(), `${HOURS} simulated hours of the real worker
     expect(simulation.query("SELECT DISTINCT name FROM soak_deletions")).toEqual([]);
   });
 
-  test("the report shows a valid comparison, a repair that was finished until the pause, and never showed a difference", () => {
+  test("the report has a valid comparison, never showed a difference, and showed the repair at 100% before the pair's pause", () => {
     expect(outcomes[1].reports.findLast(({ at }) => at < PAUSE.from)!.marketData!.repair!.percent).toBe(100);
     expect(report).toMatchObject({ missing: [], comparison: { differing: [] } });
     expect(report.repair!.percent).toBeLessThan(100);
@@ -238,7 +238,7 @@ describeUnless(simulationMissing(), `${HOURS} simulated hours of the real worker
     expect(listFaults((at) => at > PAUSE.from)).toEqual([PAUSE.pair]);
   });
 
-  test("no request caused a ban, and each endpoint got one during the exchange's own", () => {
+  test("no request caused a ban, and during the injected ban each endpoint got no requests after the first refusal", () => {
     const requests = outcomes.flatMap((it) => it.requests);
     expect(requests.filter(({ code }) => code === BAN_FOR_ERRORS).slice(0, 3)).toEqual([]);
     const banned = requests.filter(({ code }) => code === 100410);

@@ -46,7 +46,7 @@ describe("current state", () => {
     [{ unsettled: 2 }, "critical", "Unsettled orders: 2"],
     [{ positionsEnabled: 1, unsettled: 0, positionsAge: 90 }, "unknown", "Not read"],
     [{ positionsEnabled: 0 }, "unknown", "Not compared"],
-  ])("positions with %j are %s", (values, level, value) => {
+  ])("with the values %j, the positions card is %s", (values, level, value) => {
     const results = Object.fromEntries(Object.entries(values).map(([name, it]) => [name, [sample(it)]]));
     expect(buildStatusCards(state, results)[2]).toMatchObject({ level, value });
   });
@@ -71,7 +71,7 @@ describe("current state", () => {
     [["unknown"], { a: 0 }, "unknown", "No data"],
     [[], { a: 1 }, "unknown", "Running on a"],
     [["nomad", "legacy"], { a: 1 }, "unknown", "Running on a"],
-  ])("worker with owner %j and lease %j is %s", (owners, active, level, value) => {
+  ])("with the owner %j and the lease %j, the worker card is %s", (owners, active, level, value) => {
     const owner = owners.map((worker_owner) => sample(1, { worker_owner }));
     expect(buildStatusCards(state, { owner, worker: byNode(active) })[3]).toMatchObject({ level, value });
   });
@@ -80,7 +80,7 @@ describe("current state", () => {
     [{ "server-1": 1, "server-2": 1, witness: 1 }, "healthy", "3 of 3 up"],
     [{ "server-1": 1, "server-2": 1, stranger: 1 }, "unknown", "2 of 3 up"],
     [{ "server-1": 1, "server-2": 0 }, "critical", "1 of 3 up"],
-  ])("nodes %j are %s", (up, level, value) => {
+  ])("with the up values %j, the nodes card is %s", (up, level, value) => {
     expect(buildStatusCards(state, { nodes: byNode(up) })[4]).toMatchObject({ level, value });
   });
 
@@ -98,7 +98,7 @@ describe("current state", () => {
     ["pending", 0, "unknown", "Not yet: s3"],
     ["overdue", 900, "warning", "Overdue: s3"],
     ["failed", 0, "critical", "Failed: s3"],
-  ])("an off-site rehearsal in the state %s decides the card", (s3, at, level, value) => {
+  ])("an off-site rehearsal in the state %s sets the rehearsal card's level and text", (s3, at, level, value) => {
     const rehearsals = [
       sample(at, { repository: "s3", state: s3 }),
       sample(60, { repository: "local", state: "passed" }),
@@ -141,7 +141,7 @@ test.each<[when: Mark["when"], samples: Record<number, number>, events: object[]
       { at: 285, until: 300, ongoing: true },
     ],
   ],
-])("events of a series that %s", (when, samples, events) => {
+])("a mark of the kind '%s' turns a series into timeline events", (when, samples, events) => {
   const values: PrometheusRangeSeries["values"] = Object.entries(samples).map(([at, value]) => [
     Number(at),
     String(value),
@@ -152,6 +152,6 @@ test.each<[when: Mark["when"], samples: Record<number, number>, events: object[]
   );
 });
 
-test("durations carry over when they are rounded", () => {
+test("rounding a duration carries into the next unit, so 59.7 s is shown as 1 min", () => {
   expect([0, 0.25, 59.7, 119.7, 3725].map(formatDuration)).toEqual(["0 s", "250 ms", "1 min", "2 min", "1 h 2 min"]);
 });

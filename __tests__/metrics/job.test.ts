@@ -36,7 +36,7 @@ test("the candle age uses the shortest interval, in any order of the environment
 });
 
 test.each(["server-1", "server-2"])(
-  "it avoids the data node %s, but can be placed there when no other is left",
+  "Prometheus avoids the data node %s, but can be placed there when no other node is left",
   (node) => {
     const moved = { ...environment, dataPlane: { ...environment.dataPlane, node } };
     const [{ Constraints, Affinities }] = renderJob(metricsJob(moved, pinned)).TaskGroups;

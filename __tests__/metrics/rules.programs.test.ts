@@ -89,7 +89,7 @@ const CASES: Readonly<Record<string, AlertCase>> = {
 
 const promtoolMissing = spawnSync("promtool", ["--version"]).status === 0 ? undefined : "promtool is not installed";
 
-test("every alert has a case", () => {
+test("every alert rule has a test case", () => {
   expect(Object.keys(CASES).sort()).toEqual([...new Set(alertRules(environment).map(({ alert }) => alert))].sort());
 });
 
@@ -106,19 +106,22 @@ describeUnless(promtoolMissing, "alerts", () => {
   });
   afterAll(() => rmSync(folder, { recursive: true }));
 
-  test.each(Object.entries(CASES))("%s", (alertname, { fault, healthy, labels, summary: says, annotations }) => {
-    const { severity, help } = alertRules(environment).find(({ alert }) => alert === alertname)!;
-    const expectedAlert = {
-      exp_labels: { severity, ...labels },
-      exp_annotations: { summary: says, help, ...annotations },
-    };
-    const run = (series: Readonly<Record<string, string>>, exp_alerts: readonly object[]) => ({
-      interval: "1m",
-      input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })),
-      alert_rule_test: [{ eval_time: "20m", alertname, exp_alerts }],
-    });
-    expectPromtoolPasses([run(fault, [expectedAlert]), run(healthy, [])]);
-  });
+  test.each(Object.entries(CASES))(
+    "%s fires on faulty series, and not on healthy ones",
+    (alertname, { fault, healthy, labels, summary: says, annotations }) => {
+      const { severity, help } = alertRules(environment).find(({ alert }) => alert === alertname)!;
+      const expectedAlert = {
+        exp_labels: { severity, ...labels },
+        exp_annotations: { summary: says, help, ...annotations },
+      };
+      const run = (series: Readonly<Record<string, string>>, exp_alerts: readonly object[]) => ({
+        interval: "1m",
+        input_series: Object.entries(series).map(([name, values]) => ({ series: name, values })),
+        alert_rule_test: [{ eval_time: "20m", alertname, exp_alerts }],
+      });
+      expectPromtoolPasses([run(fault, [expectedAlert]), run(healthy, [])]);
+    },
+  );
 
   test("read-only images raise no alert and are not on the graph, unlike writable disks that are full", () => {
     const disks = [

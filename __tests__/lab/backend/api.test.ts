@@ -57,7 +57,7 @@ describe("a store that fails", () => {
     ["/ops/alerts", 500, { error: "Convex is away" }],
     ["/data-sources/status", 500, { error: "Convex is away" }],
     ["/health", 200, { status: "ok" }],
-  ])("GET %s answers %i, as the app", async (path, status, body) => {
+  ])("GET %s returns %i, as the app does", async (path, status, body) => {
     const { call, store } = startApi();
     store.down = true;
     expect(await call("GET", path)).toMatchObject({ status, body });
@@ -159,7 +159,7 @@ describe("orders", () => {
     expect(exchange.orders.report().received).toBe(2);
   });
 
-  test("a close reduces its own trade, as it does the position at the exchange", async () => {
+  test("closing a trade reduces both the stored trade and the position at the exchange", async () => {
     const { call, store, exchange } = startApi();
     await call("POST", DECIDE, { body: market });
     const close = `/trades/${String(store.table("trades")[0].id)}/close`;

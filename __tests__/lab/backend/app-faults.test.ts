@@ -40,7 +40,7 @@ async function fetchCandle(time: string) {
   return rows.find(({ open_time }) => open_time === at(time))!;
 }
 
-test("a streamed candle lands on the previous row, and no poll repairs it", async () => {
+test("a streamed candle overwrites the previous minute's row, and no poll repairs it", async () => {
   const worker = startWorker();
   await worker.run(30);
   worker.receive(KLINES);
@@ -62,7 +62,7 @@ test("a candle that was polled while it formed stays truncated, across a restart
 test.each([
   { missing: ["07:01"], healed: [] },
   { missing: ["07:01", "07:02"], healed: ["07:01", "07:02"] },
-])("of the missing candles $missing, it heals $healed", async ({ missing, healed }) => {
+])("with the candles $missing missing, the worker backfills $healed", async ({ missing, healed }) => {
   const worker = startWorker();
   await worker.run(5);
   clock.now += (missing.length + 2) * 60_000;
@@ -104,7 +104,7 @@ describe("a funding settlement", () => {
     ]);
   });
 
-  test("is stored if it comes back anyway, as it does with the preload", async () => {
+  test("is stored if the exchange is queried without a time range, as with the preload", async () => {
     const worker = startWorker();
     worker.redirect = (url) => {
       if (clock.now > Date.parse(at("08:00")))

@@ -25,7 +25,7 @@ test("the image has every function that the preload needs, at the app's path", a
   expect(await load("src/services/bingx_market_data_ws", "parseBingxWsMessage")).toBeInstanceOf(Function);
 });
 
-test("a window stores what its fetcher returns, and a list includes both ends", async () => {
+test("backfilling a window stores the fetched candles, and listing a range includes both ends", async () => {
   const app = createAppFunctions(settings, new MemoryStore());
   await app.backfillBingxCandleWindow(WINDOW);
   expect(await app.listBingxCandles({ ...SERIES, start: at(1), end: at(2) })).toMatchObject(
@@ -34,7 +34,7 @@ test("a window stores what its fetcher returns, and a list includes both ends", 
   expect(await app.listBingxCandles({ ...SERIES, limit: 1 })).toMatchObject([{ open_time: at(0) }]);
 });
 
-test("as in the app, a window that ends where it starts stores nothing", async () => {
+test("as in the app, backfilling a window of zero length stores nothing", async () => {
   const app = createAppFunctions(settings, new MemoryStore());
   await app.backfillBingxCandleWindow({ ...WINDOW, endTime: at(0) });
   expect(await app.listBingxCandles(SERIES)).toEqual([]);
@@ -50,7 +50,7 @@ test("funding rates are stored and listed oldest first", async () => {
 test.each([
   { frame: "the exchange's", times: { T: Date.parse(at(5)) }, open: 4 },
   { frame: "a corrected", times: { t: Date.parse(at(5)), T: Date.parse(at(6)) }, open: 5 },
-])("the parser dates $frame frame of minute 5 at minute $open", ({ times, open }) => {
+])("the parser gives $frame kline frame of minute 5 the open time of minute $open", ({ times, open }) => {
   const frame = { dataType: "BTC-USDT@kline_1m", data: [{ o: "1", h: "3", l: "1", c: "2", v: "4", ...times }] };
   const app = createAppFunctions(settings, new MemoryStore());
   expect(app.parseBingxWsMessage(JSON.stringify(frame), new Map([["1m", 60_000]]))).toMatchObject([

@@ -102,7 +102,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
     });
   }, 100_000);
 
-  test("an order is seen once, under the client order id that the api named", async () => {
+  test("the exchange receives an order once, under the client order id that the API returned", async () => {
     const decided = await json<{ clientOrderId: string }>(`${api}/agents/gold-rl-agent/runs/r/decisions`, {
       method: "POST",
       body: JSON.stringify({ market: { candles: [], lastPrice: 1 } }),
@@ -116,7 +116,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
     expect(await json(`${exchange}/lab/echo?prefix=doubles-order`)).toMatchObject({ received: 1, duplicates: [] });
   });
 
-  test("an API that starts before Postgres creates the books unasked, and keeps them equal to the exchange's", async () => {
+  test("an API that starts before Postgres creates its trading tables by itself, and its positions match the exchange's", async () => {
     await json(`${exchange}/lab/account`, { method: "PUT", body: '{"positions":[]}' });
     const trader = await startApi("api-postgres", { TIMESCALE_RL_OPS_ENABLED: "true" });
     await engine.start("postgres", POSTGRES, {
@@ -140,7 +140,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
     expect(await post("/agents/a/stop", {})).toMatchObject({ id: run.id, status: "stopped" });
   }, 100_000);
 
-  test("an id that two instances receive is a duplicate, and a restart forgets none", async () => {
+  test("a request id that two API instances receive counts as a duplicate, even after the first instance has stopped", async () => {
     const second = await startApi("api-2");
     await eventually(30, async () => json(`${second}/health`));
     const echo = (base: string) =>
@@ -153,7 +153,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
     api = second;
   });
 
-  test("a killed worker, and a second one after it: a gap and no overlap, and no trade is lost", async () => {
+  test("replacing a killed worker leaves a gap but no overlap, and loses no trade", async () => {
     await engine.kill("worker-a", "SIGKILL");
     await new Promise((done) => setTimeout(done, 5_000));
     // Ends the running runs, as the lease program does for the next holder.
@@ -193,7 +193,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
     expect(await engine.exitCode("worker-c")).toBe(143);
   });
 
-  test("a wrong environment ends the process with status 1, names every key and no value", async () => {
+  test("invalid environment variables end the process with status 1, and the log names every key but no value", async () => {
     await engine.start("wrong", backend, { env: { BINGX_BASE_URL: "hunter2", API_TOKEN: TOKEN } });
     expect(await engine.exitCode("wrong")).toBe(1);
     const said = await engine.logs("wrong");
@@ -202,7 +202,7 @@ describeUnless(imagesMissing(), "the doubles' images", () => {
     expect(said).not.toMatch(new RegExp(`hunter2|${TOKEN}`));
   });
 
-  test("an image built to crash is another image, and ends after a second", async () => {
+  test("an image built with LAB_FAULT=crash logs its own version, and exits with status 1", async () => {
     const image = await buildLabImage("backend", CRASHING);
     try {
       await engine.start("crash", image, { env: { ...ENV, API_TOKEN: TOKEN } });

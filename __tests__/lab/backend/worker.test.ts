@@ -33,7 +33,7 @@ test("every pair and feed has rows after one cycle, using REST only", async () =
     expect([table, new Set(store.table(table).map((row) => row.pair)).size]).toEqual([table, 9]);
 });
 
-test("runs cover the time without gaps: one for each feed and ten seconds, with the process that ran it", async () => {
+test("ingestion runs leave no gaps: each feed gets one run per ten seconds, which names its process", async () => {
   const store = new MemoryStore();
   await new Worker(store, "a", clockAt()).run(35);
   const runs = runsOf(store);
@@ -87,7 +87,7 @@ test("a worker fetches the candles that a blocked worker skipped before it strea
   expect(["00:01", "00:02", "00:03"].filter((minute) => !minutes().has(minute))).toEqual([]);
 });
 
-test("a second worker starts no run beside the first one's, and the lab still sees both", async () => {
+test("a second worker starts no ingestion run during the first one's, but the lab still detects the overlap", async () => {
   const store = new MemoryStore();
   const clock = clockAt();
   const [first, second] = [new Worker(store, "a", clock), new Worker(store, "b", clock)];

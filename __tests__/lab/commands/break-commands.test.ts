@@ -32,7 +32,7 @@ describe("the commands", () => {
   beforeEach(() => void (lines.length = 0));
   afterEach(() => void (process.exitCode = undefined));
 
-  test("break says how to undo, heal says what it did", async () => {
+  test("lab break prints how to undo the fault, and lab heal prints what it healed", async () => {
     await says(["break", "stop", "openbao"]);
     await says(["heal"]);
     await says(["heal"], "nothing is broken");
@@ -75,7 +75,7 @@ describe("the commands", () => {
     ["a job that does not run", "kill", "gvfx-worker"],
     ["no such name", "stop", "consul-1", "consul-9"],
     ["the Nomad servers are only cut off", "stop", "nomad-servers"],
-  ])("refused, and nothing is done: %s", async (scene, ...args) => {
+  ])("lab break refuses an unsupported request and changes nothing: %s", async (scene, ...args) => {
     await says(["break", ...args], scene);
     expect([engine.calls, activeFaults.read()]).toEqual([[], []]);
   });

@@ -75,14 +75,17 @@ describe("machines", () => {
     ["stop", "stop", "start"],
     ["kill", "kill", "start"],
     ["pause", "pause", "unpause"],
-  ] as const)("%s is recorded, and healed by its opposite", async (action, verb, opposite) => {
-    await breaker().break(action, ["openbao"]);
-    expect(engine.calls).toContain(`${verb} gvfx-lab-openbao`);
-    expect(activeFaults.read()).toMatchObject([{ fault: action, name: "openbao", container: "gvfx-lab-openbao" }]);
-    await breaker().heal();
-    expect(engine.calls).toContain(`${opposite} gvfx-lab-openbao`);
-    expect(activeFaults.read()).toEqual([]);
-  });
+  ] as const)(
+    "%s is recorded in the ledger, and healed by the opposite engine command",
+    async (action, verb, opposite) => {
+      await breaker().break(action, ["openbao"]);
+      expect(engine.calls).toContain(`${verb} gvfx-lab-openbao`);
+      expect(activeFaults.read()).toMatchObject([{ fault: action, name: "openbao", container: "gvfx-lab-openbao" }]);
+      await breaker().heal();
+      expect(engine.calls).toContain(`${opposite} gvfx-lab-openbao`);
+      expect(activeFaults.read()).toEqual([]);
+    },
+  );
 
   test("repeating a break or a heal changes nothing", async () => {
     await breaker().break("pause", ["openbao"]);
@@ -140,7 +143,7 @@ describe("machines", () => {
     expect(activeFaults.read()).toEqual([]);
   });
 
-  test("a restart leaves no record", async () => {
+  test("a restart leaves no entry in the ledger", async () => {
     expect(await breaker().break("restart", ["exchange"])).toEqual([]);
     expect(engine.calls).toContain("restart gvfx-lab-exchange");
   });
@@ -171,7 +174,7 @@ describe("the network", () => {
     expect(run).toContain("GVFX-PARTITION");
   });
 
-  test("with a tailnet, is partitioned below it for machines and on it for agents, and admits the operator in both cases", async () => {
+  test("with a tailnet, a machine is cut off on the container network and an agent on the tailnet; the operator keeps access", async () => {
     const operator = { tailnet: "100.127.0.81", container: "198.18.127.81" };
     const onTailnet = new FaultInjector({
       engine,
@@ -260,10 +263,13 @@ describe("jobs", () => {
     expect(restarted).toEqual(["aaaaaaaa-1", "bbbbbbbb-2"]);
   });
 
-  test.each(["relay-only", "small-packets", "expire-key", "untag"] as const)("are not paused by %s", async (action) => {
-    await expect(breaker().break(action, ["gvfx-api"])).rejects.toThrow(action);
-    expect([engine.inside("gvfx-lab-server-1").calls, activeFaults.read()]).toEqual([[], []]);
-  });
+  test.each(["relay-only", "small-packets", "expire-key", "untag"] as const)(
+    "reject the tailnet fault %s, and are not paused instead",
+    async (action) => {
+      await expect(breaker().break(action, ["gvfx-api"])).rejects.toThrow(action);
+      expect([engine.inside("gvfx-lab-server-1").calls, activeFaults.read()]).toEqual([[], []]);
+    },
+  );
 
   test("stay paused until they are healed", async () => {
     await breaker().break("pause", ["gvfx-api"]);

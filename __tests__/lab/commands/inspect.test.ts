@@ -186,7 +186,7 @@ describe("logs", () => {
     ["a job without an allocation", ["gvfx-api"], none],
     ["a log that cannot be read", ["server-2"], undefined],
     ["a machine without units", ["consul-1", "--unit", "nomad"], undefined],
-  ])("say what is missing: %s", (scene, args, nomad) =>
+  ])("report why they are unavailable: %s", (scene, args, nomad) =>
     transcript(
       ["logs", ...args],
       (command, environment, said) =>
@@ -268,7 +268,7 @@ describe("open", () => {
     ).not.toContain("NOMAD");
   });
 
-  test("exports what the programs read, quoted for a shell", () => {
+  test("exports the environment variables of the Nomad, Consul and OpenBao CLIs, quoted for a shell", () => {
     const exports = formatLabShellExports(env, access, ca, () => "key");
     expect(exports.split("\n")).toEqual(
       expect.arrayContaining([

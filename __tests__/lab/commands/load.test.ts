@@ -54,7 +54,7 @@ describe("counting", () => {
     );
   });
 
-  test("latency is counted from when a request was due, so a late sender hides nothing", () => {
+  test("latency is counted from when a request was due, so it includes the sender's own delay", () => {
     const tally = new RequestTally("r", 200);
     tally.add(outcome(0, { sentMs: 500, endMs: 510 }));
     expect(tally.result(1)).toMatchObject({ late: 1, latency: { p50: 510, max: 510 } });
@@ -82,7 +82,7 @@ describe("counting", () => {
     expect(formatLoadTestResult(result)).toMatch(/ 10 more$/);
   });
 
-  test("percentiles are measured values", () => {
+  test("percentiles are actual samples, not interpolated values", () => {
     const hundred = Array.from({ length: 100 }, (_, i) => i + 1);
     expect([50, 95, 99, 100].map((p) => percentile(hundred, p))).toEqual([50, 95, 99, 100]);
     expect(percentile([7], 50)).toBe(7);

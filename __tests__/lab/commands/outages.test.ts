@@ -103,7 +103,7 @@ test("the lab must stay healthy: a relapse restarts the clock", async () => {
   expect((await runOutageTest("nomad-servers", Duration.minutes(10), lab)).secondsUntilHealthy).toBe(20);
 });
 
-test("templates that wait for another attempt are not rendered yet", async () => {
+test("the lab does not count as healthy while a template still waits for its next retry", async () => {
   const lab = new LabDouble();
   lab.retryUntil = 650;
   const result = await runOutageTest("openbao", Duration.minutes(10), lab);

@@ -159,7 +159,7 @@ describe("a job", () => {
   const status = (allocations: readonly NomadAllocation[], more: Partial<NomadJob> = {}, failing = new Set<string>()) =>
     jobStatus({ id: "gvfx-api", job: job(more), allocations }, failing, 2);
 
-  test("is as healthy as Consul's checks say", () => {
+  test("is unhealthy if its running allocation fails a Consul check", () => {
     expect(status([allocation()], {}, new Set([ID]))).toMatchObject({
       running: 1,
       healthy: 0,
@@ -344,7 +344,7 @@ describe("the command", () => {
       { lease: lease({ owner: { value: "nobody", index: 23, untouched: false }, lease: FREE, session: undefined }) },
     ],
     ["the worker is legacy's", { lease: lease(legacy) }],
-  ])("%s", async (scene, change) => {
+  ])("prints the status that the transcript records for the scenario: %s", async (scene, change) => {
     const written = await run({ ...healthy, ...change });
     expectTranscript("lab status", [], { written, status: process.exitCode }, [], scene);
   });

@@ -45,13 +45,13 @@ function up(choice?: CutoverSide, polls = true): Promise<string> {
 const owner = (): string => consul.keys.get(OWNER)!.value;
 const writes = (): number => consul.requests.filter(({ path }) => path.startsWith("/v1/kv/")).length;
 
-test("a new lab's worker is given to Nomad, and a second up changes nothing", async () => {
+test("a new lab's worker is given to Nomad, and a second lab up changes nothing", async () => {
   expect(await up()).toMatch(/^legacy -> nomad; .* 0\.3 s$/);
   await up();
   expect([owner(), writes(), stopped]).toEqual(["nomad", 1, 2]);
 });
 
-test("--owner legacy leaves the worker with legacy, and the next up without it gives the worker to Nomad", async () => {
+test("--owner legacy leaves the worker with legacy, and the next lab up without that option gives it to Nomad", async () => {
   expect(await up("legacy")).toMatch(
     / legacy: --owner legacy; .*: GVFX_ENV=lab npm run gvfx -- lease give nomad --legacy-worker-stopped$/,
   );
@@ -80,7 +80,7 @@ test("--owner legacy leaves the owner unchanged when it is already Nomad", async
   expect(owner()).toBe("nomad");
 });
 
-test("an up that ended between the owner change and the lease is resumed", async () => {
+test("lab up resumes after an interruption between the owner change and the lease acquisition", async () => {
   consul.set(OWNER, "nomad");
   expect(await up()).toMatch(/^nomad .* 0\.\d s$/);
   expect(writes()).toBe(0);

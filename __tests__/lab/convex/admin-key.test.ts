@@ -4,7 +4,7 @@ import { polyval, encryptGcmSiv, decryptGcmSiv } from "../../../lab/doubles/conv
 const hex = (text: string) => Buffer.from(text, "hex");
 
 describe("AES-128-GCM-SIV", () => {
-  test("POLYVAL of RFC 8452, appendix A", () => {
+  test("POLYVAL matches the test vector of RFC 8452, appendix A", () => {
     const blocks = hex("4f4f95668c83dfb6401762bb2d01a262d1a24ddd2721d006bbe45f20d3c9f362");
     expect(polyval(hex("25629347589242761d31f826ba4b757b"), blocks).toString("hex")).toBe(
       "f7a3b47b846119fae5b7866cf5e5b77e",
@@ -48,7 +48,7 @@ describe("AES-128-GCM-SIV", () => {
       "7a806c",
       "af60eb711bd85bc1e4d3e0a462e074eea428a8",
     ],
-  ])("RFC 8452, appendix C.1 (%#)", (k, n, associated, plaintext, result) => {
+  ])("matches test vector %# of RFC 8452, appendix C.1", (k, n, associated, plaintext, result) => {
     expect(encryptGcmSiv(hex(k), hex(n), hex(plaintext), hex(associated)).toString("hex")).toBe(result);
     expect(decryptGcmSiv(hex(k), hex(n), hex(result), hex(associated))?.toString("hex")).toBe(plaintext);
   });

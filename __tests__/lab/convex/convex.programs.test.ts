@@ -58,7 +58,7 @@ describeWithContainers("the Convex double, with the real CLI, Postgres and MinIO
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test("says that it is a double, and which stores it is on", async () => {
+  test("identifies itself as a double, and logs where it stores documents and files", async () => {
     expect(await (await fetch(`${cluster.url}/version`)).text()).toContain("double");
     expect(await cluster.logs()).toContain("documents in Postgres, files in S3");
     expect(await legacy.logs()).toContain("POSTGRES_URL not set");

@@ -33,7 +33,7 @@ describe("data:query", () => {
     ["ilike", { field: "kind", op: "ilike", value: "%LO%" }, [1]],
     ["is null", { field: "kind", op: "is", value: null }, [undefined]],
     ["an unknown operator", { field: "kind", op: "like", value: "x" }, []],
-  ])("%s", async (_op, filter, expected) => {
+  ])("a filter with %s returns the matching rows", async (_op, filter, expected) => {
     expect(await values({ filters: [filter] })).toEqual(expected);
   });
 
@@ -54,7 +54,7 @@ describe("data:query", () => {
     ).toEqual([1]);
   });
 
-  test("order, range, limit, select and count", async () => {
+  test("applies the options order, range, limit, select and includeCount", async () => {
     expect(await values({ order: { field: "value", direction: "desc" } })).toEqual([undefined, 2, 1]);
     expect(await values({ order: { field: "value", direction: "asc" }, range: { from: 1, to: 1 } })).toEqual([2]);
     expect(await query({ limit: 1, includeCount: true, select: ["id"] })).toEqual({ data: [{ id: "a" }], count: 3 });
@@ -63,7 +63,7 @@ describe("data:query", () => {
 });
 
 describe("data:write", () => {
-  test("an insert gets id and times", async () => {
+  test("an inserted row gets an id and timestamps", async () => {
     const { data } = await write({ action: "insert", payload: { value: 3 } });
     expect(data[0]).toMatchObject({
       id: expect.stringMatching(/^[0-9a-f-]{36}$/),

@@ -168,7 +168,7 @@ describe("the push protocol", () => {
     expect((await call("/api/update_environment_variables", { changes: [] }, { key: "wrong" })).status).toBe(401);
   });
 
-  test("runs from the hash request to the final step; a dry run leaves nothing", async () => {
+  test("completes every step from get_config_hashes to finish_push; a dry run deploys nothing", async () => {
     expect((await call("/api/get_config_hashes", {}, { compressed: false })).answer).toMatchObject({
       config: { functions: "convex/" },
       moduleHashes: [],

@@ -156,7 +156,7 @@ describe("faults", () => {
     "a/generated_schema.jsonl": '"uniform"\n',
   };
 
-  test("an import fails once, and changes nothing", async () => {
+  test("fail-after fails only the first import, which changes nothing", async () => {
     const { tables, run } = setUp({ faults: "fail-after=3000" });
     await expect(run(files)).rejects.toThrow("interrupted by DOUBLE_IMPORT_FAULTS after 4000 documents");
     expect(tables.content.size).toBe(0);

@@ -128,7 +128,7 @@ describeWithBun("the Convex double as a process, with the real CLI", () => {
     expect(page.map(({ name }) => name).sort()).toEqual(["kinds", "notes", "trades"]);
   });
 
-  test("env: set from stdin, list, get, remove; kept over a restart", async () => {
+  test("convex env sets, lists, gets and removes variables, which survive a restart", async () => {
     const backend = await start("env");
     const value = 'a=b "c" $d';
     expect((await backend.cli(["env", "set", "ONE"], { input: value })).code).toBe(0);
@@ -145,7 +145,7 @@ describeWithBun("the Convex double as a process, with the real CLI", () => {
     });
   });
 
-  test("a snapshot with every kind of value comes out as it went in, files' names in URLs included; data shows it", async () => {
+  test("a snapshot with every value type and stored files is exported as it was imported, and convex data prints its rows", async () => {
     const backend = await start("round-trip");
     expect(await backend.cli(["import", "--replace-all", "-y", zip])).toMatchObject({
       code: 0,

@@ -79,7 +79,7 @@ test("a failing query reports its error, and a removed query is no longer run", 
   expect(calls).toBe(1);
 });
 
-test("mutations by websocket are refused by name", async () => {
+test("a mutation over the websocket is refused, and the error names the HTTP endpoint to use", async () => {
   const { sent, say } = client(async () => null);
   await say({ type: "Mutation", requestId: 0, udfPath: "m", args: [{}] });
   expect(sent[0]).toMatchObject({ type: "FatalError", error: expect.stringContaining("POST /api/mutation") });

@@ -50,7 +50,7 @@ describe("turns", () => {
     await Promise.all(all);
   });
 
-  test("a failure does not hold up the next", async () => {
+  test("a failed step does not block the next step on its table", async () => {
     const turns = new TableLocks();
     const failed = turns.serialized(["t"], () => Promise.reject(new Error("x")));
     const next = turns.serialized(["t"], async () => "done");

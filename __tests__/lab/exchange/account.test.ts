@@ -146,7 +146,7 @@ test("a test order is checked and counted, but opens no position and uses up no 
   expect(exchange.account.report()).toMatchObject({ positions: [], dropOrders: 1, loseReplies: 1 });
 });
 
-test("only an accepted order loses its reply, and it is filled", async () => {
+test("loseReplies skips a rejected order; the next accepted order is filled, but gets a 504", async () => {
   const { order, held } = start({ loseReplies: 1 });
   const replies = [await order({ quantity: 0 }), await order(), await order()];
   expect(replies.map(({ status }) => status)).toEqual([200, 504, 200]);
@@ -156,7 +156,7 @@ test("only an accepted order loses its reply, and it is filled", async () => {
 test.each([
   ["a delayed order is filled at once", { replyDelayMs: 60_000 }, [btc("long", 0.3)], 200],
   ["a dropped order is never filled", { dropOrders: 1 }, [], 504],
-])("%s, and its reply waits", async (_, options, positions, status) => {
+])("%s, and its reply is delayed by a minute", async (_, options, positions, status) => {
   const clock = install({ toFake: ["setTimeout", "clearTimeout"] });
   try {
     const { exchange, order, held } = start(options);
@@ -181,7 +181,7 @@ test("a dropped order is held only until its client gives up, and the next one i
   expect(exchange.orders.report().orders).toMatchObject([{ status: "DROPPED" }, { status: "FILLED" }]);
 });
 
-test("the account is changed as a whole or not at all, and a reset keeps it", async () => {
+test("PUT /lab/account applies all changes or none, and a reset keeps the account", async () => {
   const { send, order } = start();
   await order();
   const changes = { mode: "one-way", positions: [btc("short", 2)] };

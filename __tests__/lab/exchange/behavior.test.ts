@@ -7,7 +7,7 @@ const ago = (minutes: number): number => OPEN - minutes * MINUTE;
 describe("/lab/behavior", () => {
   const read = async (client: MarketClient): Promise<unknown> => (await client.send("GET", "/lab/behavior")).json();
 
-  test("PUT merges", async () => {
+  test("PUT merges the given settings into the current behavior", async () => {
     const client = new MarketClient({ exclusiveEndTime: true });
     await client.send("PUT", "/lab/behavior", '{"latencyMs":300}');
     expect(await read(client)).toEqual({ ...DEFAULT_BEHAVIOR, exclusiveEndTime: true, latencyMs: 300 });
@@ -35,7 +35,7 @@ describe("/lab/behavior", () => {
     expect(await read(client)).toEqual(DEFAULT_BEHAVIOR);
   });
 
-  test("configure refuses the same input", () => {
+  test("an invalid behavior is also refused when it is configured in code", () => {
     expect(() => new MarketClient({ latencyMs: Number.NaN })).toThrow(/latencyMs.*Fix:/);
   });
 });
@@ -54,7 +54,7 @@ describe("candles", () => {
     [{ holes }, { startTime: ago(3), endTime: ago(2) }, []],
     [{ holes: [{ ...holes[0], symbol: "ETH-USDT" }] }, { limit: 3 }, [0, 1, 2]],
     [{ holes: [{ ...holes[0], interval: "5m" }] }, { limit: 3 }, [0, 1, 2]],
-  ])("with %j, %j returns those of %j minutes ago", async (behavior, query, expected) => {
+  ])("with the behavior %j, the query %j returns the candles of %j minutes ago", async (behavior, query, expected) => {
     expect(await new MarketClient(behavior).openTimes(query)).toEqual(expected.map(ago));
   });
 
@@ -64,7 +64,7 @@ describe("candles", () => {
     [true, "15m", 250],
     [true, "1h", 820],
     [{ "3m": 2 }, "3m", 2],
-  ])("limitedHistory %j serves %s for %s days", async (limitedHistory, interval, days) => {
+  ])("limitedHistory %j serves %s candles for the last %s days", async (limitedHistory, interval, days) => {
     const [oldest] = await new MarketClient({ limitedHistory }).openTimes({ interval, startTime: 1, limit: 1 });
     expect(Math.ceil((NOW - oldest) / DAY)).toBe(days);
   });
@@ -79,13 +79,13 @@ describe("candles", () => {
 });
 
 describe("other REST data", () => {
-  test("exclusiveEndTime leaves out a settlement at the end", async () => {
+  test("exclusiveEndTime omits a funding settlement at exactly endTime", async () => {
     const endTime = NOW - (NOW % DAY);
     const { data } = await new MarketClient({ exclusiveEndTime: true }).quote("fundingRate", { endTime, limit: 1 });
     expect(data).toMatchObject([{ fundingTime: endTime - 8 * HOUR }]);
   });
 
-  test("trades can be few, rare and oldest first, and remain consecutive", async () => {
+  test("the trades' count, interval and order are configurable, and their ids remain consecutive", async () => {
     const client = new MarketClient({ tradeIntervalMs: MINUTE, maxTrades: 2, oldestTradeFirst: true });
     expect((await client.quote("trades", { limit: 1_000 })).data).toMatchObject([
       { time: ago(1), fillId: String(OPEN / MINUTE - 1) },
@@ -115,7 +115,7 @@ describe("kline frames of an open stream", () => {
     [{ klineTime: "last-millisecond" }, [ago(-2) - 1]],
     [{ closingKlineFrame: true }, [OPEN, ago(-1)]],
     [{ holes: [{ from: ago(-1), to: ago(-2) }] }, []],
-  ])("with %j, the next minute begins with T in %j", (behavior, times) => {
+  ])("with the behavior %j, the frames at the start of the next minute have the times T = %j", (behavior, times) => {
     expect(nextFrames(behavior, 4_000).map(({ T }) => T)).toEqual(times);
   });
 
@@ -174,7 +174,7 @@ describe("bans", () => {
     ["500-per-10s", 500],
     ["10-per-second", 10],
     ["1-per-second-per-endpoint", 1],
-  ])("the limit %s serves %s of a burst", async (rateLimit, served) => {
+  ])("the rate limit %s serves %s requests of a burst", async (rateLimit, served) => {
     expect(await exhaust(new MarketClient({ rateLimit }))).toBe(served);
   });
 
@@ -196,7 +196,7 @@ describe("bans", () => {
   test.each<[Behavior["rateLimit"], number]>([
     ["10-per-second", 100410],
     ["1-per-second-per-endpoint", 0],
-  ])("after exceeding %s, another endpoint answers %s", async (rateLimit, expected) => {
+  ])("after the rate limit %s is exceeded, another endpoint returns the code %s", async (rateLimit, expected) => {
     const client = new MarketClient({ rateLimit });
     await exhaust(client);
     expect(await code(client, "ticker")).toBe(expected);

@@ -73,12 +73,12 @@ describeWithBun("ccxt reads the exchange double", () => {
     rmSync(folder, { recursive: true, force: true });
   });
 
-  test("all of its URLs are the double's", () => {
+  test("every URL that ccxt uses points to the double", () => {
     expect(new Set(reading.urls.map((url) => new URL(url).host))).toEqual(new Set([`127.0.0.1:${port}`]));
   });
 
-  describe.each(TIMEFRAMES)("%s", (interval) => {
-    test("the streamed candle is REST's: the same time and open, and a volume between two responses", () => {
+  describe.each(TIMEFRAMES)("%s candles", (interval) => {
+    test("the streamed candle has the time and open of the REST candle, and a volume between those of two REST responses", () => {
       const { before, streamed, after } = reading.candles[interval];
       const [earlier, later] = [before, after].map((rows) => rows.find(([time]) => time === streamed[0]));
       expect(streamed.slice(0, 2)).toEqual(later?.slice(0, 2));
@@ -87,7 +87,7 @@ describeWithBun("ccxt reads the exchange double", () => {
       expect(streamed[5]).toBeLessThanOrEqual(later![5]);
     });
 
-    test("every value of the streamed candle is that of the current candle, at one second of the run", () => {
+    test("the streamed candle equals the expected candle at some second of the test run", () => {
       const first = Math.floor(startedAt / 1_000);
       const seconds = Array.from({ length: endedAt / 1_000 - first + 1 }, (_, i) => (first + i) * 1_000);
       expect(seconds.map((at) => expectedCandle(interval, openTimeAt(interval, at), at))).toContainEqual(
@@ -135,7 +135,7 @@ describeWithBun("ccxt reads the exchange double", () => {
     },
   );
 
-  test.each(["book", "streamedBook"] as const)("%s is not crossed", (name) => {
+  test.each(["book", "streamedBook"] as const)("the best bid of %s is below its best ask", (name) => {
     expect(reading[name].bids[0][0]).toBeLessThan(reading[name].asks[0][0]);
   });
 
@@ -145,7 +145,7 @@ describeWithBun("ccxt reads the exchange double", () => {
     expect(later).toMatchObject({ timestamp: earlier.timestamp + 4 * 3_600_000, fundingRate: NUMBER });
   });
 
-  test("open interest is a value", () => {
+  test("open interest has a numeric value and a timestamp", () => {
     expect(reading.openInterest).toMatchObject({ openInterestValue: NUMBER, timestamp: NUMBER });
   });
 });

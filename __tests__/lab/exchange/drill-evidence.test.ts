@@ -30,7 +30,7 @@ describe("record of connections", () => {
     ]);
   });
 
-  test("since omits connections that closed earlier, and keeps open ones", () => {
+  test("activeSince omits connections that closed earlier, and keeps open ones", () => {
     const record = new ConnectionLog();
     record.recordOpen(1, 10);
     record.recordClose(1, 20);

@@ -63,7 +63,7 @@ describe("the double's own endpoints", () => {
     });
   });
 
-  test("an echo without an id is refused", async () => {
+  test("POST /lab/echo without a string id is refused", async () => {
     for (const body of ["", "{}", '{"id":7}', "[]"])
       expect((await ask(new ExchangeDouble(() => []), "POST", "/lab/echo", { body })).status).toBe(400);
   });

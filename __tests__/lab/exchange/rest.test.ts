@@ -26,7 +26,7 @@ describe("klines", () => {
     ["a start alone keeps the oldest", { startTime: OPEN - 9 * MINUTE, limit: 2 }, [8, 9]],
     ["the future is empty", { startTime: OPEN + 1, endTime: OPEN + HOUR }, []],
     ["the history is finite", { endTime: HISTORY_START_MS - 1 }, []],
-  ])("%s", async (_fact, query, minutesAgo) => {
+  ])("selects candles by time range and limit: %s", async (_fact, query, minutesAgo) => {
     expect(await client.openTimes(query)).toEqual(minutesAgo.map((ago) => OPEN - ago * MINUTE));
   });
 
@@ -52,7 +52,7 @@ describe("klines", () => {
     expect(Number((await client.klines({ limit: 1 }))[0].close)).toBe(priceAt("BTC-USDT", NOW));
   });
 
-  describe.each(INTERVALS)("%s", (interval) => {
+  describe.each(INTERVALS)("%s candles", (interval) => {
     const pairs = async () => {
       const rows = await client.klines({ interval, limit: 50 });
       return rows.slice(1).map((earlier, i) => ({ earlier, later: rows[i] }));
@@ -62,11 +62,11 @@ describe("klines", () => {
       expect((await pairs()).filter(({ earlier, later }) => earlier.close !== later.open)).toEqual([]);
     });
 
-    test("a shift is visible: neighbours differ in volume", async () => {
+    test("adjacent candles differ in volume, so a shifted candle is detectable", async () => {
       expect((await pairs()).filter(({ earlier, later }) => earlier.volume === later.volume)).toEqual([]);
     });
 
-    test("a truncation is visible: the volume grows until the close, and then nothing changes", async () => {
+    test("a candle's volume grows until its close and is then final, so a truncated candle is detectable", async () => {
       const { earlier, later } = (await pairs())[0];
       const readAt = async (now: number) =>
         (await Object.assign(new MarketClient(), { now }).klines({ interval, endTime: earlier.time, limit: 1 }))[0];
@@ -105,7 +105,7 @@ describe("funding rates", () => {
     expect(await times({ symbol, limit: 2 })).toEqual(expected.map(at));
   });
 
-  test("a range keeps its newest", async () => {
+  test("a range with more rates than the limit returns the newest ones", async () => {
     expect(await times({ startTime: NOW - 9 * DAY, endTime: NOW - DAY, limit: 1 })).toEqual([at("03-04T08:00")]);
   });
 
@@ -118,7 +118,7 @@ describe("funding rates", () => {
   test.each([
     ["between settlements", { startTime: NOW - HOUR }],
     ["before the history", { startTime: 1, endTime: HISTORY_START_MS - 1 }],
-  ])("a range %s is null, not an empty array", async (_where, query) => {
+  ])("a range %s returns null, not an empty array", async (_where, query) => {
     expect(await client.quote("fundingRate", query)).toEqual({ code: 0, msg: "", data: null });
   });
 });
@@ -153,7 +153,7 @@ describe("trades", () => {
 describe("depth", () => {
   const book = async (limit?: number) => (await client.quote<Record<string, string[][]>>("depth", { limit })).data;
 
-  test("has a time, and each side twice, with 20 levels by default", async () => {
+  test("has a timestamp, and bids, asks, bidsCoin and asksCoin with 20 levels by default", async () => {
     const side = Array.from({ length: 20 }, () => [DECIMAL, DECIMAL]);
     expect(await book()).toEqual({ T: NOW, bids: side, asks: side, bidsCoin: side, asksCoin: side });
   });
@@ -169,7 +169,7 @@ describe("depth", () => {
   });
 });
 
-test("the ticker has the ends of its 24 hours, and no time", async () => {
+test("the ticker has the openTime and closeTime of its 24-hour window, and no time field", async () => {
   const decimals = "priceChange priceChangePercent lastPrice lastQty highPrice lowPrice volume quoteVolume openPrice";
   expect((await client.quote("ticker")).data).toEqual({
     symbol: "BTC-USDT",
@@ -209,12 +209,12 @@ describe("contracts", () => {
   });
 });
 
-test.each(["contracts", "ticker", "premiumIndex"])("%s without a symbol lists all", async (name) => {
+test.each(["contracts", "ticker", "premiumIndex"])("%s without a symbol lists all trading symbols", async (name) => {
   const { data } = await client.quote<Row[]>(name, { symbol: undefined });
   expect(data.map(({ symbol }) => symbol)).toEqual(TRADING_SYMBOLS);
 });
 
-test("the server's time is the caller's clock", async () => {
+test("server/time returns the time of the injected clock", async () => {
   const response = await client.send("GET", "/openApi/swap/v2/server/time");
   expect(await response.json()).toEqual({ code: 0, msg: "", data: { serverTime: NOW } });
 });

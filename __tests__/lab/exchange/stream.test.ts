@@ -36,11 +36,11 @@ describe("frames", () => {
       "has an update id",
       { data: { e: "bookTicker", u: expect.any(Number), E: NEXT, T: NEXT, s, ...decimals("bBaA") } },
     ],
-  ])("%s %s", (kind, _fact, fields) => {
+  ])("a %s frame %s", (kind, _fact, fields) => {
     expect(subscribe(`${s}@${kind}`).frames(211)).toEqual([{ code: 0, dataType: `${s}@${kind}`, ...fields }]);
   });
 
-  test("depth has the best bid first, but the worst ask", () => {
+  test("a depth frame lists the best bid first, but the worst ask first", () => {
     const [{ data }] = subscribe(`${s}@depth5`).frames<Record<string, string[][]>>(211);
     const prices = [...data.asks, ...data.bids].map(([price]) => Number(price));
     expect(prices).toEqual([...prices].sort((a, b) => b - a));
@@ -67,7 +67,7 @@ describe("frames", () => {
     expect(Array.from({ length: 100 }, () => stream.frames(100)).flat()).toHaveLength(count);
   });
 
-  test("a long step sends only the newest frame", () => {
+  test("after a long clock step, only the newest frame is sent", () => {
     expect(subscribe(`${s}@kline_1m`).frames(HOUR)).toMatchObject([{ data: [{ T: OPEN + HOUR }] }]);
   });
 
@@ -80,7 +80,8 @@ describe("frames", () => {
     ]);
   });
 
-  test("a trade frame is bounded", () => expect(subscribe(`${s}@trade`).frames(HOUR)[0].data).toHaveLength(100));
+  test("a trade frame has at most 100 trades", () =>
+    expect(subscribe(`${s}@trade`).frames(HOUR)[0].data).toHaveLength(100));
 });
 
 describe("subscriptions", () => {
@@ -88,7 +89,7 @@ describe("subscriptions", () => {
     expect(new MarketClient().connect().subscribe(`${s}@trade`)).toEqual(reply(0, ""));
   });
 
-  test("a repeated one is acknowledged, and adds no frames", () => {
+  test("a repeated subscription is acknowledged, and adds no frames", () => {
     const stream = subscribe(`${s}@ticker`);
     expect(stream.subscribe(`${s}@ticker`)).toEqual(reply(0, ""));
     expect(stream.frames(1_000)).toHaveLength(1);
@@ -127,7 +128,7 @@ describe("subscriptions", () => {
   });
 
   test.each(["hello", "", "null", "{}", '{"reqType":"sub","dataType":["BTC-USDT@trade"]}'])(
-    "'%s' gets no reply",
+    "the malformed message '%s' gets no reply",
     (text) => expect(new MarketClient().connect().say(text)).toEqual([]),
   );
 });
@@ -141,7 +142,7 @@ describe("pings", () => {
   test.each([
     ["never answers", "", 30],
     ["answers", "Pong", undefined],
-  ])("a client that %s", (_behavior, answer, timedOutAfter) => {
+  ])("a client that %s is timed out only after 30 s without a Pong", (_behavior, answer, timedOutAfter) => {
     const stream = new MarketClient().connect();
     const seconds = Array.from({ length: 60 }, (_, i) => i + 1).find(() => {
       if (stream.step(1_000).length > 0) stream.say(answer);
@@ -150,7 +151,7 @@ describe("pings", () => {
     expect(seconds).toBe(timedOutAfter);
   });
 
-  test("one long step is no timeout", () => {
+  test("a single long clock step does not time the client out", () => {
     const stream = new MarketClient().connect();
     stream.step(HOUR);
     expect(stream.session.isTimedOut).toBe(false);

@@ -67,7 +67,7 @@ describe("pages of the frontend's double", () => {
     return rows.map(({ textContent }) => textContent);
   }
 
-  it("list the section's pairs, and say that they are a double's", async () => {
+  it("list their section's pairs, and identify the frontend as a double", async () => {
     expect(await pairsOf("/")).toEqual(["Gold-USDT", "XAUTUSDT", "BTC-USDT"]);
     expect(await pairsOf("/gold")).toEqual(["Gold-USDT", "XAUTUSDT"]);
     expect(await pairsOf("/crypto")).toEqual(["BTC-USDT"]);
@@ -76,7 +76,7 @@ describe("pages of the frontend's double", () => {
     expect(await page.text()).toContain("This is the lab's double of the frontend");
   });
 
-  it("are limited to these three, and are read-only", async () => {
+  it("exist only at /, /gold and /crypto, and are read-only", async () => {
     expect((await ask("/ops")).status).toBe(404);
     expect((await ask("/gold", { method: "POST" })).status).toBe(405);
     expect(await (await ask("/gold", { method: "HEAD" })).text()).toBe("");

@@ -43,7 +43,7 @@ describeWithEngine(
     });
     afterAll(() => containers.remove());
 
-    test("the RL service is not healthy before it is loaded, and then is", async () => {
+    test("the RL service's /health returns 503 until it is loaded, and then 200", async () => {
       await rl.docker("restart");
       const health = `${await rl.url(9101)}/health`;
       let first = 0;
@@ -67,7 +67,7 @@ describeWithEngine(
       expect((await train(pages, "/api/backend/training/run", 8000)).status).toBe(504);
     });
 
-    test("both finish requests in flight when they are stopped", async () => {
+    test("the frontend and the RL service finish requests in flight when they are stopped", async () => {
       const [through, direct] = [
         train(pages, "/api/backend/training/run", 2500),
         train(await rl.url(9101), "/training/run", 4000),
@@ -80,7 +80,7 @@ describeWithEngine(
       expect([await frontend.exitCode(), await rl.exitCode()]).toEqual([0, 0]);
     });
 
-    test("a wrong environment ends them at once, and they say why", async () => {
+    test("an invalid environment variable makes either double exit with 1, and the log names it", async () => {
       const wrong = new DoubleContainers("wrong");
       try {
         const [f, r] = [

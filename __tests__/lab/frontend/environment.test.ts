@@ -11,7 +11,7 @@ describe("settings of the frontend's double", () => {
     });
   });
 
-  it("takes API_BASE_URL before NEXT_PUBLIC_API_BASE_URL, and the server's timeout key before the other", () => {
+  it("prefers API_BASE_URL to NEXT_PUBLIC_API_BASE_URL, and BACKEND_PROXY_TIMEOUT_MS to API_PROXY_TIMEOUT_MS", () => {
     const settings = readFrontendSettings({
       NEXT_PUBLIC_API_BASE_URL: "http://b:1",
       API_BASE_URL: "http://a:1",

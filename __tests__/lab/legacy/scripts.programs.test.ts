@@ -81,7 +81,7 @@ async function said(name: string, text: string): Promise<void> {
 }
 
 describe("daemonize-backend.sh", () => {
-  it("starts all three with the env file and the RL port of its URL, and prints their PIDs", async () => {
+  it("starts the API, the worker and the RL service with the env file and the RL URL's port, and prints their PIDs", async () => {
     const { status, stdout } = run("daemonize-backend.sh", "start");
     expect(status).toBe(0);
     expect(stdout).toBe(

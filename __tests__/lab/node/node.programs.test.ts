@@ -128,7 +128,7 @@ describeWithEngine("a node of the lab", () => {
     );
   });
 
-  test("offers the one host key that was placed, and a login by key with an empty environment", () => {
+  test("offers only the installed SSH host key, and allows login only by key, without platform variables in the session", () => {
     expect(node.device(`ssh-keyscan ${node.address} 2>/dev/null | cut -d' ' -f2`)).toBe("ecdsa-sha2-nistp256");
     expect(node.ssh("id -un")).toBe("root");
     expect(node.ssh('env | grep -cE "NOMAD|CONSUL|VAULT|AWS|GVFX" || true')).toBe("0");
@@ -238,7 +238,7 @@ describeWithEngine("a node of the lab", () => {
       expect(findOomKills(allocationOf("above"))).toMatchObject([{ task: "above" }]);
     });
 
-    test("the lease contains the worker on a handover, and when the lease program is frozen or killed", async () => {
+    test("the worker is killed on a handover and when the lease program is frozen; killing that program leaves no process", async () => {
       const { workerOwner, workerLease } = kvPaths(env.nomad.namespace);
       const kv = (key: string, options = "") => node.sh(`curl -s ${options} 127.0.0.1:8500/v1/kv/${key}`).out;
       const isHeld = () => kv(workerLease).includes('"Session"');

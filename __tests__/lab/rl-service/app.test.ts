@@ -70,7 +70,7 @@ describe("health of the RL service's double", () => {
   });
 });
 
-describe("calls of the RL service's double", () => {
+describe("endpoints of the RL service's double", () => {
   it("are those that the contract specifies, and work for every pair of the default catalog", async () => {
     expect([...RL_ENDPOINT_PATHS].sort()).toEqual(RL_SERVICE_WRITES.map((w) => w.path).sort());
     for (const pair of allPairs(DEFAULT_CATALOG)) {

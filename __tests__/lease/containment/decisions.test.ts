@@ -178,12 +178,12 @@ describe("on a Linux host", () => {
     [{ status: 1, stderr: " not permitted\nsecond line" }, "(not permitted)"],
     [{ status: null, stderr: "other", error: new Error("ETIMEDOUT") }, "(ETIMEDOUT)"],
     [{ status: 0 }, "(status 0)"],
-  ])("nothing is started after the probe %j", (probe, reason) => {
+  ])("nothing is started if the unshare probe fails with %j", (probe, reason) => {
     kernel.probe = probe;
     expect(start).toThrow(`no PID namespace can be created for the worker ${reason}`);
   });
 
-  test("the gate opens once the shell is PID 1 of a new namespace", async () => {
+  test("the worker's start gate opens once the shell is PID 1 of a new namespace", async () => {
     const started = await startWorker();
     expect([readGate(), started.pid, lines]).toEqual(["go\n", WORKER, []]);
   });
@@ -311,7 +311,7 @@ describe("in a process group", () => {
     await expectWaitFor(FIRST_CHILD, String(FIRST_CHILD));
   });
 
-  test("a listing that lacks the lease program proves nothing", async () => {
+  test("a kill is not confirmed by a ps listing that lacks the lease program itself", async () => {
     start();
     kernel.filterListing = () => "1 1 S init\n";
     const isDoneAfter = killAll();
@@ -321,7 +321,7 @@ describe("in a process group", () => {
     expect(await isDoneAfter(20)).toBe(true);
   });
 
-  test("a kill that finishes late does not forget the next worker", async () => {
+  test("a kill that finishes late does not clear the record of the next worker", async () => {
     start();
     kernel.processes.get(FIRST_CHILD)!.survives = "stuck";
     const isFirstDoneAfter = killAll();

@@ -77,7 +77,7 @@ describe("a command", () => {
     expect(findProgram("echo", relative(process.cwd(), folder))).toBeUndefined();
   });
 
-  it("is searched in the system's directories without a PATH, and a tool also after the PATH", () => {
+  it("is searched in the system directories if PATH is unset; a system tool is searched in PATH first, then there", () => {
     expect(findProgram("sh", undefined)).toMatch(/\/bin\/sh$/);
     replace(process, "env", { PATH: folder });
     expect(findSystemTool("sh")).toMatch(/\/bin\/sh$/);

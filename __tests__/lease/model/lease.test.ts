@@ -70,7 +70,7 @@ const PROPERTY_CASES: readonly [PropertyName, number, string, Partial<Defects>?]
 ];
 
 test.each(PROPERTY_CASES)(
-  "%s, %i schedules: %s",
+  "the property %s holds in %i random schedules: %s",
   (name, runs, _, more = {}) => {
     const defects = { protocol, ...more };
     const result = check(name, defects, runs, /./, false);

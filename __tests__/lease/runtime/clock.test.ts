@@ -100,7 +100,7 @@ test("ignores a reading without the time since boot, and a monotonic clock that 
   expect(unbooted()).toBe(100);
 });
 
-test("a jump of the wall clock counts from 51 ms", () => {
+test("a forward jump of the wall clock counts as a suspend only if it exceeds 50 ms", () => {
   let wall = 7_000;
   const clock = estimatedBootClock({ monotonic: () => 100, wall: () => wall });
   expect([50, 51].map((jump) => ((wall += jump), clock()))).toEqual([100, 151]);

@@ -58,7 +58,7 @@ async function acquireLease(leaseClient: ReturnType<typeof client>["leaseClient"
   return session;
 }
 
-test("a lease's full lifecycle", async () => {
+test("each request of a lease's full lifecycle returns the expected event", async () => {
   const { leaseClient, lines } = client();
   expect(await leaseClient.perform({ type: "observe" })).toEqual({
     type: "observed",
@@ -288,12 +288,12 @@ describe("an unexpected response", () => {
     [{ type: "observe" }, 400, keys({ Value: null }), { type: "observe-failed" }],
     [{ type: "observe" }, 200, keys({ Value: null }), { type: "observed", owner: null, holder: null }],
     [{ type: "observe" }, 200, keys({ Value: btoa("nomad\n") }), { type: "observed", owner: "nomad" }],
-  ])("to %j, %d %j, gives %j", async (request, status, body, outcome) => {
+  ])("to the request %j, with status %d and body %j, yields %j", async (request, status, body, outcome) => {
     agent.fault = () => ({ status, body: JSON.stringify(body) });
     expect(await client().leaseClient.perform(request)).toMatchObject(outcome);
   });
 
-  test("that omits one key names it", async () => {
+  test("that omits a key is logged with that key's name", async () => {
     agent.fault = () => ({ status: 200, body: JSON.stringify({ Results: [{ KV: { Key: OWNER_KEY, Value: null } }] }) });
     const { leaseClient, lines } = client();
     await leaseClient.perform({ type: "observe" });
@@ -302,7 +302,7 @@ describe("an unexpected response", () => {
   });
 });
 
-test("a refusal says that the token is an old one, and any other failure points at Consul", async () => {
+test("a 403 with an empty token file logs that the previous token is in use; a 500 advises checking the Consul agent", async () => {
   const { leaseClient, lines } = client();
   agent.fault = () => ({ status: 500 });
   await leaseClient.perform({ type: "observe" });

@@ -204,7 +204,7 @@ test("a connection is closed when its response is no longer needed", async () =>
   expect(agent.requests[0].connection.destroyed).toBe(true);
 });
 
-test("a refused token does not move the agent back, and the switch to the server gives the reason", async () => {
+test("an agent that refuses the token is still queried first, and the failover to the server logs the reason", async () => {
   const { client, lines } = endpoints({ urls: [`${agent.url}/`, server.url] });
   agent.fault = () => ({ status: 403, body: "ACL not found\n" });
   await client.send(PATH, READ);

@@ -123,16 +123,22 @@ describe("the fence's thread", () => {
     expect([calls.at(-1), confirmations]).toEqual(["timer_settime 77 1 0,0,4,0", ["armed\n", "armed"]]);
   });
 
-  test.each(["", { code: "ECONNRESET" }])("ends with the channel (%j), and leaves the timer set", async (end) => {
-    const { calls } = createLibc(["1000\n", end]);
-    await watchDeadlines(CHANNEL);
-    clock.tick(250);
-    expect([clock.countTimers(), calls.length]).toEqual([0, 3]);
-  });
+  test.each(["", { code: "ECONNRESET" }])(
+    "stops when the channel closes (%j), and leaves the timer set",
+    async (end) => {
+      const { calls } = createLibc(["1000\n", end]);
+      await watchDeadlines(CHANNEL);
+      clock.tick(250);
+      expect([clock.countTimers(), calls.length]).toEqual([0, 3]);
+    },
+  );
 
-  test.each(["fcntl", "timer_create", "timer_settime", "EBADF"])("fails unconfirmed after %s", async (failing) => {
-    const { confirmations } = createLibc([failing === "EBADF" ? { code: failing } : "1000\n"], { failing });
-    await expect(watchDeadlines(CHANNEL)).rejects.toThrow(failing);
-    expect(confirmations).toEqual([]);
-  });
+  test.each(["fcntl", "timer_create", "timer_settime", "EBADF"])(
+    "throws without confirming the fence after the failure %s",
+    async (failing) => {
+      const { confirmations } = createLibc([failing === "EBADF" ? { code: failing } : "1000\n"], { failing });
+      await expect(watchDeadlines(CHANNEL)).rejects.toThrow(failing);
+      expect(confirmations).toEqual([]);
+    },
+  );
 });

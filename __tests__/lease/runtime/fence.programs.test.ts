@@ -110,7 +110,7 @@ describeWithBun("the fence", "user namespaces", () => {
       expect(w.process.exitCode).toBeNull();
     });
 
-    test("without it, a worker that resumes before the lease program keeps running", async () => {
+    test("without the fence, a frozen worker that resumes before the lease program runs past its deadline", async () => {
       const w = await running({ settings: { fence: "none" } });
       const frozenAt = readUptimeMs();
       signalAll([w.pid, ...descendants(w)], "SIGSTOP");
@@ -122,7 +122,7 @@ describeWithBun("the fence", "user namespaces", () => {
       );
     });
 
-    test("a timer on a clock that stops with the process is detected", async () => {
+    test("with a planted defect, a timer on the process's CPU clock, a frozen worker runs past its deadline", async () => {
       const w = await running({ program: plantDefect("CLOCK_BOOTTIME = 7", "CLOCK_BOOTTIME = 2") });
       // The planted clock, CLOCK_PROCESS_CPUTIME_ID, does not advance while the process is stopped.
       const frozenAt = readUptimeMs();

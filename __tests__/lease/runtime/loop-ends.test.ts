@@ -126,7 +126,7 @@ test("forwards the worker's signals while it runs, and tolerates a failure to fo
 test.each<[string, string[], (fixture: ReturnType<typeof createLoopFixture>) => Promise<unknown>]>([
   ["exits when asked", [], ({ exitWorker }) => exitWorker(0)],
   ["ignores the request", ["killing"], ({ advance }) => advance(20_100)],
-])("the stop of a worker that %s warns of the phases %j", async (_, warned, end) => {
+])("stopping a worker that %s logs warnings for the phases %j", async (_, warned, end) => {
   const fixture = createLoopFixture();
   await fixture.startUntilActive();
   fixture.loop.dispatch({ type: "stop", signal: "SIGTERM" });
@@ -158,7 +158,7 @@ test("the lease is released only after the killed worker's exit is reported, or 
   expect(lines.at(-1)?.message).toContain("no worker runs");
 });
 
-test("a stop in standby ends the ticks", () => {
+test("a stop signal in standby exits with 0, and the loop dispatches no further ticks", () => {
   const { loop, exits, answers } = createLoopFixture();
   answers.observe = () => undefined;
   loop.run();

@@ -125,7 +125,7 @@ test.each<[string, number, () => ReturnType<typeof run>]>([
 test.each([
   ["full", []],
   ["blocked socket", [`SIGKILL ${process.pid}`]],
-] as const)("waits half a second for a log that is a %s, and then exits", async (stdout, signals) => {
+] as const)("waits half a second for a log that cannot be written (%s), and then exits", async (stdout, signals) => {
   const { exits } = await run({ port: -1 }, { stdout });
   clock.tick(490);
   expect(exits).toEqual([]);

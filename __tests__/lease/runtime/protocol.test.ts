@@ -103,7 +103,7 @@ describe("in standby", () => {
     [{ ...FREE, holder: "other" }, "the lease is held by session other"],
     [{ type: "observe-failed" }, "Consul does not answer"],
     [{ type: "observe-failed", why: "no leader" }, "no leader"],
-  ])("%j is a reason to wait", (event, reason) => {
+  ])("the event %j keeps the program in standby, and records the reason", (event, reason) => {
     expectStep(stateIn("standby", { previousSession: session }), event, { reason });
   });
 
@@ -119,7 +119,7 @@ describe("while acquiring", () => {
   const created = { type: "session-created", session, sentAt: NOW - 30 } as const;
   const acquired = { type: "acquired", session } as const;
 
-  test("a new session counts from its request, and asks for the lock", () => {
+  test("a new session's deadline counts from when it was requested, and the lock is requested next", () => {
     const acquire = { type: "acquire", session, ownerIndex: 7 } as const;
     expectStep(stateIn("acquiring", sessionless), created, { session, renewedAt: NOW - 30 }, acquire);
   });
@@ -149,7 +149,7 @@ describe("while acquiring", () => {
     [{ type: "acquire-refused", session, why: "lock-delay" }, "lock-delay"],
     [{ type: "acquire-failed", session }, expect.stringContaining("no answer")],
     [{ type: "acquire-failed", session, why: "timeout" }, "timeout"],
-  ])("%j releases the lock, which the session may hold", (event, reason) => {
+  ])("the event %j releases the lock, because the session may hold it", (event, reason) => {
     expectStep(stateIn("acquiring"), event, enters("releasing", reason), RELEASE);
   });
 });
@@ -163,7 +163,7 @@ describe("while the worker runs", () => {
   test.each([
     ["legacy", "the owner is legacy"],
     [null, "the owner is not set"],
-  ])("a change of the owner to %s drains it, once", (owner, reason) => {
+  ])("a change of the owner to %s drains the worker, and signals it only once", (owner, reason) => {
     const [event, renewedAt] = [{ ...RENEWED, owner }, RENEWED.sentAt];
     expectStep(stateIn("active"), event, { ...enters("draining", reason), signalled: true, renewedAt }, TERMINATE);
     for (const phase of ["draining", "killing"] as const) expectStep(stateIn(phase), event, { renewedAt });
@@ -182,7 +182,7 @@ describe("while the worker runs", () => {
     ["draining", { since: NOW - 20_000 }, [KILL], "earlier; the worker did not exit within 20000 ms"],
     ["killing", { renewedAt: 0, since: 0 }, [], "earlier"],
     ["releasing", { renewedAt: 0, since: 0 }, [], "earlier"],
-  ])("the deadlines in %s with %j cause %j", (phase, change, effects, reason) => {
+  ])("in the phase %s with the state %j, the deadlines cause the effects %j", (phase, change, effects, reason) => {
     const event = { type: "renew-failed", session } as const;
     expect(apply(stateIn(phase, change), event)).toMatchObject({ effects, state: { reason } });
   });
@@ -196,18 +196,21 @@ describe("while the worker runs", () => {
     ["for a lost lease", "killing", {}, 137, null],
     ["for a stop signal", "draining", { exitCode: 0 }, 143, 143],
     ["after a failed start", "killing", { exitCode: 126 }, 137, 126],
-  ])("a worker that ends %s decides the program's exit code", (_, phase, change, code, exitCode) => {
-    expect(apply(stateIn(phase, change), { type: "child-exited", code })).toMatchObject({
-      state: {
-        phase: "killing",
-        exitCode,
-        reason: phase === "active" ? `the worker exited with code ${code}` : "earlier",
-      },
-      effects: phase === "killing" ? [] : [KILL],
-    });
-  });
+  ])(
+    "sets the program's exit code, or leaves it unset, for a worker that ends %s",
+    (_, phase, change, code, exitCode) => {
+      expect(apply(stateIn(phase, change), { type: "child-exited", code })).toMatchObject({
+        state: {
+          phase: "killing",
+          exitCode,
+          reason: phase === "active" ? `the worker exited with code ${code}` : "earlier",
+        },
+        effects: phase === "killing" ? [] : [KILL],
+      });
+    },
+  );
 
-  test("a failed start kills what was started, once", () => {
+  test("a failed start kills any started processes once, and sets the exit code 126", () => {
     const change = { ...enters("killing", "the command cannot be started"), exitCode: 126 };
     expectStep(stateIn("active"), { type: "start-failed" }, change, KILL);
     expectStep(stateIn("killing"), { type: "start-failed" }, { exitCode: 126 });
@@ -226,12 +229,15 @@ describe("after the kill", () => {
     expectStep(stateIn("releasing", { exitCode: 0 }), event, enters("destroying", "earlier"), DESTROY);
   });
 
-  test.each(["destroyed", "destroy-failed"] as const)("%s leads to standby, or to the exit", (type) => {
-    const drained = stateIn("destroying", { signalled: true, previousSession: "earlier" });
-    expectStep(drained, { type, session }, { ...ENDED, ...enters("standby", "earlier") });
-    const done = { ...ENDED, ...enters("done", "earlier") };
-    expectStep({ ...drained, exitCode: 3 }, { type, session }, done, { type: "exit", code: 3 });
-  });
+  test.each(["destroyed", "destroy-failed"] as const)(
+    "the event %s leads to standby, or to the exit if an exit code is set",
+    (type) => {
+      const drained = stateIn("destroying", { signalled: true, previousSession: "earlier" });
+      expectStep(drained, { type, session }, { ...ENDED, ...enters("standby", "earlier") });
+      const done = { ...ENDED, ...enters("done", "earlier") };
+      expectStep({ ...drained, exitCode: 3 }, { type, session }, done, { type: "exit", code: 3 });
+    },
+  );
 });
 
 describe("a stop signal", () => {
@@ -246,9 +252,11 @@ describe("a stop signal", () => {
     ["killing", {}, []],
     ["releasing", {}, []],
     ["destroying", {}, []],
-  ])("in %s", (phase, change, effects) => expectStep(stateIn(phase), stop, { ...change, exitCode: 0 }, ...effects));
+  ])("in the phase %s sets the exit code 0, with that phase's transition and effects", (phase, change, effects) =>
+    expectStep(stateIn(phase), stop, { ...change, exitCode: 0 }, ...effects),
+  );
 
-  test("brings its own exit code and reason, unless the program is already exiting", () => {
+  test("can set a custom exit code and reason, unless the program is already exiting", () => {
     const event = { ...stop, code: 75, why: "unlisted" };
     expectStep(stateIn("acquiring"), event, { exitCode: 75, reason: "unlisted" });
     expectStep(stateIn("killing", { exitCode: 3 }), event, {});

@@ -138,7 +138,7 @@ test.each([
   ["one fast right answer loses against two wrong ones", [LISTED, UNLISTED, UNLISTED], false],
   ["a tie among three services stops no worker", [UNLISTED, LISTED, "none"], true],
   ["an IPv6 answer decides nothing", ["2001:db8::1"], null],
-])("%s", async (_, answers, expected) => {
+])("the lookup services decide the public address by majority: %s", async (_, answers, expected) => {
   server.removeAllListeners("request").on("request", ({ url }, response) => {
     const index = Number(url!.slice(1));
     setTimeout(() => response.end(answers[index]), index * 30);
@@ -154,7 +154,7 @@ test.each([
   expect(address.expected).toBe(expected);
 });
 
-test("the limits count from the change of the address", async () => {
+test("the waits for an unknown or unlisted address count from when the address changed", async () => {
   now = 50_000;
   reportedAddress = "unknown";
   const { deliver } = createLease();
@@ -172,7 +172,7 @@ test("the limits count from the change of the address", async () => {
 test.each<[ProtocolEventWithoutTimestamp, number]>([
   [{ ...FREE, holder: "another" }, 1],
   [{ type: "observe-failed" }, 0],
-])("%j passes unchanged, and starts %d lookups", async (outcome, lookups) => {
+])("the outcome %j passes through the address check unchanged, and starts %d lookups", async (outcome, lookups) => {
   const { address } = createLease();
   reportedAddress = UNLISTED;
   const refresh = jest.spyOn(address, "refreshIfDue");
@@ -200,7 +200,7 @@ test("concurrent callers share a lookup, which does not wait for the slower half
   expect([address.address, lookupCount]).toEqual([LISTED, 1]);
 });
 
-test("an address in an error response is not believed", async () => {
+test("an address in the body of an HTTP error response is ignored", async () => {
   server.removeAllListeners("request").on("request", (_, response) => response.writeHead(503).end(LISTED));
   const { address } = createLease();
   await address.refreshIfDue();

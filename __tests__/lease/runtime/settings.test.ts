@@ -86,7 +86,7 @@ test.each([
   ["a word too many", [file, "x", "--", "true"], /has "x" before "--"/],
   ["no settings", ["--", "true"], /no settings file/],
   ["settings that are not there", [join(folder, "nowhere"), "--", "true"], /cannot be read as JSON \(ENOENT/],
-])("%s is refused", (_, argv, message) => {
+])("a command line with %s is refused", (_, argv, message) => {
   expect(errorsOf(settingsWith(), { argv })).toEqual([expect.stringMatching(message)]);
 });
 
@@ -94,7 +94,7 @@ test.each([
   ["not JSON", "{", /cannot be read as JSON/],
   ["no object", "[]", /not a JSON object/],
   ["nothing", "null", /not a JSON object/],
-])("%s is refused", (_, text, message) => {
+])("a settings file that is not a JSON object is refused: %s", (_, text, message) => {
   expect(errorsOf(text)).toEqual([expect.stringMatching(message)]);
 });
 
@@ -103,7 +103,7 @@ test.each<[string, Partial<LeaseSettings>, RegExp]>([
   ["nobody to ask", { agents: [], servers: [] }, /agents and servers are both empty/],
   ["an address with a path", { agents: ["http://a:8500/v1"] }, /agents is/],
   ["an address with a password", { servers: ["http://a:b@c"] }, /servers is/],
-])("%s is refused", (_, changes, message) => {
+])("invalid keys or Consul endpoints are refused: %s", (_, changes, message) => {
   expect(errorsOf(settingsWith(changes))).toEqual([expect.stringMatching(message)]);
 });
 
@@ -118,7 +118,7 @@ describe("constraints between the durations", () => {
     [{ lockDelayMs: 0 }, /timing.lockDelayMs is 0/],
     [{ lockDelayMs: 60_001 }, /timing.lockDelayMs is 60001/],
     [{ stopGraceMs: 1.5 }, /timing.stopGraceMs is 1.5/],
-  ])("%j is refused and named", (timing, message) => {
+  ])("the timing %j is refused, and the error names the constraint or setting", (timing, message) => {
     expect(timingErrors(timing)).toEqual([expect.stringMatching(message)]);
   });
 

@@ -199,7 +199,7 @@ test.each([
   expect(text).not.toContain("child_metrics_up");
 });
 
-test("the worker's metrics are logged as recovered", async () => {
+test("a failed scrape of the worker's metrics is logged, and so is its recovery", async () => {
   const statuses = [500, 200];
   const childMetricsUrl = await serveWorkerMetrics((respond) => respond(statuses.shift()!, ""));
   const { get, lines } = await startServer({ active: true, changes: { childMetricsUrl } });

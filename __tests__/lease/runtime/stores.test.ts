@@ -152,7 +152,7 @@ test.each([
   expect((await observeWith(FREE, environment)).type).toBe(isFree ? "observed" : "observe-failed");
 });
 
-test("Postgres gets a valid startup message, and closing the connection is no answer", async () => {
+test("the Postgres check sends a valid startup message, and fails if Postgres closes the connection without a response", async () => {
   let received: Buffer | undefined;
   postgres
     .removeAllListeners("connection")
