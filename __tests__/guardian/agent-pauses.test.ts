@@ -57,7 +57,7 @@ test("the app's pause pages once, with its cause, even after the feed has recove
   expect(recorder.pages.list()).toEqual([]);
 });
 
-test("the operator's pause pages nobody, although it is audited late and later leaves the log", async () => {
+test("a pause by the operator does not page, even if its audit entry arrives late and later drops out of the log", async () => {
   setStatus("paused");
   await advance(1);
   audit("pause");
@@ -70,7 +70,7 @@ test("the operator's pause pages nobody, although it is audited late and later l
   expect([alerts, recorder.memory.pauses]).toEqual([[], {}]);
 });
 
-test("a run that a decision pauses right after the operator's resume pages", async () => {
+test("pages when an agent's decision pauses a run right after the operator resumed it", async () => {
   setStatus("paused");
   audit("pause");
   await advance(32);
@@ -97,7 +97,7 @@ test("a pause pages within two minutes while the audit log is unreadable", async
   expect(alerts).toEqual([expect.stringContaining("does not show who paused it")]);
 });
 
-test("the advice for an older run names the run that the app would resume instead", async () => {
+test("the page for a paused run says to first stop a newer run, which the app would resume instead", async () => {
   setStatus("paused");
   app.runs.unshift({ id: "r2", pair: "BTC-USDT", mode: "live", status: "running" });
   await advance(32);

@@ -173,7 +173,7 @@ describe("PagerDuty", () => {
       ["resolve lab/positions:books#3"],
     ],
     ["a repeated event has the same key", { kind: "rollback" }, [`trigger lab/rollback:${ALERT.at}`]],
-  ])("%s", (_, alert, events) => {
+  ])("incident keys: %s", (_, alert, events) => {
     expect(build(alert).map((it) => `${it.event_action} ${it.dedup_key}`)).toEqual(events);
   });
 
@@ -195,7 +195,7 @@ test.each([
     expect.closeTo(Date.UTC(2100, 0) - Date.now(), -7),
   ],
   ["nothing", {}, "", 0],
-])("a rate limit's pause is read from %s", async (_, headers, body, retryAfterMs) => {
+])("the retry delay of a 429 response is read from %s", async (_, headers, body, retryAfterMs) => {
   const server = await double(() => ({ status: 429, headers, body }));
   await expect(sendAlert({ destination: server.url }, {}, ALERT).finally(server.close)).rejects.toMatchObject({
     retryAfterMs,
@@ -257,7 +257,7 @@ describe("a rejected delivery", () => {
     expect(result).toEqual({ error: undefined, chats: ["-42", "-1001234567890"] });
   });
 
-  test("is redirected only once", async () => {
+  test("follows Telegram's redirect to a new chat only once", async () => {
     expect(await send(() => moved)).toMatchObject({
       error: "the destination answered 400: upgraded",
       chats: { length: 2 },
@@ -305,14 +305,14 @@ describe("the queue", () => {
     },
   );
 
-  test("an alert is not lost if the destination recovers just before the notice", async () => {
+  test("an alert is still delivered if the destination recovers just before the rejection notice is sent", async () => {
     let failures = 3;
     respond = () => (failures-- > 0 ? 503 : 200);
     for (let attempt = 0; attempt < 3; attempt++) await flush();
     expect(received).toEqual(["rejected", "first", "second"]);
   });
 
-  test("a critical alert overtakes the others, except one about its own page", async () => {
+  test("a critical alert is sent before less severe ones, except an earlier alert about the same page", async () => {
     respond = () => 200;
     const pages = [{ id: "outage", revision: 1 }];
     alerts.backlog.waiting.unshift(

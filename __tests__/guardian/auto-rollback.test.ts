@@ -85,7 +85,7 @@ test("nothing is moved before the switches have been read", async () => {
   expect(kv.writes).toEqual([]);
 });
 
-test("a rollback that another client overtakes is not reported as complete", async () => {
+test("a rollback is not reported as complete if another client changes the switches concurrently", async () => {
   kv.beforeWrite = (key) => kv.set(key, "legacy");
   const { runRound, alerts } = createRollback();
   expect([await runRound("errors"), alerts]).toEqual([undefined, []]);
@@ -146,6 +146,9 @@ test.each([
   [{ mode: "act" }, /^The guardian rolls back/],
   [{ mode: "advise" }, /Fix: gvfx cutover roll-back$/],
   [{ legacyHealthUrl: undefined }, /^$/],
-])("the advice with %j says who rolls back", (settings, advice) => {
-  expect(createRollback(settings).rollback.formatAdvice()).toMatch(advice);
-});
+])(
+  "with the settings %j, the alert's advice says whether the guardian or the operator rolls back, if either can",
+  (settings, advice) => {
+    expect(createRollback(settings).rollback.formatAdvice()).toMatch(advice);
+  },
+);

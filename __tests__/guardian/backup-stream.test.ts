@@ -57,7 +57,7 @@ test("a stale report pages after maxLag, again after an hour, and resolves", asy
 test.each([
   ["never was written", false],
   ["cannot be read", true],
-])("a report that %s pages too", async (_, outage) => {
+])("a backup stream report that %s pages after maxLag", async (_, outage) => {
   nomad.outage = outage;
   await checkAt(0, 119, 121);
   expect(alerts).toEqual([[121, "critical"]]);
@@ -69,7 +69,7 @@ test("a report from the future counts as missing", async () => {
   expect([alerts, watch.gauges().lag_seconds]).toEqual([[[121, "critical"]], undefined]);
 });
 
-test("a recovery point in the future is not a lag of zero", async () => {
+test("a recovery point in the future gives no lag gauge, instead of a lag of zero", async () => {
   storeReport(0, 600);
   await checkAt(0);
   expect(watch.gauges()).toEqual({ max_lag_seconds: 120 });
@@ -95,7 +95,7 @@ test("a lag that the stream's job reports pages once, and only a current recover
   ]);
 });
 
-test("each break of the WAL chain pages once, until it has a base backup, and an old one does not", async () => {
+test("each WAL chain break pages once and resolves with a new base backup; an old break that has one does not page", async () => {
   const broken = (at: number) => ({ brokenAt: isoTimeAt(at), broken: "the slot is lost" });
   for (const [second, more] of [
     [0, { ...broken(-3_600), base: "r1" }],

@@ -81,7 +81,7 @@ describe("backup monitoring", () => {
     expect(alerts[0].summary).toContain("The last run failed: database: the disk is full.");
   });
 
-  test("a failed run pages once for its cause, as the backup job, until a run succeeds", async () => {
+  test("backup runs that fail with the same cause page once, with the backup job as the source, and a success resolves the page", async () => {
     const monitor = createMonitor();
     for (const minute of [1, 16]) {
       backup({
@@ -117,7 +117,7 @@ describe("backup monitoring", () => {
     expect(alerts[2].summary).toBe("the backup is incomplete: no snapshot; damaged");
   });
 
-  test("a run on the data node warns only while a node is down", async () => {
+  test("a backup that ran on the data node warns only while a node is down", async () => {
     const monitor = createMonitor();
     backup({
       recoveryPoint: at(0),

@@ -74,14 +74,14 @@ test("a failure is reported once, even if a later run succeeded before the guard
   expect(guardian.severities()).toEqual(["critical", "info"]);
 });
 
-test("a page outlasts Nomad's record of the run, and an earlier success does not resolve it", async () => {
+test("a page stays open after Nomad drops the failed run, and an earlier successful run does not resolve it", async () => {
   const guardian = createGuardian();
   await guardian.check([exited(0, 0), exited(60, 1)]);
   expect(await guardian.check([exited(0, 0)])).toHaveLength(1);
   expect(guardian.severities()).toEqual(["critical"]);
 });
 
-test("the same cause is left to the reminders, and another cause pages at once", async () => {
+test("a run that fails with the same cause does not page again, and a new cause pages at once", async () => {
   const guardian = createGuardian();
   await guardian.check([exited(0, 1), exited(60, 1)]);
   expect(guardian.alerts).toHaveLength(1);

@@ -32,7 +32,7 @@ test("a cleanup does not hide growth, and a new rate is followed within six days
   expect(forecast(16, (day) => 3 * Math.max(0, Math.floor(day) - 9)).growthBytesPerDay).toBe(3 * GIB);
 });
 
-test("a peak inside the reserve is full without any growth, until the disk is enlarged", () => {
+test("a disk whose peak usage reaches the reserve counts as full even without growth, until it is enlarged", () => {
   const used = (day: number): number => 65 + sawtooth(day);
   expect(forecast(8, used)).toMatchObject({ state: "full", daysUntilFull: 0, freeBytes: 35 * GIB });
   expect(forecast(8, used, 200).state).toBe("steady");

@@ -66,7 +66,7 @@ test("retries if the API does not set the kill switch, and reports the failure o
   expect([killSwitch.on, alerts.length]).toEqual([true, 2]);
 });
 
-test("a kill switch that the operator clears while two workers run is set, and pages, again", async () => {
+test("if the operator clears the kill switch while two workers run, the guardian sets it again and pages again", async () => {
   await guard.check(resultWithVerdict("fail"), "nomad");
   killSwitch = { on: false, reason: undefined };
   await guard.check(resultWithVerdict("fail"), "nomad");
@@ -109,7 +109,7 @@ test("an inconclusive verdict does not halt trading", async () => {
   expect([countPosts(), alerts]).toEqual([0, []]);
 });
 
-test("before the cutover the configuration is not read without cause, since a read creates it", async () => {
+test("before the cutover, a passing check does not read the app's configuration, because a read would create it", async () => {
   await guard.check(resultWithVerdict("pass"), "legacy");
   expect(api.requests).toEqual([]);
 });

@@ -71,7 +71,7 @@ describe("write failures", () => {
   });
 });
 
-test("only an enabled live source seen within the strictest limit proves that data arrives", () => {
+test("market data is fresh only if an enabled live source was seen within the strictest freshness threshold", () => {
   const row = (seen: string | null, more: object = {}) => ({
     pair: "BTC-USDT",
     source_type: "bingx_trades",

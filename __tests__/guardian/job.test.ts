@@ -133,7 +133,7 @@ describe("rounds are frequent enough for every trigger", () => {
     expect(guardianSettings(withTrigger("rlErrorRatio", Duration.seconds(30), 10), places).probeIntervalMs).toBe(1_500);
   });
 
-  test("it never acts once legacy is retired", () => {
+  test("the guardian runs in advisory mode once legacy is retired, even if it is configured to act", () => {
     const cutover = { ...environment.cutover, guardianMode: "act" } as const;
     const mode = (retired: boolean) =>
       guardianSettings({ ...environment, cutover, legacy: { ...environment.legacy, retired } }, places).mode;

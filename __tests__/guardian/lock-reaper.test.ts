@@ -56,7 +56,7 @@ beforeEach(async () => {
 });
 afterEach(() => Promise.all([convex, ...tasks].map((server) => server.close())));
 
-test("a lock without a holder is released in the second check, not at first suspicion", async () => {
+test("a lock without a holder is released on the second check, not on the first", async () => {
   expect([await check({}), listMutations()]).toEqual([[], []]);
   expect(await check({})).toEqual(["run"]);
   expect(listMutations()).toEqual([expect.objectContaining({ id: "run", status: "abandoned" })]);
@@ -117,7 +117,7 @@ test("of the finished runs, only one that the app's script marked as failed is c
   expect(listMutations()).toEqual([expect.objectContaining({ id: "cleared", status: "abandoned" })]);
 });
 
-test("a reported problem stays until every allocation has answered without it", async () => {
+test("a problem that an allocation reported is kept until every allocation has responded without it", async () => {
   await check({ problems: { a: "first" } }, {});
   await check("silent", { problems: { b: "second" } });
   expect(reaper.problems).toEqual({ a: "first", b: "second" });

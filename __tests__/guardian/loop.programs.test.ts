@@ -262,7 +262,7 @@ for (const [runtime, command] of RUNTIMES) {
       await harness.waitFor("the recovery", async () => !(await listPages()).includes("outage:service:convex"));
     });
 
-    test("reports and records a time without a guardian once, and no ordinary restart", async () => {
+    test("reports and records a period in which no guardian ran once, and does not report an ordinary restart", async () => {
       harness = createHarness("nomad", "nomad");
       const incidents = () => harness.nomad.entries.get("gvfx/guardian/incidents");
       const readState = () => JSON.parse(incidents()?.state ?? "{}");
@@ -430,7 +430,7 @@ describe("when its dependencies fail", () => {
   });
 
   test.each(["restore claim", "legacy's API is down"])(
-    "withholds a rollback until this has ended: %s",
+    "withholds a rollback until the obstacle (%s) has cleared",
     async (obstacle) => {
       harness = createHarness("nomad", "nomad");
       harness.api.unhealthy = true;

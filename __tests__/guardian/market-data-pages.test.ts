@@ -16,7 +16,7 @@ describe("market data", () => {
     reportMarketData(pages, { owner, report, now: 1 });
   beforeEach(() => void (pages = recordPageLines(() => 1, (alerts = []))));
 
-  test("a difference pages once, through a worker's restart, and only a current comparison resolves it", () => {
+  test("a difference from the exchange pages once, even across a worker restart, and only a current comparison resolves it", () => {
     const differs = compared(["BTC-USDT 1h", "BTC-USDT funding"]);
     for (const report of [differs, differs, undefined, STARTED, compared([], 0), differs]) see(report);
     expect(alerts).toEqual([

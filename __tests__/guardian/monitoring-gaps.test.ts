@@ -111,7 +111,7 @@ test.each([
   ["a stopped job", true, 95, "server-1", ["stopped"]],
   ["a guardian that cannot start", false, 35, "server-1", ["unknown"]],
   ["a failover that did not page", false, 35, "server-2", ["unknown"]],
-])("%s", async (_, isStopped, seconds, node, causes) => {
+])("a monitoring gap is reported only if it exceeds its limit: %s", async (_, isStopped, seconds, node, causes) => {
   if (isStopped) stop();
   wait(seconds);
   start(node);
@@ -132,7 +132,7 @@ test.each([
   expect(alerts).toHaveLength(count);
 });
 
-test("a first start, and the state of a release without checkpoints, send nothing", async () => {
+test("no gap is reported on a first start, or when the stored state has no checkpoint", async () => {
   for (stored of [undefined, '{"pages":[]}', "not JSON"]) {
     wait(3_600);
     boot();
@@ -208,7 +208,7 @@ test("a gap ends when the guardian starts, also if Nomad answers later", async (
   expect(alerts).toMatchObject([{ to }]);
 });
 
-test("a guardian that is stopped before it has judged a gap leaves it to the next", async () => {
+test("if a guardian is stopped before it has evaluated a gap, the next guardian reports the gap", async () => {
   wait(40);
   start("server-2");
   await run(12);
@@ -218,7 +218,7 @@ test("a guardian that is stopped before it has judged a gap leaves it to the nex
   expect(alerts).toMatchObject([{ from: "2026-03-01T02:01:04.000Z" }]);
 });
 
-test("an hour takes 60 writes", async () => {
+test("the guardian writes its checkpoint 60 times an hour", async () => {
   writes = 0;
   await run(3_600);
   expect([writes, alerts]).toEqual([60, []]);

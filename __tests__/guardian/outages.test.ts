@@ -100,7 +100,7 @@ beforeEach(async () => {
 });
 afterEach(() => server.close());
 
-test("a halt and its resume send one alert each, through a restart, and the kill switch sends none", async () => {
+test("a trading halt and its resume send one alert each, even across a restart, and the halt's kill switch sends none", async () => {
   const halt = { since: "2026-01-01T00:00:04.000Z", reason: "bad fills" };
   const restartAndWait = async () => {
     await advance(40);
@@ -195,7 +195,7 @@ test("a crash loop pages, and does not resolve between crashes", async () => {
 });
 
 test.each(["cutover", "backfill", "deploy", "drill"])(
-  "a %s claim without downtime suppresses nothing",
+  "a %s claim without declared downtime does not suppress an outage page",
   async (kind) => {
     down.add("worker");
     await advance(24, renew({ kind }));
@@ -262,7 +262,7 @@ test.each(["vault", "worker", "kill-switch"])(
 
 // With the exchange down, the lease is held and the data is still fresh, as after a short power cut.
 test.each(["worker", "exchange", "kill-switch", ...SETTINGS.endpoints.map(({ id }) => id)])(
-  "a guardian that starts with %s down catches up only when it pages",
+  "a guardian that starts with %s down completes its startup check only once it has paged",
   async (fault) => {
     down.add(fault);
     startGuardian();
@@ -271,7 +271,7 @@ test.each(["worker", "exchange", "kill-switch", ...SETTINGS.endpoints.map(({ id 
   },
 );
 
-test("a guardian catches up on its second healthy check, and stays caught up through a worker's restart", async () => {
+test("the startup check completes on the second healthy check, and stays complete while the worker restarts", async () => {
   expect(outages.caughtUp).toBe(false);
   await advance(4);
   down.add("worker");
@@ -282,7 +282,7 @@ test.each([
   ["in a planned downtime", () => renew(downtime(600))()],
   ["while legacy owns the worker", () => kv.set(KEYS.workerOwner, "legacy")],
   ["in an outage that was already reported", () => advance(28)],
-])("a guardian that starts %s does not wait for data", async (_when, arrange) => {
+])("a guardian that starts %s completes its startup check without waiting for market data", async (_when, arrange) => {
   down.add("worker");
   await arrange();
   startGuardian();
@@ -300,7 +300,7 @@ test("a legacy worker without the lease is judged by its data", async () => {
   expect(alerts).toMatchObject([{ symptoms: "data" }]);
 });
 
-test("a missing owner pages, and giving the worker to legacy resolves nothing until data arrives", async () => {
+test("a worker owner of nobody pages, and setting the owner to legacy resolves the page only once data arrives", async () => {
   kv.set(KEYS.workerOwner, "nobody");
   down.add("worker").add("lease");
   await advance(24);

@@ -156,8 +156,8 @@ beforeEach(async () => {
 });
 afterEach(() => Promise.all([cluster, ...replicas].map((server) => server.close())));
 
-describe("the books", () => {
-  test("a difference pages once after 60 s, through a restart, until the books are equal", async () => {
+describe("comparing the app's positions with the exchange's", () => {
+  test("a difference pages once after 60 s, and the page stays open across a restart until the positions match", async () => {
     exchange = [long(2)];
     await runRounds(2);
     expect(sent()).toEqual([]);
@@ -175,12 +175,12 @@ describe("the books", () => {
     expect([sent(), openIds()]).toEqual([["critical books", "info books"], []]);
   });
 
-  test("an equal reading starts the 60 s again", async () => {
+  test("a reading with matching positions resets the 60 s timer", async () => {
     for (const size of [1, 1, 0, 1, 1, 0]) await runRounds(1, () => (exchange = size ? [long(size)] : []));
     expect(alerts).toEqual([]);
   });
 
-  test("fifty entries, each read while its order is in flight, page nobody and show no difference", async () => {
+  test("fifty entry orders, each read while in flight, cause no page and no position difference", async () => {
     for (let entry = 1; entry <= 50; entry += 1) {
       app = books([long(entry)], [order(300, 1, `t${entry}`)]);
       exchange = [long(entry - 1)];
@@ -245,7 +245,7 @@ describe("the books", () => {
     expect(alerts[1].summary).toMatch(/^No longer (checked|compared)/);
   });
 
-  test("one replica without a key does not end the page while the other is silent", async () => {
+  test("the page stays open while one API replica has no exchange key and the other does not respond", async () => {
     exchange = [long(2)];
     await runRounds(3);
     overrides = { "server-1": ok({ hasKey: false }), "server-2": undefined };
@@ -254,7 +254,7 @@ describe("the books", () => {
   });
 });
 
-describe("when it asks", () => {
+describe("the guardian requests positions", () => {
   test("only once the data has moved, Nomad has the traffic, or legacy is retired", async () => {
     kv.set(KEYS.traffic, "legacy");
     await runRounds(12);
@@ -289,7 +289,7 @@ describe("when it asks", () => {
   });
 });
 
-describe("a rejection", () => {
+describe("a rejection by the exchange", () => {
   test.each<Rejection>(["key", "address", "clock"])("of the %s pages once for both replicas", async (name) => {
     failures = onAllNodes(rejection(name));
     await runRounds(1);
@@ -312,7 +312,7 @@ describe("a rejection", () => {
     expect(alerts).toEqual([]);
   });
 
-  test("warns with paper trading, also while the books are unreadable, and escalates once", async () => {
+  test("is a warning in paper trading, even while the app's positions are unreadable, and escalates once in live trading", async () => {
     const paper = { ...books(), isLive: false };
     await runRounds(1, () => (app = paper));
     startGuardian();
@@ -323,13 +323,13 @@ describe("a rejection", () => {
     expect(sent()).toEqual(["warning key", "critical key"]);
   });
 
-  test("is critical if the mode was never read", async () => {
+  test("is critical if the trading mode was never read", async () => {
     [app, failures] = [{ error: "timeout" }, onAllNodes(rejection("key"))];
     await runRounds(2);
     expect(sent()).toEqual(["critical key"]);
   });
 
-  test("on one node is not resolved by the other, until it has run no replica for five minutes", async () => {
+  test("on one node is not resolved by the other node, but only after the first has run no replica for five minutes", async () => {
     failures = { "server-2": rejection("address") };
     await runRounds(2);
     expect(alerts[0].summary).toContain("address on server-2,");
@@ -343,7 +343,7 @@ describe("a rejection", () => {
   });
 });
 
-describe("no comparison", () => {
+describe("a missing position comparison", () => {
   test.each<[string, () => void, RegExp]>([
     ["an unreachable exchange", () => (failures = onAllNodes({ error: "timeout" })), /the exchange: timeout/],
     ["unreadable books", () => (app = { error: "no table" }), /the app: no table/],
@@ -370,7 +370,7 @@ describe("no comparison", () => {
     expect([sent(), openIds()]).toEqual([["warning unread", "info unread"], []]);
   });
 
-  test("from one replica is no problem", async () => {
+  test("from only one API replica sends no alert", async () => {
     overrides = { "server-1": undefined };
     await runRounds(12);
     expect([alerts, scrape()]).toEqual([[], expect.arrayContaining(["position_differences 0"])]);
@@ -396,7 +396,7 @@ describe("an outage page", () => {
     return alerts.at(-1)!.summary;
   }
 
-  test("gives the exchange's last positions before its fix, also after a restart", async () => {
+  test("lists the last known exchange positions before the Fix line, even after a guardian restart", async () => {
     exchange = [long(2)];
     await runRounds(1);
     startGuardian();
@@ -413,7 +413,7 @@ describe("an outage page", () => {
     expect(await pageFor("service:postgres")).toContain("No position was open at the exchange at 2026-01-01 00:20:00");
   });
 
-  test("says that they are unknown if the exchange was never read", async () => {
+  test("says that the open positions are unknown if the exchange was never read", async () => {
     failures = onAllNodes({ error: "timeout" });
     await runRounds(1);
     expect(await pageFor("service:postgres")).toContain("The open positions are unknown.");

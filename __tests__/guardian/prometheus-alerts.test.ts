@@ -56,7 +56,7 @@ test("forwards an alert again if it fires after it has resolved", () => {
   expect(forwarded.map(([severity]) => severity)).toEqual(["critical", "info", "critical"]);
 });
 
-test("ignores the alert that repeats the guardian's own outage", () => {
+test("does not forward Prometheus's Outage alert, which duplicates the guardian's own outage page", () => {
   post(JSON.stringify([{ labels: { alertname: "Outage", severity: "critical", finding: "api" } }]));
   expect(forwarded).toEqual([]);
 });
@@ -82,7 +82,7 @@ describe("stale feeds", () => {
     }
   }
 
-  test("one cause sends one page that names them all", () => {
+  test("feeds that become stale together send one page that names them all", () => {
     const all = FEED_NAMES.flatMap((feed) => PAIRS.map((pair) => `${feed} ${pair}`));
     keepStale(15, all.slice(0, 10));
     keepStale(3_600, all);
@@ -90,7 +90,7 @@ describe("stale feeds", () => {
     expect(forwarded).toEqual([["critical", `Stale feeds while the worker is running: ${feeds}. gvfx data coverage`]]);
   });
 
-  test("further feeds page again, together", () => {
+  test("feeds that become stale later are grouped into one more page", () => {
     keepStale(60, ["funding A"]);
     keepStale(60, ["funding A", "ticker A"]);
     keepStale(3_600, ["funding A", "ticker A", "ticker B"]);

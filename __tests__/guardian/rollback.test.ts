@@ -136,11 +136,14 @@ test.each([
   [false, {}, { value: "legacy" }],
   // One transaction wrote both keys.
   [false, {}, { index: 2 }],
-])("a rollback is unfinished: %s, if the owner has %j and the traffic %j", (expected, owner, traffic) => {
-  expect(
-    isRollbackUnfinished(
-      { value: "nobody", index: 2, flags: GUARDIAN_ROLLBACK_KV_FLAGS, ...owner },
-      { value: "nomad", index: 1, flags: 0, ...traffic },
-    ),
-  ).toBe(expected);
-});
+])(
+  "isRollbackUnfinished returns %s when the owner key has %j and the traffic key has %j",
+  (expected, owner, traffic) => {
+    expect(
+      isRollbackUnfinished(
+        { value: "nobody", index: 2, flags: GUARDIAN_ROLLBACK_KV_FLAGS, ...owner },
+        { value: "nomad", index: 1, flags: 0, ...traffic },
+      ),
+    ).toBe(expected);
+  },
+);

@@ -74,7 +74,7 @@ describe("reading ingestion runs and retries", () => {
     });
   });
 
-  test("any runs validate the run count, but only recent runs validate an empty retry queue", async () => {
+  test("a duplicate count of zero needs any run as evidence, but a write failure count of zero needs a recent run", async () => {
     api.runs = [run(60)];
     expect(await read()).toEqual({
       duplicates: expect.objectContaining({ count: 0 }),

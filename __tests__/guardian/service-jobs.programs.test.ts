@@ -146,7 +146,7 @@ describe("replicas on one node", () => {
     expect(watch.moveCounts()).toEqual({ "gvfx-api": 1 });
   });
 
-  test("moves back off if the other node has no capacity", async () => {
+  test("rebalancing backs off if the other node has no capacity", async () => {
     const watch = createRebalancer();
     loseServer1();
     // Adds a node that appears ready and eligible, but on which the scheduler places nothing.

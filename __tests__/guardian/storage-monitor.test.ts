@@ -82,7 +82,7 @@ test("a failed rehearsal pages again only if its task or step differs", async ()
   expect(alerts).toEqual(["0.25 backup critical local", "0.75 backup critical local"]);
 });
 
-test("the first off-site rehearsal counts from the first copy", async () => {
+test("the first off-site rehearsal becomes overdue relative to the time of the first off-site copy", async () => {
   nomad.entries.set(BACKUP_STATUS_VARIABLE, { firstSuccess: at(0), firstCopy: at(10) });
   nomad.entries.set(REHEARSAL_STATUS_VARIABLE, { localLastSuccess: at(160), localLastFailure: at(184) });
   await checkAt(184, 185);

@@ -134,17 +134,20 @@ describe("system job monitoring", () => {
     ["is out of reach", { Status: "disconnected" }],
     ["takes no work", { SchedulingEligibility: "ineligible" }],
     ["drains", { Drain: true }],
-  ])("the node of the failed allocation %s: no evaluation until it recovers", async (_title, change) => {
-    const node = nomad.nodes.get("server-1")!;
-    const original = { ...node };
-    nomad.fail("server-1");
-    Object.assign(node, change);
-    await runChecksFor(30 * MINUTE);
-    expect([evaluationSeconds(), alerts, watch.collectMetrics().failed]).toEqual([[], [], { "gvfx-gateway": 0 }]);
-    Object.assign(node, original);
-    await runChecksFor(MINUTE);
-    expect(evaluationSeconds()).toEqual([1_800]);
-  });
+  ])(
+    "a job is not evaluated while the node of its failed allocation %s, and is evaluated once the node recovers",
+    async (_title, change) => {
+      const node = nomad.nodes.get("server-1")!;
+      const original = { ...node };
+      nomad.fail("server-1");
+      Object.assign(node, change);
+      await runChecksFor(30 * MINUTE);
+      expect([evaluationSeconds(), alerts, watch.collectMetrics().failed]).toEqual([[], [], { "gvfx-gateway": 0 }]);
+      Object.assign(node, original);
+      await runChecksFor(MINUTE);
+      expect(evaluationSeconds()).toEqual([1_800]);
+    },
+  );
 
   test("a node that Nomad no longer lists also counts as unhealthy", async () => {
     nomad.fail("server-2");

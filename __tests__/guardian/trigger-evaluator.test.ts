@@ -79,7 +79,7 @@ test.each<[TriggerVerdict[], Situation, alerts: string[], openPage: string[]]>([
   [["pass", "fail"], { isOutage: true, owner: "legacy" }, [], []],
   [["pass", "fail", "pass"], { isOutage: true }, [ADVISED, "info"], []],
   [["pass", "fail"], { isRequired: false }, [], []],
-])("the verdicts %j with %j alert %j", (verdicts, situation, expected, openPage) => {
+])("the verdict sequence %j in the situation %j sends the alerts %j", (verdicts, situation, expected, openPage) => {
   const { alerts, pages } = evaluate(verdicts, situation);
   expect(alerts).toEqual(expected);
   expect(pages.list().map(({ severity }) => severity)).toEqual(openPage);

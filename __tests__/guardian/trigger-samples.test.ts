@@ -46,7 +46,7 @@ test.each<[string, Partial<typeof DEFAULTS>, object[]]>([
   ["a probe is missing data until the switches are known", { traffic: null }, [{ missing: expect.any(String) }]],
   ["a probe of legacy is dropped", { traffic: "legacy" }, []],
   ["a probe during planned downtime is dropped", { isInDowntime: true }, []],
-])("%s", async (_title, situation, expected) => {
+])("sampling service probes: %s", async (_title, situation, expected) => {
   const collector = await createCollector(situation);
   await collector.probeServices();
   const samples = expected.map((sample) => ({ at: 0, ...sample }));

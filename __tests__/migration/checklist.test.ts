@@ -53,9 +53,12 @@ test.each([
   ["data backups", { from: "s3" }, 0, ["data backups --from s3"]],
   // Before the cutover, it says nothing about the result.
   ["smoke", {}, 0, []],
-])("%s with %j and exit status %i records %j", (name, options, exitCode, passed) => {
-  expect(recordResult(progress(BEFORE_CUTOVER), { name, options, exitCode }).passed).toEqual(passed);
-});
+])(
+  "the command %s with the options %j and exit status %i records the passed checks %j",
+  (name, options, exitCode, passed) => {
+    expect(recordResult(progress(BEFORE_CUTOVER), { name, options, exitCode }).passed).toEqual(passed);
+  },
+);
 
 test("a rollback discards the acceptance checks that had passed", () => {
   const rollback = { name: "cutover roll-back", options: {}, exitCode: 0 };

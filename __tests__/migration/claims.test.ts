@@ -44,7 +44,7 @@ describe("cutover and rollback", () => {
     ["an unknown worker", (w) => (w.planted.legacyWorker = { foreign: ["process 9"] })],
     ["a wrong pid file", (w) => (w.planted.legacyWorker = { ours: false })],
     ["an unreachable host", (w) => (w.legacy.worker = unreachable)],
-  ])("stopped by %s before any change, neither leaves a claim", async (_, plant) => {
+  ])("neither leaves a claim when %s stops it before any change", async (_, plant) => {
     const { kv, clients, run } = createCutover();
     plant(clients);
     await run("forward");
@@ -89,7 +89,7 @@ describe("data move and undo", () => {
     expect([steps.join(" "), clients.state.lock]).toEqual(["start switch evidence stop", undefined]);
   });
 
-  test("the bound grows with the trial export, and a failed step clears it", async () => {
+  test("the declared downtime grows with the trial export's duration, and a failed step clears it", async () => {
     const { clients, mover } = createMove();
     const { exportTo } = clients.source;
     clients.source.exportTo = (file) => clients.clock.wait(60_000, mover.signal).then(() => exportTo(file));

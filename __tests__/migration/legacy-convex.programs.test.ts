@@ -59,7 +59,7 @@ afterEach(async () => {
   rmSync(home, { recursive: true });
 });
 
-describe("the store", () => {
+describe("inspecting legacy's Convex backend", () => {
   const devArguments = () => ["--port", port, "--site-proxy-port", "1", "--instance-secret", SECRET, "/a b/db.sqlite3"];
 
   test("a backend of `convex dev` is on SQLite, and its secret stays on the host", async () => {

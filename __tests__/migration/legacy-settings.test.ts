@@ -47,7 +47,7 @@ describe("the comparison", () => {
     { CONVEX_URL: "http://127.0.0.1:3210", PORT: "1", NODE_ENV: "development", CONVEX_DEPLOYMENT: "local" },
     { MARKET_GOLD_PAIRS: "gold-usdt, XAUTUSDT, PAXGUSDT,", MARKET_CRYPTO_PAIRS: "", TIMESCALE_RL_OPS_ENABLED: "1" },
     { BINGX_API_KEY: "k", ALERT_TOKEN: "t", WORKER_LEASE_SETTINGS: "lease.json", c2VjcmV0: "=" },
-  ])("no difference: %j", (legacy) => expect(compare(legacy)).toEqual([]));
+  ])("reports no difference for the legacy settings %j", (legacy) => expect(compare(legacy)).toEqual([]));
 
   test("the jobs' actual variables produce no difference", () => {
     const values = APP_SERVICES.flatMap((service) => Object.entries(appEnvironment(env, service))).map(
@@ -163,7 +163,7 @@ describe("the env files of a checkout", () => {
     ["UTF-8", TEXT],
     ["a BOM and CRLF", `\uFEFF${TEXT.replaceAll("\n", "\r\n")}`],
     ["UTF-16", Buffer.from(`\uFEFF${TEXT.replaceAll("\n", "\r\n")}`, "utf16le")],
-  ])("%s", async (_, content) => {
+  ])("are parsed when encoded with %s", async (_, content) => {
     expect(await read({ "backend/.env": content })).toEqual({
       OPENAI_MODEL: "gpt-4o",
       OPENROUTER_TITLE: "Café desk",

@@ -11,7 +11,7 @@ const copyState = ({ clients: { state } }: Operator) =>
   structuredClone([state.running, state.files, state.source, state.target, state.killSwitch, state.evidence]);
 
 describe("cutover", () => {
-  test("and rollback hand over worker and traffic, and never run two workers", async () => {
+  test("hands the worker and traffic to Nomad, a rollback hands them back, and two workers never run", async () => {
     const operator = new CutoverOperator();
     const { clients } = operator;
     expect((await operator.types("run")).status).toBe(0);

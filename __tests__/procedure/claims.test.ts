@@ -39,7 +39,7 @@ test("a claim that ends with its process blocks others while it has heartbeats, 
   expect(JSON.parse(kv.value!)).toMatchObject([{ kind: "cutover", by: "ben@desk" }]);
 });
 
-test("work without its own lock is resumed only once no process is running it", async () => {
+test("a procedure without a lock of its own can retake its claim only once no process is running it", async () => {
   const held = await claimsIn(kv).take("restore", "restore");
   let beat = 0;
   const beating = {
@@ -149,7 +149,7 @@ test("a command that changed nothing leaves the claims as it found them", async 
 
 describe("a deploy", () => {
   test.each(["data-move", "cutover", "roll-back", "restore"] as const)(
-    "runs beside a %s only while that is suspended",
+    "may run during a %s only while that procedure is suspended",
     async (kind) => {
       const held = await claimsIn(kv).take(kind);
       await expect(besideRunning().takeForDeploy(["foundation"])).rejects.toThrow(UserError);

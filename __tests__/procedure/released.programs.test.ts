@@ -30,52 +30,66 @@ afterEach(() => cleanUp?.());
 test.each([
   ["forward", "nomad"],
   ["roll-back", "legacy"],
-] as const)("a cutover killed while no worker ran: %s", async (direction, side) => {
-  const [kv, ledger] = [new MemoryKv({ value: cutover.claims }), new MemoryLedger()];
-  ledger.texts.push(...cutover.ledger);
-  const clients = new CutoverDouble();
-  Object.assign(clients, cutover.clients, { running: new Set(cutover.clients.running) });
-  expect(await perform(ledger, clients, direction, { claims: claimsIn(kv) })).toEqual({ outcome: "finished" });
-  expect([await clients.lease.holder(), clients.traffic_, clients.most, kv.value]).toEqual([side, side, 1, undefined]);
-  expect(ledger.lines().filter((line) => line === "began stop-legacy-worker")).toHaveLength(1);
-});
+] as const)(
+  "a cutover that an earlier release left with no worker running finishes in the direction %s",
+  async (direction, side) => {
+    const [kv, ledger] = [new MemoryKv({ value: cutover.claims }), new MemoryLedger()];
+    ledger.texts.push(...cutover.ledger);
+    const clients = new CutoverDouble();
+    Object.assign(clients, cutover.clients, { running: new Set(cutover.clients.running) });
+    expect(await perform(ledger, clients, direction, { claims: claimsIn(kv) })).toEqual({ outcome: "finished" });
+    expect([await clients.lease.holder(), clients.traffic_, clients.most, kv.value]).toEqual([
+      side,
+      side,
+      1,
+      undefined,
+    ]);
+    expect(ledger.lines().filter((line) => line === "began stop-legacy-worker")).toHaveLength(1);
+  },
+);
 
-test.each(["finished", "undone"])("a data move killed in its import is %s", async (end) => {
-  const folder = mkdtempSync(join(tmpdir(), "gvfx-released-"));
-  cleanUp = () => rmSync(folder, { recursive: true, force: true });
-  writeFileSync(join(folder, "journal.jsonl"), `${move.journal.join("\n")}\n`);
-  const { state, disk, internals } = structuredClone(move);
-  const clients = new MoveDouble(state as unknown as State);
-  Object.assign(clients, internals, { disk: new Map(Object.entries(disk)) });
-  const journal = new JournalFile(folder, () => clients.clock.now());
-  const moved = end === "finished";
-  await (moved ? performMove(options(clients, journal)) : undoMove(options(clients, journal), false));
-  expect([replayJournal(journal.entries()).state, state.running, state.lock]).toEqual([
-    end,
-    { worker: true, api: true },
-    undefined,
-  ]);
-  expect(state.files["backend/.env"].includes(NEW_URL)).toBe(moved);
-  expect(clients.state[moved ? "target" : "source"].rows.trades).toEqual(["t1", "t2"]);
-  expect(journal.entries().filter((entry) => entry.event === "begin" && entry.step === "export")).toHaveLength(1);
-});
+test.each(["finished", "undone"])(
+  "a data move that was killed during its import under an earlier release can be %s",
+  async (end) => {
+    const folder = mkdtempSync(join(tmpdir(), "gvfx-released-"));
+    cleanUp = () => rmSync(folder, { recursive: true, force: true });
+    writeFileSync(join(folder, "journal.jsonl"), `${move.journal.join("\n")}\n`);
+    const { state, disk, internals } = structuredClone(move);
+    const clients = new MoveDouble(state as unknown as State);
+    Object.assign(clients, internals, { disk: new Map(Object.entries(disk)) });
+    const journal = new JournalFile(folder, () => clients.clock.now());
+    const moved = end === "finished";
+    await (moved ? performMove(options(clients, journal)) : undoMove(options(clients, journal), false));
+    expect([replayJournal(journal.entries()).state, state.running, state.lock]).toEqual([
+      end,
+      { worker: true, api: true },
+      undefined,
+    ]);
+    expect(state.files["backend/.env"].includes(NEW_URL)).toBe(moved);
+    expect(clients.state[moved ? "target" : "source"].rows.trades).toEqual(["t1", "t2"]);
+    expect(journal.entries().filter((entry) => entry.event === "begin" && entry.step === "export")).toHaveLength(1);
+  },
+);
 
 test.each([
   ["--in-place --snapshot 01234567", "new"],
   ["--undo", "old"],
-])("a restore killed between its two volumes: %s", async (flags, data) => {
-  const kv = new MemoryKv({ value: restore.claims });
-  jest.mocked(takeClaimOrConfirmSkip).mockImplementation((_, ...args) => claimsIn(kv).take(...args));
-  const nodes = twoNodes();
-  cleanUp = () => nodes.remove();
-  for (const [path, content] of Object.entries(restore.files)) nodes.put(path, content);
-  for (const job of restore.stopped) nodes.stopped.add(job);
-  const owner = Object.keys(restore.files).find((path) => path.startsWith(".gvfx-restore-owner/"))!;
-  const run = async (args: string) => (await nodes.gvfx("restore", ...args.split(" "))).code;
-  expect([await run("--start"), nodes.calls]).toEqual([2, []]);
-  expect([await run(`${flags} --confirm production --take-over ${basename(owner)}`), await run("--start")]).toEqual([
-    0, 0,
-  ]);
-  expect(RESTORED_VOLUMES.flatMap((volume) => readdirSync(nodes.at(volume)))).toEqual([data, data]);
-  expect([nodes.stopped.size, existsSync(nodes.at(owner, "..")), kv.value]).toEqual([0, false, undefined]);
-});
+])(
+  "a restore that was killed between its two volumes under an earlier release finishes with %s",
+  async (flags, data) => {
+    const kv = new MemoryKv({ value: restore.claims });
+    jest.mocked(takeClaimOrConfirmSkip).mockImplementation((_, ...args) => claimsIn(kv).take(...args));
+    const nodes = twoNodes();
+    cleanUp = () => nodes.remove();
+    for (const [path, content] of Object.entries(restore.files)) nodes.put(path, content);
+    for (const job of restore.stopped) nodes.stopped.add(job);
+    const owner = Object.keys(restore.files).find((path) => path.startsWith(".gvfx-restore-owner/"))!;
+    const run = async (args: string) => (await nodes.gvfx("restore", ...args.split(" "))).code;
+    expect([await run("--start"), nodes.calls]).toEqual([2, []]);
+    expect([await run(`${flags} --confirm production --take-over ${basename(owner)}`), await run("--start")]).toEqual([
+      0, 0,
+    ]);
+    expect(RESTORED_VOLUMES.flatMap((volume) => readdirSync(nodes.at(volume)))).toEqual([data, data]);
+    expect([nodes.stopped.size, existsSync(nodes.at(owner, "..")), kv.value]).toEqual([0, false, undefined]);
+  },
+);

@@ -37,13 +37,16 @@ test.each([
   ["unchanged", "abandon"],
   ["half-done", "suspend"],
   [undefined, "suspend"],
-] as const)("end state %s: %s, after the failure hook and before the mutex", async (state, end) => {
-  const endState = state ? () => ({ state }) : fail;
-  await expect(run({ steps: [step("a", { run: fail })], onFailure: record("hook"), endState })).rejects.toThrow(
-    "planted",
-  );
-  expect(events).toEqual(["hook", end, "unlock"]);
-});
+] as const)(
+  "the end state %s calls %s on the claim, after the failure hook and before the mutex is released",
+  async (state, end) => {
+    const endState = state ? () => ({ state }) : fail;
+    await expect(run({ steps: [step("a", { run: fail })], onFailure: record("hook"), endState })).rejects.toThrow(
+      "planted",
+    );
+    expect(events).toEqual(["hook", end, "unlock"]);
+  },
+);
 
 test("the mutex is released after a failed precondition, which takes no claim, and after a failed release", async () => {
   await expect(run({ preconditions: fail })).rejects.toThrow("planted");
@@ -51,11 +54,14 @@ test("the mutex is released after a failed precondition, which takes no claim, a
   expect(events).toEqual(["unlock", "unlock"]);
 });
 
-test.each(["mutex", "claim"] as const)("a lost %s stops before the next interruptible step", async (lock) => {
-  const steps = [step("a", { run: async () => lost[lock].abort() }), step("b", { uninterruptible: true }), step("c")];
-  await expect(run({ steps, stopOnLostClaim: true })).rejects.toThrow(CommandInterrupted);
-  expect(events).toEqual(["b", "release", "unlock"]);
-});
+test.each(["mutex", "claim"] as const)(
+  "losing the %s stops the procedure before its next interruptible step",
+  async (lock) => {
+    const steps = [step("a", { run: async () => lost[lock].abort() }), step("b", { uninterruptible: true }), step("c")];
+    await expect(run({ steps, stopOnLostClaim: true })).rejects.toThrow(CommandInterrupted);
+    expect(events).toEqual(["b", "release", "unlock"]);
+  },
+);
 
 test("steps that share a downtime do not extend its deadline", async () => {
   const downtime = { reason: "restore", atMost: Duration.minutes(1) };

@@ -43,7 +43,7 @@ describe.each<[ClaimKind, ClaimKind, string?]>([
   ["data-move", "deploy"],
   ["cutover", "restore"],
   ["cutover", "roll-back", "work"],
-])("%s, overtaken by %s", (...[kind, newer, id]) => {
+])("a %s whose computer sleeps while a newer %s runs", (...[kind, newer, id]) => {
   test.each(["passes", "fails"])("changes nothing after a step that %s", async (result) => {
     const woken = start(kind, async () => {
       sleep();
@@ -74,7 +74,7 @@ test("a procedure that was not overtaken continues once its network is back", as
   expect(changes).toEqual(["second"]);
 });
 
-test("a woken procedure that cannot confirm its claim stops", async () => {
+test("a procedure stops if it cannot confirm its claim after the computer wakes from sleep", async () => {
   const woken = start("restore", async () => {
     sleep();
     let reads = 0;
@@ -84,7 +84,7 @@ test("a woken procedure that cannot confirm its claim stops", async () => {
   expect(changes).toEqual([]);
 });
 
-test("a failure counts only if it was observed", async () => {
+test("a failure while this computer is asleep or offline is reported as NotObserved, not as a platform failure", async () => {
   const failing = (during: () => unknown) => () => observe(async () => (during(), Promise.reject(new Error("down"))));
   await expect(
     start(

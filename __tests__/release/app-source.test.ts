@@ -129,7 +129,7 @@ test("export-ignore drops no function, and a failing LFS filter blocks nothing",
   expect(await source.withCheckout(commit, async (folder) => existsSync(join(folder, TABLES)))).toBe(true);
 });
 
-test("functions of 1.0.0 lose their link to the checkout, once that has the locked version", async () => {
+test("functions stored by 1.0.0 get their own packages instead of a link to the checkout, once the checkout has the locked versions", async () => {
   const commit = app.commit("Import", { "convex/data.ts": 'import "fees";', "bun.lock": '["fees@1.0.0"]' });
   const install = (version: string) =>
     app.write({ "node_modules/fees/package.json": JSON.stringify({ name: "fees", version }) });
@@ -156,7 +156,7 @@ test.each<[string, Record<string, string>, string[]]>([
   ["a workspace", { "package.json": '{"workspaces":["./backend","packages/*","libs/a"]}' }, ["libs/a"]],
   ["a local dependency", { "package.json": '{"dependencies":{"a":"file:../a"}}' }, ["local path"]],
   ["an unbuilt package", { "packages/a/package.json": '{"main":"dist/index.js"}' }, ["dist/index.js"]],
-])("an image's unsupported inputs: %s", async (_, files, expected) => {
+])("finds the build inputs, if any, that an image does not support: %s", async (_, files, expected) => {
   const found = await open(app.folder).withCheckout(app.commit("Change", files), async (folder) =>
     findUnsupportedInputs(folder, ["package.json", "backend/src", "packages"], (...args) =>
       app.git("-C", folder, ...args),

@@ -148,11 +148,14 @@ describe("release", () => {
     ["meets a ban", reportAt(NOW), { ...UNCOMPARED, comparisonError: "the exchange has banned this address" }, 3],
     ["has a worker without a report", reportAt(NOW), new Error("no report"), 3],
     ["has no worker on Nomad", undefined, undefined, 3],
-  ])("a release that %s", async (_, before, after, status) => {
-    platform.reports.set(first, before).set(second, after);
-    expect((await release(second)).status).toBe(status);
-    serves(status === 1 ? first : second);
-  });
+  ])(
+    "the market data checks decide the exit status and the rollback of a release that %s",
+    async (_, before, after, status) => {
+      platform.reports.set(first, before).set(second, after);
+      expect((await release(second)).status).toBe(status);
+      serves(status === 1 ? first : second);
+    },
+  );
 
   test("names the missing function and the differing series", async () => {
     platform.reports.set(second, { ...SHIFTED, missing: ["runBingxMarketDataIngest in src/services/ingest"] });
@@ -285,7 +288,7 @@ describe("a process that is killed before or after any operation resumes to the 
     ["a release that fails requests", "fails requests", () => release(third)],
     ["a release that is never healthy", "never healthy", () => release(third)],
     ["a rollback", undefined, () => rollBack()],
-  ])("%s", async (_, defect, command) => {
+  ])("during %s", async (_, defect, command) => {
     await release(second);
     const { history, lock, jobs, functions } = platform;
     const reset = () => {

@@ -41,7 +41,7 @@ test("a healthy release passes after the whole duration", async () => {
 test.each([
   [5, "pass"],
   [6, "fail"],
-])("%d failures of 100 %s at a limit of 5 %%", async (failures, verdict) => {
+])("%d failures in 100 requests give the verdict %s at a limit of 5 %%", async (failures, verdict) => {
   expect(await watch([gateway({ failures: () => failures })])).toBe(verdict);
 });
 
@@ -112,9 +112,12 @@ test("time offline is added to the watch", async () => {
 test.each([
   [0, "pass"],
   [50, "fail"],
-])("after an hour's sleep and a late network, the watch goes on: %d failures %s", async (failures, verdict) => {
-  const real = gateway({ down: (at) => at > 10 && at < 3_630, failures: (at) => (at > 3_700 ? failures : 0) });
-  const probe = () => ((now += now === 10_000 ? 3_600_000 : 0), real.probe());
-  expect(await watch([{ ...real, probe }])).toBe(verdict);
-  expect(now).toBeGreaterThan(3_700_000);
-});
+])(
+  "the watch resumes after the computer sleeps for an hour and reconnects late: %d failures give the verdict %s",
+  async (failures, verdict) => {
+    const real = gateway({ down: (at) => at > 10 && at < 3_630, failures: (at) => (at > 3_700 ? failures : 0) });
+    const probe = () => ((now += now === 10_000 ? 3_600_000 : 0), real.probe());
+    expect(await watch([{ ...real, probe }])).toBe(verdict);
+    expect(now).toBeGreaterThan(3_700_000);
+  },
+);

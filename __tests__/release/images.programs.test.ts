@@ -66,7 +66,7 @@ describeWithEngine("the images of a release", ["registry:3"], () => {
     for (const folder of [mockRoot, app.folder]) rmSync(folder, { recursive: true });
   });
 
-  test("only a changed image is built, once, and all three name the commit", async () => {
+  test("only a changed image is built, and only once, and the sources of all three images name the commit", async () => {
     const commit = app.commit("Change the backend", { "backend/a": "" });
     const { built, images } = await build(first);
     expect([built, changed(images)]).toEqual([["backend"], ["backend"]]);
@@ -74,7 +74,7 @@ describeWithEngine("the images of a release", ["registry:3"], () => {
     expect(await build(first)).toEqual({ built: [], images });
   }, 120_000);
 
-  test("images from elsewhere must exist and be of the commit, and replace only those with other inputs", async () => {
+  test("prebuilt images must exist and match the commit, and replace only the images whose inputs have changed", async () => {
     await expect(open(first).findPrebuilt(NAME)).rejects.toThrow(problem("image-not-pushed"));
     await runImageBuild(
       listBuildArguments(env, { folder: app.folder, tag: NAME, only: APP_IMAGE_ROLES }),

@@ -101,24 +101,27 @@ test.each<readonly [string, Scenario, readonly [number, string, readonly string[
     { report: () => STARTING, failing: [["api-health"], Infinity] },
     [90, "inconclusive", ["api-health"]],
   ],
-])("waits for and judges %s", async (_, { report, failing: [ids, until] = [[], 0], baseline = [] }, expected) => {
-  let now = 0;
-  const runOnce = async () => [
-    ...checkMarketDataReport(report(now / 1e3), 0, now),
-    ...ids.map((id) => ({
-      id,
-      title: id,
-      outcome:
-        now / 1e3 < until
-          ? excuseExchangeFaults(fail("", ""), listExchangeFaults(report(now / 1e3)), [PAIR])
-          : pass(""),
-    })),
-  ];
-  const clock = { now: () => now, wait: async (ms: number) => void (now += ms) };
-  const checks = await waitForSmokeChecks(runOnce, baseline, { clock });
-  expect([
-    now / 1e3,
-    checks.find(({ id }) => id === EXCHANGE_COMPARISON)!.outcome.verdict,
-    findRegressions(checks, baseline).map(({ id }) => id),
-  ]).toEqual(expected);
-});
+])(
+  "the market data checks of a release give the expected wait, verdict and regressions for %s",
+  async (_, { report, failing: [ids, until] = [[], 0], baseline = [] }, expected) => {
+    let now = 0;
+    const runOnce = async () => [
+      ...checkMarketDataReport(report(now / 1e3), 0, now),
+      ...ids.map((id) => ({
+        id,
+        title: id,
+        outcome:
+          now / 1e3 < until
+            ? excuseExchangeFaults(fail("", ""), listExchangeFaults(report(now / 1e3)), [PAIR])
+            : pass(""),
+      })),
+    ];
+    const clock = { now: () => now, wait: async (ms: number) => void (now += ms) };
+    const checks = await waitForSmokeChecks(runOnce, baseline, { clock });
+    expect([
+      now / 1e3,
+      checks.find(({ id }) => id === EXCHANGE_COMPARISON)!.outcome.verdict,
+      findRegressions(checks, baseline).map(({ id }) => id),
+    ]).toEqual(expected);
+  },
+);

@@ -46,7 +46,7 @@ describeUnless(missingProgram("nomad"), "the pull before a release", () => {
     ]);
   });
 
-  test("names the node and the driver's error", async () => {
+  test("fails with the node's name and the driver's error if an image cannot be pulled", async () => {
     const cause = expect.stringMatching(`rl-service on ${node}: Driver Failure.*/no/such/image`);
     await expect(pull({ Config: { command: "/no/such/image" } })).rejects.toThrow(problem("pull-failed", { cause }));
   });

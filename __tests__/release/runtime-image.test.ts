@@ -54,7 +54,7 @@ test.each([
   expect(jobFilesOf(after)).toEqual(jobFilesOf(before));
 });
 
-test("pinning the runtime moves it from the backend's repository to its own", () => {
+test("pinning the runtime image switches it from the backend's repository to its own", () => {
   writeFileSync(lockFile, JSON.stringify({ ...EARLIER_ROLES, ...OLD }));
   updateImageLock(lockFile, new Map([["runtime", BUN]]));
   const images = { ...environment.images, runtime: "registry.example.com/bun" };
@@ -77,6 +77,6 @@ test.each([
 test.each([
   ["runtime", "frontend"],
   ["postgres", "backend"],
-])("%s may not be from %s", (role, from) => {
+])("the lock file is refused if the %s image is taken from the %s image's repository", (role, from) => {
   expect(() => parseImageLock({ ...UNPINNED_IMAGES, [role]: { ...BUN, from } })).toThrow(`${role}.from`);
 });

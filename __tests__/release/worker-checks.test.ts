@@ -30,7 +30,7 @@ test.each([
   ["a stop by Nomad", [allocation(2, "Started", "Killing", "Terminated")], 0, "pass"],
   ["one crash in the baseline", [allocation(2, ...CRASH, "Started")], undefined, "pass"],
   ["a crash loop in the baseline", [allocation(2, ...CRASH, ...CRASH)], undefined, "fail"],
-])("judges %s", (_, allocations, since, verdict) =>
+])("the worker stability check gives the expected verdict for %s", (_, allocations, since, verdict) =>
   expect(checkWorkerStable(allocations, 5 * MINUTE, since).verdict).toBe(verdict),
 );
 
@@ -48,17 +48,20 @@ test.each([
   ["the REST cycle is not due yet", "open_interest", undefined, false, "pass"],
   ["the old worker left its lock", "open_interest", 99, true, "inconclusive"],
   ["the stream is silent, whatever the lock", "ticker", 99, true, "fail"],
-])("judges the rows when %s", async (_, silent, lockedAt, polls, verdict) => {
-  const data = {
-    now: async () => 200,
-    openTimes: async () => [101],
-    times: async (feed: string, pair: string) => [feed === silent || pair === "QUIET" ? 99 : 101],
-    lockRuns: async () => (lockedAt ? [{ startedAt: lockedAt, finished: false, trigger: "schedule" }] : []),
-  } as never;
-  const { maxSilence } = environment.coverage;
-  const outcome = await checkWorkerWrites({ data, maxSilence, interval: "1m", pairs: ["QUIET", "BUSY"] }, 100, polls);
-  expect([outcome.verdict, listChecksHeldByLock([{ outcome }]).includes("fresh")]).toEqual([
-    verdict,
-    verdict === "inconclusive",
-  ]);
-});
+])(
+  "the check of the worker's writes gives the expected verdict when %s",
+  async (_, silent, lockedAt, polls, verdict) => {
+    const data = {
+      now: async () => 200,
+      openTimes: async () => [101],
+      times: async (feed: string, pair: string) => [feed === silent || pair === "QUIET" ? 99 : 101],
+      lockRuns: async () => (lockedAt ? [{ startedAt: lockedAt, finished: false, trigger: "schedule" }] : []),
+    } as never;
+    const { maxSilence } = environment.coverage;
+    const outcome = await checkWorkerWrites({ data, maxSilence, interval: "1m", pairs: ["QUIET", "BUSY"] }, 100, polls);
+    expect([outcome.verdict, listChecksHeldByLock([{ outcome }]).includes("fresh")]).toEqual([
+      verdict,
+      verdict === "inconclusive",
+    ]);
+  },
+);

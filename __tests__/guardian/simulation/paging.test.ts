@@ -74,7 +74,7 @@ describe("while a page is open, it pages again for", () => {
     expect((await sim.readPages()).pages.at(-1)).not.toHaveProperty("silencedUntil");
   });
 
-  test("a changed problem of the app, but not for changed figures", async () => {
+  test("an app problem whose cause has changed, but not one in which only numbers have changed", async () => {
     for (const cause of ["timeout after 31 s", "timeout after 47 s", "no table"]) {
       sim.platform.problems = { candles: `Market data was not compared (${cause})` };
       await sim.advance(6 * MINUTE);
@@ -100,7 +100,7 @@ describe("reminders", () => {
     expect(Math.floor((sim.received[1].receivedAt - sim.received[0].receivedAt) / MINUTE)).toBe(60);
   });
 
-  test("pages that fall due together share a message, and a warning is not in it", async () => {
+  test("critical reminders that are due together share one message, which omits warnings", async () => {
     await sim.fail("kill-switch agent long volume", 125 * MINUTE);
     const reminders = sim.received.filter(({ change }) => change === "reminder");
     expect(reminders).toMatchObject(Array(2).fill({ kind: "reminder", severity: "critical", pages: { length: 3 } }));
@@ -117,7 +117,7 @@ describe("reminders", () => {
 
 describe("inhibition", () => {
   test.each(["frontend", "rl-service", "vault", "node:server-2"])(
-    "an outage of %s hides no silent feed",
+    "an outage of %s does not suppress the page for a silent feed",
     async (fault) => {
       await sim.fail(fault, MINUTE);
       await sim.fail("feed:ticker", MINUTE);
@@ -125,14 +125,14 @@ describe("inhibition", () => {
     },
   );
 
-  test("a cause that has recovered hides nothing, although its outage goes on", async () => {
+  test("a recovered worker no longer suppresses the page for a silent feed, although the outage page is still open", async () => {
     await sim.fail("frontend worker", MINUTE);
     sim.faults.delete("worker");
     await sim.fail("feed:ticker", 8 * MINUTE);
     expect(sim.listChanges()).toEqual(["new outage", "new measured:FeedsSilent"]);
   });
 
-  test("the loss of the data node sends one page, whatever follows from it", async () => {
+  test("the loss of the data node sends one page, and the failures that it causes send none", async () => {
     // Once legacy is retired, no trigger advises a rollback.
     sim.settings = { ...sim.settings, legacyHealthUrl: undefined };
     await sim.start();
@@ -160,7 +160,7 @@ describe("a silence", () => {
     expect(sim.listChanges().at(-1)).toBe("reminder outage:kill-switch");
   });
 
-  test("of the data node covers its reboot, but neither the other node nor the books", async () => {
+  test("of the data node suppresses pages for its reboot, but not for the other node or a position difference", async () => {
     await sim.silence("outage:node:server-1", 20 * MINUTE);
     await sim.fail("node:server-1 postgres convex objectstore worker", 5 * MINUTE);
     expect([sim.received, await listOpen()]).toEqual([[], ["outage:node:server-1"]]);
@@ -173,7 +173,7 @@ describe("a silence", () => {
     expect(sim.listChanges()).toEqual(["new outage", "new positions:books"]);
   });
 
-  test("of the other node covers a failover, but neither Postgres nor a worker that stays down", async () => {
+  test("of the non-data node suppresses pages for a failover, but not for Postgres or a worker that stays down", async () => {
     await sim.silence("outage:node:server-2", 24 * HOUR);
     await sim.fail("node:server-2 worker", 2 * MINUTE);
     expect(sim.received).toEqual([]);
@@ -182,13 +182,13 @@ describe("a silence", () => {
     expect(sim.received).toMatchObject([{ symptoms: "worker" }, { causes: "service:postgres" }]);
   });
 
-  test("of a node that is up hides nothing", async () => {
+  test("of a node that is up does not suppress a Postgres outage", async () => {
     await sim.silence("outage:node:server-1", HOUR);
     await sim.fail("postgres", 30 * SECOND);
     expect(sim.listChanges()).toEqual(["new outage"]);
   });
 
-  test("of the guardian's own node covers the gap of its reboot", async () => {
+  test("of the guardian's own node suppresses the monitoring gap notice for its reboot", async () => {
     await sim.silence("outage:node:server-2", 20 * MINUTE);
     await sim.guardian.terminate();
     await sim.advance(2 * MINUTE);
@@ -197,7 +197,7 @@ describe("a silence", () => {
     expect(sim.received).toEqual([]);
   });
 
-  test("that expires before its node returns pages", async () => {
+  test("of a node no longer suppresses the outage page once it expires while the node is still down", async () => {
     await sim.silence("outage:node:server-2", 5 * MINUTE);
     await sim.fail("node:server-2", 5 * MINUTE + 5 * SECOND);
     expect(sim.received).toMatchObject([{ causes: "node:server-2", change: "new" }]);
@@ -206,7 +206,7 @@ describe("a silence", () => {
 
 describe("delivery", () => {
   test.each(["kill", "terminate"] as const)(
-    "a page outlives its fault, a failed destination and the guardian (%s)",
+    "an undelivered page is still sent after its fault has ended and the guardian was replaced (%s)",
     async (end) => {
       sim.destination = () => ({ status: 503 });
       await sim.fail("orders", 10 * MINUTE);
@@ -251,7 +251,7 @@ describe("delivery", () => {
     expect(await sim.readPages()).toMatchObject({ undelivered: { count: 1 } });
   });
 
-  test("a rate limit holds back a warning for as long as it asks, but not a critical page that follows", async () => {
+  test("a rate limit delays a warning for the Retry-After time, but does not delay a later critical page", async () => {
     sim.destination = () => ({ status: 429, headers: { "retry-after": "300" } });
     await sim.fail("volume", 4 * MINUTE);
     expect(sim.attempts).toHaveLength(1);

@@ -27,7 +27,7 @@ async function scene(title: string, ...args: readonly string[]): Promise<void> {
   expectTranscript("sections", args, said, [], title);
 }
 
-test("open sections with the catalog's pairs pass; closed ones pass where they must be closed", async () => {
+test("open market sections with the catalog's pairs pass, and closed sections pass with --expect closed", async () => {
   await scene("");
   app.sections = "closed";
   await scene("closed as they must be", "--expect", "closed");
@@ -93,7 +93,7 @@ test.each([{ body: { data: [] } }, { body: { data: [{}] } }, { status: 502 }])(
   },
 );
 
-test("a section without an ingested pair has no candle check, which would pass on none", () => {
+test("a section without an ingested pair gets no candle check, which would pass vacuously", () => {
   const options = { frontends: [app.url], apis: [app.url], token: TOKEN, catalog: CATALOG, ingested: ["BTC-USDT"] };
   const ids = marketSectionChecks({ ...options, expected: "open" }).map(({ id }) => id);
   expect(ids.filter((id) => id.endsWith("-candles"))).toEqual(["crypto-candles"]);

@@ -181,7 +181,7 @@ test("recent rows that stop growing fail while a worker runs, and are inconclusi
   expect(wrong(await smoke())).toEqual({ alive: expect.stringMatching(/^inconclusive: .*no worker runs/) });
 });
 
-test("two workers are reported first", async () => {
+test("two running workers fail the smoke test, and are reported on its first line", async () => {
   const twoWorkers = async () => "Nomad's worker, who holds the lease, and the legacy worker, process 12: BOTH TRADE";
   const checks = await smoke({ twoWorkers });
   expect(wrong(checks)).toEqual({ "one-worker": expect.stringMatching(/^fail: TWO WORKERS: .*process 12/) });
@@ -219,14 +219,14 @@ test("if the exchange has an allowlist, the worker's address must be on it", asy
   expect(Object.keys(wrong(await smoke(from(null, null))))).toEqual(["public-address"]);
 });
 
-test("the address is the running worker's, or before the handover that of the standby", () => {
+test("the checked public address is the running worker's, or the standby's before the handover", () => {
   const state = (childPid: number | null, address: string) => ({ childPid, publicAddress: { address } }) as never;
   const [standby, running] = [state(null, "198.51.100.7"), state(12, "198.51.100.8")];
   const selected = [[standby], [standby, running], []].map((states) => selectPublicAddress(states)?.address);
   expect(selected).toEqual(["198.51.100.7", "198.51.100.8", undefined]);
 });
 
-test("0 of 0 pairs and feeds is inconclusive", async () => {
+test("the freshness check is inconclusive if there is no pair or feed to check", async () => {
   expect(wrong(await smoke({ pairs: ["Gold-USDT"] }))).toEqual({ fresh: expect.stringMatching(/^inconclusive: /) });
 });
 
@@ -248,7 +248,7 @@ test.each([
   ["an outage", { kind: "outage" }, "inconclusive"],
   ["our own error", { kind: "request" }, "fail"],
 ] as const)(
-  "if no pair has rows, the checks of market data judge %s by whether it explains them all",
+  "when no pair has rows, %s makes the market data checks inconclusive only if it explains every missing pair",
   async (_, fault, verdict) => {
     const data = Object.assign(new RowsDouble(), { times: async () => [], openTimes: async () => [] });
     const found = wrong(await smoke({ data, exchangeFaults: async () => [{ ...fault, message: "refused" }] }));

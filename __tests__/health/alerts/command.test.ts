@@ -24,7 +24,7 @@ test.each([
   ["heartbeat withheld", reply({ heartbeatError: "withheld: consul cannot be read" }), 1, "consul"],
   ["no guardian", undefined, 1, "deploy cutover"],
   ["a guardian of an earlier release", "not found", 2, "deploy cutover"],
-])("%s", async (scene, output, status, text) => {
+])("alerts test prints the expected message and exit status: %s", async (scene, output, status, text) => {
   const lines: string[] = [];
   const write = (line: string) => void lines.push(line);
   const command = alertsCommand(() => environment, {

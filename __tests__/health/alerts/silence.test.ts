@@ -103,7 +103,7 @@ test.each(["deaf", "down"] as const)(
   },
 );
 
-test("a token that may not write gets the name of the right one", async () => {
+test("a token without write permission fails with a message that names the operator's token", async () => {
   beforeWrite = () => 403;
   expect(await silence("positions:books --for 1h")).toEqual({
     status: 2,

@@ -32,7 +32,7 @@ describeUnless(
     beforeAll(() => minio.create());
     afterAll(() => minio.remove());
 
-    test("a writable bucket passes, and keeps no object", async () => {
+    test("a writable bucket passes, and the check leaves no object behind", async () => {
       expect(await check(`s3:${minio.url}/convex-files/production`, WRITER)).toMatchObject({ verdict: "pass" });
       expect((await minio.write("GET", "convex-files?list-type=2")).text).not.toContain("<Key>");
     });
@@ -73,7 +73,7 @@ describeUnless(
         { ...WRITER, secretAccessKey: "wrong-key" },
         "cannot list convex-files: 403 SignatureDoesNotMatch",
       ],
-    ])("%s fails: %#", async (bucket, key, detail) => {
+    ])("the bucket %s fails if it is missing or the key lacks access (case %#)", async (bucket, key, detail) => {
       expect(await check(`s3:${minio.url}/${bucket}`, key)).toMatchObject({
         verdict: "fail",
         detail: expect.stringContaining(detail),
@@ -120,22 +120,25 @@ test.each([
 });
 
 describeUnless(missingProgram("restic"), "restic requests the same bucket and folder", () => {
-  test.each(["Gold-Backups/a/b/", "gold_backups", "a.b/c"])("%s", async (path) => {
-    const server = await double(() => ({ status: 403 }));
-    const stop = new AbortController();
-    const poll = setInterval(() => server.requests.length > 0 && stop.abort(), 50);
-    const repository = `s3:${server.url}/${path}`;
-    const env = {
-      AWS_ACCESS_KEY_ID: "id",
-      AWS_SECRET_ACCESS_KEY: "key",
-      AWS_DEFAULT_REGION: "x",
-      RESTIC_PASSWORD: "x",
-    };
-    const args = ["--no-cache", "--no-lock", "--repo", repository, "cat", "config"];
-    await run("restic", args, { env, signal: stop.signal, accept: [1, 130] }).finally(() => clearInterval(poll));
-    await server.close();
-    const { bucket, prefix } = parseS3Repository(repository);
-    const [{ path: requested, query }] = server.requests;
-    expect(`${requested}${query.get("prefix") ?? ""}`.startsWith(`/${bucket}/${prefix}`)).toBe(true);
-  });
+  test.each(["Gold-Backups/a/b/", "gold_backups", "a.b/c"])(
+    "as doctor parses from the repository path %s",
+    async (path) => {
+      const server = await double(() => ({ status: 403 }));
+      const stop = new AbortController();
+      const poll = setInterval(() => server.requests.length > 0 && stop.abort(), 50);
+      const repository = `s3:${server.url}/${path}`;
+      const env = {
+        AWS_ACCESS_KEY_ID: "id",
+        AWS_SECRET_ACCESS_KEY: "key",
+        AWS_DEFAULT_REGION: "x",
+        RESTIC_PASSWORD: "x",
+      };
+      const args = ["--no-cache", "--no-lock", "--repo", repository, "cat", "config"];
+      await run("restic", args, { env, signal: stop.signal, accept: [1, 130] }).finally(() => clearInterval(poll));
+      await server.close();
+      const { bucket, prefix } = parseS3Repository(repository);
+      const [{ path: requested, query }] = server.requests;
+      expect(`${requested}${query.get("prefix") ?? ""}`.startsWith(`/${bucket}/${prefix}`)).toBe(true);
+    },
+  );
 });

@@ -255,7 +255,7 @@ describe("no secret is printed", () => {
         states.consul.datacenters = [SECRETS.consul];
       },
     ],
-  ])("%s", async (_when, change) => {
+  ])("in text or JSON output %s", async (_when, change) => {
     change();
     nodes(notLoggedIn);
     const outputs = [(await run()).text, (await run(["--json"])).text];
@@ -307,7 +307,7 @@ test("OpenTofu and a docker login are sufficient", async () => {
 });
 
 describe("nodes that cannot be logged in to", () => {
-  test("another host key fails with how to compare it, everything else of the node is inconclusive, and the status is 1", async () => {
+  test("a different host key fails with a command to compare it, makes the node's other checks inconclusive, and exits with 1", async () => {
     nodes((state, number) => {
       if (number === 1) state.hostKey = OTHER_HOST_KEY;
     });

@@ -38,12 +38,15 @@ test.each([
   [0, "fail"],
   [2, "fail"],
   [3, "pass"],
-])("with the servers on the nodes, autopilot's min-quorum of %i: %s", async (minQuorum, verdict) => {
-  state.minQuorum = minQuorum;
-  const env = parseEnvironment("production", colocated);
-  const doubled = { ...env, consul: { ...env.consul, address: double.url } };
-  expect(await runCheck(doubled, "consul.autopilot", { consulToken: SECRETS.consul })).toMatchObject({ verdict });
-});
+])(
+  "with Consul servers on the nodes, an autopilot min-quorum of %i gives the verdict %s",
+  async (minQuorum, verdict) => {
+    state.minQuorum = minQuorum;
+    const env = parseEnvironment("production", colocated);
+    const doubled = { ...env, consul: { ...env.consul, address: double.url } };
+    expect(await runCheck(doubled, "consul.autopilot", { consulToken: SECRETS.consul })).toMatchObject({ verdict });
+  },
+);
 
 const DEFECTS: readonly (readonly [string, (s: ConsulState) => void, string, string, RegExp])[] = [
   [
@@ -192,10 +195,13 @@ const DEFECTS: readonly (readonly [string, (s: ConsulState) => void, string, str
   ],
 ];
 
-test.each(DEFECTS)("%s (%#)", async (_defect, plant, id, verdict, fix) => {
-  plant(state);
-  expect(await check(id)).toMatchObject({ verdict, fix: expect.stringMatching(fix) });
-});
+test.each(DEFECTS)(
+  "reports a Consul defect with its verdict and fix: %s (%#)",
+  async (_defect, plant, id, verdict, fix) => {
+    plant(state);
+    expect(await check(id)).toMatchObject({ verdict, fix: expect.stringMatching(fix) });
+  },
+);
 
 test.each([
   [28, "pass"],
@@ -247,7 +253,7 @@ test.each([
   ["1.23.0", "1.21.4", "pass"],
   ["1.24.0", "1.21.4", "fail"],
   ["2.0.0", "1.21.4", "fail"],
-])("servers %s and agents %s: %s", (version, agents, verdict) => {
+])("the version skew between servers on %s and agents on %s gives the verdict %s", (version, agents, verdict) => {
   expect(checkConsulVersionSkew(agents, [server("100.64.0.21", version)])).toMatchObject({ verdict });
 });
 

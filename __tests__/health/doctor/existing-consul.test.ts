@@ -116,7 +116,7 @@ test.each<[Partial<AgentConfig>, RegExp]>([
   [{ DNSDomain: "lan." }, /consul\.domain to "lan"/],
   [{ Version: "1.16.6" }, /Upgrade/],
   [{ DevMode: true }, /without -dev/],
-])("%j is not fixed by added settings", (config, fix) => {
+])("an agent with %j gets a specific fix, because added settings cannot correct it", (config, fix) => {
   expect(consulSettingsOutcome(env, node, agent(config))).toMatchObject({ fix: expect.stringMatching(fix) });
 });
 

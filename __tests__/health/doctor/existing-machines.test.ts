@@ -20,7 +20,7 @@ test.each<[string, number, string, Environment, string]>([
   ["nomad", 4646, "no adoption", notAdopting, "fail"],
   ["dnsmasq", 53, "its own agent", env, "fail"],
   ["docker-proxy", env.ports.postgres, "adoption", env, "fail"],
-])("%s on port %d with %s: %#", (program, port, _layout, environment, verdict) => {
+])("the port check judges %s on port %d with %s (case %#)", (program, port, _layout, environment, verdict) => {
   const listeners: ListeningSocket[] = [{ protocol: "tcp", address: "*", port, program }];
   expect(checkRequiredPortsFree(environment, dataNode, facts({ listeners })).verdict).toBe(verdict);
 });
@@ -45,7 +45,7 @@ test("the fix for a foreign Nomad names nomad.adopt", () => {
   });
 });
 
-test("an adoption is described, and fails with what blocks it", () => {
+test("the Nomad adoption check lists the existing jobs, and fails with the blocker if there is one", () => {
   const survey = ["agent\t2.0.5\tnomad.service\tserver-1", "job\tdefault/reports"];
   expect(checkNomadAdoptionPlan(parseNomadSurveys(env, { "server-1": survey }))).toMatchObject({
     verdict: "pass",

@@ -33,7 +33,7 @@ test.each([
   ["ufw", "sudo ufw prepend allow in on tailscale0"],
   ["nftables", "sudo nft insert rule inet filter input iifname tailscale0 accept"],
   ["firewalld", "sudo firewall-cmd --permanent --zone=trusted --change-interface=tailscale0"],
-])("%s blocks, and passes after its fix", (name, command) => {
+])("%s fails the check while it blocks the platform's ports, and passes after the printed fix", (name, command) => {
   expect(check(recorded(name))).toMatchObject({
     verdict: "fail",
     detail: expect.stringMatching(new RegExp(`^${name} .*8301/udp`)),
@@ -130,7 +130,7 @@ describe("with an exit node", () => {
 -A FORWARD -i docker0 ! -o docker0 -j ACCEPT
 -A DOCKER-ISOLATION-STAGE-1 -i gvfx-exchange -o docker0 -j DROP`;
 
-  test("Docker 20.10's own rules are no firewall", () => {
+  test("Docker 20.10's own iptables rules pass the firewall check", () => {
     expect(check(iptables(DOCKER_20), dataNode, withExitNode).verdict).toBe("pass");
   });
 

@@ -49,7 +49,9 @@ test.each<[string, string, Respond]>([
   ["a deleted digest", "fail", () => ({ status: 404 })],
   ["a removed repository", "fail", removed],
   ["a rate limit", "inconclusive", () => ({ status: 429 })],
-])("%s: %s", async (_, verdict, respond) => expect(await check(respond)).toBe(verdict));
+])("checking %s in the registry gives the verdict %s", async (_, verdict, respond) =>
+  expect(await check(respond)).toBe(verdict),
+);
 
 test("an unpinned image passes only when the registry has the tag that the deploy pins", async () => {
   const tagged: Respond = (request) =>

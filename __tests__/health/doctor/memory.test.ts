@@ -15,11 +15,14 @@ test.each([
   ["full limits just below those sizes", raised, [48 * 1_024, 42 * 1_024], true, ["server-1", "server-2"]],
   ["default limits on large nodes", env, [64_000, 64_000], true, []],
   ["default limits and a small node", env, [64_000, 16_000], true, ["server-2"]],
-])("%s", (_title, environment, totals, warns, small) => {
-  const outcome = checkMemorySufficient(environment, totals);
-  expect([outcome.verdict, isWarning(outcome)]).toEqual(["pass", warns]);
-  expect(planMemory(environment, totals).smallNodes.map(({ name }) => name)).toEqual(small);
-});
+])(
+  "the memory check warns only about default limits or undersized nodes: %s",
+  (_title, environment, totals, warns, small) => {
+    const outcome = checkMemorySufficient(environment, totals);
+    expect([outcome.verdict, isWarning(outcome)]).toEqual(["pass", warns]);
+    expect(planMemory(environment, totals).smallNodes.map(({ name }) => name)).toEqual(small);
+  },
+);
 
 test("a warning prints its fix and leaves the verdict a pass", () => {
   const results = [{ check: memoryCheck(env), outcome: checkMemorySufficient(env, [32_000, 64_000]) }];

@@ -41,7 +41,7 @@ describe("clock", () => {
     [491, 10, "inconclusive"],
     [510, 10, "inconclusive"],
     [511, 10, "fail"],
-  ])("offset %d ms, uncertainty %d ms: %s", (milliseconds, uncertainty, expected) => {
+  ])("an offset of %d ms with an uncertainty of %d ms gives the verdict %s", (milliseconds, uncertainty, expected) => {
     expect(verdict(nodeClockOutcome(dataNode, facts({ clock: { milliseconds, uncertainty } })))).toBe(expected);
   });
 
@@ -76,7 +76,7 @@ describe("synchronous writes", () => {
     ["20 within the limit", "pass", Array<number>(20).fill(0.001)],
     ["19, because the disk is too slow for more", "fail", Array<number>(19).fill(0.001)],
     ["none, because none was let", "inconclusive", []],
-  ])("%s: %s", (_what, expected, seconds) => {
+  ])("write latency samples (%s) give the verdict %s", (_what, expected, seconds) => {
     expect(verdict(syncLatencyOutcome(dataNode, timed(seconds)))).toBe(expected);
   });
 
@@ -125,7 +125,7 @@ describe("disk space", () => {
   });
 
   test.each(["/var/lib/nomad", "/var/lib/consul", "/var/lib/docker", "/srv/gvfx"])(
-    "%s on a separate disk: exactly enough, and a byte less",
+    "%s on a separate disk passes with exactly enough space, and fails with one byte less",
     (path) => {
       const rest = goodFacts.disks.filter((d) => d.path !== path);
       expect(verdict(diskSpaceOutcome(env, dataNode, facts({ disks: [...rest, disk(path, gib(path))] })))).toBe("pass");
@@ -135,7 +135,7 @@ describe("disk space", () => {
     },
   );
 
-  test("paths on one disk need their sum", () => {
+  test("paths that share a disk need the sum of their required space", () => {
     const shared = (free: number) =>
       facts({ disks: [...needed.keys()].map((path) => disk(path, free, "/dev/sda1 on /")) });
     expect(verdict(diskSpaceOutcome(env, dataNode, shared(60)))).toBe("pass");
@@ -149,23 +149,26 @@ describe("disk space", () => {
   test.each([
     ["dataNode", dataNode],
     ["backupNode", otherNode],
-  ] as const)("%s warns below the forecast; used space counts once it is deployed", (role, node) => {
-    const forecast = 36 + forecastDisk(5 * 2 ** 30, env.dataPlane.backup)[role].total / 2 ** 30;
-    const outcome = (free: number, marked: boolean) => {
-      const disks = [...needed.keys()].map((path) => ({ ...disk(path, free, "/"), usedBytes: 2 ** 30 }));
-      return diskSpaceOutcome(env, node, facts({ disks, marked }));
-    };
-    const passed = { verdict: "pass", detail: expect.any(String) };
-    expect([outcome(forecast + 0.1, false), outcome(forecast - 0.1, true)]).toEqual([passed, passed]);
-    const warned = { verdict: "pass", warning: true };
-    expect([outcome(forecast - 0.1, false), outcome(forecast - 1.1, true)]).toMatchObject([warned, warned]);
-  });
+  ] as const)(
+    "%s warns if free space is below the forecast; once deployed, used space counts toward the forecast",
+    (role, node) => {
+      const forecast = 36 + forecastDisk(5 * 2 ** 30, env.dataPlane.backup)[role].total / 2 ** 30;
+      const outcome = (free: number, marked: boolean) => {
+        const disks = [...needed.keys()].map((path) => ({ ...disk(path, free, "/"), usedBytes: 2 ** 30 }));
+        return diskSpaceOutcome(env, node, facts({ disks, marked }));
+      };
+      const passed = { verdict: "pass", detail: expect.any(String) };
+      expect([outcome(forecast + 0.1, false), outcome(forecast - 0.1, true)]).toEqual([passed, passed]);
+      const warned = { verdict: "pass", warning: true };
+      expect([outcome(forecast - 0.1, false), outcome(forecast - 1.1, true)]).toMatchObject([warned, warned]);
+    },
+  );
 
   test.each([
     [0.1, "pass"],
     [0.099, "fail"],
     [undefined, "pass"],
-  ])("inodes %p free: %s", (freeInodes, expected) => {
+  ])("a free inode ratio of %p gives the verdict %s", (freeInodes, expected) => {
     expect(
       verdict(diskSpaceOutcome(env, dataNode, facts({ disks: goodFacts.disks.map((d) => ({ ...d, freeInodes })) }))),
     ).toBe(expected);
@@ -183,7 +186,7 @@ describe("disk space", () => {
     ["hidden", "inconclusive"],
     [{ isFolder: false }, "fail"],
     [{}, "pass"],
-  ] as const)("folder of the volumes %j: %s", (file, expected) => {
+  ] as const)("a volumes folder in the state %j gives the verdict %s", (file, expected) => {
     for (const node of [dataNode, otherNode])
       expect(verdict(checkVolumesFolder(node, "/srv/gvfx", withFile("/srv/gvfx", file)))).toBe(expected);
   });
@@ -208,7 +211,7 @@ describe("the host key that Terraform compares", () => {
     ["ssh-rsa AAAA", ["rsa", "ed25519"], "pass"],
     // If sshd keeps its keys elsewhere, there is nothing to compare.
     ["ssh-ed25519 AAAA", [], "pass"],
-  ])("%s on a node with %p: %s", (hostKey, types, expected) => {
+  ])("pinning %s on a node with the key types %p gives the verdict %s", (hostKey, types, expected) => {
     const outcome = hostKeyOutcome(pinning(hostKey), has(...types));
     expect(verdict(outcome)).toBe(expected);
     if (expected === "fail")
@@ -233,7 +236,7 @@ describe("files that the operator places", () => {
     ["17 bytes", {}, 17, "fail"],
     ["no base64", {}, 0, "fail"],
     ["not readable", {}, undefined, "inconclusive"],
-  ] as const)("gossip key, %s", (_what, file, gossipKeyBytes, expected) => {
+  ] as const)("checks the gossip key file: %s", (_what, file, gossipKeyBytes, expected) => {
     expect(verdict(gossipKeyOutcome(env, withFile(gossip, file, { gossipKeyBytes })))).toBe(expected);
   });
 
@@ -243,7 +246,7 @@ describe("files that the operator places", () => {
     ["no certificate in the file", "open", undefined, "fail"],
     ["before foundation", "absent", undefined, "pass"],
     ["hidden", "hidden", undefined, "inconclusive"],
-  ] as const)("certificate of Nomad's agent, %s", (_what, file, validTo, expected) => {
+  ] as const)("checks the Nomad agent's certificate: %s", (_what, file, validTo, expected) => {
     const path = "/etc/nomad.d/tls/agent.pem";
     const certificates = new Map([[path, validTo === undefined ? [] : [{ validTo } as X509Certificate]]]);
     expect(
@@ -264,7 +267,7 @@ describe("files that the operator places", () => {
     ["without an entry", {}, false, "fail"],
     ["absent", "absent", undefined, "fail"],
     ["not readable", {}, undefined, "inconclusive"],
-  ] as const)("registry credentials, %s", (_what, file, listed, expected) => {
+  ] as const)("checks the registry credentials file: %s", (_what, file, listed, expected) => {
     const dockerConfig = listed === undefined ? undefined : listed ? goodFacts.dockerConfig : {};
     expect(verdict(registryCredentialsOutcome(env, dataNode, withFile(registryFile, file, { dockerConfig })))).toBe(
       expected,
@@ -275,7 +278,7 @@ describe("files that the operator places", () => {
     ["answers", "pass"],
     ["fails", "fail"],
     ["absent", "fail"],
-  ] as const)("credential helper that %s: %s", (state, expected) => {
+  ] as const)("a credential helper in the state '%s' gives the verdict %s", (state, expected) => {
     const credentialHelpers = new Map([["ecr-login", state]]);
     const helped = {
       ...env,
@@ -296,7 +299,7 @@ describe("files that the operator places", () => {
     ["a second less", "fail", ["2026-01-30T23:59:59Z"]],
     ["a former one beside it", "pass", ["2025-06-01T00:00:00Z", "2030-01-01T00:00:00Z"]],
     ["none in the file", "fail", []],
-  ])("CA, %s: %s", (_what, expected, ends) => {
+  ])("the expiry check of a CA certificate (%s) gives the verdict %s", (_what, expected, ends) => {
     expect(
       verdict(
         checkCertificateExpiry(
@@ -319,7 +322,7 @@ describe("platform and programs", () => {
     ["QEMU's default CPU", "fail", { cpuFlags: "sse sse2 pni cx16 lahf_lm".split(" ") }],
     ["x86-64-v2 without AVX", "pass", { cpuFlags: "pni ssse3 cx16 sse4_1 sse4_2 popcnt lahf_lm".split(" ") }],
     ["unreadable CPU flags", "inconclusive", { cpuFlags: [] }],
-  ])("%s: %s", (_what, expected, change) => {
+  ])("the platform check of a node (%s) gives the verdict %s", (_what, expected, change) => {
     expect(verdict(checkNodePlatformAndTools(env, facts(change)))).toBe(expected);
   });
 
@@ -329,7 +332,7 @@ describe("platform and programs", () => {
     ["1.9.0", "1.21.3", "pass"],
     ["2.0.6", undefined, "fail"],
     [undefined, "1.21.5", "fail"],
-  ])("nomad %p and consul %p on the node: %s", (nomad, consul, expected) => {
+  ])("Nomad %p and Consul %p installed on the node give the verdict %s", (nomad, consul, expected) => {
     expect(verdict(agentVersionsOutcome(env, facts({ programs: { nomad, consul } })))).toBe(expected);
   });
 
@@ -340,7 +343,7 @@ describe("platform and programs", () => {
     ["27.3.1", true, [], "fail"],
     ["27.3.1", true, ["registry.example.com"], "pass"],
   ])(
-    "engine %s, registry without TLS %p, configured as insecure %p: %s",
+    "Docker %s, with a plain HTTP registry: %p and the insecure registries %p, gives the verdict %s",
     (version, plainHttp, insecureRegistries, expected) => {
       expect(
         verdict(

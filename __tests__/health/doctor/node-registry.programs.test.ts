@@ -64,7 +64,7 @@ test.each<[string, string, object, string]>([
   ["a helper for the registry", "r.test", { credHelpers: { "r.test": "working" }, credsStore: "empty" }, "pass"],
   ["a helper for another one", "r.test", { credHelpers: { "other.test": "working" } }, "fail"],
   ["a helper that is not installed", "r.test", { credHelpers: { "r.test": "absent" } }, "fail"],
-])("%s", (_what, host, config, verdict) => {
+])("finds registry credentials in a Docker config file as Nomad does: %s", (_what, host, config, verdict) => {
   expect(check(host, JSON.stringify(config)).verdict).toBe(verdict);
   expect(check(host, JSON.stringify(config, undefined, "\t").replaceAll("\n", "\r\n")).verdict).toBe(verdict);
 });

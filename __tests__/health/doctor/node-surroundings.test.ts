@@ -26,7 +26,7 @@ test.each([
   [[], "pass"],
   [["/var/lib/consul/raft"], "fail"],
   [undefined, "inconclusive"],
-])("ownership with the findings %j: %s", (foreign, verdict) => {
+])("the check for foreign agents, with the findings %j, gives the verdict %s", (foreign, verdict) => {
   expect(checkNoForeignAgents(facts({ foreign })).verdict).toBe(verdict);
 });
 
@@ -97,7 +97,7 @@ describe("ports", () => {
     ["Nomad itself", "pass", on(4646, dataNode.address, "nomad")],
     ["Consul itself", "pass", on(53, dataNode.address, "consul", "udp")],
     ["a container of another project", "fail", on(8787, "*", "docker-proxy")],
-  ])("%s: %s", (_what, expected, listener) => {
+  ])("an existing listener (%s) gives the verdict %s", (_what, expected, listener) => {
     expect(verdict(checkRequiredPortsFree(env, dataNode, listening(listener)))).toBe(expected);
   });
 
@@ -139,7 +139,7 @@ describe("legacy on a node", () => {
   });
   const moved = { frontend: 13000, api: 18787, rlService: 19101 } as unknown as typeof env.legacy.ports;
 
-  test("must leave the gateway's ports first", () => {
+  test("fails until legacy is moved off the gateway's ports", () => {
     expect(legacyPortConflictOutcome(here(), dataNode)).toMatchObject({
       verdict: "fail",
       detail: expect.stringMatching(/3000 .*frontend.* 8787 /),
@@ -148,7 +148,7 @@ describe("legacy on a node", () => {
     expect(verdict(legacyPortConflictOutcome(here(moved), dataNode))).toBe("pass");
   });
 
-  test("its own Convex also occupies a port on the data node", () => {
+  test("fails if legacy's Convex uses the platform's Convex port on the data node", () => {
     expect(
       legacyPortConflictOutcome(here(moved, { convexUrl: `http://${dataNode.address}:3210` }), dataNode),
     ).toMatchObject({
@@ -173,7 +173,7 @@ describe("legacy on a node", () => {
 });
 
 describe("network", () => {
-  test("the address and the name are the environment's", () => {
+  test("the node's tailnet address and name must match the environment", () => {
     expect(verdict(checkNodeTailnetAddress(dataNode, goodFacts))).toBe("pass");
     expect(verdict(checkNodeTailnetAddress(dataNode, facts({ addresses: ["100.64.0.99"] })))).toBe("fail");
     expect(verdict(checkNodeTailnetAddress(dataNode, facts({ addresses: [] })))).toBe("inconclusive");
@@ -218,7 +218,7 @@ describe("network", () => {
     ["registry.example.com:443", "silent", "fail"],
     ["registry.example.com:443", "unresolved", "fail"],
     ["100.64.0.22:8301", "unrouted", "fail"],
-  ] as const)("%s %s: %s", (at, state, expected) => {
+  ] as const)("a connection to %s that is %s gives the verdict %s", (at, state, expected) => {
     expect(verdict(connectivityOutcome(env, dataNode, reaching(at, state)))).toBe(expected);
   });
 
@@ -237,7 +237,7 @@ describe("network", () => {
     ["no such name", "fail", dnsHeader(3, 0), "releases.hashicorp.com"],
     ["silence", "fail", [], "releases.hashicorp.com"],
     ["another's answer", "fail", [0, 0, ...dnsHeader(0, 1).slice(2)], "releases.hashicorp.com"],
-  ])("a resolver's %s: %s", (_what, expected, bytes, name) => {
+  ])("a DNS resolver's response (%s) gives the verdict %s", (_what, expected, bytes, name) => {
     expect(
       verdict(checkDnsRecursors(dataNode, facts({ recursors: new Map([["100.100.100.100", bytes]]) }), name)),
     ).toBe(expected);

@@ -340,7 +340,7 @@ describe("ssh", () => {
     ],
     ["Unable to negotiate with 100.64.0.11 port 22: no matching host key type found. Their offer: ssh-rsa", "host-key"],
     ["Bad configuration option: foo", "other"],
-  ])("%s", async (sshFailure, reason) => {
+  ])("classifies the ssh error: %s", async (sshFailure, reason) => {
     network.node("server-1", { ...fakeNodeState(1), sshFailure });
     await expect(runScript(node, "true", { variables: { PATH: network.path } })).rejects.toMatchObject({ reason });
   });
@@ -351,19 +351,22 @@ describe("ssh", () => {
     const startWith = (startup: string): void => noisy.install("ssh", `${startup}\nexec sh -s`);
     afterAll(() => noisy.remove());
 
-    test.each(["printf noise", "echo noise", "echo"])("the output of `%s` is not the script's", async (startup) => {
-      startWith(startup);
-      const onStartupOutput = jest.fn();
-      expect(await runScript(node, "echo ran", { variables, onStartupOutput })).toEqual(["ran"]);
-      expect(onStartupOutput).toHaveBeenCalledTimes(1);
-    });
+    test.each(["printf noise", "echo noise", "echo"])(
+      "the output of the startup command `%s` is kept separate from the script's output",
+      async (startup) => {
+        startWith(startup);
+        const onStartupOutput = jest.fn();
+        expect(await runScript(node, "echo ran", { variables, onStartupOutput })).toEqual(["ran"]);
+        expect(onStartupOutput).toHaveBeenCalledTimes(1);
+      },
+    );
 
     test("a file that exits the shell causes an error, not an empty result", async () => {
       startWith("exit 0");
       await expect(runScript(node, "true", { variables })).rejects.toThrow("exited without running the command");
     });
 
-    test("doctor reads the node, and fails it for their output", async () => {
+    test("doctor still reads the node's facts, but fails the login check because the startup files print output", async () => {
       network.node("server-1", fakeNodeState(1));
       noisy.install("ssh", `printf noise\nexec ${network.folder}/bin/ssh "$@"`);
       const facts = await probeNode(node, quiet, { variables });

@@ -75,7 +75,7 @@ test("a repository without images is inconclusive", async () => {
   });
 });
 
-test("a password does not follow a challenge to a service without TLS", async () => {
+test("the password is not sent to a token service without TLS that a challenge names", async () => {
   state.realm = `${plain.url}/token`;
   plain.requests.length = 0;
   expect(await check("pull")).toMatchObject({

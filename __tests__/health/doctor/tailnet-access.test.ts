@@ -44,7 +44,7 @@ afterAll(() => double.close());
 
 const ids = allChecks(env, { forDeploy: true }).map(({ id }) => id);
 
-test("nothing is checked of Vault, a gossip key or Consul's CA", () => {
+test("doctor has no checks for Vault, a gossip key or Consul's CA", () => {
   expect(ids.filter((id) => /vault|gossip|consul-authority|tailnet\.consul/.test(id))).toEqual([]);
 });
 
@@ -103,6 +103,6 @@ test.each([
   [[], "autogroup:self", "pass"],
   [["server-1"], "autogroup:self", "fail"],
   [["server-1"], "tag:nomad-server", "pass"],
-])("Tailscale SSH on %j with a rule for %s: %s", (serving, dst, verdict) => {
+])("Tailscale SSH on %j with a rule for %s gives the lockout check the verdict %s", (serving, dst, verdict) => {
   expect(sshLockoutOutcome(env, serving, state.devices, { SSH: [{ Dst: [dst] }] }).verdict).toBe(verdict);
 });

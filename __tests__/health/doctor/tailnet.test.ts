@@ -234,10 +234,13 @@ const DEFECTS: readonly (readonly [string, (s: TailscaleState) => void, string, 
   ],
 ];
 
-test.each(DEFECTS)("%s (%#)", async (_defect, plant, id, verdict, fix) => {
-  plant(state);
-  expect(await check(id)).toMatchObject({ verdict, fix: expect.stringMatching(fix) });
-});
+test.each(DEFECTS)(
+  "reports a tailnet defect with its verdict and fix: %s (%#)",
+  async (_defect, plant, id, verdict, fix) => {
+    plant(state);
+    expect(await check(id)).toMatchObject({ verdict, fix: expect.stringMatching(fix) });
+  },
+);
 
 test.each<[string, (s: TailscaleState) => void, string]>([
   [
@@ -290,7 +293,7 @@ test("shows Tailscale's validation errors, with the source of each failed policy
   });
 });
 
-test("nothing is posted but a policy to validate", async () => {
+test("the checks only read, except to request an OAuth token and to validate a policy", async () => {
   for (const id of ALL) await check(id, OAUTH);
   const posts = double.requests.filter(({ method }) => method !== "GET").map(({ path }) => path);
   expect([...new Set(posts)].sort()).toEqual(["/api/v2/oauth/token", "/api/v2/tailnet/example.com/acl/validate"]);

@@ -170,10 +170,13 @@ const DEFECTS: readonly (readonly [string, (s: VaultState) => void, string, stri
   ],
 ];
 
-test.each(DEFECTS)("%s (%#)", async (_defect, plant, id, verdict, fix) => {
-  plant(state);
-  expect(await check(id)).toMatchObject({ verdict, fix: expect.stringMatching(fix) });
-});
+test.each(DEFECTS)(
+  "reports a Vault defect with its verdict and fix: %s (%#)",
+  async (_defect, plant, id, verdict, fix) => {
+    plant(state);
+    expect(await check(id)).toMatchObject({ verdict, fix: expect.stringMatching(fix) });
+  },
+);
 
 test.each<[string, (s: VaultState) => void, string]>([
   [
@@ -221,7 +224,7 @@ test.each([
   ["1.11.0", "pass"],
   ["1.10.99", "fail"],
   ["2.7.2", "pass"],
-])("version %s: %s", (version, verdict) => {
+])("Vault version %s gives the verdict %s", (version, verdict) => {
   expect(
     checkVaultVersion("100.64.0.21", {
       initialized: true,

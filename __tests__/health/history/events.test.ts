@@ -43,7 +43,7 @@ test("a quiet night has no events", () => {
   expect(formatEventHistory(environment, [], new Date(EVENING), new Date(MORNING))).toMatch(/nothing was deployed\.$/);
 });
 
-test("a lost node: its downtime, the jobs that stopped, and where they resumed", () => {
+test("a lost node is reported with its downtime, the jobs that stopped, and where they resumed", () => {
   const nodes = [
     QUIET.nodes[0],
     {
@@ -71,7 +71,7 @@ test("a lost node: its downtime, the jobs that stopped, and where they resumed",
   );
 });
 
-test("a task that fails repeatedly, and a job that has not recovered", () => {
+test("each failure of a task is a separate event, which has no end time if the job has not recovered", () => {
   const flapping: PastAllocation = {
     ...copy("gvfx-worker", "server-1", 0),
     tasks: [

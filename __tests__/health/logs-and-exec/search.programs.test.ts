@@ -66,7 +66,7 @@ describeUnless(hasNomad ? undefined : "nomad is not on PATH", "searching Nomad's
     expect(beforeFrames).toEqual(Array(2).fill(expect.stringContaining("tick failed")));
   });
 
-  test("the reader's token is refused, for each allocation", async () => {
+  test("the reader's token may not read logs, which is reported for each allocation", async () => {
     const { lines, notes, status } = await logs("reader", "api", "--since", "1h");
     expect([lines, status]).toEqual([[], 1]);
     expect(notes.filter((note) => note.includes("may not read logs"))).toHaveLength(4);

@@ -176,7 +176,7 @@ test.each<[string, Partial<TaskDouble>]>([
   expect(texts).toEqual(TRACEBACK);
 });
 
-test("a line over 16 KiB is whole, and matches across Docker's parts", async () => {
+test("a line over 16 KiB that Docker split is reassembled, and --grep matches across the parts", async () => {
   const parts = ["a".repeat(16_384), "b".repeat(16_384), "c"];
   const docker = [parts.map((part) => stamped("11:00", part)).join("")];
   const { texts } = await runLogs(["api", "--grep", "ab"], createDoubles([task("aaaa", "server-1", { docker })]));

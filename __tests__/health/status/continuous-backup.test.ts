@@ -87,7 +87,7 @@ test("a future time is in neither the range nor the lag, but a few seconds of cl
   });
 });
 
-test("the range of an earlier stream is not joined to the current one's mark", () => {
+test("no recovery range is shown if the range and the latest report belong to different streams", () => {
   expect(assess({ ...STREAM, stream: begun(100) }).range).toBeUndefined();
 });
 

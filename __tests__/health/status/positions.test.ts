@@ -13,18 +13,18 @@ test.each([
   ["a rejected address", REJECTED, 1, 0],
   ["an unread exchange", reading(books(), [], { exchange: { error: "timeout" } }), 0, 1],
   ["unread books", reading(books(), [], { app: { error: "timeout" } }), 0, 1],
-])("status with %s", (_, seen, problems, unchecked) => {
+])("status reports the expected problems and unchecked items for %s", (_, seen, problems, unchecked) => {
   const result = status({}, { positions: comparePositions(seen) });
   expect([result.problems.length, result.unchecked.length]).toEqual([problems, unchecked]);
   expect(formatPlatformStatus(result).includes("Healthy.")).toBe(problems + unchecked === 0);
 });
 
-test("no answer from the API is inconclusive, and a check that is off is not", () => {
+test("no response from the API is listed as not checked, but a disabled comparison is not", () => {
   expect(status({}, { positions: { error: "timeout" } }).unchecked).toHaveLength(1);
   expect(status({}, { positions: { skipped: "positions.compare is false" } }).unchecked).toEqual([]);
 });
 
-test("an open page is listed once, and also if this reading does not show its cause", () => {
+test("an open positions page is listed exactly once, whether or not the current reading shows its cause", () => {
   const pages = {
     value: [{ id: "positions:address", severity: "critical", summary: "Rejected on server-2", conditions: {} }],
   };

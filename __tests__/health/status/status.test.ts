@@ -45,7 +45,7 @@ test.each([
   expect(status({}, { pages })).toMatchObject({ pages, problems: [{ help: advice }] });
 });
 
-test("a page is not repeated while status finds its condition itself, and is listed when it does not", () => {
+test("an open page is listed as a problem only if status does not detect the same condition itself", () => {
   const report = withReport({ missing: ["listCandles in candles.ts"] });
   const late = { value: [{ ...backup, since: before(Duration.hours(3)) }] };
   const pages = {
@@ -70,13 +70,13 @@ test.each<[string, Partial<MarketDataReport>, string, number, number]>([
   ["paused candles", { isPaused: true }, "not-checked", 0, 1],
   ["a new worker", { comparison: undefined, startedAt: +NOW - 179_000 }, "comparing", 0, 0],
   ["no result in three minutes", { comparison: undefined, startedAt: +NOW - 180_000 }, "not-checked", 0, 1],
-])("market data with %s", (_, change, verdict, problems, unchecked) => {
+])("status gives the expected market data verdict for %s", (_, change, verdict, problems, unchecked) => {
   const found = status({}, withReport(change));
   expect(found.marketData).toMatchObject({ value: { verdict } });
   expect([found.problems.length, found.unchecked.length]).toEqual([problems, unchecked]);
 });
 
-test("a halt leads the output with its time and reason, and is a problem only while a layer is missing", () => {
+test("a trading halt is shown first with its time and reason, and is a problem only while incomplete, as without the kill switch", () => {
   const [complete, partial] = [HALTED, WITHOUT_KILL_SWITCH].map((trading) => status({}, { trading }));
   expect(formatPlatformStatus(complete).split("\n")[0]).toBe(
     "TRADING IS HALTED since 2026-11-26 03:00:00 UTC: bad fills",
@@ -130,7 +130,7 @@ test.each<[string, PlatformStatus, RegExp, string]>([
     /Vault/,
     "docs/runbooks/vault-sealed.md",
   ],
-])("%s", (_title, { problems }, what, command) => {
+])("reports a problem and its fix: %s", (_title, { problems }, what, command) => {
   expect(problems).toContainEqual({ what: expect.stringMatching(what), help: command });
 });
 
@@ -309,7 +309,7 @@ describe("the command", () => {
     expectTranscript("status", [], await run(part), [], "something was not asked");
   });
 
-  test("shows an open page, the comparison and the repair", async () => {
+  test("shows an open page, the market data comparison and the progress of the market data repair", async () => {
     const unserved = [{ pair: "BTC-USDT", interval: "1m", from: 0, to: Date.UTC(2026, 2, 1), rows: 5200 }];
     const report = withReport({ repair: { percent: 41.7, repairedRows: 1800, unserved, holes: [] } });
     expect((await run(status({}, report))).status).toBe(0);
@@ -375,7 +375,7 @@ describe("the command", () => {
     ["a certificate was not read", 3, status({}, { ends: { value: [] } })],
     ["the cutover's ledger was not read", 3, status({}, { ledgerError: "403" })],
     ["the running commit was not read", 3, status({}, { appImagesError: "500" })],
-  ])("%s: exit status %d", async (_, code, found) => {
+  ])("when %s, status exits with %d and does not report healthy", async (_, code, found) => {
     expect(await run(found)).toMatchObject({ status: code, written: expect.not.stringContaining("Healthy.") });
   });
 

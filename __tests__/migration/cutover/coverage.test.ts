@@ -55,10 +55,13 @@ test.each<readonly [string, Parameters<typeof judge>[0], string, string, number]
   ["no candles", (feed) => feed === "candles", "fail", "fail", 1_440],
   ["a silent live feed", (feed) => feed === "trades", "fail", "pass", 0],
   ["unreadable candles", (feed) => feed === "candles" && failToRead(), "inconclusive", "inconclusive", 0],
-])("judges %s before and after the handover", async (_, isAbsent, ...expected) => {
-  const { before, outcome, missingRows } = await judge(isAbsent);
-  expect([before.verdict, outcome.verdict, missingRows]).toEqual(expected);
-});
+])(
+  "the coverage gates before and after the handover give the expected verdicts for %s",
+  async (_, isAbsent, ...expected) => {
+    const { before, outcome, missingRows } = await judge(isAbsent);
+    expect([before.verdict, outcome.verdict, missingRows]).toEqual(expected);
+  },
+);
 
 test("only a hole in the same series excuses a missing candle, and it is named", async () => {
   expect((await judge(oneCandle, [hole("XAUTUSDT", "1m")])).outcome).toEqual(
@@ -74,18 +77,21 @@ test.each([
   ["fills legacy's gaps in half an hour", 0, 30, "traffic nomad"],
   ["stops filling them after 20 minutes", 10, 30, undefined],
   ["fills none", 30, 10, undefined],
-])("the traffic waits for a worker that %s", async (_, left, minutes, switched) => {
-  const clients = new ClientsDouble();
-  const began = clients.now;
-  let waited = 0;
-  clients.before = async (call) => {
-    if (call !== "coverage") return;
-    waited = (clients.now - began) / MINUTE;
-    clients.planted.missingRows = Math.max(left, 30 - Math.floor(waited));
-  };
-  await perform(new MemoryLedger(), clients);
-  expect([waited, clients.changes[1], clients.changes[2]]).toEqual([minutes, "owner nomad", switched]);
-});
+])(
+  "the traffic switch waits only while gaps are being filled: a worker that %s",
+  async (_, left, minutes, switched) => {
+    const clients = new ClientsDouble();
+    const began = clients.now;
+    let waited = 0;
+    clients.before = async (call) => {
+      if (call !== "coverage") return;
+      waited = (clients.now - began) / MINUTE;
+      clients.planted.missingRows = Math.max(left, 30 - Math.floor(waited));
+    };
+    await perform(new MemoryLedger(), clients);
+    expect([waited, clients.changes[1], clients.changes[2]]).toEqual([minutes, "owner nomad", switched]);
+  },
+);
 
 test.each([
   ["waits for a restarted worker's first poll", ["fresh"], 145, 145, false],

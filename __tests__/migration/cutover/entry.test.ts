@@ -11,7 +11,7 @@ async function texts(): Promise<string[]> {
   return ledger.texts;
 }
 
-test("a chain is read as it was written", async () => {
+test("a valid chain of ledger entries is parsed unchanged", async () => {
   const all = await texts();
   expect(parseEntryChain(all)).toEqual(all.map((entry) => JSON.parse(entry) as unknown));
   expect(parseEntryChain([])).toEqual([]);

@@ -21,7 +21,7 @@ async function killed(point: (reached: () => Promise<never>) => void): Promise<b
   return outcome === "dead";
 }
 
-test("success: every step is recorded before and after", async () => {
+test("a successful cutover records the start and end of every step in the ledger", async () => {
   expect(await run(ledger, clients)).toEqual({ outcome: "finished" });
   expect(ledger.lines()).toEqual([
     "plan forward: preflight smoke give-worker one-writer switch-traffic",
@@ -79,7 +79,7 @@ test("a plan saved in a file resumes where it was after a kill at any step", asy
 
 describe("a gate that does not pass stops the cutover", () => {
   test.each(FORWARD.flatMap(({ id }) => (["fail", "inconclusive"] as const).map((verdict) => [id, verdict] as const)))(
-    "%s: %s",
+    "at the step %s with the verdict %s, and a rerun finishes once it passes",
     async (id, verdict) => {
       clients.outcomes.set(id, { verdict, detail: "not so", fix: "fix it" });
       expect(await run(ledger, clients)).toEqual({

@@ -39,7 +39,7 @@ test("no entries means no verdict, and unbounded silence", () => {
   });
 });
 
-test("healthy since the first entry, while summaries keep arriving", () => {
+test("the platform counts as healthy since the guardian's first entry while summaries keep arriving", () => {
   const seen = read([start(0), summary(5), summary(15), summary(25)], 30);
   expect(seen).toEqual({ verdict: "pass", healthySince: minute(0), silentFor: 300, failing: [] });
   expect(judgeRollbackTriggers(seen, SILENT, "roll back")).toMatchObject({ verdict: "pass" });
@@ -86,7 +86,7 @@ test("an entry without a verdict for some trigger leaves that trigger unknown", 
   expect(parseGuardianEntry({ kind: "start", at: minute(0), mode: "act" })).toMatchObject({ kind: "start" });
 });
 
-test("wellSince is never before a failure's end, for entries in any order and failures at any time", () => {
+test("healthySince is always later than the last failure, for entries in any order and failures at any time", () => {
   fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.nat(60), fc.constantFrom("pass", "fail", "inconclusive")), { minLength: 1, maxLength: 30 }),

@@ -124,11 +124,11 @@ const ABSENT: readonly (readonly [string, string, (clients: ClientsDouble) => un
   ["legacy-serves", "a process list", (w) => (w.workers = silentMachines), /no processes/],
 ];
 
-test("every step has a case", () => {
+test("every cutover and rollback step has a missing-evidence test case", () => {
   expect([...new Set(ABSENT.map(([id]) => id))]).toEqual(all.map(({ id }) => id));
 });
 
-test.each(ABSENT)("%s without %s", async (step, _, plant, message) => {
+test.each(ABSENT)("the step %s stops the run without %s", async (step, _, plant, message) => {
   const [ledger, clients] = [new MemoryLedger(), new ClientsDouble()];
   const isForward = FORWARD.includes(step);
   if (!isForward) await perform(ledger, clients);
@@ -147,7 +147,7 @@ test.each([
   ["does not respond in time", 28],
   ["answers with an error", 22],
 ])(
-  "a frontend that %s has not stopped",
+  "a legacy frontend that %s does not count as stopped",
   async (_title, curlStatus) => {
     // A double of curl, whose exit status tells why it failed.
     const run = async (script: string): Promise<string[]> =>

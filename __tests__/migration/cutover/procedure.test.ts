@@ -178,7 +178,7 @@ describe("each gate stops the cutover before any harm is done", () => {
     expect(FORWARD.filter((id) => !held.has(id))).toEqual(["retire-legacy"]);
   });
 
-  test.each(faults)("%s: %s", async (step, scene, plant, changed) => {
+  test.each(faults)("the step %s stops on the fault: %s", async (step, scene, plant, changed) => {
     plant(clients);
     await new Operator(clients, ledger).reads(scene, "run");
     expect(ledger.lines().at(-1)).toMatch(`ended ${step}: `);
@@ -200,24 +200,27 @@ describe("each gate stops the cutover before any harm is done", () => {
     await new Operator(clients, ledger).reads("users notice", "run");
   });
 
-  test.each(FORWARD)("a roll-back trigger before %s", async (step) => {
-    const began = new ClientsDouble();
-    clients = began;
-    let index = -1;
-    clients.triggers = () =>
-      Promise.resolve(
-        FORWARD[++index] === step
-          ? { verdict: "fail", detail: "3 duplicate runs in 5 min", fix: "go back" }
-          : { verdict: "pass", detail: "" },
-      );
-    expect(await perform(ledger, clients)).toMatchObject({
-      outcome: "triggered",
-      step,
-      detail: "3 duplicate runs in 5 min",
-    });
-    expect(await perform(ledger, clients, "roll-back")).toEqual({ outcome: "finished" });
-    expect([await clients.switches(), clients.most]).toEqual([LEGACY_SERVES, 1]);
-  });
+  test.each(FORWARD)(
+    "a roll-back trigger before %s stops the cutover, and a rollback then restores legacy",
+    async (step) => {
+      const began = new ClientsDouble();
+      clients = began;
+      let index = -1;
+      clients.triggers = () =>
+        Promise.resolve(
+          FORWARD[++index] === step
+            ? { verdict: "fail", detail: "3 duplicate runs in 5 min", fix: "go back" }
+            : { verdict: "pass", detail: "" },
+        );
+      expect(await perform(ledger, clients)).toMatchObject({
+        outcome: "triggered",
+        step,
+        detail: "3 duplicate runs in 5 min",
+      });
+      expect(await perform(ledger, clients, "roll-back")).toEqual({ outcome: "finished" });
+      expect([await clients.switches(), clients.most]).toEqual([LEGACY_SERVES, 1]);
+    },
+  );
 });
 
 /**
@@ -287,14 +290,14 @@ test("a trigger that failed while no command was running restarts the watch", as
   expect(new Date(clients.now).toISOString()).toBe("2026-01-03T18:00:00.000Z");
 });
 
-test("the guardian's own rollback, which set the owner to nobody and traffic to legacy, is continued", async () => {
+test("roll-back completes a rollback that the guardian began by setting the owner to nobody and traffic to legacy", async () => {
   await perform(ledger, clients);
   [clients.owner, clients.traffic_] = ["nobody", "legacy"];
   expect(await perform(ledger, clients, "roll-back")).toEqual({ outcome: "finished" });
   expect(await clients.switches()).toEqual(LEGACY_SERVES);
 });
 
-test("two workers that ran a moment ago are a reason to roll back, and do not keep the rollback from finishing", async () => {
+test("a roll-back trigger that is still failing does not keep the rollback from finishing", async () => {
   await perform(ledger, clients);
   clients.planted.triggers = FAIL;
   expect(await perform(ledger, clients, "roll-back")).toEqual({ outcome: "finished" });

@@ -59,11 +59,14 @@ test.each([
   ["fail: stale data", 1],
   ["inconclusive: Consul is unreachable", 3],
   ["unreadable", 3],
-])("trading that stays %j exits %i", async (trading, status) => {
-  const { operator, clients } = createWatch((planted) => (planted.guardian = { trading }));
-  expect((await operator.types("run")).status).toBe(status);
-  expectLegacyKept(clients);
-});
+])(
+  "while the guardian's trading verdict stays %j, the cutover exits with %i and keeps legacy",
+  async (trading, status) => {
+    const { operator, clients } = createWatch((planted) => (planted.guardian = { trading }));
+    expect((await operator.types("run")).status).toBe(status);
+    expectLegacyKept(clients);
+  },
+);
 
 test.each<readonly [string, number, number, (now: number) => ClientsDouble["planted"]["workerReport"]]>([
   ["rows differ", 1, 60, (now) => reportAt(now, ["BTC-USDT 1h"])],
@@ -101,7 +104,7 @@ test("a run that was killed in retire-legacy checks the worker again on resume",
   expectLegacyKept(clients);
 });
 
-test("the direct data checks exist, and the budget covers a failover", () => {
+test("the smoke test includes the watch's data freshness checks, and the worker's downtime budget covers a failover", () => {
   const ids = smokeChecks({ apart: Duration.seconds(15) } as SmokeOptions).map(({ id }) => id);
   expect(ids).toEqual(expect.arrayContaining(FRESH_DATA_CHECK_IDS));
   expect(WORKER_DOWNTIME_BUDGET.isLongerThan(LONGEST_GAP)).toBe(true);

@@ -22,7 +22,7 @@ beforeEach(async () => {
 });
 afterEach(() => consul.close());
 
-test("the holder is nobody, then Nomad while Nomad is the owner, then other when its session cannot be attributed", async () => {
+test("the lease holder is undefined when free, nomad while Nomad is the owner, and other when its session cannot be attributed", async () => {
   expect(await lease.holder()).toBeUndefined();
   consul.take("somebody", "a hand-made session");
   expect(await lease.holder()).toBe("nomad");

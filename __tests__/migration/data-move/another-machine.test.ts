@@ -37,7 +37,7 @@ test("an undo from one machine is refused during another machine's move", async 
   );
 });
 
-test("a move resumed after another one, whose lock an operator removed, overwrites nothing", async () => {
+test("resuming a move overwrites nothing if an operator removed its lock and another move has completed since", async () => {
   const a = new Operator();
   const { faults, state } = a.clients;
   faults.ordersStay = true;
@@ -66,7 +66,7 @@ const CHANGED: readonly (readonly [string, (clients: ClientsDouble) => void, str
   ],
 ];
 
-describe.each(CHANGED)("%s that changed", (_, change, known) => {
+describe.each(CHANGED)("a change to %s during a move", (_, change, known) => {
   test("keeps legacy from being stopped", async () => {
     const { clients, a } = await stoppedOnA();
     change(clients);

@@ -107,7 +107,7 @@ describe("Consul", () => {
     expect(healthy.heard[0].headers["x-consul-token"]).toBe("tok");
   });
 
-  test("the halt is read; a cluster of an earlier release has none; an outage is an error", async () => {
+  test("reads the trading halt, treats a 403 from an earlier release's cluster as no halt, and fails on a server error", async () => {
     const readHalt = async (answer: unknown) =>
       keys((await serve({ "GET /v1/kv/gvfx/trading-halt?consistent": answer })).address).halt();
     expect(await readHalt(value('{"state":"halted","since":"T","reason":"r"}'))).toEqual({ since: "T", reason: "r" });

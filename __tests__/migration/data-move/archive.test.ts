@@ -48,7 +48,7 @@ test.each<[string, (clients: ClientsDouble) => unknown]>([
     (clients) => (clients.target.closeRuns = async () => ((clients.state.source.rows.bingx_candles[0] = "new"), 0)),
   ],
   ["import failed", (clients) => (clients.target.importFrom = () => Promise.reject(new Error("import failed")))],
-])("stops without a pass, and with Postgres reset: %s", async (message, plant) => {
+])("a failed move records no passing evidence, and takes Postgres out of import mode: %s", async (message, plant) => {
   const { clients, run } = setUp();
   plant(clients);
   await expect(performMove(run)).rejects.toThrow(message);
@@ -56,7 +56,7 @@ test.each<[string, (clients: ClientsDouble) => unknown]>([
 });
 
 test.each(["resume", "undo"])(
-  "after a kill in the import, the %s resets Postgres, and ignores an edit of the field",
+  "after a kill during the import, the %s takes Postgres out of import mode, and ignores a changed archiveMarketData",
   async (next) => {
     const whole = setUp();
     await performMove(whole.run);
@@ -85,7 +85,7 @@ test("the archive is refused where legacy's or the platform's app reads the tabl
 });
 
 test.each(["open", "unreadable"])(
-  "with %s positions, a terminal can decline the halt, and a script is warned",
+  "with %s positions, an interactive operator can decline the halt, and a non-interactive run gets a warning",
   async (state) => {
     const { clients, run } = setUp({ ask: async () => "" });
     clients.positions = [{ id: "t1", instrument: "XAUTUSDT", side: "long", size: 2 }];

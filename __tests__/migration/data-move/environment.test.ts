@@ -33,7 +33,7 @@ const PLANTED: readonly (readonly [string, Record<string, unknown>, string])[] =
   ["a table of no Convex", { "dataMove.criticalTables": ["_storage"] }, "dataMove.criticalTables[0]"],
 ];
 
-test.each(PLANTED)("finds %s", (_, edits, path) => {
+test.each(PLANTED)("validation reports the field at fault for %s", (_, edits, path) => {
   expect(findings(edits)).toEqual([path]);
 });
 

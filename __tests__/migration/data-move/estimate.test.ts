@@ -55,7 +55,7 @@ async function dryRun(operator: Operator) {
   return { code, ...(JSON.parse(out) as { estimate: TradingHaltEstimate; estimateError?: string }) };
 }
 
-test("without a measurement every step has a reference rate, and follows the size", () => {
+test("without measurements, each step's estimate uses a reference rate and scales with the data size", () => {
   const [small, large] = [1, 10].map((size) => estimateTradingHalt(convex(size), QUIET, []));
   expect(large.steps.map(({ step, basis }) => `${step} ${basis}`)).toEqual(
     ["export", "import", "validate", "compare", "evidence"].map((step) => `${step} reference`),
@@ -175,7 +175,7 @@ test("a large Postgres beside a small Convex counts, and its copy gets the downt
   expect(allowedSeconds).toBeGreaterThan(2 * seconds);
 });
 
-test("the size of a Convex is one page per table times its count, plus its files, with the indexes of its schema", async () => {
+test("a Convex's size is estimated from a sampled page and the row count of each table, plus its files and its schema's indexes", async () => {
   let read = 0;
   const instance = {
     access: {} as ConvexAdminAccess,

@@ -46,7 +46,7 @@ const BEFORE: readonly (readonly [string, Plant])[] = [
   ["a move that was done before", (clients) => (clients.state.files["backend/.env"] = `CONVEX_URL=${NEW_URL}\n`)],
 ];
 
-test.each(BEFORE)("before anything is changed: %s", async (scene, plant) => {
+test.each(BEFORE)("the move stops before it changes anything: %s", async (scene, plant) => {
   const { calls } = await stops(scene, plant);
   expect(
     calls.filter((call) =>
@@ -137,10 +137,13 @@ const FROZEN: readonly (readonly [string, Plant])[] = [
   ["an import that turns 1 into 1.0", (clients) => (clients.faults.importChanges = "trades")],
 ];
 
-test.each(FROZEN)("%s", async (scene, plant) => {
-  const { files, evidence } = (await stops(scene, plant)).state;
-  expect([files["backend/.env"].includes(NEW_URL), evidence.verdict]).toEqual([false, undefined]);
-});
+test.each(FROZEN)(
+  "the move stops during the freeze, without switching CONVEX_URL or recording evidence: %s",
+  async (scene, plant) => {
+    const { files, evidence } = (await stops(scene, plant)).state;
+    expect([files["backend/.env"].includes(NEW_URL), evidence.verdict]).toEqual([false, undefined]);
+  },
+);
 
 test("a process that starts with the old address is detected", () =>
   stops("started with the old address", (clients) => {
@@ -238,7 +241,7 @@ test("CONVEX_URL is not changed when the evidence is not on record", async () =>
   expect(state.files["backend/.env"]).not.toContain(NEW_URL);
 });
 
-test("evidence of another move is not this move's", () =>
+test("the move stops if the evidence in Consul belongs to another move", () =>
   stops("evidence of another move", ({ keys }) => {
     const { evidence } = keys;
     let requested = 0;

@@ -73,14 +73,14 @@ function createMove() {
   return { clients, mover: options(clients, journal, { settings }), situation: () => replayJournal(journal.entries()) };
 }
 
-test("every step has a case, or a reason why it is not a gate", () => {
+test("every step has a missing-evidence test case, or a reason why it is not a gate", () => {
   expect([...new Set(ABSENT.map(([id]) => id)), ...Object.keys(NOT_GATES)].sort()).toEqual(
     MOVE_STEPS.map(({ id }) => id).sort(),
   );
 });
 
 for (const [id, what, plant, message, gate = id] of ABSENT)
-  test(`${id} without ${what}`, async () => {
+  test(`the move stops if the step ${id} runs without ${what}`, async () => {
     const { clients, mover, situation } = createMove();
     const plan = MOVE_STEPS.map((step): DataMoveStep => ({
       ...step,

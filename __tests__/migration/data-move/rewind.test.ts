@@ -19,7 +19,7 @@ async function expectHalted({ state, api }: ClientsDouble): Promise<void> {
   expect(await api.killSwitch()).toEqual({ enabled: true, reason: formatKillSwitchReason(state.halt!) });
 }
 
-test("the undo leaves both layers halted, and its last lines say why and what to do", async () => {
+test("the undo leaves both the halt record and the kill switch set, and its last lines say why and what to do", async () => {
   const operator = await moved();
   const { code, out } = await operator.types("move", "undo", "--give-up-new-writes");
   await expectHalted(operator.clients);
@@ -36,7 +36,7 @@ test("with --json, the undo reports the halt", async () => {
   expect(JSON.parse(out)).toMatchObject({ state: "undone", now: { halted: true }, halt: operator.clients.state.halt });
 });
 
-test("wherever the undo is killed, legacy never runs on its own data without both layers", async () => {
+test("wherever the undo is killed, legacy never runs on its own data without both the halt record and the kill switch", async () => {
   const whole = await finishMove();
   const [calls, entries] = [whole.clients.calls.length, whole.journal.lines.length];
   await undoMove(options(whole.clients, whole.journal), true);
@@ -80,7 +80,7 @@ test("a kill switch that was turned off during the freeze is on again before leg
   expect(clients.switches.nomad.killSwitch).toEqual(clients.switches.legacy.killSwitch);
 });
 
-test("the circuit breaker's reason is not kept, because the app would turn that switch off", async () => {
+test("the undo replaces the circuit breaker's kill switch reason, because the app would turn that switch off", async () => {
   const { clients, journal } = await finishMove();
   await clients.api.setKillSwitch("agent", { enabled: true, reason: CIRCUIT_BREAKER_REASON });
   await undoMove(options(clients, journal), true);

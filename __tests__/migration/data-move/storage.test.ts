@@ -65,7 +65,7 @@ test("a first move erases nothing, and its undo does", async () => {
   expect(clients.state.target).toEqual({ rows: {}, variables: {}, functions: "v2" });
 });
 
-test("a rehearsal is erased before the halt; killed at any call, the move resumes or is undone without loss", async () => {
+test("a rehearsal's data is erased before the halt; a move killed from then until the halt resumes or is undone without loss", async () => {
   const whole = rehearsed();
   await performMove(options(whole.clients, whole.journal));
   const { calls } = whole.clients;
@@ -149,7 +149,7 @@ test("a variable that only the platform's Convex has is never erased", async () 
 });
 
 test.each(["resumed", "undone"])(
-  "a journal without the new steps and facts is %s, and erases nothing",
+  "a move whose journal predates the erase, capacity and backup steps can be %s, and erases nothing",
   async (action) => {
     const { clients, journal } = rehearsed();
     clients.hasChangeLog = false;

@@ -101,7 +101,7 @@ describe("an operator's emergency stop", () => {
     });
   };
 
-  test("during the freeze outlasts the thaw", async () => {
+  test("during the freeze is still in effect after the move has restarted the app", async () => {
     const operator = new Operator();
     thrownAtStart(operator.clients);
     expect((await operator.types("move")).said).toContain(`(${STOP.reason})`);
@@ -123,7 +123,7 @@ describe("an operator's emergency stop", () => {
   });
 });
 
-describe("after the thaw, before anything is stopped,", () => {
+describe("an undo after the thaw, before it stops any process:", () => {
   test("trading is halted and open orders are reconciled, and trading stays halted once legacy is on its own Convex", async () => {
     const operator = await moved();
     const { api, host, state } = operator.clients;

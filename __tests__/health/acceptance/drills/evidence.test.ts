@@ -24,7 +24,7 @@ describe("data-plane", () => {
     { label: "API load", send: () => (when() ? Promise.reject(new Error("answered 500")) : Promise.resolve()) },
   ];
 
-  test("an API that does not recover from Convex's restart fails, although Convex does", async () => {
+  test("the drill fails if the API does not recover from Convex's restart, even if Convex itself recovers", async () => {
     cluster.apiLoad = loadThatFails(() => restarts() === 3);
     expect(await run()).toEqual({ [JOBS.convex]: "fail", api: "fail" });
   });
@@ -42,7 +42,7 @@ describe("data-plane", () => {
     expect(await run()).toEqual({ api: "inconclusive" });
   });
 
-  test("restarts nothing while the load already fails", async () => {
+  test("restarts nothing if API requests already fail before the drill", async () => {
     cluster.apiLoad = loadThatFails(() => true);
     expect([await run(), restarts(), cluster.content.size]).toEqual([{ before: "fail" }, 0, 0]);
   });
@@ -64,7 +64,7 @@ describe("data-plane", () => {
     expect(await run()).toEqual({ cleanup: "fail" });
   });
 
-  test("the load sends the token to a route that reads Convex, and accepts only a list", async () => {
+  test("the API load generator sends the token to a route that reads Convex, and accepts only a list as the response", async () => {
     const replies: [number, string][] = [
       [200, "[]"],
       [200, "<html>"],
@@ -97,7 +97,7 @@ describe("data-plane", () => {
 describe("failover", () => {
   const run = async () => notPassed(await runFailoverDrill(cluster, silent, never));
 
-  test("0 of 0 requests is inconclusive", async () => {
+  test("the drill is inconclusive if no request was sent", async () => {
     Object.assign(cluster, { targets: [] });
     expect(await run()).toEqual({ served: "inconclusive" });
   });
@@ -112,7 +112,7 @@ describe("failover", () => {
     expect([notPassed(outcome), outcome.lanes[0].stretches.length]).toEqual([{ "worker-node": "fail" }, 1]);
   });
 
-  test("a short gap without any row is no measurement", async () => {
+  test("a short window without any row gives no ingestion gap measurement, and fails the drill", async () => {
     // The operator's clock is ahead of the store's, so the drill seems to have begun two seconds ago.
     const gap = await longestIngestionGap({ now: async () => 12_000, times: async () => [] }, ["BTC-USDT"], 10_000);
     expect(gap).toBeUndefined();
@@ -120,7 +120,7 @@ describe("failover", () => {
     expect(Object.values(await run())).toEqual(["fail", "fail"]);
   });
 
-  test("says what it waits for", async () => {
+  test("progress messages name the job that is still on the drained node", async () => {
     cluster.planted.stays = JOBS.frontend;
     const lines: string[] = [];
     await runFailoverDrill(cluster, (line) => void lines.push(line), never);

@@ -63,20 +63,23 @@ test("detects inference that fails, or is never answered, once it is measured", 
 test.each([
   [23_000, {}],
   [40_000, { inference: expect.stringMatching(/^fail: a request failed only after 40 s/) }],
-])("one inference that waits %d ms for the dead node is no outage, but has its limit", async (ms, problems) => {
-  let isLost = false;
-  cluster.infer = async () => {
-    if (isLost || cluster.dead.size === 0) return;
-    isLost = true;
-    await cluster.clock.wait(ms);
-    throw new Error("no answer");
-  };
-  const { heal } = cluster;
-  cluster.heal = (node) => cluster.clock.wait(20_000).then(() => heal(node));
-  expect(await findProblems()).toEqual(problems);
-});
+])(
+  "one inference request that hangs %d ms on the dead node fails the drill only if it exceeds the time limit",
+  async (ms, problems) => {
+    let isLost = false;
+    cluster.infer = async () => {
+      if (isLost || cluster.dead.size === 0) return;
+      isLost = true;
+      await cluster.clock.wait(ms);
+      throw new Error("no answer");
+    };
+    const { heal } = cluster;
+    cluster.heal = (node) => cluster.clock.wait(20_000).then(() => heal(node));
+    expect(await findProblems()).toEqual(problems);
+  },
+);
 
-test("the recovery is awaited without the claim, under which the guardian moves no replica", async () => {
+test("the drill releases its claim before it waits for recovery, because the guardian moves no replica during a claim", async () => {
   const { healthyAllocations } = cluster;
   let isClaimed = false;
   cluster.healthyAllocations = async () =>
@@ -91,7 +94,7 @@ test("the recovery is awaited without the claim, under which the guardian moves 
 });
 
 describe("outside a lab", () => {
-  test("the operator gets two instructions, also with --json, and the loss counts from the node's silence", async () => {
+  test("the operator is told to cut and restore power, even with --json, and the loss is timed from when the node stops responding", async () => {
     const follow = operate(40_000);
     const lines: string[] = [];
     const logError = (line: string) => void (lines.push(line), follow(line));
@@ -114,7 +117,7 @@ describe("outside a lab", () => {
     await expect(findProblems({ instruct: () => undefined })).rejects.toThrow("server-2 still answers after 300 s");
   });
 
-  test("an interrupt still asks for the power", async () => {
+  test("an interrupted drill still tells the operator to power the node on again", async () => {
     const interrupt = new AbortController();
     const lines: string[] = [];
     const instruct = (line: string) => void (lines.push(line), interrupt.abort());

@@ -19,13 +19,13 @@ test.each<[string, (second: number) => boolean, number | undefined]>([
   ["a gap in the middle", (second) => second <= 5 || second >= 14, 9_000],
   ["a gap that has not ended", (second) => second <= 10, 10_000],
   ["no row at all", () => false, undefined],
-])("%s", async (_title, runs, expected) => {
+])("measures the longest ingestion gap: %s", async (_title, runs, expected) => {
   expect(await longestIngestionGap(slowStore(runs), ["BTC-USDT"], 0)).toBe(expected);
 });
 
 test.each<[string, (second: number) => boolean, number]>([
   ["a gap that spans the start counts from its last row", (second) => second <= 8 || second >= 15, 7_000],
   ["a gap that ended before the start does not count", (second) => second <= 2 || second >= 9, 1_000],
-])("%s", async (_title, runs, expected) => {
+])("with rows from before the drill's start, %s", async (_title, runs, expected) => {
   expect(await longestIngestionGap(slowStore(runs), ["BTC-USDT"], 10_000)).toBe(expected);
 });
