@@ -28,21 +28,21 @@ function createApi(folder = join(root, "task/work")) {
   };
 }
 
-test("a predecessor's marker is removed, and the work report is served without the app", async () => {
+test("a previous process's busy marker is removed, and the work report is served without the app", async () => {
   writeFileSync(join(root, "busy"), "");
   const { handle, isBusy } = createApi(root);
   const response = await handle(new Request(`http://api${WORK_REPORT_PATH}`), undefined);
   expect([isBusy(), await response.json()]).toEqual([false, { held: [], dropped: [], acquiring: [], problems: {} }]);
 });
 
-test.each(["GET", "HEAD", "OPTIONS"])("%s is no write", async (method) => {
+test.each(["GET", "HEAD", "OPTIONS"])("a %s request does not mark the API as busy", async (method) => {
   const { begin, isBusy } = createApi();
   const [end, answer] = [begin(method), new Response()];
   expect(isBusy()).toBe(false);
   expect(await end(answer)).toBe(answer);
 });
 
-test("the marker exists until the last write has ended, even with an error", async () => {
+test("the busy marker exists until the last write has ended, even with an error", async () => {
   const { begin, isBusy } = createApi();
   const [first, second] = [begin("POST"), begin("PATCH")];
   await first();
@@ -61,7 +61,7 @@ test.each([
   ["/risk-limits", false],
   [RL_SERVICE_WRITES.find(({ long }) => long)!.path, false],
   ["/agents/a1/training?force=1", true],
-])("a write to %s counts beyond the ordinary timeout: %s", (path, isLong) => {
+])("a write to %s keeps the API busy beyond the ordinary timeout: %s", (path, isLong) => {
   const { begin, isBusy } = createApi();
   begin("POST", path);
   clock.tick(ORDINARY_TIMEOUT.milliseconds - 1);

@@ -31,7 +31,7 @@ describe("the comparison", () => {
   });
 
   test.each([1, 6, 20, 35, 45, 52, 58])(
-    "reports a running shift in one-minute candles, from second %d",
+    "reports one-minute candles that keep being shifted, when it starts at second %d",
     async (second) => {
       clock.setSystemTime(Date.UTC(2027, 0, 31, 12, 10, second));
       await market.storeShifted(PAIRS[0], "1m", 5);
@@ -69,7 +69,7 @@ describe("the comparison", () => {
     expect(market.requests.filter(({ url }) => url.pathname.includes("funding"))).toEqual([]);
   });
 
-  test("takes another pair in place of a refused one, and keeps that one's earlier difference", async () => {
+  test("samples another pair in place of one that the exchange refuses, and still reports the refused pair's earlier difference", async () => {
     for (const pair of PAIRS) await market.storeShifted(pair, "1d", 5);
     const stop = keepShifting(PAIRS[0], "1d");
     const comparison = create(["1d"]);
@@ -96,7 +96,7 @@ describe("the comparison", () => {
   });
 });
 
-describe("the rounds", () => {
+describe("the periodic market data checks", () => {
   function start(
     config: { enabled: boolean; refresh_interval_seconds?: number } | null,
     pollMs = MINUTE_MS,
@@ -127,7 +127,7 @@ describe("the rounds", () => {
     ["five minutes", null, MINUTE_MS, 5],
     ["the feed's interval", { enabled: true, refresh_interval_seconds: 3_600 }, MINUTE_MS, 60],
     ["the poll's interval", null, 30 * MINUTE_MS, 30],
-  ])("follow %s", async (_, config, pollMs, every) => {
+  ])("repeat at this interval: %s", async (_, config, pollMs, every) => {
     const { minutes, report, state } = start(config, pollMs);
     await clock.tickAsync((3 * every - 1) * MINUTE_MS);
     expect(minutes).toEqual([0, every, 2 * every]);
@@ -138,7 +138,7 @@ describe("the rounds", () => {
   test.each([
     [{ enabled: false }, []],
     [{ enabled: true, refresh_interval_seconds: 900 }, [0, 15]],
-  ])("include funding by its own settings, %j", async (config, expected) => {
+  ])("include funding according to the funding feed's own settings, %j", async (config, expected) => {
     const { minutes, repair } = start(config, MINUTE_MS, "funding");
     await clock.tickAsync(21 * MINUTE_MS);
     expect(minutes).toHaveLength(5);
@@ -173,7 +173,7 @@ describe("the rounds", () => {
     expect(state.problem).toBeUndefined();
   });
 
-  test("move the alert when the operator lengthens the interval", async () => {
+  test("postpone the overdue alert when the operator lengthens the interval", async () => {
     const { state } = start(null);
     await clock.tickAsync(MINUTE_MS);
     state.config = { enabled: true, refresh_interval_seconds: 3_600 };
@@ -218,14 +218,14 @@ describe("the rounds", () => {
   });
 });
 
-test("a function that the app lacks is named", async () => {
+test("loadAppFunctions names a function that the app lacks", async () => {
   const load = async (_: string, name: string) => (name === "runBingxMarketDataIngest" ? undefined : () => "ok");
   const { app, missing } = await loadAppFunctions(load);
   expect(missing).toEqual(["runBingxMarketDataIngest in src/services/bingx_market_data_ingest"]);
   expect(() => app.runBingxMarketDataIngest({ trigger: "schedule" })).toThrow("the app lacks runBingxMarketDataIngest");
 });
 
-describe("a scripted comparison", () => {
+describe("a comparison with scripted exchange responses", () => {
   const candle = (time: number): ExchangeCandle => ({ time, open: "1", high: "1", low: "1", close: "1", volume: "1" });
   const [OLDEST, A, B, C] = [60, 3, 2, 1].map((minutes) => START - 20_000 - minutes * MINUTE_MS);
 
@@ -248,7 +248,7 @@ describe("a scripted comparison", () => {
     ["returns twice while candles close", [[A], [A, B], [B, C]], 3, true],
     ["returns twice with a new candle between", [[A], [A], [B], [B]], 4, true],
     ["never affects the same candle", [[A], [B], [C], [A], [A], [A]], 4, false],
-  ])("of a difference that %s", async (_, script, attempts, isLasting) => {
+  ])("decides whether to report a difference that %s", async (_, script, attempts, isLasting) => {
     const { comparison, listClosedCandles } = create(script);
     const result = await finish(comparison.run(false));
     expect([result.rows, result.differing, "example" in result]).toEqual([

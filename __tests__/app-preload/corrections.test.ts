@@ -49,12 +49,15 @@ describe("kline frames", () => {
   test.each([
     ["exported", readAsClose],
     ["renamed", undefined],
-  ])("get both times for a faulty parser that is %s, with a calendar month's end", async (_, parse) => {
-    expect(await stream(parse, readAsClose, { T: MONTH })).toEqual({
-      monthly: [{ t: MONTH, T: Date.UTC(2027, 1) }],
-      minutes: [0],
-    });
-  });
+  ])(
+    "get an open and a close time if the app's faulty parser is %s; a monthly candle closes at the month's end",
+    async (_, parse) => {
+      expect(await stream(parse, readAsClose, { T: MONTH })).toEqual({
+        monthly: [{ t: MONTH, T: Date.UTC(2027, 1) }],
+        minutes: [0],
+      });
+    },
+  );
 
   test.each([
     ["always reads T", ({ T }: Row) => T],
@@ -73,7 +76,7 @@ describe("kline frames", () => {
   });
 });
 
-describe("a single message", () => {
+describe("a single WebSocket message", () => {
   const zip = (data: unknown, interval = "1m") =>
     gzipSync(JSON.stringify({ dataType: `${BTC}@kline_${interval}`, data }));
 
@@ -105,7 +108,7 @@ describe("a single message", () => {
     ["no candles", zip(null)],
     ["a candle with both times", zip([{ T: MINUTE }, { t: MINUTE, T: MINUTE }])],
     ["a candle without a time", zip([{ T: MINUTE }, {}])],
-  ])("with %s passes unchanged, even before the decision", (_, data) => {
+  ])("with %s passes unchanged, even before the correction is turned on or off", (_, data) => {
     expect(connect().deliver(data)[0]).toBe(data);
   });
 

@@ -67,7 +67,7 @@ describe("a poll", () => {
     ["is repeated after 15 s if it got no lock", { allowed: true }, { allowed: true }, 15_000],
   ])("%s", async (_, first, others, next) => expect(await findNextReading(first, others)).toBe(next));
 
-  test("is followed at once by the next reading, or a minute after its failure", async () => {
+  test("is followed at once by the next check of the schedule, or a minute later if it failed", async () => {
     const due = { allowed: true };
     const error = jest.spyOn(console, "error").mockImplementation(() => undefined);
     expect(await findNextReading(due, due, () => Promise.reject(new Error("refused")))).toBe(60_000);

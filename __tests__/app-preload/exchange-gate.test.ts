@@ -84,7 +84,7 @@ test("an invalid request does not hold back the symbol's valid ones", async () =
   expect([(await get(BTC)).code, gate.listFaults()]).toMatchObject([0, [{ kind: "request", symbol: BTC }]]);
 });
 
-test("after the app meets a ban, neither it nor the preload sends to that endpoint until the ban ends", async () => {
+test("after the exchange bans the app, neither the app nor the preload sends to that endpoint until the ban ends", async () => {
   const { exchange, gate, poll, send, listSent } = createApp();
   exchange.configure({ bannedUntil: NOW + 2.5 * HOUR_MS });
   expect(await poll([BTC], 150)).toEqual({ [BTC]: [100410] });
@@ -148,7 +148,7 @@ test.each([
   [["close", "close"], "ws://exchange/swap-market", 1],
   [["open close", "open close", "close"], "ws://exchange/swap-market", 0],
   [["close", "close"], "ws://elsewhere/", 0],
-])("connections with the events %j to %s are %d outages", (connections, url, count) => {
+])("WebSocket connections with the events %j to %s count as %d outages", (connections, url, count) => {
   const gate = new ExchangeGate();
   for (const events of connections) {
     const socket = new (observeStream(EventTarget as never, gate))(url);

@@ -85,7 +85,7 @@ test.each([
   [API, { serve: true, trigger: "manual", problems: ["NEWS_FEED_PATH"], upkeep: false }],
   [WORKER, { serve: false, trigger: "schedule", problems: ["NEWS_FEED_PATH"], upkeep: true }],
   [SCRIPT, { serve: false, trigger: "manual", problems: [], upkeep: false }],
-])("%s gets %j", async (main, expected) => {
+])("the preload installs for the entry point %s: %j", async (main, expected) => {
   const { isWrapped, sent, bun } = preload(main, { NEWS_FEED_PATH: join(folder, "missing") });
   await fetch("http://convex.invalid", { body: '{"path":"ingestion_runs:create","args":{"trigger":"schedule"}}' });
   const { problems, marketData } = readWorkReport(folder);
@@ -135,7 +135,7 @@ test.each([
   expect(sent).toHaveLength(count);
 });
 
-describe("the worker's upkeep", () => {
+describe("the worker's market data maintenance", () => {
   const PAIRS = { BINGX_MARKET_DATA_PAIRS: " BTC-USDT,,BTC-USDT" };
 
   test("compares and repairs the configured series after 15 s, shortest interval first", async () => {
@@ -158,7 +158,7 @@ describe("the worker's upkeep", () => {
     expect(Math.round((market.requests[1].at - market.requests[0].at) / 1_000) * 1_000).toBe(ms);
   });
 
-  test("reports a refused pair, and with the repair off no progress", async () => {
+  test("reports a pair that the exchange refuses, and no repair progress while the repair is off", async () => {
     const { market } = preload(WORKER, { ...PAIRS, [REPAIR_VARIABLE]: "off" });
     await market.storeShifted("BTC-USDT", "1m", 3);
     market.exchange.configure({ refusedSymbols: { "BTC-USDT": 109415 } });
@@ -171,12 +171,15 @@ describe("the worker's upkeep", () => {
     ]);
   });
 
-  test.each(["on", "off"])("with the corrections %s, the app's parser is examined accordingly", async (value) => {
-    const { app } = preload(WORKER, { ...PAIRS, [CORRECTIONS_VARIABLE]: value });
-    app.parseBingxWsMessage = () => [{ open_time: "2026-01-01T00:00:00.000Z" }];
-    await advance(3);
-    expect(logged.some((line) => line.includes("the app's parser is fixed"))).toBe(value === "on");
-  });
+  test.each(["on", "off"])(
+    "the app's kline parser is examined only if the corrections are on (corrections %s)",
+    async (value) => {
+      const { app } = preload(WORKER, { ...PAIRS, [CORRECTIONS_VARIABLE]: value });
+      app.parseBingxWsMessage = () => [{ open_time: "2026-01-01T00:00:00.000Z" }];
+      await advance(3);
+      expect(logged.some((line) => line.includes("the app's parser is fixed"))).toBe(value === "on");
+    },
+  );
 
   test.each([
     [undefined, [], ["candles"]],
@@ -236,7 +239,7 @@ test.each([
   [Promise.resolve([{ books: '{"isLive":true}' }]), { isLive: true }],
   [new Promise(() => undefined), "Error: Postgres did not answer within 5 s"],
 ])(
-  "the books are read on one unprepared connection, which is closed within five seconds (%#)",
+  "the app's positions are read on one connection without prepared statements, which is closed within five seconds (%#)",
   async (rows, result) => {
     const close = jest.fn(async () => Promise.reject(new Error("already closed")));
     const SQL = jest.fn(() => ({ unsafe: () => rows, close }));

@@ -40,19 +40,24 @@ test.each([
   ["startIfIdle", { created: false, run: run("1", "candles") }, []],
   ["startIfIdle", undefined, []],
   ["startIfIdle", new Error("unreachable"), []],
-])("%s is recorded before it is sent, and the answer %j holds %j", async (name, value, held) => {
-  const { mutate, saved } = createTracker();
-  expect(await mutate(name, [{ source_type: "bingx" }], value)).toEqual(value instanceof Error ? String(value) : value);
-  expect(saved).toEqual([
-    { ...NONE, acquiring: ["bingx"] },
-    { ...NONE, held },
-  ]);
-});
+])(
+  "the lock request %s is recorded before it is sent, and after the response %j the held locks are %j",
+  async (name, value, held) => {
+    const { mutate, saved } = createTracker();
+    expect(await mutate(name, [{ source_type: "bingx" }], value)).toEqual(
+      value instanceof Error ? String(value) : value,
+    );
+    expect(saved).toEqual([
+      { ...NONE, acquiring: ["bingx"] },
+      { ...NONE, held },
+    ]);
+  },
+);
 
 test.each([
   [true, "schedule"],
   [false, "manual"],
-])("in the worker (%s), a scheduled run is requested as %s", async (isWorker, trigger) => {
+])("a scheduled run keeps its trigger only in the worker (worker: %s, trigger sent: %s)", async (isWorker, trigger) => {
   const { mutate, sent } = createTracker(isWorker);
   await mutate("create", [{ trigger: "schedule" }], undefined);
   expect(JSON.parse(String(sent[0])).args).toEqual([{ trigger }]);
@@ -76,14 +81,17 @@ test("an ingest is held until its last lock is released, and another process's l
   expect(saved).toEqual([{ ...NONE, held: ["bingx/T1"] }, NONE]);
 });
 
-test.each([undefined, new Error("unreachable")])("a release that fails (%s) drops its ingest only", async (value) => {
-  const { acquire, mutate, saved } = createTracker();
-  for (const lock of [run("1", "candles"), run("2", "trades"), run("3", "funding", "T2")]) await acquire(lock);
-  await mutate("complete", { id: "1" }, value);
-  expect(saved.at(-1)).toEqual({ ...NONE, held: ["bingx/T2"], dropped: ["bingx/T1"] });
-  await mutate("complete", { id: "2" }, {});
-  expect(saved.at(-1)).toMatchObject({ dropped: ["bingx/T1"] });
-});
+test.each([undefined, new Error("unreachable")])(
+  "a failed lock release (%s) marks only its own ingest as dropped",
+  async (value) => {
+    const { acquire, mutate, saved } = createTracker();
+    for (const lock of [run("1", "candles"), run("2", "trades"), run("3", "funding", "T2")]) await acquire(lock);
+    await mutate("complete", { id: "1" }, value);
+    expect(saved.at(-1)).toEqual({ ...NONE, held: ["bingx/T2"], dropped: ["bingx/T1"] });
+    await mutate("complete", { id: "2" }, {});
+    expect(saved.at(-1)).toMatchObject({ dropped: ["bingx/T1"] });
+  },
+);
 
 test("a late answer to a release does not forget the feed's next lock", async () => {
   const answers: ((value: object) => void)[] = [];

@@ -184,7 +184,7 @@ describeUnless(missing, "ingest locks", () => {
     },
   );
 
-  test("the backoff after the app's own script ends, and that after a real failure does not", async () => {
+  test("the backoff is cleared for a run that the app's lock script failed, but not for a real failure", async () => {
     for (const error_summary of [CLEARED_BY_SCRIPT, "write failed"])
       await store.call("ingestion_runs:create", {
         source_type: "bingx",

@@ -88,7 +88,7 @@ describeUnless(postgresMissing() ?? (hasBun ? undefined : "no Bun on Linux"), "a
     expect(await compare()).toMatchObject({ isLive: true, positions: [{ app: 1.3, verdict: "equal" }], errors: {} });
   });
 
-  test("an order is unsettled by its own age, also if the app died before it stored an execution", async () => {
+  test("an order counts as unsettled by its own age, not its trade's, even if the app died before it stored an execution", async () => {
     const old = `now() - interval '${UNSETTLED_AFTER_MS} milliseconds'`;
     server.sql(`INSERT INTO trades (id, status, mode, created_at) VALUES
         ('bare', 'placed', 'live', ${old} - interval '1 hour'), ('closing', 'filled', 'live', ${old}),
@@ -105,7 +105,7 @@ describeUnless(postgresMissing() ?? (hasBun ? undefined : "no Bun on Linux"), "a
     ["agent_configurations VALUES ('live', now())", true],
     ["agent_runs VALUES ('live', 'stopped'), ('paper', 'running')", false],
     ["agent_runs VALUES ('live', 'paused')", true],
-  ])("with %s, live is %s", async (rows, isLive) => {
+  ])("with the rows %s, isLive is %s", async (rows, isLive) => {
     server.sql(`INSERT INTO ${rows}`);
     expect((await compare()).isLive).toBe(isLive);
   });
@@ -120,7 +120,7 @@ describeUnless(postgresMissing() ?? (hasBun ? undefined : "no Bun on Linux"), "a
     ["key", { revoked: true }],
     ["address", { allowedAddresses: ["192.0.2.1"] }],
     ["clock", { clockOffsetMs: 60_000 }],
-  ])("a rejected %s is named", async (rejected, change) => {
+  ])("reports that the exchange rejected the %s", async (rejected, change) => {
     await setAccount(change);
     expect(await compare()).toMatchObject({ rejected });
   });
@@ -148,7 +148,7 @@ describeUnless(postgresMissing() ?? (hasBun ? undefined : "no Bun on Linux"), "a
     await until(() => sessions() === "0", "the end of the connections");
   }, 60_000);
 
-  test("only GETs were sent", async () => {
+  test("sends only GET requests to the exchange", async () => {
     const { requests } = (await (await fetch(account)).json()) as { requests: object };
     expect(new Set(Object.keys(requests).map((request) => request.split(" ")[0]))).toEqual(new Set(["GET"]));
   });

@@ -49,7 +49,7 @@ test.each([
   { code: 0, data: [{ symbol: "BTC-USDT", positionSide: "UP", positionAmt: "1" }] },
   { code: 100500, msg: "System busy", data: [] },
   new Response("<html>", { status: 502 }),
-])("%j is not flat", async (answer) => {
+])("the exchange's response %j is an error, not an account without positions", async (answer) => {
   expect(await setUp(() => answer).readExchange()).toEqual({ error: expect.any(String) });
 });
 
@@ -60,7 +60,7 @@ test.each([
   [{ code: 100419 }, "address"],
   [{ code: 100421 }, "clock"],
   [{ code: 109400, msg: "timestamp is invalid" }, "clock"],
-])("%j is a rejection of the %s", async (answer, rejected) => {
+])("the exchange's response %j is reported as a rejection of the %s", async (answer, rejected) => {
   expect(await setUp(() => answer).readExchange()).toMatchObject({ rejected });
 });
 
@@ -103,7 +103,7 @@ test.each([[null], [{ positionSide: "LONG", positionAmt: "1" }]])("the position 
   });
 });
 
-test("an answer without a list, and an unreachable exchange, are no rejections", async () => {
+test("a response without a list and an unreachable exchange are reported as errors, not as rejections", async () => {
   expect(await setUp(() => ({ code: 0 })).readExchange()).toEqual({ error: expect.stringContaining("without a list") });
   const { readExchange } = setUp(() => {
     throw new Error("no timestamp");
@@ -119,7 +119,7 @@ describe("on a fake clock", () => {
     [[long(1), short(2)], true, 2, false],
     [[long(1), short(2)], false, 2, true],
   ])(
-    "the account's mode is read only for books with both sides: %j, %s",
+    "the account's position mode is requested only if the app is long and short in one symbol: %j, hedge mode %s",
     async (positions, dualSidePosition, count, isOneWay) => {
       const answer = ({ pathname }: URL) => ({ code: 0, data: pathname.endsWith("/dual") ? { dualSidePosition } : [] });
       const { requests, readExchange } = setUp(answer, books(positions));
@@ -136,7 +136,7 @@ describe("on a fake clock", () => {
     ],
     [[failure, second], { error: failure.message }],
     [[first, failure], { error: failure.message }],
-  ])("the books are read before and after the exchange: %j", async (answers, app) => {
+  ])("the app's positions are read before and after the exchange's: %j", async (answers, app) => {
     const left = [...answers];
     const read = createPositionsReader(
       { ...ENV, BINGX_RECV_WINDOW: "900" },
@@ -152,7 +152,7 @@ describe("on a fake clock", () => {
   });
 });
 
-test("without a token the route is open, to GET only, and outlasts Bun's idle timeout", async () => {
+test("without a configured token the positions route is open, serves only GET, and extends Bun's idle timeout", async () => {
   const handle = servePositions(
     () => new Response("app"),
     async () => ({ hasKey: false }),

@@ -27,14 +27,17 @@ test.each([
   ["4h", 990, { exclusiveEndTime: true, limitKeeps: "oldest" }],
   ["1w", 20, {}],
   ["1M", 20, {}],
-] as const)("shifted %s candles become the exchange's: %d, with %j", async (interval, count, behavior) => {
-  const served = await market.storeShifted(BTC, interval, count);
-  market.exchange.configure({ ...behavior, rateLimit: "1-per-second-per-endpoint" });
-  const repair = create(interval);
-  await run(repair);
-  expect(listWrong(interval, served)).toEqual([]);
-  expect(repair.describeProgress()).toEqual({ percent: 100, repairedRows: count, unserved: [], holes: [] });
-});
+] as const)(
+  "shifted %s candles are replaced with the exchange's (%d candles, exchange options %j)",
+  async (interval, count, behavior) => {
+    const served = await market.storeShifted(BTC, interval, count);
+    market.exchange.configure({ ...behavior, rateLimit: "1-per-second-per-endpoint" });
+    const repair = create(interval);
+    await run(repair);
+    expect(listWrong(interval, served)).toEqual([]);
+    expect(repair.describeProgress()).toEqual({ percent: 100, repairedRows: count, unserved: [], holes: [] });
+  },
+);
 
 test("a new worker resumes an interrupted repair, and requests no repaired page but the newest", async () => {
   const served = await market.storeShifted(BTC, "1h", 990);
@@ -232,7 +235,7 @@ test("an app that does not store the candles fails the repair", async () => {
 test.each([
   [BTC, 8],
   ["PAXG-USDT", 4],
-])("the gaps in the funding of %s are filled, also of one rate", async (pair, hours) => {
+])("gaps in the funding rates of %s are filled, including a gap of a single rate", async (pair, hours) => {
   const newest = Date.UTC(2027, 0, 31, 8);
   const times = Array.from({ length: (200 * 24) / hours }, (_, at) => newest - at * hours * HOUR_MS);
   for (const time of [...times.slice(0, 2), ...times.slice(3, 8), times.at(-1)!])
@@ -249,7 +252,7 @@ test.each([
   expect(candleCloseTime(Date.parse(open), "1M")).toBe(Date.parse(open) + days * DAY_MS);
 });
 
-describe("the order of the work", () => {
+describe("a repair run", () => {
   /** Records the requests to an exchange that serves nothing. */
   function createRecording(intervals: string[], pairs = [BTC]) {
     const requests: string[] = [];
@@ -265,14 +268,14 @@ describe("the order of the work", () => {
     return { requests, repair: new MarketDataRepair(pairs, intervals, market.app, exchange as never) };
   }
 
-  test("is recent candles from the shortest interval, funding, and old candles from the longest", async () => {
+  test("requests recent candles (shortest interval first), then funding, then old candles (longest interval first)", async () => {
     for (const interval of ["1m", "5m"]) await market.storeShifted(BTC, interval, 600);
     const { repair, requests } = createRecording(["1m", "5m"]);
     await run(repair);
     expect([...new Set(requests)]).toEqual(["1m recent", "5m recent", "funding", "5m old", "1m old"]);
   });
 
-  test("has no old candles at its deadline, and nothing while it may not continue", async () => {
+  test("skips old candles once its deadline has passed, and requests nothing while it is told not to continue", async () => {
     await market.storeShifted(BTC, "5m", 600);
     const { repair, requests } = createRecording(["5m"]);
     await finish(repair.run(Infinity, true, async () => false));
@@ -281,7 +284,7 @@ describe("the order of the work", () => {
     expect(requests).toEqual(["5m recent", "funding"]);
   });
 
-  test("has funding once an hour, if the round includes it", async () => {
+  test("requests funding once an hour, and only if the round includes funding", async () => {
     const { repair, requests } = createRecording(["1m"]);
     const counts: number[] = [];
     for (const [ms, withFunding] of [

@@ -80,7 +80,7 @@ test.each([
     ],
   ],
   [32, [[0, 480]]],
-])("%d minutes into a page, the spans %j are recent", async (now, spans) => {
+])("%d minutes into a page, the repair of recent candles requests the spans %j", async (now, spans) => {
   const { store, recent, setNow } = createSeries(now);
   setNow(now, 0);
   store(range(-10, now));
@@ -142,7 +142,7 @@ test("a search for gaps that is under way is not restarted", async () => {
   ]);
 });
 
-test("a backfill reopens the finished search at the page that was oldest", async () => {
+test("after a backfill, the finished history search resumes at the previously oldest page", async () => {
   const { store, recent, search, repair } = createSeries(100);
   store(range(-10, 100));
   await recent();
@@ -157,7 +157,7 @@ test("a backfill reopens the finished search at the page that was oldest", async
   ]);
 });
 
-test("a candle counts once it has settled, and its findings end when the exchange serves it", async () => {
+test("a candle is reported as missing or unserved only once it has settled, and no longer once the exchange serves it", async () => {
   const { store, recent, repair, exchange, setNow, toMs } = createSeries(100);
   store(range(90, 97));
   store([98, 99, 100], "bingx_ws");
@@ -172,7 +172,7 @@ test("a candle counts once it has settled, and its findings end when the exchang
   expect(repair.findings.size).toBe(0);
 });
 
-test("the newest candles are no hole until a later one could have closed", async () => {
+test("the newest missing candle is not reported as a hole until a later one could have closed", async () => {
   const { store, recent, repair, exchange, toMs } = createSeries(100);
   store(range(90, 97));
   exchange.serves = () => false;
@@ -180,7 +180,7 @@ test("the newest candles are no hole until a later one could have closed", async
   expect([...repair.findings.values()]).toEqual([{ holes: [{ from: toMs(97), to: toMs(99) }] }]);
 });
 
-test("a month of 31 days is no hole before it has closed", async () => {
+test("the candle of a 31-day month is not reported as a hole before it has closed", async () => {
   const { app, candles } = createMarket();
   const december = Date.UTC(2026, 11);
   candles(BTC, "1M").set(december, toRow(candle(december), "bingx_rest"));

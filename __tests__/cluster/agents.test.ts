@@ -186,7 +186,7 @@ test("renders a node's Consul agent configuration", () => {
   });
 });
 
-test("Consul's TLS matches the servers': none without https, and a certificate from them if they require one", () => {
+test("the Consul agent's TLS settings match the servers': no TLS without https, and auto_encrypt if it is configured", () => {
   expect(
     consulAgentConfig(
       existing((input) => {
@@ -213,7 +213,7 @@ test("no agent leaves the cluster when it is stopped: a restart would end the wo
   }
 });
 
-test("units wait for the tailnet's address, name their files, and require nothing that may restart", () => {
+test("systemd units wait for the tailnet address, name their configuration files, and require no unit that may restart", () => {
   const unit = nomadUnit(env, server1);
   expect(unit).toContain("ExecStartPre=/bin/sh -c 'until grep -qwF 100.64.0.11 /proc/net/fib_trie; do sleep 1; done'");
   expect(unit).toContain(

@@ -67,7 +67,7 @@ async function measure(label: string) {
   return { kept, snapshot, memory };
 }
 
-test("the earlier release grows for three days", async () => {
+test("under the earlier release, Nomad's snapshot grows beyond 50 MB in three days", async () => {
   const earlier = join(nomad.folder, "earlier");
   const render = `git clone -q . "$0" && ln -s "$PWD/node_modules" "$0" && cd "$0" && git checkout -q 67f78c0f && npm run render`;
   execFileSync("sh", ["-c", render, earlier]);
@@ -80,7 +80,7 @@ test("the earlier release grows for three days", async () => {
   expect((await measure("before the upgrade")).snapshot).toBeGreaterThan(50);
 });
 
-test("after the upgrade, the snapshot and the memory shrink and level off, and a crash's log lasts", async () => {
+test("after the upgrade, Nomad's snapshot and memory shrink and level off, and a crashed task's log is kept", async () => {
   await nomad.restartServer(server);
   for (const job of jobs) await nomad.register(job);
   // Fill the version history, the secrets, and nine days of the guardian's ledger.
@@ -104,7 +104,7 @@ test("after the upgrade, the snapshot and the memory shrink and level off, and a
   expect(Math.max(...settled.map(({ memory }) => memory))).toBeLessThan(300);
 });
 
-test("a day's snapshots add little to the repository, and a changed secret is in the next run's", async () => {
+test("a day's Nomad snapshots add under 100 MB to the repository, and the run after a secret changes stores the new snapshot", async () => {
   const folder = new RunFolder();
   const task = new ResticTask(folder).withRepositories();
   const receiver = new ReceiverDouble(task.volume);

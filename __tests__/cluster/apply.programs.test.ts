@@ -109,7 +109,7 @@ describe("a running server", () => {
     ["witness", true, "1.200.0", 0],
     ["witness", false, "1.9.0", 0],
     ["server-1", true, "1.9.0", 0],
-  ])("on %s (Vultr: %s), Tailscale %s gets %i upgrades", async (name, enabled, version, upgrades) => {
+  ])("on %s (Vultr: %s), Tailscale version %s is upgraded %i times", async (name, enabled, version, upgrades) => {
     const node = await double(name).settled();
     Object.assign(node.cluster, { env: { ...node.cluster.env, vultr: { enabled } } });
     node.set("package", `tailscale\t${version}\n`);
@@ -174,7 +174,7 @@ describe("a restart is refused while the cluster could not lose this server", ()
     expect(node.read("etc/nomad.d/agent.json")).toContain('"min_heartbeat_ttl": "5s"');
   });
 
-  test.concurrent("allows it for a server that is not participating, which the quorum does not need", async () => {
+  test.concurrent("except for a server that is outside the cluster, which the quorum does not need", async () => {
     const node = await double().settled();
     node.unset("peers.100.64.0.11");
     node.unset("healthy.100.64.0.12");
@@ -261,13 +261,16 @@ describe("Consul's gossip key", () => {
     expect(stderr).toMatch(/ssh OTHER sudo cat .*gossip\.key \| ssh THIS/);
   });
 
-  test.concurrent.each(["", "not a key", "c2hvcnQ="])("%j is invalid, and nothing changes", async (content) => {
-    const node = double();
-    node.write("etc/consul.d/gossip.key", content);
-    const { status, restarts, stderr } = await node.run("start");
-    expect([status, restarts, node.has("etc/nomad.d")]).toEqual([1, [], false]);
-    expect(stderr).toMatch(/gossip\.key .*16, 24 .*32 .*base64/);
-  });
+  test.concurrent.each(["", "not a key", "c2hvcnQ="])(
+    "is rejected if it is %j, and nothing changes",
+    async (content) => {
+      const node = double();
+      node.write("etc/consul.d/gossip.key", content);
+      const { status, restarts, stderr } = await node.run("start");
+      expect([status, restarts, node.has("etc/nomad.d")]).toEqual([1, [], false]);
+      expect(stderr).toMatch(/gossip\.key .*16, 24 .*32 .*base64/);
+    },
+  );
 });
 
 test.concurrent("a restarted server must stay healthy for autopilot's stabilization time", async () => {

@@ -7,7 +7,7 @@ import { cluster, one, synthesize } from "./support/cluster";
 
 const { env, server1, server2, witness } = cluster();
 
-test("reruns when the machine is replaced, and holds the files' paths but not their content", () => {
+test("the copy of Consul's gossip key and CA reruns when the machine is replaced; the stack holds only the files' paths", () => {
   const { resource } = synthesize(
     (stack) =>
       void new ConsulTrust(stack, "trust", {

@@ -107,7 +107,7 @@ describe("exit node failover", () => {
       "is down for a moment",
       { ping: `[ $round$target != 3${WITNESS} ]`, curl: `[ $round$selected != 3${WITNESS} ] && ${KNOWN}` },
     ],
-  ])("moves to the next one, and stays, when the first %s", (_, stateFolder) => {
+  ])("switches to the next exit node, and stays there, when the first %s", (_, stateFolder) => {
     expect(run(stateFolder).changes.filter((exit) => exit !== "none")).toEqual([WITNESS, OTHER]);
   });
 

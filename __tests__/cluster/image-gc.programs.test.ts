@@ -52,7 +52,7 @@ test("keeps the images of a failover, a rollback and other programs, and removes
   expect(prune()).toEqual([0, "api@failed\napi@old\n"]);
 });
 
-test("removes nothing if Docker stopped during the watch", () => {
+test("removes no image if Docker stopped while its events were being watched", () => {
   folder.write("stopped", "");
   expect(prune()).toEqual([1, ""]);
 });

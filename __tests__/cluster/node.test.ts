@@ -1,7 +1,7 @@
 import { clusterNodes, rolloutOrder } from "../../constructs/cluster/node";
 import { cluster, environment, existing, WITNESS_KEY } from "./support/cluster";
 
-test("three voters: two app nodes and the witness, each with its SSH address", () => {
+test("the cluster has three voters, two app nodes and the witness, each with its SSH address", () => {
   const { all } = cluster(
     existing((input) => {
       input.nodes[1].ssh.host = "127.0.0.1";

@@ -41,7 +41,7 @@ test.each([
   "var/lib/nomad/client/state.db",
   "var/lib/consul/raft",
   "opt/nomad/data/server/raft",
-])("refuses a stopped installation by its %s", async (path) => {
+])("refuses a node with a stopped foreign installation, detected by %s", async (path) => {
   node.write(path, "theirs");
   await expectRefusal(path);
 });

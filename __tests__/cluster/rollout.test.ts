@@ -151,7 +151,7 @@ test("the address and key of a witness created at Vultr are passed everywhere as
   );
 });
 
-test("a replacement with the old name and address gets its bundle, and no other node does", () => {
+test("a replaced node with the same name and address gets its bundle again, and no other node does", () => {
   const before = cluster();
   const all = before.all.map((node) =>
     node.name === "server-2" ? { ...node, ssh: { ...node.ssh, hostKey: "ssh-ed25519 AAAAnew" } } : node,

@@ -49,14 +49,14 @@ test("the machine matches the environment, and is not recreated for a new auth k
   expect(instance.lifecycle).toEqual({ ignore_changes: ["user_data", "reserved_ip_id", "os_id"] });
 });
 
-test("only an unusual image is looked up, which fails once Vultr has delisted it", () => {
+test("only a non-default OS image is looked up, because the lookup fails once Vultr has delisted the image", () => {
   expect([instance.os_id, made.data.vultr_os]).toEqual([2136, undefined]);
   const other = witness((input) => void Object.assign(input.vultr, { os: "Other" }));
   expect(one(other.resource, "vultr_instance", "witness_instance").os_id).toContain("data.vultr_os.witness_os");
   expect(one(other.data, "vultr_os", "witness_os").filter).toEqual([{ name: "name", values: ["Other"] }]);
 });
 
-test("its secrets are expressions, each inside one JSON string", () => {
+test("secrets in the user data are Terraform expressions, each encoded as one JSON string", () => {
   const userData = instance.user_data as string;
   expect(userData.startsWith("#cloud-config\n")).toBe(true);
   expect(userData).toMatch(
@@ -68,7 +68,7 @@ test("its secrets are expressions, each inside one JSON string", () => {
   expect(userData).toMatch(/content: \$\{jsonencode\(tailscale_tailnet_key\.witness\.key\)\}\n/);
 });
 
-test("is refused where the machine exists already", () => {
+test("the Witness construct is refused in an environment whose witness already exists", () => {
   const env = existing();
   expect(() => synthesize((stack) => void new Witness(stack, "witness", { env, tailnetAuthKey: AUTH_KEY }))).toThrow(
     /vultr\.enabled = false \(it exists\)/,

@@ -65,7 +65,7 @@ test("an interrupt is acknowledged immediately, and its outcome is reported", as
   });
 });
 
-test("errors exit with 2, except in commands that were released with 1", () => {
+test("errors exit with 2, except in commands that exited with 1 in earlier releases", () => {
   const ofOne: string[] = [];
   const walk = (command: Command): void => {
     if (command.commands.length === 0 && readExitCodes(command).onError === 1)

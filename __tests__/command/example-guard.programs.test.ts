@@ -80,13 +80,13 @@ test("every command refuses the example before it connects or starts a program",
   expect(lines.filter((line) => outcomes[line].problem !== "worked-example" && !OTHER_ENDING.test(line))).toEqual([]);
 });
 
-test("work on files and on public images needs no cluster", () => {
+test("commands that use only local files or public images run with the example environment", () => {
   const outcomes = runOffline(production, ["data validate a.zip", "data diff a.zip b.zip", "images resolve convex=1"]);
   expect(Object.values(outcomes).map(({ problem }) => problem)).not.toContain("worked-example");
   expect(outcomes["images resolve convex=1"].attempts).toEqual([expect.stringContaining("ghcr.io")]);
 });
 
-test("with only the legacy host left from the example, the cluster is contacted and that host is not", () => {
+test("if only the legacy host still has the example's address, commands contact the cluster but not that host", () => {
   const lines = ["perf --side legacy", "data coverage --side legacy", "secrets check"];
   const outcomes = runOffline({ ...withRealMachines(production), legacy: production.legacy }, lines);
   expect(JSON.stringify(outcomes)).not.toContain(production.legacy.host.tailnetAddress);

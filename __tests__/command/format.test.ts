@@ -8,7 +8,7 @@ test.each([
   [3_600_000, "1 h"],
   [8.5 * 3_600_000, "8 h 30 min"],
   [30 * 86_400_000, "30 d"],
-])("%d ms is %s", (ms, text) => expect(formatDuration(ms)).toBe(text));
+])("%d ms is formatted as %s", (ms, text) => expect(formatDuration(ms)).toBe(text));
 
 test.each([
   [0, "0 KiB"],
@@ -16,4 +16,4 @@ test.each([
   [2 ** 20, "1 MiB"],
   [2 ** 30, "1.0 GiB"],
   [5e9, "4.7 GiB"],
-])("%d bytes are %s", (bytes, text) => expect(formatBytes(bytes)).toBe(text));
+])("%d bytes are formatted as %s", (bytes, text) => expect(formatBytes(bytes)).toBe(text));

@@ -21,7 +21,7 @@ test.each([
   ["run gvfx rollback", "release roll-back"],
   ["run gvfx -- release --source app rollback", "release roll-back"],
   ["run gvfx release roll back", "release roll-back"],
-])("npm %s is refused, and names: %s", async (line, meant) => {
+])("npm %s is refused, and the fix suggests: %s", async (line, meant) => {
   const { status, stderr } = await checkout.run(`npm ${line}`);
   expect([status, /^Fix: .*? -- (.*)/m.exec(stderr)?.[1] ?? stderr]).toEqual([1, meant]);
 });

@@ -27,11 +27,14 @@ describe.each([10, 11])("npm %d", (major) => {
     expect(parseInt((await checkout.run(`${npm} --version`)).stdout)).toBe(major);
   });
 
-  test.each(createProgram(() => environment).commands.flatMap(listLines))("%s", async (line) => {
-    const { status, stdout, stderr } = await checkout.run(`${npm} run gvfx ${line}`);
-    // npm reads --hcl as -h -c -l.
-    if (line.includes("--hcl")) expect(stdout).toContain("Usage:\nnpm run");
-    else if (line.startsWith("trading halt")) expect(stderr).toContain('"none" is not an environment');
-    else expect([status, /nothing was done\.\nFix: .*? -- (.*)/.exec(stderr)?.[1] ?? stderr]).toEqual([1, line]);
-  });
+  test.each(createProgram(() => environment).commands.flatMap(listLines))(
+    "npm run gvfx %s, typed without --, does not run with its options silently dropped",
+    async (line) => {
+      const { status, stdout, stderr } = await checkout.run(`${npm} run gvfx ${line}`);
+      // npm reads --hcl as -h -c -l.
+      if (line.includes("--hcl")) expect(stdout).toContain("Usage:\nnpm run");
+      else if (line.startsWith("trading halt")) expect(stderr).toContain('"none" is not an environment');
+      else expect([status, /nothing was done\.\nFix: .*? -- (.*)/.exec(stderr)?.[1] ?? stderr]).toEqual([1, line]);
+    },
+  );
 });

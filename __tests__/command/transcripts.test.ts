@@ -24,7 +24,7 @@ const walk = (command: Command): void => {
 };
 walk(createProgram(() => environment));
 
-test.each(names.filter((name) => !OF_REAL_MACHINES.includes(name)))("gvfx %s", (name) => {
+test.each(names.filter((name) => !OF_REAL_MACHINES.includes(name)))("gvfx %s has a transcript", (name) => {
   expect(existsSync(transcriptOf(name))).toBe(true);
 });
 

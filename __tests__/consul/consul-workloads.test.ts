@@ -47,7 +47,7 @@ describe("login", () => {
     ).not.toContain("JWKSCACert");
   });
 
-  test("its tokens never expire: Nomad logs in once per allocation and never renews", () => {
+  test("issues tokens that never expire, because Nomad logs in once per allocation and never renews", () => {
     expect(login).not.toHaveProperty("max_token_ttl");
   });
 });
@@ -124,11 +124,11 @@ describe("lease", () => {
     for (const node of NODES) expect(writers(everyPolicy, "session", node)).toEqual(HOLDERS);
   });
 
-  test("its holders cannot make themselves the owner", () => {
+  test("holders cannot write the worker-owner key", () => {
     expect(writers(everyPolicy, "key", paths.workerOwner)).toEqual(["cutover-operator", "guardian-that-acts"]);
   });
 
-  test("once legacy is retired, only the worker is left", () => {
+  test("is writable only by the worker once legacy is retired", () => {
     const retired = synthesize({ ...production, legacy: { ...production.legacy, retired: true } });
     expect(writers(policiesOf(retired.resource), "key", paths.workerLease)).toEqual(["nomad-gvfx-gvfx-worker"]);
     expect(JSON.stringify(retired)).not.toContain("legacy-lease");
@@ -139,7 +139,7 @@ describe("lease", () => {
     ["the folder", 'key_prefix "gvfx/" {\n  policy = "write"\n}\n'],
     ["everything", 'key_prefix "" {\n  policy = "write"\n}\n'],
     ["a part of the name", 'key_prefix "gvfx/worker-l" {\n  policy = "write"\n}\n'],
-  ])("detects a policy that covers it by %s", (_, planted) => {
+  ])("check detects a policy that grants write access through %s", (_, planted) => {
     expect(writers({ ...everyPolicy, planted }, "key", paths.workerLease)).toContain("planted");
   });
 
@@ -155,7 +155,7 @@ describe("lease", () => {
 });
 
 describe("switches", () => {
-  test("the gateway reads them, the cutover operator writes them, and an acting guardian writes traffic", () => {
+  test("are read by the gateway and written by the cutover operator; a guardian that may act also writes the traffic switch", () => {
     expect(labelled(policy("nomad-gvfx-gvfx-gateway"), "key", "policy")).toEqual({
       [paths.traffic]: "read",
       [paths.sections]: "read",

@@ -15,7 +15,7 @@ describe("markets", () => {
     expect(catalogErrors(DEFAULT_CATALOG)).toEqual([]);
   });
 
-  test("the union keeps its order, and an override replaces it", () => {
+  test("the ingested pairs keep the catalog's order, and an override replaces them", () => {
     expect(catalogEnv(DEFAULT_CATALOG).BINGX_MARKET_DATA_PAIRS).toBe(
       "XAUTUSDT,PAXGUSDT,ALGO-USDT,BTC-USDT,ETH-USDT,SOL-USDT,XRP-USDT,BNB-USDT",
     );
@@ -53,7 +53,7 @@ describe("secrets", () => {
     }
   });
 
-  test("one path has one set of readers, and a field is on one path", () => {
+  test("all secrets on a path have the same readers, and each field is on only one path", () => {
     for (const path of new Set(SECRETS.map((s) => s.path))) {
       expect(new Set(SECRETS.filter((s) => s.path === path).map((s) => [...s.readers].sort().join())).size).toBe(1);
     }

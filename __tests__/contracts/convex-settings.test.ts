@@ -41,14 +41,14 @@ function withMemory(memory: string, memoryMax?: string): Environment {
   return { ...production, resources: { ...production.resources, convex } };
 }
 
-test("every name was found in the source of the pinned image, and every value is a positive integer", () => {
+test("every setting's name is in the source of the pinned Convex image, and every value is a positive integer", () => {
   expect(TESTED_TAGS.convex).toContain(knobs.commit);
   const settings = convexSettings(Size.mebibytes(2_001));
   expect([...Object.keys(settings), "DOCUMENT_RETENTION_DELAY"].sort()).toEqual(Object.keys(knobs.lineByName).sort());
   for (const value of Object.values(settings)) expect(value).toMatch(/^[1-9]\d*$/);
 });
 
-test("the worst case fits every limit from the minimum up", () => {
+test("Convex's worst-case memory use fits every memory limit from the minimum up", () => {
   expect(LIMITS.filter((mib) => !(worstCase(settingsAt(mib)) <= mib * MIB))).toEqual([]);
 });
 

@@ -11,7 +11,7 @@ test.each([
   [SILO.image, "RELEASE.2025-09-07T16-13-09Z", "minio/minio"],
   [SILO.image, "RELEASE.2025-08-13T08-35-41Z", "minio/mc"],
   ["registry.example.com/minio", "RELEASE.2025-09-07T16-13-09Z", "registry.example.com/minio"],
-])("%s, pinned from %s, runs %s", (repository, source, expected) => {
+])("the repository %s, with a digest pinned from the tag %s, is pulled from %s", (repository, source, expected) => {
   expect(imageReference(repository, { digest, source })).toBe(`${expected}@${digest}`);
 });
 
@@ -27,7 +27,10 @@ test.each(["silo", "minio"])("the object store starts in an image whose server i
   }
 });
 
-test.each(["amd64", "arm64"])("nodes with Nomad for %s need images for it", (architecture) => {
-  const url = `https://example.com/nomad_2.0.5_linux_${architecture}.zip`;
-  expect(nodePlatform({ versions: { nomad: { url } } })).toBe(`linux/${architecture}`);
-});
+test.each(["amd64", "arm64"])(
+  "the nodes' image platform follows the architecture of the Nomad download: %s",
+  (architecture) => {
+    const url = `https://example.com/nomad_2.0.5_linux_${architecture}.zip`;
+    expect(nodePlatform({ versions: { nomad: { url } } })).toBe(`linux/${architecture}`);
+  },
+);

@@ -58,7 +58,7 @@ beforeAll(() => {
 });
 afterAll(() => rmSync(copy, { recursive: true, force: true }));
 
-test("the service's record yields a job that passes every guardrail, with a pinned image", () => {
+test("a service added as the manual shows yields a job that passes every guardrail, with a pinned image", () => {
   const gvfx = (...args: string[]) =>
     execFileSync(process.execPath, ["scripts/gvfx.mjs", ...args], { cwd: copy, encoding: "utf8" });
   expect(gvfx("preview", "--all")).toMatch(/ 18 guardrails passed [^]*gvfx-blackbox +1 /);
@@ -70,7 +70,7 @@ test("the service's record yields a job that passes every guardrail, with a pinn
   expect(job.TaskGroups[0].Tasks[0].Config.image).toMatch(/^prom\/blackbox-exporter@sha256:/);
 });
 
-test("the pair reaches the app's variables, and the lab's exchange lists it", () => {
+test("a pair added as the manual shows reaches the app's variables, and the lab's exchange lists it", () => {
   writeFileSync(
     join(copy, "pairs.ts"),
     `import { catalogEnv } from "./contracts/markets";

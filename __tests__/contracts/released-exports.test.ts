@@ -4,7 +4,7 @@ import released from "./released-exports.json";
 
 const load = createRequire(__filename);
 
-test.each(Object.entries(released))("%s", (file, names) => {
+test.each(Object.entries(released))("%s still has every released export", (file, names) => {
   const exported = load(`../../${file}.ts`) as Record<string, unknown>;
   expect(names.filter((name) => exported[name] === undefined)).toEqual([]);
 });

@@ -21,7 +21,9 @@ test.each([
   ["s3:fra1.digitaloceanspaces.com/backups", "https://fra1.digitaloceanspaces.com", "backups", ""],
   ["s3:minio.s3.example.com/backups", "https://minio.s3.example.com", "backups", ""],
   ["s3:http://nas/backups", "http://nas", "backups", ""],
-])("%s", (text, endpoint, bucket, prefix) => expect(parseS3Repository(text)).toEqual({ endpoint, bucket, prefix }));
+])("%s is parsed into endpoint, bucket and prefix", (text, endpoint, bucket, prefix) =>
+  expect(parseS3Repository(text)).toEqual({ endpoint, bucket, prefix }),
+);
 
 test.each([
   ["s3://backups/production", "s3:s3.amazonaws.com/backups/production"],

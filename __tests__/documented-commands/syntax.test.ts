@@ -37,7 +37,7 @@ test.each<[text: string, shell: boolean, commands: string[]]>([
   ['eval "$(npm run -s gvfx -- lab open --env)"', true, ["npm run -s gvfx -- lab open --env"]],
   ["nomad job status -namespace gvfx gvfx-backup", true, []],
   ["a later version than gvfx knows", false, []],
-])("commands are found as they are written in: %s", (text, shell, commands) => {
+])("gvfx and npm commands are extracted verbatim from the text: %s", (text, shell, commands) => {
   const found = commandsIn(text, shell);
   expect(found.map(({ written }) => written)).toEqual(commands);
   expect(whyNot(found)).toEqual(commands.map(() => undefined));

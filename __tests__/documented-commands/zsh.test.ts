@@ -45,9 +45,11 @@ test.each([
   ['gvfx trading halt --reason "now!please"', ["history expansion"]],
   ['scp a "$HOST:tv-goldviewfx"', ["modifier or subscript"]],
   [`sed 's#a*#b!c#' "[x]" "$NODE:3000"; echo $?`, []],
-])("%s", (script, problems) => expect(findProblems(script)).toEqual(problems));
+])("the zsh check reports exactly the expected problems in: %s", (script, problems) =>
+  expect(findProblems(script)).toEqual(problems),
+);
 
-test("shell blocks", () => {
+test("shell blocks in the docs can be pasted into zsh on macOS", () => {
   const pages = execFileSync("find", ["README.md", "CONTRIBUTING.md", "docs", "images", "lab", "-name", "*.md"]);
   const blocks = String(pages)
     .trim()
@@ -65,7 +67,7 @@ test("shell blocks", () => {
 const START = `(?:[A-Z_]+=\\S+ )*(?:${PROGRAMS}|(?<=^|: |run )(?:${MISSING_TOOLS})) `;
 const texts = everyText(/Fix: |\b(gvfx|npm|cdktf)\b/);
 
-test("commands between backticks", () => {
+test("commands between backticks can be pasted into zsh on macOS", () => {
   const commands = texts.flatMap(({ place, text }) =>
     [...text.matchAll(/`([^`]+)`/g)].flatMap(([, span]) =>
       new RegExp(`^${START}`).test(span) ? [{ place, text: span.replaceAll("\\|", "|") }] : [],
@@ -79,7 +81,7 @@ test("commands between backticks", () => {
 const findCommands = (message: string) =>
   message.match(new RegExp(`(?<![-\\w\`/.])${START}(?:(?![,.;:?] |[.?]$| \\()[^\`\\n])*`, "gm")) ?? [];
 
-test("commands in messages", () => {
+test("commands in messages can be pasted into zsh on macOS", () => {
   const commands = texts
     .filter(({ place }) => !place.includes(".md:"))
     .flatMap(({ place, text }) => findCommands(text).map((command) => ({ place, text: command })));
@@ -87,7 +89,7 @@ test("commands in messages", () => {
   expect(listUnsafe(commands)).toEqual([]);
 });
 
-test("the fixes that commands print", () => {
+test("the fixes that commands print can be pasted into zsh on macOS", () => {
   const lines = String(execFileSync("grep", ["-rhE", "Fix: |Next: |npm run gvfx", "__tests__/command/transcripts"]));
   expect(listUnsafe(findCommands(lines).map((text) => ({ place: "a transcript", text })))).toEqual([]);
 });

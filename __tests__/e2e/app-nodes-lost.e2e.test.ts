@@ -72,7 +72,7 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
     await operator.runAll(voter.checkCommands);
   });
 
-  step("two blank machines replace them", 12, async () => {
+  step("two blank machines replace the lost app nodes", 12, async () => {
     const purger = new Operator(WITNESS_LEFT);
     const [, , , { actions }] = await purger.open(nodeLossRunbook);
     for (const { ID } of JSON.parse(await purger.run("nomad node status -json")) as { ID: string }[])
@@ -93,7 +93,7 @@ describeUnless(labMissing(), "both app nodes are lost", () => {
     expect(await readFile(file.storageId)).toBe(file.content);
   });
 
-  step("the app runs, and nothing trades until the operator says so", 12, async () => {
+  step("the app runs, and nothing trades until the operator resumes trading", 12, async () => {
     const operator = await openShell();
     const since = new Date();
     const purger = new Operator(WITNESS_LEFT);

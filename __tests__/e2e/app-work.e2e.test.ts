@@ -102,13 +102,13 @@ describeUnless(labMissing() ?? missing, "the real app's work", () => {
     await gvfx("secrets put TRADINGVIEW_COOKIES --overwrite --file -", { input: JSON.stringify(cookies) });
   });
 
-  check("plain release: pauses nothing", 20, async () => {
+  check("plain release: the agent is not paused", 20, async () => {
     await release();
     expect(await settle()).toBe("running");
   });
 
   check(
-    "browser: a script-rendered profile yields all of its ideas, also that which needs the cookies",
+    "browser: a script-rendered profile yields all of its ideas, including the one that needs the cookies",
     3,
     async () => {
       const since = new Date().toISOString();
@@ -118,12 +118,16 @@ describeUnless(labMissing() ?? missing, "the real app's work", () => {
     },
   );
 
-  check("own backfill: pauses nothing, and Gold-USDT charts without rows of its own", 15, async () => {
-    await gvfx("data backfill --gold --fresh --wait 4m");
-    await gvfx("sections");
-    expect(await requestApp("SELECT count(*) FROM bingx_candles WHERE pair = 'Gold-USDT'")).toEqual(["0"]);
-    expect(await settle()).toBe("running");
-  });
+  check(
+    "gvfx data backfill: the agent is not paused, and Gold-USDT is charted without rows of its own",
+    15,
+    async () => {
+      await gvfx("data backfill --gold --fresh --wait 4m");
+      await gvfx("sections");
+      expect(await requestApp("SELECT count(*) FROM bingx_candles WHERE pair = 'Gold-USDT'")).toEqual(["0"]);
+      expect(await settle()).toBe("running");
+    },
+  );
 
   check("drain: a release waits for a backfill whose caller has gone", 25, async () => {
     let backfill: Promise<unknown> | undefined;
@@ -140,7 +144,7 @@ describeUnless(labMissing() ?? missing, "the real app's work", () => {
     await settle();
   });
 
-  check("handover: no worker runs across a minute's end", 10, async () => {
+  check("handover: a minute that ends while no worker runs leaves truncated candles", 10, async () => {
     await pause(MINUTE_MS - ((Date.now() + 20_000) % MINUTE_MS));
     await requestConsul(`/v1/kv/${KEYS.workerOwner}`, { method: "PUT", body: "nobody" });
     await pause(MINUTE_MS + 3_000 - (Date.now() % MINUTE_MS));
@@ -151,39 +155,43 @@ describeUnless(labMissing() ?? missing, "the real app's work", () => {
     await settle();
   });
 
-  check("reboot: the data node is down for 100 s", 15, async () => {
+  check("reboot: the platform recovers after the data node is down for 100 s", 15, async () => {
     await gvfx(`lab break kill ${environment.dataPlane.node} --for 100s`);
     recoveredAt = Date.now();
     await awaitHealthy();
     await settle();
   });
 
-  check("candles: every closed one equals the exchange's within 15 minutes, and so does a dataset", 18, async () => {
-    const [from, to] = [began.getTime() - 60 * MINUTE_MS, Date.now()];
-    await eventually(900 - (to - recoveredAt) / 1_000, async () => {
-      await pause(15_000);
-      const { wrong, count } = await compareCandles(from, to);
-      expect(wrong).toEqual([]);
-      expect(count).toBeGreaterThan(500);
-      log(`  ${count} candles are equal, ${secondsSince(recoveredAt)} s after the boot`);
-    });
-    const range = { startAt: new Date(from), endAt: new Date(to - MINUTE_MS) };
-    const input = JSON.stringify({ pair: PAIR, interval: "1m", ...range });
-    const script = `const app = await import("/app/src/services/dataset_service.ts");
+  check(
+    "candles: every closed candle equals the exchange's within 15 minutes, and so does a dataset built from them",
+    18,
+    async () => {
+      const [from, to] = [began.getTime() - 60 * MINUTE_MS, Date.now()];
+      await eventually(900 - (to - recoveredAt) / 1_000, async () => {
+        await pause(15_000);
+        const { wrong, count } = await compareCandles(from, to);
+        expect(wrong).toEqual([]);
+        expect(count).toBeGreaterThan(500);
+        log(`  ${count} candles are equal, ${secondsSince(recoveredAt)} s after the boot`);
+      });
+      const range = { startAt: new Date(from), endAt: new Date(to - MINUTE_MS) };
+      const input = JSON.stringify({ pair: PAIR, interval: "1m", ...range });
+      const script = `const app = await import("/app/src/services/dataset_service.ts");
       const { features } = await app.buildDatasetFeaturesWithProvenance(${input});
       console.log(JSON.stringify(features.map((f) => [Date.parse(f.timestamp), f.open, f.high, f.low, f.close, f.volume].join())));
       process.exit(0);`;
-    const { output } = await inTask(JOBS.api, "api", "bun", "-e", script);
-    expect(JSON.parse(output.trim().split("\n").at(-1)!)).toEqual(await fetchClosedCandles(PAIR, "1m", from, to));
-  });
+      const { output } = await inTask(JOBS.api, "api", "bun", "-e", script);
+      expect(JSON.parse(output.trim().split("\n").at(-1)!)).toEqual(await fetchClosedCandles(PAIR, "1m", from, to));
+    },
+  );
 
-  check("rest: the agent runs for 15 minutes", 18, async () => {
+  check("steady state: the agent runs for 15 minutes without a pause", 18, async () => {
     const { updated_at } = await readRun();
     await pause(Math.max(Date.parse(updated_at), settledAt) + 15 * MINUTE_MS - Date.now());
     expect(await readRun()).toMatchObject({ status: "running", updated_at });
   });
 
-  check("operator: neither a pause nor the app's own lock script pages", 5, async () => {
+  check("operator: neither pausing the agent nor running the app's lock script sends a page", 5, async () => {
     const since = new Date();
     await callApp("POST", `${AGENT_PATH}/pause`);
     const lock = await startLongBackfill(5_000);

@@ -47,7 +47,7 @@ describeUnless(labMissing(), "backup cost", () => {
   for (const gigabytes of SIZES_GB) {
     step(`${gigabytes} GB: load, and take a base backup`, 90, () => growData(gigabytes * 1e9));
 
-    step(`${gigabytes} GB: restore and list`, 60, async () => {
+    step(`${gigabytes} GB: measure the time to restore and to list the backups`, 60, async () => {
       const report = JSON.parse((await gvfxData(["restore", "--rehearse", "--json"])).output) as RestoreReport;
       expect([report.verdict, report.problems]).toEqual(["proven", []]);
       log(`  restore ${report.recoverySeconds} s: ${report.steps.map((it) => `${it.step} ${it.seconds}`).join(", ")}`);
@@ -60,7 +60,7 @@ describeUnless(labMissing(), "backup cost", () => {
       log(`  data backups: ${seconds.sort((a, b) => a - b).join(", ")} s`);
     });
 
-    step(`${gigabytes} GB: traffic under ${ROWS_PER_SECOND} rows a second`, 20, async () => {
+    step(`${gigabytes} GB: measure the backup's network traffic at ${ROWS_PER_SECOND} rows a second`, 20, async () => {
       const [before, stored] = [await backupStatus(), await repositoryBytes()];
       const readTraffic = await countTraffic();
       const writer = new ConvexWriter();

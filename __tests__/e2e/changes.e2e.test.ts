@@ -117,7 +117,7 @@ describeUnless(labMissing(), "changes", () => {
     await awaitHealthy();
   });
 
-  step("mac: the legacy host gets macOS's shell and awk, where they are installed", 1, async () => {
+  step("setup: the legacy host gets macOS's shell and awk, if they are installed on the test machine", 1, async () => {
     for (const program of ["bash-3.2", "original-awk"]) {
       const path = spawnSync("which", [program], { encoding: "utf8" }).stdout.trim();
       if (path) await run("docker", ["cp", "-L", path, `gvfx-lab-legacy:/usr/local/bin/${program}`]);
@@ -129,7 +129,7 @@ describeUnless(labMissing(), "changes", () => {
 
   const useArchive = () => useEnvironment({ dataMove: { ...lab.dataMove, archiveMarketData: true } });
 
-  step("move: asks about open positions before it halts", 5, async () => {
+  step("data move: prompts about open positions before it halts trading", 5, async () => {
     const [selector, { address }] = [useArchive(), connectToConvex("legacy").access];
     await insertRow(
       "bingx_tickers",
@@ -161,15 +161,19 @@ describeUnless(labMissing(), "changes", () => {
     await expectHaltAndResume();
   });
 
-  step("overtaken move: it stops after its import, and resumes", 15, async () => {
-    await expectOvertaken(
-      { selector: useArchive(), command: "data move", at: /Validate the platform's Convex/ },
-      restartGuardian,
-    );
-    expect(await gvfx("data move --resume")).not.toMatch(/Warning: (Postgres|the import)/);
-  });
+  step(
+    "data move: suspended and overtaken by a newer operation, it stops after its import, and can be resumed",
+    15,
+    async () => {
+      await expectOvertaken(
+        { selector: useArchive(), command: "data move", at: /Validate the platform's Convex/ },
+        restartGuardian,
+      );
+      expect(await gvfx("data move --resume")).not.toMatch(/Warning: (Postgres|the import)/);
+    },
+  );
 
-  check("archive: both nodes keep it, and a table loads from it once", 15, async () => {
+  check("archive: both nodes keep a copy, and a table can be loaded from it only once", 15, async () => {
     const operator = new Operator(useArchive());
     expect([await readRows("bingx_tickers"), await requestApp("SHOW max_wal_size; SHOW wal_compression")]).toEqual([
       [],
@@ -201,16 +205,20 @@ describeUnless(labMissing(), "changes", () => {
     ).toContain("bingx_candles");
   });
 
-  step("cutover: overtaken in its watch, and resumed", 20, async () => {
-    const selector = useGuideExample();
-    // Gaps that only Nomad's worker fills give status 1. The cutover's gates judge the data.
-    await runCli("data backfill --gold --fresh --wait 4m", { accept: [0, 1] });
-    await expectOvertaken({ selector, command: "cutover run", at: /^\d+\/\d+ no rollback trigger/ }, restartGuardian);
-    await gvfx("cutover run");
-    expect((await readCutover()).state).toBe("done");
-  });
+  step(
+    "cutover: suspended while it watches the rollback triggers and overtaken by a newer operation, it can be resumed",
+    20,
+    async () => {
+      const selector = useGuideExample();
+      // Gaps that only Nomad's worker fills give status 1. The cutover's gates judge the data.
+      await runCli("data backfill --gold --fresh --wait 4m", { accept: [0, 1] });
+      await expectOvertaken({ selector, command: "cutover run", at: /^\d+\/\d+ no rollback trigger/ }, restartGuardian);
+      await gvfx("cutover run");
+      expect((await readCutover()).state).toBe("done");
+    },
+  );
 
-  check("job: it runs, and its failure alerts", 5, async () => {
+  check("declared job: runs with its secret and setting, and its failure sends an alert", 5, async () => {
     await startRun();
     expect(await inRun("printenv", SECRET, "SIGNAL_MAX_AGE_MIN")).toBe("first\n30");
     const since = new Date();
@@ -218,42 +226,50 @@ describeUnless(labMissing(), "changes", () => {
     await expectAlert(since, 120, new RegExp(`^warning a run of ${JOB} on \\S+ was killed`));
   });
 
-  check("rotation: overtaken by another, whose value the API and the next run have", 10, async () => {
-    const command = `secrets rotate ${SECRET} --file -`;
-    const listReplicas = async () => (await running(JOBS.api)).map(({ ID }) => ID).sort();
-    let replicas: unknown;
-    await expectOvertaken(
-      { selector: useGuideExample(), command, input: "older", at: /replica 1 of 2 restarted/ },
-      async () => {
-        await eventually(120, async () => void (await gvfx(command, { input: "newer" })));
-        replicas = await listReplicas();
-      },
-    );
-    expect(await listReplicas()).toEqual(replicas);
-    expect((await inTask(JOBS.api, "api", "printenv", SECRET)).output.trim()).toBe("newer");
-    await startRun();
-    expect(await inRun("printenv", SECRET)).toBe("newer");
-  });
+  check(
+    "secret rotation: a suspended one yields to a newer one, whose value reaches the API and the job's next run",
+    10,
+    async () => {
+      const command = `secrets rotate ${SECRET} --file -`;
+      const listReplicas = async () => (await running(JOBS.api)).map(({ ID }) => ID).sort();
+      let replicas: unknown;
+      await expectOvertaken(
+        { selector: useGuideExample(), command, input: "older", at: /replica 1 of 2 restarted/ },
+        async () => {
+          await eventually(120, async () => void (await gvfx(command, { input: "newer" })));
+          replicas = await listReplicas();
+        },
+      );
+      expect(await listReplicas()).toEqual(replicas);
+      expect((await inTask(JOBS.api, "api", "printenv", SECRET)).output.trim()).toBe("newer");
+      await startRun();
+      expect(await inRun("printenv", SECRET)).toBe("newer");
+    },
+  );
 
-  check("restore: refuses a newer deploy, and stops the job and its run until --start", 15, async () => {
-    const isStopped = async () => (await nomadJson<{ Stop: boolean }>(`/v1/job/${JOB}?namespace=${namespace}`)).Stop;
-    if ((await listRuns()).length === 0) await startRun();
-    const restore = {
-      selector: useGuideExample(),
-      command: "data restore --in-place --confirm lab",
-      at: /stop the app and the data plane \.\.\./,
-    };
-    const { status } = await sleepThrough(restore, async () => {
-      expect(await gvfx("deploy app --alone --yes", { accept: [1] })).toContain("a restore in place");
-    });
-    expect([status, await isStopped(), await listRuns()]).toEqual([0, true, []]);
-    await gvfx("data restore --start");
-    expect(await isStopped()).toBe(false);
-    await gvfx("trading resume");
-    await awaitHealthy();
-  });
+  check(
+    "restore: blocks a newer deploy, and keeps the declared job and its run stopped until --start",
+    15,
+    async () => {
+      const isStopped = async () => (await nomadJson<{ Stop: boolean }>(`/v1/job/${JOB}?namespace=${namespace}`)).Stop;
+      if ((await listRuns()).length === 0) await startRun();
+      const restore = {
+        selector: useGuideExample(),
+        command: "data restore --in-place --confirm lab",
+        at: /stop the app and the data plane \.\.\./,
+      };
+      const { status } = await sleepThrough(restore, async () => {
+        expect(await gvfx("deploy app --alone --yes", { accept: [1] })).toContain("a restore in place");
+      });
+      expect([status, await isStopped(), await listRuns()]).toEqual([0, true, []]);
+      await gvfx("data restore --start");
+      expect(await isStopped()).toBe(false);
+      await gvfx("trading resume");
+      await awaitHealthy();
+    },
+  );
 
-  check("deploy: asleep in its apply, it keeps a newer one out", 10, async () => {
+  check("deploy: suspended during its apply, it holds the state lock, and a newer deploy is refused", 10, async () => {
     const command = "deploy app --alone --yes";
     await sleepThrough({ selector: useGuideExample("31"), command, at: /app apply: running for/ }, async () => {
       useGuideExample();
@@ -263,32 +279,36 @@ describeUnless(labMissing(), "changes", () => {
     expect((await inTask(JOBS.api, "api", "printenv", "SIGNAL_MAX_AGE_MIN")).output.trim()).toBe("30");
   });
 
-  check("release: overtaken in its watch by a newer one, which keeps serving", 20, async () => {
-    const app = new AppRepository();
-    await run("cp", ["-R", "lab/convex-app/.", app.folder]);
-    const commits = ["older", "newer"].map((name) =>
-      app.commit(name, { [`convex/${name}.ts`]: "export const added = 1;" }),
-    );
-    const tag = commits.map((commit) => commit.slice(0, 7)).join("-");
-    for (const role of APP_IMAGE_ROLES) {
-      const { host } = environment.images.registry;
-      const image = environment.images[role].replace(host, connect(environment, {}).translateAddress(host));
-      const pinned = `${image}@${imageLock(environment)[role].digest}`;
-      await run("sh", [
-        "-ec",
-        `docker pull ${pinned}; docker tag ${pinned} "$0"; docker push "$0"; docker rmi "$0"`,
-        `${image}:${tag}`,
-      ]);
-    }
-    // runCli splits at spaces, and the repository's folder has one.
-    const source = ".gvfx/lab/e2e-app";
-    await run("sh", ["-ec", `rm -rf ${source}; mv "$0" ${source}`, app.folder]);
-    const [older, newer] = commits.map((commit) => `release ${commit} --yes --source ${source} --image-tag ${tag}`);
-    await expectOvertaken({ selector: useGuideExample(), command: older, at: /Watch the error rate/ }, () =>
-      gvfx(newer, { accept: [0, 3] }),
-    );
-    const { releases } = JSON.parse((await runCli("release list --json")).output);
-    expect(releases.at(-1)).toMatchObject({ commit: commits[1], outcome: "deployed" });
-    expect(readFileSync(environment.images.lockFile!, "utf8")).toContain(commits[1]);
-  });
+  check(
+    "release: suspended while it watches the error rate, it yields to a newer release, which keeps serving",
+    20,
+    async () => {
+      const app = new AppRepository();
+      await run("cp", ["-R", "lab/convex-app/.", app.folder]);
+      const commits = ["older", "newer"].map((name) =>
+        app.commit(name, { [`convex/${name}.ts`]: "export const added = 1;" }),
+      );
+      const tag = commits.map((commit) => commit.slice(0, 7)).join("-");
+      for (const role of APP_IMAGE_ROLES) {
+        const { host } = environment.images.registry;
+        const image = environment.images[role].replace(host, connect(environment, {}).translateAddress(host));
+        const pinned = `${image}@${imageLock(environment)[role].digest}`;
+        await run("sh", [
+          "-ec",
+          `docker pull ${pinned}; docker tag ${pinned} "$0"; docker push "$0"; docker rmi "$0"`,
+          `${image}:${tag}`,
+        ]);
+      }
+      // runCli splits at spaces, and the repository's folder has one.
+      const source = ".gvfx/lab/e2e-app";
+      await run("sh", ["-ec", `rm -rf ${source}; mv "$0" ${source}`, app.folder]);
+      const [older, newer] = commits.map((commit) => `release ${commit} --yes --source ${source} --image-tag ${tag}`);
+      await expectOvertaken({ selector: useGuideExample(), command: older, at: /Watch the error rate/ }, () =>
+        gvfx(newer, { accept: [0, 3] }),
+      );
+      const { releases } = JSON.parse((await runCli("release list --json")).output);
+      expect(releases.at(-1)).toMatchObject({ commit: commits[1], outcome: "deployed" });
+      expect(readFileSync(environment.images.lockFile!, "utf8")).toContain(commits[1]);
+    },
+  );
 });

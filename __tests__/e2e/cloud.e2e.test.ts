@@ -271,7 +271,7 @@ describeUnless(missing(), "Vultr and Tailscale, applied by the real providers to
       expect(words(output)).toContain("Plan: 1 to add, 0 to change, 1 to destroy.");
     });
 
-    test("a manually added rule that is in no state is refused, with the fix", async () => {
+    test("a firewall rule that was added outside Terraform fails the plan, with the fix", async () => {
       const [group] = cloud.vultr.firewalls;
       const added = cloud.vultr.addRule(group, {
         ip_type: "v4",

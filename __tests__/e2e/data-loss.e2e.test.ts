@@ -37,26 +37,30 @@ function expectLittleLost(writer: ConvexWriter, restoredRows: number): void {
 }
 
 describeUnless(labMissing(), "the data node is killed under writes", () => {
-  step(`the data is ${GIGABYTES} GB`, 15 + 45 * GIGABYTES, () => growData(GIGABYTES * 1e9));
+  step(`the data is grown to ${GIGABYTES} GB`, 15 + 45 * GIGABYTES, () => growData(GIGABYTES * 1e9));
 
   for (const kill of [1, 2, 3, 4])
-    step(`kill ${kill}: a restore on the other node has every file and all but ${RPO_SECONDS} s`, 15, async () => {
-      const writer = await startWriting();
-      await gvfxLab("break", "kill", DATA_NODE);
-      await writer.stop();
-      try {
-        const report = JSON.parse((await gvfxData(["restore", "--rehearse", "--json"])).output) as RestoreReport;
-        log(
-          `  restore ${report.recoverySeconds} s: ${report.steps.map((it) => `${it.step} ${it.seconds}`).join(", ")}`,
-        );
-        // Its verification looks up the file of every row.
-        expect([report.verdict, report.problems]).toEqual(["proven", []]);
-        expect(report.references).toBeGreaterThan(0);
-        expectLittleLost(writer, report.convex.find(({ name }) => name === writer.table)?.rows ?? 0);
-      } finally {
-        await gvfxLab("heal");
-      }
-    });
+    step(
+      `kill ${kill}: a restore on the other node has every file, and loses at most ${RPO_SECONDS} s of writes`,
+      15,
+      async () => {
+        const writer = await startWriting();
+        await gvfxLab("break", "kill", DATA_NODE);
+        await writer.stop();
+        try {
+          const report = JSON.parse((await gvfxData(["restore", "--rehearse", "--json"])).output) as RestoreReport;
+          log(
+            `  restore ${report.recoverySeconds} s: ${report.steps.map((it) => `${it.step} ${it.seconds}`).join(", ")}`,
+          );
+          // Its verification looks up the file of every row.
+          expect([report.verdict, report.problems]).toEqual(["proven", []]);
+          expect(report.references).toBeGreaterThan(0);
+          expectLittleLost(writer, report.convex.find(({ name }) => name === writer.table)?.rows ?? 0);
+        } finally {
+          await gvfxLab("heal");
+        }
+      },
+    );
 
   step("kill 5: the runbook brings the API back on the other node, with the rows and their files", 20, async () => {
     await eventually(300, async () => void (await gvfxLab("status")));

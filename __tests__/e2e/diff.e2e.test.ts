@@ -45,7 +45,7 @@ describeUnless(labMissing(), "the diff of a deployed lab", () => {
     for (const stack of STACK_IDS) expect(output).toContain(`${stack}: no change`);
   }, 180_000);
 
-  test("moving the data plane to another node is described, and is red", async () => {
+  test("moving the data plane to another node is reported as a destructive change, with exit status 2", async () => {
     const { status, output } = await gvfxDiff(["data-plane"], [0, 1, 2], MOVED);
     expect(output).toMatch(/^WARNING: \d+ destructive change/);
     expect(output).toMatch(/!! data-plane: job gvfx-postgres would be changed: it would start without its data/);

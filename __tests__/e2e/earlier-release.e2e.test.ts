@@ -73,7 +73,7 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
     rmSync(clone, { recursive: true, force: true });
   }, 300_000);
 
-  step("the release deploys its lab, stores data, backs it up, and pages", 35, async () => {
+  step("the earlier release deploys its lab, stores data, backs it up, and sends a page", 35, async () => {
     await run("git", ["clone", "--quiet", ".", clone]);
     await inClone(`git checkout --quiet ${RELEASE}`);
     await inClone("npm ci --no-audit --no-fund", true);
@@ -107,7 +107,7 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
     if (declares) await awaitRun();
   });
 
-  step("the open page is taken over: it is repeated as a reminder, and resolved", 5, async () => {
+  step("HEAD takes over the earlier release's open page, repeats it as a reminder, and resolves it", 5, async () => {
     await setKillSwitch(false);
     await eventually(90, async () => {
       const changes = (await readAlerts(pagedAt)).filter(isAboutKillSwitch).map(({ change }) => change);
@@ -128,7 +128,7 @@ describeUnless(labMissing(), `the upgrade from ${RELEASE}`, () => {
     await eventually(120, async () => void (await gvfx("smoke")));
   });
 
-  check("the release's backup restores, and so does the newest point", 15, async () => {
+  check("the earlier release's backup can be restored, and so can the newest recovery point", 15, async () => {
     expect(await readJson(`data restore --snapshot ${backup}`)).toMatchObject({ verdict: "proven", problems: [] });
     expect(await readJson("data restore --rehearse")).toMatchObject({ verdict: "proven", problems: [] });
   });

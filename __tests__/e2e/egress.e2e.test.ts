@@ -171,7 +171,7 @@ describeUnless(missing, "an exchange with an IP allowlist", () => {
     await allWereTaken();
   });
 
-  test("each node is drained in turn, as in a node rollout", async () => {
+  test("the exchange accepts every order while each node is drained in turn, as in a node rollout", async () => {
     await run(process.execPath, ["scripts/gvfx.mjs", "drill", "failover"], {
       env: { GVFX_ENV: WITH_EGRESS, CI: "true" },
     });

@@ -64,7 +64,7 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
   const began = Date.now();
   afterAll(interruptCommands);
 
-  step("data move: brings legacy's shifted candles", 30, async () => {
+  step("data move: copies legacy's shifted candles to the platform", 30, async () => {
     rmSync(movesFolder(environment.name), { recursive: true, force: true });
     await gvfx("lab up --owner legacy");
     const hole = { from: began - 300 * MINUTE_MS, to: began - 295 * MINUTE_MS };
@@ -77,7 +77,7 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     expect(singleGaps).not.toEqual([]);
   });
 
-  step("cutover: passes", 25, async () => {
+  step("cutover: runs to completion", 25, async () => {
     await gvfx("cutover run");
     expect((await readCutover()).state).toBe("done");
   });
@@ -102,7 +102,7 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     await callApp("POST", `${AGENT_PATH}/stop`);
   });
 
-  check("history: equals the exchange's, and status shows the repair", 3, async () => {
+  check("history: the stored candles equal the exchange's, and status shows the repair as complete", 3, async () => {
     const { wrong, count } = await compareCandles(began - 600 * MINUTE_MS, Date.now() - 7 * MINUTE_MS);
     expect([wrong, count > 5_000]).toEqual([[], true]);
     log(await gvfx("status"));
@@ -111,7 +111,7 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     expect([shifted, singleGaps]).toEqual([[], []]);
   });
 
-  check("corrections off: the shift pages once, and status lists the page until it resolves", 15, async () => {
+  check("corrections off: shifted candles send one page, and status lists the page until it resolves", 15, async () => {
     const since = new Date();
     const isDifference = (alert: ReceivedAlert) => alert.kind === "market-data" && isPage(alert);
     try {
@@ -127,7 +127,7 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     expect((await readAlerts(since)).filter(isDifference)).toHaveLength(1);
   });
 
-  check("ban: the stale feeds page by name, and status lists the page", 20, async () => {
+  check("exchange ban: a page names the stale feeds, and status lists the page", 20, async () => {
     const since = new Date();
     const isStale = (alert: ReceivedAlert) => isPage(alert) && /BTC-USDT/.test(alert.summary);
     // The worker waits for the announced end, so the ban is not lifted early.
@@ -141,24 +141,28 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     await awaitHealthyStatus();
   });
 
-  check("release: one that renames a function of the preload fails by name, and is rolled back", 25, async () => {
-    const app = mkdtempSync(join(tmpdir(), "gvfx-app-"));
-    const git = (...args: string[]) => execFileSync("git", ["-C", app, ...args], { encoding: "utf8" });
-    try {
-      git("clone", "--quiet", source!.checkout, ".");
-      for (const file of git("grep", "-l", "runBingxMarketDataIngest", "backend").trim().split("\n")) {
-        const text = readFileSync(join(app, file), "utf8");
-        writeFileSync(join(app, file), text.replaceAll("runBingxMarketDataIngest", "runIngest"));
+  check(
+    "release: one that renames a function that the preload needs fails with that function's name, and is rolled back",
+    25,
+    async () => {
+      const app = mkdtempSync(join(tmpdir(), "gvfx-app-"));
+      const git = (...args: string[]) => execFileSync("git", ["-C", app, ...args], { encoding: "utf8" });
+      try {
+        git("clone", "--quiet", source!.checkout, ".");
+        for (const file of git("grep", "-l", "runBingxMarketDataIngest", "backend").trim().split("\n")) {
+          const text = readFileSync(join(app, file), "utf8");
+          writeFileSync(join(app, file), text.replaceAll("runBingxMarketDataIngest", "runIngest"));
+        }
+        git("-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "-qam", "Rename");
+        const ca = source!.caFile ? ` --ca-file ${source!.caFile}` : "";
+        const output = await gvfx(`release --yes --source ${app} --build-arg TORCH=cpu FONTS=system${ca}`, {
+          accept: [1],
+        });
+        expect(output).toMatch(/the app lacks runBingxMarketDataIngest[^]*rolled back/i);
+      } finally {
+        rmSync(app, { recursive: true, force: true });
       }
-      git("-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "-qam", "Rename");
-      const ca = source!.caFile ? ` --ca-file ${source!.caFile}` : "";
-      const output = await gvfx(`release --yes --source ${app} --build-arg TORCH=cpu FONTS=system${ca}`, {
-        accept: [1],
-      });
-      expect(output).toMatch(/the app lacks runBingxMarketDataIngest[^]*rolled back/i);
-    } finally {
-      rmSync(app, { recursive: true, force: true });
-    }
-    await awaitHealthyStatus();
-  });
+      await awaitHealthyStatus();
+    },
+  );
 });

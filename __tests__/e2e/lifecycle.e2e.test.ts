@@ -291,7 +291,7 @@ describeUnless(labMissing(), "lifecycle", () => {
     await expectOneWorker("legacy");
   });
 
-  check("two workers ran for 0 ms, and every handover is in the ticks", 1, async () => {
+  check("no two workers ever ran at once, and the workers' ticks show every handover", 1, async () => {
     const stretches = await ticks().read();
     const workers = new Set(stretches.map(({ instance }) => instance)).size;
     log(`  ${stretches.reduce((sum, it) => sum + it.ticks, 0)} ticks of ${workers} workers`);

@@ -90,7 +90,7 @@ describeUnless(labMissing() ?? (environment.metrics ? undefined : "the lab has n
     expect(output).not.toMatch(/Not checked/);
   });
 
-  test("deploys are marked", async () => {
+  test("job versions are exported as a metric, which marks deploys", async () => {
     expect((await found("gvfx_guardian_job_version")).map(({ metric }) => metric.exported_job)).toContain("gvfx-api");
   });
 });

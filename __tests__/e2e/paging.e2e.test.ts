@@ -43,7 +43,7 @@ describeUnless(dataTestsMissing(), "paging", () => {
     await awaitHealthy();
   });
 
-  check("a second difference in one symbol pages, although the first is silenced", 8, async () => {
+  check("a second position difference in one symbol sends a page, although the first is silenced", 8, async () => {
     const began = new Date();
     await changeAccount({ positions: [LONG] });
     await expectChange(began, 150, "new", BOOKS);

@@ -144,7 +144,7 @@ describeUnless(labMissing(), "the lab", () => {
       expect([nomadSelf.stats.serf.encrypted, consulSelf.Stats.serf_lan.encrypted]).toEqual(["true", "true"]);
     });
 
-    test("Consul: keys, catalog and agents", async () => {
+    test("Consul's KV store, catalog and agent API refuse anonymous requests", async () => {
       for (const path of ["/v1/kv/gvfx/worker-owner", "/v1/kv/gvfx/worker-lease", "/v1/agent/self", "/v1/acl/tokens"])
         expect([path, (await requestConsul(path, { token: "" })).status]).toEqual([path, 403]);
       // Lists are filtered instead of refused.
@@ -188,7 +188,7 @@ describeUnless(labMissing(), "the lab", () => {
       expect(output).toBe("403");
     });
 
-    test("OpenBao: secrets and mounts", async () => {
+    test("OpenBao's secrets and mounts refuse anonymous requests", async () => {
       const vault = access().vault!;
       for (const path of [
         `/v1/${environment.vault!.kvMount}/data/data/postgres`,

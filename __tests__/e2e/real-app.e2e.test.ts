@@ -129,7 +129,7 @@ describeUnless(missing("frontend"), "the real frontend", () => {
     await page.close();
   });
 
-  test("sections fails for a catalog that the image was not built with", async () => {
+  test("gvfx sections fails for a market catalog that the image was not built with", async () => {
     const options = await resolveSectionCheckOptions(connect(environment, {}), "open");
     const catalog = { gold: markets.gold, crypto: markets.crypto.slice(0, 1) };
     const routes = marketSectionChecks({ ...options, catalog }).filter(({ id }) => id.endsWith("-route"));

@@ -100,7 +100,7 @@ describe("real Convex", () => {
     await expectHaltAndResume();
   });
 
-  step("move again: it replaces what the first one left", 20, moveData);
+  step("second move: replaces the data that the first move left", 20, moveData);
 
   step("cutover: the platform gets the worker and the traffic", 20, async () => {
     // The move's downtime may still be a gap in the feeds: coverage waits until it has left the window.

@@ -31,7 +31,7 @@ describeUnless(labMissing(), "automatic recovery", () => {
   }, 300_000);
 
   test.each(cells.map((cell) => [`${cell.fault.id} away for ${cell.lasts}, ${cell.moment.id}`, cell] as const))(
-    "%s",
+    "the platform is healthy within 120 s, and never runs two workers: %s",
     async (_title, cell) => {
       const result = await runRecoveryMatrixCell(cell, opened.scene);
       say(JSON.stringify(result));

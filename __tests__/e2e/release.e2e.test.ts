@@ -127,19 +127,23 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
     });
   });
 
-  check("the history lists all of them, and the logs include the replaced allocations", 3, async () => {
-    const { releases } = JSON.parse((await runCli("release list --json")).output);
-    expect(releases.slice(-3).map(({ kind, outcome }: Record<string, string>) => `${kind} ${outcome}`)).toEqual([
-      "release deployed",
-      "release failed",
-      "rollback deployed",
-    ]);
-    log((await runCli("release list")).output);
-    const { output } = await runCli(`logs ${JOBS.api} --since 2h --grep API.server.started`);
-    log(output);
-    // Two replicas each of the original, the good, the bad, the restored good and the restored original release.
-    expect(output.trim().split("\n").length).toBeGreaterThanOrEqual(10);
-  });
+  check(
+    "the history lists the good release, the failed one and the rollback, and the logs include the replaced allocations",
+    3,
+    async () => {
+      const { releases } = JSON.parse((await runCli("release list --json")).output);
+      expect(releases.slice(-3).map(({ kind, outcome }: Record<string, string>) => `${kind} ${outcome}`)).toEqual([
+        "release deployed",
+        "release failed",
+        "rollback deployed",
+      ]);
+      log((await runCli("release list")).output);
+      const { output } = await runCli(`logs ${JOBS.api} --since 2h --grep API.server.started`);
+      log(output);
+      // Two replicas each of the original, the good, the bad, the restored good and the restored original release.
+      expect(output.trim().split("\n").length).toBeGreaterThanOrEqual(10);
+    },
+  );
 
   step(
     "idle: a pull that outlasts the healthy deadline, and one failing page load, roll nothing back",

@@ -65,7 +65,7 @@ async function moveWorkerOffDataNode(operator: Operator): Promise<void> {
 }
 
 describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs the lab's tailnet`), "runbooks", () => {
-  test("an undo with nothing to undo leaves no claim", async () => {
+  test("restore --undo with nothing to undo changes nothing and leaves no claim", async () => {
     const operator = await restoreOperator(LAB);
     await operator.run(`${GVFX} data restore --discard-old --confirm lab`);
     expect(await operator.run(`${GVFX} data restore --undo --confirm lab`, { accept: [2] })).toContain(
@@ -102,7 +102,7 @@ describeUnless(dataTestsMissing() ?? (lab.tailnet ? undefined : `${MOVED} needs 
     await operator.awaitChecks(check.checkCommands, 240);
   });
 
-  test("no quorum: two stopped servers are started", async () => {
+  test("no quorum: starting the two stopped servers restores it", async () => {
     const stopped = [otherNode, "witness"];
     for (const name of stopped) await inMachine(name, "systemctl", "stop", "nomad");
     const operator = new Operator(LAB);

@@ -113,7 +113,7 @@ describeUnless(labMissing(), "total loss", () => {
     log(`  local ${status.localSeconds} s, off-site ${status.s3Seconds} s`);
   });
 
-  step("status asks for a kit until there is one", 3, async () => {
+  step("status reports the recovery kit as missing until one is created", 3, async () => {
     await useClone("first");
     const operator = new Operator(LAB);
     expect(await kitState(operator)).toBe("missing");
@@ -194,7 +194,7 @@ describeUnless(labMissing(), "total loss", () => {
       return operator;
     }
 
-    step("a fresh clone has the kit's files, and blank machines", 10, async () => {
+    step("a fresh clone gets the kit's files, and blank machines are prepared", 10, async () => {
       await useClone("third");
       const operator = new Operator(REBUILT);
       await operator.act(files, kits);
@@ -208,7 +208,7 @@ describeUnless(labMissing(), "total loss", () => {
       await attachS3();
     });
 
-    step("an empty cluster runs on them", 12, async () => {
+    step("an empty cluster runs on the blank machines", 12, async () => {
       await useClone("third");
       began = Date.now();
       const operator = new Operator(REBUILT);
@@ -216,7 +216,7 @@ describeUnless(labMissing(), "total loss", () => {
       await operator.runAll(cluster.checkCommands);
     });
 
-    step("it has the secrets, and refuses to start without the data", 5, async () => {
+    step("the new cluster gets the secrets, and its data plane refuses to start without the data", 5, async () => {
       const operator = await openShell();
       await operator.act(secrets, kits);
       await operator.runAll(secrets.checkCommands);

@@ -71,7 +71,7 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
     await scenario.expectNoOrders();
   });
 
-  step("it survives a restore to a time before it, and sends one alert, as does the resume", 15, async () => {
+  step("survives a restore to a time before the halt; the halt and the resume send one alert each", 15, async () => {
     await scenario.gvfx(`data restore --in-place --to ${beforeHalt.toISOString()} --confirm ${environment.name}`);
     expect((await scenario.trading("status")).killSwitches[0]).toMatchObject({ database: "platform", state: "off" });
     await scenario.gvfx("data restore --start");
@@ -81,24 +81,28 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
     await awaitHealthy();
   });
 
-  step("with Postgres down it sets the gateways, and the guardian sets the kill switch", 8, async () => {
-    scenario.attempts.bypassGateway = false;
-    await setJobStopped(JOBS.postgres, true);
-    await eventually(120, async () => expect((await requestApi("/agent/config")).body.id).toBe("local-fallback"));
-    const { exit, gateways, killSwitches } = await scenario.halt("no-postgres");
-    await setJobStopped(JOBS.postgres, false);
-    expect([exit, gateways, killSwitches[0]]).toMatchObject([
-      4,
-      [{ state: "halted" }, { state: "halted" }],
-      { state: "unknown" },
-    ]);
-    await scenario.awaitBothLayers("no-postgres");
-    await flattenBooks();
-    scenario.attempts.bypassGateway = true;
-    await scenario.resume();
-  });
+  step(
+    "with Postgres down, blocks orders at the gateways, and the guardian sets the kill switch later",
+    8,
+    async () => {
+      scenario.attempts.bypassGateway = false;
+      await setJobStopped(JOBS.postgres, true);
+      await eventually(120, async () => expect((await requestApi("/agent/config")).body.id).toBe("local-fallback"));
+      const { exit, gateways, killSwitches } = await scenario.halt("no-postgres");
+      await setJobStopped(JOBS.postgres, false);
+      expect([exit, gateways, killSwitches[0]]).toMatchObject([
+        4,
+        [{ state: "halted" }, { state: "halted" }],
+        { state: "unknown" },
+      ]);
+      await scenario.awaitBothLayers("no-postgres");
+      await flattenBooks();
+      scenario.attempts.bypassGateway = true;
+      await scenario.resume();
+    },
+  );
 
-  step("with Consul down it sets the kill switch, and the guardian sets the gateways", 8, async () => {
+  step("with Consul down, sets the kill switch, and the guardian halts the gateways later", 8, async () => {
     await gvfxLab("break", "stop", "consul");
     const { exit, consul, killSwitches } = await scenario.halt("no-consul");
     await gvfxLab("heal");

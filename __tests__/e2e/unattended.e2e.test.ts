@@ -122,33 +122,37 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
     }
   });
 
-  check("a silent stream, a late backup, a full disk and a broken WAL chain alert", 12, async () => {
-    const since = new Date();
-    const [[{ ID }], { stream }] = await Promise.all([running(JOBS.backupStream), streamStatus()]);
-    const docker = (action: string, task: string) => sh(backupNode, `docker ${action} ${task}-${ID}`);
-    const { Items: disks } = await nomadJson<{ Items: { data: string } }>(
-      `/v1/var/${DISK_USAGE_VARIABLE}?namespace=${namespace}`,
-    );
-    await Promise.all([docker("pause", "wal"), docker("pause", "mirror")]);
-    try {
-      // These two reports are forged.
-      const data = JSON.stringify({ ...JSON.parse(disks.data), freeBytes: 1 });
-      await put(`var/${DISK_USAGE_VARIABLE}`, { Items: { ...disks, data } });
-      await put(`var/${BACKUP_STATUS_VARIABLE}`, {
-        Items: { ...(await backupStatus()), recoveryPoint: "2020-01-01T00:00:00Z" },
-      });
-      await expectAlert(since, 60, /^warning .*full.*marketDataRetention/);
-      await expectAlert(since, 60, /^critical the newest backup is \d+ min old/);
-      await expectAlert(since, 200, /^critical .*not reported/);
-      await requestApp("SELECT pg_drop_replication_slot('gvfx_wal')");
-    } finally {
-      await put(`var/${DISK_USAGE_VARIABLE}`, { Items: disks });
-      await docker("unpause", "mirror");
-      await expectAlert(since, 230, /^critical the newest recovery point/).finally(() => docker("unpause", "wal"));
-    }
-    await expectAlert(since, 300, /^critical the WAL chain broke/);
-    await awaitStream({ other: stream });
-  });
+  check(
+    "a stalled backup stream, a late backup, a full disk and a broken WAL chain each send an alert",
+    12,
+    async () => {
+      const since = new Date();
+      const [[{ ID }], { stream }] = await Promise.all([running(JOBS.backupStream), streamStatus()]);
+      const docker = (action: string, task: string) => sh(backupNode, `docker ${action} ${task}-${ID}`);
+      const { Items: disks } = await nomadJson<{ Items: { data: string } }>(
+        `/v1/var/${DISK_USAGE_VARIABLE}?namespace=${namespace}`,
+      );
+      await Promise.all([docker("pause", "wal"), docker("pause", "mirror")]);
+      try {
+        // These two reports are forged.
+        const data = JSON.stringify({ ...JSON.parse(disks.data), freeBytes: 1 });
+        await put(`var/${DISK_USAGE_VARIABLE}`, { Items: { ...disks, data } });
+        await put(`var/${BACKUP_STATUS_VARIABLE}`, {
+          Items: { ...(await backupStatus()), recoveryPoint: "2020-01-01T00:00:00Z" },
+        });
+        await expectAlert(since, 60, /^warning .*full.*marketDataRetention/);
+        await expectAlert(since, 60, /^critical the newest backup is \d+ min old/);
+        await expectAlert(since, 200, /^critical .*not reported/);
+        await requestApp("SELECT pg_drop_replication_slot('gvfx_wal')");
+      } finally {
+        await put(`var/${DISK_USAGE_VARIABLE}`, { Items: disks });
+        await docker("unpause", "mirror");
+        await expectAlert(since, 230, /^critical the newest recovery point/).finally(() => docker("unpause", "wal"));
+      }
+      await expectAlert(since, 300, /^critical the WAL chain broke/);
+      await awaitStream({ other: stream });
+    },
+  );
 
   check("patch day: the data node recovers from a clean reboot", 12, async () => {
     const section = (title: string) => operator.section("docs/runbooks/patch-day.md", title);
@@ -191,9 +195,15 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
     expect(await nomadJson(`/v1/var/kept?namespace=${namespace}`)).toMatchObject({ Items: { kept: "yes" } });
   });
 
-  check("a due renewal blocks neither a deploy of the app nor the alert's fix", 12, async () => {
-    setRecordedExpiry(new Date(Date.now() + Duration.days(29).milliseconds));
-    expect(await operator.run(`${GVFX} deploy app`)).toContain("due for renewal");
-    expect(await operator.run(`${GVFX} rotate certificates --confirm ${environment.name}`)).toContain("one at a time");
-  });
+  check(
+    "a certificate that is due for renewal blocks neither a deploy of the app nor gvfx rotate certificates",
+    12,
+    async () => {
+      setRecordedExpiry(new Date(Date.now() + Duration.days(29).milliseconds));
+      expect(await operator.run(`${GVFX} deploy app`)).toContain("due for renewal");
+      expect(await operator.run(`${GVFX} rotate certificates --confirm ${environment.name}`)).toContain(
+        "one at a time",
+      );
+    },
+  );
 });

@@ -39,7 +39,7 @@ function errorPaths(file: unknown): string[] {
 test.each([
   ...first.map((file) => ["10bdb83", file.name, file] as const),
   ...second.map((file) => ["6530c7e", file.name, file] as const),
-])("release %s: no default changes its %s", (_release, name, file) => {
+])("defaults change no value that release %s set in its %s environment", (_release, name, file) => {
   const added = {
     baseEvery: "24h",
     keepWal: "7d",
@@ -113,7 +113,7 @@ test("online learning keeps the training timeout, and the API's allowed origin",
   });
 });
 
-test("a variant gets only its own defaults", () => {
+test("a backend gets only the defaults of its own kind", () => {
   const backend = { kind: "hcp", organization: "o", project: "p" } as const;
   expect(withDefaults({ ...shortest, backend }).backend).toEqual({
     ...backend,

@@ -55,7 +55,7 @@ test.each<[string, string, string | Buffer]>([
     "eu.ts",
     `import { lab } from "tv-goldviewfx-platform/environments/lab";\nexport const other = 1;\nexport default { ...lab, ...${json} };`,
   ],
-])("%s", (_what, name, content) => {
+])("an environment is loaded from %s", (_what, name, content) => {
   const file = written(name, content);
   expect(loadEnvironment(file)).toMatchObject({
     name: "eu",
@@ -88,7 +88,7 @@ test.each([
 
 test("a missing file is not treated as an environment name", () => refused("no such file", join(folder, "absent.ts")));
 
-test("a copy of production is not production", async () => {
+test("a copy of production.ts under another file name is refused", async () => {
   copyFileSync(join(root, "environments", "production.ts"), join(folder, "copy.ts"));
   await refused("a copy of production", join(folder, "copy.ts"));
 });

@@ -58,7 +58,7 @@ test("a local file cannot override an environment that has its own machines", ()
   );
 });
 
-test("an example with an added setting can still be replaced by init; one with machines names a way forward", () => {
+test("init may replace the example if only a setting was added; with real machines it refuses and prints a fix", () => {
   const original = { ...production };
   try {
     Object.assign(production, { nodes: example.nodes, resources: { api: { memoryMax: "4GiB" } } });

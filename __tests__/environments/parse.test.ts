@@ -31,7 +31,7 @@ test("an unknown name lists the valid ones", () => {
     expect(() => loadEnvironment(name)).toThrow(problem("no-environment", { name }));
 });
 
-test("staging shares the tailnet, but no name on it", () => {
+test("staging shares production's tailnet, but no tag prefix, namespace, domain, Vault path, state or address", () => {
   const [p, s] = [environment, second];
   expect(s.tailnet.enabled && p.tailnet.enabled && s.tailnet.name).toBe(p.tailnet.enabled && p.tailnet.name);
   expect(s.tailnet.enabled && s.tailnet.tagPrefix).not.toBe(p.tailnet.enabled && p.tailnet.tagPrefix);
@@ -120,7 +120,7 @@ const PLANTED: readonly (readonly [string, Record<string, unknown>])[] = [
   ["an incomplete HCP backend", { backend: { kind: "hcp" } }],
 ];
 
-test.each(PLANTED)("finds %s", (_name, edits) => expect(findings(edits)).not.toEqual([]));
+test.each(PLANTED)("validation reports a planted error: %s", (_name, edits) => expect(findings(edits)).not.toEqual([]));
 
 test("each error gives its path, the problem and an example", async () => {
   const found = PLANTED.flatMap(([, edits]) => findings(edits));

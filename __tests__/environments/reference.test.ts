@@ -25,7 +25,7 @@ test("a field without a comment is reported", () => {
   expect(incomplete(planted)).toEqual(["metrics.keep"]);
 });
 
-test("an object does not get the comments of another whose fields it contains", () => {
+test("an object does not get the field comments of another type whose fields are a subset of its own", () => {
   expect(findFieldComments(comments, ["port", "keep", "other"])).toEqual({});
 });
 

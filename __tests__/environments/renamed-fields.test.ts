@@ -20,7 +20,7 @@ test("a field's former name sets the current one, and can still be read", () => 
   expect(env).toHaveProperty("nomad.authorityFile", "a.pem");
 });
 
-test("if a spread brings one name and the file sets the other, the file's value counts", () => {
+test("if a field has both its former and its current name, the value set in the file overrides the one from a spread", () => {
   const former = { ...production.nomad, authorityFile: "former.pem" };
   expect(parse({ nomad: former }).nomad.caFile).toBe("former.pem");
   expect(parse({ nomad: { authorityFile: "former.pem", caFile: "current.pem" } }).nomad.caFile).toBe("current.pem");

@@ -97,7 +97,7 @@ test("the message names the inequality and its values", () => {
   expect(messages({ "lease.lockDelay": "9900ms" })).toEqual([expect.stringMatching(/ 100ms \(10s ≤ 9s900ms\)/)]);
 });
 
-test("the examples of an inequality are the worked example's values", () => {
+test("each inequality's example value equals the value in the example environment", () => {
   for (const { field, example } of LEASE_TIMING_INEQUALITIES) {
     const [section, name] = field.split(".") as ["lease", "ttl"];
     expect([field, production[section][name]]).toEqual([field, example]);

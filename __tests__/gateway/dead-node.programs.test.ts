@@ -133,7 +133,7 @@ const allSucceed = (callers: object) => Object.fromEntries(Object.keys(callers).
     afterEach(() => networks.splice(0).forEach((nodes) => nodes.destroy()));
     afterAll(() => rmSync(folder, { recursive: true }));
 
-    test("to a dead node fails within 30 s; without the platform's keepalive, it keeps waiting", async () => {
+    test("a call to a dead node fails within 30 s; without the platform's keepalive, it keeps waiting", async () => {
       const { nodes, calls, readResults } = await startCalls({
         ...listCallers(),
         "planted gateway": fetchWith(["bun"], PLANTED_GATEWAY),
@@ -162,7 +162,7 @@ const allSucceed = (callers: object) => Object.fromEntries(Object.keys(callers).
       expect(Math.min(...calls.map(([, { endedAt = Infinity }]) => endedAt - diedAt))).toBeGreaterThan(17_000);
     }, 120_000);
 
-    test("to a frozen replica survives its failed health check, a full receive window and the gateway's drain", async () => {
+    test("a call to a frozen replica survives the failed health check, a full receive window and the gateway's drain", async () => {
       const callers = { ...listCallers(), upload: fetchWith(["bun"], GATEWAY, "nomad", LARGE_BODY_BYTES) };
       const { nodes, replica, gateway, finish } = await startCalls(callers);
       replica.child.kill("SIGSTOP");
@@ -174,7 +174,7 @@ const allSucceed = (callers: object) => Object.fromEntries(Object.keys(callers).
       expect(await finish()).toEqual(allSucceed(callers));
     }, 120_000);
 
-    test("survives network pauses of 8 s, also one that swallows Node's first probes", async () => {
+    test("a call survives network pauses of 8 s, including one that drops Node's first keepalive probes", async () => {
       const { nodes, finish } = await startCalls(listCallers());
       for (let pauses = 0; pauses < 2; pauses++) {
         nodes.silence();

@@ -20,7 +20,9 @@ test.each([
   ["PUT /trades/7/close", "api", "unknown"],
   ["POST /trades/7/8/close", "api", "unknown"],
   ["POST /lab/echo", "api", "unknown"],
-] as const)("%s on the port of %s: %s", (route, service, verdict) => expect(classify(route, service)).toBe(verdict));
+] as const)("the halt rules classify %s on the port of %s as: %s", (route, service, verdict) =>
+  expect(classify(route, service)).toBe(verdict),
+);
 
 test("only a lab admits the route of its load tests", () => {
   expect(classify("POST /lab/echo", "api", {})).toBe("allowed");

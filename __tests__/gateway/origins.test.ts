@@ -19,7 +19,7 @@ test("the dashboard may write under its Consul names, and under each name and ad
   expect(allowedOrigins(environment)).toEqual(hosts.map((host) => `http://${host}:3000`));
 });
 
-test("further origins are spelled as a browser sends them", () => {
+test("gateway.allowedOrigins are normalized to the form that a browser sends", () => {
   const gateway = gatewaySchema.parse({
     allowedOrigins: ["HTTPS://Trading.Example.com:443/", "http://[fd7a::1]:3000"],
   });

@@ -139,7 +139,7 @@ describeWithHaproxy("the gateway's protections", () => {
     expect(await save(":false")).toBe(200);
   });
 
-  test("counts an order or an unknown write until its response, and no other request", async () => {
+  test("the in-flight count includes an order or an unknown write until its response, and no other request", async () => {
     await switchTo("open");
     const inFlight = async () => (await readGatewayTradingState(gateway.api)).inFlight;
     const requests = [
@@ -181,7 +181,7 @@ describeWithHaproxy("the gateway's protections", () => {
       expect(backend.received).toEqual([]);
     });
 
-    test("the refusal names the field, and a foreign page cannot read a response", async () => {
+    test("the refusal names gateway.allowedOrigins, and a foreign page cannot read a response", async () => {
       const from = (origin: string, method: "GET" | "POST") =>
         request(`${gateway[port]}/trades`, { method, headers: { origin } });
       expect(JSON.parse((await from("null", "POST")).text).error).toContain("gateway.allowedOrigins");

@@ -34,7 +34,7 @@ describeWithHaproxy("the gateway's request counters", () => {
     return [failures - before.failures, attempts - before.attempts];
   }
 
-  test("count a request once, however often it is retried", async () => {
+  test("a request is counted once, however often it is retried", async () => {
     expect(await count(`${gateway.api}/answer`)).toEqual([0, 1]);
     backend.received.length = 0;
     expect([await count(`${gateway.api}/error`), backend.received.splice(0).length]).toEqual([[1, 1], 4]);
@@ -55,7 +55,7 @@ describeWithHaproxy("the gateway's request counters", () => {
     expect(await countInFlight()).toBe(1);
   });
 
-  test("leave out legacy, other services, and the refusals of a trading halt", async () => {
+  test("the counts exclude requests to legacy, to other services, and those that a trading halt refuses", async () => {
     expect(await count(`${gateway.api}/error`, { headers: { "x-gvfx-side": "legacy" } })).toEqual([0, 0]);
     expect(await count(`${gateway.frontend}/`)).toEqual([0, 0]);
     gateway.writeSwitches("nomad", "open", "halted");

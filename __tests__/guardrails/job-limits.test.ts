@@ -138,7 +138,7 @@ describe("a secret in a template", () => {
     [fromVault(`KEY=prefix${FIELD}`), ["KEY"]],
     [fromVault("DB_URL=postgres://db"), ["DB_URL"]],
     ["KEY=", ["KEY"]],
-  ])("the environment %j exposes %j", (template, exposed) => {
+  ])("is reported in the env template %j for the keys %j", (template, exposed) => {
     expect(find(template, true)).toEqual(exposed);
   });
 
@@ -154,7 +154,7 @@ describe("a secret in a template", () => {
     ['KEY = ""', []],
     ["KEY=", []],
     ["KEY==other", []],
-  ])("the script %j exposes %j", (template, exposed) => {
+  ])("is reported in the script %j for the keys %j", (template, exposed) => {
     expect(find(template, false)).toEqual(exposed);
   });
 });

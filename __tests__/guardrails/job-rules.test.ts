@@ -14,7 +14,7 @@ test("a nightly batch job passes every rule without services, update and resched
   expect(jobViolations(planted("rlService", BATCH))).toEqual([]);
 });
 
-test.each(DEFECTS)("%s finds %s", (rule, _defect, key, edits) => {
+test.each(DEFECTS)("the rule %s reports the planted defect: %s", (rule, _defect, key, edits) => {
   const found = jobViolations(planted(key, edits));
   expect(found.filter((message) => message.startsWith(`[${rule}]`)).length).toBeGreaterThan(0);
 });

@@ -38,12 +38,15 @@ test.each([
   [33, { BINGX_MARKET_DATA_INTERVALS: "1m,1h" }, undefined],
   [41, { BINGX_MARKET_DATA_INTERVALS: "1m" }, /need 205 .* at most 40 pairs \(markets\)$/],
   [12, { BINGX_WS_ENABLED: "false" }, undefined],
-])("%i pairs with %j are checked against the stream's limit", (count, worker, warning) => {
-  const markets = { gold: [], crypto: Array.from({ length: count }, (_, at) => `COIN${at}-USDT`) };
-  expect(listEnvironmentWarnings({ ...tuned({ worker }), markets }).map(({ what, fix }) => `${what}. ${fix}`)).toEqual(
-    warning ? [expect.stringMatching(warning)] : [],
-  );
-});
+])(
+  "%i pairs with %j get a warning only if they exceed the WebSocket stream's topic limit",
+  (count, worker, warning) => {
+    const markets = { gold: [], crypto: Array.from({ length: count }, (_, at) => `COIN${at}-USDT`) };
+    expect(
+      listEnvironmentWarnings({ ...tuned({ worker }), markets }).map(({ what, fix }) => `${what}. ${fix}`),
+    ).toEqual(warning ? [expect.stringMatching(warning)] : []);
+  },
+);
 
 test("the gateway's timeouts follow the app's, and the drain stays within Nomad's limit", () => {
   const env = tuned({ frontend: { BACKEND_PROXY_TIMEOUT_MS: "90500" }, worker: { RL_SERVICE_TIMEOUT_MS: "5400000" } });
@@ -63,7 +66,7 @@ test("the raw data lake is refused, and not recommended", () => {
 });
 
 test.each<Record<string, string>>([{ TRADINGVIEW_USE_BROWSER: "true" }, { TRADINGVIEW_COOKIES_PATH: "cookies.json" }])(
-  "%j adds the browser and the cookies, and an image without a browser is reported",
+  "%j adds the browser to the image and sets the cookies' path, and an image without a browser is reported",
   (worker) => {
     expect([environment, tuned({ worker })].map(listBrowserArguments)).toEqual([
       [],
@@ -94,7 +97,7 @@ test.each([
   ["promoted", "stopped", "fail"],
   ["retired", "paused", "fail"],
   ["retired", "stopped", "pass"],
-])("a %s file:// model with a %s run: %s", async (status, run, verdict) => {
+])("the model storage check of a %s file:// model with a %s run gives: %s", async (status, run, verdict) => {
   const versions = [
     { id: "new", status: "draft" },
     { id: "old", status, artifact_uri: "file:///models/a.zip" },

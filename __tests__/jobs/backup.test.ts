@@ -58,7 +58,7 @@ describe("the job", () => {
     },
   );
 
-  test("database and collect run beside restic, and their copies are removed afterwards, whatever the outcome", () => {
+  test("the database and collect tasks run beside restic, and their temporary files are removed afterwards, whatever the outcome", () => {
     expect(Object.fromEntries(group.Tasks.map(({ Name, Lifecycle }) => [Name, Lifecycle?.Hook ?? "main"]))).toEqual({
       database: "poststart",
       collect: "poststart",
@@ -72,7 +72,7 @@ describe("the job", () => {
       expect(RESTIC_SCRIPT).toContain(`"${path.replace(RUN_FOLDER, "$data")}"`);
   });
 
-  test("the work after storing ends before the next run is due, and every step keeps the node's disk reserve", () => {
+  test("restic's time budget ends before the next run is due, and every step keeps the node's disk reserve", () => {
     expect(task("restic").Env).toMatchObject({
       RUN_SECONDS: "540",
       RESERVE_MIB: "2048",

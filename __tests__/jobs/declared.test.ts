@@ -31,21 +31,24 @@ const WITHOUT_VAULT = {
 test.each([
   ["vault_policy", {}],
   ["nomad_acl_policy", WITHOUT_VAULT],
-])("the guide's lines pass the guardrails, and only the readers and the operator get a %s", (type, store) => {
-  expect(DECLARATIONS.trim().split("\n").length).toBeLessThanOrEqual(15);
-  const folder = mkdtempSync(join(tmpdir(), "gvfx-declared-"));
-  synthesize(parse({ ...evaluate(DECLARATIONS), ...store }), folder);
-  const find = (stack: string, resource: string, text: string) =>
-    Object.entries(JSON.parse(readFileSync(join(folder, "stacks", stack, "cdk.tf.json"), "utf8")).resource[resource])
-      .filter(([, block]) => JSON.stringify(block).includes(text))
-      .map(([name]) => /gvfx-[a-z-]+|operator/.exec(name)![0])
-      .sort();
-  expect(find("app", "nomad_job", "WEBHOOK_SIGNING_KEY={{")).toEqual(["gvfx-api", JOB]);
-  expect(find("app", "nomad_job", "SIGNAL_MAX_AGE_MIN")).toEqual(["gvfx-api", JOB]);
-  expect(find("foundation", type, "WEBHOOK_SIGNING_KEY")).toEqual(["gvfx-api", JOB, "operator"]);
-  expect(find("cutover", "nomad_job", JOB)).toEqual(["gvfx-guardian"]);
-  rmSync(folder, { recursive: true });
-});
+])(
+  "the guide's example declarations pass the guardrails, and only the secret's readers and the operator get a %s",
+  (type, store) => {
+    expect(DECLARATIONS.trim().split("\n").length).toBeLessThanOrEqual(15);
+    const folder = mkdtempSync(join(tmpdir(), "gvfx-declared-"));
+    synthesize(parse({ ...evaluate(DECLARATIONS), ...store }), folder);
+    const find = (stack: string, resource: string, text: string) =>
+      Object.entries(JSON.parse(readFileSync(join(folder, "stacks", stack, "cdk.tf.json"), "utf8")).resource[resource])
+        .filter(([, block]) => JSON.stringify(block).includes(text))
+        .map(([name]) => /gvfx-[a-z-]+|operator/.exec(name)![0])
+        .sort();
+    expect(find("app", "nomad_job", "WEBHOOK_SIGNING_KEY={{")).toEqual(["gvfx-api", JOB]);
+    expect(find("app", "nomad_job", "SIGNAL_MAX_AGE_MIN")).toEqual(["gvfx-api", JOB]);
+    expect(find("foundation", type, "WEBHOOK_SIGNING_KEY")).toEqual(["gvfx-api", JOB, "operator"]);
+    expect(find("cutover", "nomad_job", JOB)).toEqual(["gvfx-guardian"]);
+    rmSync(folder, { recursive: true });
+  },
+);
 
 test("a job inherits no scheduler and no exchange key, and has no schedule unless it sets one", () => {
   const env = parse({ ...job({}), tuning: { worker: { BINGX_MARKET_DATA_INTERVAL_MIN: "2" } } });

@@ -18,7 +18,7 @@ test("every task sets its limit of open files, and pulls without a login if the 
   for (const { Config } of tasks) expect(Config).toMatchObject({ ulimit: [{ nofile: "16384" }], auth_soft_fail: true });
 });
 
-test("the limit covers both sides of each gateway connection, with room for listeners and checks", () => {
+test("the open files limit covers both sides of each gateway connection, with room for listeners and checks", () => {
   const connections = Number(/^ *maxconn (\d+)$/m.exec(haproxyConfig(env))?.[1]);
   expect(2 * connections + 1_024).toBeLessThan(MAX_OPEN_FILES);
 });

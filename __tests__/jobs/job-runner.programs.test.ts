@@ -81,7 +81,7 @@ describeUnless(HAS_BUN ? postgresMissing() : "Bun is not installed", "the job ru
     expect(readFileSync(join(cwd, "once"), "utf8")).toBe("x");
   });
 
-  test("a command's status never passes for the runner's, and a stopped command has not succeeded", async () => {
+  test("a command's exit status is never mistaken for one of the runner's own, and a stopped command does not count as a success", async () => {
     expect(await runJob("exit 121")).toEqual([1, expect.stringContaining("ended with 121")]);
     expect(await runJob(`trap 'exit 0' TERM; ${LINGER} kill $PPID; wait`)).toEqual([
       143,
@@ -142,7 +142,7 @@ describeUnless(HAS_BUN ? postgresMissing() : "Bun is not installed", "the job ru
     [0, { GVFX_JOB_OWNER: "legacy", GVFX_JOB_SCHEDULED: "true" }],
     [120, { GVFX_JOB_OWNER: "legacy" }],
     [122, { TIMESCALE_URL: "postgres://gvfx:a@127.0.0.1:1/gvfx" }],
-  ])("runs nothing, and exits with %d: %j", async (status, variables) => {
+  ])("does not start the command, and exits with %d, given the variables %j", async (status, variables) => {
     expect(await runJob("touch ran", variables)).toEqual([status, expect.stringContaining("not start")]);
     expect(existsSync(join(cwd, "ran"))).toBe(false);
   });

@@ -105,7 +105,7 @@ test.each(["postgres", "objectstore", "convex", "backupStream", "metrics", "rlSe
 );
 
 describe("the data plane", () => {
-  test.each(["postgres", "objectstore", "convex"] as const)("%s is single and on the data node", (key) => {
+  test.each(["postgres", "objectstore", "convex"] as const)("%s has one allocation, on the data node", (key) => {
     const [group] = rendered(key).TaskGroups;
     expect(group.Count).toBe(1);
     expect(group.Constraints).toContainEqual({
@@ -125,7 +125,7 @@ describe("the data plane", () => {
     }
   });
 
-  test("Convex: SIGINT, path style, both ports, all five buckets and the region, at least 2 GiB", () => {
+  test("Convex stops on SIGINT, and gets path-style S3, both ports, all five buckets, the region and at least 2 GiB", () => {
     const convex = task("convex");
     expect(convex.KillSignal).toBe("SIGINT");
     expect(convex.Env).toMatchObject({
@@ -186,7 +186,7 @@ describe("the data plane", () => {
     test.each([
       ["PG_VERSION", "major", "16"],
       ["gvfx-collation", "collation", "glibc 2.1"],
-    ])("with data whose %s is not the image's is refused", (file, kind, version) => {
+    ])("check also refuses data whose %s does not match the image", (file, kind, version) => {
       const data = mkdtempSync(join(folder, "other-"));
       writeFileSync(join(data, "PG_VERSION"), "17\n");
       writeFileSync(join(data, file), `${version}\n`);

@@ -35,7 +35,7 @@ test.each(FIELDS.filter(isAppSecret))("a job receives %s", (key) => {
 });
 
 test.each([...FIELDS.filter((key) => !isAppSecret(key)), "BINGX_BASE_URL", "NOMAD_TOKEN", "NEXT_PUBLIC_API_TOKEN"])(
-  "%s is refused, without the advice of a declaration that would be refused too",
+  "%s is refused as a job's secret, and the error does not suggest declaring it, which would also be refused",
   (key) => {
     expect(() => naming(key)).toThrow(`app.jobs.a.secrets`);
     expect(() => naming(key)).not.toThrow("declare it");
@@ -43,7 +43,7 @@ test.each([...FIELDS.filter((key) => !isAppSecret(key)), "BINGX_BASE_URL", "NOMA
   },
 );
 
-test("an unknown secret gets the advice to declare it, which works", () => {
+test("the error for an unknown secret suggests declaring it, and the declared secret is accepted", () => {
   expect(() => naming("NEW_KEY")).toThrow("declare it");
   expect(naming("NEW_KEY", { NEW_KEY: { required: true } }).app!.jobs!.a.secrets).toEqual(["NEW_KEY"]);
 });

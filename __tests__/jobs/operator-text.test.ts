@@ -143,7 +143,7 @@ describe("shell syntax in a command", () => {
     [["timeout", "5", "/bin/bash", "-ec", "echo $X"]],
     [["find", ".", "-exec", "echo", "{}", ";"]],
     [["bun", "a.ts", "--where", "price > 1", "<b>"]],
-  ])("%j gets none", (command) => {
+  ])("%j gets no warning", (command) => {
     expect(listEnvironmentWarnings(parseCommand(command))).toEqual([]);
   });
 

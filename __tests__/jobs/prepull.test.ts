@@ -102,7 +102,7 @@ test("starts no program of an image, holds no secret and reserves few resources"
   }
 });
 
-test("has none of the policies that Nomad refuses in such a job, and passes every guardrail", () => {
+test("the pre-pull job has none of the policies that Nomad refuses in a sysbatch job, and passes every guardrail", () => {
   for (const group of job.TaskGroups)
     for (const field of [
       "Count",
@@ -118,7 +118,7 @@ test("has none of the policies that Nomad refuses in such a job, and passes ever
   expect(jobViolations(job)).toEqual([]);
 });
 
-test("cannot be given a volume, a service or a count", () => {
+test("the pre-pull job cannot be given a volume, a service or a count", () => {
   const group = imagesJob(environment, pinned).group as SysbatchGroup;
   // @ts-expect-error a host volume is on one node only
   const volume: SysbatchGroup = { ...group, volume: { name: "data", source: "gvfx-postgres" } };
@@ -129,7 +129,7 @@ test("cannot be given a volume, a service or a count", () => {
   expect([volume, service, count].map(({ kind }) => kind)).toEqual(["sysbatch", "sysbatch", "sysbatch"]);
 });
 
-test("changes with a digest, and with nothing else that jobs read", () => {
+test("the pre-pull job changes with an image's digest, but not with replicas or tuning", () => {
   const text = renderJobJson(imagesJob(environment, pinned));
   const newer = { ...pinned, convex: { digest: `sha256:${"e".repeat(64)}`, source: null } };
   expect(renderJobJson(imagesJob(environment, newer))).not.toBe(text);
@@ -151,7 +151,7 @@ test("two roles with one image pull it once", () => {
   expect(notPulled(renderJob(imagesJob(shared, lock)), shared, lock)).toEqual([]);
 });
 
-test("an apply registers it and waits for no pull", () => {
+test("an apply registers the pre-pull job and waits for no pull", () => {
   expect(deployTimeout(imagesJob(environment, pinned)).toString()).toBe("5m");
   // The object store's server and client share one image.
   expect(imagesOf(renderJob(imagesJob(environment, unpinned)))).toHaveLength(IMAGE_ROLES.length - 1);

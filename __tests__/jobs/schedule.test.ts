@@ -59,7 +59,7 @@ test.each([
   ["timeZone", "IANA", { cron: "@daily", timeZone: "Us/Eastern" }],
   ["timeZone", "IANA", { cron: "@daily", timeZone: "Etc/Utc" }],
   ["timeZone", "no schedule", { timeZone: "UTC" }],
-])("refuses the %s (%s) of %j", (field, text, fields) => {
+])('an invalid %s is refused with a message that mentions "%s": %j', (field, text, fields) => {
   const findings = [expect.objectContaining({ path: `app.jobs.a.${field}`, message: expect.stringContaining(text) })];
   expect(() => parse(fields)).toThrow(expect.objectContaining({ findings }));
 });
@@ -69,11 +69,11 @@ test.each([
   ["30 1-4 * * *", "Europe/Berlin", [2]],
   ["30 1-4 * * *", "Asia/Tokyo", []],
   ["30 * * * *", "Europe/Berlin", []],
-])("a change of the clocks affects %s in %s at the hours %j", (cron, timeZone, hours) => {
+])("daylight saving time changes affect %s in %s at the hours %j", (cron, timeZone, hours) => {
   expect(findShiftedHours(cron, timeZone, Date.UTC(2024, 0))).toEqual(hours);
 });
 
-test("a schedule in such an hour gets a warning", () => {
+test("a schedule in an hour that daylight saving time skips or repeats gets a warning", () => {
   expect(listEnvironmentWarnings(parse({ cron: "30 2 * * *", timeZone: "Europe/Berlin" }))).toEqual([
     expect.objectContaining({ what: expect.stringContaining("app.jobs.a runs between 2:00") }),
   ]);
@@ -86,7 +86,7 @@ test.each([
   ["15 7 * * mon#1", 0],
   ["15 7 1 * *", 0],
   ["@weekly", 0],
-])("%s gets %i warnings that either of its days is enough", (cron, count) => {
+])("%s gets %i warnings that cron runs when either the day of the month or the weekday matches", (cron, count) => {
   expect(listEnvironmentWarnings(parse({ cron }))).toEqual(
     Array(count).fill(expect.objectContaining({ fix: expect.stringContaining("mon#1") })),
   );

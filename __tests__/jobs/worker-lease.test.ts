@@ -36,7 +36,7 @@ test("the lease program runs the worker", () => {
   expect(file("local/worker-lease.mjs")).toBe(readFileSync("runtime/worker-lease.mjs", "utf8"));
 });
 
-test("it gets its keys and durations from the environment, and node-specific values from Nomad", () => {
+test("the lease program gets its keys and durations from the environment, and node-specific values from Nomad", () => {
   expect(JSON.parse(file("local/worker-lease.json")!)).toEqual({
     owner: "nomad",
     keys: { owner: "gvfx/worker-owner", lease: "gvfx/worker-lease" },
@@ -131,7 +131,7 @@ test("property: the lease program accepts all durations that are valid in an env
   expect(taken).toBeLessThan(1_900);
 });
 
-test("it gets the role's token in a file that the image's user can read", () => {
+test("the lease program gets the role's token in a file that the image's user can read", () => {
   expect(task.Consul).toEqual({});
   expect(task.Templates).toContainEqual(
     expect.objectContaining({
@@ -143,13 +143,13 @@ test("it gets the role's token in a file that the image's user can read", () => 
   );
 });
 
-test("it listens on the port that Nomad publishes, and the worker on the next port", () => {
+test("the lease program listens on the port that Nomad publishes, and the worker on the next port", () => {
   expect(group.Networks).toEqual([{ DynamicPorts: [{ Label: "metrics", To: 9464, HostNetwork: "tailnet" }] }]);
   expect(group.Services[0].Checks).toMatchObject([{ Type: "http", Path: "/healthz" }]);
   expect(task.Env).toMatchObject({ METRICS_PORT: "9465" });
 });
 
-test("it is stopped in time, restarts at once, and hands over without unnecessary delay", () => {
+test("the worker's task is stopped in time, restarts at once, and hands over without unnecessary delay", () => {
   expect(task).toMatchObject({ KillSignal: "SIGTERM", KillTimeout: 28_000_000_000 });
   expect(group.ShutdownDelay).toBe(1_000_000_000);
   expect(group.RestartPolicy).toEqual({ Attempts: 5, Interval: 60_000_000_000, Delay: 1_000_000_000, Mode: "fail" });

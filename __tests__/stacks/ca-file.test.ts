@@ -38,7 +38,7 @@ test("without the file the CA comes from foundation's state; with it no stack re
   expect(after.foundation).toEqual(before.foundation);
 });
 
-test("HCP Terraform then shares foundation's state with nobody", () => {
+test("with a CA file, HCP Terraform shares foundation's state with no other workspace", () => {
   const readers = (env: Environment) => desiredWorkspaces(env, { workspacePrefix: "gvfx" })[0].readers;
   expect(readers(withFile("none.pem"))).toEqual(["gvfx-data-plane", "gvfx-app", "gvfx-cutover"]);
   expect(readers(withFile("one.pem", PEM))).toEqual([]);

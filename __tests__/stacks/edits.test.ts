@@ -39,7 +39,7 @@ const EDITS: readonly (readonly [string, Record<string, unknown>, readonly Stack
   ["the Nomad namespace", { "nomad.namespace": "gvfx-two" }, ["foundation", "data-plane", "app", "cutover"]],
 ];
 
-test.each(EDITS)("%s", (_name, edits, stacks) => {
+test.each(EDITS)("editing %s changes only the expected stacks", (_name, edits, stacks) => {
   expect(changedBy(edits)).toEqual(stacks);
 });
 

@@ -145,7 +145,7 @@ test.each([
     { alerts: { ...labInput.alerts, destination: "http://192.0.2.1/alerts" } },
     "alerts.destination",
   ],
-])("planted defect: %s", (_what, change, path) => {
+])("an invalid lab environment is refused with the field's path: %s", (_what, change, path) => {
   expect(() => parseEnvironment("lab", { ...labInput, ...change })).toThrow(`\n  ${path}: `);
 });
 

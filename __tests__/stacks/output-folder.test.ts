@@ -36,7 +36,7 @@ const synth = (text: string) => (outdir: string) => {
 };
 const read = (...path: string[]) => readFileSync(join(...path), "utf8");
 
-test("cdktf finds staging's stacks by its manifest, in staging's own folder, and production's stay", () => {
+test("staging's stacks go to their own folder, where cdktf's manifest points, and production's stacks are unchanged", () => {
   expect(writeInPlace("production", synth("production"), "cdktf.out")).toBe("cdktf.out");
   expect(writeInPlace("staging", synth("staging"), "cdktf.out")).toBe("cdktf.out.staging");
   expect(read("cdktf.out", "stacks", "app", "cdk.tf.json")).toBe("production");

@@ -55,7 +55,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a local s
     expect(JSON.parse(readFileSync("state/app.tfstate", "utf8")).outputs.origin.value).toBe(".");
   });
 
-  test("that was only ever deployed from such a folder is still used", () => {
+  test("that was only ever deployed from a relocated output folder is still used", () => {
     writeState("build");
     mkdirSync("build/cdktf");
     expect(readOrigins("build/cdktf")).toEqual(["build", "build"]);

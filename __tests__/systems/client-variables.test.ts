@@ -28,9 +28,12 @@ test.each([
   ["http://host:8501", "T", "https://host:8501"],
   ["https://host/consul", "false", "https://host/consul"],
   ["host:8500", "", "http://host:8500"],
-])("CONSUL_HTTP_ADDR=%s with CONSUL_HTTP_SSL=%s is %s", (CONSUL_HTTP_ADDR, CONSUL_HTTP_SSL, expected) => {
-  expect(open({ CONSUL_HTTP_ADDR, CONSUL_HTTP_SSL }).consul().addresses).toEqual([expected]);
-});
+])(
+  "CONSUL_HTTP_ADDR=%s with CONSUL_HTTP_SSL=%s gives the address %s",
+  (CONSUL_HTTP_ADDR, CONSUL_HTTP_SSL, expected) => {
+    expect(open({ CONSUL_HTTP_ADDR, CONSUL_HTTP_SSL }).consul().addresses).toEqual([expected]);
+  },
+);
 
 test("with CONSUL_HTTP_SSL, a server without TLS receives no request", async () => {
   const server = await double(() => ({ status: 200 }));
@@ -66,7 +69,7 @@ test.each([
   expect([connection.consul().token, connection.credentials().consulToken]).toEqual([token, token]);
 });
 
-test("the TLS variables of all three reach the transport", () => {
+test("the TLS variables of Consul, Nomad and Vault reach the transport", () => {
   const tls = (product: string) => ({
     [`${product}_CLIENT_CERT`]: "cert",
     [`${product}_CLIENT_KEY`]: "key",

@@ -58,7 +58,7 @@ describe("an operator's tokens", () => {
     expect(() => connect(env, {}).nomad("reader")).toThrow(`${file}.backup`);
   });
 
-  test("that are exported come first", () => {
+  test("from environment variables take precedence over those in the state", () => {
     deploy("foundation", ["reader-token", "nomad-ca"]);
     deploy("cutover", ["operator-consul-token"]);
     const connection = connect(env, { NOMAD_TOKEN: "nomad", CONSUL_HTTP_TOKEN: "consul" });

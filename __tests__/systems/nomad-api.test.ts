@@ -55,7 +55,7 @@ test("a 404 is undefined; a refusal is an error that names what was requested", 
 test.each<[NomadRequest["method"], string, number]>([
   ["PUT", "a connection that broke after the request", 2],
   ["POST", "a connection that broke after the request", 1],
-])("%s: %s", async (method, _what, times) => {
+])("only an idempotent request is retried: %s on %s", async (method, _what, times) => {
   const server = await nomad("cut", HEALTHY);
   const sent = api([server.address]).send("/v1/x", { method, body: {} });
   if (times === 1) await expect(sent).rejects.toThrow();

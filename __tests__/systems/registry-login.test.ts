@@ -43,7 +43,7 @@ test.each([
   [{ credsStore: "double" }, "docker.io", "helper https://index.docker.io/v1/"],
   [{ credsStore: "double" }, "none.test", undefined],
   [{ credsStore: "absent", credHelpers: { "r.test": "double" } }, "r.test", "helper r.test"],
-])("login %# for $1", async (config, host, expected) => {
+])("Docker configuration %# gives the expected login for $1", async (config, host, expected) => {
   configure(config);
   const login = await readDockerLogin(host, variables);
   expect(login && `${login.username} ${login.password}`).toBe(expected);
@@ -52,7 +52,7 @@ test.each([
 test.each([
   [Buffer.from("{"), "invalid-docker-config"],
   [{ credsStore: "absent" }, "credential-helper-failed"],
-])("a broken login is an error: %#", async (config, id) => {
+])("an invalid Docker configuration or a missing credential helper is an error (%#)", async (config, id) => {
   configure(config);
   await expect(readDockerLogin("r.test", variables)).rejects.toMatchObject({ id });
 });

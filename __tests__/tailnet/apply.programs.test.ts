@@ -177,7 +177,7 @@ describeUnless(skipped, "applied by the real provider to a double of Tailscale's
     };
     const words = (output: string): string => output.replaceAll(/[│╷╵\s]+/g, " ");
 
-    test("the witness is tagged beside its own tags, without a key, and rules that lapse are named once", async () => {
+    test("the witness keeps its own tags and needs no auth key, and a warning names once the rules that tagging disables", async () => {
       await startColocated(OWN_DEVICES);
       expect(words(await apply())).toMatch(/user identity of server-2\..*\{"Dst":\["autogroup:self"\]/);
       expect(api.devices[2]).toMatchObject({ keyExpiryDisabled: true });

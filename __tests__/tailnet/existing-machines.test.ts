@@ -30,7 +30,7 @@ test.each([
   ["a Consul server elsewhere", colocatedWith("consul", { servers: ["100.64.0.11", "100.64.0.12", "100.64.0.21"] })],
   ["separate servers without tags", productionWith({ consulTag: undefined, vaultTag: undefined })],
   ["separate servers and a laptop", productionWith({ legacyIdentity: "user" })],
-])("the policy is sound: %s", (_name, environment) => {
+])("the policy passes validation: %s", (_name, environment) => {
   const policy = tailnetPolicy(environment);
   expect(policyErrors(policy)).toEqual([]);
   expect(JSON.stringify(renderedPolicy(policy))).not.toMatch(/undefined|null/);
@@ -68,7 +68,7 @@ test("Consul's API is granted on the port of consul.address", () => {
     expect(mayReach(policy, src, "100.64.0.13", "tcp", 18_500)).toBe(true);
 });
 
-test("no posted test denies the operator what their own laptop is granted as the legacy host", () => {
+test("the policy's tests expect no denial of access that the operator's laptop has as the legacy host", () => {
   const { tests, tagOwners } = renderedPolicy(POLICY);
   const denied = tests.filter(({ src }) => src === OPERATORS).flatMap(({ deny = [] }) => deny);
   expect(denied).toContain("tag:gvfx-db:9000");

@@ -233,26 +233,29 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "merge, ev
     expect(JSON.stringify(policy("upgraded"))).not.toContain("5433");
   });
 
-  test.each(["production_staging", "staging_production"])("%s has both environments and the operator's own", (name) => {
-    for (const section of ["grants", "tests"] as const) {
-      const both = [PRODUCTION, STAGING].flatMap(
-        (environment): readonly unknown[] => renderedPolicy(tailnetPolicy(environment))[section],
-      );
-      const kept = OPERATORS_OWN[section].filter((entry) =>
-        policy("once")[section].some((other) => isDeepStrictEqual(other, entry)),
-      );
-      expect(policy(name)[section]).toHaveLength(both.length + kept.length);
-      expect(policy(name)[section]).toEqual(expect.arrayContaining([...both, ...kept]));
-    }
-    expect(policy(name).tagOwners).toMatchObject({
-      ...tailnetPolicy(PRODUCTION).tagOwners,
-      ...tailnetPolicy(STAGING).tagOwners,
-    });
-    expect(policy(name).groups).toMatchObject({
-      ...tailnetPolicy(PRODUCTION).groups,
-      ...tailnetPolicy(STAGING).groups,
-    });
-  });
+  test.each(["production_staging", "staging_production"])(
+    "merging in the order %s keeps the entries of both environments and of the operator",
+    (name) => {
+      for (const section of ["grants", "tests"] as const) {
+        const both = [PRODUCTION, STAGING].flatMap(
+          (environment): readonly unknown[] => renderedPolicy(tailnetPolicy(environment))[section],
+        );
+        const kept = OPERATORS_OWN[section].filter((entry) =>
+          policy("once")[section].some((other) => isDeepStrictEqual(other, entry)),
+        );
+        expect(policy(name)[section]).toHaveLength(both.length + kept.length);
+        expect(policy(name)[section]).toEqual(expect.arrayContaining([...both, ...kept]));
+      }
+      expect(policy(name).tagOwners).toMatchObject({
+        ...tailnetPolicy(PRODUCTION).tagOwners,
+        ...tailnetPolicy(STAGING).tagOwners,
+      });
+      expect(policy(name).groups).toMatchObject({
+        ...tailnetPolicy(PRODUCTION).groups,
+        ...tailnetPolicy(STAGING).groups,
+      });
+    },
+  );
 
   test("the other environment's deploy leaves no change for the next plan", () => {
     expect(outputs.production_staging_production).toBe(outputs.production_staging);

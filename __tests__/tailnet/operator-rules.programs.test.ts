@@ -122,17 +122,20 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "the opera
   afterAll(() => folder.remove());
 
   test.each(Object.entries(REFUSED).map(([name, [, said]], i) => [name, said, i] as const))(
-    "refused: %s",
+    "are refused if they open the platform's nodes: %s",
     (_name, said, i) => expect(results[`refused${i}`].wide).toEqual([expect.stringContaining(said)]),
   );
 
-  test.each(Object.entries(KEPT).map(([name, live], i) => [name, live, i] as const))("kept: %s", (_name, live, i) => {
-    expect(results[`kept${i}`].wide).toEqual([]);
-    const { acls, grants = [] } = live as { acls?: object[]; grants?: object[] };
-    expect(policy(`kept${i}`).acls).toEqual(acls);
-    expect(policy(`kept${i}`).grants.slice(0, grants.length)).toEqual(grants);
-    expect(candidatePolicy(withClient, { ...live })).toEqual(policy(`kept${i}`));
-  });
+  test.each(Object.entries(KEPT).map(([name, live], i) => [name, live, i] as const))(
+    "are kept unchanged: %s",
+    (_name, live, i) => {
+      expect(results[`kept${i}`].wide).toEqual([]);
+      const { acls, grants = [] } = live as { acls?: object[]; grants?: object[] };
+      expect(policy(`kept${i}`).acls).toEqual(acls);
+      expect(policy(`kept${i}`).grants.slice(0, grants.length)).toEqual(grants);
+      expect(candidatePolicy(withClient, { ...live })).toEqual(policy(`kept${i}`));
+    },
+  );
 
   test("a grant for an unrelated port stays where the tags are derived, too", () => {
     expect(policy("derived").grants[0]).toMatchObject({ dst: ["tag:gvfx-server"], ip: ["tcp:9100"] });
@@ -153,7 +156,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "the opera
     expect(candidatePolicy(withClient, EXISTING)).toEqual(policy("once"));
   });
 
-  test("a users' group without listed members is the policy's own, or is defined as empty and not tested", () => {
+  test("a users' group without listed members keeps the policy's definition, or else is defined as empty and not tested", () => {
     const asksForUsers = (name: string): boolean => JSON.stringify(policy(name).tests).includes("group:gvfx-users");
     expect(policy("nobody").groups).toMatchObject({ "group:gvfx-users": [] });
     expect(policy("somebody").groups).toMatchObject(WITH_USERS.groups);

@@ -169,18 +169,18 @@ describe("the policy tests that Tailscale runs", () => {
 });
 
 describe("ownership", () => {
-  test("is by an exact list, which no other environment shares", () => {
+  test("covers an exact list of tags, which no other environment shares", () => {
     expect(POLICY.ownedTags).toEqual([SERVER, APP, DB, WITNESS, LEGACY, FOREIGN]);
     expect(tailnetPolicy(STAGING).ownedTags.filter((tag) => POLICY.ownedTags.includes(tag))).toEqual([]);
   });
-  test("of tags: operators, and the OAuth client that mints keys for them", () => {
+  test("of tags goes to the operators, and to the OAuth client that creates auth keys", () => {
     expect(Object.values(POLICY.tagOwners)).toEqual(Array(6).fill([OPERATORS]));
     expect(tailnetPolicy(productionWith({ oauthClientTag: "tag:automation" })).tagOwners[WITNESS]).toEqual([
       OPERATORS,
       "tag:automation",
     ]);
   });
-  test("of groups: those whose members the environment lists", () => {
+  test("of groups covers only those whose members the environment lists", () => {
     expect(POLICY.groups).toEqual({ [USERS]: ["trader@example.com"], [OPERATORS]: ["operator@example.com"] });
     expect(tailnetPolicy(productionWith({ userGroupMembers: [] })).groups).toEqual({
       [OPERATORS]: ["operator@example.com"],
@@ -221,7 +221,9 @@ test.each([
     }),
   ],
   ["legacy retired", productionWith({}, { legacy: { ...production.legacy, retired: true } })],
-])("the policy is sound with %s", (_name, environment) => expect(policyErrors(tailnetPolicy(environment))).toEqual([]));
+])("the policy passes validation with %s", (_name, environment) =>
+  expect(policyErrors(tailnetPolicy(environment))).toEqual([]),
+);
 
 describe("planted defects", () => {
   const grant = (change: Partial<AccessGrant>): TailnetPolicy => ({

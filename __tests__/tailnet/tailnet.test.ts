@@ -30,7 +30,7 @@ test("a deploy is refused while others' rules open the nodes, with the rules nam
   expect(precondition[1].error_message).toContain("local.tailnet_wide_rules");
 });
 
-test("ownership is by the exact list of tags", () => {
+test("the platform recognizes its policy entries by an exact list of tags, not by prefix", () => {
   expect(locals.tailnet_ours).toMatchObject({
     tags: OWNED,
     peers: ["tag:consul", "tag:vault"],
@@ -52,7 +52,7 @@ test("every node is tagged after the policy that declares its tags, and its key 
   expect(Object.keys(resource.tailscale_device_tags)).toHaveLength(2);
 });
 
-test("nodes are looked up at plan: waiting for the policy would take their tags off and on again", () => {
+test("nodes are looked up at plan time, because depending on the policy would remove and reapply their tags", () => {
   const nodes = Object.entries(data.tailscale_devices).filter(([id]) => id.startsWith("tailnet_device-"));
   expect(nodes.map(([, device]) => device.name_prefix)).toEqual([
     "server-1.example-tailnet.ts.net",

@@ -20,7 +20,7 @@ test.each<[AgentStatus, number, number]>([
   [pausedBy("app"), 1, 0],
   [pausedBy("unknown"), 0, 1],
   [{ error: "down" }, 0, 1],
-])("status of %j: %i problems, %i not checked", (agent, ...counts) => {
+])("the agent status %j gives %i problems and %i unchecked items", (agent, ...counts) => {
   const { problems, unchecked } = assessAgent(agent);
   expect([problems.length, unchecked.length]).toEqual(counts);
 });
@@ -31,7 +31,7 @@ test.each<[string, AgentStatus, RegExp]>([
   ["cutover run", { error: "down" }, /may be paused: down$/],
   ["release", { runs: [RUN] }, /^$/],
   ["release list", pausedBy("app"), /^$/],
-])("the end of %s, with %j", async (line, agent, expected) => {
+])("a paused agent is reported only after a procedure: gvfx %s, with %j", async (line, agent, expected) => {
   let output = "";
   const program = new Command();
   line
@@ -51,7 +51,7 @@ test.each<[Record<string, string>[], string]>([
   [[RUN], "healthy"],
   [[{ ...RUN, status: "paused", paused_by: "operator" }], "warning"],
   [[RUN, { ...RUN, status: "paused", paused_by: "app" }], "critical"],
-])("the card of %j is %s", (runs, level) => {
+])("the dashboard's Agent card for the runs %j is %s", (runs, level) => {
   const cards = buildStatusCards(defineDashboard(environment).state, {
     agent: runs.map((metric) => ({ metric, value: [0, "1"] })),
   });

@@ -54,7 +54,7 @@ const reportOf = async (...args: string[]) => {
 };
 
 describe("halt", () => {
-  test("sets both layers, and a second halt keeps the first time and reason", async () => {
+  test("sets the gateways and the kill switch, and a second halt keeps the first time and reason", async () => {
     expect(await exitOf(HALT, "")).toBe(0);
     now = "2026-11-26T04:00:00.000Z";
     expect(await reportOf("halt", "--reason", "again")).toMatchObject({
@@ -66,20 +66,20 @@ describe("halt", () => {
     expect(platform.app.killSwitch).toEqual(MARKED);
   });
 
-  test("with Postgres down, the fallback configuration is no evidence", async () => {
+  test("with Postgres down, it is partial: the app's fallback configuration does not confirm the kill switch", async () => {
     platform.app.databaseDown = true;
     expect(await exitOf(HALT, "Postgres is down")).toBe(4);
     expect(platform.record()?.state).toBe("halted");
   });
 
-  test("with Consul down, the switch's reason carries the halt, even over another reason", async () => {
+  test("with Consul down, it is recorded in the kill switch's reason, replacing any other reason", async () => {
     platform.setConsulDown(true);
     platform.app.killSwitch = { enabled: true, reason: "set in the app" };
     expect(await exitOf(HALT, "Consul is down")).toBe(4);
     expect([platform.record(), platform.app.killSwitch]).toEqual([undefined, MARKED]);
   });
 
-  test("with both down, it fails", async () => {
+  test("with Consul and Postgres both down, it fails", async () => {
     platform.setConsulDown(true);
     platform.app.databaseDown = true;
     expect(await exitOf(HALT, "both stores are down")).toBe(1);
@@ -112,7 +112,7 @@ describe("halt", () => {
       () => [platform.down.add("server-2"), platform.passing.add("server-2")],
       "unknown",
     ],
-  ])("a gateway that %s is a missing layer", async (_name, arrange, state) => {
+  ])("is partial with a gateway that %s", async (_name, arrange, state) => {
     arrange();
     expect(await reportOf(...HALT)).toMatchObject({ status: 4, gateways: [{ state: "halted" }, { state }] });
   });
@@ -128,12 +128,12 @@ describe("halt", () => {
     expect([platform.legacy.killSwitch, platform.app.requests]).toEqual([MARKED, 0]);
   });
 
-  test("sets the switch again if it was cleared before the gateways refused that", async () => {
+  test("sets the kill switch again if it was cleared before the gateways began to block such changes", async () => {
     onProgress = (line) => void (line.includes("kill switch") && (platform.app.killSwitch = OFF));
     expect([await exitOf(HALT), platform.app.killSwitch]).toEqual([0, MARKED]);
   });
 
-  test("takes the switch from the circuit breaker, which would clear it", async () => {
+  test("replaces the circuit breaker's reason on the kill switch, so that the breaker does not clear it", async () => {
     platform.app.killSwitch = { enabled: true, reason: CIRCUIT_BREAKER_REASON };
     expect([await exitOf(HALT), platform.app.killSwitch]).toEqual([0, MARKED]);
   });
@@ -158,7 +158,7 @@ describe("halt", () => {
     expect(await exitOf(halt)).toBe(4);
   });
 
-  test("a stalled order is in flight, unless a node was lost: then it is reported", async () => {
+  test("counts a stalled order as in flight, but only reports it if a node was lost", async () => {
     platform.app.placed = [{ created_at: new Date(Date.now() - 40_000).toISOString() }];
     expect(await exitOf([...HALT, "--wait", "100ms"], "an order is still in flight")).toBe(3);
     platform.down.add("server-2");
@@ -207,7 +207,7 @@ describe("resume", () => {
     expect([await exitOf(["resume"]), platform.record()]).toMatchObject([0, { resumedAt: SINCE }]);
   });
 
-  test("leaves a switch that was on before the halt", async () => {
+  test("leaves the kill switch on if it was on before the halt", async () => {
     await trading(["resume"]);
     const own = (platform.app.killSwitch = { enabled: true, reason: "set in the app" });
     expect([await exitOf(HALT), await exitOf(["resume"], "the switch has another reason")]).toEqual([0, 4]);
@@ -219,7 +219,7 @@ describe("resume", () => {
     expect([await exitOf(["resume"], "Consul is down"), platform.app.killSwitch]).toEqual([1, MARKED]);
   });
 
-  test("is no success while Postgres is down, and finishes when repeated", async () => {
+  test("does not report success while Postgres is down, and finishes when repeated", async () => {
     platform.app.databaseDown = true;
     expect(await exitOf(["resume"])).toBe(3);
     platform.app.databaseDown = false;
@@ -248,7 +248,7 @@ describe("status", () => {
     expect(await reportOf("status")).toMatchObject({ status: 0, halt: { since: SINCE, reason: "bad fills" } });
   });
 
-  test("reports a halt with one layer, and changes nothing", async () => {
+  test("reports a halt as partial if the kill switch is off, and changes nothing", async () => {
     platform.kv.set(KEYS.tradingHalt, formatHaltRecord({ state: "halted", since: SINCE, reason: "bad fills" }));
     expect([await exitOf(["status"], "one layer is missing"), platform.app.killSwitch]).toEqual([4, OFF]);
   });

@@ -11,13 +11,15 @@ test.each([
   ["btc-usdt", "BTC-USDT"],
   ["PAXGUSDT", "PAXG-USDT"],
   ["BTC-USDC", "BTC-USDC"],
-])("%s is the exchange's %s", (instrument, symbol) => expect(toExchangeSymbol(instrument)).toBe(symbol));
+])("the instrument %s maps to the exchange's symbol %s", (instrument, symbol) =>
+  expect(toExchangeSymbol(instrument)).toBe(symbol),
+);
 
 test("sizes are printed without an exponent, and keep their zeros", () => {
   expect([0, 100, 0.0000001, 10.5].map(formatSize)).toEqual(["0", "100", "0.0000001", "10.5"]);
 });
 
-test("aliases add up, without the error of binary fractions", () => {
+test("positions under aliases of one symbol are summed without floating-point error", () => {
   const app = books([long(0.1, "XAUTUSDT"), long(0.2, "Gold-USDT")]);
   expect(judge(reading(app, [long(0.3, "XAUT-USDT")]))).toEqual(["XAUT-USDT long 0.3 0.3 equal"]);
 });
@@ -38,7 +40,7 @@ test("a long and a short offset each other only in one-way mode", () => {
   expect(judge(reading(app, [long(2)]))).toEqual(["BTC-USDT long 3 2 differs", "BTC-USDT short 1 0 differs"]);
 });
 
-test("no timing of an entry and its close looks like a difference", () => {
+test("an entry and its close never show as a position difference, whenever the two sides are read", () => {
   const [entry, close] = [order(long(1), 0), order(long(1), 0, "exit")];
   // The app's books and the exchange's size after each step, with 5 held throughout.
   const steps = [
@@ -81,7 +83,7 @@ test("an excluded symbol is left out in any spelling, but not its unsettled orde
   });
 });
 
-test("a side that could not be read is neither flat nor equal", () => {
+test("if the app's or the exchange's positions cannot be read, the verdict is unread, not flat or equal", () => {
   const failure = { error: "down" };
   expect(judge(reading(books([long(1)]), [], { exchange: failure }))).toEqual(["BTC-USDT long 1 null unread"]);
   expect(judge(reading(books(), [long(1)], { app: failure }))).toEqual(["BTC-USDT long null 1 unread"]);

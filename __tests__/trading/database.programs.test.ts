@@ -41,12 +41,15 @@ describeUnless(postgresMissing(), "the kill switch in Postgres", () => {
     [true, "'own'", false, { enabled: true, reason: "own" }],
     [true, "NULL", false, { enabled: true, reason: null }],
     [true, "'own'", true, marked],
-  ])("halts and resumes from enabled: %s, reason: %s, overwrite: %s", async (enabled, reason, overwrite, expected) => {
-    await store(enabled, reason);
-    expect(await apply({ kind: "enable", halt, overwrite })).toMatchObject(expected);
-    const afterResume = expected === marked ? { enabled: false, reason: null } : expected;
-    expect(await apply({ kind: "clear" })).toMatchObject(afterResume);
-  });
+  ])(
+    "is set by a halt and restored by a resume (initially enabled: %s, reason: %s, overwrite: %s)",
+    async (enabled, reason, overwrite, expected) => {
+      await store(enabled, reason);
+      expect(await apply({ kind: "enable", halt, overwrite })).toMatchObject(expected);
+      const afterResume = expected === marked ? { enabled: false, reason: null } : expected;
+      expect(await apply({ kind: "clear" })).toMatchObject(afterResume);
+    },
+  );
 
   test("only recent live trades without an outcome are in flight", async () => {
     await query(`INSERT INTO trades VALUES ('placed', 'live', now() - interval '60 s'), ('placed', 'paper', now()), ('filled', 'live', now()),

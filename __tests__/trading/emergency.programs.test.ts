@@ -70,17 +70,17 @@ test("a conflict in the lock file stops only the commands that need it", async (
 test.each([
   ["allowedOrigins", "alowedOrigins"],
   ["https://a.test", "a.test/"],
-])("%s mistyped as %s is named and ignored", async (right, wrong) => {
+])("a halt warns about %s mistyped as %s in the environment file, and still succeeds", async (right, wrong) => {
   checkout.edit(FILE, (text) => text.replace(right, wrong));
   expect((await expectHalt()).stderr).toMatch(/^Warning: environment "live" has errors in gateway/);
 });
 
-test("without a saved copy, it falls back to the last commit", async () => {
+test("without a saved copy of the CLI, a halt in a broken checkout falls back to the last commit", async () => {
   for (const file of [FILE, "scripts/trading/command.ts"]) checkout.edit(file, conflict);
   expect((await expectHalt()).stderr).toMatch(/Falling back to the last commit.*"live"/);
 });
 
-describe("with a saved copy", () => {
+describe("a saved copy of the trading CLI", () => {
   let isSaved = false;
   beforeEach(async () => {
     if (!isSaved) expect(await checkout.gvfx("trading status")).toMatchObject({ status: 0, stderr: "" });
@@ -104,7 +104,7 @@ describe("with a saved copy", () => {
     ["constructs/gateway/gateway.sh", "is deleted", undefined],
     ["package.json", "has a conflict", conflict],
     ["node_modules", "is deleted", undefined],
-  ])("halt and status work if %s %s", async (file, _, change) => {
+  ])("lets halt and status work if %s %s", async (file, _, change) => {
     if (change) checkout.edit(file, change);
     else checkout.delete(file);
     expect((await expectHalt()).stderr).toContain('Falling back to environment "live" as it was last deployed');
@@ -114,7 +114,7 @@ describe("with a saved copy", () => {
     });
   });
 
-  test("it runs by itself if the launcher is broken", async () => {
+  test("runs by itself if the launcher is broken", async () => {
     checkout.delete("scripts");
     await expectHalt("cd environments && node ../.gvfx/live/trading.cjs trading halt -5% fills", "-5% fills");
   });
@@ -123,7 +123,7 @@ describe("with a saved copy", () => {
     ["other", "", 2],
     ["./other/gvfx.live.ts", "", 2],
     ["live", "--env staging", 1],
-  ])("it is not used for GVFX_ENV=%s %s", async (selector, flags, status) => {
+  ])("is not used for GVFX_ENV=%s %s", async (selector, flags, status) => {
     checkout.variables.GVFX_ENV = selector;
     expect(await checkout.gvfx(`trading halt ${flags}`)).toMatchObject({
       status,
@@ -132,7 +132,7 @@ describe("with a saved copy", () => {
     expect([platform.record(), platform.app.requests]).toEqual([undefined, 0]);
   });
 
-  test("it is found from another folder, and beside a duplicate of its own", async () => {
+  test("is found from another working directory, and when its folder has a duplicate", async () => {
     await checkout.run("cp -R .gvfx/live '.gvfx/live 2'");
     await expectHalt("cd scripts && node gvfx.mjs trading halt bad fills");
   });

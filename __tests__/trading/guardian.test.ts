@@ -47,7 +47,7 @@ beforeEach(async () => {
 });
 afterEach(() => platform.close());
 
-test("without a halt it changes and announces nothing, even if the app's own switch is on", async () => {
+test("without a halt, the guardian changes and announces nothing, even if the kill switch was set in the app", async () => {
   const own = (platform.app.killSwitch = { enabled: true, reason: "set in the app" });
   await check();
   expect([platform.kv.writes, platform.app.killSwitch, alerts]).toEqual([[], own, []]);
@@ -65,19 +65,22 @@ test("sets the kill switch once Postgres is back", async () => {
 test.each([
   ["never halted", undefined],
   ["resumed before", { ...RESUMED, since: "2026-01-01T00:00:00.000Z", resumedAt: "2026-01-02T00:00:00.000Z" }],
-])("stores a halt that was ordered without Consul (%s), and keeps it until then", async (_name, record) => {
-  if (record) store(record);
-  recorder.memory.announced = record && { since: record.since, resumed: true };
-  platform.setConsulDown(true);
-  platform.app.killSwitch = MARKED;
-  await check();
-  platform.app.killSwitch = OFF;
-  await check();
-  expect(platform.app.killSwitch).toEqual(MARKED);
-  platform.setConsulDown(false);
-  await check();
-  expect([platform.record(), alerts]).toEqual([HALTED, ["trading-halt warning bad fills"]]);
-});
+])(
+  "stores a halt that was ordered while Consul was down (%s), and keeps the kill switch on until Consul is back",
+  async (_name, record) => {
+    if (record) store(record);
+    recorder.memory.announced = record && { since: record.since, resumed: true };
+    platform.setConsulDown(true);
+    platform.app.killSwitch = MARKED;
+    await check();
+    platform.app.killSwitch = OFF;
+    await check();
+    expect(platform.app.killSwitch).toEqual(MARKED);
+    platform.setConsulDown(false);
+    await check();
+    expect([platform.record(), alerts]).toEqual([HALTED, ["trading-halt warning bad fills"]]);
+  },
+);
 
 test.each([
   ["a stale dashboard", { ...MARKED, enabled: false }],
@@ -99,7 +102,7 @@ test("deleting the key does not end a halt", async () => {
   expect(platform.record()).toEqual(HALTED);
 });
 
-test("undoes neither half of a resume, and announces it once", async () => {
+test("reverts neither step of a resume (Consul's record, then the kill switch), and announces the resume once", async () => {
   store(HALTED);
   await check();
   store(RESUMED);
@@ -164,13 +167,13 @@ describe("a check", () => {
     expect(platform.app.requests).toBe(1);
   });
 
-  test("writes and logs only what a layer lacks", async () => {
+  test("sets and logs only the part of a halt that is missing", async () => {
     store(HALTED);
     await check();
     expect([platform.kv.writes, logged, platform.app.requests]).toEqual([[], SET, 3]);
   });
 
-  test("knows whether Consul was ever read", async () => {
+  test("records whether the halt record was ever read from Consul", async () => {
     platform.kv.outage = () => true;
     await check(1);
     expect([guardian.hasReadRecord, logged]).toEqual([false, []]);
@@ -211,14 +214,14 @@ describe("a check", () => {
     ["succeeds", () => undefined, ["info stored the trading halt in Consul, for the gateways"]],
     ["loses against another client", () => (platform.kv.beforeWrite = () => store(RESUMED)), []],
     ["fails", () => (platform.kv.outage = ({ method }) => method === "PUT"), [expect.stringMatching(/PUT of .* 500$/)]],
-  ])("reports a write of the record that %s", async (_, arrange, lines) => {
+  ])("logs the outcome of a write of the halt record that %s", async (_, arrange, lines) => {
     platform.app.killSwitch = MARKED;
     arrange();
     await check(1);
     expect(logged).toEqual(lines);
   });
 
-  test("writes no record that it could not read", async () => {
+  test("does not write the halt record if it could not read it", async () => {
     platform.app.killSwitch = MARKED;
     platform.kv.outage = ({ method }) => method === "GET";
     await check(1);
@@ -226,7 +229,7 @@ describe("a check", () => {
   });
 });
 
-test("announces a second halt, and the same one if it returns after its resume", async () => {
+test("announces a second halt, and the first halt again if its record reappears after the resume", async () => {
   for (const record of [HALTED, RESUMED, HALTED, { ...HALTED, since: "2026-11-27T00:00:00.000Z", reason: "again" }]) {
     store(record);
     await check();

@@ -27,9 +27,9 @@ test.each([
     '{"state":"resumed","reason":"why","resumedAt":"T"}',
     { state: "resumed", since: "", reason: "why", resumedAt: "T" },
   ],
-])("the key's value %j is %j", (value, record) => expect(parseHaltRecord(value)).toEqual(record));
+])("the halt key's value %j is parsed as %j", (value, record) => expect(parseHaltRecord(value)).toEqual(record));
 
-test("only a halt's own reason of the kill switch is read as a halt", () => {
+test("a kill switch's reason is parsed as a halt only if it has exactly the format that a halt writes", () => {
   const reason = formatKillSwitchReason(HALT);
   expect([reason, `see ${reason}`, null].map(parseKillSwitchReason)).toEqual([HALT, undefined, undefined]);
 });
@@ -38,7 +38,7 @@ test.each([
   ["2026-11-26T02:59:59.999Z", HALT],
   [HALT.since, undefined],
   ["2026-11-26T04:00:00.000Z", undefined],
-])("after a resume at %s, the kill switch's halt is %j", (resumedAt, active) => {
+])("after a resume at %s, the active halt read from the kill switch's reason is %j", (resumedAt, active) => {
   const record = { state: "resumed", since: "", reason: "earlier", resumedAt } as const;
   expect(findActiveHalt(record, ["set in the app", formatKillSwitchReason(HALT)])).toEqual(active);
 });
@@ -58,7 +58,7 @@ test.each<[string, string, string, boolean, string, number[]]>([
   ["open", "open unknown", "off", false, "unknown", [1, 3, 3]],
   ["open", "open open", "off unknown", false, "unknown", [1, 3, 3]],
 ])(
-  "Consul %s, gateways %s and kill switches %s (recorded: %s) are %s",
+  "Consul %s, gateways %s and kill switches %s (halt recorded: %s) give the verdict %s",
   (consul, gateways, switches, isRecorded, verdict, codes) => {
     const state = {
       halt: isRecorded ? HALT : undefined,

@@ -33,7 +33,7 @@ test("an unchanged or absent record is not written", async () => {
 test.each([
   [2, { record: HALTED, dataMoved: true }],
   [3, expect.stringContaining("another client keeps changing")],
-])("a write that loses %d times against another client gives %j", async (losses, result) => {
+])("a write that loses %d check-and-set races against another client gives %j", async (losses, result) => {
   let left = losses;
   platform.kv.beforeWrite = (key) => void (left-- > 0 && platform.kv.set(key, ""));
   expect(
@@ -78,7 +78,7 @@ test.each([
   [true, false, { platform: "unknown" }],
   [true, true, { platform: "unknown" }],
 ])(
-  "with only legacy's API up, legacy retired (%s) and the data moved (%s), the switches are %j",
+  "with only legacy's API up (legacy retired: %s, data moved: %s), the kill switches are read as %j",
   async (retired, dataMoved, states) => {
     platform.legacy = Object.assign(new AppDouble(), { killSwitch: { enabled: true, reason: null } });
     platform.down.add("server-1").add("server-2");

@@ -97,17 +97,20 @@ describe("halt", () => {
     [true, "set in the app", "enable"],
     [false, "set in the app", "overwrite"],
     [false, formatKillSwitchReason({ since: "T", reason: "earlier" }), "enable"],
-  ])("with Consul up (%s), the switch's reason %j gets %s", async (isUp, reason, action) => {
-    const { halt, platform, consul, gateway } = createPlatform();
-    if (!isUp) consul.reach = fail(new Error("no leader"));
-    Object.assign(platform.state, { enabled: true, reason });
-    const state = await halt({ timeouts: { ...TIMEOUTS, gateway: Duration.ms(600) } });
-    expect([platform.actions, gateway.read.mock.calls.length]).toEqual([["enable", action], 1]);
-    expect(state.consul).toEqual(isUp ? { state: "halted" } : { state: "unknown", error: "no leader" });
-    expect(listDatabases(state)).toEqual(isUp ? ["platform"] : ["platform", "legacy"]);
-  });
+  ])(
+    "overwrites a foreign kill switch reason only if Consul is down (Consul up: %s, reason: %j, action: %s)",
+    async (isUp, reason, action) => {
+      const { halt, platform, consul, gateway } = createPlatform();
+      if (!isUp) consul.reach = fail(new Error("no leader"));
+      Object.assign(platform.state, { enabled: true, reason });
+      const state = await halt({ timeouts: { ...TIMEOUTS, gateway: Duration.ms(600) } });
+      expect([platform.actions, gateway.read.mock.calls.length]).toEqual([["enable", action], 1]);
+      expect(state.consul).toEqual(isUp ? { state: "halted" } : { state: "unknown", error: "no leader" });
+      expect(listDatabases(state)).toEqual(isUp ? ["platform"] : ["platform", "legacy"]);
+    },
+  );
 
-  test("keeps another reason while it waits for an order, which may be old", async () => {
+  test("does not overwrite the kill switch's reason while it waits for an order, which may be old", async () => {
     const { halt, platform } = createPlatform();
     platform.state.pendingAges = [100];
     const { killSwitches } = await halt({ wait: Duration.ms(0) });
@@ -167,7 +170,7 @@ describe("resume", () => {
     expect(consul.record).toBeUndefined();
   });
 
-  test("ends a halt that only kill switches hold, at the latest of their times", async () => {
+  test("ends a halt that is recorded only in kill switches, and dates the resume no earlier than their latest halt", async () => {
     const { access, consul, platform, legacy } = createPlatform(undefined, false);
     const ahead = "2026-11-27T00:00:00.000Z";
     platform.state.reason = formatKillSwitchReason(HALT);
@@ -192,13 +195,16 @@ describe("status", () => {
     [true, true, ["platform"]],
     [true, false, ["platform", "legacy"]],
     [false, true, ["platform", "legacy"]],
-  ])("with Consul up (%s) and the data moved (%s), reads %j", async (isUp, dataMoved, databases) => {
-    const { access, consul } = createPlatform(undefined, dataMoved);
-    if (!isUp) consul.reach = fail(new Error("no leader"));
-    expect(listDatabases(await readTradingState(access))).toEqual(databases);
-  });
+  ])(
+    "reads legacy's kill switch unless the data is known to have moved (Consul up: %s, data moved: %s, reads: %j)",
+    async (isUp, dataMoved, databases) => {
+      const { access, consul } = createPlatform(undefined, dataMoved);
+      if (!isUp) consul.reach = fail(new Error("no leader"));
+      expect(listDatabases(await readTradingState(access))).toEqual(databases);
+    },
+  );
 
-  test("reads the layers only if Consul has a halt, or cannot tell", async () => {
+  test("reads the gateways and kill switches only if Consul has a halt or is unreachable", async () => {
     const { access, consul } = createPlatform({ ...HALT, state: "resumed", resumedAt: NOW.toISOString() });
     expect(await readTradingStateIfHalted(access)).toBeUndefined();
     consul.record = HALTED;
@@ -227,7 +233,7 @@ describe("a layer", () => {
   test.each([
     [[new Error("down\ndetails"), new Error("down"), new Error("no SSH")], { state: "unknown", error: "down; no SSH" }],
     [[new Error("down"), new TradingAgentConfigMissing()], { state: "unused" }],
-  ])("whose clients fail with %s is %j", async (errors, state) => {
+  ])("(a kill switch) whose clients fail with %s has the state %j", async (errors, state) => {
     const found = await runKillSwitchAction({ name: "platform", clients: errors.map(fail) }, { kind: "read" });
     expect(found).toEqual({ database: "platform", reason: null, inFlight: 0, ...state });
   });
@@ -235,14 +241,14 @@ describe("a layer", () => {
   test.each([
     [[29.9], { inFlight: 1 }],
     [[29.9, 30, 31], { inFlight: 1, interrupted: 2 }],
-  ])("with orders of the ages %j has %j", async (pendingAges, orders) => {
+  ])("(a kill switch) with pending orders aged %j seconds reports %j", async (pendingAges, orders) => {
     const database = createDatabase("platform");
     database.state.pendingAges = pendingAges;
     const found = await runKillSwitchAction(database, { kind: "read" }, Duration.seconds(30));
     expect(found).toEqual({ database: "platform", state: "off", reason: null, ...orders });
   });
 
-  test("is not reported as down for an error of unfinished code", () => {
+  test("is not reported as down because of a programming error, which is rethrown", () => {
     for (const error of [new ReferenceError("x is not defined"), new TypeError("x is not a function")])
       expect(() => firstErrorLine(error)).toThrow(error);
     for (const error of [new TypeError("fetch failed"), new Error("x is not a function")])

@@ -93,7 +93,7 @@ test.each([
   });
 });
 
-test("a halt never asks the exchange", async () => {
+test("a halt never requests the exchange's positions", async () => {
   platform.positions = new Promise(() => undefined);
   expect((await trading(["halt"])).status).toBe(0);
   expect(platform.positionRequests).toBe(0);
@@ -102,7 +102,7 @@ test("a halt never asks the exchange", async () => {
 describe("resume", () => {
   beforeEach(async () => void (await trading(["halt"])));
 
-  test("asks nothing if the books are equal, or an order is in flight", async () => {
+  test("does not prompt if the positions match the exchange's, or an order is in flight", async () => {
     answerWith(reading(books([long(1)], [order(long(1), 500)])));
     const ask = () => Promise.reject(new Error("asked"));
     expect((await trading(["resume"], { ask })).status).toBe(0);
@@ -135,7 +135,7 @@ describe("resume", () => {
     expect(errorOutput).toContain("Warning");
   });
 
-  test("a restore that starts while the question is open keeps the halt", async () => {
+  test("keeps the halt if a restore starts while the prompt is open", async () => {
     answerWith(DIFFERING);
     const blockers: string[] = [];
     const ask = async () => (blockers.push("finish the restore"), "y");

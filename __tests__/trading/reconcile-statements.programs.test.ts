@@ -177,7 +177,7 @@ describeUnless(postgresMissing(), "the runbook's repair", () => {
       [close(0), entry(1)],
       "0: entry filled 1/1",
     ],
-  ])("%s, also when repeated", (_, trade, orders, statements, expected) => {
+  ])("%s, and is idempotent", (_, trade, orders, statements, expected) => {
     const [status, size] = trade.split(" ");
     server.sql(`TRUNCATE trades, trade_executions;
       INSERT INTO trades (id, status, position_size, closed_at) VALUES ('t', '${status}', ${size}, CASE WHEN '${trade}' = 'partial 0' THEN now() END)`);

@@ -56,7 +56,7 @@ const nomadTakes = (): void => {
   consul.says("active", "nomads");
 };
 
-test("from a free lease to Nomad: sets the owner by check-and-set, waits for the lease, and reports the time", async () => {
+test("giving a free lease to Nomad sets the owner by check-and-set, waits until it is acquired, and reports the time", async () => {
   const index = consul.keys.get(OWNER)!.modified;
   const { result, said } = await give("nomad", { 4: nomadTakes });
   expect(result).toMatchObject({ outcome: "given", changed: true, from: "legacy", tookMs: 1_000 });
@@ -157,14 +157,14 @@ test("detects that another client reverted the owner during the wait", async () 
   expect(result).toEqual({ outcome: "taken-back", from: "legacy", found: "nobody" });
 });
 
-test("without the key there is nothing to change", async () => {
+test("a missing owner key is refused, and not created", async () => {
   consul.keys.delete(OWNER);
   const { result } = await give("nomad");
   expect(result).toMatchObject({ outcome: "refused", why: "no-key" });
   expect(consul.keys.has(OWNER)).toBe(false);
 });
 
-test("a Consul that elects a leader meanwhile is waited for", async () => {
+test("the handover waits through a Consul leader election", async () => {
   const { result } = await give("nomad", {
     1: () => void (consul.failure = 500),
     4: () => {
@@ -266,23 +266,23 @@ describe("the command", () => {
   test.each<[string, number, (of: ConsulDouble) => void]>([
     ["somebody takes it back", 1, (of) => of.set(OWNER, "nobody")],
     ["interrupted", 130, () => void process.emit("SIGINT")],
-  ])("%s while it waits", async (scene, status, happens) => {
+  ])("exits with a failure status on this event during the wait: %s", async (scene, status, happens) => {
     onceOwner("nomad", happens);
     expect(await operator.reads(scene, "nomad", "--legacy-worker-stopped")).toBe(status);
   });
 
-  test("another client changes the owner at the same moment", async () => {
+  test("exits 1 when another client changes the owner at the same moment", async () => {
     const { consul: of } = operator;
     of.onRequest = ({ path }) => void (path.includes(`${OWNER}?cas=`) && of.set(OWNER, "nobody"));
     expect(await operator.reads("changed by somebody else", "nomad", "--legacy-worker-stopped")).toBe(1);
   });
 
-  test("without the key there is nothing to change", async () => {
+  test("exits 1 when the owner key is missing", async () => {
     operator.consul.keys.delete(OWNER);
     expect(await operator.reads("no owner key", "nomad")).toBe(1);
   });
 
-  test("exits 1 when the new side does not take it in time", async () => {
+  test("exits 1 when the new owner does not acquire the lease in time", async () => {
     const args = ["nomad", "--legacy-worker-stopped", "--timeout", "1ms"];
     expect(await operator.reads("not taken in time", ...args)).toBe(1);
     expect(JSON.parse((await operator.gives(...args, "--json")).said)).toMatchObject({

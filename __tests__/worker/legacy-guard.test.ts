@@ -78,7 +78,7 @@ test.each([
   ["the guard dropped", "!options.legacyWorkerStopped && !isHeldByLegacy(found)", "false"],
   ["the statement taken as made", "!options.legacyWorkerStopped", "false"],
   ["a free lease taken for legacy's", "!isHeldByLegacy(found)", "found.holder !== undefined"],
-])("with %s, both workers run", async (_what, text, by) => {
+])("planted defect: with %s, both workers run", async (_what, text, by) => {
   expect(await bothTrade(loadGive({ text, by }))).toBe(true);
 });
 
@@ -101,7 +101,7 @@ test.each<[string, () => void]>([
       consul.set(OWNER, "legacy");
     },
   ],
-])("refused too when %s", async (_what, arrange) => {
+])("giving the worker to Nomad is also refused when %s", async (_what, arrange) => {
   arrange();
   const before = owner();
   expect((await give("nomad", false)).result).toMatchObject({
@@ -128,11 +128,11 @@ test.each<[string, () => void]>([
   expect([legacyRuns, nomadRuns()]).toEqual([false, true]);
 });
 
-test("the worker is given when the operator states that legacy's is stopped", async () => {
+test("the worker is given to Nomad when the operator states that legacy's worker is stopped", async () => {
   expect((await give("nomad", true)).result).toMatchObject({ outcome: "given", changed: true, from: "legacy" });
 });
 
-test("a give that was interrupted after the change can be repeated without the operator's statement", async () => {
+test("a handover that was interrupted after the owner changed can be repeated without --legacy-worker-stopped", async () => {
   const stop = new AbortController();
   consul.onRequest = ({ path }) => void (path.includes("?cas=") && stop.abort());
   expect((await give("nomad", true, giveAsItIs, stop.signal)).result).toMatchObject({
@@ -142,7 +142,7 @@ test("a give that was interrupted after the change can be repeated without the o
   expect((await give("nomad", false)).result).toMatchObject({ outcome: "given", changed: false });
 });
 
-test("giving to legacy needs no statement, because Nomad's worker always uses the lease", async () => {
+test("giving the worker to legacy needs no --legacy-worker-stopped, because Nomad's worker always uses the lease", async () => {
   consul.set(OWNER, "nomad");
   consul.take("nomads", "nomad on server-1 (allocation 0f0e0d0c)");
   consul.says("active", "nomads");

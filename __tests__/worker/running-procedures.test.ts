@@ -84,7 +84,7 @@ describe("a cutover", () => {
     expect(operator.owner).toBe(owner);
   });
 
-  test("also blocks it during a rollback, until that has finished", async () => {
+  test("blocks giving the worker to Nomad during its rollback, until the rollback has finished", async () => {
     await record(plan("forward"), { kind: "finished" }, plan("roll-back"), { kind: "began", step: "take-worker" });
     await operator.reads("a roll-back has not ended", ...TO_NOMAD);
     await record({ kind: "finished" });
@@ -106,7 +106,7 @@ describe("a cutover", () => {
   });
 });
 
-test("a lab that is brought up again leaves the worker with a data move", async () => {
+test("lab up does not hand the worker to Nomad while a data move is in progress", async () => {
   operator.consul.set(LOCK, `${MOVE} on laptop`);
   const { sources } = createWorkerLeaseClients(connection());
   const up = (choice?: "nomad") =>

@@ -80,7 +80,7 @@ test("prints the status as JSON", async () => {
   });
 });
 
-describe("also healthy:", () => {
+describe("the status is also healthy:", () => {
   test.each<[string, () => void]>([
     ["legacy holds it under its own wrapper, although its host is not asked", () => consul.take(SESSION)],
     [
@@ -122,7 +122,7 @@ describe("also healthy:", () => {
   });
 });
 
-describe("unhealthy, with a fix:", () => {
+describe("the status is unhealthy, with a fix:", () => {
   test.each<[string, string, () => void]>([
     ["legacy owns it and none runs", "nobody", () => undefined],
     [

@@ -45,7 +45,7 @@ test("sets the owner to nobody, and returns once the lease is released", async (
   expect(owner()).toBe("nobody");
 });
 
-test("repeating it changes nothing", async () => {
+test("taking the worker a second time changes nothing", async () => {
   await take();
   const index = consul.keys.get(OWNER)!.modified;
   expect(await take()).toEqual({ outcome: "taken", changed: false, from: "nobody", tookMs: 0 });

@@ -17,7 +17,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a stack",
     rmSync(folder, { recursive: true });
   });
 
-  test("has nothing before its first deploy, and what was applied after it", async () => {
+  test("lists no resources before its first deploy, and the applied resources after it", async () => {
     const terraform = new Terraform(parseEnvironment("production", production));
     const file = join(outputFolder("production"), "stacks", "foundation", "cdk.tf.json");
     mkdirSync(dirname(file), { recursive: true });

@@ -33,7 +33,7 @@ describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "a deploy'
     return deployStack(environment, "foundation", { terraform, say: (line) => void said.push(line) });
   }
 
-  test("is a warning, the log's path and the result; the private log has the rest, without secrets", async () => {
+  test("shows only warnings, the log's path and the result; the private log has the rest, without secrets", async () => {
     const outcome = await deploy(
       { many: { count: 30, ...provision("echo chatter") } },
       {

@@ -68,7 +68,7 @@ test.each([0, 9, 500])("a script's error keeps its cause and its fix around %i q
   expect(lines.length).toBeLessThan(50);
 });
 
-test("a pipe gets a sample of a step's progress", () => {
+test("without a terminal, a step's progress is printed once every ten seconds", () => {
   const lines: string[] = [];
   const display = createLogReporter((line) => void lines.push(line)).start({ title: "images", run: async () => 0 });
   for (let second = 1; second <= 25; second++) {
