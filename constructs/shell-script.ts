@@ -6,7 +6,7 @@ import { SOURCE_ROOT } from "../environments/source-root";
 const PLACEHOLDER = /@@([A-Z][A-Z0-9_]*)@@/g;
 const COMMENT_LINE = /^[ \t]*#(?: .*)?\n/gm;
 
-/** Defined only in the saved copy of `gvfx trading`. */
+/** Script texts by path. Defined only in the emergency bundle of `gvfx trading` (scripts/trading/emergency/save.ts). */
 declare const EMBEDDED_SHELL_SCRIPTS: Readonly<Record<string, string>> | undefined;
 
 /** The scripts that this process has loaded, by path. */

@@ -28,7 +28,10 @@ export const isOn = (value: string | undefined): boolean => !FALSE_VALUES.includ
 export const inPostgres = (tuning: Readonly<Record<string, string>>, key: StoreSwitch): boolean =>
   isOn(tuning[key] ?? "true");
 
-/** The Convex tables that the app no longer reads while each switch is on. The move copies none to Postgres. */
+/**
+ * The Convex tables that the app stops reading when each of STORE_SWITCHES is on. The data move does not copy them to
+ * Postgres.
+ */
 export const TABLES_REPLACED_BY: Readonly<Record<StoreSwitch, readonly string[]>> = {
   [STORE_SWITCHES.marketData]: Object.values(FEEDS),
   // Only the frontend's statistics still read Convex's `trades`.

@@ -14,15 +14,15 @@ export const REHEARSAL_STATUS_VARIABLE = "gvfx/backup/rehearsal";
 
 /** Outcome of one repository's rehearsals. Times are ISO 8601. */
 interface RehearsalResults {
-  /** End of the latest rehearsal that passed. */
+  /** End time of the latest successful rehearsal. */
   readonly LastSuccess: string;
-  /** Recovery point that it restored. */
+  /** Recovery point that the latest successful rehearsal restored. */
   readonly RecoveryPoint: string;
-  /** Its duration. */
+  /** Duration of the latest successful rehearsal, in seconds. */
   readonly Seconds: string;
-  /** End of the latest rehearsal, if that one failed. A pass removes it. */
+  /** End time of the latest rehearsal, if it failed. Removed by the next successful rehearsal. */
   readonly LastFailure: string;
-  /** One-line cause of that failure. A pass removes it. */
+  /** One-line cause of the failure at `LastFailure`. Removed by the next successful rehearsal. */
   readonly Failure: string;
 }
 

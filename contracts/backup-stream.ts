@@ -64,8 +64,8 @@ export const streamMarkSchema = z.object({
   /** The Postgres server's WAL position shortly after `time`. The received WAL reaches at least this position. */
   lsn,
   /**
-   * `<lsn>@<time>` of the first mark after the data node's clock last stepped back, if it has. A mark's time follows
-   * the clock, so WAL and objects from before that mark may carry later times.
+   * `<lsn>@<time>` of the first recovery point after the data node's clock last stepped back, if it ever has. WAL and
+   * objects from before that recovery point may have later timestamps than it.
    */
   step: z.templateLiteral([lsn, "@", time]).optional(),
 });
@@ -137,9 +137,12 @@ export interface StreamStatus {
   /** Time at which the latest break in the WAL chain was detected. `broken` holds its cause. */
   readonly brokenAt?: string;
   readonly broken?: string;
-  /** Describes a lag above the limit that neither an import nor a stopped data plane explains. The guardian pages for it. */
+  /**
+   * Set if the stream lags beyond its limit, and neither a Convex import nor a stopped data plane is the cause. The
+   * guardian pages with this description.
+   */
   readonly late?: string;
 }
 
-/** File in the streams folder with the Unix time until which an import explains the stream's lag. */
+/** File in STREAMS_FOLDER with the Unix time until which the stream is expected to lag because of a Convex import. */
 export const IMPORT_UNTIL_FILE = "import-until";

@@ -28,7 +28,7 @@ export const BASE_TAG_PREFIXES = {
   system: "system:",
 } as const;
 
-/** Prefixes of the restic tags that the backup job sets for its own later runs. Earlier releases set none of them. */
+/** Prefixes of the restic tags that later backup runs read to apply retention. Earlier releases set none of them. */
 export const RETENTION_TAG_PREFIXES = {
   /** A number that grows with each snapshot of a stream, even if the clock steps back. */
   order: "order:",
@@ -36,13 +36,13 @@ export const RETENTION_TAG_PREFIXES = {
   content: "content:",
   /** Run id of the last base backup that had passed a rehearsal from the local repository. */
   verifiedLocal: "verified-local:",
-  /** The same for the off-site repository. */
+  /** Run id of the last base backup that had passed a rehearsal from the off-site repository. */
   verifiedS3: "verified-s3:",
-  /** Name of the data node, on a base backup that was stored there. */
+  /** Name of the data node, if the base backup was stored on it because the backup node was down. */
   fallback: "fallback:",
 } as const;
 
-/** restic tag of an off-site snapshot whose data a repair has copied again. */
+/** restic tag of an off-site snapshot whose data was uploaded again to repair the off-site repository. */
 export const RECOPIED_TAG = "gvfx-recopied";
 
 /** Folder shared by the tasks of a backup run, and the root of all paths inside a snapshot. */
@@ -190,7 +190,9 @@ export interface BackupStatus {
   readonly lastFailure?: string;
   /** One-line cause of the failure at `lastFailure`. */
   readonly failure?: string;
-  /** Recovery point of the newest copy in S3, if one is configured. It does not advance while that is damaged. */
+  /**
+   * Newest recovery point in the S3 repository, if one is configured. It does not advance while that copy is damaged.
+   */
   readonly copied?: string;
   /** Id of the restic repository that the latest successful run wrote to. */
   readonly repository?: string;
@@ -211,9 +213,12 @@ export interface BackupStatus {
   readonly stream?: string;
   /** Time of the last repository integrity check that passed while neither repository was known to be damaged. */
   readonly checked?: string;
-  /** Time of the first successful run that recorded this item. The first local rehearsal is expected from then on. */
+  /**
+   * Time of the first successful backup run, or of the first since an upgrade added this field. A rehearsal of the
+   * local repository is expected from then on.
+   */
   readonly firstSuccess?: string;
-  /** The same for the first copy to S3, and the first off-site rehearsal. */
+  /** Time of the first recorded copy to S3. A rehearsal of the off-site repository is expected from then on. */
   readonly firstCopy?: string;
   /** Estimate of the bytes that an unfinished off-site copy has yet to upload. */
   readonly backlogBytes?: string;

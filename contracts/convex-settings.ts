@@ -5,15 +5,18 @@
  */
 import { Duration, Size } from "./units";
 
-/** Age after which Convex refuses to start or resume an import. It is Convex's default; object expiry depends on it. */
+/**
+ * Age after which Convex refuses to start or resume an import (Convex's default). The object store's expiry of import
+ * uploads is derived from it.
+ */
 export const MAX_IMPORT_AGE = Duration.days(7);
 
-/** The smallest memory limit that the settings fit. It holds four isolates, as many as a push of functions uses. */
+/** The smallest supported memory limit for Convex. It fits four V8 isolates, as many as deploying functions needs. */
 export const MIN_CONVEX_MEMORY = Size.mebibytes(1_536);
 
 /**
- * Bytes of documents and index entries that may be committed per second. Above it, an import waits, but the app's
- * mutations fail. One import batch holds up to 8 MiB of documents, twice the default; this allows about four.
+ * Bytes of documents and index entries that Convex may commit per second. Above this limit, an import waits, but the
+ * app's mutations fail. It allows about four import batches of 8 MiB; Convex's default allows half of one.
  */
 const WRITE_LIMIT = Size.mebibytes(32);
 
@@ -29,12 +32,15 @@ const FIXED_MEMORY = Size.mebibytes(384 + 128 + 32);
  */
 const ISOLATE_MEMORY = Size.mebibytes(96 + 64);
 
-/** How long a query or mutation may wait for a slot. Twice Convex's default, because fewer slots mean a longer queue. */
+/**
+ * How long a query or mutation may wait for one of Convex's concurrency slots. It is twice Convex's default, because
+ * these settings allow fewer concurrent calls, so the queue is longer.
+ */
 const SLOT_WAIT = Duration.seconds(10);
 
 /**
- * How long a call that has a slot may wait for an isolate, which resets itself after the previous call has freed the
- * slot. Convex's default under load is 200 ms, and assumes spare isolates. The slots bound this queue.
+ * How long a call that has a concurrency slot may wait for a V8 isolate, which may still be resetting after the
+ * previous call. Convex's default under load, 200 ms, assumes spare isolates. The number of slots bounds this queue.
  */
 const ISOLATE_WAIT = Duration.seconds(5);
 
@@ -48,9 +54,14 @@ const CACHE_SHARES = {
   SOURCE_MAP_CACHE_MAX_SIZE_BYTES: 1 / 64,
 };
 
-/** Parts that an export holds in memory: 8 uploading, 4 queued, 1 waiting for the queue and 1 being filled. */
+/**
+ * Multipart upload parts that a Convex export holds in memory: 8 uploading, 4 queued, 1 waiting, and 1 being filled.
+ */
 const BUFFERED_PARTS = 14;
-/** An export is written in chunks of this size, so parts are a multiple of it. It is also S3's smallest part. */
+/**
+ * Size of an export's upload parts per GiB of the memory limit. Convex writes an export in chunks of this size, which
+ * is also S3's minimum part size.
+ */
 const PART_SIZE_PER_GIB = Size.mebibytes(5);
 
 /** Returns Convex's tuning variables for a task's hard memory limit. A limit below the minimum counts as the minimum. */
@@ -59,7 +70,7 @@ export function convexSettings(memoryLimit: Size): Record<string, string> {
   const limitGib = limit / Size.gibibytes(1).bytes;
   const caches = Object.entries(CACHE_SHARES).map(([name, share]) => [name, Math.floor(limit * share)] as const);
   const cacheBytes = caches.reduce((sum, [, bytes]) => sum + bytes, 0);
-  // Reserve for the unrounded part size, so that a higher limit never yields fewer isolates.
+  // Reserve export memory for the unrounded part size, so that a higher limit never yields fewer isolates.
   const exportBytes = BUFFERED_PARTS * PART_SIZE_PER_GIB.bytes * limitGib;
   const isolates = Math.floor((limit - FIXED_MEMORY.bytes - cacheBytes - exportBytes) / ISOLATE_MEMORY.bytes);
   const settings = {
@@ -71,7 +82,7 @@ export function convexSettings(memoryLimit: Size): Record<string, string> {
     APPLICATION_FUNCTION_RUNNER_SEMAPHORE_TIMEOUT: SLOT_WAIT.milliseconds,
     ISOLATE_QUEUE_IDLE_TIMEOUT_MS: ISOLATE_WAIT.milliseconds,
     ISOLATE_QUEUE_CONGESTED_TIMEOUT_MS: ISOLATE_WAIT.milliseconds,
-    // Both default to the host's core count, which the task's memory does not grow with.
+    // Fix both thread counts. They default to the host's core count, whatever the task's memory limit.
     RUNTIME_WORKER_THREADS: 4,
     V8_THREADS: 2,
   };
@@ -79,8 +90,8 @@ export function convexSettings(memoryLimit: Size): Record<string, string> {
 }
 
 /**
- * Divides the isolates among the kinds of function. There are no more slots than isolates, so that a burst of one kind
- * cannot take the isolates of another.
+ * Divides the V8 isolates among queries, mutations and actions. Their concurrency limits add up to the number of
+ * isolates, so that a burst of one kind cannot starve another.
  */
 function divideIsolates(isolates: number): Record<string, number> {
   const mutations = Math.floor(isolates / 3);

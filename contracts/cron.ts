@@ -1,10 +1,10 @@
-/** Checks a cron expression and its time zone for Nomad, which accepts some that never fire or mean something else. */
+/** Validates cron expressions and time zones. Nomad accepts some expressions that never fire, or that it misreads. */
 
 interface Field {
   readonly name: string;
   readonly min: number;
   readonly max: number;
-  /** Names of the values, from `min`. */
+  /** Names of the field's values, such as months or weekdays, starting at `min`. */
   readonly names?: readonly string[];
   /** Nomad's notation for the last day or the nth weekday of a month. */
   readonly relative?: RegExp;
@@ -33,13 +33,13 @@ const ALIASES: Readonly<Record<string, string>> = {
   "@yearly": "0 0 1 1 *",
 };
 const DAYS_IN_MONTH = [31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
-/** Words in the aliases of time zones that are not simply capitalized. */
+/** Words in time zone aliases whose case differs from the usual initial capital. */
 const IRREGULAR_ZONE_WORDS =
   "US UTC UCT GMT GMT0 ACT LHI NSW IN BajaNorte BajaSur ComodRivadavia DeNoronha EasterIsland".split(" ");
 const HOUR_MS = 3_600_000;
 
 /**
- * Returns the values of each of the five fields. A relative day has none.
+ * Returns the values that each of the five cron fields matches. A relative day, such as `L`, yields no values.
  * @throws RangeError if the expression is invalid or never fires
  */
 export function parseCron(expression: string): number[][] {

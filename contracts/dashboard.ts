@@ -53,11 +53,11 @@ export interface CurrentState {
   >;
 }
 
-/** The metrics page's definition, which its page loads as JSON. */
+/** The metrics page's definition, which the browser loads as JSON. */
 export interface Dashboard {
   readonly environment: string;
   readonly state: CurrentState;
-  /** Query of the guardian's open pages. */
+  /** PromQL query for the alerts that the guardian has paged for and that are still open. */
   readonly pages: string;
   readonly sections: readonly Section[];
   readonly marks: readonly Mark[];

@@ -1,4 +1,4 @@
-/** What the runner of declared jobs tells the guardian, which sees only a task's exit status. */
+/** Exit statuses by which the runner of `app.jobs` (runtime/job-runner) tells the guardian why a run failed. */
 
 export const RUNNER_FAILURES = {
   legacyOwnsWorker: { status: 120, cause: "did not start, because legacy owns the worker" },

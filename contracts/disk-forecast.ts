@@ -17,15 +17,26 @@ export const REFERENCE_RATES: WriteRates = {
   compression: { data: 0.13, wal: 0.27 },
 };
 
-/** Days of growth that market data occupies at most with a retention of 30 days. Indexes reuse space late. */
+/**
+ * Peak size of market data with a retention of 30 days, in days of growth. It exceeds 30, because indexes are slow to
+ * reuse freed space.
+ */
 export const TRIMMED_GROWTH_DAYS = 40;
-/** Cluster snapshots in the repository: a day's until the next prune, and 10 MB for each retained backup. */
+/**
+ * Space for Nomad, Consul and Vault snapshots in the restic repository: one day of them until the next prune, plus
+ * 10 MB for each retained backup.
+ */
 const CLUSTER_SNAPSHOTS_SIZE = Size.mebibytes(512);
-/** WAL written per byte that a trim deletes and vacuums. */
+/** Bytes of WAL written per byte of market data that the trim job deletes and vacuums. */
 const TRIM_WAL_RATIO = 0.6;
-/** restic stores whole chunks of about 1.5 MiB, and some 16 tables and indexes each receive new rows in one place. */
+/**
+ * Extra space per base backup: restic stores whole chunks of about 1.5 MiB, and about 16 tables and indexes each have
+ * one partly changed chunk.
+ */
 const CHUNK_OVERHEAD = Size.mebibytes(24);
-/** Postgres's max_wal_size. The WAL can exceed maxSlotWal by that much, because only a checkpoint enforces it. */
+/**
+ * Postgres's max_wal_size. The WAL can exceed maxSlotWal by this much, because only a checkpoint enforces that limit.
+ */
 const MAX_WAL_SIZE = Size.gibibytes(1);
 const DAY_SECONDS = Duration.hours(24).seconds;
 
@@ -47,9 +58,9 @@ export interface DiskForecast {
 }
 
 /**
- * Returns the peak disk use once retention is full.
+ * Returns the peak disk use once the repository holds as many backups as the retention policy keeps.
  * @param dataBytes current size of Postgres and the object store
- * @param growthDays days of growth to add. @default the level at which trimmed market data stays
+ * @param growthDays days of database growth to add. @default TRIMMED_GROWTH_DAYS
  */
 export function forecastDisk(
   dataBytes: number,
@@ -64,7 +75,8 @@ export function forecastDisk(
   const walOf = (days: number): number =>
     walPerDay.bytes * days + Math.ceil(days / 7) * 7 * growthPerDay.bytes * TRIM_WAL_RATIO;
 
-  // An older base backup adds the pages that changed until the next: once when written, and once when trimmed.
+  // Each older base backup adds the Postgres pages that changed before the next one. A page changes twice: when its
+  // rows are written, and when they are trimmed.
   let [bases, coveredDays] = [data, 0];
   for (const [everyDays, untilDays] of [
     [baseDays, streams * baseDays],
@@ -96,6 +108,6 @@ function withTotal<Parts extends Record<string, number>>(parts: Parts): Parts & 
   return { ...parts, total: Math.ceil(Object.values(parts).reduce((sum, bytes) => sum + bytes)) };
 }
 
-/** Returns the days of growth at which market data levels off. */
+/** Returns the size at which market data levels off under `retention`, in days of growth. */
 export const trimmedGrowthDays = (retention: Duration = Duration.days(30)): number =>
   TRIMMED_GROWTH_DAYS - 30 + retention.seconds / DAY_SECONDS;

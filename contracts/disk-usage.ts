@@ -18,10 +18,10 @@ export interface DiskSpace {
 
 export interface DiskUsage extends DiskSpace {
   readonly node: string;
-  /** ISO 8601. */
+  /** Time of the measurement, in ISO 8601 format. */
   readonly measuredAt: string;
   /** Highest use in each backup cycle, oldest first. The last cycle is unfinished. */
   readonly peaks: readonly (readonly [cycleStartMs: number, usedBytes: number])[];
-  /** The same for each of the last hours. Absent in the records of earlier releases. */
+  /** Highest disk use in each recent hour, oldest first. Absent in the records of earlier releases. */
   readonly hourlyPeaks?: DiskUsage["peaks"];
 }

@@ -25,7 +25,7 @@ export interface EnvDeclarations {
   };
 }
 
-/** Returns the contract with an environment's `app.settings` and `app.secrets`. The catalog's own entries win. */
+/** Returns ENV_CONTRACT plus an environment's `app.settings` and `app.secrets`. Built-in entries take precedence. */
 export function contractOf({ app }: EnvDeclarations): readonly EnvEntry[] {
   const declare = (key: string, kind: EnvKind, secret: boolean): EnvEntry => {
     const services = APP_SERVICES.filter((service) => !entriesFor(service).some((entry) => entry.key === key));

@@ -1,6 +1,6 @@
 /**
- * Escapes text for each program that would otherwise evaluate it on the way to a process. Text that has no escape is
- * refused by environments/schema/text-checks.ts.
+ * Escapes text so that Terraform and Nomad pass it to a process verbatim. Text that cannot be escaped is refused by
+ * environments/schema/text-checks.ts.
  */
 
 /** Escapes `${` and `%{` for HCL, which evaluates the strings of Terraform and those of a Nomad task's `config`. */
@@ -14,8 +14,8 @@ export function unescapeTemplates(text: string): string {
 }
 
 /**
- * Escapes a JSON document for a string of Terraform. Terraform normalizes strings, which would merge a combining mark
- * with the last letter of an escape sequence before it, such as `\n`.
+ * Escapes a JSON document for use in a Terraform string. Terraform applies Unicode normalization, which would merge a
+ * combining mark with the last letter of a preceding escape sequence, such as `\n`.
  */
 export function escapeJsonDocument(json: string): string {
   return escapeTemplates(json.replace(/\p{M}/gu, toUnicodeEscapes));

@@ -30,7 +30,7 @@ export const BACKFILL_PATH = "/ingestion/bingx/backfill";
 /** Path prefix under which the frontend forwards requests to the API. */
 export const FRONTEND_PROXY_PREFIX = "/api/backend";
 
-/** Request header with which a read gets its first response. A release's probes send it, since retries hide failures. */
+/** Request header that disables the gateway's retries. A release's probes send it, because retries hide failures. */
 export const NO_RETRY_HEADER = "x-gvfx-no-retry";
 
 /**

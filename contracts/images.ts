@@ -34,7 +34,7 @@ export interface LockedImage {
   readonly digest: string | null;
   /** The git revision or upstream version from which the digest was resolved. */
   readonly source: string | null;
-  /** Only for `runtime`: the digest is that of a backend image. @default it is in the role's own repository */
+  /** Set only for the `runtime` role, if its digest is that of a backend image. @default the role's own repository */
   readonly from?: "backend";
 }
 export type ImageLock = Readonly<Record<ImageRole, LockedImage>>;
@@ -88,8 +88,8 @@ export function parseImageLock(input: unknown): ImageLock {
 }
 
 /**
- * Returns the lock's runtime image. If it has none, that is its backend image, which contains Bun, is already on the
- * nodes, and needs no other registry.
+ * Returns the image that runs the guardian and the backup's programs. If the lock pins no `runtime` image, that is the
+ * backend image, which contains Bun, is already on the nodes, and needs no other registry.
  */
 export function selectRuntimeImage({ runtime, backend }: ImageLock): LockedImage {
   // `runtime` is absent in a lock that an earlier release's main.ts builds itself.

@@ -24,7 +24,10 @@ export interface KvPaths {
    * kept so that current claims also block that release's commands.
    */
   readonly claims: string;
-  /** Key of the app's release history. It is in the evidence folder, which every release's operator token may write. */
+  /**
+   * Consul key of the app's release history. It is in the evidence folder, because the cutover operator's token may
+   * write there in every version of the platform.
+   */
   readonly releases: string;
 }
 

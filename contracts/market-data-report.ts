@@ -1,15 +1,18 @@
-/** The worker's report on its market data: how it compares with the exchange's, and how far the repair has come. */
+/** The worker's report on its stored market data: differences from the exchange's data, and the repair's progress. */
 
-/** Environment variable that turns the preload's corrections off when it is "off". */
+/** Environment variable that disables the preload's market data corrections when it is "off". */
 export const CORRECTIONS_VARIABLE = "GVFX_MARKET_CORRECTIONS";
-/** Environment variable with the milliseconds between the stream's writes. Only the worker may name the app's own. */
+/**
+ * Environment variable that passes the app's BINGX_WS_FLUSH_INTERVAL_MS to the preload. It has its own name, because
+ * only the worker's job may mention the app's variable, and other jobs embed the preload too.
+ */
 export const FLUSH_VARIABLE = "GVFX_FLUSH_MS";
 
 /** The result of comparing a sample of closed candles and funding rates with the exchange's. */
 export interface ExchangeComparison {
   /** When the comparison ended, in epoch milliseconds. */
   readonly at: number;
-  /** When the next one should have ended. After that time, this result is no evidence. */
+  /** When the next comparison should have ended, in epoch milliseconds. After that, this result is stale. */
   readonly validUntil: number;
   /** Number of rows that were compared. Always above 0. */
   readonly rows: number;
@@ -37,7 +40,7 @@ export interface HistoryRepairProgress {
   readonly repairedRows: number;
   /** Rows that may be wrong, and that the exchange no longer serves. At most one entry per series. */
   readonly unserved: readonly (CandleSpan & { readonly rows: number })[];
-  /** Spans in which neither the store nor the exchange has a candle, newest first. The list is bounded. */
+  /** Spans in which neither the database nor the exchange has a candle, newest first. The list's length is limited. */
   readonly holes: readonly CandleSpan[];
 }
 
@@ -46,23 +49,23 @@ export interface MarketDataReport {
   readonly startedAt: number;
   /** The functions that the preload needs and the app lacks, such as "listBingxCandles in src/db/repositories/…". */
   readonly missing: readonly string[];
-  /** Whether the operator has paused the candles in the app. Nothing is then compared or repaired. */
+  /** Whether the operator has paused candle ingestion in the app. Nothing is then compared or repaired. */
   readonly isPaused: boolean;
   /** The newest finished comparison. The first takes about half a minute, or a minute and a half if rows differ. */
   readonly comparison?: ExchangeComparison;
-  /** Why the newest attempt to compare gave no result. */
+  /** Why the latest comparison with the exchange gave no result. */
   readonly comparisonError?: string;
   readonly repair?: HistoryRepairProgress;
-  /** Whether `marketDataRepair` is false. A difference may then be an earlier worker's. */
+  /** Whether `marketDataRepair` is false. Differing rows may then have been written by an earlier worker. */
   readonly isRepairOff?: boolean;
-  /** The span of the app's open gap events, for each series that has any. They block the agent's decisions. */
+  /** The span of the app's unresolved data gaps, for each series that has any. Gaps block the trading agent. */
   readonly openGaps?: readonly CandleSpan[];
-  /** Why the exchange gives the worker no data, now or in the last minutes. */
+  /** Current or recent errors that keep the worker from getting data from the exchange. */
   readonly exchangeFaults?: readonly {
-    /** "symbol" is a paused or delisted one, and "request" is our own error. */
+    /** "symbol": the symbol is paused or delisted. "request": the worker's request was invalid. */
     readonly kind: "symbol" | "ban" | "outage" | "request" | "unknown";
     readonly message: string;
-    /** The exchange's name and the app's, if only one symbol is affected. */
+    /** The exchange's name for the affected symbol, if there is only one. `pair` is the app's name for it. */
     readonly symbol?: string;
     readonly pair?: string;
   }[];

@@ -92,12 +92,14 @@ export function allPairs(catalog: MarketCatalog): string[] {
   return [...catalog.gold, ...catalog.crypto];
 }
 
-/** Returns the entries of `pairs` that are a second name for another entry. */
+/** Returns the entries of `pairs` that are an alias of another entry. */
 export function findAliasPairs(pairs: readonly string[]): string[] {
   return pairs.filter((pair) => (resolvePair(pairs, pair) ?? pair) !== pair);
 }
 
-/** Returns the pairs that the app ingests: the override, or else each symbol of the catalog under one name. */
+/**
+ * Returns the pairs that the app ingests: `bingxOverride` if it is set, or else the catalog's pairs without aliases.
+ */
 export function ingestedPairs(markets: MarketCatalog & { readonly bingxOverride?: readonly string[] }): string[] {
   const pairs = allPairs(markets);
   return [...(markets.bingxOverride ?? pairs.filter((pair) => !findAliasPairs(pairs).includes(pair)))];

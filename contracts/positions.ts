@@ -1,21 +1,26 @@
-/** A reading of the open positions in the app's books and at the exchange (docs/guides/trading.md#positions). */
+/** The open positions according to the app's database and to the exchange (docs/guides/trading.md#positions). */
 
 /** Path at which each API replica responds to GET with a new {@link PositionsReading}. It needs the API's token. */
 export const POSITIONS_PATH = "/.gvfx/positions";
-/** Longest time that a replica takes for a reading. */
+/** Longest time that an API replica takes to respond at POSITIONS_PATH. */
 export const POSITIONS_TIMEOUT_MS = 20_000;
-/** Age at which a live order is no longer in flight, but unsettled. A working order settles in about a second. */
+/**
+ * Age after which a live order without a recorded result counts as unsettled instead of in flight. An order normally
+ * settles in about a second.
+ */
 export const UNSETTLED_AFTER_MS = 120_000;
 
 export interface Position {
-  /** In the app's books, the trade's instrument, which may be an alias such as XAUTUSDT. */
+  /** For a position in the app's database, this is the trade's instrument, which may be an alias such as XAUTUSDT. */
   readonly symbol: string;
   readonly side: "long" | "short";
-  /** In the base asset. */
+  /** Size of the position, in units of the base asset. */
   readonly size: number;
 }
 
-/** A live order whose result the app has not recorded. `side` is that of its trade, also for a close. */
+/**
+ * A live order whose result the app has not recorded. `side` is the trade's side, even if the order closes the trade.
+ */
 export interface PendingOrder extends Position {
   readonly tradeId: string;
   readonly kind: "entry" | "exit";
@@ -24,10 +29,12 @@ export interface PendingOrder extends Position {
 }
 
 export interface AppBooks {
-  /** Whether the app's mode or a run of its agent is live, or it has a live position or order. */
+  /**
+   * Whether the app trades live: its configuration or an agent run is in live mode, or it has a live position or order.
+   */
   readonly isLive: boolean;
   readonly positions: readonly Position[];
-  /** Oldest first. */
+  /** Pending orders, oldest first. */
   readonly orders: readonly PendingOrder[];
 }
 
@@ -37,11 +44,11 @@ export interface ExchangeAccount {
   readonly isOneWay: boolean;
 }
 
-/** What the exchange refused. It would refuse an order for the same reason. */
+/** Why the exchange rejected a request: the API key, the source IP address or the clock. An order would fail too. */
 export type Rejection = "key" | "address" | "clock";
 
 export interface ReadFailure {
-  /** Contains neither the key nor a signature. */
+  /** Error message. It contains neither the exchange API key nor a request signature. */
   readonly error: string;
   readonly rejected?: Rejection;
 }
@@ -53,13 +60,13 @@ export type PositionsReading =
       /** When the exchange was read, in epoch milliseconds. */
       readonly at: number;
       readonly exchange: ExchangeAccount | ReadFailure;
-      /** The books just before and just after that. */
+      /** The app's positions and orders, read from its database just before and just after the exchange was read. */
       readonly app: readonly [AppBooks, AppBooks] | ReadFailure;
     };
 
 /**
- * Selects the {@link AppBooks} as JSON text, from one snapshot. A trade counts as it does for the app's risk limits:
- * with its quantity, until the app has recorded a size.
+ * SQL that selects the app's live positions and pending orders ({@link AppBooks}) as JSON text, from one snapshot. As
+ * in the app's risk limits, a trade's size is its `position_size`, or its `quantity` until that is recorded.
  */
 export const APP_BOOKS_SQL = `
 WITH held AS (

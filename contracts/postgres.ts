@@ -21,7 +21,7 @@ export const REINDEX_GUIDE = "docs/guides/maintenance.md#rebuild-the-indexes";
 export const BACKEND_JOB_POOL = 2;
 
 /**
- * `max_wal_size` during an import: with fewer checkpoints, Postgres logs far fewer whole pages. The odd value tells it
- * from an operator's own setting.
+ * `max_wal_size` during a Convex import: with fewer checkpoints, Postgres logs far fewer full-page images. The unusual
+ * value distinguishes it from an operator's own setting.
  */
 export const IMPORT_MAX_WAL_MIB = 8191;

@@ -18,7 +18,9 @@ export function cronEvery(interval: Duration): string {
   throw new RangeError(`${interval} divides neither an hour nor a day evenly; use for example "10m" or "6h"`);
 }
 
-/** Returns a declared job's cron expression, if it has a schedule. A week begins on Sunday, as in cron's `@weekly`. */
+/**
+ * Returns the cron expression of a job in `app.jobs`, if it has a schedule. Weekly jobs run on Sunday, like `@weekly`.
+ */
 export function findJobCron({ every, cron }: { every?: Duration; cron?: string }): string | undefined {
   // Nomad reads a weekday with a leading zero, such as 01, as Sunday, and the range 01-05 as every day.
   if (!every) return cron?.replace(/ \S+$/, (weekdays) => weekdays.replace(/\b0(?=\d)/g, ""));

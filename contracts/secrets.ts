@@ -237,13 +237,13 @@ const PLATFORM_SECRETS: readonly Omit<Secret, "readers">[] = [
   ...ALERT_SECRETS,
 ];
 
-/** Every secret of the platform, the app's first. */
+/** Every built-in secret: the app's, followed by the platform's. */
 export const SECRETS: readonly Secret[] = [
   ...appSecrets(),
   ...PLATFORM_SECRETS.map((secret) => ({ ...secret, readers: findReaders(JOB_RECORDS, secret.path) })),
 ];
 
-/** The part of an environment that adds secrets and readers. */
+/** The environment fields that declare additional secrets, and the jobs that read them. */
 export interface SecretDeclarations {
   readonly app?: {
     readonly secrets?: Readonly<
@@ -255,17 +255,19 @@ export interface SecretDeclarations {
   };
 }
 
-/** Folder of the secrets in an environment's `app.secrets`. */
+/** Folder in the secret store that holds the secrets of an environment's `app.secrets`. */
 export const DECLARED_SECRETS_FOLDER = "app/declared/";
 
-/** Returns whether a secret is an optional one of `app.secrets`. Its readers start even if its path does not exist. */
+/**
+ * Returns whether a secret is an optional entry of `app.secrets`. Jobs that read it start even if its path is missing.
+ */
 export function mayHaveNoPath({ path, required }: Secret): boolean {
   return !required && path.startsWith(DECLARED_SECRETS_FOLDER);
 }
 
 /**
- * Returns an environment's catalog: SECRETS with its `app.secrets`, and its `app.jobs` as readers. Each declared secret
- * has its own path, so that it stays in place when its readers change.
+ * Returns an environment's secret catalog: SECRETS plus its `app.secrets`, with its `app.jobs` added as readers. Each
+ * secret in `app.secrets` has its own path, so that it does not move when its readers change.
  */
 export function secretsOf({ app }: SecretDeclarations): readonly Secret[] {
   if (!app) return SECRETS;

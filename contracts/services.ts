@@ -35,7 +35,9 @@ interface OptionalSections {
   readonly app?: { readonly jobs?: Readonly<Record<string, { readonly onFailure?: "critical" | "warning" }>> };
 }
 
-/** The one declaration of a job. Monitoring, restores, rotation, releases and access derive from it. */
+/**
+ * The single declaration of a job. Monitoring, restores, key rotation, releases and ACL policies are derived from it.
+ */
 interface ServiceRecord {
   /** Id and name of the Nomad job. */
   readonly job: `gvfx-${string}`;
@@ -43,13 +45,13 @@ interface ServiceRecord {
   readonly registers: readonly string[];
   /** A system job has one allocation on each node that meets its constraints, which Nomad does not reschedule. */
   readonly runs: "replicated" | "single" | "system" | "periodic";
-  /** The app's image, with which it follows releases; null if it runs another. */
+  /** The app image that the job runs, and that each release updates. Null if the job runs another image. */
   readonly appImage: "backend" | "frontend" | "rlService" | null;
-  /** Paths in the secret store. The app's own secrets name their readers in its contract. */
+  /** Secret store paths that the job may read. The readers of the app's own secrets are listed in env-catalog.ts. */
   readonly reads: readonly string[];
   /**
-   * What it changes of the data that a restore replaces. The restore stops a job that writes the `app-data` until
-   * `--start`, and restarts the `stores`.
+   * How the job affects the data that a restore replaces. A restore restarts the `stores` jobs, which hold the data,
+   * and stops the `app-data` jobs, which write it, until the restore command is run with `--start`.
    */
   readonly writes: "stores" | "app-data" | "nothing";
   /**
@@ -252,12 +254,12 @@ export const JOBS = Object.fromEntries(JOB_KEYS.map((key) => [key, SERVICES[key]
   readonly [Key in JobKey]: (typeof SERVICES)[Key]["job"];
 };
 
-/** The prefix keeps an environment's own jobs apart from those that a later release adds. */
+/** Prefix of the job IDs of `app.jobs`. It prevents collisions with platform jobs that a later release adds. */
 export const DECLARED_JOB_PREFIX = "gvfx-job-";
 export type JobName = (typeof JOBS)[JobKey] | `${typeof DECLARED_JOB_PREFIX}${string}`;
 export type JobRecord = ServiceRecord & { readonly job: JobName };
 
-/** Returns the Nomad job of a key of the environment's `app.jobs`. */
+/** Returns the Nomad job ID for a key of the environment's `app.jobs`. */
 export const declaredJobId = (name: string): JobName => `${DECLARED_JOB_PREFIX}${name}`;
 
 /** The records of the platform's own jobs, including the optional ones. */
@@ -298,16 +300,16 @@ export function jobsOf(
  */
 export const SYSTEM_JOBS: readonly JobName[] = jobsOf({}, ({ runs }) => runs === "system");
 
-/** The stores that a restore replaces, in start order. */
+/** The jobs that hold the data which a restore replaces, in start order. */
 export const DATA_PLANE_JOBS: readonly string[] = jobsOf({}, ({ writes }) => writes === "stores");
 
-/** The jobs that every environment needs, that write, and that have no second replica. */
+/** The singleton jobs that hold or write the app's data. Every environment deploys them. */
 export const ESSENTIAL_JOBS: readonly string[] = jobsOf(
   {},
   ({ runs, writes }) => runs === "single" && writes !== "nothing",
 );
 
-/** Returns the jobs that a restore stops until `--start`. */
+/** Returns the jobs that write the app's data. A restore stops them until the restore command is run with `--start`. */
 export function listAppWriters(environment: OptionalSections): readonly string[] {
   return jobsOf(environment, ({ writes }) => writes === "app-data");
 }

@@ -1,14 +1,14 @@
 /** TradingView's browser mode, in which the app renders the profile page in Chromium. */
 
-/** The secret that holds the cookies file's JSON. */
+/** Name of the secret that holds the JSON of TradingView's cookies file. */
 export const TRADINGVIEW_COOKIES = "TRADINGVIEW_COOKIES";
 
-/** Returns whether a service with these settings starts a browser. A cookies file alone also selects that mode. */
+/** Returns whether a service with these settings starts Chromium. TRADINGVIEW_COOKIES_PATH alone also enables it. */
 export function usesBrowser(settings: Readonly<Record<string, string | undefined>>): boolean {
   return settings.TRADINGVIEW_USE_BROWSER === "true" || Boolean(settings.TRADINGVIEW_COOKIES_PATH);
 }
 
-/** Returns whether a declared job starts a browser by its own declaration. */
+/** Returns whether a job in `app.jobs` starts Chromium because of its own `tuning` or `secrets`. */
 export function jobUsesBrowser(job: {
   readonly secrets?: readonly string[];
   readonly tuning?: Readonly<Record<string, string>>;

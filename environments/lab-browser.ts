@@ -1,4 +1,4 @@
-/** A variant of the lab. It is not in lab.ts, so that an edited lab.ts of an earlier release still loads. */
+/** The lab with a browser. It is a separate file, because an operator's edited lab.ts may lack this export. */
 import { lab } from "./lab";
 import type { EnvironmentInput } from "./schema";
 

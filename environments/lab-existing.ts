@@ -7,7 +7,7 @@ import { labWithEgress as lab } from "./lab";
 import type { EnvironmentInput } from "./schema";
 
 const EXTRA_CLIENT_ADDRESS = "100.127.0.15";
-/** The frontend's and Convex's, which respond once the platform is deployed. */
+/** Ports of the frontend and Convex, which respond once the platform is deployed. */
 const APP_PORTS = [3000, 3210];
 const { vault: _vault, ...withoutVault } = lab;
 const {

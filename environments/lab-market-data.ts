@@ -1,4 +1,6 @@
-/** A variant of the lab. It is not in lab.ts, so that an edited lab.ts of an earlier release still loads. */
+/**
+ * The lab with market data in Convex. It is a separate file, because an operator's edited lab.ts may lack this export.
+ */
 import { STORE_SWITCHES } from "../contracts/app-store";
 import { lab } from "./lab";
 import type { EnvironmentInput } from "./schema";

@@ -97,8 +97,9 @@ export const labWithoutTailnet: EnvironmentInput = {
     postgresExporter: `${REGISTRY}/postgres-exporter`,
     ...byContainer((_, key) => `${REGISTRY}/${String(key).toLowerCase()}`),
   },
-  // Shorter than production's, because the images are already on the nodes. The first deploy starts every job beside the
-  // first backup and its rehearsal, which takes about 30 s on two fast cores, and over 90 s on slow ones.
+  // The deadline is shorter than production's, because the images are already on the nodes. On the first deploy, all
+  // jobs start during the first backup and its rehearsal, which takes about 30 s on two fast cores, and over 90 s on
+  // slow ones.
   rollout: { healthyDeadline: "3m" },
   // memoryMax leaves room to run the real app (GVFX_APP_SOURCE) in place of its test doubles.
   resources: {
@@ -109,7 +110,7 @@ export const labWithoutTailnet: EnvironmentInput = {
     gateway: { cpuMhz: 100, memory: "128MiB" },
     postgres: { cpuMhz: 200, memory: "384MiB", memoryMax: "2GiB" },
     objectstore: { cpuMhz: 100, memory: "384MiB", memoryMax: "1GiB" },
-    // Production's limit, so that the real backend (GVFX_LAB_CONVEX) runs with production's settings.
+    // Use production's memoryMax, so that the real Convex backend (GVFX_LAB_CONVEX) gets production's settings.
     convex: { cpuMhz: 200, memory: "384MiB", memoryMax: "3GiB" },
   },
   tuning: {
@@ -351,7 +352,7 @@ export const labWithEgress: EnvironmentInput = {
   },
 };
 
-/** Legacy's ports when it shares server-1's address with the gateway and the data plane, which use the usual ones. */
+/** Legacy's ports when it runs on server-1, where the gateway and the data plane already use the default ports. */
 const MOVED_PORTS = { ssh: 2222, frontend: 13_000, api: 18_787, rlService: 19_101, convex: 13_210 } as const;
 
 /** The lab with legacy running on server-1, as for an operator who has no separate legacy host. */

@@ -9,7 +9,7 @@ import type { EnvironmentFile } from "./schema";
 
 const environment: EnvironmentFile = {
   name: "production",
-  // From each release's SHA256SUMS.
+  // Copy these checksums from the SHA256SUMS files of the Nomad and Consul releases.
   versions: { nomad: { sha256: "0".repeat(64) }, consul: { sha256: "0".repeat(64) } },
   // The first node holds the data.
   nodes: [
@@ -44,7 +44,7 @@ const environment: EnvironmentFile = {
         "ecdsa-sha2-nistp256 AAAAE2VjZHNhLXNoYTItbmlzdHAyNTYAAAAIbmlzdHAyNTYAAABBBJ4YprtmFNgnTUYVhcEZ8yfBvaE1iK6IaBbXfed61gtsL6hKL+ddFAd0YiMDVTwnz2mJDpZ/Z9DkbT0u2dsHuZA=",
     },
   },
-  // With an OAuth client in place of an API key, add its tag as oauthClientTag.
+  // If you use a Tailscale OAuth client instead of an API key, set oauthClientTag to the client's tag.
   tailnet: {
     userGroupMembers: ["trader@example.com"],
     operators: ["operator@example.com"],

@@ -8,7 +8,10 @@ const RENAMED_FIELDS: readonly (readonly [parent: readonly string[], former: str
   [["dataPlane", "backup", "clusterSnapshots", "vault"], "authority", "ca"],
 ];
 
-/** Returns an environment file with the current names. If it has both, as after a spread, the later one counts. */
+/**
+ * Returns an environment file's content with former field names replaced by the current ones. If a field is set under
+ * both names, as after an object spread, the later one takes precedence.
+ */
 export function withCurrentNames<File>(file: File): File {
   return RENAMED_FIELDS.reduce((value, field) => renameField(value, ...field) as File, file);
 }

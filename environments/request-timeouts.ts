@@ -12,9 +12,11 @@ export interface RequestTimeouts {
   readonly drain: Duration;
 }
 
-/** Lets the frontend's proxy time out first, because its error names the request. */
+/**
+ * Added to the frontend proxy's timeout, so that it expires before the gateway's. The proxy's error names the request.
+ */
 const PROXY_MARGIN_MS = 5_000;
-/** Nomad caps a kill timeout, and the gateway needs time to exit after its drain. */
+/** Longest connection drain: Nomad's maximum kill timeout, less a minute for the gateway to exit. */
 const MAX_DRAIN_MS = MAX_KILL_TIMEOUT.milliseconds - 60_000;
 /** HAProxy rejects a timeout above 24.8 days. */
 const MAX_TIMEOUT_MS = Duration.days(24).milliseconds;

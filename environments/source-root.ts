@@ -2,7 +2,9 @@
 import { existsSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 
-/** Defined only in the saved copy of `gvfx trading`, which must run even if the sources are gone. */
+/**
+ * Defined only in the emergency bundle of `gvfx trading`, which must run even if the platform's sources are missing.
+ */
 declare const EMBEDDED_SOURCE_ROOT: string | undefined;
 
 /**

@@ -13,9 +13,11 @@ export interface EnvironmentWarning {
   readonly fix: string;
 }
 
-/** BingX refuses further subscriptions on one connection, with the code 80403. The app opens only one. */
+/**
+ * Most subscriptions that BingX accepts on one WebSocket connection (error 80403). The app opens only one connection.
+ */
 const MAX_STREAM_TOPICS = 200;
-/** Trades, ticker, mark price and depth. */
+/** WebSocket topics to which the app always subscribes for each pair: trades, ticker, mark price and depth. */
 const FIXED_TOPICS_PER_PAIR = 4;
 const OPTIONAL_TOPIC_SWITCHES = ["BINGX_WS_INCLUDE_BOOK_TICKER", "BINGX_WS_INCLUDE_LAST_PRICE"];
 

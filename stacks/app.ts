@@ -47,7 +47,8 @@ export class AppStack extends PlatformStack {
     new NomadJob(this, "worker", {
       job: workerJob(environment, images),
       ...deploy,
-      // Both recreate Postgres indexes when they start. If they do so at once, the worker keeps its error until a restart.
+      // Deploy the worker after the API. Both recreate Postgres indexes at startup, and if they do so concurrently, the
+      // worker repeats the resulting error until it restarts.
       dependsOn: [...variables, api.resource],
       preventDestroy: environment.protect,
     });

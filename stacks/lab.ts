@@ -114,8 +114,9 @@ export class LabStack extends PlatformStack {
         // Set even when it is empty (any address allowed), because the Docker provider would keep the old value if the
         // variable were omitted.
         KNOWN_ADDRESSES: allowedAddresses.join(" "),
-        // By BingX's documents, the app's default symbol and its closes are refused, and it rounds numeric order ids.
-        // The lab tests the platform, which needs orders that settle.
+        // According to its documentation, BingX would reject the app's default symbol and its closing orders, and
+        // numeric order IDs would be rounded. The exchange's test double is lenient, because the lab's tests need
+        // orders that settle.
         EXCHANGE_LENIENT: "true",
       },
     });

@@ -211,8 +211,8 @@ export function cutoverOperatorRules(
 /**
  * Returns the rules for the guardian job's workload identity.
  *
- * - Variables: it appends to its part of the ledger, reads that back after a write with an unknown outcome, and reads
- *   the backup status and the silences. `destroy` deletes its own old entries, and does not reach the cutover's.
+ * - Variables: the guardian appends its ledger entries, reads them back after a write with an unknown outcome, and
+ *   reads the backup status and the silences. `destroy` covers only its own ledger entries, not the cutover's.
  * - `revert-job` and `tag-job-version` restart jobs that Nomad has stopped retrying
  *   (docs/decisions/0017-failed-deployments.md).
  *   A revert needs a temporary version tag and access to the job's host volume, and cannot register new content.
@@ -220,7 +220,7 @@ export function cutoverOperatorRules(
  *   another.
  * - `read-job` and `evaluate-job` replace a system job's failed allocation (docs/decisions/0011-system-jobs.md). An
  *   evaluation does not change the job. Nomad grants both only for an entire namespace.
- * - `deregister-job` stops a declared job's run that cannot start, and so blocks the later ones. It purges nothing.
+ * - `deregister-job` stops a run of `app.jobs` that cannot start and would block later runs. It purges nothing.
  * - Node read access shows whether a failed allocation's node is still up. The guardian takes no action on a lost node.
  */
 export function guardianJobRules(namespace: string): NomadRules {
@@ -257,7 +257,7 @@ export function backupJobRules(namespace: string): NomadRules {
   };
 }
 
-/** Returns the rehearsal job's rules: write its status variable. */
+/** Returns the Nomad ACL rules of the gvfx-backup-rehearsal job: write its status variable. */
 export function backupRehearsalJobRules(namespace: string): NomadRules {
   return { namespace: { [namespace]: { variables: variableRules([REHEARSAL_STATUS_VARIABLE], ["read", "write"]) } } };
 }

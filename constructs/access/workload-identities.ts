@@ -15,11 +15,14 @@ export interface WorkloadIdentitiesProps {
   readonly jwksCaPem: string;
   /** The Nomad namespace of the jobs. */
   readonly namespace: ITerraformDependable;
-  /** Complete once Nomad's ACL system is bootstrapped. */
+  /** Resources that complete once Nomad's ACL system is bootstrapped. */
   readonly dependsOn: ITerraformDependable[];
 }
 
-/** Declares its constructs directly in `scope`, because a parent construct would change their Terraform addresses. */
+/**
+ * Configures Consul and the secret store to accept the jobs' workload identities. The constructs are declared directly
+ * in `scope`, because a parent construct would change their Terraform addresses.
+ */
 export function declareWorkloadIdentities(scope: Construct, props: WorkloadIdentitiesProps): ConsulWorkloads {
   const { environment, jwksCaPem, dependsOn } = props;
   const {

@@ -5,7 +5,10 @@ import { loadShellScript } from "../shell-script";
 import { PROGRAMS, UNITS } from "./paths";
 
 export const IMAGE_GC_SERVICE = "gvfx-image-gc";
-/** Time between prunes. It spans two runs of gvfx-images, which show the current images. */
+/**
+ * Time between image prunes. It spans two runs of the pre-pull job gvfx-images, whose containers mark the current
+ * images as in use.
+ */
 const WATCH = Duration.minutes(130);
 
 export function imageGcFiles({ nomad }: Environment): { path: string; content: string; mode: string }[] {

@@ -18,13 +18,16 @@ export interface MachinesProps {
 
 export interface Machines {
   readonly nodes: readonly ClusterNode[];
-  /** Private SSH key for all nodes. Undefined for the operator's SSH agent. */
+  /** Private SSH key for all nodes. If undefined, the operator's SSH agent is used. */
   readonly sshPrivateKey?: string;
-  /** Complete once every machine is on the tailnet and may be changed. */
+  /** Resources that complete once every machine is on the tailnet and has passed the ownership check. */
   readonly ready: ITerraformDependable[];
 }
 
-/** Declares its constructs directly in `scope`, because a parent construct would change their Terraform addresses. */
+/**
+ * Declares the tailnet, the witness and the ownership check. They are declared directly in `scope`, because a parent
+ * construct would change their Terraform addresses.
+ */
 export function prepareMachines(scope: Construct, { environment, lab }: MachinesProps): Machines {
   const login = lab && labLogin(scope, lab);
   const source = vultrWitness(scope, environment) ?? (login && labWitness(scope, environment, login));

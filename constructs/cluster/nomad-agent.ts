@@ -26,8 +26,8 @@ export const IMAGE_DELAY = Duration.days(30);
 /** How long Nomad keeps finished allocations, deployments and evaluations. */
 const GC_THRESHOLD = Duration.days(3);
 /**
- * How long Nomad keeps stopped jobs, and the finished runs of periodic ones. Each run holds three copies of its job in
- * memory and in every snapshot.
+ * How long Nomad keeps stopped jobs, and the finished runs of periodic jobs. It is short, because each run keeps three
+ * copies of the job specification in the servers' memory and in every Raft snapshot.
  */
 export const JOB_GC_THRESHOLD = Duration.hours(4);
 /**
@@ -41,14 +41,14 @@ const IDENTITY_TTL = Duration.hours(1);
  */
 const RETRY_JOIN_INTERVAL = Duration.seconds(5);
 /**
- * Failed health checks, ten seconds apart, after which Consul's DNS drops a Nomad server. Every server fails its check
- * while there is no leader, and a new leader places allocations before the next check passes. Their logins fail if
- * Consul or Vault then needs the signing keys and cannot resolve `nomadApiName`.
+ * Number of failed health checks, ten seconds apart, after which Consul's DNS drops a Nomad server. It must outlast a
+ * leader election, during which every server fails its check. The new leader places allocations before the next check
+ * passes, and their logins fail if Consul or Vault cannot resolve `nomadApiName` to fetch the signing keys.
  */
 const SERVER_FAILURES_BEFORE_CRITICAL = 7;
 /**
- * Interval between samples of each container's and the host's resource use, which Prometheus scrapes no more often. At
- * Nomad's default of one second, Docker and its shims never rest. Autopilot's metrics do not depend on it.
+ * Interval at which Nomad samples container and host resource use. Prometheus scrapes no more often, and Nomad's
+ * default of one second keeps Docker and its shims busy. Autopilot's metrics do not depend on this interval.
  */
 const METRICS_INTERVAL = Duration.seconds(15);
 
@@ -157,8 +157,8 @@ function serverBlock({ nomad }: Environment, nodes: readonly ClusterNode[]): Blo
     batch_eval_gc_threshold: `${GC_THRESHOLD}`,
     deployment_gc_threshold: `${GC_THRESHOLD}`,
     job_gc_threshold: `${JOB_GC_THRESHOLD}`,
-    // The Raft log is mapped into memory, and holds each run's job twice. A server that falls further behind than this
-    // receives a snapshot, which is smaller than the default 10,240 entries.
+    // Keep few Raft log entries: the log is mapped into memory, and holds the job specification twice per periodic run.
+    // A server that lags further receives a snapshot, which is smaller than the default of 10,240 entries.
     raft_trailing_logs: 1024,
     // Keep more job versions: during an outage, the guardian resubmits the last healthy version every minute, and each
     // submission adds a version.
@@ -187,8 +187,8 @@ function clientBlock(env: Environment, node: AppClusterNode): Block {
       ...(adopt ? { [APP_NODE_META.key]: APP_NODE_META.value } : { node: node.name }),
     },
     reserved: { cpu: reserved.cpuMhz, memory: reserved.memory.mib, disk: reserved.disk.mib },
-    // Above either limit, a client deletes all ended allocations with their logs, including the worker's. The periodic
-    // jobs leave about 80, or 400 with Binance's backfill. The disk alert comes first, at 85 %.
+    // Above either GC limit, a client deletes all finished allocations and their logs, including the worker's. Periodic
+    // jobs leave about 80 allocations, or 400 with the Binance backfill. The disk alert fires earlier, at 85 %.
     gc_max_allocs: 1000,
     ...(!adopt && { gc_disk_usage_threshold: 90 }),
     max_kill_timeout: `${MAX_KILL_TIMEOUT}`,
@@ -216,7 +216,8 @@ export function volumeFolder(root: string, volume: string): string {
 
 function dockerPlugin(env: Environment): Block {
   // Jobs may mount only named host volumes, not arbitrary host paths.
-  // gvfx-image-gc removes images instead of Nomad, whose timers a restart loses and which would remove a rollback's.
+  // gvfx-image-gc replaces Nomad's image GC, which loses its timers on restart and would remove the images that a
+  // rollback needs.
   return { volumes: { enabled: false }, ...dockerSettings(env), gc: { image: false } };
 }
 
@@ -257,7 +258,7 @@ function consulBlock({ nomad }: Environment): Block {
     // Point Consul's health checks at Nomad's advertised address. HTTP also listens on loopback, which JWKS clients on
     // other machines cannot reach.
     checks_use_advertise: true,
-    // A server with a warning stays in DNS, but the node rollout does not count it as healthy.
+    // A Nomad server whose check is in the warning state stays in DNS, but the rollout does not count it as healthy.
     server_failures_before_warning: 1,
     server_failures_before_critical: SERVER_FAILURES_BEFORE_CRITICAL,
     // The servers are listed explicitly. Discovery by service name could join another Nomad cluster that uses the same

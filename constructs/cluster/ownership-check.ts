@@ -28,7 +28,7 @@ export interface OwnershipCheckProps {
  * the check on every later rollout.
  */
 export class OwnershipCheck extends Construct {
-  /** Complete once every node is known to be blank, managed by the platform, or adoptable. */
+  /** Resources that complete once every node is known to be blank, managed by the platform, or adoptable. */
   readonly passed: ITerraformDependable[];
 
   constructor(scope: Construct, id: string, { env, nodes, sshPrivateKey: privateKey, dependsOn }: OwnershipCheckProps) {

@@ -10,19 +10,19 @@ import { ConsulTrust } from "./consul-trust";
 import type { AppClusterNode, ClusterNode, MadeWitness, WitnessClusterNode } from "./node";
 import { Witness } from "./witness";
 
-/** Provides a witness that is not yet on the tailnet. */
+/** Provides a witness machine that is not yet on the tailnet: a Vultr instance or a lab container. */
 export interface WitnessSource {
-  /** Settings of the single-use auth key with which it joins. */
+  /** Settings of the single-use auth key with which the witness joins the tailnet. */
   readonly key: Pick<TailnetProps, "witnessKeyDescription" | "witnessKeyLife">;
   join(tailnet: Tailnet): {
-    /** Its address and host key. @default those in the environment */
+    /** The witness's tailnet address and SSH host key. @default those in the environment */
     readonly made?: MadeWitness;
-    /** Returns the resource after which its agents can be installed. */
+    /** Returns the resource that must complete before Nomad and Consul are installed on the witness. */
     prepare(nodes: readonly ClusterNode[]): ITerraformDependable;
   };
 }
 
-/** Returns the source of a witness on Vultr, or undefined if the environment has none there. */
+/** Returns a `WitnessSource` that creates the witness on Vultr, or undefined if the environment does not use Vultr. */
 export function vultrWitness(scope: Construct, environment: Environment): WitnessSource | undefined {
   if (!hasTailnet(environment) || !environment.vultr.enabled) return undefined;
   const device = new WitnessName(scope, "witness-name", environment);

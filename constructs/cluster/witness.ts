@@ -13,7 +13,9 @@ import { assertPlain } from "./bundle";
 import { witnessMachineTags } from "../tailnet/witness-name";
 import { cloudInit, TAILSCALE_PORT } from "./cloud-init";
 
-/** Vultr's ids of the usual images. Any other is looked up in every plan, which fails once Vultr delists it. */
+/**
+ * Vultr's IDs of the usual OS images. Any other image is looked up in every plan, which fails once Vultr delists it.
+ */
 const OS_IDS: Readonly<Record<string, number>> = { "Debian 12 x64 (bookworm)": 2136, "Debian 13 x64 (trixie)": 2625 };
 
 export interface WitnessProps {
@@ -132,9 +134,9 @@ export class Witness extends Construct {
       // No `prevent_destroy`: the other two servers have the same data, and a machine that never joined must be
       // replaceable.
       lifecycle: {
-        // User data is only for the first boot; the node bundle delivers later changes. Unless ignored, the user data
-        // would change with every new version, and Vultr would replace the machine. A machine from an earlier release
-        // keeps its current IP address, and its replacement gets the reserved one. A new image would erase its disk.
+        // Ignore the changes that would replace or erase the machine. User data changes with every new version, but is
+        // only for the first boot; the node bundle delivers later changes. A machine from an earlier release keeps its
+        // IP address, and only its replacement gets the reserved one. A new OS image would erase the disk.
         ignoreChanges: ["user_data", "reserved_ip_id", "os_id"],
         ...(madeWith ? { replaceTriggeredBy: [madeWith] } : {}),
       },

@@ -118,7 +118,7 @@ export function dnsRules(): ConsulRules {
  * deregisters them with the agent's token, and a stale registration would keep receiving traffic.
  *
  * `acl = "write"` is not needed, because Nomad derives no tokens when it uses workload identity. The rollout uses
- * the token to count the platform's healthy instances on the app nodes, which DNS shows to anyone.
+ * the agent's token to count healthy service instances on the app nodes. That read access reveals no more than DNS.
  */
 export function nomadAgentRules(node: string, runsAllocations: boolean, appNodes: readonly string[] = []): ConsulRules {
   return {

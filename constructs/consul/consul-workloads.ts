@@ -28,7 +28,7 @@ export interface ConsulWorkloadsProps {
    * @default the Consul DNS name of the healthy Nomad servers
    */
   readonly jwksUrl?: string;
-  /** The environment's `app.jobs`, which read who owns the worker. @default none */
+  /** The jobs in the environment's `app.jobs`. They may read Consul's `worker-owner` key. @default none */
   readonly declaredJobs?: readonly JobName[];
   /** Resources that must exist first: Nomad's servers. @default none */
   readonly dependsOn?: ITerraformDependable[];

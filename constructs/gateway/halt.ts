@@ -19,7 +19,7 @@ const POSITION_OPENING_SEGMENTS = API_WRITES.filter(({ opensPosition }) => opens
 
 /** Returns the write routes that are served on a service's port. */
 export function listKnownWrites({ lab }: Environment, service: "api" | "frontend"): readonly Write[] {
-  // The lab's load tests write to a route that only the API's double has.
+  // The lab's load tests write to a route that exists only in the API's test double.
   const api: readonly Write[] = lab ? [...API_WRITES, { method: "POST", path: "/lab/echo" }] : API_WRITES;
   if (service === "api") return api;
   return [...WRITES.frontend, ...api.map((route) => ({ ...route, path: FRONTEND_PROXY_PREFIX + route.path }))];

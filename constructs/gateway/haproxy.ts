@@ -84,7 +84,7 @@ export function haproxyConfig(env: Environment): string {
   );
 }
 
-/** HAProxy accepts only one unit in a time. */
+/** Formats a duration for HAProxy, which rejects values with several units, such as "1m30s". */
 function formatTimeout(time: Duration): string {
   return /^\d+[a-z]+$/.test(String(time)) ? String(time) : `${time.milliseconds}ms`;
 }

@@ -19,7 +19,9 @@ import { GATEWAY_HEALTH_PATH, haproxyConfig } from "./haproxy";
 import { GATEWAY_SCRIPT, switchesTemplate } from "./switches";
 import { requestTimeouts } from "../../environments/request-timeouts";
 
-/** Added to HAProxy's own hard stop, so that it is never killed while draining. */
+/**
+ * Margin between HAProxy's hard stop and the task's kill timeout, so that Nomad never kills HAProxy while it drains.
+ */
 const KILL_MARGIN = Duration.seconds(10);
 
 export function gatewayJob(env: Environment, lock: ImageLock): JobSpec {

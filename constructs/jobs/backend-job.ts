@@ -13,7 +13,7 @@ import { PRIORITY } from "./policies";
 import { appDatabaseTemplate } from "./postgres";
 import { secretAccess } from "./secret-syntax";
 
-/** The fields in which the tasks of backend jobs differ. Their program is Bun, and `args` and `env` are literal. */
+/** The task fields that differ between backend jobs. Every task runs Bun, and `args` and `env` are not interpolated. */
 export type BackendJobTask = Pick<
   TaskSpec,
   "name" | "args" | "env" | "resources" | "ports" | "templates" | "readsConsul"

@@ -1,4 +1,4 @@
-/** The additions to a task that runs the app's API or worker. */
+/** Adds the preload, TCP settings and TradingView's cookies file to the tasks that run the app's backend. */
 import { CORRECTIONS_VARIABLE } from "../../contracts/market-data-report";
 import { secretFor, secretsFor, secretsOf } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
@@ -12,7 +12,10 @@ import { secretSyntax } from "./secret-syntax";
 import { TCP_SETTINGS } from "./tcp-settings";
 
 const PRELOAD_PATH = "local/app-preload.mjs";
-/** The task's secrets folder is a tmpfs, so it is writable on a full disk. It also outlasts a restart of the task. */
+/**
+ * Folder in which the preload records the app's work in progress. The task's secrets folder is a tmpfs, so it is
+ * writable on a full disk. It also survives a restart of the task.
+ */
 const WORK_FOLDER = "/secrets/work";
 
 /** Adds runtime/app-preload and the TCP settings to a task. */
@@ -40,7 +43,7 @@ export function backendTask(env: Environment, job: JobName, task: TaskSpec): Tas
   return { ...preloaded, templates: [...templates, cookiesTemplate(env, job)] };
 }
 
-/** Gives the task of a declared job that names TradingView's cookies their file, and its path. */
+/** Adds TradingView's cookies file, and the variable with its path, if the job lists that secret in `app.jobs`. */
 export function withNamedCookies<Task extends Pick<TaskSpec, "env" | "templates">>(
   env: Environment,
   job: JobName,
@@ -54,7 +57,10 @@ export function withNamedCookies<Task extends Pick<TaskSpec, "env" | "templates"
   };
 }
 
-/** Without the secret, the file holds an empty list. Root owns it, and the image's user must read it. */
+/**
+ * Returns the template of TradingView's cookies file, which holds an empty list if the secret is not set. The file is
+ * world-readable, because root owns it and the image's user must read it.
+ */
 function cookiesTemplate(env: Environment, job: JobName): TemplateSpec {
   const syntax = secretSyntax(env);
   const value = syntax.optional(TRADINGVIEW_COOKIES);

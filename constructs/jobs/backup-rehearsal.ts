@@ -1,6 +1,7 @@
 /**
- * The periodic job that restores the newest recovery point of one repository, verifies it, and deletes it. Its tasks work
- * one after the other: `fetch`, `database`, `report`. See docs/guides/backup.md#restore-rehearsals.
+ * The periodic job that restores a restic repository's newest recovery point, verifies the restored copy, and deletes
+ * that copy. Its tasks work in sequence: `fetch`, `database`, `report`.
+ * See docs/guides/backup.md#restore-rehearsals.
  */
 import { BACKUP_MOUNT, LOCAL_REPOSITORY, RUN_FOLDER } from "../../contracts/backup";
 import { REHEARSAL_DUE_FILE, REHEARSED_FILE_PREFIX, VERIFIED_FILE_PREFIX } from "../../contracts/backup-rehearsal";
@@ -28,18 +29,21 @@ import { secretEnvTemplate } from "./templates";
 
 /** Time between runs. Most runs find that no rehearsal is due. */
 const INTERVAL = Duration.hours(1);
-/** Delay before a backup that failed is rehearsed again. It limits the downloads from S3. */
+/** Delay before a failed restore rehearsal is retried. It limits the downloads from S3. */
 const RETRY_DELAY = Duration.hours(6);
 /** Timeout of each step. A rehearsal is throttled, so it gets several times as long as a backup's step. */
 const STEP_TIMEOUT = Duration.hours(6);
 const MEMORY = { memory: Size.mebibytes(256), memoryMax: Size.gibibytes(1) };
 const MOUNT = { volume: "backups", destination: BACKUP_MOUNT };
 
-/** Each task's limits are also the job's, because only one task works at a time. */
+/**
+ * Returns the settings shared by the rehearsal's tasks. Only one task works at a time, so its resource limits also
+ * bound the whole job.
+ */
 const sharedTaskSettings = (env: Environment): Omit<TaskSpec, "name" | "image"> => ({
   user: "root",
   killSignal: "SIGTERM",
-  // A rehearsal only changes its own copy, so it has nothing to finish.
+  // A short kill timeout is enough: a rehearsal changes only its own restored copy.
   killTimeout: Duration.seconds(5),
   dnsServer: NODE_TAILNET_ADDRESS,
   init: true,
@@ -107,11 +111,11 @@ function fetchTask(env: Environment, lock: ImageLock): TaskSpec {
       LOCAL_REPOSITORY,
       RESTIC_PASSWORD_FILE: "/secrets/backup-key",
       SNAPSHOT_HOST: env.nomad.namespace,
-      // A new base backup normally comes first, and is rehearsed at once.
+      // Longest time between rehearsals of the local repository. Normally a new base backup triggers one sooner.
       LOCAL_SECONDS: String(baseEvery.plus(INTERVAL).seconds),
       S3_SECONDS: String(rehearseS3Every.seconds),
       RETRY_SECONDS: String(RETRY_DELAY.seconds),
-      // Go does not read the container's limits.
+      // restic's Go runtime does not detect the container's memory and CPU limits.
       GOMEMLIMIT: `${MEMORY.memoryMax.mib * 0.75}MiB`,
       GOMAXPROCS: "1",
       ...(s3 ? { S3_REPOSITORY: s3.repository, S3_REGION: s3.region } : {}),
@@ -155,7 +159,7 @@ function reportTask(env: Environment, lock: ImageLock): TaskSpec {
     ...secretAccess(env, JOBS.backupRehearsal),
     name: "report",
     ...REPORT_LIFECYCLE,
-    // Nomad reserves these beside the other tasks' resources, and hashing needs less than a restore.
+    // Reserve less for this task: its reservation adds to the other tasks', and hashing needs less than a restore.
     resources: { ...MEMORY, cpuMhz: Math.ceil(env.dataPlane.backup.rehearsalCpuMhz / 2), memory: Size.mebibytes(128) },
     image: imageOfRole(env.images, lock, "runtime"),
     command: "bun",

@@ -48,8 +48,8 @@ const RESTIC_MEMORY = Size.mebibytes(512);
 const VAULT_CA_PATH = "local/vault-ca.pem";
 
 /**
- * Lifecycle of the task that reports a run (docs/decisions/0029-aging.md). It starts first, and reports when Nomad stops
- * it. The kill timeout covers its retries.
+ * Lifecycle of the `report` task, which records a run's result (docs/decisions/0029-aging.md). The task starts first,
+ * and writes the result when Nomad stops it. The kill timeout covers the retries of that write.
  */
 export const REPORT_LIFECYCLE = { hook: "prestart", sidecar: true, killTimeout: Duration.minutes(3) } as const;
 
@@ -81,7 +81,7 @@ export function backupJob(env: Environment, lock: ImageLock): JobSpec {
         collectTask(env, lock),
         resticTask(env, lock),
         reportTask(env, lock),
-        // The manifest stays: it contains no app data.
+        // Keep manifest.json, which contains no app data.
         cleanupTask(env, lock, ["postgres", "objects", "objects.jsonl", "cluster", "nomad.snap"]),
       ],
     },
@@ -155,7 +155,7 @@ function reportTask(env: Environment, lock: ImageLock): TaskSpec {
     ...backupProgramTask(env, lock, "report"),
     ...REPORT_LIFECYCLE,
     templates: [
-      // `collect` shares this copy, because Nomad stores the job's text three times for every run.
+      // The `collect` task runs this file too. It is embedded once, because Nomad stores the job three times per run.
       { data: programText("backup.mjs"), destination: "../alloc/backup.mjs" },
       settingsTemplate(env),
       secretEnvTemplate(env, JOBS.backup, ALERT_FIELDS),

@@ -15,7 +15,7 @@ import { programText } from "./program";
 import { secretEnvTemplate } from "./templates";
 
 const RUNNER_PATH = "local/job-runner.mjs";
-/** Port inside the container on which the runner reports ingest locks to the guardian. */
+/** Container port on which the job runner tells the guardian which of the app's ingest locks the job holds. */
 const REPORT_PORT = port(9466);
 
 export function declaredJobs(env: Environment, lock: ImageLock): JobSpec[] {

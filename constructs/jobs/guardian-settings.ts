@@ -54,7 +54,7 @@ const READ_INTERVAL = { longest: Duration.seconds(15), shortest: Duration.second
 const SUMMARY_INTERVAL = { longest: Duration.hours(1), shortest: Duration.minutes(1) };
 const SUMMARIES_PER_WATCH = 50;
 const DEFAULT_REPEAT_INTERVAL = Duration.hours(1);
-/** How much longer than the cutover's watch the guardian keeps its routine entries. */
+/** Time added to the cutover's watch period to get the retention of the guardian's routine ledger entries. */
 const LEDGER_MARGIN = Duration.days(7);
 
 /**

@@ -30,5 +30,5 @@ export function selectMonitoredJobs(records: readonly JobRecord[]): Severities {
   );
 }
 
-/** The monitored jobs of the platform itself. */
+/** The platform's own periodic jobs whose failed runs raise an alert, with the alert's severity. */
 export const MONITORED_PERIODIC_JOBS: Severities = selectMonitoredJobs(JOB_RECORDS);

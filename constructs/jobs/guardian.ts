@@ -78,7 +78,7 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
         {
           name: "guardian",
           image: imageOfRole(env.images, lock, "runtime"),
-          // The image's default user is root.
+          // Run unprivileged: the image's default user is root.
           user: "1000:1000",
           command: "bun",
           args: ["/local/guardian.mjs", "/local/settings.json"],

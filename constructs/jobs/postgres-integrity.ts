@@ -10,7 +10,7 @@ import { loadShellScript } from "../shell-script";
  */
 export const CHECK_RELATIONS_SCRIPT: string = loadShellScript("constructs/jobs/postgres/integrity.sh");
 
-/** Line with which CHECK_PAGES_SCRIPT passes a cluster that it cannot check. */
+/** Message that CHECK_PAGES_SCRIPT prints, without failing, if the Postgres cluster has no data checksums. */
 export const NO_CHECKSUMS_NOTE = "the cluster has no data checksums, so its pages were not checked";
 
 /** Verifies the checksum of every page in $PGDATA. The server must have stopped cleanly. */

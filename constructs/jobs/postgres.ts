@@ -101,7 +101,7 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
       `shared_buffers=${sharedBuffers.mib}MB`,
       "-c",
       "hba_file=/local/pg_hba.conf",
-      // Otherwise a running query keeps its locks until it ends, although its connection has failed.
+      // Cancel a query whose client has disconnected. Otherwise it keeps its locks until it ends.
       "-c",
       "client_connection_check_interval=2s",
       ...walArguments(env.dataPlane.backup.maxSlotWal),
@@ -110,7 +110,7 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
     env: {
       PGDATA: "/var/lib/postgresql/data/pgdata",
       GVFX_INITIALIZE: env.dataPlane.initializeEmptyVolumes ? "yes" : "no",
-      // With GVFX_INITIALIZE, the image's entrypoint runs initdb.
+      // Used by the image's entrypoint, which runs initdb on an empty volume if GVFX_INITIALIZE is "yes".
       POSTGRES_INITDB_ARGS: "--data-checksums",
     },
     templates: [
@@ -126,7 +126,7 @@ export function postgresJob(env: Environment, lock: ImageLock): JobSpec {
     killTimeout: env.dataPlane.killTimeout,
     mount: { volume: "data", destination: "/var/lib/postgresql/data" },
     dnsServer: NODE_TAILNET_ADDRESS,
-    // Ends the sessions of a dead node, which hold locks and connection slots.
+    // TCP keepalive ends the sessions of clients on a dead node, which would hold locks and connection slots.
     sysctl: TCP_SETTINGS,
   };
   const roles: TaskSpec = {

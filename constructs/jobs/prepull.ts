@@ -63,7 +63,7 @@ export function imagesJob(env: Environment, lock: ImageLock): JobSpec {
   };
 }
 
-/** A release waits for its pull, which may take this long: 4 GB at 2 Mbit/s. */
+/** Timeout of the image pull that precedes a release's deploy. It allows 4 GB at 2 Mbit/s. */
 const RELEASE_PULL_TIMEOUT = Duration.hours(5);
 
 /** Builds the job that pulls a release's images onto every app node once. */
@@ -79,8 +79,8 @@ export function releasePullJob(env: Environment, id: string, images: readonly Im
 }
 
 /**
- * Returns each distinct image reference once, with the first image role (its key in images.lock.json) that uses it.
- * The runtime is listed even while it is the backend image, so that a release adds no task to the job.
+ * Returns each distinct image reference once, with the first image role (its key in images.lock.json) that uses it. The
+ * `runtime` role is always listed, even if it uses the backend image, so that a release adds no task to the job.
  */
 function distinctImages(env: Environment, lock: ImageLock): readonly [ImageToPull, ...ImageToPull[]] {
   const all = imageRolesOf(env).map((role) => ({ role, image: imageOfRole(env.images, lock, role) }));

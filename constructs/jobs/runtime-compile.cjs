@@ -33,7 +33,7 @@ function compileRuntimeSource(root, entry) {
     stdin: { contents, resolveDir: dirname(path), sourcefile: basename(path), loader: isStyle ? "css" : "ts" },
     absWorkingDir: root,
     format: "esm",
-    // Unused code can be dropped only from a dependency's ES modules.
+    // Prefer a dependency's ES module build, because esbuild cannot drop unused code from CommonJS.
     mainFields: ["module", "main"],
     charset: "utf8",
     minifyWhitespace: true,

@@ -7,13 +7,17 @@ export const TCP_SETTINGS = {
   "net.ipv4.tcp_keepalive_time": String(KEEPALIVE.idleSeconds),
   "net.ipv4.tcp_keepalive_intvl": String(KEEPALIVE.intervalSeconds),
   "net.ipv4.tcp_keepalive_probes": String(KEEPALIVE.probes),
-  // Keepalive pauses while data is unacknowledged. Six retransmissions take about 25 s, and Linux's default 15 minutes.
-  // TCP_USER_TIMEOUT would also end the connection of a busy peer whose receive window is full.
+  // Limit retransmissions, because no keepalive is sent while data is unacknowledged. Six take about 25 s, and Linux's
+  // default takes 15 minutes. TCP_USER_TIMEOUT is not used: it would also disconnect a busy peer whose receive window
+  // is full.
   "net.ipv4.tcp_retries2": "6",
 };
 
 const NODE_PRELOAD_PATH = "local/keepalive.cjs";
-/** Node's fetch overrides the kernel's idle time with 60 s, and has no setting for it. */
+/**
+ * Node.js preload script that caps the TCP keepalive idle time. Node.js's fetch overrides the kernel's value with 60 s,
+ * and has no setting for it.
+ */
 export const NODE_KEEPALIVE_PRELOAD = `const { prototype } = require("node:net").Socket;
 const { setKeepAlive } = prototype;
 prototype.setKeepAlive = function (enable, idleMs, ...rest) {
@@ -21,7 +25,7 @@ prototype.setKeepAlive = function (enable, idleMs, ...rest) {
 };
 `;
 
-/** Adds the TCP settings to a task that runs Node. */
+/** Adds TCP_SETTINGS and the keepalive preload script to a task that runs Node.js. */
 export function withNodeKeepalive(task: TaskSpec): TaskSpec {
   return {
     ...task,

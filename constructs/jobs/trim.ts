@@ -13,7 +13,7 @@ import { secretAccess } from "./secret-syntax";
 import { secretEnvTemplate } from "./templates";
 
 const INTERVAL = Duration.days(1);
-/** Candles and funding rates stay, because the worker would load them again. */
+/** Feeds whose old rows are deleted. Candles and funding rates are kept, because the worker would load them again. */
 const TRIMMED_FEEDS = [FEED_RECORDS.trades, FEED_RECORDS.orderbook, FEED_RECORDS.ticker, FEED_RECORDS.mark_index];
 
 export function trimJob(env: Environment, lock: ImageLock): JobSpec {
@@ -48,11 +48,11 @@ function trimTask(env: Environment, lock: ImageLock): TaskSpec {
       PGUSER: APP_ROLE,
       PGDATABASE: APP_DATABASE,
       PGCONNECT_TIMEOUT: "10",
-      // Otherwise, Postgres would continue to delete after the job was stopped.
+      // Make Postgres cancel a running DELETE when the job is stopped.
       PGOPTIONS: "-c client_connection_check_interval=1s",
       FEEDS: TRIMMED_FEEDS.map(({ table, time }) => `${table}:${time}`).join(" "),
       WAL_SLOT,
-      // There is no default: without the variable, the script fails.
+      // KEEP_SECONDS has no default: without it, the script fails and deletes nothing.
       ...(env.marketDataRetention && { KEEP_SECONDS: String(env.marketDataRetention.seconds) }),
     },
     templates: [

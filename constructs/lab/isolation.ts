@@ -31,8 +31,8 @@ export function isolationScript(lab: Lab, address: string, published: readonly {
 }
 
 /**
- * Returns commands that route only the replies from published ports through the engine's gateway. An engine in a
- * virtual machine may forward those ports from an address outside the network.
+ * Returns commands that route only the replies from published ports through the Docker network's gateway. When Docker
+ * runs in a virtual machine, it may forward those ports from an address outside the network.
  */
 function routeReplies(lab: Lab, published: readonly { readonly port: number }[]): string[] {
   return [

@@ -11,7 +11,7 @@ import { isolatedResolver, isolationScript } from "./isolation";
 import { containerAddress, containerName, HEALTH_CHECK_LABEL } from "./names";
 import type { Membership } from "./membership";
 
-/** The members of LabTailnet with which a machine joins it. */
+/** The fields of LabTailnet that a machine needs to join the tailnet. */
 interface LabTailnetAccess {
   readonly membership: Membership;
   readonly memberImage: string;
@@ -26,14 +26,14 @@ const LOOPBACK = "127.0.0.1";
 const HEALTHY_TIMEOUT = Duration.minutes(2);
 
 /**
- * Container attributes for `ignore_changes`. A lab of an earlier release keeps its Docker health checks. The engine
- * adds its default `log-opts` and ulimits, and the provider would replace the container to remove them.
+ * Container attributes for `ignore_changes`, so that the provider does not replace a container to remove them: the
+ * Docker health checks of a lab from an earlier release, and the `log-opts` and ulimits that Docker adds by default.
  */
 export const KEPT_BY_ENGINE = ["healthcheck", "log_opts", "ulimit"] as const;
 
 /**
- * Environment for a Go program that mostly handles small packets. With several threads, each packet wakes them all in
- * turn. Not for Nomad, whose larger requests would delay its Raft heartbeats.
+ * Environment variables that limit a Go program to one thread. For a program that mostly handles small packets, each
+ * packet would otherwise wake every thread. Do not use for Nomad: large requests would delay its Raft heartbeats.
  */
 export const SINGLE_THREADED_GO = { GOMAXPROCS: "1" } as const;
 

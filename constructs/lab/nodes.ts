@@ -64,7 +64,7 @@ const BOOTED_CHECK = "systemctl is-system-running";
 /** Health check that requires only SSH, because the witness has not joined the tailnet yet when it boots. */
 const SSH_ACTIVE_CHECK = "systemctl is-active ssh";
 
-/** Adds a machine with systemd and tailscaled. It runs Docker only with `docker`. */
+/** Adds a lab machine with systemd and tailscaled. It runs Docker only if `props.docker` is set. */
 export type SystemMachine = (
   name: string,
   address: string,
@@ -111,7 +111,7 @@ export class LabNodes extends Construct {
         ...(vault?.caFile ? [{ path: vault.caFile, content: existing.caPem }] : []),
       ]),
     ];
-    // Existing machines keep their images in containerd's store.
+    // Machines that simulate an existing cluster keep their Docker images in containerd's image store.
     const dockerVolumes = { "/var/lib/docker": "docker", ...(agents && { "/var/lib/containerd": "containerd" }) };
     const node = {
       // On a node with pre-existing Nomad and Consul agents, check only SSH: their units keep restarting until the

@@ -17,7 +17,9 @@ import { containerName } from "./names";
 /** File in which the witness expects its auth key (lab/tailnet-node). */
 const AUTH_KEY_PATH = "/var/lib/tailscale/key";
 
-/** Returns the source of the lab's witness, or undefined if it has a `tailnetName` and so has already joined. */
+/**
+ * Returns a `WitnessSource` for the lab's witness, or undefined if it has a `tailnetName` and so has already joined.
+ */
 export function labWitness(scope: Construct, environment: Environment, login: LabLogin): WitnessSource | undefined {
   const machineId = login.machines[environment.witness.name];
   if (environment.witness.tailnetName || !machineId) return undefined;

@@ -17,12 +17,14 @@ export interface AlertRule {
    * once, so that `gvfx status` does not report a condition that has ended. @default no delay
    */
   readonly keepFiringFor?: Duration;
-  /** The values at which the alert pages again, from bad to worst. @default none */
+  /** Further thresholds of the alert's value, in order of severity. Crossing each one pages again. @default none */
   readonly worseAt?: readonly number[];
   readonly severity: "warning" | "critical";
   /** The alert's text. It may use `$labels` and `$value` in Prometheus' template syntax. */
   readonly summary: string;
-  /** For a rule with the labels `feed` and `pair`: the text of the one page that names them all. */
+  /**
+   * For a rule with the labels `feed` and `pair`: the text of a single page that covers all affected feeds and pairs.
+   */
   readonly groupSummary?: string;
   /** The command that the operator should run next. */
   readonly help: string;
@@ -46,7 +48,7 @@ const CONNECTION_ALERT_RATIO = 0.9;
 const RESERVED_CONNECTIONS = 3;
 /** Minimum requests in five minutes for the error ratio alert. With fewer, a single error would distort the ratio. */
 const MIN_REQUESTS_FOR_ERROR_ALERT = 50;
-/** A condition that returns within this time is the same incident, and pages once. */
+/** An alert that fires again within this time counts as the same incident, and does not page again. */
 const SAME_INCIDENT = Duration.minutes(15);
 const FAILED_ORDERS = 'gvfx_orders_count{status="failed"}';
 
@@ -92,7 +94,8 @@ export function alertRules(env: Environment): AlertRule[] {
       severity: "critical",
       worseAt: [2, 5, 10, 20, 50, 100],
       summary: 'Failed orders in the last 10 minutes: {{ $value | printf "%.0f" }}',
-      // The API places the orders. It also records one as failed if the exchange's reply is lost.
+      // Suggest the API's logs, because the API places the orders. It also records an order as failed if the exchange's
+      // reply is lost.
       help: `gvfx logs api; a failed order may have been filled, so see ${RECONCILE_RUNBOOK}`,
     },
     {

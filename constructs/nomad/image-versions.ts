@@ -1,14 +1,14 @@
-/** Records the version behind each image digest, so that a later diff can name the deployed one. */
+/** Records the version behind each image digest, so that a later diff can show which version is deployed. */
 import { TerraformOutput, type TerraformStack } from "cdktf";
 import { IMAGE_ROLES, IMAGE_VERSIONS_OUTPUT, type ImageLock } from "../../contracts/images";
 import type { JobSpec } from "./spec";
 
-/** Uses an output, because a change of a job's Meta would restart the job. */
+/** Records the image versions in a Terraform output. A job's Meta is not used, because changing it restarts the job. */
 export function recordImageVersions(stack: TerraformStack, jobs: readonly JobSpec[], lock: Partial<ImageLock>): void {
   const used = jobs.flatMap(({ group }) => group.tasks.map(({ image }) => image.split("@")[1]));
   const versions = IMAGE_ROLES.flatMap((role) => {
     const { digest, source } = lock[role] ?? {};
-    // Without braces, Terraform cannot take the text for a template.
+    // Strip braces, so that Terraform cannot parse the version as a template.
     return digest && source && used.includes(digest) ? [[digest, source.replace(/[{}]/g, "")]] : [];
   });
   if (versions.length > 0)

@@ -44,7 +44,10 @@ function jobType(group: GroupSpec): Pick<ApiJob, "Type" | "Periodic"> {
   }
 }
 
-/** Nomad cannot force a disabled schedule, so an on-demand job is scheduled for the last day that cron can name. */
+/**
+ * Cron expression for on-demand jobs: the last day that cron can express. Their schedule must stay enabled, because
+ * Nomad cannot force a run of a disabled one.
+ */
 const NEVER = "0 0 0 31 12 * 2099";
 
 function renderPeriodic(group: PeriodicGroup | SysbatchGroup): NonNullable<ApiJob["Periodic"]> {
@@ -244,9 +247,9 @@ function renderService(service: ServiceSpec, startsWithin: Duration): ApiService
 }
 
 /**
- * Soft and hard limit of open files in every task. Docker 29's default soft limit is 1,024, and earlier engines may
- * allow a billion. The gateway needs the most: two for each of its 4,096 connections. A container does not start with
- * more than an unprivileged engine has itself, as in the lab.
+ * Soft and hard limit of open files in every task. Docker 29's default soft limit is 1,024, and earlier versions may
+ * allow a billion. The gateway needs the most: two for each of its 4,096 connections. The value must not exceed the
+ * limit of an unprivileged Docker daemon, as in the lab, or containers fail to start.
  */
 export const MAX_OPEN_FILES = 16_384;
 
@@ -268,8 +271,8 @@ function renderTask(task: TaskSpec): ApiTask {
       ...(task.sysctl ? { sysctl: [task.sysctl] } : {}),
       ...(task.init ? { init: true } : {}),
       ulimit: [{ nofile: `${MAX_OPEN_FILES}` }],
-      // Nomad asks a credential helper about every registry, and fails the task if the helper has no login for a public
-      // one. With this, it pulls anonymously instead.
+      // Pull anonymously if the Docker credential helper has no login for a registry. By default Nomad fails the task,
+      // even for a public registry.
       auth_soft_fail: true,
     },
     ...(task.env ? { Env: task.env } : {}),

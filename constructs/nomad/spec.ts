@@ -61,7 +61,7 @@ export interface ReplicatedGroup extends ServingGroup {
 export interface SingletonGroup extends ServingGroup {
   readonly kind: "singleton";
   readonly reschedule: ReschedulePolicy;
-  /** What happens when the node loses contact with the servers. Required, so that Nomad's default never applies. */
+  /** Policy for when the node loses contact with the Nomad servers. Required, so that Nomad's default never applies. */
   readonly disconnect: DisconnectPolicy;
 }
 
@@ -87,7 +87,7 @@ export interface PeriodicGroup extends GroupBase {
   readonly cron?: string;
   /** IANA time zone of the schedule. @default UTC */
   readonly timeZone?: string;
-  /** Lets no run start, not even a forced one. @default false */
+  /** Prevents all runs of the job, including forced ones. @default false */
   readonly paused?: boolean;
   /**
    * Runs the tasks independently, so that one failure does not stop the others.
@@ -169,7 +169,7 @@ export interface RestartPolicy {
   readonly attempts: number;
   readonly interval: Duration;
   readonly delay: Duration;
-  /** What to do once the attempts are used up: `delay` keeps restarting, and `fail` has the allocation rescheduled. */
+  /** Behavior once the attempts are used up: `delay` keeps restarting, and `fail` has the allocation rescheduled. */
   readonly mode: "delay" | "fail";
 }
 
@@ -244,7 +244,7 @@ export interface TaskSpec {
    * exits with any status. A poststop task can use no secret and no API: after a failure, its identity is invalid.
    */
   readonly hook?: "prestart" | "poststart" | "poststop";
-  /** Keeps a hook task running until the others have ended. Nomad then stops it. @default it runs to completion */
+  /** Keeps a hook task running until the group's other tasks have ended. @default it runs to completion */
   readonly sidecar?: true;
   readonly mount?: { readonly volume: string; readonly destination: string };
   /** Docker network of the task. @default Docker's default bridge */

@@ -26,7 +26,8 @@ export const RAFT_SNAPSHOT_PATH = "sys/storage/raft/snapshot";
 
 /**
  * Returns Vault rules that let a job read the current version of its secrets. With `raftSnapshots`, the backup job may
- * also take Vault snapshots. A reader of an optional declared secret lists their names, to see whether it is stored.
+ * also take Vault snapshots. A job that reads an optional secret of `app.secrets` may also list that folder, to check
+ * whether the secret exists.
  */
 export function jobRules(
   mount: string,

@@ -44,7 +44,7 @@ function isEmptyState(file: string): boolean {
   try {
     return emptyStateSchema.safeParse(JSON.parse(text)).success;
   } catch {
-    // A damaged file may be the only record of the resources.
+    // Do not treat a damaged state file as empty: it may be the only record of the resources.
     return false;
   }
 }
@@ -92,7 +92,7 @@ export function requireExistingState(env: Environment, stack?: string): void {
   throw new ProblemError(
     "former-states",
     { files },
-    `"${env.name}" keeps its states in HCP Terraform, and ${files.join(", ")} ${files.length === 1 ? "is" : "are"} still here.\n` +
+    `"${env.name}" keeps its states in HCP Terraform, but the local ${files.join(", ")} ${files.length === 1 ? "is" : "are"} not migrated yet.\n` +
       `A workspace that starts empty would create everything a second time, so nothing was done.\n` +
       `Fix: ${gvfxInvocation(env.name)} hcp move-state`,
   );

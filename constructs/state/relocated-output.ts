@@ -1,7 +1,8 @@
 /**
- * The stacks name their local state relative to cdktf.out/stacks/<stack>, so that they are the same on every machine.
- * From any other folder, such as that of `cdktf --output build/cdktf`, Terraform would find an empty state there
- * (hashicorp/terraform-cdk#1723). An override file then gives it the absolute paths.
+ * Keeps Terraform on the right local state when the stacks are synthesized to another folder, as with
+ * `cdktf --output build/cdktf`. State paths are relative to cdktf.out/stacks/<stack>, so that they are the same on
+ * every machine, and would resolve to an empty state from anywhere else (hashicorp/terraform-cdk#1723). An override
+ * file supplies the absolute paths.
  */
 import { readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { isAbsolute, join, resolve } from "node:path";
@@ -14,7 +15,7 @@ interface StateReferences {
   readonly terraform: { readonly backend: { readonly local: { readonly path: string } } };
 }
 
-/** Writes the override file into a synthesized stack's folder, or removes it if the relative paths are right. */
+/** Writes state_override.tf.json into a stack's folder, or removes it if the relative state paths already work. */
 export function anchorStatePaths({ name, backend }: Environment, folder: string): void {
   const file = join(folder, "state_override.tf.json");
   rmSync(file, { force: true });

@@ -56,7 +56,7 @@ type ExistingDevice = Pick<AppNode, "name" | "tailnetName" | "tailnetAddress"> &
 export class Tailnet extends Construct {
   /** The merged policy. Resources that use one of its tags or need one of its grants depend on it. */
   readonly policy: ITerraformDependable;
-  /** Complete once the nodes, including an existing witness, are tagged and have key expiry disabled. */
+  /** Resources that complete once the nodes, including an existing witness, are tagged and have key expiry disabled. */
   readonly nodes: ITerraformDependable[];
   private readonly key?: TailnetKey;
   /** Resources that `changeDevicesAfter` delays: all except the policy, which only adds access. */

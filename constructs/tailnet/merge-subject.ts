@@ -1,4 +1,4 @@
-/** The platform's side of a merge of tailnet policies. */
+/** The platform's input to the merge with the live tailnet policy. */
 import type { RenderedPolicy } from "./policy";
 import type { PortRange } from "./ports";
 

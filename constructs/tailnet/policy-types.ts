@@ -1,4 +1,4 @@
-/** The parts of the platform's tailnet policy. */
+/** Types for the grants, tests and tags of the platform's tailnet policy. */
 import type { Environment } from "../../environments/schema";
 
 /** An environment whose network is a tailnet. */
