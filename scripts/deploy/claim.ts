@@ -19,7 +19,7 @@ export function createLockedApplyRunner(task: ClaimingCommandContext): LockedApp
   return (stack, apply) =>
     withLocks({ claim: () => claimForDeploy(task, [stack]) }, ({ claim }) => {
       const fence = currentWriteGuard();
-      // Only a revoked claim stops Terraform. While Consul is unreachable, this deploy may be restoring it.
+      // Stop Terraform only if the claim (lock) is revoked, not if renewal fails: this deploy may be repairing Consul.
       claim?.lost.addEventListener("abort", () => {
         if (!fence?.revoked.aborted)
           task.logError(

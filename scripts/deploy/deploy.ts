@@ -48,7 +48,7 @@ export async function deployStack(
   options: DeployOptions,
 ): Promise<DeployOutcome> {
   const outcome = await planAndApply(env, stack, options);
-  // Only these two stacks hold the halt's layers.
+  // Refresh the saved copy of `gvfx trading`. Only these two stacks deploy what a trading halt depends on.
   if (outcome !== "declined" && ["app", "cutover"].includes(stack))
     saveTradingCommand(env, options.notify ?? options.say);
   return outcome;

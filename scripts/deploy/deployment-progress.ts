@@ -39,7 +39,7 @@ export function followDeployments(
   const began = Date.now();
   const stopping = new AbortController();
   const { signal } = stopping;
-  // Each job adds two listeners, and Node warns from the eleventh.
+  // Lift Node's limit of ten listeners before a warning: each job adds two abort listeners.
   setMaxListeners(0, signal);
   const progress = new Map<string, string>();
   const reported = new Set<string>();

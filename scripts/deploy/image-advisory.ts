@@ -1,7 +1,7 @@
-/** Warns of a pinned image that has a known critical vulnerability. The pin keeps working. */
+/** Warns of a pinned image that has a known critical vulnerability. It does not block a deploy. */
 import { SILO, type ImageLock } from "../../contracts/images";
 
-/** The first release of Silo without SN-2026-020. MinIO's own releases are all earlier. */
+/** The first release of Silo (the object store) that fixes advisory SN-2026-020. All MinIO releases are older. */
 const FIXED_RELEASE = "RELEASE.2026-11-12T00-00-00Z";
 
 /**

@@ -17,7 +17,7 @@ import type { RegistryClient } from "../systems/registry";
 import { readPlan } from "./diff/plan";
 import { parseImageLocation } from "./images/reference";
 
-/** Enough for the official image at 5 Mbit/s. The server keeps running meanwhile. */
+/** Timeout for pulling the new Postgres image: enough for the official one at 5 Mbit/s. Postgres keeps running. */
 const PULL_TIMEOUT = Duration.minutes(5);
 
 /** References of the deployed image and of the planned one. */
@@ -32,7 +32,7 @@ interface PostgresImageClients {
   readonly openRegistry: (host: string) => Pick<RegistryClient, "imageVariables">;
 }
 
-/** A version is undefined if it could not be read. */
+/** Postgres's major and collation versions. Each is undefined if it could not be read. */
 type Versions = Readonly<Record<"major" | "collation", string | undefined>>;
 
 const taskSchema = z.object({ Name: z.string(), Config: z.object({ image: z.string() }) });
@@ -65,7 +65,7 @@ export async function reviewPostgresImage(
     const lines = await clients.onDataNode(buildVersionsScript(env, change.to));
     if (lines[0] === "stopped") return "Postgres is not running. Its job compares the image with the data as it starts";
     [current, planned] = [0, 2].map((at) => ({ major: lines[at], collation: lines[at + 1] }));
-    if (lines.length !== 4) throw new Error("the image does not report its versions");
+    if (lines.length !== 4) throw new Error("the Postgres image does not report its versions");
   } catch (error) {
     obstacle = errorMessage(error).split("\n")[0];
     const read = (image: string): Promise<Versions> =>

@@ -4,7 +4,7 @@ import { pollUntil } from "../command/poll";
 import type { NomadApi } from "../systems/nomad/api";
 import type { NomadOperatorClient } from "../systems/nomad/operator";
 
-/** Longer than the gateway may take to drain. */
+/** Timeout for a system job's tasks to exit. It exceeds the time that the gateway may take to drain. */
 const STOP_TIMEOUT = Duration.minutes(25);
 const POLL_INTERVAL = Duration.seconds(1);
 
@@ -21,7 +21,7 @@ export async function stopReplacedSystemJobs(
 ): Promise<void> {
   for (const job of jobs) {
     if ((await operator.job(job))?.Type !== "system") continue;
-    say(`${job} is replaced: waiting for its tasks to stop and release their ports`);
+    say(`${job} is being replaced: waiting for its tasks to stop and release their ports`);
     await operator.deregister(job, false);
     const isActive = async (): Promise<boolean> =>
       (await nomad.allocations(job)).some(({ ClientStatus }) => ["pending", "running"].includes(ClientStatus));

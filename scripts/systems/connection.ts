@@ -144,7 +144,7 @@ export interface CommandHints {
   readonly configuration: (node: string) => string;
   /** Runs a shell command on the legacy host. @param command must not contain single quotes */
   readonly onLegacy: (command: string) => string;
-  /** "Vault" or "OpenBao". */
+  /** Product name for messages: "Vault" or "OpenBao". */
   readonly vaultName: string;
 }
 

@@ -24,7 +24,7 @@ export function readDockerContextVariables(variables: ProcessEnvVariables = proc
   if (!context) return {};
   return {
     DOCKER_HOST: context.Endpoints.docker.Host,
-    // The provider looks this name up in ~/.docker only, and fails for "default".
+    // Unset it: Terraform's Docker provider looks the context up only in ~/.docker, and fails for "default".
     DOCKER_CONTEXT: undefined,
     // The default context takes its TLS settings from variables that are inherited anyway.
     ...(context.Name !== "default" && {

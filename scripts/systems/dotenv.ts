@@ -18,9 +18,9 @@ export interface ParsedDotenvFile {
 /** Matches a section header such as "[production]", as used in systemd and INI files. */
 const SECTION_HEADER = /^\[[^\]]*\]$/;
 const OPENING_QUOTE = /^\s*["'`]/;
-/** A part of a value in double quotes, single quotes or backticks, or an escaped character. */
+/** Matches a part of a value in double quotes, single quotes or backticks, or an escaped character. */
 const QUOTED_PART = /"((?:[^"\\]|\\.)*)"|'([^']*)'|`([^`]*)`|\\(.)/gs;
-/** A value whose quotes are all closed, and then an optional comment. */
+/** Matches a value whose quotes are all closed, followed by an optional comment. */
 const CLOSED_VALUE = new RegExp(String.raw`^((?:${QUOTED_PART.source}|[^"'\x60\\\n])*?)(?:\s+#[^\n]*|\s*)$`, "s");
 
 /**

@@ -1,6 +1,6 @@
 /**
- * Reads what the guardian and the worker report, from their allocations' own ports. Nomad's reader token is enough.
- * Also reads and writes the silences that the guardian obeys.
+ * Reads the guardian's open alerts and the worker's market data report directly from their allocations' ports. Nomad's
+ * reader token is enough. Also reads and writes the guardian's alert silences.
  */
 import { z } from "zod";
 import type { MarketDataReport } from "../../contracts/market-data-report";
@@ -73,7 +73,7 @@ const conditionsSchema = z.record(
   z.string(),
   z.object({ severity: z.enum(["critical", "warning"]), level: z.number() }),
 );
-/** The guardian of 1.2.0 has no conditions and no silences. */
+/** The guardian's report of open pages (alerts). Release 1.2.0 omits the conditions and the silences. */
 const pageReportSchema = z.object({
   pages: z.array(
     z.object({
@@ -125,13 +125,16 @@ export async function readMarketDataReport(
     throw new Error("the worker has no market data report: it is starting, or an earlier version deployed it");
   };
   const results = await Promise.allSettled((await locateAllocations(connection, JOBS.worker, { signal })).map(read));
-  // Only one allocation holds the lease, so its report makes the others' errors irrelevant.
+  // Only the worker that holds the lease has a report, so ignore errors from the other allocations if one is found.
   for (const result of results) if (result.status === "fulfilled" && result.value) return result.value;
   for (const result of results) if (result.status === "rejected") throw result.reason;
   return undefined;
 }
 
-/** Returns the guardian's open pages and silences. @throws Error if it cannot be asked, or does not know them all */
+/**
+ * Returns the guardian's open pages (alerts) and silences.
+ * @throws Error if the guardian is unreachable, or has not yet loaded the pages that were open before it started
+ */
 export async function readPageReport(
   connection: AllocationAccess & Pick<Connection, "env">,
   signal?: AbortSignal,

@@ -21,7 +21,9 @@ const RESPONSE_TIMEOUT = Duration.seconds(15);
 const ADDRESS_ATTEMPT_TIMEOUT = Duration.seconds(2);
 /** Response size limit, far above the largest expected response (a tailnet's device list). */
 const MAX_BODY_BYTES = 16 * 2 ** 20;
-/** Keeps an idle connection for one second, far less than any server does, so that it never reuses a closed one. */
+/**
+ * HTTPS connection pool. Its one-second idle timeout is far below any server's, so it never reuses a closed connection.
+ */
 const SHARED_AGENT = new https.Agent({
   keepAlive: true,
   timeout: 1_000,

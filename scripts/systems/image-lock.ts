@@ -13,7 +13,7 @@ export function imageLockPath({ images }: Pick<Environment, "images">): string {
 
 /** Returns the text of a lock file in which the given entries replace those of `lock`. */
 export function formatUpdatedLock(lock: ImageLock, entries: ReadonlyMap<ImageRole, LockedImage>): string {
-  // A runtime that is not pinned follows the backend image, so pin it before that image changes.
+  // An unpinned `runtime` image defaults to the backend image, so pin it to the current one before that changes.
   const runtime = entries.has("backend") ? selectRuntimeImage(lock) : lock.runtime;
   return `${JSON.stringify({ ...lock, runtime, ...Object.fromEntries(entries) }, null, 2)}\n`;
 }

@@ -50,7 +50,7 @@ export interface NodeFacts {
   readonly memoryMib: number | undefined;
   readonly consul: ConsulAgent | undefined;
   readonly nomad: NomadAgent | undefined;
-  /** A Docker config file on the node with an entry for the registry. */
+  /** Path of a Docker config file on the node that has credentials for the image registry. */
   readonly registryCredentials: string | undefined;
 }
 
@@ -72,8 +72,8 @@ function agentQueryCommand(
     name === "consul"
       ? ["X-Consul-Token", "/v1/status/peers", consulHttp, consulHttps]
       : ["X-Nomad-Token", "/v1/nodes", nomadHttp, nomadHttp];
-  // Plain HTTP is allowed for the node's own agent, which is tried on loopback first: that request never leaves the
-  // node.
+  // Plain HTTP is allowed for the node's own Consul agent, which is tried on loopback first: that request never leaves
+  // the node.
   const tlsOnly = name === "consul" && hosts[0] !== "127.0.0.1" && readBooleanVariable(variables, "CONSUL_HTTP_SSL");
   const urls = hosts.flatMap((host) => [...(tlsOnly ? [] : [`http://${host}:${http}`]), `https://${host}:${https}`]);
   return ["agent", name, header, quoted(token), path, ...urls.map(quoted)].join(" ");
@@ -133,7 +133,9 @@ export function parseNodeFacts(node: string, lines: readonly string[]): NodeFact
   if (system !== "Linux" || !Object.hasOwn(ARCHITECTURES, machine))
     throw new UserError(`${node} is ${system} on ${machine}.\nFix: choose a Linux machine on amd64 or arm64`);
   if (fields.has("no-curl"))
-    throw new UserError(`${node} has no curl, so its agents cannot be queried.\nFix: on ${node}, install curl`);
+    throw new UserError(
+      `${node} has no curl, so its Consul and Nomad agents cannot be queried.\nFix: on ${node}, install curl`,
+    );
   if (fields.has("managed"))
     throw new UserError(
       `${node} already belongs to a deployed environment. A second one would replace its keys and configuration.\n` +
@@ -159,8 +161,8 @@ function readConsul(node: string, fields: OutputFields): ConsulAgent | undefined
 }
 
 /**
- * Parses an agent's responses; undefined if the node has no such agent. Throws if it runs but cannot be queried,
- * because treating it as absent would make foundation install a second one.
+ * Parses a Consul or Nomad agent's responses; undefined if the node has no such agent. Throws if it runs but cannot be
+ * queried, because treating it as absent would make foundation install a second one.
  */
 function readAgent<Self, Cluster>(
   node: string,

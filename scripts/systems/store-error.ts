@@ -3,7 +3,7 @@ import { z } from "zod";
 import { parseJson } from "../command/json";
 import { UnexpectedResponse, type HttpResponse } from "./http";
 
-/** Keeps a proxy's error page from filling the terminal. */
+/** Maximum length of a server's error text, so that a proxy's error page does not fill the terminal. */
 const MAX_REASON_LENGTH = 400;
 
 const vaultErrorSchema = z.object({ errors: z.array(z.string()) });
@@ -13,7 +13,7 @@ const vaultErrorSchema = z.object({ errors: z.array(z.string()) });
  * @param sent secret values of the request, which are masked if the server repeats them
  */
 export function readStoreReason({ status, text }: HttpResponse, sent: readonly string[] = []): string {
-  // Any other successful response, or any other JSON, may contain secrets.
+  // Quote only Vault's `errors` or a failure's plain text. Any other response body may contain secrets.
   const json = parseJson(text);
   const errors = vaultErrorSchema.safeParse(json).data?.errors.join("; ");
   const reason = errors ?? (status >= 300 && json === undefined ? text : "");

@@ -11,7 +11,7 @@ export interface Upload {
 }
 
 /**
- * The file appears at `path` only once its checksum matches.
+ * Uploads a file to a node. It appears at `path` only once its checksum matches.
  * @param runOnNode runs a shell script, and returns its lines
  */
 export async function uploadFile(

@@ -42,7 +42,7 @@ export class VaultSecretStore implements SecretStore {
       await this.client.writeSecret(this.mount, path, fields, before);
     } catch (error) {
       if (statusOf(error) === 403) throw new SecretAccessDenied(this.settings, path, "write", reasonOf(error));
-      // Vault also answers 400 for other reasons, such as a mount that is being upgraded.
+      // Check the message too: Vault also answers 400 for other reasons, such as a mount that is being upgraded.
       if (statusOf(error) === 400 && errorMessage(error).includes(CHECK_AND_SET_FAILED))
         throw new SecretWriteConflict(this.settings, path);
       if (statusOf(error) === 404)

@@ -29,7 +29,10 @@ export interface BackfillConnections {
    */
   api(): Promise<IngestionClient>;
   readonly data: MarketDataReader;
-  /** Reads the report of Nomad's worker, which lists the exchange's holes. Legacy's worker has none. */
+  /**
+   * Reads the Nomad worker's market data report, which lists the periods for which the exchange has no candles.
+   * Undefined for legacy, whose worker has no report.
+   */
   readonly readWorkerReport?: () => Promise<ReportReading>;
 }
 

@@ -98,7 +98,7 @@ async function backfillPair(
     ...(note ? { note } : {}),
   });
   let edges = await readCandleEdges(data, pair, settings);
-  // The exchange's history differs by interval. One that has ended must not limit the batches of the others.
+  // Candle intervals for which the exchange has no more history. They must not limit the other intervals' batch count.
   const exhausted = new Set<string>();
   // Make one ingest call even if the stored candles already span the requested time window: the call also fetches the
   // newest rows, and the feeds that have no history.
@@ -136,7 +136,8 @@ async function backfillPair(
     const after = await readCandleEdges(data, pair, settings);
     for (const [interval, { isFresh }] of needed) {
       const [was, is] = [edges.get(interval), after.get(interval)];
-      // A fresh series gets new candles from the worker, which is no progress of the backfill.
+      // The worker adds new candles to an up-to-date series, so only older candles count as the backfill's progress
+      // there.
       if (was?.oldest === is?.oldest && (isFresh || was?.newest === is?.newest)) exhausted.add(interval);
     }
     edges = after;

@@ -145,7 +145,7 @@ export function createConvexMarketDataReader(
       }
       const key = await adminKey!().catch((error: unknown) => {
         throw new Error(
-          `${large.get(feed)!.message}; and Convex's own listing needs the admin key: ${(error as Error).message}`,
+          `${large.get(feed)!.message}; and reading the table through Convex's system query needs the admin key: ${(error as Error).message}`,
         );
       });
       return (await tail(feed, from, key)).get(pair) ?? [];

@@ -49,7 +49,7 @@ export function formatCoverage(report: CoverageReport, settings: Environment["co
   ].join("\n");
 }
 
-/** Names each gap that the exchange has too. */
+/** Returns one line for each gap in the stored candles for which the exchange has no candles either. */
 export function describeHoles({ cells }: CoverageReport): string[] {
   return cells.flatMap(({ pair, series }) =>
     series.flatMap(({ interval, holes = [] }) =>

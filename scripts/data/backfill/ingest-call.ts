@@ -104,7 +104,7 @@ async function sendIngestCall(
   const recordOutcome = (outcome: string, rows: number): void =>
     journal.write({ event: "called", pair, call: number, outcome, rows });
   const answer = await api.ingest(call, signal).catch((error: unknown) => {
-    // The request was never sent.
+    // `api.ingest` throws only if the request was never sent.
     recordOutcome("not-asked", 0);
     throw error;
   });

@@ -62,7 +62,7 @@ export function createPostgresMarketDataReader(
         const series = `pair = ${sqlLiteral(pair)}${feed === "candles" ? ` AND interval = ${sqlLiteral(interval)}` : ""}`;
         return `(SELECT ${epochMsSql(`max(${time})`)} FROM ${FEEDS[feed]} WHERE ${series} AND ${time} >= now() - interval '${maxAgeMs} ms')`;
       });
-      // One missing table fails the whole statement, which then returns no row.
+      // If any feed's table is missing, the whole query yields no row, and the caller must read the feeds separately.
       return (await queryOrEmpty(`SELECT ${columns.join(", ")}`)).map(parseTimes).at(0);
     },
     times: async (feed, pair, from) => (await since(from, FEEDS[feed], FEED_RECORDS[feed].time)).get(pair) ?? [],

@@ -22,7 +22,10 @@ const RUN_START_TIMEOUT = Duration.seconds(30);
 export interface PollingOptions {
   /** Age at which the app treats a run as dead (INGESTION_RUN_TIMEOUT_MIN). */
   readonly runTimeout: Duration;
-  /** Interval of the worker's scheduler (BINGX_MARKET_DATA_INTERVAL_MIN). @default calls do not wait for its polls */
+  /**
+   * Interval of the worker's scheduler (BINGX_MARKET_DATA_INTERVAL_MIN).
+   * @default a backfill does not wait for the worker to poll the exchange
+   */
   readonly workerInterval?: Duration;
   readonly wait: (time: Duration) => Promise<void>;
   /** Monotonic clock, in milliseconds. */
@@ -83,8 +86,8 @@ export async function waitForIngestOutcome(
 
 /**
  * Waits until the run that holds the app's ingest lock ends, because a call made meanwhile would be skipped. A run
- * older than the app's run timeout is ignored: the next ingest takes over its lock. Also waits for a poll of
- * the worker that is about to be due.
+ * older than the app's run timeout is ignored: the next ingest takes over its lock. If the worker's next poll of the
+ * exchange is nearly due, waits for that too.
  * @param now returns the database's time. It must not block: the lock may be free for only a few seconds
  * @returns the recent runs once the lock is free, or undefined if another run has already taken it
  */
@@ -101,7 +104,7 @@ export async function waitForIngestLock(
     const running = runs.find((run) => !run.finished && now() - run.startedAt <= runTimeout.milliseconds);
     if (!running) {
       if (!workerInterval || !isWorkersTurn(runs, now(), workerInterval)) return runs;
-      if (!isYielding) say("waiting for the worker's next poll, which keeps the agent's feeds fresh");
+      if (!isYielding) say("waiting for the worker's next poll, which keeps the trading agent's feeds fresh");
       isYielding = true;
       await wait(RUN_POLL_INTERVAL);
       continue;

@@ -19,13 +19,15 @@ const sortUnique = (times: readonly number[]): number[] => [...new Set(times)].s
 /** Returns the open time of the candle `count` candles after the one that opens at `open`. */
 export function shiftOpenTime(interval: string, open: number, count: number): number {
   if (!interval.endsWith("M")) return open + count * intervalMs(interval);
-  // The exchange's months may begin in another time zone, so keep the offset from the nearest month in UTC.
+  // A monthly candle may open at midnight in another time zone, so preserve its offset from the start of the UTC month.
   const month = new Date(open + 2 * DAY_MS);
   const startOf = (later: number): number => Date.UTC(month.getUTCFullYear(), month.getUTCMonth() + later);
   return open + startOf(count * Number.parseInt(interval, 10)) - startOf(0);
 }
 
-/** Returns whether a series whose oldest candle opens at `oldest` needs no older one to cover the time since `from`. */
+/**
+ * Returns whether a series whose oldest candle opens at `oldest` has no candles missing between `from` and that one.
+ */
 export const reachesBackTo = (interval: string, oldest: number | undefined, from: number): boolean =>
   oldest !== undefined && shiftOpenTime(interval, oldest, -1) < from;
 
@@ -56,7 +58,7 @@ export function analyzeCandleSeries(
     missing += count;
     if (gaps.length < MAX_LISTED_GAPS) gaps.push({ ...gap, missing: count });
   };
-  /** Lists the open times after (1) or before (-1) a candle, for as long as they are expected. */
+  /** Lists the open times of the candles after (1) or before (-1) the given one, while `isExpected` holds. */
   const listOpens = (open: number, direction: 1 | -1, isExpected: (open: number) => boolean): number[] => {
     const found: number[] = [];
     for (let at = open; isExpected((at = shiftOpenTime(interval, at, direction)));) found.push(at);
@@ -72,7 +74,7 @@ export function analyzeCandleSeries(
     recordGap(index === 0 ? from : times[index - 1], open, absent);
   }
   const last = times.at(-1);
-  // Without any candle, the open times are unknown. Counting from the window's start gives their number.
+  // With no stored candle to align to, count the missing candles in whole intervals from the window's start.
   if (last === undefined)
     recordGap(
       from,

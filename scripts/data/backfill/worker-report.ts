@@ -1,4 +1,4 @@
-/** Reads the worker's market data report for a gate, which must judge an unreadable report instead of throwing. */
+/** Reads the worker's market data report for coverage checks. A read error is returned as a value, not thrown. */
 import type { CandleSpan, MarketDataReport } from "../../../contracts/market-data-report";
 import type { ExchangeFault } from "../../../runtime/shared/exchange-faults";
 import { toExchangeSymbol } from "../../../runtime/shared/position-comparison";
@@ -6,26 +6,26 @@ import { errorMessage } from "../../command/format";
 import type { Connection } from "../../systems/connection";
 import { readMarketDataReport } from "../../systems/guardian";
 
-/** The report, the error that prevented reading it, or undefined if no worker runs on Nomad. */
+/** The worker's market data report, the error that prevented reading it, or undefined if no worker runs on Nomad. */
 export type ReportReading = MarketDataReport | Error | undefined;
 
 export function readWorkerReport(connection: Connection, signal?: AbortSignal): Promise<ReportReading> {
   return readMarketDataReport(connection, signal).catch((cause: unknown) => new Error(errorMessage(cause), { cause }));
 }
 
-/** Returns the spans for which the exchange has no candles. Without a report, none is known. */
+/** Returns the periods for which the exchange has no candles, according to the worker's report; empty without one. */
 export function listExchangeHoles(report: ReportReading): readonly CandleSpan[] {
   return (report instanceof Error ? undefined : report?.repair?.holes) ?? [];
 }
 
-/** Returns why the exchange gives the worker no data. Without a report, no reason is known. */
+/** Returns the errors of the worker's requests to the exchange, according to its report; empty without one. */
 export function listExchangeFaults(report: ReportReading): readonly ExchangeFault[] {
   return (report instanceof Error ? undefined : report?.exchangeFaults) ?? [];
 }
 
 /**
- * Returns the fault that keeps a pair's rows away. Our own errors explain nothing, and neither does the refusal of a
- * symbol that the app has misspelled.
+ * Returns the exchange's fault that explains a pair's missing rows. Ignores errors caused by the app's own request, and
+ * faults for any symbol other than the exchange's spelling of the pair.
  */
 export function findExchangeFault(faults: readonly ExchangeFault[], pair: string): ExchangeFault | undefined {
   return faults.find(({ kind, symbol }) => kind !== "request" && (!symbol || symbol === toExchangeSymbol(pair)));

@@ -1,24 +1,24 @@
 /**
- * Times a backfill's calls so that the worker misses no poll. The worker skips a poll while another ingest runs, and for
- * one interval after any ingest, its own included. The time between a poll and the scheduler's next tick is therefore
- * free, and a later call would leave the polled feeds stale, which pauses the agent.
+ * Schedules a backfill's ingest calls so that the worker keeps polling the exchange. The worker skips its poll during
+ * any ingest and for one interval afterwards, even after its own. A call is therefore harmless between a poll and the
+ * scheduler's next tick. A later call would leave the polled feeds stale, which pauses the trading agent.
  */
 import type { Duration } from "../../../contracts/units";
 import type { IngestionRun } from "./market-data";
 
-/** A call may take this much longer than the previous one. */
+/** Safety factor on the previous ingest call's duration, for estimating the next call's. */
 const CALL_MARGIN = 1.5;
 const MIN_CALL_MS = 15_000;
-/** Intervals after the last ingest within which a working scheduler polls. */
+/** A running worker polls the exchange within this many scheduler intervals of the last ingest. */
 const INTERVALS_UNTIL_POLL = 2.5;
 
 /**
- * Returns whether the next ingest must be the worker's.
- * @param runs the recent lock runs, newest first
+ * Returns whether the backfill must wait for the worker to poll the exchange before it makes another ingest call.
+ * @param runs the recent runs that took the app's ingest lock, newest first
  * @param interval of the worker's scheduler
  */
 export function isWorkersTurn(runs: readonly IngestionRun[], now: number, { milliseconds: tick }: Duration): boolean {
-  // A tick with no feed due takes the lock too, and writes nothing.
+  // Skip scheduled runs that wrote no rows: the worker takes the ingest lock even when no feed is due.
   const poll = runs.find(({ trigger, rows }) => trigger === "schedule" && rows > 0);
   if (poll?.finishedAt === undefined) return false;
   const call = runs.find(({ trigger, finishedAt }) => trigger === "manual" && finishedAt !== undefined);
@@ -27,7 +27,7 @@ export function isWorkersTurn(runs: readonly IngestionRun[], now: number, { mill
   const hasWorkerStopped =
     now - Math.max(poll.finishedAt, callEnd) > INTERVALS_UNTIL_POLL * tick ||
     (call?.startedAt ?? -Infinity) - poll.finishedAt > INTERVALS_UNTIL_POLL * tick;
-  // One call may always follow a poll directly, so that a slow backfill still makes progress.
+  // Always allow one ingest call directly after the worker's poll, so that a slow backfill still makes progress.
   const followsPoll = callEnd < poll.finishedAt && now - poll.finishedAt < MIN_CALL_MS;
   const expectedMs = Math.max(MIN_CALL_MS, call ? CALL_MARGIN * (callEnd - call.startedAt) : 0);
   return !hasWorkerStopped && !followsPoll && now + expectedMs > nextTick;

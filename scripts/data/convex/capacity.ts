@@ -6,15 +6,22 @@ import type { Disk, StorageUsage } from "./platform-storage";
 import { BACKUP_COMPRESSION, IMPORT_BYTES, POSTGRES_COPY_BYTES, computeCost } from "./reference-figures";
 import { type ConvexDataSize } from "./size";
 
-/** WAL that Postgres keeps between checkpoints, in addition to what the slot retains. */
+/** WAL that Postgres keeps between checkpoints, in addition to the WAL that the backup's replication slot retains. */
 const CHECKPOINT_WAL_BYTES = IMPORT_MAX_WAL_MIB * 2 ** 20;
-/** Snapshots in MinIO: the upload, the verifying export, and the export of the previous data or of an undo. None is backed up. */
+/**
+ * Number of Convex snapshots that an import leaves in the object store: the upload, the export that verifies it, and an
+ * export of the previous data or for an undo. None is backed up.
+ */
 const STORED_SNAPSHOTS = 3;
 
 interface ImportSize extends ConvexDataSize {
   /** Size of the app's Postgres tables that are copied too. @default 0 */
   readonly postgresBytes?: number;
-  /** The part that is imported, if both nodes keep the whole snapshot as an archive. @default all of it */
+  /**
+   * Size of the data that is imported, if that is only part of the snapshot. Both app nodes then keep the whole
+   * snapshot as an archive.
+   * @default the whole snapshot
+   */
   readonly imported?: ConvexDataSize;
 }
 
@@ -22,7 +29,7 @@ interface FileSystemDemand {
   readonly node: string;
   readonly paths: readonly string[];
   readonly freeBytes: number;
-  /** Includes the reserve for Nomad and Consul. */
+  /** Disk space that the import needs, including the reserve for Nomad and Consul. */
   readonly neededBytes: number;
 }
 
@@ -30,7 +37,7 @@ export interface ImportCapacity {
   readonly fileSystems: readonly FileSystemDemand[];
   /** WAL that the import is expected to write. */
   readonly walBytes: number;
-  /** Whether that exceeds what Postgres retains for the backup's stream, so that the WAL chain can break. */
+  /** Whether `walBytes` exceeds the WAL that Postgres retains for the backup stream, which can break the WAL chain. */
   readonly mayBreakWalChain: boolean;
 }
 
@@ -45,7 +52,7 @@ export function planImportCapacity(whole: ImportSize, usage: StorageUsage, erase
   const growth = written("database") - (erasesConvex ? usage.convexDatabaseBytes : 0);
   const postgresAfter = usage.postgresBytes + growth;
   const { fileBytes } = size;
-  // The stream is trimmed only once the base backup is stored, so the backup node holds both at once.
+  // The backup node holds the streamed WAL and objects until the next base backup is stored, so count both.
   const stream = wal + fileBytes;
   const repository = BACKUP_COMPRESSION * (wal + postgresAfter) + fileBytes;
   const fileSystems = sumByFileSystem([

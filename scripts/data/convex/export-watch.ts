@@ -1,6 +1,6 @@
 /**
- * Ends an export that keeps failing. Convex retries one forever, also after a restart, and reports neither errors nor
- * attempts: only its progress message shows that it started over or is stuck.
+ * Detects and cancels a Convex export that keeps failing. Convex retries an export forever, even after a restart, and
+ * reports no error. Only the progress message shows that the export started over or is stuck.
  */
 import { setTimeout as wait } from "node:timers/promises";
 import { ProblemError } from "../../../contracts/problem";
@@ -12,25 +12,31 @@ import { type ConvexCli, CliFailure } from "../../systems/convex/cli";
 import { ConvexInstance, type ExportStatus } from "../../systems/convex/instance";
 
 const POLL_INTERVAL = Duration.seconds(1);
-/** One or two failed attempts may be restarts of the backend or of its object store. */
+/**
+ * Failed attempts after which an export is canceled. One or two may be due to a restart of Convex or the object store.
+ */
 const MAX_FAILED_ATTEMPTS = 3;
 /**
- * Answered polls without progress after which an export is stuck: at least 15 minutes. Convex reports progress every five
- * seconds, except within one stored file. Unanswered polls do not count, because an export from SQLite blocks requests.
+ * Number of status polls with unchanged progress after which an export counts as stuck: at least 15 minutes. Convex
+ * reports progress every five seconds, except within one stored file. Unanswered polls do not count, because an export
+ * from SQLite blocks requests.
  */
 const MAX_IDLE_POLLS = 900;
 /**
- * Convex refuses a request at once while another export runs. So an export is the CLI's own if this many consecutive
- * polls show it while the CLI is still waiting.
+ * Number of consecutive status polls that must show an export before it counts as the one that this command requested.
+ * If it were another client's, Convex would have refused this command's request at once.
  */
 const OWNERSHIP_POLLS = 3;
-/** Long enough for a backend on SQLite to finish the page that blocks it. */
+/** Timeout for canceling an export. A Convex on SQLite answers only after it has loaded the current page of rows. */
 const CANCEL_TIMEOUT = Duration.minutes(2);
 
-/** The CLI exits if one status query exceeds Convex's limit of 1 s, as it can on a busy or swapping host. */
+/** Matches the error with which the Convex CLI exits when a status query exceeds Convex's 1 s limit on a busy host. */
 const STATUS_TIMEOUT_PATTERN = /exports:getLatest.*timed out/;
 const COUNT_PATTERN = /([\d,]+) \/ [\d,]+/;
-/** Older backends report only the name of a table, however long it takes. System tables start with an underscore. */
+/**
+ * Matches an older Convex backend's progress message for a user table. It has no document count, so it stays the same
+ * however long that table takes.
+ */
 const UNCOUNTED_TABLE_PATTERN = /^Backing up [^_][^:]*$/;
 
 /** Infers failures from an export's progress messages, such as "Backing up trades: 1,000 / 5,000 documents". */
@@ -40,7 +46,7 @@ export class ExportFailureDetector {
   private failedAttempts = 0;
   private idlePolls = 0;
 
-  /** Takes the message of one poll, and returns why the export should be given up, if it should. */
+  /** Records the export's latest progress message. Returns the reason to cancel the export, if there is one. */
   observe(message: string | undefined): string | undefined {
     if (message === undefined) return undefined;
     const { last } = this;
@@ -50,7 +56,7 @@ export class ExportFailureDetector {
         : undefined;
     const stage = message.replace(COUNT_PATTERN, "");
     const count = Number(COUNT_PATTERN.exec(message)?.[1].replaceAll(",", "") ?? 0);
-    // One attempt never returns to a stage, and never counts down.
+    // A repeated stage or a lower document count means that the export has started over.
     if (stage === last?.stage ? count < last.count : this.stagesOfAttempt.has(stage)) {
       this.failedAttempts++;
       this.stagesOfAttempt.clear();
@@ -102,11 +108,11 @@ export async function runWatchedExport(
     }
   };
 
-  /** Takes over from a CLI that exited while its export continues. */
+  /** Waits for the export and downloads it, if the Convex CLI exited on a status timeout while the export continued. */
   const finishWithoutCli = async (error: unknown): Promise<void> => {
     if (!(error instanceof CliFailure && STATUS_TIMEOUT_PATTERN.test(error.lines.join(" ")))) throw error;
     const instance = new ConvexInstance(access, { signal });
-    // The CLI reads the status only after Convex has accepted its request.
+    // The newest export is this command's, because the CLI queries the status only after Convex accepted its request.
     ownId ??= (await instance.latestExport())?.id;
     await watching;
     if (failure !== undefined || signal?.aborted) throw error;
@@ -160,7 +166,7 @@ async function* pollLatestExport(
 
 /** Cancels an export unless it has ended. Reports a failure as progress, so that it does not hide the original error. */
 async function cancelExport(access: ConvexAdminAccess, id: string, progress: ProgressReporter): Promise<void> {
-  // The command's own signal is already aborted after Ctrl-C.
+  // Use a new abort signal, because the command's own is already aborted after Ctrl-C.
   const instance = new ConvexInstance(access, { signal: AbortSignal.timeout(CANCEL_TIMEOUT.milliseconds) });
   const step = progress.step(`cancel the export at ${access.side}`);
   try {

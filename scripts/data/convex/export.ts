@@ -9,7 +9,7 @@ import { CliFailure, type ConvexCli } from "../../systems/convex/cli";
 import { cancelExportUrlPath, type ConvexInstance } from "../../systems/convex/instance";
 import { runWatchedExport } from "./export-watch";
 
-/** Maximum wait for another export. A backend runs one at a time, and that of a killed command continues. */
+/** Maximum wait for another export. Convex runs one at a time, and an export continues after its client is killed. */
 const OTHER_EXPORT_TIMEOUT = Duration.minutes(30);
 const POLL_INTERVAL = Duration.seconds(1);
 
@@ -56,7 +56,7 @@ export async function exportSnapshot(
     } catch (error) {
       await watch.end();
       await rm(partial, { force: true });
-      // Another client's export began between the check and the request.
+      // Retry if another client started an export just before this command requested its own.
       if (
         error instanceof CliFailure &&
         error.lines.some((line) => /already requested or in progress/i.test(line)) &&

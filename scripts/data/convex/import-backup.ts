@@ -6,23 +6,23 @@ import type { PlatformStorage } from "./platform-storage";
 import { BASE_BACKUP_BYTES_PER_SECOND } from "./reference-figures";
 
 const POLL_INTERVAL = Duration.seconds(5);
-/** Time for a run in progress to end and the next to start, in addition to the time for copying the data. */
+/** Time allowed for a running backup to end and the next to start, in addition to the time for copying the data. */
 const BACKUP_OVERHEAD = Duration.minutes(5);
-/** Time for the stream to receive the import's last WAL. A healthy stream is a few seconds behind. */
+/** Time allowed for the backup stream to receive the import's last WAL. A healthy stream is a few seconds behind. */
 const CATCH_UP_TIMEOUT = Duration.minutes(1);
 
 export interface ImportBackupResult {
-  /** "intact" means that the stream from before the import has received everything up to its end. */
+  /** "intact" means that the backup stream that ran before the import has received all WAL up to the import's end. */
   readonly walChain: "intact" | "broken" | "unknown";
-  /** Start time of a stored base backup that began after the import. Null if none was seen. */
+  /** Start time of a stored base backup that began after the import. Null if none could be confirmed. */
   readonly baseBackup: string | null;
-  /** Why no base backup was seen. */
+  /** Why `baseBackup` is null. */
   readonly reason?: string;
 }
 
 /**
- * Requests a base backup, and waits for it if a run can be started. Throws only if interrupted, because the import has
- * succeeded whatever happens to its backup.
+ * Requests a base backup, and waits for it if the backup job can be started. Throws only if interrupted, because the
+ * import has succeeded whatever happens to its backup.
  * @param streamBefore id of the WAL stream before the import
  */
 export async function backUpAfterImport(
@@ -54,7 +54,7 @@ export async function backUpAfterImport(
       async (): Promise<{ readonly baseBackup?: string; readonly reason?: string }> => {
         const { newestBase } = await storage.backupState();
         if (isAfterImport(newestBase)) return { baseBackup: newestBase };
-        // Repeat the request, because a base backup that began during the import clears it.
+        // Request the base backup again: one that began during the import clears the request without satisfying it.
         request = await storage.requestBaseBackup();
         if (request === "scheduled")
           return {

@@ -1,4 +1,4 @@
-/** Protects the platform's disks from `gvfx data import`. */
+/** Checks that the nodes have enough disk space before `gvfx data import` runs. */
 import { UserError } from "../../command/errors";
 import type { ConvexInstance } from "../../systems/convex/instance";
 import type { SnapshotValidationReport } from "../snapshot/types";
@@ -13,7 +13,7 @@ interface ImportGuardOptions {
 }
 
 /**
- * Checks the nodes' disk space for a snapshot, and announces a risk to the WAL chain.
+ * Checks the nodes' disk space for a snapshot, and warns if the import may break the backup's WAL chain.
  * @returns the id of the current WAL stream, if there is one
  * @throws UserError if a disk would fill, or its free space cannot be read
  */
@@ -23,7 +23,7 @@ export async function requireImportCapacity(
   { tables, files }: SnapshotValidationReport,
   { yes, say }: ImportGuardOptions,
 ): Promise<string | undefined> {
-  // A running import continues whatever this command decides, and has already used part of its space.
+  // Skip the check if an import is already running: it cannot be refused, and has used part of its disk space.
   if ((await instance.imports()).some(({ state }) => state === "in_progress")) return undefined;
   const size = computeDataSize(tables, files, await readIndexCounts(instance));
   const inspected = await Promise.all([storage.usage(), storage.backupState()]).catch((error: Error) => {

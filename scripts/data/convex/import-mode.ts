@@ -1,18 +1,21 @@
-/** Tunes Postgres for a bulk load, and tells the backup to expect lag. */
+/** Import mode: raises Postgres's `max_wal_size` for a bulk load, and suppresses the backup lag alert meanwhile. */
 import { IMPORT_MAX_WAL_MIB } from "../../../contracts/postgres";
 import { Duration } from "../../../contracts/units";
 import { errorMessage } from "../../command/format";
 
-/** Lets the stream catch up after the load, and ends the silence if this machine dies. */
+/**
+ * How long the backup lag alert stays suppressed after each renewal. It lets the backup stream catch up after the load,
+ * and expires if the operator's machine dies.
+ */
 export const EXPECTED_LAG_WINDOW = Duration.minutes(10);
 const RENEWAL_INTERVAL = Duration.minutes(1);
 
 export interface ImportModeSwitch {
-  /** Raises or resets `max_wal_size`. Switching it on also opens the window of expected lag. Idempotent. */
+  /** Raises or resets `max_wal_size`. Switching on also suppresses the backup lag alert. Idempotent. */
   setImportMode(on: boolean): Promise<void>;
 }
 
-/** Returns the psql script that switches `max_wal_size`. It leaves a value that the operator set with ALTER SYSTEM. */
+/** Returns the psql script that raises or resets `max_wal_size`, unless the operator set it with ALTER SYSTEM. */
 export function buildImportModeSql(on: boolean): string {
   const stored = "SELECT FROM pg_file_settings WHERE name = 'max_wal_size' AND sourcefile LIKE '%.auto.conf'";
   const change = on
@@ -21,7 +24,9 @@ export function buildImportModeSql(on: boolean): string {
   return `${change} \\gexec\nSELECT pg_reload_conf();`;
 }
 
-/** Runs a load in import mode. A failed switch is only reported, because trading may be halted meanwhile. */
+/**
+ * Runs a bulk load in import mode. Failing to enter or leave that mode only warns, so as not to prolong a trading halt.
+ */
 export async function withImportMode<T>(
   storage: ImportModeSwitch,
   say: (line: string) => void,

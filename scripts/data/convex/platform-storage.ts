@@ -23,7 +23,7 @@ import { buildImportModeSql, EXPECTED_LAG_WINDOW, type ImportModeSwitch } from "
 export interface Disk {
   readonly node: string;
   readonly path: string;
-  /** Folders on the same node and file system share their free space. */
+  /** Identifies the file system that holds `path`. Folders on the same node and file system share their free space. */
   readonly fileSystem: string;
   readonly freeBytes: number;
 }
@@ -40,9 +40,9 @@ export interface StorageUsage {
   readonly maxSlotWalBytes: number;
 }
 
-/** Times are ISO 8601. */
+/** State of the backup stream and the base backups on the backup node. Times are ISO 8601. */
 export interface BackupState {
-  /** The backup node's clock. */
+  /** The current time, by the backup node's clock. */
   readonly now: string;
   /** Id of the WAL stream being received. It changes when the WAL chain breaks. */
   readonly stream?: string;
@@ -54,7 +54,7 @@ export interface BackupState {
 export interface PlatformStorage extends ImportModeSwitch {
   /** Stores a verified copy of a file on each app node. @returns their locations */
   keepArchive(upload: Upload, name: string): Promise<string[]>;
-  /** @throws Error if any figure cannot be read */
+  /** Returns the free disk space and the size of the stored data. @throws Error if any value cannot be read */
   usage(): Promise<StorageUsage>;
   backupState(): Promise<BackupState>;
   /**
@@ -112,7 +112,7 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
   };
   return {
     async setImportMode(on) {
-      // The reset must also run after an interrupt.
+      // Omit the abort signal when leaving import mode, so that `max_wal_size` is reset even after an interrupt.
       await connectToPlatformDatabase(connection, on ? signal : undefined).query(buildImportModeSql(on));
       const until = `$(($(date +%s) + ${EXPECTED_LAG_WINDOW.seconds}))`;
       if (on)
@@ -162,7 +162,7 @@ export function connectToPlatformStorage(connection: Connection, signal?: AbortS
       await run(backupNode, `rm -f ${importUntil}; touch ${quoted(`${backupVolume}/base-due`)}`);
       try {
         const nomad = connection.nomad("operator");
-        // Nomad ignores prohibit_overlap for a forced run.
+        // Check for a running backup first, because Nomad ignores prohibit_overlap when a periodic job is forced.
         if ((await new NomadApi(nomad).activeRuns(JOBS.backup, "the backup")).length > 0) return "running";
         await new NomadOperatorClient(nomad).forcePeriodic(JOBS.backup);
         return "started";

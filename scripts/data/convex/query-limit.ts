@@ -1,10 +1,15 @@
-/** A Convex on SQLite loads a whole table to serve one page, and serves nothing else meanwhile. */
+/** Limits queries of large tables: a Convex on SQLite loads a whole table for each page, and blocks meanwhile. */
 import type { ConvexInstance } from "../../systems/convex/instance";
 
-/** Rows that load without delaying a trading app, and well within a query's 15 s. */
+/**
+ * Largest table to query on SQLite, in rows. A size estimate must not delay the running app, and a verification must
+ * stay well within Convex's 15 s query limit.
+ */
 const MAX_ROWS = { estimate: 10_000, verification: 200_000 } as const;
 
-/** A backend that cannot be inspected may be on SQLite. */
+/**
+ * Returns whether a table is too large to query safely. A backend that cannot be inspected is assumed to use SQLite.
+ */
 export async function isTooLargeToQuery(
   { access }: Pick<ConvexInstance, "access">,
   rows: number,

@@ -1,19 +1,21 @@
 /**
- * The rates and expansion factors from which the trading halt and an import's disk use are estimated. Calibrate them
- * with `npm run bench:convex-move`.
+ * The rates and expansion factors from which the duration of a data move's trading halt, and an import's disk use, are
+ * estimated. Calibrate them with `npm run bench:convex-move`.
  */
 import { MIN_CONVEX_MEMORY, convexSettings } from "../../../contracts/convex-settings";
 import type { ConvexDataSize } from "./size";
 
 /**
- * A cost per dimension of the data. An omitted dimension costs nothing. `perDocumentSquared` models an import's
- * slowdown: ids are random, so in a larger index more inserts hit a page that Postgres must log whole after a checkpoint.
+ * Coefficients that convert the size of Convex data to seconds or bytes; an omitted one is 0. `perDocumentSquared`
+ * models an import's slowdown: ids are random, so a larger index causes more full-page writes in Postgres's WAL.
  */
 type Cost = Readonly<
   Partial<Record<"perDocumentByte" | "perDocument" | "perDocumentSquared" | "perIndexEntry" | "perFileByte", number>>
 >;
 
-/** Assumed size from which every insert logs whole pages, so that the cost per document stops rising. */
+/**
+ * Assumed document count from which every insert causes full-page writes, so that the cost per document stops rising.
+ */
 const SLOWDOWN_END_DOCUMENTS = 6e6;
 
 export function computeCost(
@@ -38,13 +40,13 @@ export const REFERENCE_SECONDS = {
   validateSnapshot: secondsPerGb(25),
   validateImport: secondsPerGb(30),
   diffSnapshots: secondsPerGb(45),
-  /** Writing documents and index entries, if the write throttle does not slow it. */
+  /** Time to write documents and index entries, without any delay from Convex's write throttle. */
   importDocuments: { perDocumentByte: 100 / GB, perDocument: 110e-6, perDocumentSquared: 1e-10, perIndexEntry: 70e-6 },
-  /** Uploading the snapshot, and storing its files. Neither is throttled. */
+  /** Time to upload the snapshot and store its files. Convex's write throttle applies to neither. */
   importFiles: { perDocumentByte: 10 / GB, perFileByte: 40 / GB },
 } as const satisfies Record<string, Cost>;
 
-/** Seconds per byte of the app's Postgres tables. The copy includes one comparison. */
+/** Seconds per byte to copy or to compare the app's Postgres tables. `copy` includes one comparison. */
 export const POSTGRES_SECONDS_PER_BYTE = { copy: 120 / GB, compare: 45 / GB } as const;
 
 /** Fixed time for setting the kill switch twice, stopping and starting the processes, and rewriting their env files. */
@@ -52,12 +54,12 @@ export const FIXED_HALT_SECONDS = 30;
 
 /** Bytes that Convex counts against its write throttle: each document and index entry, with its ids and timestamp. */
 export const THROTTLED_BYTES: Cost = { perDocumentByte: 1, perDocument: 40, perIndexEntry: 110 };
-/** The write throttle of the platform's Convex, as its job sets it whatever its memory limit. */
+/** Write rate limit of the platform's Convex. Its Nomad job sets the same value for every memory limit. */
 export const THROTTLE_BYTES_PER_SECOND = Number(convexSettings(MIN_CONVEX_MEMORY).MAX_BYTES_WRITTEN_PER_SECOND);
 
 /**
- * Bytes that an import writes in import mode. They are fitted to the same measurements, with a margin on the WAL.
- * The snapshot's compression is an assumption.
+ * Bytes that an import writes to disk with `max_wal_size` raised. `database` and `wal` are fitted to the same
+ * measurements as REFERENCE_SECONDS, with a margin on the WAL. The snapshot's compression ratio is assumed.
  */
 export const IMPORT_BYTES = {
   database: { perDocumentByte: 1.3, perDocument: 300, perIndexEntry: 510 },
@@ -74,6 +76,7 @@ export const BASE_BACKUP_BYTES_PER_SECOND = 10e6;
 
 /**
  * Time and memory for a Convex on SQLite to load one candle, with a margin on the memory. Larger documents take more.
- * `pagedBytes` applies to a table of several pages, whose repeated loads leave freed memory with the process.
+ * `pagedBytes` replaces `bytes` if a table is exported in several pages: each page reloads the table, and the process
+ * keeps the freed memory.
  */
 export const SQLITE_ROW_LOAD = { seconds: 16e-6, bytes: 3_000, pagedBytes: 18_000 } as const;

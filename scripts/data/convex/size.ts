@@ -7,7 +7,7 @@ import { isTooLargeToQuery } from "./query-limit";
 
 /** Documents sampled per table: one page, which is cheap for a backend on Postgres. */
 const SAMPLE_SIZE = 100;
-/** A candle of the app. Assumed where only a count or only a size in bytes is known. */
+/** Size of one of the app's candle documents. Used to convert between a document count and a size in bytes. */
 export const TYPICAL_DOCUMENT = { bytes: 330, indexEntries: 3 } as const;
 /** Convex indexes every table by id and by creation time. */
 const BUILT_IN_INDEXES = 2;
@@ -18,7 +18,7 @@ export interface ConvexDataSize {
   /** The part of `convexBytes` that is stored files. */
   readonly fileBytes: number;
   readonly documents: number;
-  /** One entry per document and index of its table. */
+  /** Number of index entries: each table's documents times its indexes. */
   readonly indexEntries: number;
 }
 

@@ -10,9 +10,11 @@ import { EXPORT_PAGE_SIZE_VARIABLE, type SqliteConvexBackend } from "../../syste
 import { formatBytes, formatDuration } from "../../command/format";
 import { SQLITE_ROW_LOAD } from "./reference-figures";
 
-/** The longest that one export may spend loading rows again. A restart with a larger page avoids that time entirely. */
+/**
+ * Maximum time that an export may spend reloading rows for later pages. A page that holds the whole table avoids it.
+ */
 const MAX_RELOAD_TIME = Duration.minutes(5);
-/** Assumed loads of a table that macOS has in memory at once. It swaps out the memory of earlier ones. */
+/** Assumed number of copies of a loaded table that stay in memory on macOS, which swaps out older ones. */
 const MACOS_TABLE_COPIES = 2;
 const START_MEMORY_NOTE = "The backend's start needs about twice its SQLite file's size in memory";
 
@@ -20,7 +22,7 @@ export interface SqliteExportPlan extends SqliteConvexBackend {
   readonly largestTable: { readonly name: string; readonly rows: number };
   /** Memory that loading the largest table takes, for all exports together. */
   readonly neededBytes: number;
-  /** Rows that one export loads in addition to loading each row once. */
+  /** Number of extra row loads in one export, because each page reloads the rest of its table. */
   readonly reloadedRows: number;
 }
 
@@ -49,11 +51,11 @@ export async function planSqliteExport(
   return { ...backend, largestTable: { name, rows }, neededBytes, reloadedRows };
 }
 
-/** @param copies number of loads of the table whose memory glibc keeps */
+/** Returns the memory needed to export a table as one page. @param copies loads whose memory glibc does not reuse */
 const computeOnePageBytes = (rows: number, { mac }: SqliteConvexBackend, copies: number): number =>
   rows * SQLITE_ROW_LOAD.bytes * (mac === "process" ? MACOS_TABLE_COPIES : copies);
 
-/** With one arena, an export reuses the memory that the backend's start or an earlier export has freed. */
+/** Returns the memory that an export can use. With one malloc arena, that includes what the backend already holds. */
 const computeUsableBytes = ({ availableBytes = 0, heldBytes = 0, singleArena }: SqliteConvexBackend): number =>
   availableBytes + (singleArena ? heldBytes : 0);
 
@@ -88,7 +90,7 @@ export function findSqliteExportProblems(plan: SqliteExportPlan, acceptLowMemory
   return problems;
 }
 
-/** Lists every step that is needed: a restart with one page may not be enough. */
+/** Describes how to give the backend enough memory to export. A restart with a larger page size may not be enough. */
 function describeMemoryFix(plan: SqliteExportPlan, restart: string): string {
   const { largestTable, exportPageSize, availableBytes = 0, heldBytes = 0, singleArena, mac } = plan;
   const needsRestart = largestTable.rows > exportPageSize || !(singleArena || mac === "process");
@@ -108,8 +110,8 @@ function describeMemoryFix(plan: SqliteExportPlan, restart: string): string {
 }
 
 /**
- * Guards a command that reads whole tables. With LEGACY_CONVEX_ADMIN_KEY it needs no SSH, so a host that cannot be
- * inspected only gets a warning.
+ * Checks that Convex can safely serve a command that reads whole tables. Only warns if the legacy host cannot be
+ * inspected, because with LEGACY_CONVEX_ADMIN_KEY the command needs no SSH access.
  * @throws UserError if reading would endanger a backend on SQLite
  */
 export async function requireSafeToRead(

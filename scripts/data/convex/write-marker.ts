@@ -5,12 +5,13 @@ import type { ConvexInstance } from "../../systems/convex/instance";
 import { STORAGE_TABLE } from "../snapshot/members";
 
 /**
- * Convex answers a cursor in the future with the end of its log, and reads nothing. For a past one, a backend on SQLite
- * loads every later change into memory for each page, which is unbounded if this machine's clock is behind.
+ * Offset of the cursor that is used to find the end of Convex's change log. For a future cursor, Convex returns the end
+ * without reading any change. For a past one, a backend on SQLite loads all later changes into memory, so the offset
+ * must exceed any clock skew.
  */
 const FUTURE_OFFSET_MS = 365 * 24 * 3_600_000;
 
-/** The state of a Convex at one time. */
+/** A Convex instance's change log position and stored files at one time, against which later writes are detected. */
 export interface WriteMarker {
   /** Position in the change log. */
   readonly cursor: string;
@@ -20,11 +21,14 @@ export interface WriteMarker {
 
 type MarkedInstance = Pick<ConvexInstance, "access" | "files">;
 
-/** @throws Error if the backend's change log cannot be read */
+/**
+ * Records the current change log position and stored files.
+ * @throws Error if the backend's change log cannot be read
+ */
 export async function createWriteMarker(instance: MarkedInstance, signal?: AbortSignal): Promise<WriteMarker> {
   const future = BigInt(Date.now() + FUTURE_OFFSET_MS) * 1_000_000n;
   const { cursor } = await readDocumentChanges(instance.access, String(future), signal);
-  // A marker in the future would hide every write.
+  // Reject a cursor that is still in the future: no later write would be detected against it.
   if (BigInt(cursor) >= future)
     throw new Error(`Convex of ${instance.access.side} did not report the end of its change log`);
   return { cursor, files: await hashFileIds(instance) };

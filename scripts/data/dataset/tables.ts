@@ -153,8 +153,8 @@ export const DATASET_TABLES: readonly DatasetTable[] = [
   // An empty table is an edge case for export and import.
   { name: "set_empty", number: 10_004, share: 0, minDocuments: 0, document: () => "" },
   {
-    // Most of the data: small documents like the feeds'. Serialized directly, because a 1 GiB data set has three
-    // million of them.
+    // Most of the data: small documents like the app's market data. Serialized directly, because a 1 GiB data set has
+    // three million of them.
     name: "set_ticks",
     number: 10_005,
     share: 0.78,

@@ -25,7 +25,7 @@ export interface BackupStreamVerificationResult extends WalReplayEnd {
   readonly mirrored: number;
   /** Objects that are missing or changed. */
   readonly objectProblems?: readonly string[];
-  /** Commits beyond the mark. They are replayed only if `unmarked-wal` is accepted. */
+  /** Commits after the stream's last recovery point (mark). Replayed only with `--accept-damage unmarked-wal`. */
   readonly unmarked?: UnmarkedWal;
 }
 

@@ -74,13 +74,13 @@ export interface RestorePointWithSource {
   readonly point: RestorePoint;
   readonly from: BackupRepositoryLocation;
   readonly manifest: BackupManifest;
-  /** In a restored folder's record: the damage that was accepted. */
+  /** The damage that an earlier restore accepted. Set only when read from the record in that restore's folder. */
   readonly damage?: readonly Damage[];
 }
 
 /**
  * A folder that a restore created on a node. An `unfinished` one is unusable; a `proven` one is verified and can be
- * swapped in; a `damaged` one only by a restore that accepts the same damage.
+ * swapped in; a `damaged` one can be swapped in only by a restore that accepts the same damage.
  */
 export interface RestoredFolder {
   readonly path: string;

@@ -122,7 +122,7 @@ class HandleReader extends yauzl.RandomAccessReader {
     super();
   }
   override _readStreamForRange(): Readable {
-    throw new Error("members are read by contents.ts");
+    throw new Error("zip members must be read with readZipMemberContents");
   }
   override read(
     buffer: Buffer,

@@ -6,7 +6,10 @@ import { ZipFile } from "yazl";
 import { openArchive } from "./archive";
 import { readZipMemberContents } from "./contents";
 
-/** The emptied tables stay in the copy. That reserves their numbers, which are part of their documents' ids. */
+/**
+ * Copies a snapshot with the given tables emptied. They stay in the copy to reserve their Convex table numbers, which
+ * are part of their documents' ids.
+ */
 export async function reduceSnapshot(
   from: string,
   to: string,
@@ -23,7 +26,7 @@ export async function reduceSnapshot(
       const [table, file] = member.name.split("/");
       const kept =
         emptied.includes(table) && file === "documents.jsonl" ? [] : readZipMemberContents(archive, member, signal);
-      // Stored files are models, which hardly compress.
+      // Do not compress stored files: they are the app's model artefacts, which barely shrink.
       const options = { compressionLevel: table === "_storage" ? 0 : 1 };
       zip.addReadStreamLazy(member.name, options, (give) => give(null, Readable.from(kept).on("error", fail)));
     }

@@ -1,4 +1,4 @@
-/** State that the checks of a snapshot share, and their way of reading its members. */
+/** State shared by the checks of a snapshot, and a zip member reader that records corruption as a problem. */
 import type { OpenedZipArchive, ArchiveMember } from "./archive";
 import { LineTooLong } from "./lines";
 import type { ProblemCollector } from "./problems";

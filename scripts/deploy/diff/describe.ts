@@ -74,7 +74,7 @@ export function describePlan(
   };
 }
 
-/** Says why a deploy alone does not complete a change. */
+/** Returns a warning if a change needs `gvfx release` rather than a deploy: new trading pairs, or a new app image. */
 function describeNeededRelease({ action, type, address, before, after }: PlannedChange): string[] {
   if (action !== "update") return [];
   const pairs = ({ items }: JsonObject): unknown =>

@@ -4,7 +4,9 @@ import { UPGRADE_GUIDE } from "../../../contracts/postgres";
 import { abbreviateCommit, parseTagCommit } from "../../systems/app/release-history";
 import { formatValue } from "./value-changes";
 
-/** The lock file's `source`, by digest. A stack that an earlier release deployed has recorded none. */
+/**
+ * Each image's tag or commit (`source` in the lock file), by digest. Stacks deployed by earlier releases record none.
+ */
 export type ImageVersions = Readonly<Record<string, unknown>>;
 
 /** Number of hex digits in an abbreviated image digest. */

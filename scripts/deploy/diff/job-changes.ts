@@ -98,7 +98,7 @@ const DESCRIPTION_RULES: readonly DescriptionRule[] = [
   [/^Resources\/MemoryMB$/, valueChangeFormatter("memory", " MB")],
   [
     /^Resources\/MemoryMaxMB$/,
-    // Without a maximum, the reserved memory is the limit.
+    // Without MemoryMaxMB, Nomad limits the task to MemoryMB.
     ({ parents = [] }) =>
       `memory limit ${parents.map(({ MemoryMB, MemoryMaxMB }) => MemoryMaxMB || MemoryMB).join(" to ")} MB`,
   ],
@@ -217,7 +217,7 @@ function describeLeafChange(
           of + describeChangeWithoutValues(key.join(".").replace(/^Env\./, "environment "), leaf.before, leaf.after),
       },
     ];
-  // The name of a file or a check may contain a slash itself.
+  // Escape slashes within a key, such as a file path, so that they do not match as path separators.
   const path = key.map((part) => part.replaceAll("/", "\0")).join("/");
   for (const [pattern, words] of DESCRIPTION_RULES) {
     const match = pattern.exec(path)?.map((part) => part?.replaceAll("\0", "/"));

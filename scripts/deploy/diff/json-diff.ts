@@ -45,7 +45,10 @@ export function findChangedLeaves(before: unknown, after: unknown, path: readonl
   return [{ path, before, after }];
 }
 
-/** Omits the items that the other version has too, so that an insertion does not appear to change those after it. */
+/**
+ * Indexes a list's items by name. Omits those that `other` has too, so that an insertion does not appear to change the
+ * items after it.
+ */
 function indexByName(list: readonly Record<string, unknown>[], other: readonly unknown[]): Record<string, unknown> {
   const unmatched = [...other];
   const members = list.filter((member) => {

@@ -164,7 +164,7 @@ export function formatDiffComment(diff: EnvironmentDiff, { revision }: DiffComme
   });
 }
 
-/** The Markdown around a comment's changes. It is never truncated. */
+/** The title, table heading and footer of a pull request comment. They are never truncated. */
 interface CommentFrame {
   /** The first lines, starting with the comment's marker. */
   readonly title: readonly string[];
@@ -173,7 +173,7 @@ interface CommentFrame {
   readonly footer: string;
 }
 
-/** Formats the changes inside a frame, within the length limit of a GitHub comment. */
+/** Formats a diff as a pull request comment with the given title and footer, within GitHub's length limit. */
 export function formatFramedComment(diff: EnvironmentDiff, { title, column, footer }: CommentFrame): string {
   const { stacks, guardrails } = diff;
   const broken = "broken" in guardrails;

@@ -32,7 +32,10 @@ export function describeChangeWithoutValues(what: string, before: unknown, after
   return `${what} ${(before ?? undefined) === undefined ? "is new" : (after ?? undefined) === undefined ? "is removed" : "changes"} (value not shown)`;
 }
 
-/** Like `formatValue`, for a line of a file, whose setting may come after a long prefix. */
+/**
+ * Formats a line of a file with secrets redacted. Allows three times the length of `formatValue`, because the changed
+ * setting may follow a long prefix.
+ */
 export function formatLine(line: string): string {
   return formatExcerpt([...toRedactedLine(line)], 0, 3 * MAX_VALUE_LENGTH);
 }

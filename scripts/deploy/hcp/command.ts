@@ -85,7 +85,8 @@ export function hcpCommand(environment: () => Environment, io: HcpCommandDepende
             ? "everything else is up to date"
             : `${pluralize(changes, "change")} ${plan ? "would be " : ""}made`,
         );
-        // The steps assume that the workspaces exist as planned.
+        // Omit the remaining set-up steps after a dry run with pending changes: they assume that the workspaces are
+        // ready.
         if (!plan || changes === 0)
           write(
             formatRemainingSteps({

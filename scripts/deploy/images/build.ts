@@ -20,7 +20,7 @@ export interface BuildFlags {
 }
 
 interface ImageBuild extends BuildFlags {
-  /** A checkout of the app. */
+  /** Path of the app's Git checkout, from which the images are built. */
   readonly folder: string;
   readonly tag: string;
   readonly only: readonly AppImageRole[];
@@ -66,7 +66,7 @@ export async function runImageBuild(
   return (await run(process.execPath, [resolveSourceFile("images/build.mjs"), ...args], { onLine, signal })).output;
 }
 
-/** Returns the hash of each image's inputs. @throws Error if the folder differs from its commit */
+/** Returns the hash of each image's build inputs. @throws Error if the folder differs from its commit */
 export async function hashImageInputs(
   env: Environment,
   build: Omit<ImageBuild, "only">,

@@ -1,4 +1,7 @@
-/** Keeps an image pinned while its inputs are the same, so that a commit restarts only the jobs that it changes. */
+/**
+ * Keeps an image's digest while its build inputs are unchanged, so that a commit restarts only the jobs that it
+ * changes.
+ */
 import { imageLock } from "../../../environments/files";
 import type { ImageRole, LockedImage } from "../../../contracts/images";
 import type { Environment } from "../../../environments/schema";
@@ -9,7 +12,7 @@ import { parseImageLocation } from "./reference";
 
 /**
  * Returns the lock entries for pushed images. An image's digest changes with every commit, because a label names the
- * commit. If the registry has the pinned image with the same inputs, that one stays pinned, as in a release.
+ * commit. If the currently pinned image has the same build inputs, its digest is kept, as `gvfx release` does.
  */
 export async function keepUnchangedImages(
   env: Environment,

@@ -1,4 +1,4 @@
-/** Turns the agents that were found on the nodes into the environment's `consul` and `nomad` sections. */
+/** Builds the environment's `consul` and `nomad` sections from the Consul and Nomad agents found on the nodes. */
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { EnvironmentFile } from "../../../environments/schema";
 import { isTailnetAddress, machineName } from "../../../environments/schema/fields";

@@ -184,7 +184,8 @@ async function discoverConsul(
   const { interview, say } = context;
   let servers = interview.flags.consulServers ? undefined : findConsulServers(nodes);
   if (!servers) {
-    if (!interview.flags.consulServers) say("No Consul agent on the machines names its servers by tailnet address.");
+    if (!interview.flags.consulServers)
+      say("The Consul servers' tailnet addresses could not be read from a Consul agent on the machines.");
     servers = parseList(await interview.ask("consulServers")).map((word) => findDevice(tailnet, word).address);
   }
   const agents = nodes.flatMap(({ consul }) => consul ?? []);

@@ -54,7 +54,7 @@ export function formatHostKeys(targets: readonly SshTarget[]): string {
   ].join("\n");
 }
 
-/** @throws UserError unless every key is confirmed */
+/** Has the operator confirm the machines' SSH host keys. @throws UserError unless every key is confirmed */
 export async function confirmHostKeys(targets: readonly SshTarget[], interview: InitQuestionnaire): Promise<void> {
   const given = interview.flags.hostKeys;
   if (given !== undefined) {

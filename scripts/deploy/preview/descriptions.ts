@@ -71,7 +71,7 @@ function imagesText(unpinned: PlatformModel["images"], all: number, required: bo
 }
 
 interface MergedCrossStackReference extends CrossStackReference {
-  /** The stacks that use the value in the same way. */
+  /** The stacks that read this output in the same way. */
   readonly to: readonly string[];
 }
 

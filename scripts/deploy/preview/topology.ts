@@ -6,10 +6,10 @@ import type { PlatformModel } from "./model";
 import { html, rawHtml, type Html } from "./page/html";
 import type { FlowParticipant } from "./model/flows";
 
-/** Graphviz cannot measure the reader's fonts, but all monospaced fonts have about the same width. */
+/** Monospaced, so that labels fit their boxes: Graphviz cannot measure the font that the browser will use. */
 const FONT = { fontname: "Courier", fontsize: 12 };
 
-/** Control and monitoring reach nearly every job, so their arrows would hide the path of requests and data. */
+/** Participants drawn without arrows. They connect to nearly every job, which would hide the request and data flows. */
 const WITHOUT_ARROWS: readonly string[] = ["operators", "nomad", "consul", "vault", JOBS.guardian, JOBS.metrics];
 
 function formatLabel({ id, label, detail }: FlowParticipant, jobs: PlatformModel["jobs"]): string {
@@ -43,6 +43,6 @@ export function buildTopologyGraph({ parties, jobs, flows }: PlatformModel): Gra
 export async function renderTopologySvg(model: PlatformModel): Promise<Html> {
   const graphviz = await instance();
   const svg = graphviz.renderString(buildTopologyGraph(model), { format: "svg_inline" });
-  // Graphviz has escaped the labels.
+  // The SVG is safe to embed as raw HTML, because Graphviz has escaped the labels.
   return html`<div class="table topology" role="img" aria-label="The jobs and flows that the tables below list">${rawHtml(svg)}</div>`;
 }

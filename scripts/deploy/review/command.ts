@@ -139,7 +139,7 @@ function readChangedStacks(environment: string, before: string, after = outputFo
 interface Comment {
   readonly marker: string;
   readonly text: string;
-  /** Whether no stack changed, so that the text only needs to replace an existing comment. */
+  /** True if no stack changed. The text then replaces an existing pull request comment, but creates no new one. */
   readonly isEmpty: boolean;
 }
 

@@ -179,7 +179,7 @@ function describeResource(
       : undefined,
   ].filter((danger) => danger !== undefined);
 
-  // The jobspec and a variable's items have descriptions of their own. The latter hides values that may be secret.
+  // Describe a jobspec and a Nomad variable's items separately from other arguments: item values may be secret.
   const words =
     type === "nomad_variable"
       ? [...described.words, ...describeArgumentChanges({ ...before, items: null }, { ...after, items: null })]

@@ -10,12 +10,12 @@ import { REDACTED, redactRecognizedSecrets } from "../diff/secrets";
 const TAIL_BYTES = 8_192;
 const MAX_LINES = { stdout: 3, stderr: 8 } as const;
 const MAX_LINE_LENGTH = 400;
-/** Shorter values would match parts of ordinary words. */
+/** Minimum length of a secret to redact. Shorter values would match parts of ordinary words. */
 const MIN_SECRET_LENGTH = 4;
-/** Consul tokens (UUIDs) and workload identities (JWTs), which Nomad gives to a task and no store lists. */
+/** Matches Consul tokens (UUIDs) and workload identities (JWTs), which Nomad issues and the secret store lacks. */
 const ISSUED_TOKEN = /\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|\beyJ[\w-]+\.[\w-]+\.[\w-]+/g;
 
-/** @throws Error if the credentials cannot read the log, or the secrets that must be removed from it */
+/** Returns a crashed task's last log lines, redacted. @throws Error if the log or the job's secrets cannot be read */
 export async function readCrashOutput(
   connection: Connection,
   job: string,
@@ -26,10 +26,10 @@ export async function readCrashOutput(
   const read = async (stream: keyof typeof MAX_LINES): Promise<string[]> => {
     const tail = await nomad.taskLog(allocation, task, stream, TAIL_BYTES);
     if (tail === undefined) throw new Error("Nomad did not return the log, which needs the operator's token");
-    // Drop a cut first line, because a part of a secret would not be recognized.
+    // Drop a truncated first line, because a partial secret in it would not be redacted.
     const whole = Buffer.byteLength(tail) < TAIL_BYTES ? tail : tail.replace(/^[^\n]*/, "");
     const lines = redactOutput(whole, secrets).split(/[\r\n]+/);
-    // Stack frames would displace the error's message, and each restart repeats the same lines.
+    // Drop stack frames, which would displace the error message, and the lines that each restart repeats.
     const relevant = lines.filter((line, at) => !/^\s*$|^\s+at /.test(line) && lines.lastIndexOf(line) === at);
     return relevant.slice(-MAX_LINES[stream]).map((line) => line.slice(0, MAX_LINE_LENGTH));
   };
@@ -44,7 +44,7 @@ async function readSecretValues(connection: Connection, job: string): Promise<st
     connection.env,
   );
   if (own.some(({ path }) => paths.get(path) === "unreadable"))
-    throw new Error("this token cannot read the secrets that must be removed from it");
+    throw new Error("this token cannot read the job's secrets, which must be redacted from the log");
   return Object.values(secretValuesByField(paths, connection.env));
 }
 

@@ -9,7 +9,7 @@ import { redactRecognizedSecrets } from "../diff/secrets";
 import { readCrashOutput } from "./crash-output";
 
 interface JobProblem {
-  /** Stays the same while the problem repeats. */
+  /** Identifies the problem across polls, so that it is reported only once. */
   readonly id: string;
   /** Returns the text for the operator. For a crash, it reads the task's output. */
   describe(): Promise<string>;

@@ -22,14 +22,14 @@ export async function readGatewayTradingState(address: string): Promise<GatewayT
     responseTimeout: TIMEOUT,
   });
   const state = stateSchema.safeParse(parseJson(text));
-  if (!state.success) throw new Error("its version does not support trading halts; deploy all stacks");
+  if (!state.success) throw new Error("the gateway's version does not support trading halts; deploy all stacks");
   return state.data;
 }
 
 export interface RequestCounts {
   /** Requests sent to the service's allocations. Each counts once, however often it was retried. */
   readonly attempts: number;
-  /** Those whose final response was a 5xx. */
+  /** Requests whose final response had a 5xx status. */
   readonly failures: number;
 }
 export type RequestCountsByService = Readonly<Record<GatewayService, RequestCounts>>;

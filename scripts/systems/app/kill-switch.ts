@@ -84,7 +84,8 @@ export function createApiKillSwitchClient(
     const send = async (path: string, body?: object): Promise<unknown> => {
       const response = await sendAppRequest(`${address}${path}`, { ...options, ...TIMEOUTS, body });
       const result = requireJson(response, `the API at ${address}`);
-      if (side && response.headers[SIDE_HEADER] !== side) throw new Error(`${address} does not lead to ${side}'s API`);
+      if (side && response.headers[SIDE_HEADER] !== side)
+        throw new Error(`${address} does not route requests to ${side}'s API`);
       return result;
     };
     // Read the kill switch from the trading agent's configuration, because a database failure is detectable there: the

@@ -1,4 +1,7 @@
-/** Reads the app's and the exchange's positions through Nomad's API, so that the key stays in its task. */
+/**
+ * Reads the open positions that the app and the exchange each report. It asks the app's API on Nomad, so that the
+ * exchange's API key never leaves that task.
+ */
 import { z } from "zod";
 import {
   APP_BOOKS_SQL,
@@ -39,20 +42,25 @@ const readingSchema: z.ZodType<PositionsReading> = z.discriminatedUnion("hasKey"
   }),
 ]);
 
-/** @throws Error if no replica of the API answers */
+/** Returns the app's and the exchange's open positions. @throws Error if no replica of the app's API answers */
 export async function readPositions(connection: Connection): Promise<PositionsReading> {
   const read = createAppReader(connection, "nomad");
   const answer = await read(POSITIONS_PATH).catch((cause: unknown) => {
     if (!errorMessage(cause).endsWith(" 404")) throw cause;
     const fix = `${gvfxInvocation(connection.env.name)} deploy app`;
-    throw new Error(`the API was deployed by an earlier version. Fix: ${fix}`, { cause });
+    throw new Error(`the app's API cannot report positions: an earlier gvfx version deployed it. Fix: ${fix}`, {
+      cause,
+    });
   });
   const { data } = readingSchema.safeParse(answer);
   if (!data) throw new Error("the API's reading of the positions has an unknown format");
   return data;
 }
 
-/** Like {@link readPositions}, with the app's side from legacy's own Postgres, which has the trades until the move. */
+/**
+ * Like {@link readPositions}, but reads the app's positions and orders from legacy's Postgres, which holds the trades
+ * until the data move.
+ */
 export async function readPositionsWithLegacyBooks(connection: Connection): Promise<PositionsReading> {
   const readBooks = async (): Promise<AppBooks> => {
     const database = connectToLegacyDatabase(connection, AbortSignal.timeout(LEGACY_TIMEOUT_MS));

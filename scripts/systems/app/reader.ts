@@ -1,4 +1,4 @@
-/** Reads the API of the app that trades, by whichever route works. */
+/** Sends GET requests to the app's API through any app node's gateway. */
 import { FRONTEND_PROXY_PREFIX } from "../../../contracts/http";
 import { Duration } from "../../../contracts/units";
 import type { AppReader } from "../../../runtime/guardian/agent-runs";
@@ -10,8 +10,9 @@ import { sendAppRequest } from "./request";
 const TIMEOUTS = { connectTimeout: Duration.seconds(2), responseTimeout: Duration.seconds(8) };
 
 /**
- * The reader tries the frontend's proxy first, which adds its side's own token, and then the API with the stored one.
- * @param side @default the side that serves user traffic
+ * Creates a function that reads a path of the app's API. It tries the frontend's proxy first, which adds its own token,
+ * and then the API directly, with API_TOKEN from the secret store.
+ * @param side the deployment (legacy or Nomad) to read. @default the side that serves user traffic
  */
 export function createAppReader(connection: Connection, side?: CutoverSide): AppReader {
   const { nodes, ports } = connection.env;

@@ -7,7 +7,9 @@ import { parseJson } from "../../command/json";
 import type { Connection } from "../connection";
 import { ConsulCluster, type ConsulKvEntry } from "../consul/cluster";
 
-/** `Release.functions` for the functions in the folder that the environment's `dataMove.app` names. */
+/**
+ * Value of `Release.functions` when the Convex functions came from the folder in `dataMove.app`, not from a release.
+ */
 export const DATA_MOVE_FUNCTIONS = "data-move";
 
 const commitSchema = z.string().regex(/^[0-9a-f]{40}$/);
@@ -27,16 +29,16 @@ const releaseSchema = z.object({
   previous: z.number().int().nullable(),
   /** For a rollback, the release that it restores. */
   restores: z.number().int().optional(),
-  /** When it began, in ISO 8601. */
+  /** When the release began, in ISO 8601. */
   at: z.string(),
-  /** User and host that ran it. */
+  /** User and host that ran the release. */
   by: z.string(),
-  /** Why it is, or was, rolled back. */
+  /** The failure for which the release is being, or was, rolled back. */
   failure: z.string().optional(),
 });
 
 const baselineSchema = z.object({
-  /** Share of failed requests, by service. */
+  /** Fraction of requests that failed, by service. */
   errorRates: z.record(z.string(), z.number()),
   /** Ids of the smoke checks that did not pass. */
   failingChecks: z.array(z.string()),
@@ -69,7 +71,9 @@ export function openReleaseHistory(connection: Connection): ReleaseHistoryStore 
 }
 
 export function createReleaseHistoryStore(kv: Pick<ConsulCluster, "read" | "write">, key: string): ReleaseHistoryStore {
-  /** The values that this process has read or sent. A write that seemed to fail may have been applied. */
+  /**
+   * Values of the Consul key that this process has read or tried to write. A failed write may still have been applied.
+   */
   const known = new Set<ConsulKvEntry["value"] | undefined>();
   return {
     async read() {
@@ -90,7 +94,7 @@ export function createReleaseHistoryStore(kv: Pick<ConsulCluster, "read" | "writ
       const [entry, value] = [await kv.read(key), JSON.stringify(history)];
       const unchanged = known.has(entry?.value);
       known.add(value);
-      // A request that is repeated on another server is refused if the first one was applied.
+      // If the check-and-set is refused, read the key back: a retry on another server conflicts with its first attempt.
       if (unchanged && ((await kv.write(key, value, entry)) || (await kv.read(key))?.value === value)) return;
       throw new ProblemError(
         "release-history-changed",

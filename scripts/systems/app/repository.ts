@@ -78,7 +78,7 @@ export async function extractFunctions(
   await mkdir(to, { recursive: true, mode: 0o700 });
   const archive = join(to, "source.tar");
   const gitFolder = await git(["-C", repository, "rev-parse", "--absolute-git-dir"]);
-  // Take the attributes from the empty folder: the commit's export-ignore would drop functions, and its filters may fail.
+  // Ignore the commit's .gitattributes: export-ignore would drop functions, and its filters may fail.
   const withoutAttributes = [
     "-C",
     resolve(to),

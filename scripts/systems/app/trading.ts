@@ -132,7 +132,8 @@ export function createLegacyApiClient(
             const size = position_size ?? quantity ?? 0;
             if (!closed_at && size > 0) positions.push({ id, instrument, side, size });
           }
-          // With Postgres, the app's total is only the length of the page.
+          // Continue after a full page whatever `total` says: on Postgres, the app reports only the page's length
+          // there.
           announced = total;
           if ((read += data.length) >= total && data.length < PAGE_SIZE) break;
         }
@@ -153,7 +154,10 @@ export interface LivePosition {
   readonly size: number;
 }
 
-/** The app cannot read its kill switch, and therefore cannot trade: its agent store is failing or not configured. */
+/**
+ * The app cannot read its kill switch, and therefore cannot trade: the database of its trading agents is failing or not
+ * configured.
+ */
 export class TradingStoreUnavailable extends Error {
   override readonly name = "TradingStoreUnavailable";
 }
@@ -169,14 +173,14 @@ export interface LegacyApi {
    * @throws TradingStoreUnavailable
    */
   killSwitch(): Promise<KillSwitchSetting>;
-  /** Sets an agent's kill switch. @throws Error unless the response confirms the new state */
+  /** Sets a trading agent's kill switch. @throws Error unless the response confirms the new state */
   setKillSwitch(agent: string, to: KillSwitchSetting): Promise<void>;
   /**
-   * Has the app query the exchange for every unsettled order. Do not poll with it: for an order without the
-   * exchange's id, each call uses one of the app's three lookups, and then adds an alert.
+   * Makes the app query the exchange for every unsettled order. Do not call it repeatedly: the app looks up an order
+   * that has no exchange id only three times, once per call, and then raises an alert.
    * @returns how many were checked, and how many queries failed
    */
   reconcile(): Promise<{ readonly checked: number; readonly errors: number }>;
-  /** Returns the live trades that the app counts as open positions. It also lists none when its store fails. */
+  /** Returns the live trades that the app counts as open positions. The list is also empty if its database fails. */
   livePositions(): Promise<readonly LivePosition[]>;
 }

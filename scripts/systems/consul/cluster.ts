@@ -26,7 +26,9 @@ export interface ConsulKvEntry {
 const RESPONSE_TIMEOUT = Duration.seconds(10);
 /** Connection timeout. Short, so that the client quickly fails over from an unreachable server. */
 const CONNECT_TIMEOUT = Duration.seconds(3);
-/** A consistent read takes a round trip to a quorum, so it gets longer than other reads before the next server is asked. */
+/**
+ * Delay before a read is also sent to the next server. Longer than the default, because consistent reads need a quorum.
+ */
 const HEDGE_AFTER = Duration.seconds(1);
 
 /**

@@ -31,7 +31,7 @@ export interface ConvexAdminAccess {
    * key.
    */
   instanceName(): Promise<string>;
-  /** Finds out how legacy's backend stores its data. Unset for the platform's, which is on Postgres. */
+  /** Detects whether legacy's Convex uses SQLite or a database server. Unset for the platform's Convex (Postgres). */
   readonly inspectBackend?: () => Promise<LegacyConvexBackend>;
   /** How to find the backend's log, for messages. @default "its log" */
   readonly log?: string;
@@ -108,7 +108,8 @@ async function readLegacyKey(connection: Connection): Promise<string> {
   try {
     return await runLegacyKeyCommand(connection);
   } catch (error) {
-    // The default command assumes Compose. If the host has no development deployment either, its error is the useful one.
+    // The default key command assumes Docker Compose, so try a `convex dev` deployment's key. If there is none, throw
+    // the command's error.
     const key = await findConvexDevKey(connection).catch(() => undefined);
     if (key === undefined || parseAdminKeyInstanceName(key) === undefined) throw error;
     return key;

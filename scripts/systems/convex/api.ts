@@ -30,7 +30,7 @@ export class ConvexFailure extends Error {
   constructor(
     readonly reason: ConvexFailureReason,
     message: string,
-    /** HTTP status of the response, if that is what failed. */
+    /** The HTTP status, if the failure was an HTTP error. */
     readonly status?: number,
   ) {
     super(message);

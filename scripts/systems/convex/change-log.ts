@@ -3,7 +3,9 @@ import { z } from "zod";
 import { request, UnexpectedResponse } from "../http";
 import type { ConvexAdminAccess } from "./access";
 
-/** Limits a read, which could otherwise follow a busy writer forever. A page has about a hundred changes. */
+/**
+ * Maximum pages per read of the change log, which constant writes could extend forever. A page has about 100 changes.
+ */
 const MAX_PAGES = 200;
 
 const pageSchema = z.object({

@@ -17,7 +17,7 @@ import { isPrivateUrl } from "../proxy";
 /** The Convex CLI version, pinned in package.json, that this code was written for and tested with. */
 const CLI_VERSION = "1.48.0";
 const CONVEX_PACKAGE_FOLDER = "node_modules/convex";
-/** Marks a node_modules that holds only what a release's functions import. */
+/** Marker file in a node_modules folder that holds only the packages that a release's Convex functions import. */
 export const KEPT_PACKAGES_MARKER = ".gvfx-kept";
 /**
  * The only environment variables that the Convex CLI inherits. Excludes credentials, CONVEX_DEPLOYMENT (which crashes
@@ -50,7 +50,7 @@ interface CliDependencies {
   readonly packageFolder?: string;
 }
 
-/** The CLI ran and failed, or could not be run. */
+/** The Convex CLI ran and failed, or could not be run. */
 export class CliFailure extends Error {
   override readonly name = "CliFailure";
   constructor(
@@ -191,7 +191,7 @@ async function copyFunctions(source: string, { folder }: TemporaryProject): Prom
     await cp(join(source, path), join(folder, path), { recursive: true });
   const modules = join(source, "node_modules");
   if (!existsSync(modules)) return;
-  // Kept packages are copied, so that their own imports of Convex resolve in this project.
+  // Copy a release's saved packages instead of linking them, so that their imports of `convex` resolve in this project.
   if (existsSync(join(modules, KEPT_PACKAGES_MARKER)))
     return cp(modules, join(folder, "node_modules"), { recursive: true, verbatimSymlinks: true });
   // Resolve the functions' other imports from the app's node_modules.
@@ -278,7 +278,10 @@ async function runCli(
   });
 }
 
-/** Quotes the last lines, or a schema's refusal from its start: a release's history keeps only the first part. */
+/**
+ * Returns the Convex CLI's last five lines. A schema validation error is quoted from its first line instead, because
+ * the release history keeps only the start of a message.
+ */
 function describeFailure(lines: readonly string[]): string {
   const marked = lines.findIndex((line) => line.includes("Schema validation failed"));
   return lines.slice(marked < 0 ? -5 : marked).join(" | ") || "no output";

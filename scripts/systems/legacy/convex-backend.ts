@@ -17,11 +17,14 @@ export interface SqliteConvexBackend {
   readonly heldBytes?: number;
   /** Set if glibc's allocator has one arena. By default each thread has its own, and cannot reuse the others' memory. */
   readonly singleArena?: true;
-  /** Set on a Mac, where a container has only the memory of Docker's virtual machine. */
+  /** How Convex runs, if the host is a Mac. A container there has only the memory of Docker's virtual machine. */
   readonly mac?: "process" | "container";
 }
 
-/** `server` means Postgres or MySQL; `unknown`, that the SSH user sees neither a process nor a container. */
+/**
+ * The database of legacy's Convex. `server` is Postgres or MySQL; `unknown` means that the SSH user sees no Convex
+ * process or container.
+ */
 export type LegacyConvexBackend = SqliteConvexBackend | { readonly store: "server" | "unknown" };
 
 /**

@@ -82,7 +82,7 @@ export function createLegacyHostClient(commands: LegacyProcessSettings, run: Scr
       const lines = await runInCheckout(`${buildReadFileScript(path)}\n${buildReadEnvValuesScript(path, keys)}`);
       const bytes = findFileContent(lines) ?? Buffer.alloc(0);
       const parsed = Object.entries(dotenvVariables(parseDotenv(decoded(bytes)))).filter(([key]) => keys.includes(key));
-      // A shell cannot read UTF-16, or lines that end with only a carriage return.
+      // Ignore the shell's values if the file is UTF-16 or has CR-only line endings, which a shell cannot source.
       const sourced = /\0|\r[^\n]/.test(bytes.toString()) ? [] : lines.filter((line) => line.startsWith("value "));
       return Object.fromEntries([
         ...parsed,
@@ -125,7 +125,7 @@ async function waitForProcess(writer: DatabaseWriterProcess, inspect: () => Prom
 }
 
 const decodeBase64 = (word = ""): string => Buffer.from(word, "base64").toString("utf8");
-/** A shell keeps the carriage returns of a CRLF file in its values. */
+/** Decodes a sourced value, and strips the carriage return that a shell keeps from a CRLF file. */
 const decodeEnvValue = (word: string): string => decodeBase64(word).replace(/\r$/, "");
 
 function findFileContent(lines: readonly string[]): Buffer | undefined {

@@ -4,7 +4,7 @@ import type { AppImageRole } from "../../../contracts/images";
 import { listJobRecords } from "../../../contracts/services";
 import type { NomadApi } from "./api";
 
-/** The services that every environment has. A periodic job takes a release's image at its next run. */
+/** Image role of each long-running app job. Periodic jobs are omitted: they pick up a new image at their next run. */
 const ROLE_BY_JOB: Readonly<Record<string, AppImageRole>> = Object.fromEntries(
   listJobRecords({}).flatMap(({ job, appImage, runs }) => (appImage && runs !== "periodic" ? [[job, appImage]] : [])),
 );
@@ -22,7 +22,7 @@ export interface AppJobImages {
 }
 
 const versionsSchema = z.object({
-  /** Newest first. */
+  /** The job's versions, newest first. */
   Versions: z.array(
     z.object({
       Version: z.number(),

@@ -13,19 +13,19 @@ export interface FailingTask {
   readonly cause: string;
 }
 
-/** Times are in epoch milliseconds. */
+/** One crash or failed start of a task. `at` is in epoch milliseconds. */
 interface Failure extends FailingTask {
   readonly at: number;
   /** Whether the task has neither recovered nor been stopped since. */
   readonly unresolved: boolean;
 }
 
-/** Crashes that are further apart than this are no loop. It exceeds the longest restart delay, five minutes. */
+/** Maximum time between two crashes of a crash loop. It exceeds the longest restart delay, five minutes. */
 const LOOP_WINDOW = Duration.minutes(15);
 /** A task has recovered once it runs twice as long as before its last crash, within these bounds. */
 const RECOVERY = { shortest: Duration.seconds(10), longest: Duration.minutes(2) };
 const START_FAILURES = ["Driver Failure", "Setup Failure", "Task hook failed", "Failed Validation"];
-/** Events after which a task's exit is Nomad's doing. */
+/** Events that mean Nomad stopped the task itself, so that the following exit is not a crash. */
 const STOP_EVENTS = ["Killing", "Restart Signaled"];
 
 const timeOf = ({ Time }: TaskEvent): number => Time / 1e6;
@@ -88,7 +88,10 @@ function listFailures(
   });
 }
 
-/** A failed allocation keeps its desired status `run`, and a system job's successor is not linked to it. */
+/**
+ * Returns whether an allocation was stopped or replaced. A failed one keeps the desired status `run`, and has no
+ * NextAllocation in a system job, so later allocations are checked too.
+ */
 function isSuperseded(allocation: AllocationListEntry, all: readonly AllocationListEntry[]): boolean {
   const { DesiredStatus, ClientStatus, NextAllocation, CreateIndex, NodeID, JobVersion } = allocation;
   if (DesiredStatus !== "run" || NextAllocation) return true;

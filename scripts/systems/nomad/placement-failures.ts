@@ -29,7 +29,7 @@ export async function findPlacementFailures(
     .parse((await nomad.read(`/v1/job/${job}/evaluations`, `Nomad's evaluations of ${job}`)) ?? [])
     .sort((a, b) => b.ModifyIndex - a.ModifyIndex);
   const isBlocked = evaluations.some(({ Status }) => Status === "blocked");
-  // A system job that no node's constraints allow gets no blocked evaluation.
+  // Check the allocations too: Nomad creates no blocked evaluation for a system job whose constraints match no node.
   const isPlaced = allocations.some(({ ClientStatus }) => ["pending", "running"].includes(ClientStatus));
   if (isPlaced && !isBlocked) return [];
   const newest = isBlocked ? evaluations.find(({ FailedTGAllocs }) => FailedTGAllocs) : evaluations[0];

@@ -71,8 +71,8 @@ export class NomadSecretStore implements SecretStore {
     try {
       const variables = await new NomadVariablesClient(this.api.endpoint).list(secretVariable(folder).slice(0, -1));
       paths = variables.map((variable) => variable.slice(secretVariable("").length));
-      // Nomad silently omits what the token may not list. Only a rule for the whole folder allows reading an unused
-      // name in it, and the right to read includes the right to list.
+      // Check that the list is complete, because Nomad silently omits variables that the token may not list. Reading a
+      // nonexistent name is allowed only by an ACL rule for the whole folder, which also permits listing all of it.
       await this.read(`${folder}unused-name`);
       return { paths, unlisted: [] };
     } catch (error) {

@@ -18,9 +18,9 @@ export interface LoggedTask {
 
 export interface LogFile {
   readonly stream: "stdout" | "stderr";
-  /** The API path of the content. */
+  /** Nomad API path from which the log file is read. */
   readonly path: string;
-  /** Infinity if the token may not list files. */
+  /** Size of the log file. Infinity if the token may not list files. */
   readonly bytes: number;
   /** Time of the last write, in Unix milliseconds. Infinity if the token may not list files. */
   readonly modifiedAt: number;

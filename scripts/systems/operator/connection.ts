@@ -125,7 +125,8 @@ function readNomadCa(env: Environment, variables: ProcessEnvVariables, readFile:
   try {
     committed = readCaFile(env);
   } catch (error) {
-    // The file is written from this output, so a conflict in it need not stop a command.
+    // If the CA file is invalid, for example after a merge conflict, use the foundation output that it was written
+    // from.
     committed = fromState();
     if (!committed) throw error;
   }

@@ -1,4 +1,4 @@
-/** Recognizes the renewal of the nodes' certificates in a plan. It becomes a pending change without any edit. */
+/** Detects a plan that only renews the nodes' certificates. Such a change appears without any configuration edit. */
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 
@@ -9,7 +9,10 @@ const changeSchema = z.object({
 });
 type Change = z.infer<typeof changeSchema>;
 
-/** @param plan output of `terraform show -json` */
+/**
+ * Returns whether a plan only renews and delivers the nodes' certificates.
+ * @param plan output of `terraform show -json`
+ */
 export function isOnlyCertificateRenewal(plan: unknown): boolean {
   const changes = z
     .object({ resource_changes: z.array(changeSchema).default([]) })
@@ -25,7 +28,10 @@ const isRenewal = ({ address, change: { before, after } }: Change): boolean =>
     (name) => before?.[name] && before[name] === after?.[name],
   );
 
-/** Returns whether a rollout step repeats only because its bundle, which holds the certificate, is not known yet. */
+/**
+ * Returns whether a node's provisioning step reruns only because its `bundle` trigger, which covers the certificate, is
+ * unknown until apply.
+ */
 function isBundleDelivery({ address, change: { before, after } }: Change): boolean {
   const known = Object.entries(before?.triggers_replace ?? {}).filter(([name]) => name !== "bundle");
   return (

@@ -40,7 +40,7 @@ export async function explainApplyError(
   if (!(error instanceof RunFailed)) return error;
   if (error.transcript.includes("Error acquiring the state lock"))
     return new Error(
-      `${error.message}\nAnother run holds the state of ${stack}; its computer may be asleep.\n` +
+      `${error.message}\nAnother run holds the state of ${stack}; the machine that holds the state lock may be asleep.\n` +
         "Fix: let that run finish or interrupt it, then repeat this command. Do not disable the lock",
       { cause: error },
     );

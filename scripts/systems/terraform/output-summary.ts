@@ -1,7 +1,7 @@
 /** Reduces the output of one Terraform run to progress, warnings and errors. */
 import { formatDuration, pluralize } from "../../command/format";
 
-/** Where a run's summary goes. */
+/** Callbacks that receive the summary of a Terraform run. */
 export interface SummaryOutput {
   /** Receives progress, which a later line may replace on a terminal. @default nothing is shown */
   readonly say?: (line: string) => void;
@@ -9,24 +9,30 @@ export interface SummaryOutput {
   readonly notify?: (line: string) => void;
 }
 
-/** Short enough to show that a run is alive, and long enough that a ten-minute wait fits on one screen. */
+/** Interval between progress lines. It shows that Terraform is still running, and fits ten minutes on one screen. */
 export const PROGRESS_INTERVAL_MS = 15_000;
 const NAMED_RESOURCES = 3;
 const LAST_PROVISIONER_LINES = 10;
-/** Bounds an error that quotes a log, or a provisioner's whole output. */
+/** Maximum lines shown of an error, which may quote a log or a provisioner's whole output. */
 const MAX_ERROR_LINES = 40;
 
 const CHANGE_STARTED = /^(\S.*?): (?:Creating|Modifying|Destroying)\.\.\./;
 const CHANGE_COMPLETED = /^(\S.*?): (?:Creation|Modifications|Destruction) complete/;
 const PROVISIONER_OUTPUT = /^(\S.*?) \((?:local|remote)-exec\): (.*)/;
-/** The first line of a node script's error, which names the cause. */
+/** Matches the first line of a node script's error, which names the cause. */
 const SCRIPT_ERROR = /\bERROR: /;
-/** Results, the wait for the state lock, and the URL of a run in HCP Terraform. */
+/**
+ * Matches the lines that are always shown: the final result, the wait for the state lock, and an HCP Terraform run's
+ * URL.
+ */
 const MILESTONE = /^(?:(?:Apply|Destroy) complete!|Acquiring state lock|https:\/\/\S+\/runs\/run-\S+$)/;
-/** Without colour, nothing marks the end of a warning, so it ends at the first line of any other section. */
+/** Matches the start of any other section of output, which ends a warning. Uncoloured output has no end marker. */
 const SECTION_START =
   /^(?:Error: |Outputs:$|─|Saved the plan|Releasing state lock|\w+ has been successfully initialized|\S+: (?:Still |Reading\.|Read complete|Refreshing |Provisioning ))/;
-/** Every `init` behind a provider mirror warns of this. The lock file is generated, and never leaves this machine. */
+/**
+ * A warning to suppress. `terraform init` always prints it behind a provider mirror, but the dependency lock file is
+ * generated and used only on this machine.
+ */
 const IRRELEVANT_WARNING = "Warning: Incomplete lock file information";
 
 export class OutputSummary {
@@ -48,9 +54,9 @@ export class OutputSummary {
     private readonly shownWarnings = new Set<string>(),
   ) {}
 
-  /** Takes one trimmed line of Terraform's output. */
+  /** Processes one trimmed line of Terraform's output. */
   read(line: string): void {
-    // The values of outputs are arbitrary text, which may look like any other line.
+    // Ignore the values of Terraform outputs: they are arbitrary text, which may resemble any other line.
     if (this.inOutputs) return;
     const started = CHANGE_STARTED.exec(line);
     const completed = CHANGE_COMPLETED.exec(line);
@@ -92,7 +98,8 @@ export class OutputSummary {
   }
 
   private complete(address: string): void {
-    // The object that `create_before_destroy` replaced is named by a suffix only when its destruction starts.
+    // With `create_before_destroy`, Terraform prints the "(deposed …)" suffix when a destroy starts, but not when it
+    // ends.
     const deposed = [...this.pending.keys()].find((key) => key.startsWith(`${address} (deposed`));
     if (!this.pending.delete(address) && deposed) this.pending.delete(deposed);
     this.completed++;
@@ -100,7 +107,7 @@ export class OutputSummary {
 
   private readProvisioner(address: string, text: string): void {
     if (/\bwarning:/i.test(text)) this.notify(`${address}: ${text}`);
-    // The first line of a local provisioner quotes its whole script.
+    // Skip the first line of a local-exec provisioner, which quotes its whole script.
     if (text.startsWith("Executing: ")) return;
     const lines = this.pending.get(address) ?? [];
     lines.push(text);

@@ -7,19 +7,19 @@ import type { SnapshotValidationReport } from "../../snapshot/types";
 export interface ConformanceContext {
   readonly instance: ConvexInstance;
   readonly cli: ConvexCli;
-  /** The generated data set. */
+  /** Validation report of the generated test snapshot. */
   readonly dataset: SnapshotValidationReport;
   /** Path of the checkout whose functions are deployed. */
   readonly functions: string;
   readonly signal: AbortSignal | undefined;
-  /** Returns the path of a working file. */
+  /** Returns the path of a file in the checks' working folder. */
   file(name: string): string;
 }
 
 export interface ConformanceCheck {
-  /** The expected behaviour. */
+  /** Description of the Convex behaviour that the check expects. */
   readonly what: string;
-  /** @throws Error that says how Convex differs */
+  /** Runs the check. @throws Error that says how Convex deviates from the expected behaviour */
   run(context: ConformanceContext): Promise<void>;
 }
 

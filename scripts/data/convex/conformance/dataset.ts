@@ -55,7 +55,7 @@ export const DATASET_CHECKS: readonly ConformanceCheck[] = [
     async run({ instance }) {
       await instance.requestExport();
       const { id } = (await instance.latestExport())!;
-      // The export may complete first. Either way, the response must agree with the state.
+      // The export may complete before it is canceled. Its final state must match the result of the cancel request.
       const expected = await instance.cancelExport(id).then(
         () => "canceled",
         () => "completed",

@@ -10,12 +10,12 @@ import { STORAGE_DOCUMENTS_PATH, TABLE_LIST_PATH } from "../../snapshot/members"
 import { INGESTION_RUNS_TABLE } from "../runs";
 import { requireEqual, requireFailure, type ConformanceCheck, type ConformanceContext } from "./check";
 
-/** Above the numbers of the data set's and the schema's tables. */
+/** Convex table number for the test tables. It is higher than any that the generated data set or the schema uses. */
 const TABLE_NUMBER = 10_020;
 
 const generateId = (tableNumber: number): string => encodeDocumentId(tableNumber, randomBytes(16));
 
-/** Returns the members of a snapshot with one table. Rows without `_id` get a valid one. */
+/** Returns the files of a one-table snapshot, by path in the zip. Rows without `_id` get a valid one. */
 export function buildTableMembers(table: string, rows: readonly Record<string, string>[]): Record<string, string> {
   return {
     [TABLE_LIST_PATH]: `${JSON.stringify({ name: table, id: TABLE_NUMBER })}\n`,
@@ -26,7 +26,7 @@ export function buildTableMembers(table: string, rows: readonly Record<string, s
   };
 }
 
-/** Replaces all data with a snapshot that has these members. @param members content by path */
+/** Replaces all data with a snapshot that consists of the given files. @param members content by path */
 export async function importMembers(
   { instance, file, signal }: ConformanceContext,
   members: Readonly<Record<string, string>>,

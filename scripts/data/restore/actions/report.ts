@@ -26,10 +26,10 @@ export interface RestoreReport {
   readonly finishedAt: string;
   /** The restored data contains everything committed before this time. Undefined if the manifest was not read. */
   readonly recoveryPoint: string | undefined;
-  /** The stream that was replayed. Absent if only a base backup was restored. */
+  /** The backup stream (WAL and object versions) that was replayed. Absent if only a base backup was restored. */
   readonly replay?: {
     readonly stream: string;
-    /** A stream snapshot's id, or "live". */
+    /** Id of the restic snapshot that held the stream, or "live" if it was read from the node that receives it. */
     readonly source: string;
     /**
      * The last replayed commit. Absent if nothing was committed since the base backup began, or an earlier run verified
@@ -87,7 +87,7 @@ export function buildRestoreReport(
   const recoveryPoint = replay?.to.toISOString() ?? manifest?.postgres.startedAt;
   const age = recoveryPoint === undefined ? undefined : (startedAt.getTime() - Date.parse(recoveryPoint)) / 1_000;
   const inFuture = age !== undefined && -age > env.dataPlane.backup.maxLag.seconds;
-  // A rehearsal also proves the RPO, which it cannot measure from a point in the future.
+  // A rehearsal must also measure the RPO, so it is "not proven" if the recovery point is dated in the future.
   const success = accept ? "damage accepted" : inFuture && request.mode === "rehearse" ? "not proven" : "proven";
   const buckets = manifest?.objects ?? {};
   const inventory = (execution.stream ?? (accept && execution.files))?.inventory;

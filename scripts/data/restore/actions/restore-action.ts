@@ -124,7 +124,7 @@ type PreparedRestore =
   | (PostgresImageMatch & {
       readonly plan: RestorePlan;
       readonly bytes: number;
-      /** The recorded damage of a folder that the plan reuses. */
+      /** If the plan reuses an earlier restore's folder: the damage that was accepted in that restore. */
       readonly damage?: readonly Damage[];
     })
   | { readonly problems: readonly { readonly what: string; readonly fix: string }[] };
@@ -209,7 +209,7 @@ function parseSelector({ at, toTime, snapshot }: RestoreOptions, now: Date, gvfx
     );
   return {
     at: at === undefined ? undefined : parseTimeOrAge(at, now),
-    // Suggested commands name a snapshot and its recovery point, which a wrong clock may have put in the future.
+    // With `--snapshot`, accept a future time: gvfx suggests such a command if a wrong clock dated the recovery point.
     to: toTime === undefined ? undefined : parseRecoveryTime(toTime, snapshot === undefined ? now : END_OF_TIME),
     snapshot,
   };

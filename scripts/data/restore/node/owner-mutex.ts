@@ -1,4 +1,4 @@
-/** The mutex that lets one restore at a time change a node. */
+/** The mutex that keeps two restores from changing a node at the same time. */
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import type { HeldMutex } from "../../../procedure/lock-lifetime";

@@ -70,7 +70,7 @@ export function planRestore(facts: RestoreFacts, request: RestoreRequest): Resto
   };
 }
 
-/** Returns the state in which a request leaves its folder. A folder in another state is never reused. */
+/** Returns the state of a restore's folder once it is verified. An existing folder is reused only in this state. */
 const finishedState = ({ point }: RestoreRequest): "proven" | "damaged" => (point.accept ? "damaged" : "proven");
 
 function fetchAndVerifySteps({ from, point }: RestoreRequest, target: NodeFacts): RestoreStep[] {
@@ -115,7 +115,7 @@ function jobsToStop({ jobs }: RestoreFacts, target: string): readonly string[] {
       !DATA_PLANE_JOBS.includes(id) ? state === "running" : state !== "absent" && node === target,
     )
     .map(({ id }) => id);
-  // The writers stop before their stores.
+  // Order the jobs so that each stops before the database or object store that it writes to.
   return [
     ...DATA_PLANE_JOBS.filter((id) => here.includes(id)),
     ...here.filter((id) => !DATA_PLANE_JOBS.includes(id)),

@@ -20,9 +20,9 @@ export interface PostgresImageMatch {
 }
 
 /**
- * Returns the pinned image if it matches the backup, and otherwise the image that made the backup. In place, the image
- * that will run on the restored data must match too.
- * @param mayPull whether images may be pulled. Otherwise, one that is not on the node yields a warning
+ * Returns the pinned image if it matches the backup, and otherwise the image that made the backup. For an in-place
+ * restore, the image that will run on the restored data must match too.
+ * @param mayPull whether images may be pulled. If not, an image that the node lacks yields a warning
  */
 export async function matchPostgresImage(
   context: ImageContext,
@@ -33,7 +33,7 @@ export async function matchPostgresImage(
 ): Promise<PostgresImageMatch | { readonly problems: readonly RestoreProblem[] }> {
   const { env, access } = context;
   const pinned = imageReference(env.images.postgres, access.images.postgres);
-  // An interrupted swap has passed this check, and must be finished.
+  // Skip the check when resuming an interrupted volume swap: the first run passed it, and the swap must be finished.
   if (begun) return { image: pinned, warnings: [] };
   const major = Number.parseInt(backup.version);
   const needed = `Postgres ${major}${backup.collation ? ` with ${backup.collation}` : ""}`;

@@ -1,22 +1,27 @@
-/** Orders the parts of a backup stream when the data node's clock has stepped back, so that their times cannot. */
+/** Orders a backup stream's snapshots by WAL position after the data node's clock was set back (a clock step). */
 import { streamMarkSchema } from "../../../../contracts/backup-stream";
 
-/** A time after every commit, whatever the clock showed. */
+/** A time later than any commit's, even if the data node's clock was wrong. */
 export const END_OF_TIME = new Date("9999-01-01T00:00:00Z");
 
-/** The first mark after the clock stepped back. */
+/**
+ * WAL position and time of the backup stream's first recovery point (mark) after the data node's clock was set back.
+ */
 export interface ClockStep {
   readonly lsn: string;
   readonly time: Date;
 }
 
-/** Parses a mark's or a tag's `step`. Returns undefined if it is absent or invalid. */
+/**
+ * Parses the `step` value (`LSN@time`) of a stream's mark or a restic tag. Returns undefined if it is absent or
+ * invalid.
+ */
 export function parseClockStep(text: string | undefined): ClockStep | undefined {
   const [lsn, time] = streamMarkSchema.shape.step.safeParse(text).data?.split("@") ?? [];
   return lsn ? { lsn, time: new Date(time) } : undefined;
 }
 
-/** Compares the latest steps that two parts of one stream record. Positive if `a` is the later one. */
+/** Compares two clock steps by WAL position. Positive if `a` is later; undefined sorts first. */
 export function compareClockSteps(a: ClockStep | undefined, b: ClockStep | undefined): number {
   return Number(parseLsn(a?.lsn ?? "0/0") - parseLsn(b?.lsn ?? "0/0"));
 }

@@ -67,7 +67,7 @@ export function findNewestRestorePoint(catalog: BackupCatalog, at?: Date): Resto
   // A snapshot from before the clock stepped back is not the newest, even if it has the latest time.
   const isSuperseded = (part?: { readonly stream: string; readonly step?: ClockStep }): boolean =>
     !at && all.some(({ stream, state }) => stream === part?.stream && compareClockSteps(state.step, part.step) > 0);
-  // Nor is anything newer than a stream that is being received.
+  // A stream that is still being received has the newest recovery point, whatever the times of the snapshots.
   const receiving = !at && current.length > 0;
   const spans = receiving ? current : all.filter(({ state }) => !isSuperseded(state));
   const limit = at?.getTime() ?? Infinity;
@@ -138,7 +138,7 @@ export function chooseRestorePoint(
 }
 
 /**
- * Checks that a point is the last mark of its stream, after which `unmarked-wal` continues.
+ * Checks that a restore point is its stream's last recovery point (mark), as `--accept-damage unmarked-wal` requires.
  * @throws ProblemError otherwise, because the replay would pass the time that the operator chose
  */
 export function requireLastMark(

@@ -21,9 +21,9 @@ export type BackupStreamSource = Omit<BackupStreamReplay, "to"> & { readonly ste
 export interface BackupCatalog {
   /** Base backups, newest first. */
   readonly bases: readonly BaseBackup[];
-  /** Live folders, then snapshots, newest first. */
+  /** The stream folders on the nodes, and then the streams' restic snapshots, newest first. */
   readonly streams: readonly BackupStreamSource[];
-  /** The node's time of the listing. */
+  /** When the backups were listed, by the node's clock. */
   readonly at?: Date;
 }
 
@@ -55,7 +55,8 @@ export function listReplaySpans({ bases, streams }: BackupCatalog): WalReplaySpa
     return ofStream.flatMap((link) => {
       if (!own || (compareClockSteps(link.step, own.step) || +link.from - +own.from) < 0) return [];
       const order = compareClockSteps(link.step, step);
-      // A base backup from before a clock step precedes every time after it, whatever the clock showed then.
+      // A base backup taken before the clock was set back can recover any time after that, even if its own time is
+      // later.
       const from = step && order < 0 && step.time < link.from ? step.time : link.from;
       if (order > 0 || from > until) return [];
       return [{ stream, from, until, base: link.base, state: { ...state, ...(cluster && { cluster }) } }];

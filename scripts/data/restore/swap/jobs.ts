@@ -143,7 +143,7 @@ export class NomadDataJobControl implements DataJobControl {
       [...DATA_PLANE_JOBS, ...this.writers].map(async (id): Promise<JobFacts> => {
         const job = await this.operator.job(id);
         const image = job && id === JOBS.postgres ? postgresImage(job) : undefined;
-        // Stopping a periodic job leaves its runs.
+        // Stopping a periodic job does not stop its child jobs, so it counts as running while one is active.
         const hasRun = Boolean(job?.Periodic) && (await this.api.activeRuns(id, id)).length > 0;
         return {
           id,
@@ -183,7 +183,7 @@ export class NomadDataJobControl implements DataJobControl {
     isLeft: (allocation: AllocationListEntry) => boolean,
   ): Promise<readonly string[]> {
     const running = await this.api.activeRuns(job, job);
-    // The newest first, because it may be waiting for the lock of an older one.
+    // Stop the newest run first, because it may be waiting for a lock that an older run holds.
     for (const id of running.toReversed()) {
       await this.operator.deregister(id, false);
       await this.awaitStop(id, within, isLeft);
@@ -257,8 +257,8 @@ function hasEnded({ ClientStatus, DesiredStatus }: AllocationListEntry): boolean
 }
 
 /**
- * Returns whether only a backup's "report" and "clean" tasks are left, which read no data.
- * The first may retry its alert for minutes.
+ * Returns whether only a backup's "report" and "clean" tasks are left, which read no data. "report" may retry its alert
+ * for minutes.
  */
 function isOnlyReporting({ TaskStates }: AllocationListEntry): boolean {
   const others = Object.entries(TaskStates ?? {}).filter(([task]) => task !== "report" && task !== "clean");

@@ -53,6 +53,6 @@ export function createSwapOperations(
 }
 
 function requireJobs(jobs: DataJobControl | undefined): DataJobControl {
-  if (!jobs) throw new Error("Nomad was not queried, so no job can be stopped or started; use a restore in place");
+  if (!jobs) throw new Error("this restore has no Nomad client, so no job can be stopped or started; use --in-place");
   return jobs;
 }

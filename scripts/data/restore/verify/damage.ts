@@ -4,7 +4,7 @@ import { ProblemError } from "../../../../contracts/problem";
 export const DAMAGE_KINDS = ["missing-objects", "unmarked-wal", "corrupt-pages"] as const;
 export type DamageKind = (typeof DAMAGE_KINDS)[number];
 
-/** One affected item in the restored data. */
+/** One defect in the restored data, such as a missing object or a corrupt page. */
 export interface Damage {
   readonly kind: DamageKind;
   readonly what: string;
@@ -21,7 +21,7 @@ export function parseDamageKinds(values: readonly string[]): DamageKind[] {
     throw new ProblemError(
       "unknown-damage",
       { unknown },
-      `--accept-damage does not know "${unknown.join('", "')}". Nothing was changed.\n` +
+      `--accept-damage has no kind named "${unknown.join('", "')}". Nothing was changed.\n` +
         `Fix: name one or more of ${DAMAGE_KINDS.join(",")}`,
     );
   return DAMAGE_KINDS.filter((kind) => names.includes(kind));

@@ -95,7 +95,7 @@ export function createVerifyOperations(
       const scanned = await runOnTarget(buildScanWalScript(postgresImage, { stream, pgdata }, postgres, mark, to));
       const end = parseReplayEnd(scanned, postgres, mark, to);
       const replayAll = accept?.includes("unmarked-wal");
-      // After a clock step, an object's time does not tell whether a restored row names it.
+      // If the clock was set back, ignore the target time: a restored row may reference an object with a later time.
       const { versions, problems } = selectObjectVersions(
         descriptions,
         files,
@@ -132,7 +132,7 @@ export function createVerifyOperations(
           from: extracted(BACKUP_PATHS.objects),
           volume: objectVolume,
           readBack,
-          // All five: Convex needs the expiring buckets too, and backups of earlier releases contain their objects.
+          // Include the buckets whose objects expire: Convex needs them, and earlier releases backed up their objects.
           buckets: Object.values(CONVEX_BUCKETS),
           ...objectstore,
         }),

@@ -36,11 +36,11 @@ export interface WalReplayEnd {
   readonly clockStepped?: boolean;
 }
 
-/** The commits that follow a stream's mark. The objects that they name may not have been mirrored. */
+/** The commits after a stream's last recovery point (mark). The backup may lack the objects that they reference. */
 export interface UnmarkedWal {
   readonly commits: number;
   readonly lastCommit: WalCommit;
-  /** pg_waldump's reason for reading no further. */
+  /** pg_waldump's message on why it stopped reading the WAL. */
   readonly end: string;
 }
 
@@ -139,7 +139,7 @@ export function parseReplayEnd(
   return { ...endAtCommit(lastCommit, base), clockStepped };
 }
 
-/** Returns the end of a replay through the given commit. */
+/** Returns the point at which WAL replay must stop to include the given commit. */
 export function endAtCommit(lastCommit: WalCommit | undefined, base: PostgresBackupInfo): WalReplayEnd {
   const afterBase = lastCommit && parseLsn(lastCommit.lsn) >= parseLsn(base.endLsn);
   return { lsn: afterBase ? lastCommit.lsn : undefined, lastCommit };

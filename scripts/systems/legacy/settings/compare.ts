@@ -104,7 +104,7 @@ function compareTuning(legacy: AppEnvVariables, { tuning, app }: PlatformSetting
     if (OPTIONAL_KEYS.has(key) && !(key in legacy)) continue;
     for (const [section, service] of Object.entries(SERVICE_BY_TUNING_SECTION) as [TuningSection, AppService][]) {
       if (!entry.services.includes(service)) continue;
-      // Only the operator knows which services read a declared setting.
+      // For a setting that the environment file declares, skip the services without it if `tuning` sets it for another.
       const isSetElsewhere = !(key in tuning[section]) && Object.values(tuning).some((values) => key in values);
       if (!ENV_CONTRACT.includes(entry) && isSetElsewhere) continue;
       const store = STORE_SWITCH_KEYS.find((name) => name === key);
@@ -171,7 +171,7 @@ function compareMarkets(legacy: AppEnvVariables, { markets }: PlatformSettings):
   // reported under MARKET_GOLD_PAIRS and MARKET_CRYPTO_PAIRS.
   const sections = [...gold, ...crypto];
   const ingested = readPairs(legacy.BINGX_MARKET_DATA_PAIRS) ?? sections;
-  // Never advise ingesting one symbol under two names.
+  // Drop pair aliases, so that the suggested settings never ingest one exchange symbol under two names.
   const omitAliases = (pairs: readonly string[]): string[] => ingestedPairs({ gold: pairs, crypto: [] });
   const shown = (key: string, section: "gold" | "crypto"): SettingDifference[] =>
     compare(key, section, readPairs(legacy[key]), markets[section], "derived");
