@@ -1,13 +1,13 @@
 /**
- * Lint rules for the layers of scripts/ (docs/architecture.md). They resolve paths, which `no-restricted-imports`
- * cannot.
+ * Lint rules that restrict imports between the folders of scripts/ (docs/architecture.md). They resolve import paths,
+ * which `no-restricted-imports` cannot.
  */
 import { dirname, relative, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const SCRIPTS = fileURLToPath(new URL("..", import.meta.url));
 
-/** The layers of scripts/, lowest first. A layer may import only those before it. */
+/** The top-level folders and files of scripts/, in dependency order. Each may import only those listed before it. */
 const LAYERS = [
   "bundle",
   "command",
@@ -30,10 +30,10 @@ const LAYERS = [
   "synth",
 ];
 
-/** The lab's code outside scripts/lab. The layers already keep the core from importing that folder. */
+/** Matches lab-only code outside scripts/lab, which production code may not import. `LAYERS` covers scripts/lab. */
 const LAB_CODE = /^(lab|constructs\/lab|stacks\/lab|scripts\/systems\/lab)(\/|\.ts$|$)/;
 const OUTSIDE_CORE = /^(__tests__|scripts\/(lab|drill|build|migration))\//;
-/** The only modules of the core that choose between a lab and real machines. */
+/** The only production modules that may import lab code, because they choose between a lab and real machines. */
 const LAB_SWITCHES = ["stacks/platform.ts", "constructs/cluster/machines.ts", "scripts/systems/connect.ts"];
 
 const API_PATH = /^(https?:\/\/[^/]*)?\/(v[12]|api)\//;
@@ -46,7 +46,12 @@ const API_PATH = /^(https?:\/\/[^/]*)?\/(v[12]|api)\//;
  */
 const findLayer = (path) => relative(SCRIPTS, path).split(sep)[0].split(".")[0];
 
-/** @param {string} from @param {string} to @returns {string | undefined} */
+/**
+ * Checks an import between two entries of `LAYERS`.
+ * @param {string} from
+ * @param {string} to
+ * @returns {string | undefined} the lint message, if the import is forbidden
+ */
 function findViolation(from, to) {
   if (!from || !to || from === to) return undefined;
   const unknown = [from, to].find((layer) => !LAYERS.includes(layer));
@@ -57,7 +62,12 @@ function findViolation(from, to) {
     : `${from} may not import ${to}: imports go one way. Fix: move the shared code down, or pass it in from the registry`;
 }
 
-/** @param {string} importer @param {string} imported absolute paths @returns {string | undefined} */
+/**
+ * Checks that production code does not import lab-only code.
+ * @param {string} importer absolute path
+ * @param {string} imported absolute path
+ * @returns {string | undefined} the lint message, if the import is forbidden
+ */
 function findLabImport(importer, imported) {
   const [from, to] = [importer, imported].map((path) => relative(resolve(SCRIPTS, ".."), path).replaceAll(sep, "/"));
   const mayImport = LAB_CODE.test(from) || OUTSIDE_CORE.test(from) || LAB_SWITCHES.includes(from);
@@ -66,7 +76,11 @@ function findLabImport(importer, imported) {
     : undefined;
 }
 
-/** @param {RuleContext} context @returns {object} the visitor */
+/**
+ * Lint rule that reports forbidden relative imports.
+ * @param {RuleContext} context
+ * @returns {object} the AST visitor
+ */
 function checkImports(context) {
   /** @param {{ source?: { value?: unknown } | null }} node */
   const check = ({ source }) => {
@@ -85,7 +99,11 @@ function checkImports(context) {
   };
 }
 
-/** @param {RuleContext} context @returns {object} the visitor */
+/**
+ * Lint rule that reports HTTP API paths, such as "/v1/...", outside the typed clients in scripts/systems.
+ * @param {RuleContext} context
+ * @returns {object} the AST visitor
+ */
 function checkApiPaths(context) {
   // build/ is exempt: it contains runbook text, and benchmarks that call the servers they start.
   if (["", "systems", "build"].includes(findLayer(context.filename))) return {};

@@ -189,7 +189,7 @@ export async function openDrillLab(
       await prepareLab(breaker, env, consul, traffic, reader, say);
       await opened();
       await seen(reader, record, clock, jobs, wait);
-      // Ask the backend: GVFX_LAB_CONVEX need only be set for `gvfx lab up`.
+      // Detect the real Convex from its /version response, because GVFX_LAB_CONVEX may be set only for `gvfx lab up`.
       const version = await request(`${publishedPortUrl(dataNode, env.ports.convex)}/version`, { signal });
       realConvex = version.status === 200 && !version.text.startsWith("convex-double");
       between.end(clock.now());

@@ -1,7 +1,7 @@
 /**
  * Sends a steady stream of orders through every node's gateway, as users do. Without orders, the check for duplicate
- * orders would prove nothing. They are test orders, because a drill kills the API in the middle of orders, and would
- * otherwise leave books that need a repair.
+ * orders would prove nothing. They are test orders, because a drill kills the API mid-order, which would otherwise
+ * leave the app's trade records inconsistent.
  */
 import { startLoadTest } from "../lab/load/generator";
 

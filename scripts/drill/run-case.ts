@@ -12,7 +12,7 @@ import { CommandInterrupted } from "../command/errors";
 
 /** Baseline period before the fault, in which both workers are seen running. */
 const BASELINE_PERIOD = Duration.seconds(3);
-/** How long the lab must stay healthy. Anything about to fail does so within one health check interval. */
+/** How long the lab must stay healthy to count as recovered. A failing job shows within one health check interval. */
 const MIN_HEALTHY_TIME = Duration.seconds(3);
 /**
  * How long to keep observing after the lab has recovered. A duplicate worker would start within 4 s. The added

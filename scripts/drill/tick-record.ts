@@ -73,7 +73,7 @@ export class HeartbeatTickStore {
     for (const [key, { lines }] of bad) this.unreadable.set(key, { lines, reportedCount: lines.length });
     if (bad.length > 0)
       throw new Error(
-        "lines that are not ticks obscure when a worker ran: " +
+        "the heartbeat tick files contain invalid lines, so it is unknown when a worker ran: " +
           `${bad.map(([key, { lines }]) => `${lines.length} in ${key}, the last one "${lines[lines.length - 1].slice(0, 80)}"`).join("; ")}; ` +
           "what writes there besides the worker's double?",
       );

@@ -2,7 +2,7 @@
 import { containerName } from "../../constructs/lab/names";
 import { run } from "../systems/run";
 
-/** @throws Error with the end of the container's log */
+/** Checks that no lab container is crash-looping. @throws Error with the end of that container's log */
 export async function refuseCrashLoops(prefix: string = containerName("")): Promise<void> {
   const filters = ["--filter", `name=^${prefix}`, "--filter", "status=restarting"];
   const [name] = (await run("docker", ["ps", ...filters, "--format", "{{.Names}}"])).output.split("\n");

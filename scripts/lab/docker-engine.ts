@@ -8,11 +8,11 @@ import { DockerClient } from "../systems/docker";
 import { readDockerContextVariables } from "../systems/docker-context";
 import { formatBytes } from "../command/format";
 
-/** The first major version with cgroup v2 and private cgroup namespaces (20.10). */
+/** The first major Docker version with cgroup v2 and private cgroup namespaces (20.10). */
 const MIN_MAJOR_VERSION = 20;
-/** A virtual machine of 4 GiB reports less, because its kernel reserves a part. */
+/** Minimum memory that Docker must report. A 4 GiB virtual machine reports less, because its kernel reserves some. */
 const MIN_MEMORY = Size.mebibytes(3_584);
-/** Docker Desktop's Resource Saver needs up to ten seconds to wake its virtual machine. */
+/** Timeout for Docker to respond. Docker Desktop's Resource Saver needs up to ten seconds to wake its VM. */
 const RESPONSE_TIMEOUT = Duration.seconds(20);
 const LOCAL_ENDPOINT = /^(unix:|npipe:|tcp:\/\/(localhost|127\.[\d.]+|\[::1\])(:|$))/;
 const USE_SUPPORTED_ENGINE =
@@ -29,7 +29,10 @@ const infoSchema = z.object({
   MemoryLimit: z.boolean(),
 });
 
-/** @throws ProblemError that names the engine, or DockerError if there is none */
+/**
+ * Checks that the selected container engine can run the lab.
+ * @throws ProblemError that names an unsupported engine, or DockerError if there is no engine
+ */
 export async function requireSupportedEngine(variables: ProcessEnvVariables = process.env): Promise<void> {
   const { DOCKER_HOST: host } = readDockerContextVariables(variables);
   if (host && !LOCAL_ENDPOINT.test(host))

@@ -8,9 +8,9 @@ import { DockerClient } from "../systems/docker";
 import { run } from "../systems/run";
 import type { CutoverSide } from "../systems/sides";
 
-/** Builds the legacy host's image with the backend from `convexImage`, which must be in the Docker daemon. */
+/** Builds the legacy host's image with the Convex backend from `convexImage`, which Docker must already have. */
 export async function buildLegacyImageWithConvex(convexImage: string, onLine: (line: string) => void): Promise<void> {
-  // The Dockerfile ignores the id. It forces a rebuild when the tag has moved to another image.
+  // The Dockerfile does not use CONVEX_IMAGE_ID. Passing it forces a rebuild when the tag points to a new image.
   const id = (await new DockerClient().text(["image", "inspect", "--format", "{{.Id}}", convexImage])).trim();
   const buildArgs = ["--build-arg", `CONVEX_IMAGE=${convexImage}`, "--build-arg", `CONVEX_IMAGE_ID=${id}`];
   await run(process.execPath, ["scripts/lab/images.mjs", ...buildArgs, "legacy"], {
@@ -27,7 +27,7 @@ export async function deployConvexFunctions(
   onLine: (line: string) => void,
 ): Promise<void> {
   const access = createConvexAccess(connect(env, {}), side);
-  // Unlike the CLI, this query waits for a backend that is still starting, and explains a refused admin key.
+  // Query Convex first: unlike the Convex CLI, this waits while it is starting, and explains a rejected admin key.
   await new ConvexInstance(access).tables();
   await createConvexCli(access, { variables: process.env, onLine }).deploy(checkout);
 }

@@ -207,7 +207,10 @@ export class LabRegistry {
     return { digest, source: named };
   }
 
-  /** Returns the commit of an image that was built from a checkout, which `status` and `release` read from the lock. */
+  /**
+   * Returns the app commit from which an image was built, if it was built from a checkout. `gvfx status` and
+   * `gvfx release` read that commit from the image lock file.
+   */
   private async readAppCommit(image: string): Promise<string[]> {
     if (!image.endsWith(`:${APP_SOURCE_TAG}`)) return [];
     const format = '{{index .Config.Labels "org.opencontainers.image.revision"}}';

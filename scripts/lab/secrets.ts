@@ -20,7 +20,9 @@ import { ConsulClient } from "../systems/consul/client";
  */
 const SECRETS_REQUIRED_BY_DOUBLES: ReadonlySet<string> = new Set(["BINGX_API_KEY", "BINGX_SECRET_KEY", "ALERT_TOKEN"]);
 
-/** The exchange's double verifies signatures, so its key is not generated. */
+/**
+ * The lab's exchange API key. It is fixed, because the exchange's test double verifies request signatures against it.
+ */
 const EXCHANGE_KEY: Readonly<Record<string, string>> = {
   BINGX_API_KEY: LAB_EXCHANGE_KEY.apiKey,
   BINGX_SECRET_KEY: LAB_EXCHANGE_KEY.secretKey,

@@ -63,12 +63,12 @@ export async function deployLab(
   restrictStateFolder(env);
   const registry = new LabRegistry(env, lab, selectLocalImagesToPush(lab, appSource));
   const terraform = new Terraform(env);
-  // The task list holds back ordinary output until it ends.
+  // On a terminal, show warnings as notices, because the live task list buffers ordinary output until it ends.
   const warn = terminal ? showNotice : write;
   const deploy = (stack: PlatformOrLabStackId, title: string): RunnableProcedureStep => ({
     title: `${stack}: ${title}`,
     run: async ({ report }) => {
-      // The lab stack may be the fix.
+      // Deploy the lab stack even if a container is crash-looping, because that deploy may fix it.
       if (stack !== "lab") await refuseCrashLoops();
       await deployStack(env, stack, { terraform, say: report, notify: write, warn }).catch(async (error: unknown) => {
         await refuseCrashLoops().catch((crash: Error) => warn(crash.message));
@@ -159,7 +159,7 @@ export async function deployLab(
     allImages,
     synth,
     ...dataPlane,
-    // An init rewrites providers in the shared cache, which fails while another stack runs them.
+    // Run `terraform init` first: it rewrites providers in the shared cache, which fails while another stack uses them.
     ...(["app", "cutover"] as const).map((stack) => ({
       title: `${stack}: providers`,
       run: ({ report }: StepContext) => terraform.init(stack, { say: report }),

@@ -1,4 +1,6 @@
-/** The migration's part in the core's commands. It loads the rest of migration/ only until legacy is retired. */
+/**
+ * Hooks that the migration adds to other gvfx commands. They load the rest of migration/ only until legacy is retired.
+ */
 import type { Command } from "commander";
 import { requireNoClusterPlaceholders } from "../../environments/placeholders";
 import type { Environment } from "../../environments/schema";
@@ -21,7 +23,10 @@ export function addMigrationHooks(program: Command, environment: () => Environme
   });
 }
 
-/** Returns undefined for a lab, an example, an invalid file, and after the migration. */
+/**
+ * Returns the environment if it is still being migrated. Returns undefined for a lab, an example, an invalid
+ * environment file, and once legacy is retired.
+ */
 export function loadMigratingEnvironment(load: () => Environment): Environment | undefined {
   try {
     const env = requireNoClusterPlaceholders(load(), "");

@@ -40,7 +40,10 @@ async function readEnvFiles(host: FileReader, paths: readonly string[]): Promise
   return variables;
 }
 
-/** Reads one env file. The keys of the contract get the values that the data move reads, with references expanded. */
+/**
+ * Reads one env file on the legacy host. Variables of the app's env contract are read as the data move reads them, with
+ * references to other variables expanded.
+ */
 async function readEnvFile(host: FileReader, path: string): Promise<AppEnvVariables> {
   const file = await host.readFile(path);
   if (!file) return {};

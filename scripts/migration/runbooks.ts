@@ -23,7 +23,10 @@ export function renderMigrationRunbooks(env: Environment): GeneratedDocsPage[] {
   ];
 }
 
-/** A runbook is for every operator, so it does not log in to the example's legacy host. */
+/**
+ * Returns the cutover settings for the runbooks. Replaces the command that logs in to the example's legacy host with
+ * one that works for every operator.
+ */
 function readRunbookSettings(env: Environment): CutoverSettings {
   const settings = cutoverSettings(env);
   return { ...settings, commands: { ...settings.commands, seeLegacyWorker: settings.commands.lease } };

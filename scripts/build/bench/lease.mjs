@@ -183,7 +183,7 @@ async function measureResourceUse(
 
 async function main() {
   const seconds = Number(process.argv[2] ?? 30);
-  if (!(seconds >= 1)) throw new Error(`the time a case is ${process.argv[2]}: give seconds, at least 1`);
+  if (!(seconds >= 1)) throw new Error(`the duration per case must be at least 1 second, not ${process.argv[2]}`);
   if (!isOnPath("consul")) throw new Error("no consul on PATH: the lease's requests need one; put it there");
   const runtimes = [
     ["node", ["node"]],

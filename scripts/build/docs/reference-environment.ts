@@ -17,7 +17,7 @@ interface EnvironmentFieldRow {
   readonly default: string;
   /** The field's JSDoc. Empty if it has none. */
   readonly description: string;
-  /** Generated sentences that follow the description. */
+  /** Generated sentences that follow the field's description in the reference table. */
   readonly notes: readonly string[];
 }
 

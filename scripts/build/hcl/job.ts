@@ -22,7 +22,7 @@ interface Context {
 
 type Converter<T> = (value: T, context: Context) => HclBodyItem[];
 
-/** Marks a field that is its block's label. */
+/** Marks a Nomad API field that is written as the label of its HCL block instead of as an attribute. */
 const LABEL = Symbol("label");
 
 /** Maps every field of a Nomad API type to its HCL form, in output order. A string is the name of a plain attribute. */

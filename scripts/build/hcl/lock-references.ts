@@ -11,12 +11,12 @@ import { quoteHclString } from "./syntax";
 
 const placeholder = (role: AppImageRole): string => `<digest of ${role}>`;
 
-/** Returns the lock with a placeholder as the digest of each of the app's images, for {@link referenceLockFile}. */
+/** Returns the image lock with each app image's digest replaced by a placeholder, for {@link referenceLockFile}. */
 export function withDigestPlaceholders(lock: ImageLock): ImageLock {
   const runtime = selectRuntimeImage(lock);
   return {
     ...lock,
-    // Give the runtime a digest, or it would follow the backend's placeholder.
+    // Set the runtime image's digest. Without one, jobs would fall back to the backend image and its placeholder.
     runtime: { ...runtime, digest: runtime.digest ?? UNPINNED_DIGEST },
     ...Object.fromEntries(APP_IMAGE_ROLES.map((role) => [role, { digest: placeholder(role), source: null }])),
   };

@@ -1,7 +1,7 @@
 /** Writes HCL in the layout of `nomad fmt`. */
 import { escapeTemplates } from "../../../contracts/escaping";
 
-/** An attribute, or the lines of a block. */
+/** An item in the body of an HCL block: an attribute, or the formatted lines of a nested block. */
 export type HclBodyItem =
   { readonly name: string; readonly expression: string } | { readonly lines: readonly string[] };
 

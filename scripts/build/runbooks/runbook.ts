@@ -4,7 +4,7 @@
 import type { StepRunbookText } from "../../procedure/step";
 
 export interface RunbookStep extends Omit<StepRunbookText, "proves"> {
-  /** The verified condition, if the title and the expected result do not state it. */
+  /** The condition that the runbook step verifies. Needed only if its title and expected result do not state it. */
   readonly proves?: string;
   /** Instructions to follow, in order, before the step's check. Markdown. @default none */
   readonly actions?: readonly string[];
@@ -13,7 +13,7 @@ export interface RunbookStep extends Omit<StepRunbookText, "proves"> {
 /** A paragraph of Markdown, or a step. Steps are numbered across the sections. */
 export type ParagraphOrStep = string | RunbookStep;
 
-/** The blocks of one runbook section; at least one. */
+/** The paragraphs and steps of one runbook section; at least one. */
 type Section = readonly [ParagraphOrStep, ...ParagraphOrStep[]];
 
 export interface Runbook {

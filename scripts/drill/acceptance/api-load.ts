@@ -7,11 +7,11 @@ import type { Connection } from "../../systems/connection";
 import type { ProbeTarget } from "./availability-probes";
 
 /**
- * The app reads this route from Convex whatever its Timescale settings are, and fails it when Convex is down. `/health`
- * touches no store, and several `/ops` routes answer 200 without one.
+ * API route that always queries Convex, whatever the app's Timescale settings are, and fails when Convex is down.
+ * `/health` queries no database, and several `/ops` routes return 200 even when theirs is down.
  */
 const CONVEX_ROUTE = "/sync/runs";
-/** A slower response counts as a failed request. */
+/** Timeout for an API request. A slower response counts as a failure. */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 
 /**

@@ -23,7 +23,7 @@ import type { DrillCluster } from "./cluster";
 const RESTARTED_JOBS = jobsOf({}, ({ writes }) => writes === "stores");
 /** Time allowed for a restart. Covers Postgres's WAL recovery, MinIO, and Convex, which waits for both. */
 const RESTART_TIMEOUT_MS = 120_000;
-/** Time under load before the first restart, and for which every probe must succeed after a restart. */
+/** How long the load runs before the first restart, and how long every probe must succeed after each restart. */
 const STEADY_STATE_MS = 5_000;
 /** A request this slow counts as affected by a restart: a gateway may hold or retry it until Convex is back. */
 const DELAYED_REQUEST_MS = 500;
@@ -127,8 +127,11 @@ export async function runDataPlaneDrill(
       title: "the artefact stored before the restarts is intact",
       outcome: await files.fetch(model).then(
         (found) =>
-          found === artefact ? pass(`${artefact.length} characters`) : fail("it is missing or differs", RESTORE_FIX),
-        (error: unknown) => inconclusive(`it could not be read: ${errorMessage(error)}`, UNREADABLE_FIX),
+          found === artefact
+            ? pass(`${artefact.length} characters`)
+            : fail("the stored artefact is missing or differs", RESTORE_FIX),
+        (error: unknown) =>
+          inconclusive(`the stored artefact could not be read: ${errorMessage(error)}`, UNREADABLE_FIX),
       ),
     },
   );
@@ -153,7 +156,10 @@ function describeUnsteadyTargets(histories: readonly ProbeHistory[], since: numb
   });
 }
 
-/** Judges the API load since Convex's restart began at `from`. Load that the restart did not affect proves nothing. */
+/**
+ * Evaluates the API probes since Convex's restart began at `from`. The result is inconclusive if no request failed or
+ * was delayed, because the requests may then not have reached this Convex.
+ */
 function judgeApiLoad(histories: readonly ProbeHistory[], from: number, restartedAt: number): CheckOutcome {
   const unsteady = describeUnsteadyTargets(histories, restartedAt);
   if (unsteady.length > 0) return fail(unsteady.join("; "), `see why: gvfx why ${JOBS.api}`);
@@ -175,7 +181,7 @@ async function verifyFiles(
   say: (line: string) => void,
   signal: AbortSignal,
 ): Promise<CheckOutcome> {
-  if (stored.size === 0) return fail("nothing was written at all", UNREADABLE_FIX);
+  if (stored.size === 0) return fail("Convex acknowledged no test file write", UNREADABLE_FIX);
   const report = createProgressReporter(clock, say);
   const lost: string[] = [];
   for (const [index, [id, content]] of [...stored].entries()) {

@@ -26,9 +26,12 @@ export interface InferenceDrillCluster extends DrillCluster {
 }
 
 export interface InferenceDrillOptions {
-  /** Asks the operator to switch the node's power. @default the drill kills and starts the node itself */
+  /**
+   * Tells the operator to power the node off or on.
+   * @default the drill kills and starts the node itself
+   */
   readonly instruct?: (line: string) => void;
-  /** Runs `work` under the drill's claim. @default without a claim */
+  /** Runs `work` while holding the drill's claim (a lock in Consul). @default without a claim */
   readonly underClaim?: <Result>(work: (signal: AbortSignal) => Promise<Result>) => Promise<Result>;
 }
 
@@ -37,7 +40,10 @@ export interface InferenceDrillOptions {
  * plus one request that waits for the first check (docs/decisions/0002-gateway.md).
  */
 const MAX_OUTAGE_MS = 10_000;
-/** Concurrent inference callers. One that waits for the dead node must not hide that the other replica serves. */
+/**
+ * Number of concurrent inference clients. A single client that hangs on the dead node would hide that the other replica
+ * still responds.
+ */
 const CALLERS = 3;
 const POLL_INTERVAL_MS = 500;
 const PROGRESS_INTERVAL_MS = 15_000;
@@ -45,9 +51,9 @@ const PROGRESS_INTERVAL_MS = 15_000;
 const TRAINING_STAGGER_MS = 500;
 /** Time under load before the node is killed, to show that requests succeed. */
 const BASELINE_MS = 3_000;
-/** One rollout of the app's PPO, which is its shortest training. */
+/** Steps in one rollout of the app's PPO (reinforcement learning) algorithm: the shortest possible training run. */
 const ROLLOUT_STEPS = 2_048;
-/** Intended length of a training. It must outlast the kill, for which an operator needs more time than a lab. */
+/** Target duration of a training run. It must outlast killing the node, which takes longer by hand than in a lab. */
 const TRAINING_MS = { lab: 30_000, operator: 90_000 };
 /** Consecutive unanswered requests after which a node counts as lost. */
 const MISSES_UNTIL_LOST = 3;
@@ -58,7 +64,7 @@ const BOOT_TIMEOUT_MS = 600_000;
 const RECOVERY_TIMEOUT_MS = 360_000;
 
 interface Training {
-  /** Undefined while it runs. */
+  /** When and how the training run ended; undefined while it is running. */
   end?: { readonly at: number; readonly failure?: string; readonly isOwnTimeout?: boolean };
 }
 
@@ -67,11 +73,11 @@ interface Run {
   readonly say: (line: string) => void;
   readonly signal: AbortSignal;
   readonly instruct: InferenceDrillOptions["instruct"];
-  /** The node that dies. */
+  /** Name of the app node that the drill takes down. */
   readonly lost: string;
 }
 
-/** Runs the inference drill. The app node without the data dies, so requests use the data node's gateway. */
+/** Runs the inference drill. It takes down the backup node, and sends requests through the data node's gateway. */
 export async function runInferenceDrill(
   cluster: InferenceDrillCluster,
   say: (line: string) => void,
@@ -96,7 +102,7 @@ export async function runInferenceDrill(
       });
     });
     if (!watch) return loss;
-    // The guardian moves no replica while a drill holds its claim, so the recovery is awaited without it.
+    // Wait for recovery after releasing the drill's claim, because the guardian moves no replica while it is held.
     const back = await waitForRecovery(run, before, listReplicas);
     watch.stop();
     const watched = await watch.done;
@@ -123,7 +129,7 @@ export async function runInferenceDrill(
   }
 }
 
-/** Returns the number of steps that makes a training last long enough here, or why the drill cannot start. */
+/** Returns how many steps a training run needs to last `TRAINING_MS` on this cluster, or why the drill cannot start. */
 async function prepareTraining(run: Run, before: readonly HealthyAllocation[]): Promise<number | DrillOutcome> {
   const { cluster, signal, lost } = run;
   const { clock, dataNode } = cluster;
@@ -143,7 +149,8 @@ async function prepareTraining(run: Run, before: readonly HealthyAllocation[]): 
     );
   const durations: number[] = [];
   const warmUp = async (): Promise<void> => {
-    // A replica's first calls load libraries. With three of each kind, both replicas are warm, and one run is too.
+    // Warm up the RL service, whose replicas load libraries on their first calls. Three calls of each kind reach both
+    // replicas, and include one training run on a warm replica.
     for (let n = 0; n < 3; n++) await cluster.infer(dataNode);
     for (let n = 0; n < 3; n++) {
       const began = clock.now();
@@ -163,7 +170,7 @@ async function prepareTraining(run: Run, before: readonly HealthyAllocation[]): 
   return ROLLOUT_STEPS * Math.ceil(TRAINING_MS[run.instruct ? "operator" : "lab"] / Math.min(...durations));
 }
 
-/** Starts two trainings, has the node killed, judges the trainings, and brings the node back. */
+/** Starts two training runs, takes the node down, evaluates how the runs ended, and brings the node back. */
 async function loseNode(run: Run, steps: number, startInference: () => void): Promise<DrillOutcome> {
   const { cluster, say, instruct, lost } = run;
   const { clock } = cluster;
@@ -203,7 +210,8 @@ async function loseNode(run: Run, steps: number, startInference: () => void): Pr
     await waitFor(run, "the two trainings to end", Infinity, () => {
       const running = trainings.filter(({ end }) => !end).length;
       const hasFailure = trainings.some(({ end }) => end?.failure !== undefined);
-      // After a success, the remaining run is the lost one. Twice its limit shows how late it is.
+      // If one training run succeeded, the other is on the lost node. Wait up to twice `DEAD_NODE_LIMIT_MS` for it to
+      // fail, so that the report can show by how much it missed the limit.
       return running === 0 || (running === 1 && !hasFailure && clock.now() - lostAt > 2 * DEAD_NODE_LIMIT_MS);
     });
     const fault = { from: lostAt - began, to: clock.now() - began, kind: "fault", what: `${lost} lost` } as const;
@@ -217,7 +225,10 @@ async function loseNode(run: Run, steps: number, startInference: () => void): Pr
   return loss;
 }
 
-/** Returns when the last answered request was sent, which never understates the time since the loss. */
+/**
+ * Waits until the node stops responding. Returns the send time of the last request that it answered, which is the
+ * earliest time at which it can have gone down, or undefined on timeout.
+ */
 async function waitForLoss(run: Run): Promise<number | undefined> {
   const { cluster, lost } = run;
   let answeredAt = cluster.clock.now();
@@ -330,8 +341,8 @@ function findRecoveryProblems(before: readonly HealthyAllocation[], now: readonl
 }
 
 /**
- * Polls `holds`, and prints progress meanwhile. Returns false at the timeout.
- * @param timeoutMs Infinity for requests, which have their own timeouts
+ * Polls until `holds` returns true, printing progress meanwhile. Returns false on timeout.
+ * @param timeoutMs Infinity when waiting for HTTP requests, which have their own timeouts
  */
 async function waitFor(
   { cluster: { clock }, say, signal }: Run,

@@ -25,9 +25,9 @@ import { callFunction, parseFunctionError } from "../../systems/convex/functions
 
 /** Response timeout. A slower response counts as a failed user request. */
 const RESPONSE_TIMEOUT = Duration.seconds(15);
-/** Longer than a call to a dead node may take, so that the gateway's error arrives first. */
+/** Timeout for an inference request. It exceeds `DEAD_NODE_LIMIT_MS`, so that the gateway's error arrives first. */
 const INFERENCE_TIMEOUT = Duration.ms(DEAD_NODE_LIMIT_MS + 10_000);
-/** A gateway answers its liveness path at once, also on a busy node. */
+/** Timeout for a gateway's liveness check. It is short, because a gateway responds at once even on a busy node. */
 const LIVENESS_TIMEOUT = Duration.seconds(2);
 /** Training steps for the inference model: enough to produce an artifact, whose quality does not matter. */
 const MODEL_STEPS = 100;
@@ -181,7 +181,7 @@ function convexFiles(address: string, signal: AbortSignal): FileStore {
         responseTimeout: RESPONSE_TIMEOUT,
       });
       if (status === 404) return undefined;
-      if (status !== 200) throw new Error(`the file answered ${status}`);
+      if (status !== 200) throw new Error(`downloading the stored file returned status ${status}`);
       return text;
     },
     remove: async (id) => void (await call("mutation", "storage:deleteFile", { storageId: id })),

@@ -10,7 +10,7 @@ export interface ConnectionAttempt {
   readonly granted: boolean;
 }
 
-/** A port that no grant of the tailnet policy names. It is tested on behalf of all such ports. */
+/** A port that no grant of the tailnet policy names. Testing it stands in for testing all such ports. */
 const UNLISTED_PORT = 9;
 
 /** Returns the TCP ports to test: each one that a grant names (both ends of a range), SSH, and one unlisted port. */

@@ -17,7 +17,7 @@ interface ConnectionResult {
   readonly port: number;
   readonly granted: boolean;
   readonly reached: boolean;
-  /** False if the connection timed out, and so did all others of its source or its target, which may be offline. */
+  /** False if no connection at all succeeded for the source or for the target machine, which may be offline. */
   readonly conclusive: boolean;
 }
 
@@ -63,7 +63,8 @@ Exit status: 0 access matches the policy, 1 it does not, or no connection succee
           attempts: attempts.filter((it) => it.granted && !first.has(formatConnection(from, it))),
         }));
         const again = await attemptConnections(late, signal);
-        // A machine that reached a target only then may also have missed an open port that is not granted.
+        // If a machine reached a target only on the retry, also retry its connections that the policy denies: a
+        // spurious timeout could have hidden an open port.
         const doubtful = plans
           .filter(({ from, attempts }) => attempts.some((it) => again.has(formatConnection(from, it))))
           .map(({ from, attempts }) => ({ from, attempts: attempts.filter(({ granted }) => !granted) }));
@@ -83,7 +84,10 @@ Exit status: 0 access matches the policy, 1 it does not, or no connection succee
     );
 }
 
-/** A denied connection looks like a timeout, so it counts only if both machines took part in one that succeeded. */
+/**
+ * Marks a result as conclusive only if both of its machines had at least one successful connection. A denied connection
+ * times out just like one to an offline machine.
+ */
 function markConclusive(results: readonly Omit<ConnectionResult, "conclusive">[]): ConnectionResult[] {
   const online = new Set(results.flatMap(({ from, to, reached }) => (reached ? [from, to] : [])));
   return results.map((it) => ({ ...it, conclusive: online.has(it.from) && online.has(it.to) }));

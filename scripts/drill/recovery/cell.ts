@@ -138,7 +138,7 @@ export async function runRecoveryMatrixCell(cell: RecoveryMatrixCell, scene: Rec
   const requests = { sent: sum(({ sent }) => sent), failed: sum(({ failed }) => failed) };
   const observedMs = scene.now() - began;
   const { twoMs, noneMs } = await scene.workers(began);
-  // A lab that was healthy before and after the fault has served requests and run a worker, so the probes are broken.
+  // If the lab is healthy but no successful request or no worker was observed, the drill's own probes are broken.
   const unobserved = [
     ...(requests.sent > requests.failed ? [] : [`none of ${requests.sent} requests was answered`]),
     ...(noneMs < observedMs ? [] : ["no worker was seen"]),

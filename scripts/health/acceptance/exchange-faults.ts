@@ -1,11 +1,11 @@
-/** Decides whether the exchange, and not the app, explains missing market data. */
+/** Decides whether missing market data is caused by the exchange instead of the app. */
 import type { ExchangeFault } from "../../../runtime/shared/exchange-faults";
 import { inconclusive, type CheckOutcome } from "../../command/outcome";
 import { findExchangeFault } from "../../data/backfill/worker-report";
 
 export const EXCHANGE_HINT = "wait until the exchange answers the worker again";
 
-/** Makes a failure inconclusive if the exchange explains it for each of the pairs. */
+/** Downgrades a failed market data check to inconclusive if an exchange fault affects every one of `pairs`. */
 export function excuseExchangeFaults(
   failure: CheckOutcome,
   faults: readonly ExchangeFault[],

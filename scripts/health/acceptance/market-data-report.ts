@@ -1,4 +1,4 @@
-/** Judges the worker's market data report, for a release and for the cutover's watch. Performs no I/O. */
+/** Evaluates the worker's market data report, for a release and for the cutover's watch step. Performs no I/O. */
 import { pluralize } from "../../command/format";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../command/outcome";
 import { listExchangeFaults, type ReportReading } from "../../data/backfill/worker-report";
@@ -8,7 +8,7 @@ import { formatTruncatedList } from "./result";
 export const WORKER_LOG_HINT = "gvfx logs gvfx-worker --since 15m";
 export const PAUSED_HINT = "resume the candle feed in the app";
 
-/** Returns the outcome for functions that the preload needs and the app lacks. */
+/** Returns a failed check that lists the functions that the worker's preload needs and the app does not export. */
 export function failMissingFunctions(missing: readonly string[]): CheckOutcome {
   return fail(
     `the app lacks ${missing.join(", ")}, which the worker's preload needs`,
@@ -16,7 +16,10 @@ export function failMissingFunctions(missing: readonly string[]): CheckOutcome {
   );
 }
 
-/** Passes only on a comparison that is still valid at `now`, and that found no difference. */
+/**
+ * Evaluates the worker's comparison of its stored market data with the exchange's. Passes only if the comparison has
+ * not expired at `now`, and found no difference.
+ */
 export function judgeExchangeComparison(report: ReportReading, now: number): CheckOutcome {
   if (report === undefined) return inconclusive("no worker runs on Nomad", "gvfx lease status");
   if (report instanceof Error)
@@ -24,7 +27,7 @@ export function judgeExchangeComparison(report: ReportReading, now: number): Che
   const { comparison, comparisonError, isPaused, isRepairOff } = report;
   const current = comparison && comparison.validUntil >= now ? comparison : undefined;
   if (current && current.differing.length > 0)
-    // Without the repair, the rows may be an earlier worker's.
+    // With market data repair disabled, an earlier worker may have written the differing rows: only inconclusive.
     return (isRepairOff ? inconclusive : fail)(
       `the worker's rows differ from the exchange's in ${formatTruncatedList(current.differing)}` +
         (current.example ? ` (${current.example})` : ""),
@@ -34,7 +37,7 @@ export function judgeExchangeComparison(report: ReportReading, now: number): Che
   if (current) return pass(`${pluralize(current.rows, "row")} equal the exchange's`);
   if (comparisonError !== undefined)
     return inconclusive(
-      `the worker could not compare its rows: ${comparisonError}`,
+      `the worker could not compare its market data with the exchange's: ${comparisonError}`,
       listExchangeFaults(report).some(({ kind }) => kind !== "request") ? EXCHANGE_HINT : WORKER_LOG_HINT,
     );
   return inconclusive(

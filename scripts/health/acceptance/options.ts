@@ -155,7 +155,10 @@ export function rlServiceAddresses(connection: Connection, side: CutoverSide): s
   });
 }
 
-/** Before the handover, the worker's allocation is in standby, and already looks up its address. */
+/**
+ * Returns the public IP address that the running worker reports, or else that of the first allocation. Before the
+ * handover to Nomad, the allocation is in standby but has already looked up its address.
+ */
 export function selectPublicAddress(states: readonly WorkerState[]): WorkerState["publicAddress"] {
   return (states.find(({ childPid }) => childPid !== null) ?? states.at(0))?.publicAddress;
 }

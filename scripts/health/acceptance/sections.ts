@@ -24,7 +24,7 @@ export interface MarketSectionCheckOptions {
   readonly apis: readonly string[];
   readonly token: string | undefined;
   readonly catalog: MarketCatalog;
-  /** Pairs that the worker ingests. @default the catalog's, without aliases */
+  /** Trading pairs that the worker ingests. @default the market catalog's pairs, without aliases */
   readonly ingested?: readonly string[];
   /** Candle interval to load. @default "1m", the charts' initial interval */
   readonly interval?: string;
@@ -125,7 +125,7 @@ async function checkEveryUrl(
   signal: AbortSignal,
   judge: (url: string) => Promise<CheckOutcome>,
 ): Promise<CheckOutcome> {
-  if (urls.length === 0) return inconclusive("the environment names no address", "add one");
+  if (urls.length === 0) return inconclusive("the environment has no address for this service", "add one");
   const outcomes = await Promise.all(
     urls.map(async (url): Promise<CheckOutcome> => {
       try {

@@ -26,8 +26,8 @@ import { sendAppRequest } from "../../systems/app/request";
 const RESPONSE_TIMEOUT = Duration.seconds(15);
 
 /**
- * Time for a new worker to write the polled feeds. Its first poll is due a minute after the previous one, and takes
- * 85 s at 300 ms per request. The rest allows for one poll that skips trades.
+ * Time allowed for a new worker to write rows for the feeds that it polls. Its first poll is due a minute after the
+ * previous worker's last, and takes 85 s at 300 ms per request. The rest allows for one poll that skips trades.
  */
 export const POLLED_ROW_TIMEOUT = Duration.minutes(5);
 
@@ -65,7 +65,7 @@ export interface SmokeOptions {
    * egress address, or if the address cannot be determined.
    */
   readonly publicAddress?: () => Promise<WorkerState["publicAddress"]>;
-  /** Returns why the exchange gives Nomad's worker no data. */
+  /** Returns the exchange-side faults that keep Nomad's worker from receiving market data. */
   readonly exchangeFaults?: () => Promise<readonly ExchangeFault[]>;
   readonly wait: (time: Duration, signal: AbortSignal) => Promise<void>;
   readonly commands: { readonly why: string; readonly lease: string; readonly log: string };
@@ -289,7 +289,7 @@ async function failIfUnreachable(
 
 function combineUrlOutcomes(outcomes: readonly (readonly [string, CheckOutcome])[]): CheckOutcome {
   const bad = outcomes.filter(([, { verdict }]) => verdict !== "pass");
-  if (outcomes.length === 0) return inconclusive("the environment names no address", "add one");
+  if (outcomes.length === 0) return inconclusive("the environment has no address for this service", "add one");
   if (bad.length === 0)
     return pass(`${outcomes[0][1].detail} (at ${outcomes.length} address${outcomes.length === 1 ? "" : "es"})`);
   const [, worst] = bad.find(([, { verdict }]) => verdict === "fail") ?? bad[0];
@@ -408,7 +408,8 @@ async function checkNewRowsArrive(options: SmokeOptions, signal: AbortSignal): P
   const streamed = options.pairs.filter((one) => !mayBeEmpty(one));
   const faults = (await options.exchangeFaults?.()) ?? [];
   const pair = streamed.find((one) => !findExchangeFault(faults, one)) ?? streamed[0] ?? options.pairs[0];
-  // Both feeds are streamed. A polled one, such as trades, gets new rows only every minute or two.
+  // Watch the order book and ticker, which are streamed. A polled feed, such as trades, gets new rows only every minute
+  // or two.
   const readNewestRow = async (): Promise<number> =>
     Math.max(...(await readNewestRowTimes(options, pair, ["orderbook", "ticker"])).map((time) => time ?? 0));
   const before = await readNewestRow();

@@ -1,6 +1,6 @@
 /**
- * `gvfx alerts`. Its `test` makes the running guardian send a test alert, which exercises its real secrets, queue and
- * network path.
+ * `gvfx alerts`. The subcommand `test` makes the running guardian send a test alert, which exercises the guardian's
+ * real secrets, queue and network path.
  */
 import { Command } from "commander";
 import { z } from "zod";

@@ -18,15 +18,15 @@ import type { Connection } from "../../systems/connection";
 import { formatSilenceEnd } from "../status/pages";
 import { readPageReport, readSilences, updateSilences } from "../../systems/guardian";
 
-/** A longer silence would be forgotten. */
+/** Maximum duration of an alert silence, so that a silenced alert is not forgotten. */
 const LONGEST_SILENCE = Duration.days(7);
-/** The guardian reads the silences every four seconds. */
+/** Time allowed for the guardian to confirm a changed silence. It reads the silences every four seconds. */
 const CONFIRM_WITHIN = Duration.seconds(15);
 
 export interface SilenceDependencies extends CommandIo {
-  /** @default asks the running guardian */
+  /** Reads the guardian's open pages (alerts) and silences. @default queries the running guardian */
   readonly readPages?: (connection: Connection) => Promise<PageReport>;
-  /** Provides the Nomad that stores the silences. @default the environment's */
+  /** Access to the Nomad cluster that stores the silences. @default the environment's cluster */
   readonly store?: Pick<Connection, "nomad">;
   readonly confirmWithin?: Duration;
 }
@@ -74,7 +74,7 @@ Exit status: 0 when done, 1 when refused, 2 when it could not run, 3 when the ch
 
 const formatId = (id: string): string => (/^[\w:./-]+$/.test(id) ? id : quoted(id));
 
-/** Returns the ids that can be silenced before they page, each by its short and its full name. */
+/** Returns the ids of the alerts that can be silenced before they fire, as a map from short or full id to full id. */
 function listPlannableIds(env: Environment): Map<string, string> {
   const outages = [
     "consul",

@@ -26,8 +26,8 @@ export const MAX_SYNC_LATENCY_P99 = Duration.ms(10);
 export const MIN_SYNC_WRITE_SAMPLES = 20;
 
 /**
- * Least free space for Nomad's state, allocation logs and ephemeral disks, in addition to the node's reserved disk.
- * Larger data raises it, because a backup run keeps a copy in its allocation.
+ * Minimum free space for Nomad's state, allocation logs and ephemeral disks, in addition to the node's reserved disk.
+ * The app's data size applies instead if it is larger, because a backup run keeps a copy in its allocation directory.
  */
 export const MIN_NOMAD_DISK_SPACE = Size.gibibytes(1);
 /** Free space for a Consul agent's services, checks and logs. */
@@ -36,7 +36,10 @@ export const MIN_CONSUL_DISK_SPACE = Size.gibibytes(1);
 export const ASSUMED_IMAGES_SIZE = Size.gibibytes(10);
 /** Free space for Docker images, as a multiple of their size. A canary needs two versions of each. */
 export const IMAGE_SPACE_FACTOR = 2;
-/** How much more the containerd store needs. It also keeps each layer compressed, at up to half of its size. */
+/**
+ * Factor by which images need more space in Docker's containerd image store, which also keeps each layer compressed, at
+ * up to half of its size.
+ */
 export const CONTAINERD_STORE_FACTOR = 1.5;
 /** Default of `dataPlane.expectedSize`. Doctor runs before the data move, so it cannot measure the data. */
 export const ASSUMED_DATA_SIZE = Size.gibibytes(5);
@@ -64,8 +67,8 @@ export const MIN_VAULT_VERSION = "1.11.0";
 /** First Consul with a DNS token and templated policies (consul CHANGELOG 1.17.0). */
 export const MIN_EXISTING_CONSUL_VERSION = "1.17.0";
 /**
- * Maximum number of minor versions by which agents may trail their servers. Consul's upgrade guide moves two at a time;
- * a larger gap is untested.
+ * Maximum number of minor versions by which Consul agents may trail the Consul servers. Consul's upgrade guide moves
+ * two at a time; a larger gap is untested.
  */
 export const MAX_CONSUL_MINORS_BEHIND = 2;
 

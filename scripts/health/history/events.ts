@@ -25,7 +25,7 @@ interface Span {
   readonly to: number;
 }
 
-/** Shortest gap to report. An in-place restart takes less, and users do not notice it. */
+/** Shortest job downtime to report. An in-place restart takes less, and users do not notice it. */
 const MIN_REPORTED_GAP_MS = 1_000;
 /** Job deployments within this window are reported as one deploy. */
 const DEPLOY_GROUPING_WINDOW_MS = 120_000;

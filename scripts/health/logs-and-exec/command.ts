@@ -56,7 +56,10 @@ Nomad stores no time per line, so --since keeps a line whose age is unknown, and
 Reading an allocation that has ended needs the operator's token; the reader's may not read Nomad's logs.`;
 
 const DEFAULT_TAIL = 100;
-/** A search should show all of its matches. The limit bounds the memory, since lines are merged before printing. */
+/**
+ * Default `--tail` for a log search: high enough to show all matches of most searches, but bounded, because lines are
+ * merged in memory before printing.
+ */
 const DEFAULT_SEARCH_TAIL = 1_000;
 
 export function logsAndExecCommands(environment: () => Environment, io: LogsAndExecDependencies = {}): Command[] {
@@ -105,7 +108,7 @@ export function logsAndExecCommands(environment: () => Environment, io: LogsAndE
             return search.complete ? EXIT_CODE.ok : EXIT_CODE.failed;
           }
           let silent = false;
-          // A node that cannot be reached does not hide the logs of the others.
+          // Report an unreachable node and continue, so that the other nodes' logs are still shown.
           const on = (node: string, command: readonly string[], onLine: (line: string) => void): Promise<boolean> =>
             runOnNode(node, command, onLine).then(
               () => true,

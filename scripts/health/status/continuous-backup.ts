@@ -33,7 +33,7 @@ export interface ContinuousBackupStatus {
   readonly range?: { readonly from: Date; readonly until: Date };
   /** Age of the newest recovery point; absent when there is none. */
   readonly lagSeconds?: number;
-  /** Estimate of what an unfinished off-site copy has yet to upload. */
+  /** Estimated bytes that an unfinished off-site backup copy has yet to upload. */
   readonly offSiteBacklogBytes?: number;
   /** Set while the backup node is down, in which case backups are stored on the data node. */
   readonly singleNode?: { readonly node: string; readonly offSite: boolean };

@@ -1,4 +1,7 @@
-/** Evaluates and formats the worker's comparison with the exchange, and its repair of the history. */
+/**
+ * Evaluates and formats the worker's market data report for `gvfx status`: whether the stored rows match the
+ * exchange's, and the progress of repairing historical rows.
+ */
 import type { CandleSpan, HistoryRepairProgress, MarketDataReport } from "../../../contracts/market-data-report";
 import { Duration } from "../../../contracts/units";
 import { findMarketDataFaults } from "../../../runtime/guardian/market-data-pages";
@@ -7,12 +10,14 @@ import { gvfxInvocation } from "../../command/invocation";
 import { formatTruncatedList } from "../acceptance/result";
 import { type QueryResult, type StatusProblem } from "./report";
 
-/** Twice the time that a first comparison takes if rows differ. */
+/**
+ * Time allowed for a new worker's first market data comparison with the exchange: twice what it takes if rows differ.
+ */
 const FIRST_COMPARISON_WITHIN = Duration.minutes(3);
 
 export interface MarketDataStatus extends MarketDataReport {
   readonly verdict: "equal" | "differs" | "comparing" | "not-checked";
-  /** The verdict in words, with the comparison's age. */
+  /** The market data verdict as display text, including the age of the worker's last comparison with the exchange. */
   readonly text: string;
 }
 
@@ -37,7 +42,10 @@ export function judgeMarketData(report: MarketDataReport, now: Date): MarketData
     : judge("equal", `equal; ${sample}`);
 }
 
-/** Neither a repair in progress nor rows that the exchange no longer serves are a problem. */
+/**
+ * Returns the market data problems and unchecked items for `gvfx status`. A repair in progress is not a problem, and
+ * neither are missing rows that the exchange no longer serves.
+ */
 export function assessMarketData(
   marketData: QueryResult<MarketDataStatus> | undefined,
   environment: string,

@@ -1,4 +1,7 @@
-/** Lists the guardian's open pages, and turns those that `gvfx status` has not found itself into problems. */
+/**
+ * Lists the guardian's open pages (unresolved alerts) for `gvfx status`, and reports each as a problem unless the
+ * status already includes its condition.
+ */
 import { JOBS } from "../../../contracts/services";
 import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
 import { isFullSoon } from "../../../runtime/shared/disk-trend";
@@ -9,7 +12,10 @@ import { findPositionFaults } from "../../trading/positions";
 import { findExpiryProblems, findStalenessProblems, type QueryResult, type StatusProblem } from "./report";
 import type { PlatformStatus } from "./platform-status";
 
-/** @param status the status without pages */
+/**
+ * Returns a problem for each open page (unresolved alert) whose condition `status` does not report yet.
+ * @param status the platform's status, before the pages are added
+ */
 export function assessOpenPages(
   pages: QueryResult<readonly OpenPage[]>,
   status: PlatformStatus,
@@ -17,7 +23,7 @@ export function assessOpenPages(
 ): { problems: StatusProblem[]; unchecked: string[] } {
   if ("error" in pages) return { problems: [], unchecked: [`the open pages could not be read: ${pages.error}`] };
   const found = listFoundConditions(status);
-  // The guardian and this command share the wording of most conditions.
+  // Also match by text, because the guardian and `gvfx status` word most conditions identically.
   const isFound = ({ id, summary }: OpenPage): boolean =>
     found.includes(id) || status.problems.some(({ what }) => summary.toLowerCase().includes(what.toLowerCase()));
   const problems = pages.value
@@ -56,7 +62,7 @@ export function formatPagesSection({ pages, silences = [], environment }: Platfo
   return rows.length === 0 ? [] : ["", "Pages", ...formatTable(rows), ...(isAudible ? [advice] : [])];
 }
 
-/** Returns the page IDs of the conditions that are among the status's problems in other words. */
+/** Returns the ids of the guardian's alerts whose conditions `status` already reports with different wording. */
 function listFoundConditions(status: PlatformStatus): string[] {
   const { nomad, consul, vault, lease, jobs, ages, ends, storage, continuousBackup, agent, at, problems } = status;
   const hasProblem = (start: string): boolean => problems.some(({ what }) => what.startsWith(start));

@@ -34,15 +34,21 @@ export interface PlatformStatus extends ObservedPlatform {
   readonly release?: ReleaseStatus;
   /** Warning about a vulnerable image in the lock file, with its fix. It does not make the platform unhealthy. */
   readonly imageAdvisory?: string;
-  /** The worker's comparison with the exchange, and its repair of the history. Absent if no worker runs on Nomad. */
+  /**
+   * The worker's market data report: whether the stored rows match the exchange's, and the progress of their repair.
+   * Absent if no worker runs on Nomad.
+   */
   readonly marketData?: QueryResult<MarketDataStatus>;
-  /** The guardian's open pages. Each is among the problems, unless one of them already reports its condition. */
+  /**
+   * The guardian's open pages (unresolved alerts). Each is added to `problems`, unless that already reports its
+   * condition.
+   */
   readonly pages: QueryResult<readonly OpenPage[]>;
-  /** The silences that the guardian obeys. Absent if the pages could not be read. */
+  /** The alert silences that the guardian applies. Absent if its open pages could not be read. */
   readonly silences?: PageReport["silences"];
   readonly undeliveredAlerts?: PageReport["undelivered"];
   readonly problems: readonly StatusProblem[];
-  /** What could not be checked, and why. */
+  /** One message for each item that could not be checked, with the reason. */
   readonly unchecked: readonly string[];
   /** Vault's display name. Absent in an environment without Vault. */
   readonly vaultName?: string;

@@ -28,9 +28,12 @@ export interface ReleaseStatus {
     readonly subject?: string;
     readonly jobs: readonly string[];
   }[];
-  /** Whether the lock file on this machine pins the images that the jobs are registered with; null if it is invalid. */
+  /**
+   * Whether this machine's image lock file pins the images that the app's jobs are registered with in Nomad; null if
+   * the lock file is invalid.
+   */
   readonly pinned: boolean | null;
-  /** The release that has begun and not finished. */
+  /** Describes an app release that has started but not finished, if there is one. */
   readonly pending?: StatusProblem;
 }
 
@@ -67,7 +70,10 @@ export async function readReleaseStatus(connection: Connection): Promise<Observe
   };
 }
 
-/** Finds each running digest's commit in the history, or else in the lock file. */
+/**
+ * Derives the app's release status. Looks up the commit of each running image digest in the release history, or else in
+ * the image lock file.
+ */
 export function assessRelease(
   jobs: readonly AppJobImages[],
   lock: ImageLock | undefined,
@@ -76,7 +82,7 @@ export function assessRelease(
 ): ReleaseStatus {
   const { pending, releases = [] } = history ?? {};
   const recorded = [...releases, ...(pending ? [pending] : [])];
-  // Releases share unchanged images. The last candidate wins, so such an image has the commit of the serving release.
+  // An unchanged image belongs to several releases. The last match wins, so list the serving release last.
   const current = [pending, history && findServingRelease(history)].flatMap((release) => release?.images ?? []);
   const candidates = [...releases.map(({ images }) => images), lock ?? UNPINNED_IMAGES, ...current];
   const running = new Map<string | null, Set<string>>();

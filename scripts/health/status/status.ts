@@ -53,7 +53,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
   const { env } = connection;
   const help = createCommandHints(env);
   const sources = createPlatformStatusClients(connection);
-  // Allow for two requests in a row: to Nomad, and to the allocation.
+  // Reading the guardian's open pages takes two sequential requests: to Nomad, then to the guardian's allocation.
   const signal = AbortSignal.timeout(2 * STATUS_TRANSPORT.responseTimeout.milliseconds);
   const pages = tryQuery(() => readPageReport(connection, signal));
   const marketData = tryQuery(() => readMarketDataReport(connection, signal));
@@ -69,7 +69,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
     readTradingStateIfHalted(createTradingHaltClients(connection)),
     readAgentStatus(connection),
     readReleaseStatus(connection),
-    // This is the slowest query, so it does not wait for the lease's full verdict.
+    // Reading the feeds' ages is the slowest query, so start it after reading only the worker's owner and lease keys.
     tryQuery(async () => {
       const { owner, lease } = await sources.lease().readKeys();
       return owner?.value === "nomad" && lease.session ? readFeedAges(connection, help) : undefined;
@@ -193,7 +193,8 @@ export function assembleStatus(
     ...unreadCertificates.map((name) => `${name} could not be read`),
     ...(nomadAnswers && ledgerError ? [ledgerError] : []),
     ...(nomadAnswers && appImagesError ? [appImagesError] : []),
-    // The claims are in the same Consul folder, so their error already covers an outage or a missing token.
+    // The release history is in the same Consul folder as the claims. If those are unreadable too, their error already
+    // reports the outage or missing token.
     ...("value" in claims && releaseHistoryError ? [releaseHistoryError] : []),
   ];
   const status: PlatformStatus = {

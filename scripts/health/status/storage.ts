@@ -57,7 +57,7 @@ export async function readStorageStatus(
   );
   if ((runs.lastFailure ?? "") > (runs.lastSuccess ?? ""))
     failures.unshift({ job: JOBS.backup, problem: `the backup failed at ${runs.lastFailure}: ${runs.failure}` });
-  // A run on the data node only repeats that the other node is down.
+  // Drop the warning that the backup ran on the data node: it only repeats that the backup node is down.
   const warning = runs.warning?.replace(/^the run was on the data node[^;]*(; )?/, "");
   if (warning) failures.push({ job: JOBS.backup, problem: `the backup is incomplete: ${warning}` });
   return {

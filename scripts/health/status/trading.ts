@@ -1,4 +1,4 @@
-/** Evaluates and formats a trading halt and the agent's runs for `gvfx status`. */
+/** Evaluates and formats a trading halt and the trading agent's runs for `gvfx status`. */
 import { judgeTradingHalt, type TradingHaltState } from "../../trading/state";
 import { formatHaltHeadline, listUnconfirmedHaltLayers } from "../../trading/format-halt";
 import type { StatusProblem } from "./report";
@@ -15,7 +15,7 @@ export function formatTradingHalt(trading: TradingHaltState | undefined): string
   return trading && ["halted", "partial"].includes(judgeTradingHalt(trading)) ? [formatHaltHeadline(trading)] : [];
 }
 
-/** A pause by the app is a problem, and the operator's own is not. */
+/** Returns a problem for each trading agent run that the app paused. A run that an operator paused is not a problem. */
 export function assessAgent(agent: AgentStatus = { runs: [] }): { problems: StatusProblem[]; unchecked: string[] } {
   if ("error" in agent) return { problems: [], unchecked: [agent.error] };
   const listPauses = (by: string): StatusProblem[] =>

@@ -46,7 +46,8 @@ export async function collectStatus(
       ),
       broken: activeFaults.read(),
     });
-  // Drills poll an unhealthy lab, and the checks' processes would slow its recovery without changing the verdict.
+  // Run the machines' health checks only if no other problem was found. Drills poll an unhealthy lab, and the checks'
+  // processes would slow its recovery without changing the verdict.
   const status = derive(states);
   return status.problems.length > 0
     ? status

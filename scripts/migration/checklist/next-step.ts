@@ -1,4 +1,6 @@
-/** Ends `status` and the migration's commands with the checklist's next step, until legacy is retired. */
+/**
+ * Prints the migration checklist's next step after `gvfx status` and each migration command, until legacy is retired.
+ */
 import type { Command } from "commander";
 import type { Environment } from "../../../environments/schema";
 import { errorMessage } from "../../command/format";
@@ -9,7 +11,10 @@ import { formatCommand, listRemaining, readProgress, savePassed, type MigrationP
 import { CHECKLIST, nameCommand } from "./steps";
 
 const COMMANDS = CHECKLIST.flatMap((step) => step.commands.map((command) => ({ ...command, step })));
-/** `init` names its own next step, because it has no environment until it ends. */
+/**
+ * The commands after which the checklist's next step is printed. `gvfx init` prints its own, because no environment
+ * exists until it ends.
+ */
 const FOLLOWED = new Set(
   [...COMMANDS.map(nameCommand), "data move undo", "cutover roll-back"].filter((name) => name !== "init"),
 );
@@ -20,7 +25,10 @@ export interface CommandResult {
   readonly exitCode: number;
 }
 
-/** Adds a command's pass, and drops those that a rollback has outdated. */
+/**
+ * Returns the progress with the command recorded as passed, if it succeeded. Removes recorded commands whose required
+ * milestone no longer holds, as after a rollback.
+ */
 export function recordResult(
   progress: MigrationProgress,
   { name, options, exitCode }: CommandResult,
@@ -28,7 +36,7 @@ export function recordResult(
   const passed = COMMANDS.filter((command) => {
     const { step, line, counts = () => true, passes = [0] } = command;
     if (step.provenBy || (step.requires && !progress.milestones.has(step.requires))) return false;
-    // A later failure is for `status` to report.
+    // A command stays recorded as passed even if a later run fails. `gvfx status` reports such failures.
     return (
       progress.passed.includes(line) || (nameCommand(command) === name && counts(options) && passes.includes(exitCode))
     );
@@ -36,7 +44,7 @@ export function recordResult(
   return { ...progress, passed: passed.map(({ line }) => line) };
 }
 
-/** Returns undefined once every step is done. */
+/** Formats the migration checklist's next step and its remaining commands. Returns undefined if every step is done. */
 export function formatNextStep(env: Environment, progress: MigrationProgress): string | undefined {
   const step = CHECKLIST.find((it) => listRemaining(it, progress).length > 0);
   if (!step) return undefined;

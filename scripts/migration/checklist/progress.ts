@@ -1,4 +1,6 @@
-/** Works out how far the migration has come, from the cluster and from the commands that have passed on this machine. */
+/**
+ * Determines the migration's progress from the cluster's state and from the commands that succeeded on this machine.
+ */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
@@ -15,7 +17,7 @@ import { ConsulCluster } from "../../systems/consul/cluster";
 import { replaceFile } from "../../systems/replace-file";
 import { CHECKLIST, type ChecklistCommand, type ChecklistStep, type Milestone } from "./steps";
 
-/** The next step must not delay the result of a command that has already finished. */
+/** Timeout for reading the migration's progress from Consul. It is short, so as not to delay a finished command. */
 const READ_TIMEOUT_MS = 3_000;
 const RECOMMENDED_BEFORE_CUTOVER: Readonly<Record<string, string>> = {
   alerts: "no test alert has been delivered, so an outage may not reach you",
@@ -25,13 +27,16 @@ const RECOMMENDED_BEFORE_CUTOVER: Readonly<Record<string, string>> = {
 
 export interface MigrationProgress {
   readonly milestones: ReadonlySet<Milestone>;
-  /** The lines of the commands that have passed on this machine. */
+  /** The checklist commands that have succeeded on this machine, each as its `ChecklistCommand.line`. */
   readonly passed: readonly string[];
 }
 
 const recordPath = ({ name }: Environment): string => join(".gvfx", name, "migration.json");
 
-/** A record that cannot be read counts as empty, which only repeats checks. */
+/**
+ * Reads which checklist commands have succeeded on this machine. A missing or invalid file counts as empty, which only
+ * makes the operator repeat checks.
+ */
 function readPassed(env: Environment): string[] {
   const text = existsSync(recordPath(env)) ? readText(recordPath(env)) : "";
   return z.object({ passed: z.array(z.string()) }).safeParse(parseJson(text)).data?.passed ?? [];
@@ -50,7 +55,10 @@ export function readLocalProgress(env: Environment): MigrationProgress {
   return { milestones: selectReached(milestones), passed: readPassed(env) };
 }
 
-/** @throws Error if a deployed environment's Consul cannot be read */
+/**
+ * Reads the migration's progress from Consul and from local files.
+ * @throws Error if a deployed environment's Consul cannot be read
+ */
 export async function readProgress(connection: Connection): Promise<MigrationProgress> {
   const { env } = connection;
   const { addresses, token, transport } = connection.consul();
@@ -66,7 +74,7 @@ export async function readProgress(connection: Connection): Promise<MigrationPro
   const [owner, traffic, move, watch] = entries.map(({ Value }) => Value);
   const { milestones, passed } = readLocalProgress(env);
   const reached = selectReached({
-    // The last stack creates the switches.
+    // The worker-owner key is created by the cutover stack, which is deployed last.
     deployed: Boolean(owner) && !existsSync(firstDeployMarkerPath(env)),
     moved: move === "pass",
     "cut-over": traffic === "nomad" && watch === "pass",
@@ -80,7 +88,7 @@ const selectReached = (milestones: Partial<Record<Milestone, boolean>>): Set<Mil
 /** Returns the step's commands that are left to run. */
 export function listRemaining(step: ChecklistStep, { milestones, passed }: MigrationProgress): ChecklistCommand[] {
   const isReached = (milestone: Milestone | undefined): boolean => milestone !== undefined && milestones.has(milestone);
-  // The environment file exists, or there would be no progress to read.
+  // The "init" step is always done: progress can only be read once the environment file exists.
   if (step.id === "init" || isReached(step.provenBy) || isReached(step.supersededBy)) return [];
   return step.commands.filter(({ line }) => step.provenBy !== undefined || !passed.includes(line));
 }

@@ -1,14 +1,17 @@
 /** The migration's checklist. docs/migrate.md and the CLI's next step both come from it. */
 
-/** What the cluster, the environment and this machine's files show, whichever machine ran the commands. */
+/**
+ * A stage of the migration that is detected from the cluster, the environment file or local files, instead of from the
+ * commands that ran on this machine.
+ */
 export type Milestone = "deployed" | "baseline" | "moved" | "kit" | "cut-over" | "retired";
 
 export interface ChecklistCommand {
-  /** The arguments of gvfx. */
+  /** The command's arguments after `gvfx`, as one string. */
   readonly line: string;
-  /** Tells a run that counts from another run of the same command. @default every run counts */
+  /** Returns whether a run with these options counts towards the checklist step. @default every run counts */
   readonly counts?: (options: Readonly<Record<string, unknown>>) => boolean;
-  /** The exit statuses with which the command has passed. @default [0] */
+  /** The exit codes that count as success. @default [0] */
   readonly passes?: readonly number[];
 }
 
@@ -19,15 +22,18 @@ export interface ChecklistStep {
   readonly instructions?: string;
   readonly commands: readonly ChecklistCommand[];
   readonly expected: string;
-  /** @default trading continues */
+  /** Describes the downtime that the step causes. @default trading continues */
   readonly downtime?: string;
-  /** @default nothing to undo */
+  /** Describes how to undo the step. @default nothing to undo */
   readonly undo?: string;
-  /** The step is done exactly if this holds. @default once each command has passed on this machine */
+  /**
+   * The milestone that alone decides whether the step is done.
+   * @default the step is done once each of its commands has succeeded on this machine
+   */
   readonly provenBy?: Milestone;
-  /** The step is no longer needed once this holds. */
+  /** The milestone after which the step is no longer needed. */
   readonly supersededBy?: Milestone;
-  /** A command's pass counts only while this holds. */
+  /** The milestone that must hold for the step's successful commands to count. */
   readonly requires?: Milestone;
 }
 

@@ -92,5 +92,5 @@ export function judgeRollbackTriggers(
     );
   return verdict === "pass"
     ? { verdict: "pass", detail: "every trigger passes" }
-    : inconclusive("not every trigger can be evaluated yet", rollBack);
+    : inconclusive("not every rollback trigger can be evaluated yet", rollBack);
 }

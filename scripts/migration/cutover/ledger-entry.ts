@@ -45,7 +45,7 @@ const entryBodySchema = z.discriminatedUnion("kind", [
     step: z.string(),
     verdict: verdictSchema,
     detail: z.string(),
-    /** The fix. The key is part of the stored, hashed entry. */
+    /** The suggested fix. The field keeps the name `mend`, because it is part of the stored, hashed ledger entries. */
     mend: z.string().optional(),
     facts: factsSchema,
   }),

@@ -30,7 +30,7 @@ export interface CutoverSettings {
   readonly guardianSilentAfter: Duration;
   /** Names of the rollback triggers. */
   readonly triggers: readonly string[];
-  /** How long each trigger remembers a failure. */
+  /** Measurement window of each rollback trigger, by name. A failure counts until it leaves the window. */
   readonly triggerWindows: Readonly<Record<string, Duration>>;
   /**
    * How long a rollback trigger may stay inconclusive before it is considered to have no data. By then, its measurement

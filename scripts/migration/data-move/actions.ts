@@ -153,7 +153,8 @@ async function runAndReport(
 ): Promise<number> {
   const printStatus = (error?: unknown): void => {
     const status = moveStatus(runOptions.journal.entries(), runOptions.settings, now());
-    // Unlike a later `status`, this run knows that the undo's halt is still active.
+    // Report trading as halted if the undo recorded a halt. A later `gvfx data move status` cannot know whether that
+    // halt is still active, but this run does.
     const current = { ...status.now, halted: status.now.halted || status.halt !== undefined };
     if (json)
       write(formatJson({ ...status, now: current, error: error === undefined ? null : explainConvexError(error) }));

@@ -25,7 +25,8 @@ for pid in $(docker top "$(container convex)" -o pid | tail -n +2); do cat "/pro
   awk '$1 == "VmHWM:" { kib += $2 } END { print kib }'`;
   const { output } = await run("docker", ["exec", containerName(dataPlane.node), "sh", "-c", script]);
   const [databaseBytes, walBytes, peakKib] = output.trim().split(/\s+/).map(Number);
-  if (!(databaseBytes > 0 && walBytes > 0 && peakKib > 0)) throw new Error(`the data node reported: ${output}`);
+  if (!(databaseBytes > 0 && walBytes > 0 && peakKib > 0))
+    throw new Error(`unexpected output from measuring the data node's usage: ${output}`);
   return { databaseBytes, walBytes, convexPeakBytes: 1024 * peakKib };
 }
 

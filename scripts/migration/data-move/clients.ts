@@ -167,7 +167,10 @@ export interface TimescaleMover {
 }
 
 export interface LegacyOrder extends PendingOrder {
-  /** "unsent" if only its trade is recorded, "unanswered" until the app knows the exchange's order id. */
+  /**
+   * The order's progress: "unsent" if the app has recorded only its trade, "unanswered" until the app knows the
+   * exchange's order id, then "accepted".
+   */
   readonly stage: "unsent" | "unanswered" | "accepted";
 }
 
@@ -176,8 +179,8 @@ export interface LegacyTradeStore {
   /** Returns the live orders whose result the app has not recorded. Changes nothing. */
   pendingOrders(): Promise<readonly LegacyOrder[]>;
   /**
-   * Enables the kill switch without the API, unless it is already latched.
-   * @param url the platform's database. Defaults to the one that the env files name now
+   * Enables the app's kill switch directly in Postgres, bypassing the API, unless it is already latched on.
+   * @param url URL of the platform's database. Defaults to the current TIMESCALE_URL of legacy's env files
    */
   enableKillSwitch(halt: TradingHalt, url?: string): Promise<void>;
 }

@@ -117,7 +117,7 @@ export async function createDataMoveClients(
     storage: {
       ...storage,
       async eraseConvex() {
-        // An erased Convex knows none of the uploads that were recorded for resuming.
+        // Delete the local records of resumable uploads, because erasing Convex discards those uploads.
         await rm(localDataPath(env, "imports"), { recursive: true, force: true });
         return storage.eraseConvex();
       },

@@ -5,11 +5,11 @@
 import { detectEncoding } from "../../../contracts/text-file";
 import { parseDotenv } from "../../systems/dotenv";
 
-/** Replaces the source of each assignment of `key`, which may have several lines. */
+/** Rewrites the text of each assignment of `key` in an env file with `edit`. An assignment may span several lines. */
 function editAssignments(file: string, key: string, edit: (source: string) => string): string {
   const bytes = Buffer.from(file, "latin1");
   const detected = bytes.length % 2 === 0 ? detectEncoding(bytes) : "utf-8";
-  // Latin-1 keeps bytes that are not valid UTF-8.
+  // Decode UTF-8 files as Latin-1, which preserves bytes that are not valid UTF-8.
   const encoding = detected === "utf-8" ? "latin1" : "utf16le";
   const order = (buffer: Buffer): Buffer => (detected === "utf-16be" ? buffer.swap16() : buffer);
   const [, byteOrderMark, text] = /^(\xEF\xBB\xBF|\uFEFF|)(.*)$/s.exec(order(bytes).toString(encoding))!;
@@ -63,7 +63,8 @@ export function restoreAssignments(text: string, original: string, keys: readonl
   return keys.reduce((edited, key) => {
     const before = listAssignments(original, key);
     const now = listAssignments(edited, key).length;
-    if (now !== before.length) throw new Error(`lines that set ${key}: ${now} now, ${before.length} before`);
+    if (now !== before.length)
+      throw new Error(`the number of assignments of ${key} changed from ${before.length} to ${now}`);
     let index = 0;
     return editAssignments(edited, key, () => before[index++]);
   }, text);

@@ -23,11 +23,13 @@ export const ARCHIVED_TABLES: readonly string[] = TABLES_REPLACED_BY[STORE_SWITC
 export interface DataSize extends ConvexDataSize {
   /** Size of the TIMESCALE_URL database without indexes, or 0 if it is not moved. */
   readonly postgresBytes: number;
-  /** Whether legacy's Convex has a change log, so that the two verifying exports run at the same time. */
+  /** Whether both Convex instances can be exported concurrently for verification, which needs legacy's change log. */
   readonly concurrentExports: boolean;
-  /** Set if legacy's Convex is on SQLite: the rows that each of its exports loads more than once. */
+  /** Number of rows that each export of legacy's Convex loads more than once. Set only if that Convex uses SQLite. */
   readonly reloadedRows?: number;
-  /** With an archive: the part of the data that is imported. */
+  /**
+   * Size of the data that is imported. Set only with `dataMove.archiveMarketData`, which omits the market data rows.
+   */
   readonly imported?: ConvexDataSize;
 }
 
@@ -74,8 +76,8 @@ export interface TradingHaltEstimate {
 const MAX_EXTRAPOLATION_FACTOR = 10;
 
 /**
- * Corrects an estimated size with a snapshot's exact figures.
- * @param estimated journals of earlier releases have only its bytes, or no estimate
+ * Corrects an estimated data size with a snapshot's exact figures.
+ * @param estimated the estimate from the journal; earlier releases recorded only the byte count, or nothing
  */
 export function refineDataSize(
   estimated: Partial<DataSize> = {},
@@ -139,7 +141,7 @@ function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds
   const diff = seconds("diffSnapshots", size);
   switch (step) {
     case "export":
-      // A reduced snapshot is written, and then validated.
+      // With `dataMove.archiveMarketData`, a second snapshot without market data is also written and validated.
       return exportSeconds + seconds("validateSnapshot", size) + (size.imported ? 2 * seconds("validateSnapshot") : 0);
     case "import": {
       const throttled = computeCost(THROTTLED_BYTES, imported) / THROTTLE_BYTES_PER_SECOND;
@@ -151,7 +153,7 @@ function referenceSeconds(step: SizeDependentStep, size: DataSize, exportSeconds
       if (size.imported) return seconds("export") + seconds("diffSnapshots");
       // The two backends export in parallel, but both diffs share this process's thread.
       if (size.concurrentExports) return exportSeconds + 2 * diff;
-      // The platform's export is as quick as legacy's, unless that reloads rows from SQLite.
+      // Assume that the platform's export takes as long as legacy's, unless SQLite slows legacy's by reloading rows.
       return (size.reloadedRows ? seconds("export") : exportSeconds) + diff;
     case "timescale":
       return POSTGRES_SECONDS_PER_BYTE.copy * size.postgresBytes;

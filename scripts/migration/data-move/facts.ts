@@ -28,15 +28,15 @@ export interface DataMoveStepResults {
     /** The "data-move" gate's verdict and record in Consul before this move. */
     readonly evidence: { readonly verdict: string | null; readonly record: string | null };
     readonly timescale: boolean;
-    /** Set if the market tables are archived. A later edit of the environment does not change a move. */
+    /** Set if `dataMove.archiveMarketData` was enabled at the preflight. Changing it later does not affect the move. */
     readonly archive?: true;
     /** Timescale's continuous aggregates and policies, which are not moved. */
     readonly leftBehind?: readonly string[];
     /** Set if the platform's Convex may be erased to free the space of replaced data. */
     readonly erasure?: {
-      /** Whether earlier imports have left data in it. */
+      /** Whether to erase the platform's Convex before the import, because earlier imports left data in it. */
       readonly beforeImport: boolean;
-      /** Names of its environment variables, all of which have the same value in legacy's Convex. */
+      /** Names of the platform Convex's environment variables. Each has the same value in legacy's Convex. */
       readonly variables: readonly string[];
     };
     /** The estimated trading halt. Journals of earlier releases may lack it. */
@@ -69,9 +69,9 @@ export interface DataMoveStepResults {
   readonly stop: Record<string, never>;
   readonly quiet: { readonly counts: Readonly<Record<string, number>>; readonly newestRun: string | null };
   readonly export: ExportedSnapshot & {
-    /** With an archive: the snapshot without the market rows. */
+    /** The snapshot without market data rows. Set only with `dataMove.archiveMarketData`. */
     readonly imported?: ExportedSnapshot;
-    /** With an archive: the state of legacy's change log just before the export. */
+    /** Position in legacy Convex's change log just before the export. Set only with `dataMove.archiveMarketData`. */
     readonly legacyMarker?: WriteMarker;
   };
   readonly import: Record<string, never>;
@@ -80,7 +80,10 @@ export interface DataMoveStepResults {
     readonly tables: number;
     readonly documents: number;
     readonly files: number;
-    /** Set if this step also verified legacy's Convex: it had the exported data at some time after this marker. */
+    /**
+     * A position in legacy Convex's change log, after which that Convex is known to have matched the snapshot. Later
+     * steps check for writes since then. Unset if the change log cannot be read.
+     */
     readonly legacyMarker?: WriteMarker;
   };
   readonly timescale: { readonly tables: number; readonly rows: number } | null;

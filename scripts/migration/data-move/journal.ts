@@ -42,7 +42,9 @@ export type JournalEntry = { readonly at: string } & (
       /** Set if the platform's Convex was unreachable, so the undo leaves its data in place. */ readonly left?: true;
       /** A kill switch that an operator enabled as an emergency stop. The undo keeps it enabled. */
       readonly killSwitch?: KillSwitchSetting;
-      /** The trading halt that outlasts an undo after the thaw. */
+      /**
+       * The trading halt that stays active after the undo, if legacy had already restarted on the platform's Convex.
+       */
       readonly halt?: TradingHalt;
     }
   | {

@@ -125,7 +125,7 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
     preconditions,
     steps: [planUndo],
     journal: {
-      // Every run records the halt, in case it was ended while the undo was interrupted.
+      // Record the trading halt again on every resume, in case an operator ended it while the undo was interrupted.
       isDone: (step) => step !== RECORD_HALT_STEP && journalState.undone.has(step),
       recordStart: (step) => journal.append({ event: "undo-begin", step }),
       recordResult: (step, result) => journal.append({ event: "undo-done", step, ...result }),
@@ -174,7 +174,7 @@ export async function undoMove(options: MoveRunOptions, giveUpNewWrites: boolean
 
   async function recordHalt(): Promise<UndoResult> {
     const halt = await recordRewindHalt(context);
-    // An earlier release turned the kill switch off in that step.
+    // If "halt-trading" is already undone, an earlier release may have turned the kill switch off: enable it again.
     if (journalState.undone.has("halt-trading")) await applyRewindHalt(context, halt);
     return { halt };
   }

@@ -4,14 +4,14 @@ import { FEED_NAMES, FEED_RECORDS } from "../../../contracts/markets";
 import { errorMessage, pluralize } from "../../command/format";
 import type { LegacyApi, LivePosition } from "../../systems/app/trading";
 
-/** Keeps the announcement within the length that chat services accept. */
+/** Maximum number of open positions to list, so that the halt announcement fits the length limits of chat services. */
 const MAX_LISTED_POSITIONS = 10;
 
 export interface HaltRisk {
-  /** Null if they could not be read, for the reason in `positionsError`. */
+  /** The open trading positions; null if they could not be read, for the reason in `positionsError`. */
   readonly positions: readonly LivePosition[] | null;
   readonly positionsError?: string;
-  /** The feeds whose past the exchange does not serve. */
+  /** The market data feeds that cannot be backfilled from the exchange, so their rows during the halt are lost. */
   readonly lostFeeds: readonly string[];
 }
 
@@ -19,7 +19,8 @@ export async function assessHaltRisk(api: LegacyApi, appCannotTrade: boolean): P
   const lostFeeds = FEED_NAMES.filter((feed) => !FEED_RECORDS[feed].past);
   try {
     const positions = await api.livePositions();
-    // The app answers a failure of its store with an empty list. The kill switch is in the same store.
+    // The app returns no positions when its database fails. Read the kill switch, which is in the same database, to
+    // detect that failure.
     if (!appCannotTrade) await api.killSwitch();
     return { positions, lostFeeds };
   } catch (error) {
@@ -42,7 +43,9 @@ export function describeHaltRisk({ positions, positionsError, lostFeeds }: HaltR
   ];
 }
 
-/** Row counts of Convex's tables, by the switch that makes the app ignore them. */
+/**
+ * Row counts of the Convex tables that the app no longer reads, grouped by the `TIMESCALE_*` flag that replaces them.
+ */
 export type UnreadRows = Readonly<Record<string, Readonly<Record<string, number>>>>;
 
 export function findUnreadRows(counts: ReadonlyMap<string, number>, switchesOn: readonly string[]): UnreadRows {

@@ -10,7 +10,10 @@ import type { KillSwitchSetting } from "../../systems/app/trading";
  * thaw phase).
  */
 export const UNDO_TRADING_HALT_STEP = "halt-again";
-/** Journal id of the step that records the trading halt that outlasts such an undo. */
+/**
+ * Journal id of the undo step that records a lasting trading halt, if the legacy processes had already restarted on the
+ * platform's Convex.
+ */
 export const RECORD_HALT_STEP = "record-halt";
 
 type MoveState = "open" | "undoing" | "undone" | "finished";
@@ -25,7 +28,7 @@ export interface JournalState {
   readonly targetLeftInPlace: boolean;
   /** An operator's emergency stop (kill switch) that the undo found in the platform's Convex. */
   readonly emergencyStop: KillSwitchSetting | undefined;
-  /** The trading halt that an undo after the thaw has recorded. */
+  /** The trading halt that the undo recorded because legacy had already restarted on the platform's Convex. */
   readonly rewindHalt: TradingHalt | undefined;
   readonly times: readonly StepTimestamps[];
   /** The last failure, unless the move has made progress since. */

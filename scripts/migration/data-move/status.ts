@@ -35,7 +35,10 @@ export interface MoveStatus {
   readonly estimate: TradingHaltEstimate | undefined;
   /** The state of the backups after the import, once the move has checked it. */
   readonly backup: ImportBackupResult | undefined;
-  /** The trading halt that an undo after the thaw has left. The journal does not record its end. */
+  /**
+   * The trading halt left by undoing the move after legacy had restarted on the platform's Convex. It may have ended
+   * since: the journal does not record that.
+   */
   readonly halt: TradingHalt | undefined;
   readonly next: readonly string[];
 }

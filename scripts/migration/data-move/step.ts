@@ -74,7 +74,10 @@ export interface DataMoveStepContext {
    * if the undo found one.
    */
   emergencyStop(): KillSwitchSetting | undefined;
-  /** Returns the trading halt that an undo after the thaw leaves, once the undo has recorded it. */
+  /**
+   * Returns the trading halt that the undo has recorded, if any. An undo records one if legacy had already restarted on
+   * the platform's Convex.
+   */
   rewindHalt(): TradingHalt | undefined;
   /** Returns how many times a step has been started, including the current attempt. */
   attempts(step: keyof DataMoveStepResults): number;

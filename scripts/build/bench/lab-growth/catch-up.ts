@@ -9,7 +9,7 @@ import type { ConvexInstance } from "../../../systems/convex/instance";
 import { request } from "../../../systems/http";
 import { findPublishedPortAddress, listLabMachines } from "../../../systems/lab/machines";
 
-/** The app's page size for candles. A run that writes fewer, for all pairs and intervals together, found no history. */
+/** The app's page size for candles. An ingestion run that writes fewer rows in total was not a backfill. */
 const CANDLES_PER_PAGE = 500;
 const TIMEOUT = Duration.hours(1);
 const POLL_INTERVAL = Duration.seconds(20);
@@ -17,13 +17,19 @@ const POLL_INTERVAL = Duration.seconds(20);
 const runsSchema = z.object({ data: z.array(z.object({ status: z.string(), new_count: z.number() })) });
 type CandleRun = z.infer<typeof runsSchema>["data"][number];
 
-/** Returns whether the two newest finished runs succeeded without backfilling. @param runs newest first */
+/**
+ * Returns whether the two newest finished candle ingestion runs succeeded without backfilling.
+ * @param runs newest first
+ */
 export function hasCaughtUp(runs: readonly CandleRun[]): boolean {
   const newest = runs.filter(({ status }) => status !== "running").slice(0, 2);
   return newest.length === 2 && newest.every((run) => run.status === "succeeded" && run.new_count < CANDLES_PER_PAGE);
 }
 
-/** Cuts the exchange's candles to `coverage.history`. The worker would need more than ten hours for all of them. */
+/**
+ * Limits the candle history that the exchange's test double serves to `coverage.history`. Backfilling its full history
+ * would take the worker more than ten hours.
+ */
 export async function shortenExchangeHistory(env: Environment): Promise<void> {
   const lab = requireLab(env);
   const exchange = listLabMachines(env, lab).find(({ name }) => name === "exchange")!;

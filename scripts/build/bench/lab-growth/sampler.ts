@@ -34,7 +34,7 @@ export function parseMemoryStat(text: string): number {
 export async function takeSample(env: Environment, convex: ConvexInstance): Promise<GrowthSample> {
   const tasks = await listMeasuredTasks(env);
   const [postgres, worker] = ["postgres", "worker"].map((name) => tasks.find(({ task }) => task === name)!);
-  /** Runs a query that returns names and numbers. */
+  /** Runs an SQL query whose rows are (name, number) pairs, and returns the numbers by name. */
   const select = async (database: string, sql: string): Promise<Record<string, number>> => {
     const psql = [
       "psql",

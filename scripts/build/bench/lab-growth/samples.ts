@@ -6,7 +6,7 @@ import { z } from "zod";
 const numbersByName = z.record(z.string(), z.number());
 
 const sampleSchema = z.object({
-  /** Milliseconds since 1970. */
+  /** When the sample was taken, in epoch milliseconds. */
   at: z.number(),
   /** The database in which the running worker stores market data. */
   marketData: z.enum(["Postgres", "Convex"]),
@@ -14,12 +14,15 @@ const sampleSchema = z.object({
   /** Position in the WAL, in bytes. */
   walBytes: z.number(),
   bucketBytes: numbersByName,
-  /** Postgres's counters, by "database.table". A crash of Postgres resets them. */
+  /** Postgres's counters of inserted and updated rows, keyed by "database.table". A crash of Postgres resets them. */
   insertedRows: numbersByName,
   updatedRows: numbersByName,
   /** Current number of documents, by Convex table. */
   documents: numbersByName,
-  /** By "task on node". Memory is anonymous plus shared: what counts against a limit and cannot be reclaimed. */
+  /**
+   * Memory use and start time of each Nomad task, keyed by "<task> on <node>". `memoryBytes` is anonymous plus shared
+   * memory, which counts against the task's limit and cannot be reclaimed.
+   */
   tasks: z.record(z.string(), z.object({ memoryBytes: z.number(), startedAt: z.string(), isDouble: z.boolean() })),
 });
 

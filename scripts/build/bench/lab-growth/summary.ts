@@ -7,7 +7,7 @@ type NumbersByName = Readonly<Record<string, number>>;
 
 const HOUR_MS = Duration.hours(1).milliseconds;
 
-/** One task's memory in bytes. */
+/** One Nomad task's memory use over the sampling period, in bytes. */
 interface MemoryTrend {
   readonly task: string;
   readonly isDouble: boolean;
@@ -17,7 +17,7 @@ interface MemoryTrend {
   readonly peak: number;
   /** Least-squares slope, which garbage collection distorts less than the difference between start and end. */
   readonly slopePerHour: number;
-  /** A restart frees the task's memory, and so invalidates the slope. */
+  /** Number of task restarts while sampling. A restart frees the task's memory, which invalidates `slopePerHour`. */
   readonly restarts: number;
 }
 

@@ -38,7 +38,7 @@ export class BucketProbe {
     url.searchParams.set("X-Amz-Expires", `${URL_LIFETIME_S}`);
     const signer = new AwsV4Signer({ ...key, url: url.href, method, headers, region, service: "s3", signQuery: true });
     const options = Object.entries(headers).flatMap((header) => ["--header", header.join(": ")]);
-    // A bucket with Object Lock requires the checksum.
+    // A bucket with Object Lock requires a Content-MD5 header on uploads.
     const md5 = createHash("md5").update(TEST_OBJECT_BODY).digest("base64");
     if (method === "PUT") options.push("--data-binary", TEST_OBJECT_BODY, "--header", `Content-MD5: ${md5}`);
     return `send ${[name, (await signer.sign()).url.href, "--request", method, ...options].map(quoted).join(" ")}`;

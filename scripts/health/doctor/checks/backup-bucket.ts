@@ -1,4 +1,7 @@
-/** Checks that the off-site bucket exists, is writable, and keeps what the nodes' key deletes or overwrites. */
+/**
+ * Checks that the off-site backup bucket exists, is writable, and retains the versions of objects that are deleted or
+ * overwritten with the nodes' S3 key.
+ */
 import { randomUUID } from "node:crypto";
 import { parseS3Repository } from "../../../../contracts/s3-repository";
 import type { Environment } from "../../../../environments/schema";
@@ -104,8 +107,8 @@ export async function checkBucket(
 }
 
 /**
- * Tries to erase the history of doctor's own deleted object. It reads no bucket setting: the key may lack that
- * permission, and no setting shows what the key may do.
+ * Tests whether the S3 key can destroy object versions, by trying it on doctor's deleted test object. It reads no
+ * bucket setting: the key may lack that permission, and no setting shows what the key may do.
  * @param version id of the object's only version
  * @param marker id of its delete marker
  */
@@ -125,10 +128,11 @@ async function checkHistory(
     // Object Lock's retention protects a new version, but no delete marker. The marker therefore shows whether the key
     // can delete the repository's older files, whose retention has ended.
     probe.sign("marker", "DELETE", versionUrl(marker)),
-    // MinIO allows these two without the permission to delete versions.
+    // MinIO allows overwriting a version and force-deleting an object even without permission to delete versions.
     probe.sign("overwrite", "PUT", versionUrl(version)),
     probe.sign("purge", "DELETE", object, { "x-minio-force-delete": "true" }),
-    // Removes what the attempts brought back, and shows that they were not refused for an expired signature.
+    // Delete the test object again, in case an attempt restored it. Success also shows that the attempts were not
+    // refused merely for an expired signature.
     probe.sign("again", "DELETE", object),
   ]);
   const responseTo = await probe.run(

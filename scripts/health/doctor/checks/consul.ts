@@ -99,7 +99,8 @@ async function checkAuthMethod({ consul, env }: DoctorContext): Promise<CheckOut
 async function checkAutopilot({ consul, env }: DoctorContext): Promise<CheckOutcome> {
   const { length } = env.consul.servers;
   const removes = await consul.removesStoppedServers(length);
-  if (removes === undefined) return inconclusive("the token may not read it (operator:read)", SET_TOKEN_FIX);
+  if (removes === undefined)
+    return inconclusive("the token may not read the autopilot configuration (operator:read)", SET_TOKEN_FIX);
   if (!removes) return pass("keeps a stopped server");
   const command = `consul operator autopilot set-config -min-quorum=${length}`;
   return allNodes(env).some(({ tailnetAddress }) => env.consul.servers.some((server) => server === tailnetAddress))

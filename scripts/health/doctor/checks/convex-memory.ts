@@ -1,10 +1,13 @@
-/** Compares Convex's memory limit with the smallest one that its settings fit. */
+/** Checks Convex's memory limit against the minimum that its settings require. */
 import { MIN_CONVEX_MEMORY } from "../../../../contracts/convex-settings";
 import type { Environment } from "../../../../environments/schema";
 import { pass } from "../../../command/outcome";
 import { passWithWarning, type DoctorCheck } from "../check";
 
-/** A low limit is only a warning, because earlier releases accepted it, and a lightly loaded backend stays below it. */
+/**
+ * Returns the check of Convex's memory limit. A low limit is only a warning, because earlier releases accepted it, and
+ * a lightly loaded Convex stays below it.
+ */
 export function convexMemoryCheck(env: Environment): DoctorCheck {
   const { memory, memoryMax } = env.resources.convex;
   const limit = memoryMax ?? memory;

@@ -24,7 +24,7 @@ const SSH_AGENT_CHECK: DoctorCheck = {
       () => pass("it offers a key"),
       () =>
         fail(
-          "no agent offers a key, and Terraform reads no key file, unlike ssh",
+          "no SSH agent offers a key, and Terraform reads no key file, unlike ssh",
           'Add the key for the nodes: ssh-add. If no agent runs, first: eval "$(ssh-agent)"',
         ),
     ),

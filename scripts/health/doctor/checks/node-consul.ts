@@ -104,12 +104,12 @@ function unreadableAgentOutcome(
       );
     case "no-api":
       return fail(
-        "the agent has no HTTP API that works without a client certificate",
+        "the Consul agent has no HTTP API that works without a client certificate",
         `On ${name}, add ports { http = ${CLUSTER_PORTS.consulHttp} } and addresses { http = "127.0.0.1" } to the agent's configuration, restart it, and run gvfx doctor again`,
       );
     case "denied":
       return inconclusive(
-        "not checked: the agent shows its settings only to a valid token with agent:read",
+        "not checked: the Consul agent shows its settings only to a valid token with agent:read",
         "export CONSUL_HTTP_TOKEN=MANAGEMENT_TOKEN; if there is none yet, on a Consul server: consul acl bootstrap",
       );
   }

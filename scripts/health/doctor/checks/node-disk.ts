@@ -40,7 +40,7 @@ export function requiredFreeSpace(
   const keepsCompressed = docker?.state === "answers" && docker.usesContainerdStore;
   const forImages = Size.mebibytes(Math.ceil(images * (keepsCompressed ? CONTAINERD_STORE_FACTOR : 1)));
   const stored = node.holdsData ? data * VOLUME_SPACE_FACTOR : Math.ceil(data * BACKUP_SPACE_FACTOR) + maxSlotWal.mib;
-  // Backups stop below the reserve, however small the data is.
+  // Require at least `BACKUP_DISK_RESERVE` even for little data, because backups stop when less is free.
   const forVolumes = Size.mebibytes(Math.max(stored, BACKUP_DISK_RESERVE.mib)).plus(maxSlotWal);
   return new Map([
     [env.nomad.dataDir, Size.mebibytes(Math.max(data, MIN_NOMAD_DISK_SPACE.mib)).plus(reserved)],
@@ -62,7 +62,7 @@ function forecastSpace(env: Environment, node: ProbedNode, required: ReadonlyMap
     trimmedGrowthDays(env.marketDataRetention),
   );
   if (node.holdsData) return space.set(volumes, dataNode.total);
-  // Backup runs and rehearsals keep their copies in allocation folders.
+  // Backup runs and restore rehearsals write their temporary copies to Nomad's data directory, not to the volumes.
   const copies = backupNode.runCopy + backupNode.rehearsalCopy;
   return space.set(volumes, backupNode.total - copies).set(env.nomad.dataDir, space.get(env.nomad.dataDir)! + copies);
 }
@@ -115,7 +115,8 @@ export function diskSpaceOutcome(env: Environment, node: ProbedNode, facts: Node
   const forecast = forecastSpace(env, node, needed);
   const outgrown = measured.flatMap(({ disk, paths }) => {
     const bytes = paths.reduce((sum, path) => sum + forecast.get(path)!, 0);
-    // A deployed node already holds a part of the forecast, so its whole disk counts. `gvfx status` follows its growth.
+    // On a deployed node, the platform's data already occupies part of the forecast space, so count used space too.
+    // `gvfx status` tracks the disk's growth from then on.
     const available = disk.freeBytes + (facts.marked ? disk.usedBytes : 0);
     const has = `${formatBytes(available)} ${facts.marked ? "in total" : "free"}`;
     return available < bytes ? `${has} for ${paths.join(", ")}, forecast to need ${formatBytes(bytes)}` : [];
@@ -135,7 +136,7 @@ export function syncLatencyOutcome(
   { syncs }: NodeFacts,
   limit: Duration = MAX_SYNC_LATENCY_P99,
 ): CheckOutcome {
-  if (syncs.size === 0) return inconclusive("no disk was timed", "Run gvfx doctor again");
+  if (syncs.size === 0) return inconclusive("write latency was not measured on any disk", "Run gvfx doctor again");
   const timed = [...syncs].map(([path, { folder, seconds }]) => ({
     path,
     folder,

@@ -91,7 +91,7 @@ export function agentCertificateOutcome(
   if (facts.state === "absent") return pass("none yet: foundation creates it");
   const [certificate] = certificates.get(path) ?? [];
   const fix = `Deploy foundation, which renews it, one node at a time: ${gvfxInvocation(name)} deploy foundation`;
-  if (!certificate) return fail(`${path} holds no certificate, so the agent would not start again`, fix);
+  if (!certificate) return fail(`${path} holds no certificate, so the Nomad agent would not start again`, fix);
   const ends = Date.parse(certificate.validTo);
   const until = new Date(ends).toISOString().slice(0, 10);
   return ends - now.getTime() < nomad.certificateRenewal.milliseconds

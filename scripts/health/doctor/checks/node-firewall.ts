@@ -1,4 +1,7 @@
-/** Checks whether a node's host firewall blocks the platform's traffic: of other nodes, containers or an exit node. */
+/**
+ * Checks whether a node's host firewall blocks platform traffic from other nodes or containers, or through a Tailscale
+ * exit node.
+ */
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
 import { GRANT_SUDO_FIX } from "../check";

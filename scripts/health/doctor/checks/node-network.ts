@@ -93,7 +93,7 @@ export function checkPublicAddressAllowlisted(
           "no exit node responds: foundation configures one",
           `If foundation has been deployed: on ${node.name}, journalctl -u gvfx-egress -n 20`,
         )
-      : inconclusive("no address service responded", `On ${node.name}: curl ${addressServices[0]}`);
+      : inconclusive("no public IP lookup service responded", `On ${node.name}: curl ${addressServices[0]}`);
   return addresses.includes(publicAddress)
     ? pass(publicAddress)
     : fail(

@@ -9,7 +9,7 @@ import { GRANT_SUDO_FIX } from "../check";
 
 /**
  * Fails if the node has a Nomad or Consul that the platform did not install.
- * @param kept the operator's agents that the environment uses or adopts
+ * @param kept the operator's existing Nomad or Consul agents that the environment uses or adopts
  */
 export function checkNoForeignAgents({ marked, foreign }: NodeFacts, kept: readonly string[] = []): CheckOutcome {
   if (!foreign)

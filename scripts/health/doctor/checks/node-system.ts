@@ -1,4 +1,4 @@
-/** Checks a node's login, host key, platform, tools, agent versions, Docker and clock. */
+/** Checks a node's login, host key, OS and architecture, tools, Nomad and Consul versions, Docker and clock. */
 import { BlockList, isIP } from "node:net";
 import type { Environment } from "../../../../environments/schema";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
@@ -13,7 +13,7 @@ export function checkLoginHasRootAccess(node: ProbedNode, { login, root }: NodeF
   return root
     ? pass(`${login}, with root privileges`)
     : fail(
-        `${login} may not use sudo without a password: the agents are system services`,
+        `${login} may not use sudo without a password: Nomad and Consul are installed as system services`,
         `On ${node.name}, as root: echo '${login} ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/gvfx; chmod 0440 /etc/sudoers.d/gvfx`,
       );
 }
@@ -91,8 +91,8 @@ export function checkNodePlatformAndTools(
 }
 
 /**
- * Checks that no installed agent is newer than the pinned version. Foundation installs and upgrades, but never
- * downgrades.
+ * Checks that the installed Nomad and Consul are not newer than the pinned versions. The foundation stack installs and
+ * upgrades them, but never downgrades.
  */
 export function agentVersionsOutcome(
   { versions }: Pick<Environment, "versions">,

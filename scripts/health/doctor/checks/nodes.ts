@@ -64,7 +64,7 @@ function checksForNode(env: Environment, node: ProbedNode): DoctorCheck[] {
       root && listeners
         ? judge(await context.consulAgent(node))
         : inconclusive(
-            "not checked: the agent's sockets could not be listed",
+            "not checked: the Consul agent's sockets could not be listed",
             `${GRANT_SUDO_FIX}; apt-get install -y iproute2`,
           ),
     );

@@ -95,7 +95,7 @@ async function withCredentials(
   fix: string,
   run: (tailscale: TailscaleClient, context: DoctorContext) => Promise<CheckOutcome>,
 ): Promise<CheckOutcome> {
-  if (!context.tailscale) return inconclusive("not checked: no credentials of the tailnet are set", fix);
+  if (!context.tailscale) return inconclusive("not checked: no tailnet API credentials are set", fix);
   try {
     return await run(context.tailscale, context);
   } catch (error) {

@@ -43,7 +43,7 @@ export interface AgentProcess {
   /** The Consul agent's last `-config-dir` argument. Files in that folder override those in earlier ones. */
   readonly configDir: string | undefined;
   readonly configFiles: readonly string[];
-  /** Names of the command-line flags, which override every file. */
+  /** Names of the Consul agent's command-line flags, which override every configuration file. */
   readonly flags: readonly string[];
   readonly executable: string;
   readonly unit: string | undefined;
@@ -150,5 +150,5 @@ function agentScript({ node, domain, listeners, token }: AgentInspectionOptions)
   return [...Object.entries(settings).map(([name, value]) => `${name}=${quoted(value)}`), AGENT_PROBE_BODY].join("\n");
 }
 
-/** The body of the script that inspects the agent. `agentScript` prepends its variables. */
+/** The body of the shell script that inspects the Consul agent. `agentScript` prepends its variables. */
 const AGENT_PROBE_BODY = loadShellScript("scripts/health/doctor/existing-consul/agent.sh");

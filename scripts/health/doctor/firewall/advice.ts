@@ -1,4 +1,4 @@
-/** The commands that open a host firewall, now and after a reboot. They form a shell script. */
+/** Builds the shell commands that doctor suggests to open a node's firewall, both now and after a reboot. */
 import type { BaseChain } from "./rules";
 import { BRIDGES } from "./traffic";
 
@@ -6,10 +6,10 @@ const NFTABLES_FILE = "/etc/nftables.conf";
 const IPTABLES_FILE = "/etc/iptables/rules.v4";
 
 /**
- * Returns the commands that let a chain accept an interface's traffic. They open the whole tailnet interface, because
- * the tailnet's policy already filters by port.
- * @param from the interface, or undefined for the replies to forwarded connections
- * @param address the node's tailnet address, which is all that containers may reach of the node
+ * Returns the commands that make a firewall chain accept an interface's traffic. They open the whole tailnet interface,
+ * because the tailnet's policy already filters by port.
+ * @param from the inbound interface, or undefined to allow replies to forwarded connections
+ * @param address the node's tailnet address, the only address of the node that containers are allowed to reach
  */
 export function allowCommands(
   { manager, hook, name, chains }: BaseChain,
@@ -37,7 +37,7 @@ export function allowCommands(
     case "nftables": {
       const match = from ? `iifname ${from}${only("ip daddr")}` : "ct state established,related";
       const rule = `insert rule ${name} ${match} accept`;
-      // The file must still load if it does not define the chain.
+      // Declare the table and chain before the rule, so that nftables.conf loads even if it does not define them.
       const saved = `add table ${name.replace(/ \S+$/, "")}; add chain ${name}; ${rule}`;
       return [
         `# If your rules are not loaded from ${NFTABLES_FILE} at boot, append to their file instead.`,
@@ -46,11 +46,11 @@ export function allowCommands(
       ];
     }
     case "iptables": {
-      // Docker moves DOCKER-USER to the top of FORWARD whenever it starts.
+      // Prefer DOCKER-USER to FORWARD, because Docker moves that chain to the top of FORWARD whenever it starts.
       const chain = hook === "forward" && chains.has("DOCKER-USER") ? "DOCKER-USER" : name;
       const match = from ? `-i ${from}${only("-d")}` : "-m conntrack --ctstate RELATED,ESTABLISHED";
       const rule = `-I ${chain} ${match} -j ACCEPT`;
-      // Saving the whole ruleset would also save Docker's rules for today's containers.
+      // Add only this rule to the rules file: iptables-save would also persist Docker's rules for current containers.
       return [
         `# If your rules for ${chain} are not loaded from ${IPTABLES_FILE} at boot, add these to their file instead.`,
         `sudo iptables ${rule}`,

@@ -12,7 +12,10 @@ export interface SimulatedPacket {
   readonly inInterface: string;
   /** Set for a packet that the node forwards. */
   readonly outInterface?: string;
-  /** Set for a forwarded packet of a container: whether it uses a published port, or was opened by the container. */
+  /**
+   * Set for a container's forwarded packet: "published" if the connection is to a published port, "outbound" if the
+   * container opened it.
+   */
   readonly container?: "published" | "outbound";
   /** Whether the packet is the reply to a connection's first packet. */
   readonly isReply?: boolean;
@@ -110,18 +113,18 @@ export function conntrackStatesOf({ container, isReply }: SimulatedPacket): stri
   return [isReply ? "established" : "new", ...(container === "published" ? ["dnat"] : [])];
 }
 
-/** The packet mark that tailscaled sets on what it forwards from its interface, and accepts in the next rule. */
+/** The firewall mark that tailscaled's rules set on packets forwarded from tailscale0, and then accept. */
 export const TAILSCALE_FORWARD_MARK = 0x4_0000;
 export const hasTailscaleForwardMark: PacketMatcher = ({ inInterface, outInterface }) =>
   outInterface !== undefined && inInterface === "tailscale0";
 
 /**
- * Returns the rule that stands for a jump to one of Docker's own chains, or undefined for any other chain. Docker adds
- * rules with each bridge and published port, so its present rules do not show what it will accept.
+ * Returns a rule that models a jump to one of Docker's own chains, or undefined for any other chain. Docker adds rules
+ * for each new bridge and published port, so its current rules do not show what it will accept after a deploy.
  */
 export function ruleForDockerChain(chain: string): NetfilterRule | undefined {
   if (chain === "DOCKER" || chain === "DOCKER-FORWARD")
     return { matches: [({ container }) => container !== undefined], action: "accept" };
-  // An engine that isolates its bridges passes connections between them through docker-proxy instead.
+  // Ignore bridge isolation: a Docker version that isolates bridges relays such connections through docker-proxy.
   return chain === "DOCKER-ISOLATION-STAGE-1" ? { matches: [], action: "continue" } : undefined;
 }

@@ -6,11 +6,13 @@ import type { NodeFacts } from "../probe/facts";
 import type { ProbedNode } from "../probe/plan";
 import type { SimulatedPacket } from "./rules";
 
-/** The Docker bridges of the platform's tasks, each with a container's address in Docker's default pools. */
+/**
+ * The Docker bridges that the platform's tasks use, each with a sample container address from Docker's default pools.
+ */
 export const BRIDGES: Readonly<Record<string, string>> = { docker0: "172.17.0.2", [EGRESS_NETWORK]: "172.18.0.2" };
-/** The agents' ports that tasks use: DNS, Consul's API, and Nomad's API for its metrics. */
+/** Ports of the node's Consul and Nomad agents that tasks use: DNS, Consul's API, and Nomad's API for metrics. */
 const AGENT_PORTS_FOR_TASKS: readonly number[] = [CLUSTER_PORTS.dns, CLUSTER_PORTS.consulHttp, CLUSTER_PORTS.nomadHttp];
-/** Stands for the exchange and every other service on the internet. */
+/** A sample destination that represents the exchange and every other internet service. */
 const INTERNET = { protocol: "tcp", port: 443, destination: "203.0.113.1" } as const;
 const EPHEMERAL_PORT = 49_152;
 
@@ -84,7 +86,10 @@ export function requiredPackets(
   return withReplies([...toAgents, ...toOwnNode, ...toContainers, ...outbound]);
 }
 
-/** Returns the address of a container on a bridge: the one after the bridge's own, once the bridge exists. */
+/**
+ * Returns a sample container address on a Docker bridge: the bridge's address plus one, or a default if the bridge does
+ * not exist yet.
+ */
 function containerAddress(bridge: string, interfaces: NodeFacts["interfaces"]): string {
   const own = [...interfaces].find(([, name]) => name === bridge)?.[0];
   return own?.replace(/\d+$/, (last) => `${Number(last) + 1}`) ?? BRIDGES[bridge];

@@ -44,7 +44,7 @@ export type DockerFacts =
       readonly state: "answers";
       readonly version: string;
       readonly insecureRegistries: readonly string[];
-      /** Whether the daemon is confined in a snap. */
+      /** Whether Docker is installed as a snap package, and therefore confined. */
       readonly isSnap?: boolean;
       /** Whether images are kept in the containerd store. */
       readonly usesContainerdStore?: boolean;
@@ -93,7 +93,7 @@ export interface NodeFacts {
   /** Installed version by program name; undefined for a program that is not installed. */
   readonly programs: Readonly<Record<string, string | undefined>>;
   readonly docker: DockerFacts | undefined;
-  /** The folder that holds the images. */
+  /** Docker's data directory, which holds the images. */
   readonly dockerRoot: string | undefined;
   /** Tailscale's state on the node; undefined if Tailscale is not installed. */
   readonly tailscale: TailscaleFacts | undefined;

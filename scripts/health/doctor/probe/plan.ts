@@ -36,7 +36,7 @@ export interface ProbePlan {
   readonly registryHost: string;
   readonly registryFile?: string;
   readonly credentialHelper?: string;
-  /** Shell variables for the script that detects a foreign Nomad or Consul. */
+  /** Shell variables for the script that detects a Nomad or Consul that the platform did not install. */
   readonly ownership: Readonly<Record<string, string>>;
   readonly tools: readonly string[];
   readonly docker: boolean;

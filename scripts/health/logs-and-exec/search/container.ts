@@ -1,18 +1,18 @@
-/** Reads Docker's log of a running task. It has the time of every line, but only the last few megabytes. */
+/** Reads a running task's log with `docker logs`, which timestamps every line but keeps only the last few megabytes. */
 import type { LoggedTask } from "../../../systems/nomad/task-logs";
 import { containerName } from "../tasks";
 
 /** Runs a command on a node, passing each line of its standard output and error to `onLine`. */
 export type RunOnNode = (node: string, command: readonly string[], onLine: (line: string) => void) => Promise<unknown>;
 
-/** Docker pads its times to nanoseconds, so they can be compared as text. */
+/** Matches a line of `docker logs --timestamps`. The timestamps have a fixed width, so they compare as strings. */
 const STAMPED_LINE = /^(\d{4}-\d\d-\d\dT[\d:]{8}\.\d{9}Z) ?(.*)$/s;
 
 export const toDockerTime = (time: number): string => new Date(time).toISOString().replace("Z", "000000Z");
 
 /**
- * Passes each line of a task's container to `onLine`, with Docker's time of it.
- * @param options.after only lines after this time of Docker
+ * Passes each log line of a task's container to `onLine`, with its Docker timestamp.
+ * @param options.after a Docker timestamp; only later lines are passed
  */
 export async function readContainerLog(
   run: RunOnNode,
@@ -24,7 +24,7 @@ export async function readContainerLog(
   let stamp: string | undefined;
   let dockerError = "";
   await run(node, ["docker", "logs", ...flags, containerName(name, allocation)], (line) => {
-    // A carriage return splits a line, and only its first part has a time.
+    // A line that was split at a carriage return has a timestamp only on its first part, so reuse the last one.
     const [, own = stamp, text = line] = STAMPED_LINE.exec(line) ?? [];
     stamp = own;
     if (stamp === undefined) dockerError = line;

@@ -11,7 +11,7 @@ export interface JobSearchContext {
   readonly nomad: Pick<NomadTaskLogs, "tasks" | "files" | "read">;
   readonly run: RunOnNode;
   readonly write: (line: string) => void;
-  /** Receives what the operator must know about missing or uncertain lines. */
+  /** Prints a notice to the operator, for example that log lines are missing or their times are uncertain. */
   readonly note: (line: string) => void;
   /** The command line that invokes gvfx, for messages. */
   readonly gvfx: string;
@@ -21,22 +21,27 @@ export interface JobSearchContext {
 interface TaskLog {
   readonly task: LoggedTask;
   readonly selection: LineSelection;
-  /** Undefined for Docker's log, which has both streams. */
+  /** "stdout" or "stderr" for Nomad's log files; undefined for Docker's log, which combines both. */
   readonly stream?: string;
 }
 
-/** Tasks read at once. An hourly job has hundreds, and each read occupies a Nomad server and a node. */
+/**
+ * Number of task logs to read concurrently. An hourly job has hundreds, and each read loads a Nomad server and a node.
+ */
 const PARALLEL_READS = 4;
-/** How soon `--follow` notices a new or restarted task. Its log is then read from the start. */
+/** Interval at which `--follow` checks for new or restarted tasks, whose logs are then read from the start. */
 const POLL_INTERVAL_MS = 2_000;
-/** Expected during a release or a restart: Nomad reports a task as running for a moment after its container is gone. */
+/**
+ * Matches Docker's errors for a removed container. They are expected during a release or a restart, because Nomad
+ * briefly reports a task as running after its container is removed.
+ */
 const CONTAINER_REMOVED = /No such container|marked for removal/;
 const UNKNOWN_TIME = "(time unknown)".padEnd(new Date(0).toISOString().length);
 
 export class JobLogSearch {
   /** Whether every log that still exists could be read. */
   complete = true;
-  /** Docker's time of the last line read, per task. */
+  /** Docker timestamp of the last log line read, per task. */
   private readonly cursors = new Map<string, string>();
   private readonly notes = new Set<string>();
 
@@ -71,7 +76,7 @@ export class JobLogSearch {
     for (const note of this.notes) this.context.note(note);
   }
 
-  /** Prints new matching lines until an interrupt, also of the tasks that start meanwhile. */
+  /** Prints new matching log lines until interrupted, including those of tasks that start meanwhile. */
   async follow(): Promise<void> {
     const { nomad, gvfx, signal } = this.context;
     const followed = new Map<string, Promise<unknown>>();
@@ -111,10 +116,14 @@ export class JobLogSearch {
     });
   }
 
-  /** Prefers Docker's log for its exact times, and uses Nomad's files when Docker's does not reach back far enough. */
+  /**
+   * Searches one task's log. Prefers Docker's log, which has exact timestamps, and falls back to Nomad's log files if
+   * Docker's does not reach back far enough.
+   */
   private async searchTask(task: LoggedTask): Promise<TaskLog[]> {
     const { nomad } = this.context;
-    // List the files first, so that a line written in between cannot make Docker's log seem the shorter one.
+    // Get the sizes of Nomad's log files before reading Docker's log, so that a line written in between cannot make
+    // Docker's log seem truncated.
     const listing = nomad.files(task);
     const files = await listing.catch(() => undefined);
     const recent = task.running ? await this.searchContainer(task) : undefined;
@@ -140,7 +149,7 @@ export class JobLogSearch {
     }
   }
 
-  /** @returns undefined if the container's log cannot be read */
+  /** Searches the Docker log of a running task. @returns undefined if the log cannot be read */
   private async searchContainer(
     task: LoggedTask,
   ): Promise<{ readonly selection: LineSelection; readonly startsAt: number; readonly bytes: number } | undefined> {

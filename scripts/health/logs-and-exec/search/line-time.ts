@@ -1,12 +1,15 @@
 /** Reads the time that a program wrote into a log line. A time without a zone is UTC, as in the containers. */
 import { stripVTControlCharacters } from "node:util";
 
-/** At the start of a line only, because a later time is part of the message: Postgres, Python, Convex, logfmt. */
+/**
+ * Matches the timestamp that starts a Postgres, Python, Convex or logfmt log line. A timestamp later in the line is
+ * part of the message.
+ */
 const LEADING_TIME =
   /^(?:\[|(?:time|ts)="?)?(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:[.,](\d+))?(?: ?([+-]\d\d):?(\d\d))?/;
-/** HAProxy's request log: the client's address, then the time at which the request arrived. */
+/** Matches the start of an HAProxy request log line: the client's address, then the request's arrival time. */
 const HAPROXY_TIME = /^\S+ \[(\d\d)\/(\w{3})\/(\d{4}):(\d\d:\d\d:\d\d)\.(\d{3})\]/;
-/** Larger epoch times are milliseconds: as seconds, they would be after the year 5000. */
+/** Largest epoch timestamp to read as seconds (about the year 5000). Larger values are read as milliseconds. */
 const MAX_EPOCH_SECONDS = 1e11;
 
 /** Returns a line's time in Unix milliseconds; undefined if it has none. */
@@ -28,7 +31,7 @@ function parseTextTime(text: string): number {
 }
 
 function parseJsonTime(line: string): number {
-  // Most lines have no such field, and parsing them all would dominate a search.
+  // Skip JSON parsing for lines without a timestamp field. Parsing every line would dominate the search time.
   if (!/"(?:time|timestamp|ts)"/.test(line)) return NaN;
   try {
     const { time, timestamp, ts } = JSON.parse(line) as Record<string, unknown>;

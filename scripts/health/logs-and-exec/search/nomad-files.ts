@@ -1,17 +1,17 @@
-/** Searches the log files that Nomad keeps for a task. They record no time per line. */
+/** Searches the log files that Nomad keeps for a task. Nomad adds no timestamps to their lines. */
 import type { LogFile, LoggedTask, NomadTaskLogs } from "../../../systems/nomad/task-logs";
 import { parseLineTime } from "./line-time";
 import type { LineSelection, LogQuery } from "./selection";
 
-/** Allowance for the clocks of the servers, the nodes and this machine to differ. */
+/** Tolerated clock skew between the Nomad servers, the nodes and this machine. */
 const CLOCK_TOLERANCE_MS = 60_000;
-/** A longer line is split, so that output without newlines cannot fill the memory. */
+/** Size at which a log line is split, so that output without newlines cannot exhaust memory. */
 const MAX_LINE_BYTES = 2 ** 20;
 const NEWLINE = 0x0a;
 
 /**
- * Adds the lines of one stream to `selection`, which keeps them if a later file cannot be read.
- * @param files the stream's rotated files, oldest first
+ * Adds the lines of a task's stdout or stderr to `selection`. Lines already added stay if a later file is unreadable.
+ * @param files the stream's rotated log files, oldest first
  */
 export async function searchLogFiles(
   nomad: Pick<NomadTaskLogs, "read">,
@@ -24,7 +24,7 @@ export async function searchLogFiles(
   const add = (line: Buffer): void => {
     const text = line.toString("utf8").replace(/\r$/, "");
     const time = parseLineTime(text);
-    // A time outside the task's life describes data, such as a candle, and not the line.
+    // Ignore a timestamp outside the task's lifetime: it belongs to logged data, such as a candle, not to the line.
     const latest = (task.finishedAt ?? Date.now()) + CLOCK_TOLERANCE_MS;
     const plausible = time !== undefined && time >= task.createdAt - CLOCK_TOLERANCE_MS && time <= latest;
     selection.add(text, plausible ? time : undefined);

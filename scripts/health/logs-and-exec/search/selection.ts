@@ -1,9 +1,9 @@
 /** Selects the lines of one log that match `--since` and `--grep`, keeping at most `--tail` of them in memory. */
 
 export interface LogQuery {
-  /** Unix milliseconds. @default the start of the log */
+  /** Earliest time of the log lines to select, in epoch milliseconds. @default the start of the log */
   readonly since?: number;
-  /** @default every line matches */
+  /** Pattern that a log line must match. @default every line matches */
   readonly grep?: RegExp;
   readonly tail: number;
 }
@@ -12,7 +12,10 @@ interface SelectedLine {
   readonly text: string;
   /** When the line was written, if that is known. */
   readonly time?: number;
-  /** The earliest time at which it can have been written. Never decreases within a log, so a merge keeps its order. */
+  /**
+   * The earliest time at which the line can have been written. It never decreases within a log, so merging logs by this
+   * key keeps each log's order.
+   */
   readonly notBefore: number;
 }
 
@@ -30,7 +33,10 @@ function createContinuationTracker(): (text: string) => boolean {
   };
 }
 
-/** Returns a filter for consecutive lines, which also passes the lines that continue a match. */
+/**
+ * Returns a stateful filter for a log's lines. It passes those that match `grep`, and their continuation lines, such as
+ * the rest of a stack trace.
+ */
 export function createLineMatcher(grep: RegExp | undefined): (text: string) => boolean {
   const isContinuation = createContinuationTracker();
   let matched = false;
@@ -57,7 +63,7 @@ export class LineSelection {
     return this.kept.slice(Math.max(0, this.kept.length - this.query.tail));
   }
 
-  /** The number of earlier matching lines that the line count excludes. */
+  /** The number of earlier matching lines that `--tail` excludes. */
   get omitted(): number {
     return Math.max(0, this.matches - this.query.tail);
   }
@@ -67,11 +73,14 @@ export class LineSelection {
     this.notBefore = Math.max(this.notBefore, time);
   }
 
-  /** Takes the log's next line. One without a time is dropped only when a later line proves that it is too old. */
+  /**
+   * Adds the log's next line. A line without a timestamp is dropped only once a later line shows that it precedes
+   * `--since`.
+   */
   add(text: string, time?: number): void {
     const { since = 0, tail } = this.query;
     const continues = this.isContinuation(text);
-    // A continuation keeps the position of its first line, so that a merge does not split a stack trace.
+    // A continuation line keeps the sort time of its first line, so that merging logs does not split a stack trace.
     if (time !== undefined && !continues) this.advanceTo(time);
     const isMatch = this.isMatch(text);
     if (time === undefined) this.afterOlderLine &&= continues;

@@ -1,6 +1,7 @@
 /**
- * Converts a market data coverage report to the outcomes of two gates. Legacy's worker never refreshes funding or fills
- * a single missing candle, so those are judged after the handover, and everything else before it.
+ * Converts a market data coverage report to the outcomes of two cutover gates. Legacy's worker never refreshes funding
+ * rates or fills a single missing candle, so those are checked after the handover to Nomad's worker, and everything
+ * else before it.
  */
 import { FEED_RECORDS } from "../../../../contracts/markets";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
@@ -18,7 +19,10 @@ interface CoverageCommands {
   readonly backfill: string;
 }
 
-/** Judges the feeds that have no history, and whether the candles reach back far enough. */
+/**
+ * Evaluates coverage before the worker handover: the feeds that cannot be backfilled from the exchange, and whether the
+ * candles reach back to `coverage.history`.
+ */
 export async function judgeFeedsBeforeHandover(
   report: CoverageReport,
   data: Pick<MarketDataReader, "edges">,
@@ -46,7 +50,10 @@ export async function judgeFeedsBeforeHandover(
   return judgeCells(cells, `${cells.length} pairs and feeds${rest}`, commands);
 }
 
-/** Judges every candle and funding rate. The handover itself may be a gap in the other feeds. */
+/**
+ * Checks that no candle or funding rate is missing. Skips the feeds that cannot be backfilled, in which the worker
+ * handover itself may leave a gap.
+ */
 export function judgeHistoryCoverage(report: CoverageReport, commands: CoverageCommands): HistoryCoverage {
   const cells = report.cells.filter(({ feed }) => FEED_RECORDS[feed].past);
   const holes = describeHoles(report);

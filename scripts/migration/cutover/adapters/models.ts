@@ -1,4 +1,4 @@
-/** Checks that the platform can load the agent's models. A `file://` model exists only on the legacy host. */
+/** Checks that the platform can load the trading agent's models. A `file://` model exists only on the legacy host. */
 import { z } from "zod";
 import { AGENT_PATH, type AppReader } from "../../../../runtime/guardian/agent-runs";
 import { fail, pass, type CheckOutcome } from "../../../command/outcome";
@@ -9,14 +9,14 @@ const runsSchema = z.array(z.object({ status: z.string(), agent_version_id: z.st
 export async function checkModelStorage(read: AppReader): Promise<CheckOutcome> {
   const versions = versionsSchema.parse(await read(`${AGENT_PATH}/versions`));
   const runs = runsSchema.parse(await read(`${AGENT_PATH}/runs`)).filter(({ status }) => status !== "stopped");
-  // A new run takes the newest promoted version, or else the newest.
+  // A new trading agent run uses the newest promoted model version, or else the newest version.
   const next = versions.find(({ status }) => status === "promoted") ?? versions.at(0);
   const files = versions.filter(({ artifact_uri }) => artifact_uri?.startsWith("file://"));
   const used = files.filter(({ id }) => id === next?.id || runs.some((run) => run.agent_version_id === id));
   const list = (models: typeof files): string => models.map((it) => `${it.id} (${it.artifact_uri})`).join(", ");
   if (used.length === 0) return pass(files.length === 0 ? "none" : `unused, and not moved: ${list(files)}`);
   return fail(
-    `the platform cannot read ${list(used)}, so the agent's decisions would fail`,
+    `the platform cannot read ${list(used)}, so the trading agent's decisions would fail`,
     "train and promote a new version, which the app stores in Postgres, and start a new run",
   );
 }

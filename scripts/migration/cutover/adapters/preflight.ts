@@ -20,7 +20,7 @@ export interface PreflightOptions {
   readonly legacy: Pick<LegacyProcessControl, "worker"> & { checkReadiness(): Promise<readonly string[]> };
   /** Differences between legacy's settings and the platform's that the operator has not accepted. */
   readonly settingDifferences: () => Promise<readonly SettingDifference[]>;
-  /** Reads the app's API. Omitted if the app's settings disable the agent's store. */
+  /** Sends a read request to the app's API. Omitted if the app's settings disable the trading agent's data store. */
   readonly readApp?: AppReader;
   readonly workers: () => Promise<WorkerInventory>;
   /** Returns the Consul keys that a cutover or rollback sets but the token may not write. */

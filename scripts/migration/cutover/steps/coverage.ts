@@ -1,11 +1,12 @@
-/** The coverage step: waits while Nomad's worker fills the gaps that legacy's worker left in the history. */
+/** The cutover's coverage step: waits while Nomad's worker backfills the market data gaps that legacy's worker left. */
 import { Duration } from "../../../../contracts/units";
 import type { CutoverStepContext, StepOutcome } from "../step";
 import type { CutoverClients } from "../clients";
 
 /**
- * Longest wait in which no gap closes. It covers the worker's first poll, which refreshes funding (up to 150 s), and
- * its search for gaps. The repair itself has no limit: it makes one request a second, and a gap may need its own.
+ * Longest time to wait without any market data gap being filled. It covers the worker's first poll, which refreshes
+ * funding rates (up to 150 s), and its search for gaps. The whole repair has no time limit: it makes one request a
+ * second, and each gap may need its own request.
  */
 export const REPAIR_STALL_TIMEOUT = Duration.minutes(10);
 const POLL_INTERVAL = Duration.seconds(15);

@@ -1,6 +1,6 @@
 /**
- * The watch step: waits until the guardian's entries show enough healthy time, then checks the worker and its data
- * directly. The worker's comparison with the exchange is read throughout.
+ * The cutover's watch step: waits until the guardian's entries show enough healthy time, then checks the worker and its
+ * data directly. Throughout, it also checks the worker's report on whether its market data matches the exchange's.
  */
 import { Duration } from "../../../../contracts/units";
 import { fail, inconclusive, pass, type CheckOutcome } from "../../../command/outcome";
@@ -25,10 +25,16 @@ type Context = CutoverStepContext<CutoverClients>;
  */
 const RECHECK_INTERVAL_MS = 10_000;
 
-/** Longest wait for a comparison once the watch has ended. The worker makes one every five minutes. */
+/**
+ * Time allowed after the watch for the worker to compare its market data with the exchange's, which it does every five
+ * minutes.
+ */
 export const COMPARISON_TIMEOUT = Duration.minutes(10);
 
-/** Checks that the app has the preload's functions, and that the rows of Nomad's worker equal the exchange's. */
+/**
+ * Checks that the app exports the functions that the preload needs, and that the market data stored by Nomad's worker
+ * matches the exchange's.
+ */
 export async function checkWorkerReport({ clients, signal }: Context): Promise<CheckOutcome> {
   const report = await clients.workerReport(signal);
   if (report && !(report instanceof Error) && report.missing.length > 0) return failMissingFunctions(report.missing);

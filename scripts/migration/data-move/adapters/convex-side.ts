@@ -20,7 +20,9 @@ import type { SnapshotValidator } from "./snapshot-validator";
  * Poll interval for a running import. Importing a GiB takes minutes, and Convex updates the progress every few seconds.
  */
 const IMPORT_POLL_INTERVAL_MS = 1_000;
-/** A move exports legacy's Convex for its trial, for the copy, and to verify that nothing changed. */
+/**
+ * Number of times a data move exports legacy's Convex: as a trial, for the copy, and to verify that nothing changed.
+ */
 const LEGACY_EXPORTS = 3;
 
 interface ConvexAdminClientOptions {
@@ -59,7 +61,7 @@ export function createConvexAdminClient(
       (await instance.imports()).flatMap(({ id, state }) => (state === "completed" ? [id] : [])).sort(),
     async newestRun() {
       if (!(await instance.tables()).includes(INGESTION_RUNS_TABLE)) return undefined;
-      // On SQLite this query would time out. The freeze also compares row counts, which show a new run.
+      // Skip the query if it would time out on SQLite. The move also compares row counts, which reveal a new run.
       if (await isTooLargeToQuery(instance, await instance.count(INGESTION_RUNS_TABLE), "verification"))
         return undefined;
       for await (const { started_at } of instance.documents(INGESTION_RUNS_TABLE, "desc", 1))

@@ -17,7 +17,10 @@ import type { DataMoveVerdictAndRecord, MoveConsulKeys } from "../clients";
 /** Name of the data move's gate. Must match constructs/cutover/evidence.ts. */
 const DATA_MOVE_GATE = "data-move";
 
-/** A cluster deployed by an earlier release denies access to the halt's key, and does not support trading halts. */
+/**
+ * Ignores a Consul permission error for the trading halt key. A cluster deployed by an earlier release denies access to
+ * that key, and does not support trading halts.
+ */
 function ignoreDenial(error: unknown): undefined {
   if (!(error instanceof ConsulKeyAccessDenied)) throw error;
   return undefined;

@@ -14,9 +14,9 @@ SELECT coalesce(jsonb_object_agg(trade_id, known), '{}') FROM (
 
 interface TradeStoreOptions {
   readonly checkout: string;
-  /** Returns whether the app keeps its trades in Postgres. Otherwise it keeps no agents, and cannot trade. */
+  /** Returns whether the app stores its trades in Postgres. Otherwise it has no trading agents, and cannot trade. */
   readonly isUsed: () => Promise<boolean>;
-  /** Returns the TIMESCALE_URL that the env files have now. A move and its undo change it. */
+  /** Returns the current TIMESCALE_URL from the legacy host's env files. A data move and its undo change it. */
   readonly currentUrl: () => Promise<string | undefined>;
   /** Runs a script on the legacy host. */
   readonly run: ScriptRunner;

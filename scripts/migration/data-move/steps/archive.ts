@@ -1,10 +1,15 @@
-/** `dataMove.archiveMarketData`: imports a snapshot without the market rows, and keeps the complete one on the nodes. */
+/**
+ * Implements `dataMove.archiveMarketData`: imports a snapshot without the market data rows, and archives the complete
+ * snapshot on the app nodes.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { ARCHIVED_TABLES } from "../estimate";
 import type { ExportedSnapshot } from "../facts";
 import { createMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 
-/** Returns the snapshot that the platform's Convex must equal. */
+/**
+ * Returns the snapshot that the move imports: the one without market data if that is archived, else the full export.
+ */
 export function selectImportedSnapshot({ fact }: Pick<DataMoveStepContext, "fact">): ExportedSnapshot {
   return fact("export").imported ?? fact("export");
 }
@@ -27,7 +32,10 @@ export async function createReducedSnapshot(
   return { file: path, bytes, sha256, tables, files };
 }
 
-/** Runs after trading has resumed, because the upload may be slow. Until then, legacy's own Convex has the rows too. */
+/**
+ * Copies the complete snapshot to both app nodes. It runs after trading has resumed, because the upload may be slow.
+ * Until then, legacy's own Convex still has the archived rows.
+ */
 export const keepArchiveStep: DataMoveStep<"archive"> = {
   id: "archive",
   title: "With archiveMarketData, copy the complete export to both app nodes",

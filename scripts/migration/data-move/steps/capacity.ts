@@ -16,7 +16,7 @@ export async function measureDataSize(
   return { ...convex, postgresBytes: await timescale.bytes() };
 }
 
-/** Repeats the preflight's check just before the halt, with the trial export's exact size. */
+/** Repeats the preflight's disk space check just before trading is halted, with the trial export's exact size. */
 export const checkCapacityStep: DataMoveStep<"capacity"> = {
   id: "capacity",
   title: "Check the nodes' disk space",
@@ -36,7 +36,10 @@ export const checkCapacityStep: DataMoveStep<"capacity"> = {
   },
 };
 
-/** Runs after trading has resumed. Without it, a restore would replay the whole import until the next daily backup. */
+/**
+ * Takes a Postgres base backup after trading has resumed. Without it, a restore before the next daily backup would
+ * replay the whole import from the WAL.
+ */
 export const takeBaseBackupStep: DataMoveStep<"backup"> = {
   id: "backup",
   title: "Request a base backup, and wait for it",

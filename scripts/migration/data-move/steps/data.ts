@@ -140,9 +140,10 @@ export const compareCopiedDataStep: DataMoveStep<"compare"> = {
   phase: "freeze",
   async run(context) {
     const { tables, files } = selectImportedSnapshot(context);
-    // A marker from before the first export saves a second one, which would be half of an archiving move's halt.
+    // With `dataMove.archiveMarketData`, the export step has already marked legacy's change log. That avoids a second
+    // export of legacy's Convex, which would be half of the trading halt.
     const earlyMarker = context.fact("export").legacyMarker;
-    // Take the marker before the export starts, so that the two leave no gap.
+    // Mark the change log before legacy's export starts, so that every write shows in the export or in the log.
     const legacyMarker = earlyMarker ?? (await context.clients.source.markWrites());
     await settleAll([
       requireIdenticalCopy(context),
@@ -256,7 +257,7 @@ export const copyTimescaleStep: DataMoveStep<"timescale"> = {
     // Restore the previous tables even if they were empty: the app creates its tables only at startup.
     const before = maybe("keep-target")?.database;
     if (before !== undefined) await timescale.bringBack(before);
-    // The previous tables have a kill switch of their own, which Nomad's API uses.
+    // The restored tables hold their own kill switch, which Nomad's API reads, so apply the undo's halt there too.
     const halt = context.rewindHalt();
     if (halt) await context.clients.trades.enableKillSwitch(halt, await timescale.targetUrl());
   },

@@ -1,6 +1,6 @@
 /**
- * Returns the disk space of a rehearsal or an undone import. Convex never deletes the index rows of replaced tables, so
- * the platform's Convex is erased while nothing uses it, and rebuilt from the move's backup and from legacy.
+ * Frees the disk space that a rehearsed or undone import occupies. Convex never deletes the index rows of replaced
+ * tables, so the platform's Convex is erased while nothing uses it, and rebuilt from the move's backup and from legacy.
  */
 import { rm } from "node:fs/promises";
 import { Duration, Size } from "../../../../contracts/units";
@@ -19,7 +19,10 @@ import {
 
 /** A database above this size is worth erasing even without a completed import: a failed one leaves its rows too. */
 const BLOATED_DATABASE = Size.mebibytes(64);
-/** Nomad restarts Convex after ten seconds, or up to five minutes later if it has restarted it often. */
+/**
+ * Time allowed for Convex to restart after it is erased. Nomad waits ten seconds, or up to five minutes after repeated
+ * restarts.
+ */
 const RESTART_TIMEOUT = Duration.minutes(6);
 const POLL_INTERVAL = Duration.seconds(2);
 
@@ -32,7 +35,7 @@ export function planErasure(
   verdict: string | undefined,
   { convexDatabaseBytes }: StorageUsage,
 ): DataMoveStepResults["preflight"]["erasure"] {
-  // Variables are secrets, and have no backup: only those that can be copied from legacy again may be erased.
+  // Convex's environment variables are secrets and have no backup, so erase only if legacy has the same values.
   if (verdict === "pass" || [...target.variables].some(([name, value]) => source.variables.get(name) !== value))
     return undefined;
   return {
@@ -83,15 +86,16 @@ export async function undoImport(context: DataMoveStepContext): Promise<void> {
   }
   if (fact("preflight").erasure) {
     if ((await canEraseAndRebuild(context)) && (await eraseTarget(context))) await deployFunctions(context);
-    // Also if nothing was erased now, because an interrupted attempt may have done so.
+    // Restore the environment variables even if this attempt erased nothing, because an interrupted one may have.
     await restoreVariables(context);
   }
   await clients.target.importFrom(kept.file);
 }
 
 /**
- * Returns whether the platform's Convex has rows that only it holds. An import is atomic, so without another client it
- * has either legacy's snapshot or nothing beyond its backup. Compares contents, because counts miss an update in place.
+ * Returns whether another client has written rows to the platform's Convex. An import is atomic, so otherwise that
+ * Convex holds either legacy's snapshot or nothing beyond its backup. Compares contents, because row counts miss an
+ * update in place.
  */
 async function hasRowsOfAnotherClient({ clients, fact, file }: DataMoveStepContext): Promise<boolean> {
   const path = file("target-now.zip");
@@ -105,7 +109,10 @@ async function hasRowsOfAnotherClient({ clients, fact, file }: DataMoveStepConte
   }
 }
 
-/** Returns whether the nodes and the app's functions are available. An undo must be able to finish without them. */
+/**
+ * Returns whether the nodes and the source of the app's Convex functions are available, which erasing and rebuilding
+ * Convex requires. An undo must be able to finish without them.
+ */
 async function canEraseAndRebuild({ clients, say, signal }: DataMoveStepContext): Promise<boolean> {
   try {
     await clients.storage.usage();

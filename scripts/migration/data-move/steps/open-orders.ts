@@ -9,7 +9,10 @@ import type { DataMoveClients, LegacyOrder } from "../clients";
 const ORDER_POLL_INTERVAL_MS = 5_000;
 /** Each reconciliation queries the exchange for every open order, and adds a row to the app's audit log. */
 const RECONCILE_INTERVAL_MS = 60_000;
-/** Time in which the app sends a new trade's order. If its API dies first, the trade stays "placed" forever. */
+/**
+ * Time within which the app sends the order for a new trade. If the app's API dies before that, the trade keeps the
+ * status "placed" forever.
+ */
 const SENT_WITHIN_MS = 30_000;
 
 export const settleOrdersStep: DataMoveStep<"orders"> = {
@@ -48,8 +51,9 @@ export async function settleOrders(
     );
     most = Math.max(most, open.length);
     if (open.length === 0) return most;
-    // The app looks up an order without an id only three times, and then adds an alert at every reconciliation. Those
-    // lookups are left to its worker. A reconciliation cannot skip an order, so one such order prevents it.
+    // Reconcile only if every open order has an exchange order id, because a reconciliation cannot skip orders. The app
+    // looks up an order without an id only three times, and then raises an alert at every reconciliation, so leave
+    // those lookups to its worker.
     if (open.every(({ stage }) => stage === "accepted") && now() - reconciledAt >= RECONCILE_INTERVAL_MS) {
       await api.reconcile();
       reconciledAt = now();

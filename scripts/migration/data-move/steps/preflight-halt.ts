@@ -15,10 +15,16 @@ import {
 import type { DataMoveStepContext, MoveSettings } from "../step";
 import { measureDataSize } from "./capacity";
 
-/** All are unset if another problem prevents determining which data would be moved. */
+/**
+ * The preflight's findings about the trading halt. Every field is unset if another problem prevents determining which
+ * data would be moved.
+ */
 export interface HaltFindings {
   readonly estimate?: TradingHaltEstimate;
-  /** Set if Convex has market rows that the app does not read. */
+  /**
+   * Estimated halt without and with `dataMove.archiveMarketData`. Set only if Convex has market data rows that the app
+   * does not read.
+   */
   readonly alternatives?: { readonly fullSeconds: number; readonly archiveSeconds: number };
   readonly risk?: HaltRisk;
   readonly unreadRows?: UnreadRows;

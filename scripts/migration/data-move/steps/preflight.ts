@@ -216,7 +216,7 @@ export async function runPreflight({
           { counts: source.counts, sqlite, movesPostgres: timescale.length > 0 },
         ).catch((error: Error) => ({ estimateError: error.message }))
       : {};
-  // If other problems block the move, they are the likely cause.
+  // Report a failed size estimate only if there is no other problem, which would be its likely cause.
   if (halt.estimateError !== undefined && problems.length === 0)
     problems.push(
       `the size of legacy's data cannot be read (${halt.estimateError}), so the import might fill a disk. Fix: resolve that, and retry`,

@@ -1,6 +1,6 @@
 /**
- * The trading halt that an undo after the thaw leaves. Such an undo rewinds the trades to the freeze, so the app may no
- * longer know the exchange's positions.
+ * Keeps trading halted when a data move is undone after legacy has restarted on the platform's Convex. Such an undo
+ * discards the trades recorded since that restart, so the app's positions may no longer match the exchange's.
  */
 import {
   formatKillSwitchReason,
@@ -14,7 +14,7 @@ import type { DataMoveStepContext, MoveSettings } from "../step";
 /** Returns the kill switch reason that distinguishes the move's own halt from an operator's emergency stop. */
 export const moveHaltReason = (move: string): string => `data move ${move}`;
 
-/** Returns the lines that end the output of the undo. */
+/** Returns the undo's closing message: trading stays halted, and how to resume it. */
 export const describeRewindHalt = ({ resumeTrading }: Pick<MoveSettings["commands"], "resumeTrading">): string[] => [
   "Trading is halted until you resume it, because the undo discarded the trades since the thaw.",
   `Reconcile with the exchange (${RECONCILE_RUNBOOK}), and then resume: ${resumeTrading}`,
@@ -27,21 +27,21 @@ export async function recordRewindHalt({ clients, move, say }: DataMoveStepConte
     reason: `the undo of data move ${move} discarded the trades since the thaw; reconcile with the exchange`,
   };
   const stored = await clients.keys.setHalt(wanted);
-  // A deploy is refused until the undo ends, so the undo cannot wait for one.
+  // Continue without the halt key: a deploy would grant access to it, but deploys are refused until the undo ends.
   if (!stored)
     say(
-      "Consul denies access to the halt's key, so only the kill switch halts trading. After the undo, deploy all stacks",
+      "Consul denies access to the trading halt key, so only the kill switch halts trading. After the undo, deploy all stacks",
     );
   return stored ?? wanted;
 }
 
-/** Gives legacy's kill switch the halt's reason, so that `gvfx trading resume` clears it, and nothing else does. */
+/** Enables legacy's kill switch with the halt's reason, so that only `gvfx trading resume` clears it. */
 export async function applyRewindHalt(
   { clients: { api }, optionalFact, emergencyStop, move, say }: DataMoveStepContext,
   halt: TradingHalt,
 ): Promise<void> {
   const noted = optionalFact("note-trading");
-  // An operator's emergency stop must outlast that command too.
+  // Keep the reason of an operator's emergency stop, so that `gvfx trading resume` does not clear that stop.
   const emergency = [await api.killSwitch(), emergencyStop(), noted?.killSwitch].find(
     (it) => it && isKillSwitchLatched(it) && it.reason !== moveHaltReason(move) && !parseKillSwitchReason(it.reason),
   );

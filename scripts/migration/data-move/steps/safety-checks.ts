@@ -299,7 +299,7 @@ export async function requireUnchangedSincePreflight(context: DataMoveStepContex
   // because the first attempt has changed those counts itself.
   if (attempts("import") <= 1) {
     const now = await clients.target.counts();
-    // An interrupted attempt to erase it may also have emptied it.
+    // An interrupted "erase" step may have emptied the platform's Convex without recording a result.
     const isErased = context.optionalFact("erase")?.erased ?? (attempts("erase") > 1 && now.size === 0);
     const counts: Readonly<Record<string, number>> = isErased ? {} : fact("keep-target").counts;
     const changed = [...new Set([...Object.keys(counts), ...now.keys()])]

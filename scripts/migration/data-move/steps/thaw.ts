@@ -61,7 +61,7 @@ async function requireCurrentEvidence(context: DataMoveStepContext): Promise<voi
   const { clients, times, attempts, fact, say } = context;
   const proven = times().find(({ step }) => step === "evidence")?.done;
   if (proven !== undefined && clients.clock.now().getTime() - Date.parse(proven) <= EVIDENCE_MAX_AGE_MS)
-    // Reading the change log is cheap, so repeat it to cover the time since the evidence too.
+    // Reading legacy Convex's change log is cheap, so check it again for writes since the "evidence" step.
     return fact("compare").legacyMarker
       ? requireUnchangedSinceExport(context, false)
       : requireNoWritesSinceFreeze(context);
