@@ -24,7 +24,8 @@ export function wrapApiHandler(handle: RequestHandler, folder: string): RequestH
     const finish = (): void => {
       if (writes.delete(request) && writes.size === 0) rmSync(marker, { force: true });
     };
-    // An ordinary write that outlasts its timeout hangs, for example on a lost database. It must not delay a restore.
+    // A write that outlasts the ordinary timeout is hung, for example on an unreachable database. Stop counting it as
+    // busy, so that it does not delay a restore.
     const timer = isLong(request) ? undefined : setTimeout(finish, ORDINARY_TIMEOUT.milliseconds);
     try {
       return await handle(request, server);

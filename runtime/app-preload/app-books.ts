@@ -1,6 +1,6 @@
 /**
- * Reads the app's live trades from Postgres. The app's own functions would not do: they load every trade that was ever
- * filled, and create tables on first use.
+ * Reads the app's live positions and pending orders from Postgres. Bypasses the app's own functions, which load every
+ * trade that was ever filled, and create tables on first use.
  */
 import { APP_BOOKS_SQL, type AppBooks } from "../../contracts/positions";
 
@@ -15,7 +15,7 @@ const TIMEOUT_MS = 5_000;
 
 /** Uses a connection of its own, so that it neither waits for the app's pool nor keeps a connection open. */
 export async function readAppBooks(url: string): Promise<AppBooks> {
-  // Postgres does not notice a closed connection while its query waits for a lock.
+  // Set statement_timeout, because Postgres does not notice a closed connection while its query waits for a lock.
   const sql = new Bun.SQL(url, { max: 1, prepare: false, connection: { statement_timeout: TIMEOUT_MS } });
   let timer: NodeJS.Timeout | undefined;
   const timeout = new Promise<never>((_, reject) => {

@@ -14,7 +14,7 @@ export interface StoredCandle {
   close: number;
   volume: number;
   source?: string | null;
-  /** The app returns this from Convex, but not from Postgres. */
+  /** When the row was last written. The app returns this field from Convex, but not from Postgres. */
   updated_at?: string;
 }
 
@@ -33,7 +33,7 @@ export interface GapEvent {
   gap_end: string | Date;
 }
 
-/** Both ends are ISO times, and inclusive. */
+/** A time range of rows to list. `start` and `end` are inclusive ISO times. */
 interface RowRange {
   start?: string;
   end?: string;
@@ -42,9 +42,9 @@ interface RowRange {
 
 export interface AppFunctions {
   toBingxSymbol(pair: string): string;
-  /** Returns the rows oldest first. */
+  /** Returns the stored candles, oldest first. */
   listBingxCandles(filter: CandleSeries & RowRange): Promise<StoredCandle[]>;
-  /** Returns the rows oldest first. */
+  /** Returns the stored funding rates, oldest first. */
   listBingxFundingRates(filter: { pair: string } & RowRange): Promise<StoredFundingRate[]>;
   upsertBingxFundingRates(rows: StoredFundingRate[]): Promise<unknown>;
   /** Returns the operator's settings of a feed, if there are any. */
@@ -60,7 +60,7 @@ export interface AppFunctions {
     feed: string;
     trigger: string;
   }): Promise<{ allowed: boolean; reason?: string; nextRunAt?: string | null }>;
-  /** Returns no summaries if no feed is due, or another ingest holds the lock. */
+  /** Polls the due feeds. Returns an empty list if none is due, or another ingest holds the lock. */
   runBingxMarketDataIngest(options: { trigger: string }): Promise<unknown[]>;
   /** Stores the candles that `fetcher` returns, with the source "bingx_rest". */
   backfillBingxCandleWindow(
@@ -101,7 +101,7 @@ export function createExportLoader(entry: string): ExportLoader {
     );
 }
 
-/** Loads the functions. One that is missing is named in `missing`, and throws when it is called. */
+/** Loads the app's functions. One that the app lacks is listed in `missing`, and throws when it is called. */
 export async function loadAppFunctions(load: ExportLoader): Promise<{ app: AppFunctions; missing: string[] }> {
   const app: Record<string, unknown> = {};
   const missing: string[] = [];

@@ -1,17 +1,23 @@
-/** Passes the app's own requests for market data, and its stream, through the gate. Orders and contracts bypass it. */
+/**
+ * Routes the app's market data requests and stream through ExchangeGate, which prevents bans by the exchange. Requests
+ * for orders and contracts bypass it.
+ */
 import type { ExchangeGate, ExchangeReply } from "./exchange-gate";
 import type { Fetch } from "./lock-tracker";
 
 const FEED_PATH = /\/openApi\/swap\/v\d\/quote\/(klines|depth|trades|fundingRate|openInterest|premiumIndex|ticker)\?/;
 const STREAM_PATH = "/swap-market";
-/** The app's client tries a request four times, at most 1.5 s apart. Any further attempt is its endless loop. */
+/** The app's client tries a request four times, at most 1.5 s apart. More attempts mean an endless retry loop. */
 const [APP_ATTEMPTS, MAX_ATTEMPT_GAP_MS] = [4, 3_000];
-/** The app leaves that loop only for an error that contains "not exist". */
+/** Ends the app's endless retry loop, which stops only for an error that contains "not exist". */
 const LOOP_ERROR = "gvfx: this request keeps failing, so its result does not exist yet";
 
-/** @param isCorrecting If false, the gate only learns from the replies. */
+/**
+ * Returns a `fetch` that passes market data requests through the gate.
+ * @param isCorrecting If false, the gate records the exchange's replies, but blocks no request.
+ */
 export function gateAppRequests(send: Fetch, gate: ExchangeGate, isCorrecting: boolean): Fetch {
-  /** The latest run of failures of one request. */
+  /** URL, count and time of the latest consecutive failures of one request. */
   let failed = { href: "", count: 0, at: 0 };
   return async (input, init) => {
     if (input instanceof Request || !FEED_PATH.test(String(input))) return send(input, init);

@@ -5,12 +5,12 @@ import type { ExchangeCandle } from "./exchange-client";
 import { toIso } from "./time";
 
 const VALUES = ["open", "high", "low", "close", "volume"] as const;
-/** A page and its margins fit into one request. */
+/** Candles per repair batch ("page"). With its margins, a page fits into one request to the exchange. */
 export const CANDLES_PER_PAGE = 480;
 const WRITE_TIMES_SQL = `SELECT open_time, updated_at FROM bingx_candles
   WHERE pair = $1 AND interval = $2 AND open_time BETWEEN $3 AND $4`;
 
-/** Open times from `from` up to, but without, `to`. */
+/** A range of candle open times in epoch milliseconds. `from` is inclusive, and `to` is exclusive. */
 export interface Span {
   from: number;
   to: number;
@@ -25,7 +25,7 @@ export const formatCandle = (candle: ExchangeCandle | StoredCandle | undefined):
 export const isEqual = (served: ExchangeCandle, stored: StoredCandles): boolean =>
   formatCandle(served) === formatCandle(stored.get(served.time));
 
-/** Whether the stream wrote the row last. It may then be truncated, or hold another candle's prices. */
+/** Whether the WebSocket stream last wrote the row, which may then be incomplete or hold another candle's prices. */
 export const isStreamed = (row: StoredCandle | undefined): boolean => row?.source !== "bingx_rest";
 
 export async function readCandles(app: AppFunctions, series: CandleSeries, { from, to }: Span): Promise<StoredCandles> {
@@ -48,13 +48,13 @@ export async function readWriteTimes(
   return new Map(rows.map((row) => [+new Date(row.open_time as string), +new Date(row.updated_at as string)]));
 }
 
-/** Returns undefined for a series that the app does not ingest, or not yet. */
+/** Returns the open time of a series' oldest stored candle, or undefined if none is stored. */
 export async function readOldestOpenTime(app: AppFunctions, series: CandleSeries): Promise<number | undefined> {
   const [row] = await app.listBingxCandles({ ...series, limit: 1 });
   return row && Date.parse(row.open_time);
 }
 
-/** Stores candles, oldest first. The app parses them itself, so its rows are those of its own backfill. */
+/** Stores candles, given oldest first, through the app's backfill function, so that the rows have the app's format. */
 export async function storeCandles(app: AppFunctions, series: CandleSeries, data: ExchangeCandle[]): Promise<void> {
   if (data.length === 0) return;
   await app.backfillBingxCandleWindow({

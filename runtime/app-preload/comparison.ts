@@ -1,6 +1,6 @@
 /**
- * Compares a sample of the stored rows with the exchange's. A row that differs is repaired, and counts only if it
- * differs again: the running app then keeps writing it wrong.
+ * Compares a sample of the stored market data with the exchange's. A row that differs is repaired, and is reported only
+ * if it differs again, which shows that the running app keeps writing it wrong.
  */
 import { DAY_MS, intervalMs } from "../../contracts/candle-interval";
 import type { ExchangeComparison } from "../../contracts/market-data-report";
@@ -10,13 +10,13 @@ import { describeSeriesError, ExchangeError, type ExchangeClient } from "./excha
 import { storeFundingRates } from "./funding-repair";
 import { pause, toIso } from "./time";
 
-/** Takes the place of an interval in a sample of funding rates. */
+/** Pseudo-interval that marks a sampled series as funding rates instead of candles. */
 const FUNDING = "funding";
-/** The newest closed candles of a series that are compared. */
+/** Number of a series' newest closed candles that are compared. */
 const CANDLES_PER_SERIES = 2;
-/** A difference lasts if it has returned after this many repairs. One return can be a delayed write. */
+/** A difference is persistent once it has recurred after this many repairs. One recurrence can be a delayed write. */
 const LASTING_RETURNS = 2;
-/** One more than a lasting difference needs, because a candle may close between two attempts. */
+/** One more attempt than it takes to confirm a difference, because a candle may close between two attempts. */
 const MAX_ATTEMPTS = LASTING_RETURNS + 2;
 
 interface Reading {
@@ -39,7 +39,7 @@ export class SampleComparison {
 
   /**
    * @param flushMs Time within which the app stores a frame of the stream.
-   * @param isRepairing If false, no row is written, so every difference that lasts for a few attempts counts.
+   * @param isRepairing If false, no row is written, so every difference that lasts for a few attempts is reported.
    */
   constructor(
     private readonly pairs: readonly string[],
@@ -50,7 +50,10 @@ export class SampleComparison {
     private readonly isRepairing = true,
   ) {}
 
-  /** Compares every interval and funding, each for another pair. @throws Error if a row cannot be compared */
+  /**
+   * Compares one series per candle interval and one of funding rates, rotating through the pairs.
+   * @throws Error if a row cannot be compared
+   */
   async run(withFunding: boolean): Promise<Omit<ExchangeComparison, "at" | "validUntil">> {
     const { pairs, round } = this;
     const sample = [...this.intervals, ...(withFunding ? [FUNDING] : [])].map(
@@ -82,7 +85,7 @@ export class SampleComparison {
     return { rows, differing: this.differing.map(nameOf), ...(example && { example }) };
   }
 
-  /** Takes another pair in place of one for which the exchange gives no data, and adds that one to `refused`. */
+  /** Compares and repairs one series. If the exchange refuses its pair, adds that to `refused` and tries another. */
   private async compareAndRepair(item: SampledSeries, refused: Set<string>): Promise<Reading> {
     for (;;) {
       if (refused.has(item.series.pair)) {
@@ -117,7 +120,7 @@ export class SampleComparison {
     return { rows: served.length, wrong: new Map(entries) };
   }
 
-  /** Compares only the stored rates. A missing one raises the alert for a stale feed. */
+  /** Compares only the stored funding rates. The stale-feed alert covers missing ones. */
   private async compareFunding(pair: string): Promise<Reading> {
     const { app, exchange } = this;
     const from = Date.now() - DAY_MS;

@@ -1,14 +1,14 @@
 /**
- * Keeps the polled feeds fresh. The app's scheduler first polls a full interval after the start. It then skips every
- * second tick, because a poll is due one interval after the previous one ended. With the default settings, that is
- * exactly the age at which the app pauses its agent.
+ * Polls each REST feed as soon as it is due. The app's scheduler first polls a full interval after the start. It then
+ * skips every second tick, because a poll is due one interval after the previous one ended. With the default settings,
+ * the data then reaches exactly the age at which the app pauses its trading agent.
  */
 import { FEED_NAMES } from "../../contracts/markets";
 import { describeError } from "../shared/errors";
 import type { AppFunctions } from "./app-functions";
 import { MINUTE_MS, pause } from "./time";
 
-/** The wait while another ingest runs. */
+/** Delay before the next attempt while another ingest holds the lock. */
 const RETRY_MS = 15_000;
 /** Feeds that become due within this time of each other share one poll. */
 const TOGETHER_MS = 10_000;
@@ -16,12 +16,15 @@ const MARGIN_MS = 250;
 
 type PollFunctions = Pick<AppFunctions, "shouldRunIngestion" | "runBingxMarketDataIngest">;
 
-/** Polls only when a feed is due, because each attempt adds a lock to the 100 runs that the app's schedule reads. */
+/**
+ * Polls the feeds forever, but only when one is due: each attempt adds an ingestion run, and the app's scheduler reads
+ * only the latest 100.
+ */
 export async function pollWhenDue(app: PollFunctions, mayPoll = (): boolean => true): Promise<never> {
   for (;;) {
     try {
       const waitMs = mayPoll() ? await readWait(app) : RETRY_MS;
-      // The operator may change the schedule meanwhile.
+      // Wait at most two minutes, because the operator may change the feeds' schedule meanwhile.
       if (waitMs > 0) await pause(Math.min(waitMs + MARGIN_MS, 2 * MINUTE_MS));
       else await pause((await app.runBingxMarketDataIngest({ trigger: "schedule" })).length > 0 ? MARGIN_MS : RETRY_MS);
     } catch (error) {

@@ -6,14 +6,18 @@ const POSITIONS_PATH = "/openApi/swap/v2/user/positions";
 const MODE_PATH = "/openApi/swap/v1/positionSide/dual";
 
 export class ExchangeAccountReader {
-  /** @param recvWindow the app's tolerance for its clock, so that a read fails exactly if an order would */
+  /** @param recvWindow the app's allowed clock skew, so that the exchange rejects a read whenever it would an order */
   constructor(
     private readonly client: Pick<ExchangeClient, "get">,
     private readonly key: ExchangeKey,
     private readonly recvWindow: string,
   ) {}
 
-  /** @param withMode The mode costs a request, and matters only if the app holds both sides of a symbol. */
+  /**
+   * Reads the open positions.
+   * @param withMode Whether to also read the position mode (one-way or hedge). That costs a request, and matters only
+   *   if the app holds both sides of a symbol.
+   */
   async read(withMode: boolean): Promise<ExchangeAccount> {
     const get = (path: string): Promise<unknown> => this.client.get(path, { recvWindow: this.recvWindow }, this.key);
     const mode = withMode ? ((await get(MODE_PATH)) as { dualSidePosition?: unknown } | null) : null;

@@ -7,7 +7,7 @@ import { ExchangeGate, type ExchangeReply } from "./exchange-gate";
 import type { Fetch } from "./lock-tracker";
 import { pause } from "./time";
 
-/** The app's default. */
+/** Base URL of BingX's API, the same as the app's default. */
 export const EXCHANGE_URL = "https://open-api.bingx.com";
 export const KLINES_PATH = "/openApi/swap/v3/quote/klines";
 export const FUNDING_PATH = "/openApi/swap/v2/quote/fundingRate";
@@ -47,7 +47,7 @@ export class ExchangeError extends Error {
   }
 }
 
-/** Describes the failure of a series' work. A ban or an outage is not that series' fault, so it is not named. */
+/** Formats an error, prefixed with the series' name unless it is a ban or an outage, which affects every series. */
 export function describeSeriesError(name: string, error: unknown): string {
   const isGeneral = error instanceof ExchangeError && ["ban", "outage"].includes(error.refusal.kind);
   return isGeneral ? error.message : `${name}: ${describeError(error)}`;
@@ -65,10 +65,10 @@ export class ExchangeClient {
     private readonly timeoutMs = TIMEOUT_MS,
   ) {}
 
-  /** Returns the closed candles that open in [from, to), oldest first. The span may hold at most 495. */
+  /** Returns the closed candles that open in [from, to), oldest first. The range may hold at most 495 candles. */
   async listClosedCandles(symbol: string, interval: string, from: number, to: number): Promise<ExchangeCandle[]> {
     const closedBy = Date.now() - SETTLE_MS;
-    // Sources disagree on whether the ends are inclusive.
+    // Request a wider range, because descriptions of BingX's API disagree on whether the bounds are inclusive.
     const range = { startTime: Math.floor(from - intervalMs(interval)), endTime: Math.ceil(Math.min(to, Date.now())) };
     const rows = await this.list<ExchangeCandle>(KLINES_PATH, { symbol, interval, ...range, limit: 500 });
     if (rows.some(({ time, close }) => !Number.isInteger(time) || Number.isNaN(Number(close))))
@@ -78,7 +78,7 @@ export class ExchangeClient {
       .sort((a, b) => a.time - b.time);
   }
 
-  /** The span may hold at most 1,000 rates. */
+  /** Returns a symbol's funding rates in a time range, which may hold at most 1,000 of them. */
   listFundingRates(symbol: string, startTime: number, endTime: number): Promise<ExchangeFundingRate[]> {
     return this.list(FUNDING_PATH, { symbol, startTime, endTime, limit: 1_000 });
   }
@@ -89,7 +89,7 @@ export class ExchangeClient {
     return rows;
   }
 
-  /** Returns the answer's `data`. @param key signs the request @throws ExchangeError */
+  /** Sends a GET request, and returns the response's `data`. @param key signs the request @throws ExchangeError */
   async get(path: string, query: Query, key?: ExchangeKey): Promise<unknown> {
     const url = new URL(this.baseUrl + path);
     for (const [name, value] of Object.entries(query)) url.searchParams.set(name, String(value));
@@ -106,13 +106,13 @@ export class ExchangeClient {
       url.searchParams.sort();
       url.searchParams.set("signature", createHmac("sha256", key.secretKey).update(url.search.slice(1)).digest("hex"));
     }
-    // A redirect would take the key to another host.
+    // Do not follow redirects, which could send the API key to another host.
     const init: RequestInit = key ? { headers: { "X-BX-APIKEY": key.apiKey }, redirect: "manual" } : {};
     const send = async (): Promise<ExchangeReply> => {
       const response = await this.send(url, { ...init, signal: AbortSignal.timeout(this.timeoutMs) });
       return { status: response.status, text: await response.text() };
     };
-    // The app may have met a ban during the pause.
+    // Check the gate again, because the exchange may have banned this address during the rate-limit pause.
     return (
       this.gate.withhold(url) ??
       this.gate.observe(url, send).catch((cause: unknown) => {

@@ -1,6 +1,6 @@
 /**
- * Keeps one process from being banned, and from sending during a ban. A request that is withheld gets an error: the
- * exchange's last one for it, or one that says why.
+ * A circuit breaker for one process's requests to the exchange. Blocks those that could cause a ban, or would be sent
+ * during one. A blocked request gets the exchange's last error for it, or an error that says why it was blocked.
  */
 import { describeError } from "../shared/errors";
 import { classifyReply, type ExchangeFault, type Refusal } from "../shared/exchange-faults";
@@ -9,11 +9,11 @@ import { MINUTE_MS, toIso } from "./time";
 /** BingX bans an endpoint, for all symbols, after as few as five errors in 15 minutes. */
 const ERROR_WINDOW_MS = 15 * MINUTE_MS;
 const MAX_ERRORS = 4;
-/** A retry is likely to fail, so it leaves room for new errors. */
+/** Error count at which refused requests are no longer retried. Below MAX_ERRORS, to leave room for new errors. */
 const MAX_ERRORS_FOR_RETRY = 2;
-/** The wait after each consecutive refusal. The first is short, because a longer one would pause the agent. */
+/** Backoff after each consecutive refusal. The first is short, because stale data pauses the trading agent. */
 const HOLD_MINUTES = [1, 15, 30, 60];
-/** How long a ban or an outage stays listed after its end. The next poll has then caught up. */
+/** How long `listFaults` still reports a ban or an outage after its end. By then, the next poll has caught up. */
 const AFTERMATH_MS = 3 * MINUTE_MS;
 const MAX_MESSAGE_LENGTH = 200;
 const ALL_ENDPOINTS = "*";
@@ -32,15 +32,15 @@ interface Hold {
 }
 
 export class ExchangeGate {
-  /** By what the refusal concerns: all endpoints, an endpoint, a symbol, or one series of an endpoint. */
+  /** Blocks on requests, keyed by scope: all endpoints, an endpoint, a symbol, or one series of an endpoint. */
   private readonly holds = new Map<string, Hold>();
   /** The errors that count towards a ban, by endpoint. */
   private readonly errors = new Map<string, { at: number; refusal: Refusal }[]>();
-  /** Consecutive failures by endpoint. A single one is no outage. */
+  /** Consecutive failures by endpoint. Two or more count as an outage. */
   private readonly failures = new Map<string, number>();
   private outage = { message: "", at: -Infinity };
 
-  /** Returns the reply to a request that must not be sent now. */
+  /** Returns an error reply if the request must not be sent now, or undefined if it may be sent. */
   withhold(url: URL): ExchangeReply | undefined {
     const errors = this.listErrors(url.pathname);
     const hold = listScopes(url)
@@ -51,7 +51,7 @@ export class ExchangeGate {
     return { status: 200, text: JSON.stringify({ code: 109429, msg: `gvfx: ${refusal.message}` }), refusal };
   }
 
-  /** Sends a request, and learns from its reply. */
+  /** Sends a request, and records any ban, refusal or outage that its reply shows. */
   async observe(url: URL, send: () => Promise<Pick<ExchangeReply, "status" | "text">>): Promise<ExchangeReply> {
     const { status, text } = await send().catch((error: unknown) => {
       this.recordFailure(url.pathname, `the exchange is unreachable: ${describeError(error)}`);
@@ -73,7 +73,7 @@ export class ExchangeGate {
       const scope = refusal.kind === "symbol" ? symbolScope : series;
       const failures = (this.holds.get(scope)?.failures ?? 0) + 1;
       const until = now + MINUTE_MS * HOLD_MINUTES[Math.min(failures, HOLD_MINUTES.length) - 1];
-      // A reading of the account names no symbol. It is not held, so that it shows a fix of the key at once.
+      // Do not block account requests, which name no symbol, so that a corrected API key shows at once.
       if (symbol) this.holds.set(scope, { reply, until, failures, symbol });
     }
     return reply;
@@ -88,7 +88,7 @@ export class ExchangeGate {
     this.failures.delete(endpoint);
   }
 
-  /** Returns the current faults, one for each class and symbol. */
+  /** Returns the exchange's current faults, one for each kind and symbol. */
   listFaults(): ExchangeFault[] {
     const now = Date.now();
     const faults: ExchangeFault[] = [

@@ -1,4 +1,4 @@
-/** Adds the funding rates that the app lacks. It asks only for those older than its oldest. */
+/** Stores the missing funding rates. The app's own backfill requests only rates older than its oldest stored one. */
 import { DAY_MS } from "../../contracts/candle-interval";
 import { describeError } from "../shared/errors";
 import type { AppFunctions } from "./app-functions";
@@ -6,7 +6,7 @@ import { ExchangeError, type ExchangeClient, type ExchangeFundingRate } from "./
 import { HOUR_MS, MINUTE_MS, pause, toIso } from "./time";
 
 const LONGEST_PERIOD_MS = 8 * HOUR_MS;
-/** One request's span, which fits even hourly settlements. */
+/** Time range of one request. It stays within the limit of 1,000 rates even with hourly settlements. */
 const REQUEST_SPAN_MS = 40 * DAY_MS;
 
 export async function storeFundingRates(app: AppFunctions, pair: string, rates: ExchangeFundingRate[]): Promise<void> {
@@ -25,11 +25,11 @@ async function readFundingTimes(app: AppFunctions, pair: string, start?: string)
   return (await app.listBingxFundingRates({ pair, start })).map(({ funding_time }) => Date.parse(funding_time));
 }
 
-/** Returns the period that led to `times[at]`. Each symbol has its own, and the exchange can change it. */
+/** Returns the funding period that ended at `times[at]`. It varies by symbol, and the exchange can change it. */
 const findPeriod = (times: number[], at: number): number =>
   Math.min(LONGEST_PERIOD_MS, times[at] - (times[at - 1] ?? -Infinity));
 
-/** Stores the rates that were settled between two times. @returns their number */
+/** Stores the funding rates that were settled between `after` and `before`. @returns the number of rates stored */
 async function addRates(
   app: AppFunctions,
   exchange: ExchangeClient,
@@ -48,7 +48,7 @@ async function addRates(
   return added;
 }
 
-/** @returns the number of rates that it added */
+/** Fills the gaps between a pair's stored funding rates. @returns the number of rates added */
 export async function fillFundingGaps(app: AppFunctions, exchange: ExchangeClient, pair: string): Promise<number> {
   const times = await readFundingTimes(app, pair);
   let added = 0;
@@ -58,7 +58,7 @@ export async function fillFundingGaps(app: AppFunctions, exchange: ExchangeClien
   return added;
 }
 
-/** Adds each pair's new rates once a settlement is due. It also asks every hour, in case the period has become shorter. */
+/** Stores each pair's new funding rates when a settlement is due, and hourly in case the period has become shorter. */
 export async function refreshFunding(
   app: AppFunctions,
   exchange: ExchangeClient,
@@ -72,7 +72,7 @@ export async function refreshFunding(
     const recent = await readFundingTimes(app, pair, toIso(Date.now() - DAY_MS));
     const times = recent.length > 0 ? recent : await readFundingTimes(app, pair);
     const last = times.length - 1;
-    // The app's first poll of a pair fetches its newest rates.
+    // Skip a pair without stored rates, because the app's first poll fetches its newest ones.
     if (last < 0 || (sinceMs < HOUR_MS && Date.now() < times[last] + findPeriod(times, last))) return;
     await addRates(app, exchange, pair, times[last], Date.now() + 1);
     requestedAt.set(pair, Date.now());
@@ -80,7 +80,7 @@ export async function refreshFunding(
   for (; ; await pause(MINUTE_MS))
     for (const pair of pairs)
       await refresh(pair).catch((error: unknown) => {
-        // The report has the exchange's faults. Whatever the cause, a stale feed pages.
+        // Do not log exchange errors, which the worker's report already lists. A stale feed pages in any case.
         if (!(error instanceof ExchangeError))
           console.error(`gvfx: funding was not refreshed: ${describeError(error)}`);
       });

@@ -1,4 +1,7 @@
-/** Resolves the app's gap events that are filled. An open one blocks its agent, and it resolves none older than 30 days. */
+/**
+ * Resolves the app's data gap events whose candles are now stored. An open event blocks the trading agent, and the app
+ * itself resolves none older than 30 days.
+ */
 import { intervalMs } from "../../contracts/candle-interval";
 import type { CandleSpan } from "../../contracts/market-data-report";
 import type { AppFunctions } from "./app-functions";

@@ -1,6 +1,7 @@
 /**
- * Corrects the stream's kline frames. BingX's `T` is the open time. The app reads it as the close time, and so stores
- * each candle's prices in the previous candle. It reads a frame that has both times correctly.
+ * Corrects the times in the WebSocket stream's kline (candle) frames. BingX's `T` is the open time. The app reads it as
+ * the close time, and so stores each candle's prices in the previous candle. The correction sets both `t` (open) and
+ * `T` (close), which the app reads correctly.
  */
 import { gunzipSync, gzipSync } from "node:zlib";
 import { candleCloseTime } from "../../contracts/candle-interval";
@@ -14,19 +15,19 @@ interface KlineFrame {
 }
 type FrameParser = (text: string, intervalMs: Map<string, number>) => { open_time?: string }[];
 
-/** A `T` this far ahead is a close time, as BingX's manual has it, and not a wrong clock. */
+/** A frame's `T` this far in the future is not clock skew, but a close time, as BingX's manual specifies. */
 const MAX_CLOCK_ERROR_MS = 2 * MINUTE_MS;
 
 export class KlineCorrection {
   /**
-   * Frames are withheld until it is known whether the app has the fault. That loses nothing, because each frame holds
-   * its whole candle. In the trial, only those of the trial's interval pass.
+   * Whether frames are corrected. While "undecided", they are dropped, which loses nothing, because each frame holds
+   * its whole candle. During the "trial" (see `decide`), only the frames of `trialInterval` reach the app.
    */
   private state: "undecided" | "trial" | "on" | "off" = "undecided";
-  /** The newest open time that has passed in the trial, by symbol. */
+  /** The newest open time that was forwarded to the app during the trial, by symbol. */
   private readonly tried = new Map<string, number>();
 
-  /** @param trialInterval The shortest interval. The stream soon overwrites a row that the trial misplaces there. */
+  /** @param trialInterval The shortest candle interval, in which the stream soon overwrites a misplaced trial row. */
   constructor(private readonly trialInterval: string) {}
 
   /** Returns a WebSocket class whose listeners receive the corrected frames. */
@@ -70,8 +71,8 @@ export class KlineCorrection {
   }
 
   /**
-   * Decides whether the app needs the correction. Its parser shows a fix at once. The trial finds a fix anywhere else:
-   * the app then stores a corrected frame one candle late.
+   * Decides whether the app needs the correction. First tests whether the app's parser is fixed. If not, runs a trial
+   * with corrected frames: an app that is fixed elsewhere stores them one candle late.
    * @param flushMs Time within which the app stores a frame.
    */
   async decide(load: ExportLoader, app: AppFunctions, pairs: readonly string[], flushMs: number): Promise<void> {
@@ -79,7 +80,7 @@ export class KlineCorrection {
     if (this.readsOpenTime(parser as FrameParser, app, pairs[0]))
       return this.settle("off", "the app's parser is fixed");
     if (this.state === "undecided") this.state = "trial";
-    // An earlier worker's row can look like the result, so it must be seen twice.
+    // Require two confirmations, because a previous worker's row can look like the trial's result.
     for (let confirmations = 0; confirmations < 2;) {
       await pause(flushMs);
       if (this.state === "off") return;
@@ -101,7 +102,7 @@ export class KlineCorrection {
     }
   }
 
-  /** Returns how much later than the trial's newest frame the newest streamed row opens. */
+  /** Returns the open time of the newest streamed row, minus that of the newest frame forwarded in the trial. */
   private async readTrialOffset(app: AppFunctions, pairs: readonly string[]): Promise<number | undefined> {
     const pair = pairs.find((it) => this.tried.has(app.toBingxSymbol(it)));
     if (!pair) return undefined;

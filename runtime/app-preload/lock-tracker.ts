@@ -31,7 +31,8 @@ export class LockTracker {
       const mutation: Mutation = JSON.parse(init.body);
       const [args] = [mutation.args].flat();
       if (mutation.path.endsWith(":complete")) return this.release(args.id, () => send(input, init));
-      // Several of the API's routes record their ingest as scheduled, and a worker handover releases such locks.
+      // Mark other processes' ingests as manual. Several API routes record theirs as scheduled, and a worker handover
+      // releases the locks of scheduled ingests.
       if (!this.isWorker) args.trigger = "manual";
       return this.acquire(args, () => send(input, { ...init, body: JSON.stringify(mutation) }));
     };

@@ -1,4 +1,4 @@
-/** Runs the comparison and the repair in rounds, at the pace that the operator has set for the feeds. */
+/** Periodically compares the stored market data with the exchange's and repairs it, following the feeds' schedule. */
 import type { MarketDataReport } from "../../contracts/market-data-report";
 import type { Feed } from "../../contracts/markets";
 import { describeError } from "../shared/errors";
@@ -10,11 +10,11 @@ import { MINUTE_MS, pause } from "./time";
 const ROUND_MS = 5 * MINUTE_MS;
 /** A round may be this late before its comparison expires and the operator is alerted. */
 const GRACE_MS = 10 * MINUTE_MS;
-/** How often a long repair reads the operator's pause, and reports its progress. */
+/** How often a long repair checks whether the operator has paused the feeds, and reports its progress. */
 const REFRESH_MS = 15_000;
 
 export interface CheckResults {
-  /** Receives the fields that have changed. */
+  /** Receives the changed fields of the market data report. */
   report(change: Partial<MarketDataReport>): void;
   /** Receives a message for the operator, or undefined once a round succeeds. */
   problem(text: string | undefined): void;

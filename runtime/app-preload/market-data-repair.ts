@@ -7,11 +7,11 @@ import { fillFundingGaps } from "./funding-repair";
 import { SeriesRepair } from "./series-repair";
 import { HOUR_MS } from "./time";
 
-/** Bounds the report. The newest holes are kept, because coverage needs those. */
+/** Maximum number of candle gaps in the report. The newest are kept, because the coverage check needs those. */
 const MAX_REPORTED_HOLES = 500;
 
 export class MarketDataRepair {
-  /** Longest interval first: those have the fewest pages, and train the model. */
+  /** One repair per series, longest interval first: those have the fewest pages, and the model trains on them. */
   private readonly series: SeriesRepair[];
   private readonly fundingDueAt = new Map<string, number>();
   private addedRates = 0;
@@ -32,9 +32,9 @@ export class MarketDataRepair {
 
   /**
    * Repairs all recent candles, and older ones until `deadline`.
-   * @param mayContinue Called before each series and page. If it returns false, the run ends.
-   * @throws Error if any series failed, after the others are done. The next run repeats what failed. A symbol
-   * that the exchange refuses is no failure here, because it has its own page.
+   * @param mayContinue Called before each series and each page of candles. If it returns false, the run ends.
+   * @throws Error if any series failed, after the others are done. The next run repeats what failed. A symbol that the
+   *   exchange refuses does not count as a failure, because it has its own alert.
    */
   async run(deadline: number, withFunding: boolean, mayContinue: () => Promise<boolean>): Promise<void> {
     const errors = new Map<string, unknown>();
@@ -60,7 +60,7 @@ export class MarketDataRepair {
       throw new Error(`${failures.length} series failed; ${describeSeriesError(...failures[0])}`);
   }
 
-  /** Returns undefined until the size of the history is known. */
+  /** Returns the progress of the history repair, or undefined until the size of the history is known. */
   describeProgress(): HistoryRepairProgress | undefined {
     const sum = (count: (one: SeriesRepair) => number): number => this.series.reduce((n, one) => n + count(one), 0);
     const total = sum((one) => one.countPages().total + Number(this.unread.has(one)));
@@ -85,7 +85,7 @@ function summarizeUnserved({ series, findings }: SeriesRepair): HistoryRepairPro
   return [{ ...series, from, to, rows: spans.reduce((n, { rows }) => n + rows, 0) }];
 }
 
-/** Joins the holes that continue across pages. */
+/** Returns the gaps in a series that the exchange cannot fill, merging those that span several pages of candles. */
 function listHoles({ series, findings }: SeriesRepair): CandleSpan[] {
   const joined: CandleSpan[] = [];
   for (const { from, to } of [...findings.values()].flatMap(({ holes }) => holes).sort((a, b) => a.from - b.from)) {

@@ -6,7 +6,7 @@ import { usesBrowser } from "../../contracts/tradingview";
 const BROWSERS = ["chromium", "chromium-browser", "google-chrome"].map((name) => `/usr/bin/${name}`);
 const FILE_SETTINGS = ["NEWS_FEED_PATH", "TRADINGVIEW_PLAYWRIGHT_EXECUTABLE_PATH"];
 
-/** Returns a message for each such setting, by key. */
+/** Returns a message for each setting whose file is missing, by environment variable. */
 export function findMissingFiles(
   env: Readonly<Record<string, string | undefined>>,
   exists: (path: string) => boolean = existsSync,

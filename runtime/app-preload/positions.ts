@@ -1,4 +1,7 @@
-/** Serves the app's and the exchange's positions from the API's process, which has the key and the orders' route. */
+/**
+ * Serves the app's and the exchange's positions from the API's process, which has the same exchange key and network
+ * path as the orders.
+ */
 import {
   POSITIONS_PATH,
   POSITIONS_TIMEOUT_MS,
@@ -13,13 +16,16 @@ import { ExchangeGate } from "./exchange-gate";
 import type { Fetch } from "./lock-tracker";
 
 const EXCHANGE_TIMEOUT_MS = 5_000;
-/** The app's default. */
+/** Clock skew that the exchange should tolerate, in milliseconds. The same as the app's default. */
 const RECV_WINDOW = "5000";
 const MAX_ERROR_LENGTH = 200;
 
 export type PositionsReader = () => Promise<PositionsReading>;
 
-/** The reader never rejects. Concurrent callers share a reading, so they cannot use up the orders' rate limit. */
+/**
+ * Returns a function that reads the app's and the exchange's positions, and never rejects. Concurrent calls share one
+ * read, so that they cannot use up the rate limit that orders need.
+ */
 export function createPositionsReader(
   env: NodeJS.ProcessEnv,
   send: Fetch,
@@ -31,7 +37,7 @@ export function createPositionsReader(
   const client = new ExchangeClient(env.BINGX_BASE_URL ?? EXCHANGE_URL, send, gate, EXCHANGE_TIMEOUT_MS);
   const account = new ExchangeAccountReader(client, { apiKey, secretKey }, env.BINGX_RECV_WINDOW || RECV_WINDOW);
 
-  // The exchange or a proxy may quote the request in its error.
+  // Redact the credentials, because the exchange or a proxy may quote the request in its error.
   const toFailure = (error: unknown): ReadFailure => ({
     error: (error instanceof Error ? error.message : String(error))
       .replaceAll(secretKey, "[secret]")
@@ -55,13 +61,13 @@ export function createPositionsReader(
   return () => (running ??= read().finally(() => (running = undefined)));
 }
 
-/** Adds the route to the API's handler. As for the app's own routes, a request needs the token if there is one. */
+/** Adds the positions route to the API's handler. Like the app's routes, it requires the API token if one is set. */
 export function servePositions(handle: RequestHandler, read: PositionsReader, token?: string): RequestHandler {
   return (request, server) => {
     if (request.method !== "GET" || !request.url.endsWith(POSITIONS_PATH)) return handle(request, server);
     if (token && request.headers.get("authorization") !== `Bearer ${token}`)
       return Response.json({ error: "Unauthorized" }, { status: 401 });
-    // Bun closes a connection that has been idle for 10 s.
+    // Extend the request's timeout, because Bun closes a connection that has been idle for 10 s.
     (server as { timeout(request: Request, seconds: number): void }).timeout(request, POSITIONS_TIMEOUT_MS / 1_000);
     return read().then((reading) => Response.json(reading));
   };

@@ -1,6 +1,6 @@
 /**
- * Repairs one series of candles, a page at a time. It keeps no record of its progress. A row is final if it was
- * polled well after its close, so a new worker reads a repaired page but does not request it.
+ * Repairs one series of candles, a page (CANDLES_PER_PAGE) at a time. It stores no progress. Instead, a row is final if
+ * it was polled well after its close, so a new worker rereads repaired pages, but does not fetch them again.
  */
 import { candleCloseTime, DAY_MS, intervalMs } from "../../contracts/candle-interval";
 import type { AppFunctions, CandleSeries } from "./app-functions";
@@ -18,22 +18,22 @@ import {
 import { SETTLE_MS, type ExchangeCandle, type ExchangeClient } from "./exchange-client";
 import { HOUR_MS, MINUTE_MS, pause, toIso } from "./time";
 
-/** How long a closed candle is fetched again. A write that hung in an outage may store its old value minutes later. */
+/** How long after its close a candle is still refetched. A write that hung in an outage may overwrite it that late. */
 const OVERLAP_MS = 30 * MINUTE_MS;
 /** How far back the hourly search for missing candles reaches. It covers the default `coverage.history`. */
 const GAP_SEARCH_MS = 35 * DAY_MS;
 /** The pause after reading a page, which leaves the app's two database connections to its own work. */
 const READ_PAUSE_MS = 20;
 
-/** The parts of a page that the exchange cannot repair. */
+/** The parts of a page of candles that cannot be repaired, because the exchange has no data for them. */
 export interface PageFindings {
   holes: Span[];
-  /** The rows that are not final, and that it does not serve. */
+  /** Range and number of the stored rows that are not final, and that the exchange does not return. */
   unserved?: Span & { rows: number };
 }
 
 export class SeriesRepair {
-  /** Only pages that have findings are listed. */
+  /** The unrepairable parts, by page number. Pages without any are omitted. */
   readonly findings = new Map<number, PageFindings>();
   repairedRows = 0;
   private readonly length: number;
@@ -43,7 +43,7 @@ export class SeriesRepair {
   /** The close time of the newest candle that was fetched. */
   private newestClose = 0;
   private readonly firstPage: number;
-  /** The next page of each search. Both move backwards. */
+  /** Next page number of the gap search and of the full history scan. Both move backwards in time. */
   private readonly next: { gaps: number; history: number };
   private gapSearchAt = 0;
 
@@ -77,7 +77,10 @@ export class SeriesRepair {
     this.fetchedAt = now;
   }
 
-  /** Repairs the next page of a search: for missing candles, or for all that are not final. @returns false at its end */
+  /**
+   * Repairs the next page of a search: "gaps" finds missing candles, and "history" also rows that are not final.
+   * @returns false if no page is left
+   */
   async repairNextPage(search: "gaps" | "history"): Promise<boolean> {
     if (this.oldest === undefined) return false;
     const end = search === "gaps" ? Math.max(this.oldest, Date.now() - GAP_SEARCH_MS) : this.oldest;
@@ -88,7 +91,7 @@ export class SeriesRepair {
     return true;
   }
 
-  /** Extends both searches over what a backfill has added, and restarts the search for gaps every hour. */
+  /** Extends both searches to older candles that a backfill has added, and restarts the gap search every hour. */
   private async trackOldest(now: number): Promise<void> {
     const previous = this.oldest;
     this.oldest = await readOldestOpenTime(this.app, this.series);
@@ -112,7 +115,7 @@ export class SeriesRepair {
     const closedBy = Date.now() - SETTLE_MS;
     const bound = (index: number): number => Math.floor(index * CANDLES_PER_PAGE * length);
     const span = { from: Math.max(bound(page), this.oldest!), to: bound(page + 1) };
-    // A month can be a day longer than its mean.
+    // Add a day for monthly candles, because a month can be longer than the average that `length` holds.
     const longest = series.interval.endsWith("M") ? length + DAY_MS : length;
     const closedSpan = { from: span.from, to: Math.min(span.to, Math.floor(closedBy - longest)) };
     const stored = await readCandles(app, series, span);
@@ -122,11 +125,11 @@ export class SeriesRepair {
     const writeTimes = await readWriteTimes(app, series, stored);
     const isFinal = (time: number): boolean =>
       !isStreamed(stored.get(time)) && (writeTimes.get(time) ?? 0) >= closeOf(time) + OVERLAP_MS;
-    // A polled row can become final only after the overlap, in which the recent candles are fetched anyway.
+    // A polled row is due again only OVERLAP_MS after its close. Until then, `repairRecent` refetches it anyway.
     const isDue = (time: number): boolean =>
       isStreamed(stored.get(time)) || (!isFinal(time) && closeOf(time) + OVERLAP_MS <= closedBy + SETTLE_MS);
     const suspects = closed.filter((time) => isDue(time) || closeOf(time) > closedAfter);
-    // The candle before a gap was probably forming when its worker stopped.
+    // Also refetch the candle before a gap, which was probably still open when the worker stopped.
     const from = Math.max(span.from, Math.min(...suspects, ...gaps.map((gap) => Math.floor(gap.from - longest))));
     const served =
       from === Infinity
@@ -147,7 +150,10 @@ export class SeriesRepair {
     else this.findings.delete(page);
   }
 
-  /** Counts the candles that the app has stored. A faulty stream overwrites the newest, which the comparison reports. */
+  /**
+   * Checks that the app stored the repaired candles, and counts them. Tolerates a mismatch in the newest, which a
+   * faulty stream overwrites: SampleComparison reports that.
+   */
   private async verify(candles: ExchangeCandle[]): Promise<void> {
     if (candles.length === 0) return;
     const stored = await readCandles(this.app, this.series, { from: candles[0].time, to: candles.at(-1)!.time + 1 });

@@ -1,4 +1,7 @@
-/** Work that the platform adds to the worker's process, where it runs under the lease and shares the database pool. */
+/**
+ * Runs the platform's market data tasks (polling, correction, comparison and repair) inside the worker's process, where
+ * they run under the lease and share the database pool.
+ */
 import { inPostgres, STORE_SWITCHES } from "../../contracts/app-store";
 import { DEFAULT_CANDLE_INTERVALS, intervalMs } from "../../contracts/candle-interval";
 import { FLUSH_VARIABLE, type MarketDataReport } from "../../contracts/market-data-report";
@@ -17,9 +20,9 @@ import { MarketDataChecks } from "./market-data-checks";
 import { MarketDataRepair } from "./market-data-repair";
 import { MINUTE_MS, pause } from "./time";
 
-/** Lets the app load its own modules first. */
+/** Delay before the app's functions are imported, so that the app loads its own modules first. */
 const START_PAUSE_MS = 3_000;
-/** Lets the stream write before its rows are judged. */
+/** Delay before the first comparison, so that the exchange's stream has written some rows. */
 const FIRST_CHECK_PAUSE_MS = 12_000;
 const FAULTS_REPORTED_EVERY_MS = 5_000;
 
@@ -27,7 +30,7 @@ interface UpkeepOptions {
   /** Path of the app's src/jobs/worker.ts. */
   entry: string;
   isCorrecting: boolean;
-  /** The global `fetch` without the gate. */
+  /** The original `fetch`, which bypasses ExchangeGate. */
   send: Fetch;
   gate: ExchangeGate;
   /** Called after each change. `problem` is a message for the operator. */
@@ -39,7 +42,7 @@ function readList(key: string): string[] | undefined {
   return items.length > 0 ? [...new Set(items)] : undefined;
 }
 
-/** Installs the worker's corrections before it returns, and then runs for as long as the process. */
+/** Wraps the global WebSocket synchronously, and then runs the market data tasks until the process exits. */
 export async function runWorkerUpkeep({ entry, isCorrecting, send, gate, save }: UpkeepOptions): Promise<never> {
   const { env } = process;
   const pairs = readList("BINGX_MARKET_DATA_PAIRS") ?? [];
@@ -66,7 +69,7 @@ export async function runWorkerUpkeep({ entry, isCorrecting, send, gate, save }:
   update({ missing });
   const createClient = (): ExchangeClient => new ExchangeClient(env.BINGX_BASE_URL ?? EXCHANGE_URL, send, gate);
   if (isCorrecting) void klines.decide(load, app, pairs, flushMs);
-  // With the corrections, the gate withholds a poll's requests to a banned endpoint, and passes the others.
+  // Keep polling during a ban only if corrections are on: the gate then blocks just the banned endpoint's requests.
   void pollWhenDue(app, () => isCorrecting || !gate.isBanned());
   setInterval(() => {
     const exchangeFaults = gate.listFaults().map((fault) => ({ ...fault, pair: findPair(app, pairs, fault.symbol) }));
@@ -83,7 +86,7 @@ export async function runWorkerUpkeep({ entry, isCorrecting, send, gate, save }:
     Number(env.BINGX_MARKET_DATA_INTERVAL_MIN ?? 1) * MINUTE_MS,
     {
       report: update,
-      // A missing function has its own page.
+      // Suppress the problem if the app lacks a function, which has its own alert.
       problem: (text) => save(report, (problem = missing.length > 0 ? undefined : text)),
     },
     // The app keeps gap events only in Postgres.
@@ -94,7 +97,10 @@ export async function runWorkerUpkeep({ entry, isCorrecting, send, gate, save }:
   ).run();
 }
 
-/** Never throws, which would end the worker: the app may lack the function. */
+/**
+ * Returns the app's pair for an exchange symbol. Catches the error of a missing app function, which would crash the
+ * worker.
+ */
 function findPair(app: AppFunctions, pairs: readonly string[], symbol: string | undefined): string | undefined {
   try {
     return pairs.find((pair) => app.toBingxSymbol(pair) === symbol);

@@ -135,7 +135,7 @@ function requestSnapshot(source: SnapshotEndpoint, redirects = MAX_REDIRECTS): P
           if (url.startsWith("https:") && next.protocol !== "https:")
             return reject(
               new Error(
-                `it redirects to ${next.origin}, where the token would be sent without TLS. Fix: set an https api_addr on Vault's servers`,
+                `Vault redirects to ${next.origin}, where the token would be sent without TLS. Fix: set an https api_addr on Vault's servers`,
               ),
             );
           return resolve(requestSnapshot({ ...source, url: next.href }, redirects - 1));

@@ -13,9 +13,12 @@ import { repeatForever } from "./repeat";
 import type { BackupStepContext } from "./run";
 import { S3Client, type S3Credentials } from "./s3";
 
-/** Short enough to see a temporary copy, which exists for a minute or more. Also the timeout of a request to MinIO. */
+/**
+ * Interval between measurements, short enough to see a temporary copy, which exists for a minute or more. Also the
+ * timeout of a request to MinIO.
+ */
 const SAMPLE_INTERVAL_MS = 10_000;
-/** Each update is a Raft write, and a forecast in days needs few. */
+/** Interval between updates of the Nomad variable. Each is a Raft write, and a forecast in days needs few. */
 const PUBLISH_INTERVAL_MS = 300_000;
 
 export interface DiskRecorderSettings {

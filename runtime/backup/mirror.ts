@@ -31,7 +31,7 @@ export class ObjectMirror {
    * backoff.
    */
   #listings = 0;
-  /** Monotonic time at which the last completed batch began, or else this mirror. */
+  /** Monotonic start time of the last completed batch. Before the first, the time at which the mirror was created. */
   #completeAt = performance.now();
 
   constructor(

@@ -1,6 +1,6 @@
 /**
- * Identifies what a restore needs from a Nomad snapshot: secrets and other variables, jobs, ACLs, keys and nodes.
- * restic cannot deduplicate two snapshots, so a run stores a new one only if this revision has changed.
+ * Computes a revision: a hash of the state that a restore needs from a Nomad snapshot (variables, jobs, ACLs, keys and
+ * nodes). restic cannot deduplicate snapshots, so a backup run stores a new one only if the revision has changed.
  */
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
@@ -13,13 +13,13 @@ export const NOMAD_SNAPSHOT_MAX_AGE_MS = 8 * 3_600_000;
 const TAR_BLOCK_BYTES = 512;
 /** Variables that the platform's jobs keep rewriting, and write again after a restore. */
 const STATUS_VARIABLES = /^gvfx\/(backup|guardian|cutover\/guardian)\//;
-/** Tables in which every change counts. */
+/** Nomad state tables in which any change alters the revision. */
 const WATCHED_TABLES = /^(acl_|root_key|namespaces$|node_pools$|scheduler_config$|host_volumes$|csi_volumes$)/;
 
-/** A snapshot that lacks one of these has a format that this code does not know. */
+/** Record kinds that every snapshot has. One that lacks any of them is in an unknown format. */
 const RECORD_KINDS = ["table", "variable", "job", "node"];
 
-/** @throws Error if the file is not in the expected format */
+/** Returns the revision of a Nomad snapshot file. @throws Error if the file is not in the expected format */
 export async function readNomadRevision(file: string, now: number): Promise<string> {
   const lines = new Set<string>();
   await pipeline(createReadStream(file), createGunzip(), async (archive: AsyncIterable<Buffer>) => {
@@ -28,14 +28,14 @@ export async function readNomadRevision(file: string, now: number): Promise<stri
   });
   const sorted = [...lines].sort();
   const missing = RECORD_KINDS.filter((kind) => !sorted.some((line) => line.startsWith(kind)));
-  if (missing.length > 0) throw new Error(`it has no record of a ${missing.join(", ")}`);
+  if (missing.length > 0) throw new Error(`the snapshot has no record of a ${missing.join(", ")}`);
   const period = Math.floor(now / NOMAD_SNAPSHOT_MAX_AGE_MS);
   return createHash("sha256")
     .update(JSON.stringify([period, sorted]))
     .digest("hex");
 }
 
-/** Returns a line that changes with a record, or an empty one if the record does not count. */
+/** Returns a snapshot record's identity and version as one line, or "" if the revision ignores the record. */
 function describeRecord(record: Record<string, unknown>): string {
   const { Key, Value, Namespace, Path, ID, ParentID, ModifyIndex, JobModifyIndex } = record;
   if (typeof Key === "string" && WATCHED_TABLES.test(Key)) return `table ${Key} ${Value}`;

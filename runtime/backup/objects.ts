@@ -108,7 +108,7 @@ export async function copyObjects(
           () => downloadObject(s3, bucket, version, join(folder, bucket, version.key)),
           {
             attempts: MAX_ATTEMPTS,
-            // A 4xx response would not change.
+            // Do not retry a 4xx response, which would only recur.
             retryIf: ({ status = 500 }: Error & { status?: number }) => status >= 500,
             pauseMs: (attempt) => pauseMs * 2 ** (attempt - 1),
             onRetry: ({ message }) => log(`${bucket}/${version.key}: ${message}; retrying`),

@@ -7,7 +7,7 @@ import type { NomadClient } from "../shared/nomad";
 import type { StreamStatus } from "./supervisor";
 
 const SUBJECTS = ["backup", "rehearsal"] as const;
-/** Starts the name of a file on the backup volume that marks a failed run. Earlier releases wrote the same files. */
+/** Name prefix of the files on the backup volume that mark a failed run. Earlier releases use the same prefix. */
 const FAILURE_FILE_PREFIX = "paged-";
 
 export function recordRunOutcome(volume: string, subject: "backup" | `rehearsal-${string}`, hasFailed: boolean): void {
@@ -34,7 +34,7 @@ export class OutageRetry {
   async retryIfDue(): Promise<void> {
     const { backupJob, streamsFolder } = this.settings;
     const { problem, base } = this.readStream();
-    // A stream without a base backup gets a run and a rehearsal anyway.
+    // Without a base backup, no retry is needed: a backup and a rehearsal are started for the stream anyway.
     if (problem !== undefined || base === undefined) {
       this.#unchecked = problem === undefined ? [] : [...SUBJECTS];
       return;
@@ -44,7 +44,7 @@ export class OutageRetry {
     const job = subject === "backup" ? backupJob : REHEARSAL_JOB;
     const jobs = await this.nomad.listJobs(job);
     const runs = jobs.filter(({ ParentID }) => ParentID === job);
-    // Nomad ignores prohibit_overlap for a forced run.
+    // Wait for an active run to end, because Nomad ignores prohibit_overlap for a forced run.
     if (runs.some(({ Status }) => Status !== "dead")) return;
     this.#unchecked.shift();
     const hasFailed =

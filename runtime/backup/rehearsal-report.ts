@@ -19,7 +19,7 @@ const POLL_INTERVAL_MS = 500;
 
 export type RehearsalSettings = Pick<BackupSettings, "environment" | "namespace" | "alerts" | "volume">;
 
-/** `started` means that the rehearsal was killed. The next run repeats it. */
+/** A rehearsal's result. `started` means that it was killed, and the next run repeats it. */
 type Verdict = { state: "passed"; recoveryPoint: string } | { state: "failed" | "started"; reason: string };
 /** An `empty` backup neither passes nor fails. */
 type Outcome = Verdict | { state: "empty" };
@@ -33,7 +33,7 @@ export async function reportRehearsal(
   const verified = await Promise.race([verifyOnceRecovered(run, context.log), context.ended]);
   await context.ended;
   if (run.read("not-due") !== undefined) return context.log("no rehearsal was due");
-  // A run that ended before it selected a repository counts against the local one, which always exists.
+  // Attribute a run that ended before it selected a restic repository to the local one, which always exists.
   const plan = run.readKeyValues("plan") ?? { repository: "local", run: "-", began: "0" };
   const outcome = verified ?? describeEarlyEnd(run);
   context.log(`${plan.repository}: ${JSON.stringify(outcome)}`);
@@ -42,7 +42,7 @@ export async function reportRehearsal(
     replaceFileAtomically(join(settings.volume, prefix + plan.repository), [Buffer.from(`${line}\n`)]);
   if (outcome.state === "passed") await record(VERIFIED_FILE_PREFIX, plan.run);
   if (outcome.state !== "empty") await publishVerdict(outcome, plan, settings, access, context);
-  // This comes last, so that a rehearsal whose verdict was not published is repeated.
+  // Mark the backup as rehearsed last, so that a rehearsal whose verdict was not published is repeated.
   await record(REHEARSED_FILE_PREFIX, `${plan.began} ${plan.run} ${outcome.state}`);
 }
 

@@ -6,7 +6,7 @@ import type { MirrorSettings } from "./mirror-settings";
 import type { NomadClient } from "../shared/nomad";
 import { readCurrentStream, readTrimmedFile } from "./stream-files";
 
-/** A run rehearses one repository, so two runs reach both. Anything further is left to the job's schedule. */
+/** Rehearsal runs to force per base backup or request: one for each restic repository, local and off-site. */
 const RUNS_PER_CAUSE = 2;
 
 export class RehearsalTrigger {

@@ -5,7 +5,7 @@ import { describeError } from "../shared/errors";
 const POLL_INTERVAL_MS = 1_000;
 const RETRY_DELAY_MS = 5_000;
 
-/** Runs `action` about once a second. Logs each new error once, after the words `failure`. */
+/** Runs `action` about once a second. Logs each new error once, prefixed with `failure`. */
 export async function repeatForever(
   failure: string,
   action: () => Promise<void>,

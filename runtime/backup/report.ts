@@ -15,7 +15,7 @@ import {
   findGapFreeRecoveryStart,
 } from "./snapshot-table";
 
-/** A recovery point further ahead of this node's clock was left by a clock step. */
+/** Tolerated clock skew. A recovery point further in the future dates from before the clock stepped back. */
 const MAX_CLOCK_SKEW_MS = 120_000;
 const MAX_REASON_LENGTH = 400;
 /** Placeholder for a restic repository id that an earlier release did not record in the status. */

@@ -44,7 +44,7 @@ export class StreamSupervisor {
   readonly #nomad: NomadClient;
   #published = { at: -Infinity, phase: "" };
   #forcedRunBackoff = { notBefore: -Infinity, backoffMs: 0 };
-  /** Describes the lag, while it exceeds the limit. */
+  /** Message about the backup lag, set while the lag exceeds `maxLagMs`. */
   #late: string | undefined;
   /**
    * Time from which the backup lag is measured: the latest of this process's start, the newest recovery point, and the
@@ -114,7 +114,10 @@ export class StreamSupervisor {
     this.#published = { at, phase };
   }
 
-  /** Finds a lag above `maxLagMs` that nothing explains. A recovery point in the future does not count as progress. */
+  /**
+   * Detects a backup lag above `maxLagMs` that no data plane outage or import explains. A recovery point in the future
+   * does not count as progress.
+   */
   async checkLag(): Promise<void> {
     const { maxLagMs } = this.settings;
     const status = this.status();
@@ -178,7 +181,7 @@ export class StreamSupervisor {
     return (await Promise.all(this.settings.dataJobs.map((id) => down(id).catch(() => false)))).includes(true);
   }
 
-  /** An import explains lag, but not a receiver or mirror that reports a failure. */
+  /** Returns whether a data import explains the lag. It does not if the WAL receiver or the mirror has failed. */
   #isImporting(): boolean {
     const read = (name: string): string | undefined => readTrimmedFile(this.settings.streamsFolder, name);
     return (

@@ -103,7 +103,7 @@ function positionsStatus(results: QueryResults): CardStatus {
   return { level: "unknown", value: "Not read", detail: detail(compared, "Run gvfx trading status") };
 }
 
-/** Lists both sizes of each side, unequal ones first. */
+/** Lists the app's and the exchange's size of each position (symbol and side), mismatches first. */
 function describePositionSizes(samples: readonly PrometheusInstantSample[]): string {
   const nameOf = ({ metric }: PrometheusInstantSample): string => `${metric.symbol} ${metric.side}`;
   const sides = [...new Set(samples.map(nameOf))].sort().map((name) => {

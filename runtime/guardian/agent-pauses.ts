@@ -3,7 +3,10 @@ import { adviseOnResume, describeAgentRun, nameAgentRun, type AgentRun } from ".
 import type { PageStore } from "./paging/store";
 import type { MonitorMemory } from "./state";
 
-/** How long a pause must last before it pages. The app audits the operator's pause only after it has stored it. */
+/**
+ * How long a trading agent's pause must last before it pages, by who paused it. The app writes the audit event of an
+ * operator's pause only after it has stored the pause.
+ */
 const PAGE_AFTER_MS = { app: 10_000, unknown: 60_000 };
 
 /** @param frontend Base URL of the app's frontend. */

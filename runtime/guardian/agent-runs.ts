@@ -1,6 +1,6 @@
 /** Reads the trading agent's runs from the app's API, and works out who paused each, and why. Shared with the CLI. */
 
-/** The app has one agent, and ignores the ID in its routes. */
+/** API path of the trading agent. The app has only one, and ignores the ID in its routes. */
 export const AGENT_PATH = "/agents/gold-rl-agent";
 
 /** Returns the JSON of a GET request to the app's API. */
@@ -12,18 +12,18 @@ export interface AgentRun {
   mode: string;
   status: string;
   pause?: AgentPause;
-  /** Set if a running run has made no decision for a long time: since this time, or an earlier one. */
+  /** Set if a running trading agent has made no decision for IDLE_AFTER_MS. It has been idle since at least then. */
   idleSince?: string;
 }
 
 export interface AgentPause {
-  /** "unknown" if the app's audit log is unreadable, or does not reach back to the pause. */
+  /** Who paused the run. "unknown" if the app's audit log is unreadable, or does not reach back to the pause. */
   by: "app" | "operator" | "unknown";
   since: string;
   cause: string;
   /** When the operator last resumed the run, if the audit log still has that event. */
   resumedAt?: string;
-  /** Pair of a newer run. The app's routes act only on the newest run that is not stopped. */
+  /** Trading pair of a newer run that blocks resuming this one: the app acts only on the newest run not stopped. */
   behind?: string;
 }
 
@@ -54,10 +54,13 @@ interface OpsAlert {
 const PAGE_SIZE = 500;
 /** Longest time between a pause and the record of its cause. */
 const CAUSE_WINDOW_MS = 60_000;
-/** Leaves room for an agent that decides on hourly candles. */
+/** Time without a decision after which a run is idle. Allows for a trading agent that decides on hourly candles. */
 const IDLE_AFTER_MS = 2 * 3_600_000;
 const STALE_FEEDS = "stale feeds";
-/** The app's defaults for these feeds leave no margin: funding's equals its 8-hour period, and the others are 120 s. */
+/**
+ * Staleness thresholds to recommend. The app's defaults leave no margin: 8 hours for funding, which equals its period,
+ * and 120 s for the other feeds.
+ */
 const THRESHOLDS_THAT_HOLD = "29400 s for funding, and 300 s for open interest, index price and trades";
 
 async function readRows<Row>(read: AppReader, path: string): Promise<Row[]> {
@@ -107,7 +110,7 @@ function explainPause(
 ): AgentPause {
   const offset = ({ created_at }: { created_at: string }): number => Date.parse(created_at) - Date.parse(since);
   const events = audit.filter(({ resource_id }) => resource_id === id);
-  // The app audits the operator's pauses, and not its own.
+  // The app's audit log records the operator's pauses, but not the app's own.
   const last = events.find(({ action }) => /^rl_agent\.(start|pause|resume)$/.test(action));
   if (last?.action === "rl_agent.pause")
     return { by: "operator", since: last.created_at, cause: "requested in the app" };

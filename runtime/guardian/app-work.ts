@@ -1,6 +1,6 @@
 /**
- * Checks that the app does its job: its agent runs, no dead lock stops its feeds, its market data equals the
- * exchange's, and its processes report no problem.
+ * Checks that the app works: its trading agent runs, no abandoned ingest lock stops its feeds, its market data equals
+ * the exchange's, and its processes report no problem.
  */
 import { describeError } from "../shared/errors";
 import { reportAgentPauses } from "./agent-pauses";
@@ -21,7 +21,7 @@ const ALERT_AFTER_MS = 300_000;
 const CHECK_NAMES = ["agent runs", "ingest locks"] as const;
 
 export class AppWorkMonitor {
-  /** The agent's runs, or undefined while they cannot be read. */
+  /** The trading agent's runs, or undefined while they cannot be read. */
   runs: AgentRun[] | undefined;
   private readonly reaper: IngestLockReaper;
   private readonly checks: (() => Promise<void>)[];
@@ -40,14 +40,14 @@ export class AppWorkMonitor {
   }
 
   async check(): Promise<void> {
-    // Until Consul has been read, a data move or a restore may be running.
+    // Skip the checks until Consul has been read, because a data move or a restore may be running.
     if (this.observer.latest.owner !== undefined) await Promise.all(this.checks.map((check) => check()));
   }
 
   private async runCheck(problem: (typeof CHECK_NAMES)[number]): Promise<void> {
     const error = await (problem === "agent runs" ? this.checkAgent() : this.checkLocks()).catch(describeError);
     const id = `app:${problem}`;
-    // Before the cutover, the platform's Convex may have no functions.
+    // Alert only once Nomad owns the worker. Before the cutover, the platform's Convex may have no functions.
     if (!error || this.observer.latest.owner !== "nomad")
       return this.pages.resolve(id, `No longer reported: ${problem}.`);
     const summary = `The guardian cannot check the ${problem} (${error}). Fix: run gvfx status`;
@@ -66,7 +66,7 @@ export class AppWorkMonitor {
   }
 
   private async checkLocks(): Promise<void> {
-    // A data move and a restore verify that nothing writes to Convex.
+    // Release no locks during planned downtime, because a data move and a restore verify that nothing writes to Convex.
     if (this.observer.claims.isInDowntime()) return;
     const released = await this.reaper.check();
     const { marketData: report } = this.reaper;
@@ -92,7 +92,7 @@ export class AppWorkMonitor {
     );
   }
 
-  /** Reports the problems of the app's processes. A changed text is a new cause. */
+  /** Reports the problems of the app's processes. A problem alerts again if its cause changes. */
   private reportProblems(): void {
     const { problems } = this.reaper;
     for (const problem of this.pages.listIds("app:").map((id) => id.slice("app:".length)))

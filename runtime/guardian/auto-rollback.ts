@@ -63,7 +63,7 @@ export class AutoRollback {
   ): Promise<CutoverSwitchValues | undefined> {
     const begun = seen !== undefined && isRollbackUnfinished(seen.owner, seen.traffic);
     if (!begun && (reasons.length === 0 || seen?.owner.value !== "nomad")) {
-      // A new guardian has no reasons until it has samples, but it has the trigger's page.
+      // Keep the rollback pages open while a trigger's page is: a new guardian has no `reasons` until it has samples.
       if (seen && (seen.owner.value !== "nomad" || this.pages.listIds("verdict:").length === 0))
         for (const id of this.pages.listIds("rollback-")) this.pages.resolve(id, "Resolved: no rollback is required.");
       return undefined;

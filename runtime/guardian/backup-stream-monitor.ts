@@ -47,7 +47,8 @@ export class BackupStreamMonitor {
         delayMs: Math.max(maxLagMs, REPORT_STALE_AFTER_MS),
       });
     } else if (late) conditions.push({ ...common, key: "lag", summary: late });
-    // The report keeps the latest break for good. A recent one pages even if a base backup has already followed it.
+    // The stream's status keeps the latest WAL chain break indefinitely. Page if no base backup has followed it, or if
+    // it is recent.
     const brokeAt = Date.parse(brokenAt ?? "");
     const isRecoverable = base || brokeAt < Date.parse(this.variables.get(backupVariable)?.recoverableFrom ?? "");
     if (isFresh && brokenAt && (!isRecoverable || Math.abs(now - brokeAt) < REPORT_STALE_AFTER_MS)) {

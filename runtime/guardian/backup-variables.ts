@@ -15,12 +15,12 @@ export class BackupVariables {
     private readonly log: ClockAndLogger["log"],
   ) {}
 
-  /** Returns a variable's last items, which continue to age while Nomad is down. Undefined if it was never read. */
+  /** Returns a variable's items as last read, even while Nomad is down, or undefined if it was never read. */
   get(path: string): Record<string, string> | undefined {
     return this.items.get(path);
   }
 
-  /** Never throws. Concurrent calls share the requests. */
+  /** Rereads all variables from Nomad. Never throws. Concurrent calls share the requests. */
   async refresh(): Promise<void> {
     const read = (path: string): Promise<unknown> =>
       this.nomad.readVariable(path).then(

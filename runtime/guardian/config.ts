@@ -39,24 +39,27 @@ export interface GuardianConfig {
   ledger: string;
   /** Age at which routine ledger entries are deleted. */
   ledgerRetentionMs: number;
-  /** Severity of a failed run that has not reported itself, by periodic job. */
+  /** Alert severity for a failed run that did not publish its own failure, by periodic job. */
   periodicJobs: Readonly<Record<string, Severity>>;
   declaredJobs?: DeclaredJobSettings;
-  /** The job that exits on a node whose public address is not allowed. Omitted without `egress`. */
+  /** ID of the job that exits if its node's public address is not on the allowlist. Omitted without `egress`. */
   addressCheckingJob?: string;
   /** Health check URL of the legacy API. Omitted once legacy is retired. */
   legacyHealthUrl?: string;
   alerts: AlertSettings;
-  /** By alert name. Omitted if the environment has no metrics. */
+  /** Settings of the Prometheus alert rules, by alert name. Omitted if the environment has no metrics. */
   prometheusRules?: Readonly<Record<string, PrometheusRuleSettings>>;
   outages: OutageDetectionSettings;
   appWork: AppWorkSettings;
-  /** Omitted if the positions are not compared. */
+  /** Omitted if the app's positions are not compared with the exchange's. */
   positions?: PositionSettings;
   backup: BackupMonitorSettings;
   backupStream: StreamMonitorSettings;
   storage: StorageMonitorSettings;
-  /** This repair and the next two run in both modes, because they move neither the worker nor traffic. */
+  /**
+   * The repairs `systemJobs`, `givenUpJobs` and `spread` run in both `advise` and `act` mode, because they move neither
+   * the worker nor traffic.
+   */
   systemJobs: SystemJobSettings;
   givenUpJobs: FailedDeploymentSettings;
   spread: RebalanceSettings;
@@ -77,15 +80,15 @@ export interface AlertSettings extends DestinationSettings {
 }
 
 export interface AppWorkSettings extends LockReaperSettings {
-  /** Base URL of the frontend, where the operator resumes a run. */
+  /** Base URL of the frontend, where the operator resumes a paused run of the trading agent. */
   frontend: string;
-  /** False if the app's settings disable the agent's store. */
+  /** False if the app's settings disable the trading agent's data store. */
   hasAgent: boolean;
   intervalMs: number;
 }
 
 export interface PositionSettings {
-  /** The API's job. */
+  /** ID of the API's Nomad job. */
   job: string;
   /** Symbols that the operator trades by hand. */
   exclude: readonly string[];

@@ -42,7 +42,7 @@ export class DeclaredRunMonitor {
     for (const { id } of runs.flat().filter(({ isOverdue }) => isOverdue)) await this.nomad.stopRun(id);
   }
 
-  /** Release 1.2.0 kept the runs in a variable of their own. */
+  /** Reads the already reported runs from the separate Nomad variable in which release 1.2.0 kept them. */
   private async readEarlierRuns(): Promise<SeenRuns> {
     const stored = (await this.nomad.readVariable(REPORTED_RUNS_VARIABLE))?.Items?.jobs ?? "{}";
     const jobs = Object.entries<{ handled: number[]; open?: { lastRun: number } }>(JSON.parse(stored));
@@ -69,7 +69,7 @@ export class DeclaredRunMonitor {
       lastFailed = launchedAt;
       this.pages.raise(id, "failed-run", { key: identifyCause(failure.cause), severity, summary, facts });
     }
-    // A run stays handled while it changes state, as when it is being stopped.
+    // Remember a reported run even if it no longer shows a failure, as while it is being stopped, to report it once.
     const handled = runs.filter(({ failure, launchedAt }) => failure || seen?.handled.includes(launchedAt));
     return { handled: handled.map(({ launchedAt }) => launchedAt), lastFailed };
   }

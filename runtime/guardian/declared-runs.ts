@@ -5,9 +5,9 @@ import { findCauseEvent } from "./allocations";
 import type { EndedRun, RunAllocation } from "./failed-runs";
 import { findOomKills } from "./oom-kills";
 
-/** Outlasts an image pull, and a deploy, whose canaries may hold the memory that a run needs. */
+/** Time that a run may take to start. Covers an image pull, and a deploy whose canaries hold the memory it needs. */
 const START_TIMEOUT_MS = 600_000;
-/** Outlasts a leader election of the secret store. */
+/** Time that a run's templates may wait for secrets. Covers a leader election of the secret store. */
 const TEMPLATE_TIMEOUT_MS = 120_000;
 const MAX_DETAIL_LENGTH = 300;
 
@@ -19,7 +19,7 @@ export interface DeclaredRunAllocation extends RunAllocation {
 }
 
 interface Failure {
-  /** Completes "the run ...". */
+  /** Why the run failed, as a phrase that follows the words "the run". */
   readonly cause: string;
   readonly node?: string;
   /** Whether someone stopped the run, as a restore does. That leaves nothing to fix. */
@@ -28,11 +28,11 @@ interface Failure {
 
 export interface DeclaredRun {
   readonly id: string;
-  /** In seconds since the epoch. */
+  /** Launch time, in seconds since the epoch. */
   readonly launchedAt: number;
   readonly hasSucceeded: boolean;
   readonly failure?: Failure;
-  /** Whether the run still waits to start, although it is too late. Until it is stopped, Nomad skips the later ones. */
+  /** Whether the run is still pending after its start timeout. Until it is stopped, Nomad skips the later runs. */
   readonly isOverdue: boolean;
 }
 

@@ -22,7 +22,7 @@ type KillSwitchActivator = "off" | "guardian" | "breaker" | "operator";
 
 export class DuplicateWorkerGuard {
   private readonly headers: Record<string, string>;
-  /** When the kill switch was last found off. The operator may have cleared it, so each time pages again. */
+  /** When the guardian last found the kill switch off and turned it on. Each new value pages again. */
   private haltedAt = 0;
   /**
    * Whether the guardian is keeping the app's kill switch on: `held` until an operator clears the switch, `due` while
@@ -30,7 +30,10 @@ export class DuplicateWorkerGuard {
    */
   private hold: "unknown" | "none" | "held" | "due" = "unknown";
   private busy = false;
-  /** A new guardian sees one worker until it has watched enough of the monitor's passes, unless it has found two. */
+  /**
+   * Earliest time at which the two-workers page may resolve. A new guardian must first see enough passes of the app's
+   * data source monitor to detect a second worker.
+   */
   private resolvesFrom: number;
 
   constructor(

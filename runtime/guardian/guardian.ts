@@ -46,7 +46,7 @@ import { AppWorkMonitor } from "./app-work";
 
 /** The kinds of alert that the ledger records too, for `gvfx status --since`. */
 const RECORDED_KINDS = ["outage", "one-worker", "kill-switch", "trading-halt", "monitoring-gap"];
-/** Bounds the first read of the stored pages, for which the monitors wait. */
+/** Timeout for reading the previous guardian's pages. The monitors start only after that read. */
 const STATE_TIMEOUT_MS = 5_000;
 
 export class Guardian {
@@ -155,7 +155,7 @@ export class Guardian {
     const repeat = (ms: number, action: () => Promise<unknown>): void =>
       void (this.isStopped || this.timers.push(setInterval(() => void action(), ms)));
     repeat(HALT_CHECK_INTERVAL_MS, () => this.tradingHalt.check());
-    // The monitors would otherwise page again for what the previous guardian has sent.
+    // Read the stored state first, or the monitors would repeat the pages that the previous guardian has sent.
     await this.state.read();
     void Promise.all([this.checkOutages(), this.checkBackups()]);
     repeat(outages.checkIntervalMs, () =>
@@ -171,7 +171,7 @@ export class Guardian {
     }
   }
 
-  /** Delivers what it can, and stores the rest with the time of the stop. */
+  /** Stops the timers, tries to deliver the queued alerts, and stores the undelivered ones with the stop time. */
   async stop(): Promise<void> {
     this.isStopped = true;
     for (const timer of this.timers) clearInterval(timer);

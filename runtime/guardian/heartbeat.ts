@@ -6,7 +6,10 @@ import type { ClockAndLogger } from "./clock-and-logger";
 import type { AlertSettings } from "./config";
 import type { PageStore } from "./paging/store";
 
-/** A working switch has alerted by then, so this warning matters for one that was deleted or mistyped. */
+/**
+ * How long heartbeats may fail before a warning. A working dead man's switch has alerted by then, so the warning
+ * matters only if the switch was deleted or its URL is wrong.
+ */
 const WARN_AFTER_MS = 600_000;
 
 export class HeartbeatSender {

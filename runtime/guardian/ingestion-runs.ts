@@ -90,8 +90,8 @@ export function findUnresolvedRetryQueueItemIds(
 
 /**
  * Sources whose `last_seen_at` is the time when data arrived. The others are unsuitable: a candle's timestamp is its
- * closing time, up to a month ahead; funding and news stay within their thresholds for hours after the worker stops;
- * and `trades` are the API's own orders.
+ * closing time, up to a month ahead; the funding and news feeds stay within their thresholds for hours after the worker
+ * stops; and `trades` are the API's own orders.
  */
 const LIVE_SOURCES = new Set([
   "bingx_orderbook",

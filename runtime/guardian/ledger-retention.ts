@@ -9,7 +9,7 @@ import type { NomadClient } from "../shared/nomad";
 
 const ROUTINE_KINDS = ["summary", "verdict", "trading", "start", "stop", "monitoring-gap"];
 const INTERVAL_MS = 3_600_000;
-/** Entries per pass, which bounds the response and the Raft writes. The oldest come first. */
+/** Maximum ledger entries per pass, oldest first. Limits the response size and the Raft writes. */
 const BATCH_SIZE = 1_000;
 
 export class LedgerRetention {

@@ -27,27 +27,30 @@ export class IngestLockReaper {
   private suspects = new Set<string>();
   /** The problems that the app's processes reported in the last check, by ID. */
   problems: Record<string, string> = {};
-  /** The worker's report in the last check. */
+  /** The worker's market data report from the last check. */
   marketData: MarketDataReport | undefined;
 
-  /** @param mayLegacyHoldLocks Legacy's processes share Convex after the data move, and report nothing. */
+  /**
+   * @param mayLegacyHoldLocks Returns whether legacy's processes may be running. They share Convex after the data move,
+   *   but do not report their locks.
+   */
   constructor(
     private readonly settings: LockReaperSettings,
     private readonly nomad: Pick<NomadClient, "listAllocationsWithPorts">,
     private readonly mayLegacyHoldLocks: () => Promise<boolean>,
   ) {}
 
-  /** @returns the runs that it released */
+  /** Releases the ingest locks whose holder is dead. @returns the ingestion runs that were released */
   async check(): Promise<IngestLock[]> {
     const { convex } = this.settings;
-    // Read the runs before the reports, so that the holder of each has already recorded its request.
+    // Read the ingestion runs before the allocations' reports, so that each run's holder already reports it.
     const runs = await listRecentRuns(convex);
     const dead = await this.findDead(runs.filter(({ status }) => status === "running"));
     // A run may have finished between the two reads, so only one that is still open in the next check is released.
     const released = dead.filter(({ id }) => this.suspects.has(id));
     this.suspects = new Set(dead.map(({ id }) => id));
     for (const run of released) await abandonRun(convex, run, RELEASED_SUMMARY);
-    // End the five-minute backoff that follows the app's own script.
+    // Change the runs that the app's fix_locks.ts marked as failed to abandoned, which ends the five-minute backoff.
     for (const run of runs)
       if (run.status === "failed" && run.error_summary === CLEARED_BY_SCRIPT)
         await abandonRun(convex, run, CLEARED_BY_SCRIPT);
@@ -82,7 +85,7 @@ export class IngestLockReaper {
   }
 }
 
-/** A lost allocation is asked too, because a task outlives its Nomad agent. */
+/** Requests an allocation's work report, even if it is lost, because a task outlives its Nomad agent. */
 async function requestReport({ AllocatedResources }: AllocationWithPorts): Promise<WorkReport | undefined> {
   const [port] = AllocatedResources?.Shared.Ports ?? [];
   if (!port) return undefined;

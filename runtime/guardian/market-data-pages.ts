@@ -1,4 +1,7 @@
-/** Reports market data that differs from the exchange's, a pair that it refuses, and a function that the app lacks. */
+/**
+ * Pages if stored market data differs from the exchange's, the exchange refuses a pair, or the app lacks a function
+ * that the preload needs.
+ */
 import type { MarketDataReport } from "../../contracts/market-data-report";
 import { joinFirst, type Condition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
@@ -17,7 +20,10 @@ const RESOLUTIONS: Readonly<Record<MarketDataCondition, string>> = {
   missing: "the app has every function that the preload needs",
   refused: "the exchange serves every pair",
 };
-/** Longer than the time until the worker's first retry, and than a new worker takes to request every pair. */
+/**
+ * How long a refused pair takes to confirm or rule out. Covers the worker's first retry, and a new worker's first
+ * request for every pair.
+ */
 const REFUSAL_CONFIRMED_MS = 240_000;
 
 const listRefusedPairs = ({ exchangeFaults = [] }: MarketDataReport): { pair: string; message: string }[] =>
@@ -55,7 +61,7 @@ export function findMarketDataFaults(report: MarketDataReport, gvfx = "gvfx"): M
   return faults;
 }
 
-/** @param report undefined while no worker reports, which changes nothing */
+/** Updates the market data pages. @param report undefined while no worker reports, which leaves them unchanged */
 export function reportMarketData(
   pages: PageStore,
   { owner, report, now }: { owner: string | undefined; report: MarketDataReport | undefined; now: number },

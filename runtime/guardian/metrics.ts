@@ -24,10 +24,10 @@ const BACKUP_HELP: Readonly<Record<string, string>> = {
 
 const VERDICTS = ["pass", "fail", "inconclusive"];
 
-/** Bounds the series, whose labels come from the exchange and the app. */
+/** Maximum number of exported positions. Limits cardinality, because the labels come from the exchange and the app. */
 const MAX_EXPORTED_SIDES = 50;
 
-/** A value is undefined while it is unknown. */
+/** Metrics of the comparison of the app's positions with the exchange's. A value is undefined while it is unknown. */
 export interface PositionMetrics {
   isEnabled?: boolean;
   positions: readonly ComparedPosition[];
@@ -58,7 +58,7 @@ export interface MetricsSnapshot {
   procedures: readonly string[];
   /** IDs of the reported outage causes and symptoms. */
   outages?: readonly string[];
-  /** The agent's runs that are not stopped. Absent while they cannot be read. */
+  /** The trading agent's runs that are not stopped. Absent while they cannot be read. */
   agentRuns?: readonly AgentRun[];
   /** The active halt. Null if trading is not halted, and absent if that is not known yet. */
   tradingHalt?: TradingHalt | null;
@@ -87,7 +87,7 @@ function tradingHaltSamples(halt: MetricsSnapshot["tradingHalt"]): [string, numb
   return [[`since=${quote(halt.since)},reason=${quote(halt.reason)}`, 1]];
 }
 
-/** The sides that differ come first, so that the limit does not hide them. */
+/** Returns the position size samples. Mismatched positions come first, so that MAX_EXPORTED_SIDES keeps them. */
 function positionSizeSamples({ positions, differing = [] }: PositionMetrics): [string, number][] {
   const rank = ({ symbol, side }: ComparedPosition): number => Number(differing.includes(`${symbol} ${side}`));
   return positions

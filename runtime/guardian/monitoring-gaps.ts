@@ -17,7 +17,7 @@ const CHECKPOINT_INTERVAL_MS = 60_000;
 const MAX_ORDINARY_GAP_MS = CHECKPOINT_INTERVAL_MS + 30_000;
 /** Longest gap that the page for a lost node explains. Nomad must first detect the loss. */
 const MAX_FAILOVER_GAP_MS = 180_000;
-/** How long a replacement waits for that page, which follows 20 s of failed checks at the latest. */
+/** How long a replacement guardian waits for the lost node's page, which takes at most 20 s of failed checks. */
 const FAILOVER_PAGE_WAIT_MS = 40_000;
 
 /** The node that the guardian runs on. Unlike its clock, its uptime is never stepped. */
@@ -54,11 +54,11 @@ export function createNodeReader(node: string): () => NodeState {
 }
 
 export class MonitoringGapMonitor {
-  /** The checkpoint to store. It stays at a gap's start until the gap is judged, so that a restart loses no notice. */
+  /** The checkpoint to store. It stays at a gap's start until the gap is evaluated, so a restart still reports it. */
   checkpoint: Checkpoint | undefined;
   /** Whether the stored checkpoint has been read, and may therefore be overwritten. */
   hasRead = false;
-  /** When this guardian started, or resumed after a suspension. Undefined once the gap before that is judged. */
+  /** When this guardian started, or resumed after a suspension. Undefined once the preceding gap is evaluated. */
   private resumed: Checkpoint | undefined;
   private lastCheck: Checkpoint;
   private isReading = false;
@@ -72,7 +72,9 @@ export class MonitoringGapMonitor {
     this.resumed = this.lastCheck = this.sample();
   }
 
-  /** Reads the stored checkpoint, or else judges the last gap and renews the checkpoint before it returns. */
+  /**
+   * Reads the stored checkpoint if that is still needed. Otherwise evaluates the last gap and renews the checkpoint.
+   */
   async check(): Promise<void> {
     const current = this.sample();
     // After a suspension, read the checkpoint again: a replacement may have run meanwhile.
@@ -87,7 +89,7 @@ export class MonitoringGapMonitor {
     } else if (!stored || isOutdated(stored, current)) this.checkpoint = current;
   }
 
-  /** Records the exact start of the coming gap. */
+  /** Takes a final checkpoint at shutdown, so that the next guardian knows exactly when the gap began. */
   stop(): void {
     if (!this.resumed) this.checkpoint = { ...this.sample(), stopped: true };
   }
@@ -112,7 +114,7 @@ export class MonitoringGapMonitor {
     }
   }
 
-  /** Sends the notice if the gap needs one. Returns false while that depends on a page that may still be sent. */
+  /** Sends a notice about a gap, unless it is short or explained. Returns false to wait for a lost node's page. */
   private judgeGap(before: Checkpoint, after: Checkpoint, waitedMs: number): boolean {
     const { gapMs, rebooted } = measureGap(before, after);
     const isPatched = before.node === after.node && this.pages.hasSilence(`${OUTAGE_PAGE}:node:${after.node}`);
@@ -143,13 +145,19 @@ export class MonitoringGapMonitor {
   }
 }
 
-/** A stepped clock outdates a checkpoint at once, so that a successor on another node does not take it for a gap. */
+/**
+ * Returns whether a checkpoint must be renewed. It must after a clock step, which a guardian on another node would
+ * mistake for a gap.
+ */
 function isOutdated(stored: Checkpoint, current: Checkpoint): boolean {
   const ages = [current.uptimeMs - stored.uptimeMs, Math.abs(current.at - stored.at)];
   return Math.max(...ages) >= CHECKPOINT_INTERVAL_MS || stored.downtimeUntil !== current.downtimeUntil;
 }
 
-/** Measures by uptime within one boot, and otherwise by the clock. `rebooted` concerns the node of `after`. */
+/**
+ * Measures the gap between two checkpoints: by uptime within one boot, and otherwise by the wall clock. `rebooted`
+ * refers to the node of `after`.
+ */
 function measureGap(before: Checkpoint, after: Checkpoint): { gapMs: number; rebooted: boolean } {
   if (after.bootId !== undefined && before.bootId === after.bootId)
     return { gapMs: after.uptimeMs - before.uptimeMs, rebooted: false };

@@ -180,7 +180,8 @@ export class HealthObserver {
     // GET /agent/config creates the configuration if there is none, which must not happen before the data has moved.
     if (owner !== "nomad" || this.claims.isInDowntime()) {
       this.latest.killSwitch = undefined;
-      if (owner !== "legacy") throw new Error("it cannot be read now");
+      if (owner !== "legacy")
+        throw new Error("the kill switch is read only while Nomad owns the worker and no downtime is planned");
       return;
     }
     const config = await this.readApi<TradingAgentConfig>("/agent/config");

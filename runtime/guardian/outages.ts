@@ -27,7 +27,7 @@ export interface OutageContext {
   isHalted(): boolean;
   readNode(): NodeState;
   findDataNode(): string | undefined;
-  /** Returns what a page says about the open positions, if anything. */
+  /** Returns the text about open trading positions for an outage page, if there is any. */
   describePositions(): string | undefined;
 }
 
@@ -46,7 +46,7 @@ export class OutageMonitor {
   private legacyUnleasedSince: number;
   /** Whether the open outage has stopped the app. */
   private hasStopped = false;
-  /** When each silenced node went down, and was last seen down. */
+  /** When each recently down node went down, and was last seen down, by finding ID. */
   private readonly reboots = new Map<string, { since: number; seenAt: number }>();
   /** Whether this guardian has, since it started, seen the platform either healthy or with all faults reported. */
   caughtUp = false;
@@ -57,7 +57,7 @@ export class OutageMonitor {
   ) {
     this.settings = context.observer.settings.outages;
     this.now = now;
-    // A check takes up to a quarter of the interval. A slow first one must not postpone the page by a whole interval.
+    // Allow for a check's duration, up to a quarter interval, so that a slow first check does not delay the page.
     this.delayMs = this.settings.pageAfterMs - this.settings.checkIntervalMs / 4;
     this.dataExpectedSince = this.legacyUnleasedSince = now();
   }
@@ -80,7 +80,7 @@ export class OutageMonitor {
       ...this.trackReboots(now),
     ]);
     const complete = observer.hasAllResults();
-    // Without the owner, nothing is known about the worker and the gateway.
+    // Without the worker's owner key, the state of the worker and the gateway is unknown, so nothing can resolve.
     this.reportOutage(complete && seen.owner !== undefined);
     this.reportKillSwitch(seen.killSwitch, complete && !seen.errors["kill-switch"]);
     const isPending = [OUTAGE_PAGE, KILL_SWITCH_PAGE].some((id) => pages.hasPending(id));
@@ -127,7 +127,7 @@ export class OutageMonitor {
 
   private formatPage(conditions: readonly Condition[], page: PageRecord): Partial<Message> {
     const ids = conditions.map(({ key = "" }) => key);
-    // Trading does not depend on the frontend.
+    // Omit the open positions if only the frontend is down, because trading does not depend on it.
     const positions = ids.join() === "frontend" ? [] : [this.context.describePositions() ?? []].flat();
     const findings = conditions.map(({ summary }) => `${summary}.`);
     return {
@@ -153,12 +153,15 @@ export class OutageMonitor {
     this.context.pages.report(KILL_SWITCH_PAGE, reason ? [condition] : [], {
       kind: "kill-switch",
       resolveAfterMs,
-      // Only an open page needs proof of recovery. An earlier sighting must expire, or it would page at once next time.
+      // Only an open page needs proof of recovery. Drop a pending condition, or it would page at once next time.
       describeRecovery: () => (isChecked || !this.isOpen("kill-switch") ? resolution : undefined),
     });
   }
 
-  /** A silenced node explains what its reboot stops. Only the data node's jobs cannot move to the other node. */
+  /**
+   * Returns the planned states that inhibit alerts while a silenced node reboots. They last NODE_RECOVERY_MS, or for
+   * the data node's whole downtime, because its jobs cannot move to the other node.
+   */
   private trackReboots(now: number): PlannedState[] {
     const own = this.context.readNode();
     const down = this.findings.map(({ id }) => id).filter((id) => id.startsWith("node:"));

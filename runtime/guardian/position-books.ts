@@ -1,4 +1,4 @@
-/** Reports each side of a symbol in which the app's books differ from the exchange's, and each unsettled order. */
+/** Pages for each position whose size in the app differs from the exchange's, and for each unsettled order. */
 import {
   describeDifference,
   describeUnsettledOrder,
@@ -13,14 +13,14 @@ import type { PageStore } from "./paging/store";
 import { isComplete } from "./position-readings";
 
 const BOOKS_PAGE = "positions:books";
-/** How long a difference must last. The exchange's list of positions may lag behind a fill. */
+/** How long a size difference must last before it pages. The exchange's positions may lag behind a fill. */
 const CONFIRM_AFTER_MS = 60_000;
 const MAX_NAMED = { differences: 6, orders: 3, symbols: 12 };
 
 const isOrder = (key: string = ""): boolean => key.startsWith("order:");
 const sideOf = (key: string): string => key.split(":", 2).join(" ");
 
-/** A difference in the other direction is another condition, and a larger one is worse. */
+/** Converts a size difference to an alert condition. Its direction is part of the key, and its size is the level. */
 function toCondition(position: ComparedPosition, delayMs: number): Condition {
   const excess = (position.exchange ?? 0) - (position.app ?? 0);
   const key = `${position.symbol}:${position.side}:${excess > 0 ? "unrecorded" : "missing"}`;
@@ -39,7 +39,10 @@ function formatFaults(conditions: readonly Condition[]): string {
   return `The app's books need reconciling with the exchange: ${faults}. Fix: ${RECONCILE_RUNBOOK}`;
 }
 
-/** @param exclude the symbols that the comparison leaves out, which would otherwise pass for equal */
+/**
+ * Updates the page for position differences and unsettled orders.
+ * @param exclude the symbols that are not compared, and must therefore not be reported as resolved
+ */
 export function reportBooks(pages: PageStore, comparison: PositionComparison, exclude: readonly string[]): void {
   const { positions, unsettled, errors } = comparison;
   const differences = positions
@@ -51,7 +54,7 @@ export function reportBooks(pages: PageStore, comparison: PositionComparison, ex
     severity: "critical",
     summary: describeUnsettledOrder(order),
   }));
-  // An order in flight is evidence neither for nor against a difference.
+  // A position with an order in flight does not count as equal, so its condition stays open.
   const unequal = positions.filter(({ verdict }) => verdict !== "equal").map(({ symbol, side }) => `${symbol} ${side}`);
   const hasEnded = (key: string): boolean => {
     if (isOrder(key)) return errors.app === undefined;

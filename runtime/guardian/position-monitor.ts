@@ -16,11 +16,11 @@ import type { KnownPositions, MonitorMemory } from "./state";
 import { createThrottledCheck } from "./throttled-check";
 
 const CHECK_INTERVAL_MS = 30_000;
-/** How long no replica may give a complete comparison before a warning. */
+/** How long the positions may go without a complete comparison before a warning. */
 const WARN_AFTER_MS = 300_000;
-/** How often the time of unchanged positions is stored. A new guardian's outage page is at most this much older. */
+/** How often unchanged positions are stored with a new timestamp, which a later guardian quotes in outage pages. */
 const STORE_TIME_EVERY_MS = 600_000;
-/** Both sides of the eight default pairs. */
+/** Maximum number of positions listed in a page: long and short for the eight default pairs. */
 const MAX_NAMED_POSITIONS = 16;
 const MAX_ERROR_LENGTH = 200;
 
@@ -35,7 +35,7 @@ export class PositionMonitor {
   private known: KnownPositions | undefined;
   private comparedAt: number | undefined;
 
-  /** @param settings undefined if the check is off */
+  /** @param settings undefined if the environment does not compare positions */
   constructor(
     private readonly settings: PositionSettings | undefined,
     private readonly apiToken: string,
@@ -55,7 +55,7 @@ export class PositionMonitor {
   }
 
   async check(): Promise<void> {
-    // Until Consul has been read, a data move or a restore may be running.
+    // Skip the comparison until Consul has been read, because a data move or a restore may be running.
     if (this.observer.latest.owner !== undefined) await this.checkIfDue();
   }
 
@@ -70,7 +70,7 @@ export class PositionMonitor {
       replicas.map((replica) => readReplica(replica, { apiToken, exclude: settings.exclude }, this.runtime.now)),
     );
     if (this.pauseInDowntime()) return;
-    // A replica that does not respond may still have the key, unless none had it before.
+    // Assume that an unresponsive replica has the exchange's API key, unless no replica had it before.
     const lacksKey = ({ hasNoKey, comparison }: ReplicaReading): boolean =>
       hasNoKey || (this.state.hasKey === false && !comparison);
     if (readings.some(({ hasNoKey }) => hasNoKey) && readings.every(lacksKey)) {
@@ -87,7 +87,7 @@ export class PositionMonitor {
     this.pages.resolve("positions:unread", "Resolved: the positions are compared again.");
   }
 
-  /** The books are being replaced during a planned downtime, so a reading would be no evidence. */
+  /** Returns whether to skip the comparison, because the app's data may be replaced during a planned downtime. */
   private pauseInDowntime(): boolean {
     if (!this.observer.claims.isInDowntime()) return false;
     this.latest = undefined;
@@ -100,7 +100,7 @@ export class PositionMonitor {
     return (await observer.readValue(dataMoveKey)) === "pass";
   }
 
-  /** The replicas outlive an outage of Nomad's servers, so their last list is used then. */
+  /** Returns the API's running allocations. While Nomad's servers are down, returns the last known list. */
   private async listReplicas({ job }: PositionSettings): Promise<AllocationWithPorts[]> {
     try {
       this.replicas = (await this.observer.nomad.listAllocationsWithPorts([job])).filter(isRunningAllocation);
@@ -110,7 +110,7 @@ export class PositionMonitor {
     return this.replicas;
   }
 
-  /** Ends the open pages without claiming that they are resolved. */
+  /** Closes the open position pages as "no longer checked", and forgets the known positions. */
   private stop(reason: string): void {
     for (const id of this.pages.listIds("positions:"))
       this.pages.resolve(id, `No longer checked: ${reason}. The fault (${id}) may remain.`);
@@ -134,7 +134,7 @@ export class PositionMonitor {
     if (!isSame || Math.abs(at - (state.known?.at ?? 0)) >= STORE_TIME_EVERY_MS) state.known = this.known;
   }
 
-  /** @param otherCause the cause, if there is no reading */
+  /** Warns that the positions cannot be compared. @param otherCause the cause to name if no reading has an error */
   private reportUnread(readings: readonly ReplicaReading[], otherCause: string): void {
     const causes = readings.flatMap(({ error, comparison }) => [
       ...(error ? [error] : []),

@@ -1,4 +1,4 @@
-/** Requests a reading of the positions from each API replica. Each has its own address and clock at the exchange. */
+/** Reads the positions through each API replica, because the exchange sees each one's own IP address and clock. */
 import { POSITIONS_PATH, POSITIONS_TIMEOUT_MS, type PositionsReading } from "../../contracts/positions";
 import { describeError } from "../shared/errors";
 import { sendHttpRequest, tryParseJson } from "../shared/http";
@@ -10,7 +10,7 @@ export interface ReplicaReading {
   readonly node: string;
   /** When the response arrived, by the guardian's clock. */
   readonly receivedAt: number;
-  /** Absent if the replica gave no reading, or has no key. */
+  /** Absent if the replica returned no positions, or has no API key for the exchange. */
   readonly comparison?: PositionComparison;
   readonly hasNoKey?: boolean;
   /** Why the replica gave no reading. */
@@ -21,7 +21,7 @@ export interface ReplicaReading {
 
 export const isComplete = ({ errors }: PositionComparison): boolean => Object.keys(errors).length === 0;
 
-/** Never throws: a failure is part of the result. */
+/** Requests the positions from one API replica, and compares them. Never throws: a failure is part of the result. */
 export async function readReplica(
   { ID, NodeName, AllocatedResources }: AllocationWithPorts,
   { apiToken, exclude }: { apiToken: string; exclude: readonly string[] },

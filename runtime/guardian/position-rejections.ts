@@ -8,14 +8,14 @@ import type { ReplicaReading } from "./position-readings";
 const SUBJECTS: Readonly<Record<Rejection, string>> = { key: "API key", address: "public address", clock: "clock" };
 /** How long a node must be without a replica before its rejection is forgotten. A deploy takes less. */
 const NODE_VACATED_AFTER_MS = 300_000;
-/** Shorter than the time between two readings, so the second rejection in a row pages. */
+/** How long a rejection must last. Shorter than the check interval, so the second rejection in a row pages. */
 const CONFIRM_AFTER_MS = 10_000;
 
 const isAccepted = ({ comparison }: ReplicaReading): boolean =>
   comparison !== undefined && comparison.errors.exchange === undefined;
 
 export class RejectionTracker {
-  /** When each node last ran a replica. */
+  /** When each node last ran an API replica. */
   private readonly occupiedAt = new Map<string, number>();
   private readonly startedAt: number;
 
@@ -47,7 +47,10 @@ export class RejectionTracker {
     }
   }
 
-  /** Another node's success says nothing about this node's address or clock, unless this one runs no replica. */
+  /**
+   * Returns whether the exchange accepts a node's requests again. Other nodes' results count only once this node runs
+   * no API replica, because each has its own address and clock.
+   */
   private hasRecovered(node: string, readings: readonly ReplicaReading[]): boolean {
     const isVacated = !node || this.now() - (this.occupiedAt.get(node) ?? this.startedAt) >= NODE_VACATED_AFTER_MS;
     const evidence = isVacated ? readings : readings.filter((it) => it.node === node);

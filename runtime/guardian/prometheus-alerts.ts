@@ -3,13 +3,13 @@ import { tryParseJson } from "../shared/http";
 import type { Condition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
-/** How long a stale feed waits for others with the same cause: two of Prometheus' evaluations. */
+/** How long a stale-feed alert waits to be grouped with others: two of Prometheus' evaluations. */
 const GROUP_WAIT_MS = 30_000;
-/** Shortest time between two pages about stale feeds. One cause exceeds the feeds' different limits one by one. */
+/** Shortest time between two pages about stale feeds. In one outage, the feeds exceed their limits one by one. */
 const GROUP_INTERVAL_MS = 300_000;
-/** Prometheus resends a firing alert every 75 s at most. */
+/** Time within which Prometheus resends a firing alert: twice its longest interval of 75 s, plus a margin. */
 const RESENT_WITHIN_MS = 160_000;
-/** Prometheus scrapes the guardian every 15 s. */
+/** Longest time between scrapes for which Prometheus counts as running. It scrapes the guardian every 15 s. */
 const MAX_SCRAPE_GAP_MS = 50_000;
 
 export interface PrometheusRuleSettings {
@@ -50,7 +50,7 @@ export class PrometheusAlertMonitor {
   receive(body: string): boolean {
     const alerts = tryParseJson<PrometheusAlert[]>(body);
     if (!Array.isArray(alerts) || alerts.some((alert) => typeof alert?.labels?.alertname !== "string")) return false;
-    // The rule Outage repeats the guardian's own page.
+    // Ignore Prometheus' Outage alert, which duplicates the guardian's own page.
     for (const alert of alerts.filter(({ labels }) => labels.alertname !== "Outage")) {
       const { alertname, node, disk, feed, pair } = alert.labels;
       const [page, key] = [

@@ -6,9 +6,9 @@ import type { NomadClient } from "../shared/nomad";
 import { identifyCause, type Severity } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
-/** Leaves most of the two minutes in which a failed backup must page. */
+/** Interval between checks. Well below the two minutes within which a failed backup must page. */
 const CHECK_INTERVAL_MS = 30_000;
-/** Outlasts a deploy, whose canaries may hold the memory that a run needs. */
+/** Time that a run may wait for placement. Covers a deploy, whose canaries may hold the memory that the run needs. */
 const PLACEMENT_TIMEOUT_MS = 600_000;
 
 export class PeriodicRunMonitor {
@@ -32,13 +32,16 @@ export class PeriodicRunMonitor {
     );
   }
 
-  /** An unplaced run has no allocation, and blocks all later runs. The backup's own monitors cover that for its jobs. */
+  /**
+   * Returns the runs that Nomad has not placed in time, which block all later runs. Skips the backup jobs, which have
+   * their own monitors.
+   */
   private async findUnplaced(ids: readonly string[]): Promise<EndedRun[]> {
     const unplaced: EndedRun[] = [];
     for (const job of ids.filter((id) => !id.startsWith("gvfx-backup"))) {
       const since = this.pendingSince.get(job) ?? this.checkedAt;
       const pending = await this.nomad.countPendingRuns(job).catch((error: unknown) => {
-        // A failure here must not hide the failed runs.
+        // Only log this error, so that the failed runs are still reported.
         this.runtime.log("warning", `the pending runs of ${job} cannot be read: ${describeError(error)}`);
         return Number(this.pendingSince.has(job));
       });

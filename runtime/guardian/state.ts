@@ -1,6 +1,6 @@
 /**
- * What a guardian leaves to its successor, in one Nomad variable: the pages, the undelivered alerts and the monitors'
- * memory. One write stores them together, so no event counts as handled without its alert.
+ * The state that survives a guardian's restart, in one Nomad variable: the pages, the undelivered alerts and the
+ * monitors' state. One write stores them together, so no event is marked as reported without its alert being stored.
  */
 import type { Position } from "../../contracts/positions";
 import type { Alert } from "../shared/alert-formats";
@@ -14,7 +14,7 @@ import type { StoredPage } from "./paging/page";
 import { parseSilences, SILENCES_VARIABLE } from "./paging/silences";
 import type { PageStore } from "./paging/store";
 
-/** Nomad allows a variable 64 KiB. */
+/** Size limit of the stored state, below Nomad's limit of 64 KiB for a variable. */
 const MAX_STATE_BYTES = 60_000;
 const SHORTENED_SUMMARY_LENGTH = 150;
 
@@ -23,19 +23,28 @@ export interface KnownPositions {
   positions: Position[];
 }
 
-/** Facts that a monitor cannot read again. Each change is a write to Nomad, so none may change with every check. */
+/**
+ * Monitor state that cannot be rebuilt after a restart. Each change is a write to Nomad, so no field may change with
+ * every check.
+ */
 export interface MonitorMemory {
   /**
    * Whether the legacy worker has been seen holding the lease, and delivering market data. It may run without the
    * lease, so losing either counts as an outage only after it has been seen.
    */
   legacy?: { lease: boolean; data: boolean };
-  /** The last halt or resume that was seen. */
+  /** The last trading halt or resume that was announced. */
   announced?: { since: string; resumed: boolean };
-  /** When the operator paused each run of the agent. The app's audit log forgets that. Only 1.2.0 and earlier set `paged`. */
+  /**
+   * When the operator paused each run of the trading agent, by run ID, because the event ages out of the app's audit
+   * log. Only releases up to 1.2.0 set `paged`.
+   */
   pauses?: Record<string, { since: string; paged?: boolean }>;
   positions?: { isLive?: boolean; known?: KnownPositions; hasKey?: boolean };
-  /** Launch time of each declared job's failed runs that were seen, and of the newest. Nomad forgets a run after hours. */
+  /**
+   * By declared job, the launch times of the failed runs already reported, and of the last one that paged. Nomad
+   * garbage-collects a run after hours.
+   */
   runs?: Record<string, { handled: readonly number[]; lastFailed?: number }>;
 }
 
@@ -94,7 +103,7 @@ export class GuardianState {
     this.stored = text;
     const state = tryParseJson<StoredState | null>(text) ?? {};
     const { legacy, announced, pauses, positions: { isLive, known, hasKey } = {}, runs, paging } = state;
-    // If the first read failed, this guardian may already know more.
+    // Prefer the values in memory, which may be newer if the first read of the variable failed.
     const { memory } = this;
     Object.assign(memory, { announced, runs, ...memory, legacy: legacy ?? memory.legacy });
     memory.pauses = { ...pauses, ...memory.pauses };
@@ -103,7 +112,10 @@ export class GuardianState {
     this.outbox.backlog.waiting.unshift(...(paging?.alerts ?? []));
   }
 
-  /** The pages lose their details beyond half the space. Alerts that do not fit are left out: notices first, then the oldest. */
+  /**
+   * Serializes the state within MAX_STATE_BYTES. Shortens the pages if they take more than half of that, and drops the
+   * alerts that do not fit: notices first, then the oldest.
+   */
   private serialize(checkpoint: object | undefined): string {
     const paging = { pages: this.pages.toStored(), alerts: [...this.outbox.backlog.waiting] };
     const sizeOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value));

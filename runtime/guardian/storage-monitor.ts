@@ -17,9 +17,9 @@ import { assessRehearsals, REHEARSAL_GUIDE, type RehearsalAssessment, type Rehea
 
 /** Time that the jobs get to catch up after an outage or the guardian's start: the hourly schedule, and a restore. */
 const AFTER_CATCHING_UP = { ageMs: Infinity, delayMs: 2 * 3_600_000 };
-/** A forecast must exceed this to resolve its alert, so that one near the threshold does not flap. */
+/** Days until full above which a disk's alert resolves. Higher than the alert threshold, to prevent flapping. */
 const DISK_RESOLVE_DAYS = DISK_ALERT_DAYS + 2;
-/** The forecasts at which a filling disk warns again. */
+/** Days until full at which a disk's alert is sent again. */
 const DISK_WORSE_DAYS = [7, 2, 0];
 
 export interface StorageMonitorSettings {
@@ -78,7 +78,10 @@ export class StorageMonitor {
     else if (daysUntilFull > DISK_RESOLVE_DAYS) this.pages.resolve(`storage:${disk}:filling`, `Resolved: ${summary}`);
   }
 
-  /** The data node is no setting, because the guardian is not redeployed when it changes. */
+  /**
+   * Returns the data node's name from the disk usage reports. It is not in the settings, because the guardian is not
+   * redeployed when it changes.
+   */
   findDataNode(): string | undefined {
     return this.assessDisks().find(({ disk }) => disk === "data")?.node;
   }

@@ -83,7 +83,7 @@ export class TradingHaltEnforcer {
     }
   }
 
-  /** Sends one notice for each halt, and one for its resume. A halt is the operator's own order, so it is no page. */
+  /** Sends one notice for each halt, and one for its resume. A halt does not page, because the operator ordered it. */
   announce(): void {
     const { record, memory } = this;
     // Without an active halt, use the halt record from Consul, because a halt may have been ordered and resumed between
@@ -93,7 +93,7 @@ export class TradingHaltEnforcer {
     const notify = (resumed: boolean, summary: string): void => {
       const [kind, facts] = ["trading-halt", { since: halt.since, reason: halt.reason }];
       memory.announced = { since: halt.since, resumed };
-      // The ID lets a destination with incidents resolve the halt's.
+      // Include a page ID, so that a destination such as PagerDuty resolves the halt's incident on resume.
       const update = { change: resumed ? "resolved" : "new", pages: [{ id: kind, revision: 1 }] } as const;
       this.pages.notify({ kind, severity: resumed ? "info" : "warning", summary, facts }, update);
     };

@@ -16,7 +16,7 @@ import {
 } from "./verdict";
 
 export class TriggerEvaluator {
-  /** The triggers that have passed. A guardian always starts with too few samples, which is no fault. */
+  /** The triggers that have passed at least once. Until then, too few samples are normal, not a fault. */
   private readonly passed = new Set<RollbackTriggerName>();
   readonly judgements: Partial<Record<RollbackTriggerName, TriggerResult>> = {};
 
@@ -72,7 +72,7 @@ export class TriggerEvaluator {
     // Errors that a data plane outage explains require no rollback, and have that outage's page.
     if (this.requiresRollback(name)) {
       const advice = this.switches.last?.owner.value === "nomad" ? this.rollback.formatAdvice() : "";
-      // No rule inhibits a failure that a rollback can fix.
+      // Use the key "rollback" for a failure that a rollback can fix, because no inhibition rule matches that key.
       const key = advice || open.includes("rollback") ? "rollback" : "fail";
       conditions.push({ key, severity: "critical", summary: `${summary} ${advice}`.trim(), facts });
     }

@@ -10,9 +10,9 @@ import type { PageStore } from "./paging/store";
 import { createThrottledCheck } from "./throttled-check";
 
 const CHECK_INTERVAL_MS = 20_000;
-/** Nomad keeps a task's events for days, and a new guardian must not page for old ones. */
+/** Age above which a task event is ignored. Nomad keeps events for days, and a new guardian must not page for them. */
 const MAX_EVENT_AGE_MS = 300_000;
-/** Nothing reports a corrected address, so a page ends this long after its last evidence. */
+/** Time after the last such exit at which the page closes, because nothing reports a corrected address. */
 const CLOSE_AFTER_MS = 3_600_000;
 
 /** @param job the worker's job, or undefined if the environment has no allowlist */

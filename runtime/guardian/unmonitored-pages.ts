@@ -1,4 +1,4 @@
-/** Closes the pages that a previous guardian left, and whose subject the environment no longer has. */
+/** Closes a previous guardian's pages about jobs, rules or features that were removed from the environment. */
 import type { GuardianConfig } from "./config";
 import type { PageStore } from "./paging/store";
 

@@ -40,13 +40,16 @@ function fail({ status, cause }: RunnerFailure, error?: unknown): never {
 async function claimRun(url: string, job: string, run: string): Promise<void> {
   const onLost = (): never => fail(RUNNER_FAILURES.lockLost);
   const session = await openSession(url, () => child && onLost());
-  // The first check does not wait for the lock, which a lost node's session may still hold.
+  // Check once before waiting for the lock, which a lost node's session may still hold.
   if (await hasStarted(session, run)) fail(RUNNER_FAILURES.alreadyStarted);
   await acquireRunLock(session, job, onLost);
   if (!(await recordStart(session, run))) fail(RUNNER_FAILURES.alreadyStarted);
 }
 
-/** A command that was stopped has not succeeded, and a command's status must not pass for one of the runner's. */
+/**
+ * Exits with the command's status, but with STOPPED_STATUS if the command was stopped, and with 1 if the status is one
+ * that the runner reserves for its own failures.
+ */
 function exitAfterCommand(code: number | null, signal: NodeJS.Signals | null): never {
   const status = code ?? 128 + constants.signals[signal!];
   exit(
@@ -56,7 +59,7 @@ function exitAfterCommand(code: number | null, signal: NodeJS.Signals | null): n
 }
 
 async function runJob([command, ...args]: readonly string[]): Promise<void> {
-  // Until the cutover, a data move may be filling and comparing the stores.
+  // Skip the run while legacy owns the worker, because a data move may be filling and comparing the data stores.
   if (process.env.GVFX_JOB_OWNER === "legacy") {
     const { status, cause } = RUNNER_FAILURES.legacyOwnsWorker;
     exit(process.env.GVFX_JOB_SCHEDULED === "true" ? 0 : status, `the run ${cause}`);
@@ -69,7 +72,7 @@ async function runJob([command, ...args]: readonly string[]): Promise<void> {
     signalCommand("SIGTERM");
   });
 
-  // Without this report, the guardian could not tell the command's ingest locks from those of a dead holder.
+  // Serve the work report, so that the guardian does not release the command's ingest locks as abandoned.
   const folder = requireEnvVariable(WORK_FOLDER_VARIABLE);
   createServer((_, response) => response.end(JSON.stringify(readWorkReport(folder)))).listen(
     Number(requireEnvVariable("GVFX_JOB_PORT")),

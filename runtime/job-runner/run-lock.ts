@@ -2,7 +2,7 @@
 import type { Session } from "./session";
 
 const POLL_MS = 2_000;
-/** A holder that cannot reach Postgres gives up well before Postgres frees its lock. */
+/** Time without a response from Postgres after which the holder gives up, well before Postgres frees its lock. */
 const HOLDER_TIMEOUT_MS = 30_000;
 const SERVER_TIMEOUT_MS = 90_000;
 

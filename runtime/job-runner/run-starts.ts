@@ -4,9 +4,9 @@
  */
 import type { Session } from "./session";
 
-/** The schema is not the app's, and is not named after its role, which would put it on the app's search path. */
+/** In a separate schema. One named after the database role would be on the app's search path. */
 const TABLE = "gvfx_jobs.starts";
-/** Longer than any run may last. */
+/** How long a run's start is recorded. Longer than any run may last. */
 const RETENTION = "30 days";
 
 export async function hasStarted(session: Session, run: string): Promise<boolean> {

@@ -24,7 +24,7 @@ interface ErrorBody {
 
 export const ALERT_SECRETS = ["ALERT_TOKEN", "ALERT_URL", "DEAD_MAN_URL", "BACKUP_DEAD_MAN_URL"];
 const TIMEOUT_MS = 10_000;
-/** Healthchecks answers a ping that it has not counted with status 200. */
+/** Matches the body of a ping that Healthchecks ignored, although it responded with status 200. */
 const IGNORED_PING = /^OK \((not found|rate limited)\)/;
 const MAX_REASON_BYTES = 200;
 /** Minimum length of a URL part to redact from errors. Shorter parts, such as "api", are ordinary words. */

@@ -11,7 +11,7 @@ export interface DestinationSettings {
   deadManUrl?: UrlOrSecretName;
 }
 
-/** An alert's fields about pages. A notice of an event has neither field. */
+/** The pages that an alert concerns, and how they changed. A one-time notice has neither field. */
 export interface PageUpdate {
   change: "new" | "worse" | "update" | "reminder" | "resolved";
   /** `revision` is 1 for a new page, and rises each time that it gets worse. */
@@ -46,7 +46,7 @@ const FORMAT_BY_HOST: Readonly<Record<string, AlertFormat>> = {
   "events.pagerduty.com": "pagerduty",
   "events.eu.pagerduty.com": "pagerduty",
 };
-/** Priority 2 makes no sound. */
+/** ntfy's priority for each severity. Priority 2 makes no sound. */
 const NTFY_PRIORITY: Readonly<Record<string, string>> = { critical: "5", warning: "4", info: "2" };
 const SLACK_ENTITIES: Readonly<Record<string, string>> = { "&": "&amp;", "<": "&lt;", ">": "&gt;" };
 const DISCORD_FLAGS = { suppressEmbeds: 4, suppressNotifications: 4_096 };
@@ -93,7 +93,7 @@ export function buildAlertRequests(
       return post({ text: escaped, mrkdwn: false, unfurl_links: false });
     }
     case "discord": {
-      // The default version of the API gives a rate limit's pause in milliseconds.
+      // Use version 10 of Discord's API, because the default version gives `retry_after` in milliseconds.
       url.pathname = url.pathname.replace(/^\/api\/(v\d\/)?webhooks\//, "/api/v10/webhooks/");
       // Without `wait`, Discord confirms a message before it has stored it.
       url.searchParams.set("wait", "true");

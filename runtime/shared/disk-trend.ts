@@ -9,9 +9,9 @@ import { formatBytes } from "./format";
 
 export const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
-/** A recent rate counts only if it fills the disk within this many days. Until then, it may be an import. */
+/** Sudden growth is reported only if it fills the disk within this many days. Slower growth may be a data import. */
 const SUDDEN_GROWTH_DAYS = 2;
-/** Finished cycles needed for a forecast: five changes, of which two can be an import. */
+/** Finished backup cycles needed for a forecast. They give five changes, of which two can be due to a data import. */
 const MIN_CYCLES = 6;
 /** Finished cycles that are kept. With more, the forecast would take longer to follow a new rate. */
 const KEPT_CYCLES = 9;
@@ -119,7 +119,7 @@ function forecastDisk(
   return { ...known, state: "growing", daysUntilFull, text: `full in ${when} (${space})` };
 }
 
-/** Finds growth that fills the disk before the daily trend follows it: over the last hours, or in two cycles in a row. */
+/** Detects growth too recent for the daily trend to show: over the last hours, or in two backup cycles in a row. */
 function findSuddenGrowth(
   { peaks, hourlyPeaks = [] }: DiskUsage,
   roomNow: number,

@@ -1,4 +1,4 @@
-/** Classifies BingX's refusals. The preload, the gates and the release all act on these classes. */
+/** Classifies BingX's error responses. The preload, the gates and `gvfx release` all act on these classes. */
 import type { MarketDataReport } from "../../contracts/market-data-report";
 import type { Rejection } from "../../contracts/positions";
 import { tryParseJson } from "./http";
@@ -14,7 +14,7 @@ export interface Refusal extends Pick<ExchangeFault, "kind" | "message"> {
 
 /** BingX's codes and HTTP statuses. Those that only an order can receive are left out. */
 const CODES: Readonly<Record<Exclude<Refusal["kind"], "unknown">, readonly number[]>> = {
-  // Paused, not yet launched, offline, nonexistent, suspended, and outside its trading hours.
+  // The symbol is paused, not yet launched, offline, nonexistent, suspended, or outside its trading hours.
   symbol: [109415, 109417, 109418, 109425, 101415, 110280, 101413, 104424],
   // Too many requests, too many errors, and risk control.
   ban: [418, 429, 100410, 109429, 109403],
@@ -23,7 +23,7 @@ const CODES: Readonly<Record<Exclude<Refusal["kind"], "unknown">, readonly numbe
   // A wrong path, method or parameter, and a missing signature.
   request: [400, 404, 80014, 100400, 100404, 100412, 109400],
 };
-/** A wrong signature, a missing permission, an unknown key, an unlisted address and a wrong time. */
+/** Codes for a wrong signature, a missing permission, an unknown API key, an unlisted address and a wrong clock. */
 const REJECTIONS: Readonly<Record<number, Rejection | undefined>> = {
   401: "key",
   100001: "key",
@@ -32,11 +32,11 @@ const REJECTIONS: Readonly<Record<number, Rejection | undefined>> = {
   100419: "address",
   100421: "clock",
 };
-/** Length of a ban whose message gives no end. Errors are counted for 15 minutes, and a rate for seconds. */
+/** Length of a ban whose message gives no end, by code. BingX counts errors over 15 minutes. */
 const BAN_MINUTES: Readonly<Record<number, number | undefined>> = { 418: 5, 109403: 5, 109429: 15 };
 const [MIN_BAN_MS, MAX_BAN_MS] = [60_000, 86_400_000];
 
-/** Returns undefined for a reply with data. */
+/** Classifies a response of the exchange. Returns undefined if it is a success. */
 export function classifyReply(status: number, text: string, now: number): Refusal | undefined {
   const body = tryParseJson<{ code?: unknown; msg?: unknown } | null>(text);
   if (body?.code === 0) return undefined;
@@ -53,7 +53,7 @@ export function classifyReply(status: number, text: string, now: number): Refusa
   // BingX also reports a wrong time as an invalid parameter.
   const rejected = REJECTIONS[code] ?? (/timestamp/i.test(detail) ? "clock" : REJECTIONS[status]);
   if (rejected) return { kind: "request", message, rejected };
-  // A success without the envelope is a maintenance page.
+  // A 2xx response without BingX's JSON envelope is a maintenance page.
   const isOutage = status >= 500 || (code === status && status < 300);
   return { kind: listed ?? (isOutage ? "outage" : "unknown"), message };
 }

@@ -39,7 +39,10 @@ export async function listRecentRuns(convex: string, filter: { source_type?: str
   return (await callConvex<{ data: IngestLock[] }>(`${convex}/api/query`, "ingestion_runs:list", args)).data;
 }
 
-/** Releases a lock. The status is not "failed", after which the app would not poll the exchange for five minutes. */
+/**
+ * Releases an ingest lock by marking its run as "abandoned". After "failed", the app would not poll the exchange for
+ * five minutes.
+ */
 export async function abandonRun(convex: string, run: IngestLock, summary: string): Promise<void> {
   await callConvex(`${convex}/api/mutation`, "ingestion_runs:complete", {
     id: run.id,

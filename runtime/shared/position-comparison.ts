@@ -19,29 +19,29 @@ export const REJECTION_FIXES: Readonly<Record<Rejection, string>> = {
   clock: "synchronize the node's clock; gvfx doctor shows its offset",
 };
 
-/** One side of one symbol. A size is null if it could not be read. */
+/** The app's and the exchange's size of a symbol's long or short position. A size is null if it could not be read. */
 export interface ComparedPosition {
   readonly symbol: string;
   readonly side: Position["side"];
   readonly app: number | null;
   readonly exchange: number | null;
-  /** "in-flight" if a recent order may explain a difference. That is evidence neither for nor against one. */
+  /** "in-flight" if a recent order may explain a difference, so that the comparison is inconclusive. */
   readonly verdict: "equal" | "in-flight" | "differs" | "unread";
 }
 
 export interface PositionComparison {
   /** When the exchange was read, in epoch milliseconds. */
   readonly at: number;
-  /** Null if the app's books could not be read. */
+  /** Whether the app trades live. Null if its positions could not be read. */
   readonly isLive: boolean | null;
-  /** Every side that either has open. An empty list means flat only if `errors` is empty. */
+  /** Every position that is open in the app or at the exchange. May be incomplete unless `errors` is empty. */
   readonly positions: readonly ComparedPosition[];
   readonly unsettled: readonly PendingOrder[];
   readonly errors: { readonly app?: string; readonly exchange?: string };
   readonly rejected?: Rejection;
 }
 
-/** Absorbs the rounding of binary fractions. The exchange's smallest step is far larger. */
+/** Removes floating-point error from a position size. The exchange's smallest size step is far larger. */
 const round = (size: number): number => Number(size.toFixed(9));
 
 /** Returns the exchange's spelling of an instrument, such as XAUT-USDT for XAUTUSDT or Gold-USDT. */
@@ -67,7 +67,7 @@ export function comparePositions(
     positions: symbols
       .flatMap((symbol) => (["long", "short"] as const).map((side) => compareSide(symbol, side, books, account)))
       .filter((position) => position.app || position.exchange),
-    // An order is the app's own, so an excluded symbol does not hide it.
+    // List unsettled orders even for excluded symbols, because the app placed them, not the operator.
     unsettled: (books?.[1].orders ?? [])
       .filter(({ ageMs }) => ageMs >= UNSETTLED_AFTER_MS)
       .map((order) => ({ ...order, symbol: toExchangeSymbol(order.symbol) })),

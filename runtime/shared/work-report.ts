@@ -1,6 +1,6 @@
 /**
- * The work of the app's processes in one task. Each process keeps a record in a file (runtime/app-preload), and the task
- * serves all of them to the guardian.
+ * The work report: the ingest locks and problems of the app's processes in one task. Each process keeps a record in a
+ * file (runtime/app-preload), and the task serves all of them to the guardian.
  */
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -25,7 +25,7 @@ export interface WorkReport {
   acquiring: string[];
   /** Messages for the operator, by problem ID. */
   problems: Record<string, string>;
-  /** Only a running worker has one. */
+  /** Results of the market data checks. Set only by a running worker. */
   marketData?: MarketDataReport;
 }
 

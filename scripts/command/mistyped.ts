@@ -6,7 +6,7 @@ import { fullSubcommandName, gvfxInvocation, quoteIfNeeded } from "./invocation"
 import type { ProcessEnvVariables } from "./io";
 import { recoverSwallowedFlags } from "./npm-flags.mjs";
 
-/** Words that operators type for one another, without hyphens. */
+/** Groups of command names that operators confuse, written without hyphens. */
 const SYNONYMS: readonly (readonly string[])[] = [
   ["halt", "stop", "pause", "kill", "killswitch", "disable", "off"],
   ["resume", "unhalt", "unpause", "start", "enable", "on"],
@@ -55,7 +55,7 @@ function findCommand(program: Command, args: readonly string[]): { command: Comm
   return { command, flags: options.flatMap(({ long }) => long ?? []), word };
 }
 
-/** Returns the commands below `parent` that have the word's name or, failing that, its meaning. */
+/** Returns the commands below `parent` that are named `word` or, failing that, one of its synonyms. */
 function findNearMisses(parent: Command, word: string): Command[] {
   const normalize = (text: string): string => text.toLowerCase().replace(/[-_]/g, "");
   const listBelow = ({ commands }: Command): Command[] => commands.flatMap((child) => [child, ...listBelow(child)]);

@@ -8,7 +8,7 @@ import { join } from "node:path";
 
 /** @typedef {Readonly<Record<string, string | undefined>>} Variables */
 
-/** npm logs these flags as the shorthands that it took their letters for. */
+/** Maps the text in npm's log to the flag that was typed. npm expands these flags as single-letter shorthands. */
 const EXPANSIONS = [
   ['"--parseable" "--long" "--all" "--no-yes"', '"--plan"'],
   ['"--force"', '"-f"'],
@@ -48,7 +48,7 @@ export function recoverSwallowedFlags(program, args, flags, variables) {
 }
 
 /**
- * Returns the arguments of the newest running npm whose other words end with `words`.
+ * Returns the arguments of the newest running npm process whose title ends with `words`, from its debug log.
  * @param {string} words
  * @param {Variables} variables
  * @returns {string[] | undefined}
@@ -72,7 +72,7 @@ function readFlagFromVariables(flag, variables) {
   const key = { "--plan": "parseable", "--to": "token_description" }[flag];
   const value =
     variables[`npm_config_${flag.replace(/^--(no-)?/, "").replaceAll("-", "_")}`] ?? variables[`npm_config_${key}`];
-  // Many an .npmrc sets these two.
+  // Ignore --yes and --registry, which often come from an .npmrc and not from the command line.
   if (["--yes", "--registry"].includes(flag)) return [];
   if (flag.startsWith("--no-")) return value === "" ? [flag] : [];
   return value ? [value === "true" ? flag : `${flag}=${value}`] : [];

@@ -5,11 +5,11 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { UserError } from "./errors";
 
-/** Thrown in a procedure that may change nothing more. */
+/** Thrown when a procedure tries to change something after its claim was revoked. */
 export class ClaimRevoked extends UserError {}
 
 export interface WriteGuard {
-  /** Aborted with a ClaimRevoked. */
+  /** Aborted with a ClaimRevoked error when the claim is revoked. */
   readonly revoked: AbortSignal;
   /** Renews the claim unless that was done recently. @throws ClaimRevoked */
   check(): Promise<void>;
@@ -21,16 +21,19 @@ const storage = new AsyncLocalStorage<() => WriteGuard | undefined>();
 
 export const currentWriteGuard = (): WriteGuard | undefined => storage.getStore()?.();
 
-/** @param find returns undefined while there is no claim; an outer procedure's fence then applies */
+/**
+ * Runs `work` under a write guard.
+ * @param find returns the guard, or undefined while there is no claim; an outer procedure's guard then applies
+ */
 export function withWriteGuard<T>(find: () => WriteGuard | undefined, work: () => T): T {
   const findOuter = storage.getStore();
   return storage.run(() => find() ?? findOuter?.(), work);
 }
 
-/** For the requests that maintain the claim itself. */
+/** Runs `work` without a write guard, for the requests that maintain the claim itself. */
 export const withoutWriteGuard = <T>(work: () => T): T => storage.run(() => undefined, work);
 
-/** Calls `change` if the fence permits it; synchronously if there is no fence. */
+/** Calls `change` once the write guard has confirmed the claim, or synchronously if there is no guard. */
 export function guarded<T>(change: () => Promise<T>): Promise<T> {
   return currentWriteGuard()?.check().then(change) ?? change();
 }

@@ -2,11 +2,11 @@
 import { setMaxListeners } from "node:events";
 import { ClaimRevoked, type WriteGuard } from "../command/write-guard";
 
-/** How long a woken computer waits for its network. */
+/** How long a command retries Consul after this computer wakes from sleep, before it gives up its claim. */
 const RECONNECT_MS = 60_000;
 const RETRY_MS = 2_000;
 
-/** It uses the wall clock, because the monotonic one may stop while the computer sleeps. */
+/** The write guard of a held claim. Uses the wall clock, because the monotonic one may stop during sleep. */
 export class ClaimGuard implements WriteGuard {
   private readonly controller = new AbortController();
   readonly revoked: AbortSignal = this.controller.signal;
@@ -16,7 +16,7 @@ export class ClaimGuard implements WriteGuard {
   private lapses = 0;
 
   /**
-   * @param renew renews the claim, and reports the result to this fence
+   * @param renew renews the claim, and reports the result to this guard
    * @param timeoutMs time without a renewal after which another process may override the claim
    */
   constructor(
@@ -26,7 +26,7 @@ export class ClaimGuard implements WriteGuard {
     setMaxListeners(0, this.revoked);
   }
 
-  /** Detects a suspension. It must be called more often than the timeout. */
+  /** Detects that this process was suspended. Must be called more often than every `timeoutMs`. */
   tick(): void {
     const now = Date.now();
     if (now - this.awakeAt >= this.timeoutMs) [this.wokeAt, this.lapses] = [now, this.lapses + 1];
@@ -52,7 +52,10 @@ export class ClaimGuard implements WriteGuard {
     );
   }
 
-  /** Work continues while Consul is down, because it may be the fix, but not after a suspension. */
+  /**
+   * Throws if the claim is revoked. Passes while Consul is down, because the command may be repairing it, unless this
+   * process has been suspended since the last renewal.
+   */
   async check(): Promise<void> {
     this.tick();
     if (!this.revoked.aborted && Date.now() - this.renewedAt > this.timeoutMs / 2) await this.renew();

@@ -71,7 +71,7 @@ export function holdClaim(
     guard.revoke("this command lost its claim, as when another one starts while this computer is asleep or offline");
     lost.abort(guard.revoked.reason);
   };
-  // At most one write waits, so that no queue builds up while Consul is unreachable.
+  // Queue at most one renewal, so that no backlog builds up while Consul is unreachable.
   const renew = (): Promise<void> => {
     if (stopped || isQueued) return writing;
     isQueued = true;

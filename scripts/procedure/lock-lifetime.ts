@@ -31,7 +31,7 @@ export interface ProcedureLockOptions {
   readonly claim?: () => Promise<HeldClaim | undefined>;
   /** Defers the claim until the first call of `takeClaim`. @default false */
   readonly deferClaim?: boolean;
-  /** Also stops while the claim cannot be renewed. @default false: only a revoked claim stops the work */
+  /** Whether to also abort the work if the claim cannot be renewed. @default false: only a revoked claim does */
   readonly stopOnLostClaim?: boolean;
   /** Determines the state that the run leaves behind. If it throws, the work counts as half done. @default done */
   readonly endState?: (failed: boolean) => ProcedureEndState | Promise<ProcedureEndState>;

@@ -2,7 +2,7 @@
 import { currentWriteGuard } from "../command/write-guard";
 import { errorMessage } from "../command/format";
 
-/** Neither a pass nor a failure. The procedure stops and can be resumed. */
+/** Thrown if a result is unknown, because this computer slept or was offline. The procedure can be resumed. */
 export class NotObserved extends Error {}
 
 /**

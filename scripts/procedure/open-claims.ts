@@ -21,7 +21,7 @@ import { withLocks, type ActiveClaim, type LockedWorkContext } from "./lock-life
 type ClaimReader = (connection: Connection, say?: (line: string) => void) => Promise<Claim | undefined>;
 /** Returns the new Consul token for a command that revokes its own token while it runs. */
 type ReplacementTokenSource = () => string | undefined;
-/** A write that hangs on a dead leader must leave time for another before the claim expires. */
+/** Timeout of a claim request. Leaves time to retry before the claim expires, if Consul's leader has died. */
 const CLAIM_RESPONSE_TIMEOUT = Duration.seconds(5);
 let readImpliedClaim: ClaimReader | undefined;
 
@@ -117,7 +117,7 @@ export async function withClaim<T>(
   const locks = { claim: () => takeClaimOrConfirmSkip(task, kind), stopOnLostClaim: true };
   const run = async ({ signal, claim }: LockedWorkContext): Promise<T> => {
     const result = await work(signal, claim);
-    // Work that handles the abort itself would report an interrupt, or a partial result.
+    // Report a lost claim here, because work that handles the abort reports only an interrupt or a partial result.
     if (claim?.lost.aborted) task.logError((claim.lost.reason as Error).message);
     return result;
   };

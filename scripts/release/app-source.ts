@@ -23,9 +23,9 @@ const SQL_SCHEMA_FILE = "postgres-schema.sql";
 const DDL_PATTERN = /(create|alter|drop) (unique |materialized )?(table|index|view|type)[^;`]*/gi;
 
 interface AppSourceOptions {
-  /** The app's checkout. Only functions that are not kept yet need one. */
+  /** Path of the app's git checkout. Needed only for Convex functions that are not in `store` yet. */
   readonly checkout: string | undefined;
-  /** Folder in which the functions are kept, by commit. */
+  /** Folder that caches the Convex functions, by commit. */
   readonly store: string;
   /** The folder that the environment's `dataMove.app` names, if any. */
   readonly dataMoveFolder: string | undefined;
@@ -122,7 +122,7 @@ export class AppSource {
     return (functions === DATA_MOVE_FUNCTIONS ? dataMoveFolder : undefined) ?? join(store, functions);
   }
 
-  /** Copies a commit's functions from the checkout, unless they are kept already. */
+  /** Copies a commit's Convex functions from the checkout, unless they are cached already. */
   async fetchFunctions(functions: string): Promise<void> {
     const { git, checkout } = this.options;
     const folder = this.functionsFolder(functions);

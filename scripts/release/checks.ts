@@ -1,4 +1,4 @@
-/** The evidence that a release works: its allocations, the gateways' counters and the smoke checks. */
+/** Checks that a release works: its allocations, the gateways' counters and the smoke checks. */
 import { numericWorkerSetting } from "../../environments/worker-tuning";
 import { NO_RETRY_HEADER } from "../../contracts/http";
 import { Duration } from "../../contracts/units";
@@ -30,7 +30,7 @@ import { checkWorkerStable, checkWorkerWrites, findWorkerStart, WORKER_STABLE, W
 import { errorMessage } from "../command/format";
 import { NotObserved } from "../procedure/observe";
 
-/** Longer than Nomad's own deadlines let a deployment run, if its replicas do not drain for long. */
+/** Timeout for a deployment. Exceeds Nomad's own deadlines, unless replicas take long to drain. */
 const DEPLOYMENT_TIMEOUT = Duration.hours(1);
 /** Time for a restarted worker to take the lease, and write the streamed feeds. */
 const SETTLE_TIMEOUT = Duration.seconds(90);
@@ -104,7 +104,8 @@ export async function openGateways(connection: Connection): Promise<WatchedGatew
 
 /**
  * Runs the smoke checks, and those of the worker and of Convex's functions.
- * @param since when the release's deploy began. Without it, the worker is judged by its recent past, and any rows count
+ * @param since when the release's deploy began. If omitted, the worker is checked for recent crashes, and rows of any
+ *   age count
  */
 export async function runSmokeOnce(
   connection: Connection,
@@ -168,13 +169,13 @@ export async function waitForSmokeChecks(
     return (
       checks.some(({ id, outcome }) => id === "one-worker" && outcome.verdict === "fail") ||
       regressions.some(isReportedFault) ||
-      // The exchange may recover in time to give evidence.
+      // Keep waiting for a check that an exchange fault blocks, because the exchange may recover in time.
       (regressions.length === 0 &&
         !isComparisonAwaited(checks) &&
         !checks.some((check) => isHeldByExchange(check) && !isInBaseline(check, failing)))
     );
   };
-  // A first comparison that is still due may show that the exchange, and not the release, keeps new rows away.
+  // Wait for a pending first comparison, which may show that the exchange, not the release, stops new rows.
   const isSettled = (checks: readonly CheckResult[]): boolean =>
     isFinal(checks) ||
     findRegressions(checks, failing).some(

@@ -124,7 +124,7 @@ export function releaseCommand(environment: () => Environment, io: ReleaseComman
     .configureHelp({ showGlobalOptions: true })
     .action(
       run(async (context, id: number | undefined) =>
-        // Commander gives --source and --yes to `release`, wherever they stand.
+        // Read the parent's options: Commander assigns --source and --yes to `release`, wherever they appear.
         report(context, await open(context, command.opts<Flags>()).procedure.rollBack(id)),
       ),
     );

@@ -47,7 +47,7 @@ async function findOmittedFiles(git: CheckoutGit, commit: string): Promise<strin
     (entry) => /^160000 .*?\t(.*)/s.exec(entry)?.[1] ?? [],
   );
   const warnings = describe("submodules", submodules);
-  // The working tree says nothing about another commit.
+  // Inspect the working tree only if the released commit is checked out.
   if ((await git("rev-parse", "--is-inside-work-tree", "HEAD")) !== `true\n${commit}`) return warnings;
   const changed = await list(
     "status",

@@ -14,7 +14,7 @@ export const REVIEWED_FOLDERS = ["backend/src", "backend/rl-service/src", "front
 const VARIABLE_READ =
   /\b(?:process|Bun)\.env(?:\.|\[["'])([A-Z]\w+)|\b(?:getenv\(|env(?:iron)?(?:\.get\(|\[|,))\s*["']([A-Z]\w+)/g;
 const SCHEMA_FIELD = /^\s+([A-Z][A-Z0-9_]+):/gm;
-/** A chained handler has no router's name, and is reported without its prefix. */
+/** Matches a write route's handler. A chained one names no router, and is reported without its path prefix. */
 const WRITE_HANDLER = /(?:\b(\w+)|\))\s*\.(post|put|patch|delete|all)\(\s*["'`](\/[^"'`]*)/g;
 const ROUTER_MOUNT = /\b(\w+)\.route\(\s*["'`]([^"'`]*)["'`],\s*(\w+)/g;
 const NEXT_HANDLER = /export (?:async function|function|const) (POST|PUT|PATCH|DELETE)\b/g;

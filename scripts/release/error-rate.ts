@@ -17,11 +17,11 @@ const RECENT_WINDOW = Duration.seconds(30);
  * frontend's proxy repeats them, which on an idle platform is a large share.
  */
 const MIN_FAILING_ROUNDS = 5;
-/** The errors before a release raise its limit to at most this share. */
+/** Upper bound to which errors from before a release can raise the release's error rate limit. */
 const MAX_INHERITED_LIMIT = 0.5;
-/** Fewer requests are no evidence that a service works. */
+/** Minimum number of requests that shows that a service works. */
 const MIN_ATTEMPTS = 10;
-/** A longer time between two rounds means that this computer slept. */
+/** Longest time between two rounds of samples. A longer one means that this computer slept. */
 const MAX_ROUND = Duration.seconds(30);
 /** A watch gives up once no gateway could be read for this long. */
 const MAX_OFFLINE = Duration.minutes(5);
@@ -48,7 +48,7 @@ interface Sample extends RequestCounts {
 class RequestSampler {
   private readonly samples: Sample[] = [];
   private round = 0;
-  /** The time for which a gateway was observed. Samples and windows use it in place of the clock. */
+  /** Total time for which at least one gateway was readable. Samples and windows use it instead of the clock. */
   private observedMs = 0;
   private offlineMs = 0;
   private readonly latest = new Map<WatchedGateway, RequestCountsByService>();
@@ -79,7 +79,7 @@ class RequestSampler {
       return pollUntil(sampleAll, isDone, { ms: Infinity, everyMs: SAMPLE_INTERVAL.milliseconds, signal, clock });
     };
     const failure = await poll(duration);
-    // Failures in the last round may be the start of a fault, so give them the time to count.
+    // If the last round had failures, keep sampling long enough for a new fault to reach MIN_FAILING_ROUNDS.
     const isFailing = this.samples.some(({ round, failures }) => round === this.round && failures > 0);
     return failure ?? (findFailure && isFailing ? poll(SAMPLE_INTERVAL.times(MIN_FAILING_ROUNDS)) : undefined);
   }

@@ -8,7 +8,7 @@ import type { ConvexAdminAccess } from "../systems/convex/access";
 import type { AppSource } from "./app-source";
 import type { ReleaseOperations } from "./operations";
 
-/** The size from which Convex's own CLI asks before it deletes an index. */
+/** Table size from which Convex's own CLI prompts before it deletes an index. */
 const LARGE_TABLE_DOCUMENTS = 100_000;
 
 export function createFunctionOperations(

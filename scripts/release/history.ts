@@ -32,7 +32,7 @@ export function recordDeployedImages(
   author: Author,
 ): ReleaseHistory {
   const serving = findServingRelease(history);
-  // The images of an unfinished release are not a state to return to.
+  // Do not record the images of an unfinished release, which must not become a rollback target.
   if (serving && (history.pending || hasSameImages(serving.images, images))) return history;
   const commit = parseTagCommit(images.backend.source);
   // `gvfx deploy` does not deploy functions, so those of the last release still run.

@@ -1,4 +1,7 @@
-/** The evidence in the worker's market data report: the app has what the preload needs, and its rows are right. */
+/**
+ * Checks the worker's market data report: the app has the functions that the preload needs, and the stored rows equal
+ * the exchange's.
+ */
 import { Duration } from "../../contracts/units";
 import { inconclusive } from "../command/outcome";
 import type { ReportReading } from "../data/backfill/worker-report";
@@ -8,14 +11,14 @@ import type { CheckResult } from "../health/acceptance/result";
 import { listChecksHeldByLock, WORKER_WRITES } from "./worker-checks";
 
 export const EXCHANGE_COMPARISON = "exchange-comparison";
-/** Each missing function is a check of its own, so that a baseline excuses only those that it lacked too. */
+/** ID prefix of the check for a missing app function. With one check each, a newly missing one is a regression. */
 const MISSING_FUNCTION = "app-function:";
-/** Prefix of a baseline's entry for a check that was inconclusive. */
+/** Prefix that marks a check as inconclusive in the baseline (the results from before the release). */
 const INCONCLUSIVE = "inconclusive:";
 
-/** Twice the 90 s that a first comparison takes if rows differ, because the worker first waits for the lease. */
+/** Time for a new worker's first comparison: 90 s if rows differ, and as long again to acquire the lease. */
 const FIRST_COMPARISON_TIMEOUT = Duration.minutes(3);
-/** Nomad records a task's start once its container runs, which can be just after the worker's own start. */
+/** Tolerance for Nomad's task start event, which can be recorded just after the worker's own start time. */
 const START_EVENT_DELAY = Duration.seconds(10);
 const WAIT_HINT = "wait for the worker's first comparison";
 
@@ -56,22 +59,22 @@ const findComparisonHint = (checks: readonly CheckResult[]): string | undefined 
 export const isComparisonAwaited = (checks: readonly CheckResult[]): boolean =>
   findComparisonHint(checks) === WAIT_HINT;
 
-/** Returns whether the exchange keeps a check from passing. */
+/** Returns whether a check is inconclusive because of a fault at the exchange. */
 export const isHeldByExchange = ({ outcome }: CheckResult): boolean =>
   outcome.verdict === "inconclusive" && outcome.fix === EXCHANGE_HINT;
 
-/** Returns whether a check shows a fault that the worker reports only once it is lasting. */
+/** Returns whether a check failed on a fault that the worker has already confirmed, so that waiting cannot help. */
 export const isReportedFault = ({ id, outcome }: CheckResult): boolean =>
   outcome.verdict === "fail" && (id === EXCHANGE_COMPARISON || id.startsWith(MISSING_FUNCTION));
 
-/** Returns a baseline's entries: the checks that excuse the same result after a release. */
+/** Returns the baseline: IDs of the checks that do not pass before a release, and so are no regression after it. */
 export function listBaselineFailures(checks: readonly CheckResult[]): string[] {
   return checks
     .filter(({ id, outcome }) => (id === EXCHANGE_COMPARISON ? outcome.verdict === "fail" : outcome.verdict !== "pass"))
     .map(({ id, outcome }) => (outcome.verdict === "fail" ? id : INCONCLUSIVE + id));
 }
 
-/** Returns whether a check was no better in the baseline. One that could not be judged then excuses no failure now. */
+/** Returns whether a check was no better before the release. An inconclusive result then excuses no failure now. */
 export const isInBaseline = ({ id, outcome }: CheckResult, failedBefore: readonly string[]): boolean =>
   failedBefore.includes(id) || (outcome.verdict === "inconclusive" && failedBefore.includes(INCONCLUSIVE + id));
 

@@ -6,7 +6,7 @@ import type { AppImages, ReleaseBaseline, ReleaseHistoryStore } from "../systems
 export interface AppCommit {
   readonly commit: string;
   readonly subject: string;
-  /** The branch, tag or other revision by which the operator named it. */
+  /** The branch, tag or other revision by which the operator named the commit. */
   readonly name: string;
 }
 
@@ -16,7 +16,7 @@ export type Report = (line: string) => void;
 interface AppDeploy {
   /** Whether the operator confirms the plan. An automatic rollback asks nobody. */
   readonly confirm: boolean;
-  /** Repeated with the question, since a build and the plan have scrolled past them. */
+  /** Warnings to repeat at the confirmation prompt, because the build and plan output has scrolled them away. */
   readonly warnings: readonly string[];
   /** Runs once the plan is approved, before the apply. It also runs if the plan has no changes. */
   readonly beforeApply: () => Promise<void>;
@@ -31,11 +31,11 @@ export interface ReleaseOperations {
   checkPlatform(): Promise<void>;
   /** Returns the images with which the app's jobs are registered. `source` is null unless the lock file pins them. */
   readDeployedImages(): Promise<AppImages>;
-  /** Returns the functions that the data move deployed, as a `Release.functions`; undefined if they are unknown. */
+  /** Returns the Convex functions that the data move deployed, as in `Release.functions`, or undefined if unknown. */
   findDataMoveFunctions(): string | undefined;
-  /** Returns warnings about a commit's place in the history, its files, and the contracts. */
+  /** Returns warnings about a commit's git history, its files, and variables or routes that contracts/ lacks. */
   reviewCommit(wanted: AppCommit, running: string | null): Promise<string[]>;
-  /** Returns warnings about the functions' indexes. @throws ProblemError if they cannot be deployed */
+  /** Returns warnings about the Convex functions' indexes. @throws ProblemError if the functions cannot be deployed */
   reviewFunctions(functions: string): Promise<string[]>;
   /** Returns a commit's images in the registry. It builds those that are not there, and keeps unchanged serving ones. */
   prepareImages(commit: string, serving: AppImages, report: Report): Promise<AppImages>;
@@ -43,7 +43,7 @@ export interface ReleaseOperations {
   pullImages(images: AppImages, report: Report): Promise<string[]>;
   /** Writes the images to the lock file. */
   pinImages(images: AppImages): void;
-  /** Makes sure that this machine has the functions, so that deploying them needs no checkout. */
+  /** Caches a release's Convex functions on this machine, so that deploying them needs no checkout. */
   fetchFunctions(functions: string): Promise<void>;
   /** Describes how the Convex and Postgres schemas of two releases differ. */
   listSchemaChanges(from: string, to: string): string[];

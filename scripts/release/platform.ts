@@ -47,9 +47,9 @@ import { checkWorkerStable, WORKER_STABLE } from "./worker-checks";
 import type { ReleaseOperations } from "./operations";
 import { observe } from "../procedure/observe";
 
-/** Gives each service 16 probes on an idle platform. */
+/** How long error rates are measured before a release. Gives each service 16 probes on an idle platform. */
 const BASELINE_DURATION = Duration.seconds(15);
-/** Outlasts a leader election, which must not fail a release. */
+/** How long to wait for a Nomad leader. Covers an election, which must not fail a release. */
 const NOMAD_LEADER_TIMEOUT = Duration.seconds(30);
 
 export interface PlatformReleaseOptions extends BuildFlags {
@@ -72,7 +72,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
   const gvfx = gvfxInvocation(env.name);
   const terraform = new Terraform(env);
   const convex = createConvexAccess(connection, "nomad");
-  /** Declares the worker's restart as planned downtime on the claim, from Terraform's output. */
+  /** Takes a line of Terraform's output, and declares the worker's restart as planned downtime on the claim. */
   let trackDowntime: (line: string) => void = () => undefined;
   /** When the last deploy was approved, in epoch milliseconds. */
   let deployBegan = 0;
@@ -93,7 +93,10 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
     ...(await runSmokeOnce(connection, readWorkers, signal, since)),
     ...(await runReportChecks(connection, readWorkers, signal)),
   ];
-  /** A deploy may run beside a suspended data move or restore, but new functions would change their half-copied data. */
+  /**
+   * Refuses a release during an unfinished data move or restore, whose half-copied data new Convex functions would
+   * change.
+   */
   const refuseUnfinishedDataWork = async (): Promise<void> => {
     const claims = openStoredClaims(connection);
     const claim = (await claims.all()).find(({ kind }) => kind === "data-move" || kind === "restore");
@@ -182,7 +185,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
         signal,
       });
       if (!approved || applied) return approved;
-      // Terraform has nothing to confirm, but the functions may change.
+      // The plan has no changes, so Terraform did not prompt. Prompt here, because the Convex functions may change.
       if (promptWithWarnings && !isYes(await promptWithWarnings("Deploy the Convex functions? [y/N] "))) return false;
       await begin();
       return true;
@@ -200,7 +203,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
       const { watch: duration, maxErrorRate } = env.rollout;
       const gateways = await observe(() => openGateways(connection), 2);
       const findOtherFailure = async (): Promise<string | undefined> => {
-        // The smoke checks read the same events, so a failed read here loses nothing.
+        // Ignore a failed read, because the smoke checks later read the same task events.
         const { verdict, detail } = checkWorkerStable(await readWorkers().catch(() => []), Date.now(), deployBegan);
         return verdict !== "fail" || failingChecks.includes(WORKER_STABLE) ? undefined : detail;
       };

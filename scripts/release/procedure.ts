@@ -142,7 +142,7 @@ export class ReleaseProcedure {
       if (!(await observe(() => this.deploy(release)))) return { outcome: "declined" };
       warnings = await this.verify(release, release.baseline!);
     } catch (error) {
-      // Before the approval, a rollback would apply a plan that nobody has seen.
+      // Do not roll back before the plan was approved: that would apply a plan that nobody has seen.
       if (context.signal.aborted || !this.began || error instanceof NotObserved) throw error;
       await currentWriteGuard()?.check();
       context.write(
@@ -156,7 +156,7 @@ export class ReleaseProcedure {
       });
       return this.restore(failed, serving, false);
     }
-    // Without a claim, only this write shows that no newer release has pinned its images.
+    // Save the history before pinning. Without a claim, only this write detects a newer release's pinned images.
     await this.save(this.history);
     operations.pinImages(release.images);
     await this.save(finishRelease(this.history, "deployed"));
@@ -253,7 +253,7 @@ export class ReleaseProcedure {
     );
     this.warn([...changes]);
     if (!isManual) return;
-    // Nothing that can fail here may prevent a rollback.
+    // Turn errors into warnings, because the review and the image pull must not prevent a rollback.
     const toWarning = (error: unknown): void => this.warn([errorMessage(error).split("\n")[0]]);
     if (changes.size > 0)
       await operations.reviewFunctions(target.functions).then((found) => this.warn(found), toWarning);
@@ -293,7 +293,7 @@ export class ReleaseProcedure {
     return failing;
   }
 
-  /** Runs `work` under the claim with the current history, and explains how to finish a release that it leaves. */
+  /** Runs `work` under the claim with the current history. If a release stays unfinished, says how to resume it. */
   private underClaim(work: (serving: Release) => Promise<ReleaseResult>): Promise<ReleaseResult> {
     const { gvfx, signal, write } = this.context;
     const describePending = (): string | undefined => {

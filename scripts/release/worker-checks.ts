@@ -1,4 +1,4 @@
-/** The evidence that a release's worker works. It serves no requests, and is healthy to Nomad as soon as it starts. */
+/** Checks that a release's worker works. It serves no requests, and Nomad considers it healthy as soon as it starts. */
 import { mayBeEmpty, type Feed } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
 import { pluralize } from "../command/format";

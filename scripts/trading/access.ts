@@ -1,6 +1,6 @@
 /**
- * Clients for both layers of a trading halt: the gateways and the app's kill switch. They connect only on use, so a
- * failure in one layer never blocks the other.
+ * Clients for the two mechanisms of a trading halt: the gateways and the app's kill switch. They connect only on use,
+ * so a failure of one never blocks the other.
  */
 import { describeUnfinishedClaims } from "../procedure/claims";
 import { openStoredClaims } from "../procedure/open-claims";

@@ -18,11 +18,11 @@ import { createWorkerLeaseClients } from "../worker/lease-access";
 import { fullSubcommandName } from "../command/invocation";
 import { refuseExampleEnvironment } from "../systems/example-guard";
 
-/** The runs that are not stopped, and how to resume each paused one. */
+/** The trading agent's runs that are not stopped, and how to resume each paused one. */
 export type AgentStatus =
   { readonly runs: readonly (AgentRun & { readonly resume?: string })[] } | { readonly error: string };
 
-/** Never rejects. Reads Nomad's API once Nomad owns the worker, as the guardian does. */
+/** Reads the trading agent's runs, from the app's API on Nomad once Nomad owns the worker. Never rejects. */
 export async function readAgentStatus(connection: Connection): Promise<AgentStatus> {
   const { env } = connection;
   if (!inPostgres(env.tuning.api, STORE_SWITCHES.trading)) return { runs: [] };
@@ -62,7 +62,10 @@ const REPORTING_COMMANDS = [
   "secrets restart",
 ];
 
-/** Makes those commands end by naming each paused run, on standard error. Their exit status does not change. */
+/**
+ * Makes each of REPORTING_COMMANDS end by listing the trading agent's paused runs on standard error. Exit codes do not
+ * change.
+ */
 export function reportPausedRunsAfterProcedures(
   program: Command,
   environment: () => Environment,

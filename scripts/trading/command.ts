@@ -21,7 +21,7 @@ interface TradingDependencies extends CommandIo {
   /** Creates the clients for the gateways and kill switches. @default the environment's real clients */
   readonly access?: (connection: Connection) => TradingHaltClients;
   readonly timeouts?: HaltTimeouts;
-  /** Asks the operator. @default a prompt in a terminal, and otherwise nobody is asked */
+  /** Prompts the operator. @default a terminal prompt, if there is a terminal */
   readonly ask?: (question: string) => Promise<string>;
 }
 
@@ -46,7 +46,10 @@ function parseWait(text: string, warn: (text: string) => void): Duration {
   }
 }
 
-/** Shows the positions, and asks if they differ or could not be read. @throws UserError if the operator declines */
+/**
+ * Shows the positions, and prompts for confirmation if they differ from the exchange's or could not be read.
+ * @throws UserError if the operator declines
+ */
 async function confirmPositions(
   positions: PositionsStatus,
   { json, say, logError, now }: CommandContext,

@@ -1,7 +1,10 @@
 /** Shortens an error for the trading commands. */
 import { errorMessage } from "../command/format";
 
-/** Rethrows an error of unfinished code, so that the launcher falls back instead of reporting a layer as down. */
+/**
+ * Returns the first line of an error's message. Rethrows a programming error, so that the launcher falls back to
+ * another copy of the command instead of reporting a gateway or the kill switch as down.
+ */
 export function firstErrorLine(error: unknown): string {
   const isDefect =
     error instanceof ReferenceError || (error instanceof TypeError && error.message.endsWith("is not a function"));

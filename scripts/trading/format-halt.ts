@@ -28,7 +28,7 @@ export function formatHaltHeadline(state: TradingHaltState): string {
   }[judgeTradingHalt(state)];
 }
 
-/** Returns the names of the halt layers (gateways, kill switch) that were not confirmed to stop orders. */
+/** Returns which of the gateway and the kill switch are not confirmed to stop orders. */
 export function listUnconfirmedHaltLayers(state: TradingHaltState): string[] {
   return [
     ...(judgeGatewayHalt(state) === "halted" ? [] : ["the gateway"]),

@@ -1,5 +1,5 @@
 /**
- * Reads and sets the two layers of a trading halt: the gateways and the app's kill switch. A failure is returned as
+ * Reads and sets the two mechanisms of a trading halt: the gateways and the app's kill switch. A failure is returned as
  * part of the state instead of thrown.
  */
 import { Duration } from "../../contracts/units";

@@ -131,8 +131,8 @@ export async function haltTrading(
 
   const consul = await storing;
   const enabled = states.find(({ state }) => state === "on");
-  // Consul may have answered only now that the data has moved, so that legacy and the platform share one kill switch.
-  // Report only that switch then, so that legacy's stopped API does not make the halt appear partial.
+  // Consul's late response may show that the data move is done, so that legacy and the platform share one kill switch.
+  // Then report only that switch, so that legacy's stopped API does not make the halt appear partial.
   return buildTradingState(consul, await draining, consul.dataMoved && enabled ? [enabled] : states);
 }
 
@@ -196,7 +196,7 @@ export async function resumeTrading(
   };
   await requireCompleteData();
   await confirm?.();
-  // A restore may have started while the question was open.
+  // Check again, because a restore may have started during the confirmation prompt.
   const before = await requireCompleteData();
   const databases = access.listDatabases(before.dataMoved);
   const seen = await Promise.all(databases.map((database) => runKillSwitchAction(database, { kind: "read" })));

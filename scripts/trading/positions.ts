@@ -19,7 +19,7 @@ import { firstErrorLine } from "./first-error-line";
 export type PositionsStatus = PositionComparison | { readonly skipped: string } | { readonly error: string };
 
 export interface PositionFault {
-  /** The ID of the guardian's page for it. */
+  /** ID of the guardian's page for this fault. */
   readonly page: string;
   readonly what: string;
   readonly help: string;
@@ -28,7 +28,7 @@ export interface PositionFault {
 const MAX_LISTED_ORDERS = 10;
 
 /**
- * Never rejects.
+ * Compares the app's positions with the exchange's. Never rejects.
  * @param beforeMove what to do while the trades are in legacy's database, which takes SSH to read
  */
 export async function readPositionsStatus(
@@ -58,7 +58,7 @@ async function holdsTrades(connection: Connection): Promise<boolean> {
   return connection.env.legacy.retired || (await store.read()).dataMoved || (await store.readTraffic()) === "nomad";
 }
 
-/** Lists what the operator must act on. An order in flight is not among it. */
+/** Lists the position differences, unsettled orders and exchange rejections that the operator must act on. */
 export function findPositionFaults(status: PositionsStatus): PositionFault[] {
   if (!("positions" in status)) return [];
   const { positions, unsettled, rejected, errors } = status;
@@ -73,7 +73,7 @@ export function findPositionFaults(status: PositionsStatus): PositionFault[] {
   return [...differences, { page: `positions:${rejected}`, what, help: REJECTION_FIXES[rejected] }];
 }
 
-/** Says what could not be read, apart from a rejection, which is a fault. */
+/** Returns a message for each failed read of the positions. `findPositionFaults` reports a rejection instead. */
 export function listUnreadPositions(status: PositionsStatus): string[] {
   if ("skipped" in status) return [];
   if ("error" in status) return [`the positions could not be read: ${status.error}`];
@@ -84,7 +84,7 @@ export function listUnreadPositions(status: PositionsStatus): string[] {
   ];
 }
 
-/** Returns the verdict with the reading's age, and a table of both sides. */
+/** Returns the verdict with the reading's age, and a table of the app's and the exchange's positions. */
 export function formatPositionTable(status: PositionsStatus, now: Date): string[] {
   if ("skipped" in status) return [`Positions are not compared, because ${status.skipped}.`];
   if ("error" in status) return ["Positions are UNKNOWN."];

@@ -1,6 +1,6 @@
 /**
- * Types for the observed state of a trading halt's two layers, and pure functions that derive verdicts and exit codes
- * from it.
+ * Types for the observed state of a trading halt at the gateways and the kill switch, and pure functions that derive
+ * verdicts and exit codes from it.
  */
 import type { TradingHalt } from "../../runtime/guardian/halt-record";
 import { EXIT_CODE } from "../command/exit-codes";

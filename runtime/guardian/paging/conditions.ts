@@ -1,4 +1,4 @@
-/** Types of the monitors' conditions and of the store's pages (docs/decisions/0036-paging.md). */
+/** Types of alert conditions, and of the pages that group them (docs/decisions/0036-paging.md). */
 
 export const OPEN_PAGES_PATH = "/pages";
 /** The page that groups an outage's causes and symptoms. Each is listed and silenced under its own ID. */
@@ -12,19 +12,19 @@ export interface Rank {
   readonly level: number;
 }
 
-/** Something that is wrong now. */
+/** A fault that a monitor currently observes. */
 export interface Condition {
-  /** Distinguishes the conditions of one page, such as a symbol's sides. A new key pages again. @default "" */
+  /** Distinguishes the conditions of one page, such as two nodes. A new key pages again. @default "" */
   readonly key?: string;
   readonly severity: Severity;
-  /** @default 0 */
+  /** Magnitude of the fault. A higher level pages again. @default 0 */
   readonly level?: number;
   readonly summary: string;
   /** Further fields of the JSON alert. */
   readonly facts?: object;
   /** How long the condition must last, without being inhibited, before it pages. @default 0 */
   readonly delayMs?: number;
-  /** How long it has lasted according to its own evidence. @default the time since it was first reported */
+  /** How long the condition has lasted, if the monitor knows. @default the time since it was first reported */
   readonly ageMs?: number;
 }
 
@@ -35,11 +35,11 @@ export interface Message {
   readonly facts?: object;
 }
 
-/** The part of a page that its messages are written from. */
+/** A page's latest message and its history, from which further messages are formatted. */
 export interface PageRecord extends Message {
-  /** When the first of its conditions began. */
+  /** When the first of the page's conditions began. */
   readonly since: number;
-  /** The number of times that it was sent as new or worse. */
+  /** Number of times that the page was sent as new or worse. */
   readonly revision: number;
   /** The keys of the latest conditions that were sent, including recovered ones. */
   readonly history: readonly string[];
@@ -50,13 +50,13 @@ export interface PageOptions {
   /** Describes several conditions together. @default their summaries, and the first one's facts */
   readonly format?: (conditions: readonly Condition[], page: PageRecord) => Partial<Message>;
   /**
-   * Returns the resolution if there is evidence that a condition, which is missing from the report, has ended.
-   * Otherwise it stays open: "could not check" resolves nothing.
+   * Returns the resolution message if there is evidence that a condition which is no longer reported has ended.
+   * Otherwise the condition stays open, because a failed check does not prove recovery.
    */
   readonly describeRecovery?: (key: string, page: PageRecord) => string | Partial<Message> | undefined;
-  /** How long a condition must be absent. One that returns earlier continues, so that a crash loop pages once. */
+  /** How long a condition must be absent before it resolves, so that a crash loop pages only once. */
   readonly resolveAfterMs?: number;
-  /** Whether the conditions share a cause, so that the first to be due takes the others into its message. */
+  /** Whether the conditions share a cause, so that the message for the first one due includes the others. */
   readonly hasCommonCause?: boolean;
   /** Shortest time between two messages about new or worse conditions. */
   readonly minIntervalMs?: number;
@@ -66,9 +66,9 @@ export interface OpenPage {
   readonly id: string;
   readonly severity: string;
   readonly summary: string;
-  /** By condition ID. */
+  /** Severity and level of the page's conditions, by condition ID. */
   readonly conditions: Readonly<Record<string, Rank>>;
-  /** Set while all of its conditions are silenced. */
+  /** When the silence expires. Set while all of the page's conditions are silenced. */
   readonly silencedUntil?: string;
 }
 

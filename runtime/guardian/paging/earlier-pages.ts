@@ -8,7 +8,7 @@ export interface EarlierState {
   halt?: { paged: string[] };
 }
 
-/** The alert's kind, by the start of a page's ID, where the two differ. */
+/** Maps a page ID pattern to its alert kind, for pages whose kind is not the first part of their ID. */
 const KINDS: readonly (readonly [RegExp, string])[] = [
   [/^(late|backup-stream|storage:(local|s3))/, "backup"],
   [/^storage/, "disk"],
@@ -18,7 +18,7 @@ const KINDS: readonly (readonly [RegExp, string])[] = [
   [/^outage/, "kill-switch"],
 ];
 
-/** Those releases recorded no time of delivery, so one reminder soon lists all their pages. */
+/** Converts the pages of releases up to 1.2.0. They have no delivery time, so a reminder soon lists them all. */
 export function convertEarlierPages({ pages = [], outage, halt }: EarlierState, now: number): StoredPage[] {
   const common = { since: now, revision: 1, history: [], deliveredAt: 0, severity: "critical" } as const;
   const killSwitch = {

@@ -1,14 +1,14 @@
-/** The only rules by which one condition hides another. docs/guides/alerts.md has the same table. */
+/** The rules by which one alert condition inhibits (suppresses) another. docs/guides/alerts.md has the same table. */
 import { FEED_NAMES } from "../../../contracts/markets";
 
-/** States that never page, but explain conditions. */
+/** Intentional states, such as planned downtime. They never page, but inhibit the conditions that they cause. */
 export type PlannedState = "planned-downtime" | "trading-halt" | "silenced-node" | "silenced-data-node";
 
 export interface InhibitionRule {
-  /** Condition IDs or planned states. A final `*` matches any ending, which replaces `$` in `hides`. */
+  /** The inhibiting condition IDs or planned states. A final `*` matches any suffix, which replaces `$` in `hides`. */
   readonly by: readonly string[];
   readonly hides: readonly string[];
-  /** How long the rule outlasts a planned state or an open page. @default 0 */
+  /** How long the inhibition continues after the planned state or open page has ended. @default 0 */
   readonly lingerMs?: number;
 }
 
@@ -23,10 +23,13 @@ const REJECTIONS = ["key", "address", "clock"].map((name) => `positions:${name}:
 const UNREPORTED_STORAGE = ["local:overdue", "s3:overdue", "data:unmeasured", "backup:unmeasured"].map(
   (id) => `storage:${id}`,
 );
-/** Error ratios cover five minutes, and feeds and backups need about as long to catch up. */
+/**
+ * How long inhibition continues after a fault. Error ratios cover five minutes, and feeds and backups need about as
+ * long to catch up.
+ */
 const AFTERMATH_MS = 360_000;
 
-/** A hidden condition hides nothing, so each rule comes before those in which its targets are causes. */
+/** Order matters: an inhibited condition inhibits nothing, so a rule precedes those that have its targets in `by`. */
 export const INHIBITION_RULES: readonly InhibitionRule[] = [
   { by: PLANNED, hides: [...STOPPED_APP, "outage:service:*"] },
   { by: ["silenced-node"], hides: [...STOPPED_APP, "backup:incomplete:fallback"] },
@@ -81,7 +84,7 @@ function match(pattern: string, id: string): string | undefined {
 }
 
 export class Inhibitor {
-  /** When each target was last hidden, by target and duration. */
+  /** When each condition pattern was last inhibited, keyed by linger time and pattern. */
   private readonly hidden = new Map<string, { pattern: string; at: number; lingerMs: number }>();
 
   /** @param present The conditions and planned states that hold now. */
@@ -96,7 +99,7 @@ export class Inhibitor {
       }
   }
 
-  /** Returns for how long no rule has hidden a condition. It is 0 or less while one does. */
+  /** Returns the time since a condition was last inhibited. It is 0 or less while the condition is inhibited. */
   measureClearTime(id: string, now: number): number {
     let clearMs = Infinity;
     for (const { pattern, at, lingerMs } of this.hidden.values())

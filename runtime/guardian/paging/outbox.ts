@@ -12,7 +12,10 @@ const INVALID_CONTENT_STATUSES = [400, 413, 422];
 /** Number of rejections with any other status after which an alert's content is presumed invalid too. */
 const MAX_REJECTIONS = 3;
 const RATE_LIMITED_STATUS = 429;
-/** Longest time between two attempts while a critical alert waits, and otherwise, whatever the destination asks for. */
+/**
+ * Maximum delay between delivery attempts, even if Retry-After is longer. `critical` applies while a critical alert is
+ * queued.
+ */
 const MAX_PAUSE_MS = { critical: 55_000, other: 600_000 };
 
 export const isCritical = ({ severity }: Alert): boolean => severity === "critical";
@@ -57,7 +60,7 @@ export class Outbox {
     return this.backlog.waiting.some((alert) => isAbout(alert, id));
   }
 
-  /** Delivers the queued alerts, unless the last failure's pause still lasts. */
+  /** Delivers the queued alerts, unless the backoff after a failure is still in effect. */
   flush({ ignorePause = false }: { ignorePause?: boolean } = {}): Promise<void> {
     const longestMs = MAX_PAUSE_MS[this.backlog.waiting.some(isCritical) ? "critical" : "other"];
     if (ignorePause || Math.abs(this.runtime.now() - this.attemptedAt) >= longestMs) this.backlog.notBefore = -Infinity;
@@ -83,7 +86,7 @@ export class Outbox {
     const summary = `This destination rejected an alert of kind ${kind} with status ${error.status}. Read it with: gvfx logs guardian`;
     const notice = { source, environment, at, kind: "rejected", severity, summary, change, pages };
     await sendAlert(this.settings, this.secrets, notice);
-    // The destination may have recovered just before the notice.
+    // Retry the original alert once, because the destination may have recovered just before it accepted the notice.
     await sendAlert(this.settings, this.secrets, alert).catch(() => {
       this.runtime.log("error", `the destination rejected this alert (${error.message}): ${alert.summary}`);
       this.backlog.dropped += 1;

@@ -1,35 +1,35 @@
-/** One page: the conditions that share its messages, and how far each has been confirmed and sent. */
+/** One page (an alert that stays open): its conditions, and whether each has been confirmed and sent. */
 import { isNoWorse, type Condition, type Message, type PageOptions, type PageRecord, type Rank } from "./conditions";
 
-/** Bounds a page whose causes keep changing. */
+/** Maximum number of no longer reported conditions that a page keeps. Limits one whose causes keep changing. */
 const MAX_CONDITIONS = 500;
 const MAX_HISTORY = 20;
-/** How long a condition that never became due is remembered without evidence. */
+/** How long a pending condition is kept after its last report, if there is no evidence of recovery. */
 const FORGET_UNCONFIRMED_AFTER_MS = 3_600_000;
 /** Time in which a new guardian finds its predecessor's conditions again. Prometheus resends an alert within 90 s. */
 const REDISCOVERY_MS = 180_000;
 
 export interface TrackedCondition {
   readonly key: string;
-  /** The worst rank that lasted for the delay. A condition with a rank is open. */
+  /** The worst severity and level that lasted for the condition's `delayMs`. Set once the condition is open. */
   rank?: Rank;
-  /** Whether a message for that rank has been queued. */
+  /** Whether a message for the current `rank` has been queued. */
   isSent?: boolean;
   isRecovered?: boolean;
   seenAt: number;
-  /** Since when it has been new, or worse than `rank`. */
+  /** When the condition was first reported as new, or as worse than `rank`. */
   pendingSince?: number;
-  /** Its last report to this guardian. */
+  /** The condition as a monitor last reported it to this guardian. */
   report?: Condition;
-  /** Whether it was in the page's last report. */
+  /** Whether the condition was in the monitor's last report for this page. */
   isCurrent?: boolean;
 }
 
 export interface StoredPage extends PageRecord {
   readonly id: string;
-  /** When the destination last accepted a message about it. */
+  /** When the alert destination last accepted a message about this page. */
   readonly deliveredAt: number;
-  /** Absent if they are unknown. The conditions that are reported first then count as sent. */
+  /** The page's open conditions. Absent if unknown, in which case those of the next report count as already sent. */
   readonly conditions?: readonly Omit<TrackedCondition, "seenAt">[];
 }
 
@@ -87,7 +87,7 @@ export class Page {
     this.conditions = this.conditions.filter((it) => {
       if (it.isCurrent) return true;
       const [evidence, absentMs] = [describeRecovery?.(it.key, this.record), Math.abs(now - it.seenAt)];
-      // The time of absence counts only while there is evidence.
+      // Restart the `resolveAfterMs` timer while there is no evidence of recovery.
       if (!evidence && it.rank && !it.isRecovered) it.seenAt = now;
       if (!evidence) return it.rank !== undefined || absentMs < FORGET_UNCONFIRMED_AFTER_MS;
       [it.isRecovered, recovery] = [true, evidence];
@@ -97,7 +97,7 @@ export class Page {
     return typeof recovery === "string" ? { summary: recovery } : recovery;
   }
 
-  /** Describes some of the conditions. If none is reported now, the last message stands. */
+  /** Builds the message for `conditions`. If none of them is currently reported, reuses the page's last message. */
   describe(conditions: readonly TrackedCondition[]): Message {
     const isCritical = conditions.some(({ rank, report }) => (rank ?? report)?.severity === "critical");
     const severity = isCritical ? "critical" : "warning";

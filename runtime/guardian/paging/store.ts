@@ -16,11 +16,11 @@ import { Page, type StoredPage, type TrackedCondition } from "./page";
 import { isInEffect, type Silence } from "./silences";
 
 const WARNING_REPEAT_MS = 86_400_000;
-/** The fraction of the repeat interval for which a reminder waits, if another falls due in that time. */
+/** Longest delay of a reminder, as a fraction of the repeat interval, so that it can be combined with another. */
 const REMINDER_WAIT_FRACTION = 1 / 12;
-/** Time in which a new guardian checks most of its predecessor's pages, some of which may have ended. */
+/** Time after startup without reminders, in which a new guardian finds which inherited pages have ended. */
 const FIRST_CHECKS_MS = 20_000;
-/** Length that the summaries of one reminder share, so that each page appears within every messenger's limit. */
+/** Total length of the summaries in one reminder, so that every page fits within each destination's size limit. */
 const REMINDER_LENGTH = 1_400;
 /** How long a recovered condition stays listed, so that a crash loop never looks healthy. */
 const LISTED_AFTER_RECOVERY_MS = 10_000;
@@ -86,7 +86,7 @@ export class PageStore {
     this.sink.send(message, update);
   }
 
-  /** Sends news about a page that is neither a new condition nor its end. */
+  /** Sends an update about an open page, without adding or resolving a condition. */
   comment(id: string, message: Omit<Message, "kind">): void {
     const [page, now] = [this.pages.get(id), this.now()];
     this.inhibit(now);
@@ -99,7 +99,7 @@ export class PageStore {
     this.inhibit(this.now());
   }
 
-  /** Sends what a silence or a rule no longer hides, and one message for the reminders that are due. */
+  /** Sends the conditions that are no longer silenced or inhibited, and one message for all due reminders. */
   remind(): void {
     const now = this.now();
     this.inhibit(now);
@@ -126,7 +126,7 @@ export class PageStore {
     this.send(pages, "reminder", { kind, severity, summary: lines.join("\n"), facts });
   }
 
-  /** Starts the time until the next reminder. */
+  /** Records that a message was delivered, which restarts the reminder interval of its pages. */
   recordDelivery({ change, pages }: Partial<PageUpdate>): void {
     if (change === "resolved" || change === "update") return;
     for (const page of pages?.flatMap(({ id }) => this.pages.get(id) ?? []) ?? []) page.deliveredAt = this.now();
@@ -181,7 +181,7 @@ export class PageStore {
     return [...this.pages.values()].map((page) => page.toStored()).filter(({ summary }) => summary !== "");
   }
 
-  /** Continues a previous guardian's pages, except those that this one has already sent itself. */
+  /** Restores a previous guardian's pages, except those that this one has already sent itself. */
   restore(pages: readonly StoredPage[]): void {
     for (const page of pages)
       if (!this.pages.get(page.id)?.record.revision) this.pages.set(page.id, new Page(page, this.now()));
@@ -190,7 +190,7 @@ export class PageStore {
   private isDue({ id }: Page, { key, report, isCurrent, pendingSince }: TrackedCondition, now: number): boolean {
     if (!report || !isCurrent || pendingSince === undefined) return false;
     const clearMs = this.inhibitor.measureClearTime(identifyCondition(id, key), now);
-    // A new guardian does not know what was inhibited before its start.
+    // Count a condition's age only from this guardian's start, because it may have been inhibited before.
     const ageMs = Math.min(report.ageMs ?? Math.abs(now - pendingSince), Math.abs(now - this.startedAt));
     return clearMs > 0 && Math.min(ageMs, clearMs) >= (report.delayMs ?? 0);
   }

@@ -86,7 +86,7 @@ function describeUnusedFiles(kit: RecoveryKit, paths: readonly string[], environ
   try {
     env = environment();
   } catch {
-    // Restoring files needs no environment.
+    // Skip this notice if the environment cannot be loaded, because restoring files does not require it.
     return [];
   }
   if (env.name !== kit.environment) return [];

@@ -42,7 +42,7 @@ export function secretsCommand(environment: () => Environment, io: SecretsDepend
         ...extra,
       },
       () => {
-        // The summary stays the last line.
+        // Insert the undeclared secrets before the summary, which must stay the last line.
         const lines = formatSecretsState(env, state).split("\n");
         if (extra) lines.splice(-1, 0, ...formatUndeclaredSecrets(env, extra));
         return lines.join("\n");

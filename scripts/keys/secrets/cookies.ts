@@ -108,8 +108,8 @@ const exportedCookieSchema = z.object({
 });
 
 /**
- * Returns the unexpired cookies of a file as compact JSON. Local storage is dropped, because a Nomad variable holds
- * 64 KiB. So are other sites' cookies beside TradingView's: an export of a whole browser holds all of its logins.
+ * Returns the unexpired cookies of a file as compact JSON. Drops local storage, because a Nomad variable holds only 64
+ * KiB. If the file has TradingView's cookies, drops all others: a browser's export holds all of its logins.
  */
 export function convertCookiesFile(file: string, nowMs: number = Date.now()): string {
   const text = file.replace(/^\uFEFF+/, "");

@@ -10,7 +10,7 @@ interface UndeclaredSecret {
   readonly path: string;
   /** Set if the path is declared, and only this field is not. */
   readonly field?: string;
-  /** The command that removes it. */
+  /** The command that removes the undeclared secret. */
   readonly remove: string;
 }
 
@@ -29,7 +29,7 @@ export async function findUndeclaredSecrets(
   const catalog = secretsOf(env);
   const isDeclared = (path: string, field: string): boolean =>
     catalog.some((one) => one.path === path && one.field === (field === BACKUP_KEY_BEFORE ? "BACKUP_KEY" : field));
-  // The rest of a shared mount belongs to others.
+  // In an existing Vault mount, list only the folder of declared secrets, because the rest belongs to others.
   const { paths, unlisted } = await store.list(env.vault?.existingKvMount ? DECLARED_SECRETS_FOLDER : "");
   const fields = [...stored].flatMap(([path, at]) =>
     Object.keys(at === "unreadable" ? {} : (at?.fields ?? {}))

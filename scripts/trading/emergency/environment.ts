@@ -3,7 +3,7 @@ import { EnvironmentError, parseEnvironment } from "../../../environments/parse"
 import type { Environment } from "../../../environments/schema";
 import { writeStderr } from "../../command/output";
 
-/** Sections that have defaults, and that hold no address or credential of the halt's layers. */
+/** Environment sections that have defaults, and hold no address or credential of the gateways or the kill switch. */
 const UNUSED_SECTIONS: readonly (keyof Environment)[] = [
   "app",
   "binance",
@@ -25,7 +25,10 @@ const UNUSED_SECTIONS: readonly (keyof Environment)[] = [
   "tuning",
 ];
 
-/** @throws EnvironmentError unless every error is in a section that trading does not use */
+/**
+ * Parses an environment, ignoring invalid sections that the trading commands do not use.
+ * @throws EnvironmentError if any other section is invalid
+ */
 export function parseForTrading(label: string, file: unknown): Environment {
   try {
     return parseEnvironment(label, file);
@@ -34,7 +37,7 @@ export function parseForTrading(label: string, file: unknown): Environment {
     const paths = error.findings.map(({ path }) => path);
     const invalid: string[] = UNUSED_SECTIONS.filter((section) => paths.some((path) => path.split(".")[0] === section));
     if (invalid.length === 0) throw error;
-    // `tuning` may set what `app` declares.
+    // Drop `tuning` together with `app`, because it may set variables that `app` declares.
     if (invalid.includes("app")) invalid.push("tuning");
     const env = parseEnvironment(
       label,

@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 
 const ROOT = resolve(fileURLToPath(import.meta.url), "../../../..");
 const [EXIT_REFUSED, EXIT_ERROR, EXIT_INTERRUPTED] = [1, 2, 130];
-/** Every result lists the gateways, as text or as JSON. Other output, such as a debugging line, is no result. */
+/** Matches the output of a trading command that worked, which always lists the gateways, as text or as JSON. */
 const RESULT = /^ +gateway on |"gateways":/m;
 
 /**
@@ -78,12 +78,12 @@ function runSavedCopy(selector, attempt) {
     }
   };
   const folder = findStateFolder();
-  // A file synchronizer's duplicate, such as "production 2", is no environment.
+  // Skip duplicate folders made by file synchronization, such as "production 2".
   const names = (folder ? readdirSync(folder) : []).filter((name) => /^[a-z0-9-]+$/.test(name));
   const copies = names.flatMap((name) => {
     const file = join(folder, name, "trading.cjs");
     if (!read(file).startsWith(`// ${JSON.stringify(selector)} `)) return [];
-    // A file that is selected by its path may describe another environment by now.
+    // If the environment is selected by file path, check that the file still names the saved copy's environment.
     if (!selector.includes("/") || new RegExp(`\\bname["']?: *["']${name}["']`).test(read(selector))) return [file];
     console.error(
       `${selector} no longer names "${name}". To act on that environment, run the command with: node ${file}`,

@@ -15,7 +15,8 @@ import { replaceFile } from "../../systems/replace-file";
 export const savedTradingCommandPath = ({ name }: Environment): string => join(".gvfx", name, "trading.cjs");
 
 /**
- * Call it once the environment is known to describe the running platform. A failure keeps the previous copy, and warns.
+ * Saves the standalone copy of `gvfx trading`. Call it once the environment is known to describe the running platform.
+ * A failure keeps the previous copy, and warns.
  * @param sources hash of the running source code. Without one, as in a test, nothing is saved
  */
 export function saveTradingCommand(
